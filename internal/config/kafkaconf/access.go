@@ -22,7 +22,7 @@ const (
 // accessProperties decide which clients a Kerberos listener admits, as which user, for how long, and what they may do.
 var accessProperties = []string{
 	enabledMechanisms, config.KerberosModule, config.KerberosRules, kerberosReauth, "connections.max.reauth.ms",
-	"sasl.server.max.receive.size", "authorizer.class.name", superUsers, "allow.everyone.if.no.acl.found",
+	"sasl.server.max.receive.size", "authorizer.class.name", superUsers, "allow.everyone.if.no.acl.found", listeners, protocolMap,
 }
 
 // tlsAccessProperties do the same if the listener uses TLS.
@@ -44,7 +44,11 @@ var (
 		"Kafka resolves a reference only if config.providers lists its provider, and the provider allows it",
 		"replace the reference with its value, or declare the provider without restrictions",
 	}
-	bareSlash     = Difference{"in Krb5LoginModule, Java takes a slash outside quotes for the start of a comment", "put values in quotes, and start comments with //"}
+	bareSlash   = Difference{"in Krb5LoginModule, Java takes a slash outside quotes for the start of a comment", "put values in quotes, and start comments with a space and //"}
+	trimmedFile = Difference{
+		"Kafka keeps the byte order mark, the final line break or the trailing spaces in a file that the value refers to",
+		"remove them from the file, and check that you want the resulting value",
+	}
 	emptyVariable = Difference{"Kafka applies an empty variable", "give the variable a value, or remove it to apply the value that it overrides"}
 )
 
@@ -63,7 +67,9 @@ func (s *Set) Differs(setting config.Origin, d Difference) {
 // IgnoreEmpty records an empty variable, with which Kafka would override the property.
 func (s *Set) IgnoreEmpty(property string, variable config.Origin) {
 	s.Note(config.Note{Name: property, Origin: variable, Outcome: config.Ignored, Detail: "It is empty"})
-	s.lenient.empty[property] = variable
+	if property != listeners && property != protocolMap { // the images derive them, or Kafka does not start
+		s.lenient.empty[property] = variable
+	}
 }
 
 // checkAccess rejects the settings of the listeners that Kafka reads differently.
@@ -110,6 +116,8 @@ func (s *Set) difference(listener, property string) (config.Origin, Difference) 
 		return in.Origin, brokenList
 	case in.Text != s.lenient.written[in.Origin] && !s.kafkaResolves(s.lenient.written[in.Origin]):
 		return in.Origin, unresolved
+	case s.trimsReference(property, s.lenient.written[in.Origin]):
+		return in.Origin, trimmedFile
 	}
 	return in.Origin, Difference{}
 }

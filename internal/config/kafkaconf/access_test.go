@@ -2,6 +2,8 @@ package kafkaconf
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -54,5 +56,45 @@ listener.name.sasl_plaintext.ssl.client.auth=required
 listener.name.SASL_PLAINTEXT.ssl.client.auth=none`)
 	if !strings.Contains(fmt.Sprint(err), "ssl.client.auth: "+inUpperCase.Why) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestReferencesThatKafkaDoesNotTrim(t *testing.T) {
+	const (
+		rule      = "sasl.kerberos.principal.to.local.rules=RULE:[1:$1]"
+		providers = `config.providers=d,f,s
+config.providers.d.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
+config.providers.f.class=org.apache.kafka.common.config.provider.FileConfigProvider
+config.providers.s.class=io.strimzi.kafka.KubernetesSecretConfigProvider
+config.providers.s.param.mount.path=DIR
+`
+	)
+	dir := t.TempDir()
+	for _, tt := range []struct {
+		setting, content string
+		rejected         bool
+	}{
+		{rule + "s/.+/${d:DIR:v}/", "admin\n", true},
+		{rule + "s/.+/${d:DIR:v}/", "admin", false},
+		{rule + "(${s:.:v})", "admin\r\n", true},
+		{rule + "s/.+/${f:DIR/v:k}/", "k=admin \r\n", true},
+		{rule + "s/.+/${f:DIR/v:k}/", "k=ad\\\n  min\t", true},
+		{rule + "s/.+/${f:DIR/v:k}/", "k=admin\nkey=other \n", false},
+		{rule + "${d:DIR:v},DEFAULT", "/L\n", false},
+		{"super.users=User:${d:DIR:v};User:${d:DIR:v}", "admin\n", false},
+		{"super.users=User:${d:DIR:v}-1", "admin\n", true},
+		{"super.users=${d:DIR:v}", "\ufeffUser:admin", true},
+		{"allow.everyone.if.no.acl.found=${f:DIR/v:k}", "\ufeffk=true", true},
+	} {
+		if err := os.WriteFile(filepath.Join(dir, "v"), []byte(tt.content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		properties := strings.ReplaceAll(kerberized+providers+tt.setting, "DIR", filepath.ToSlash(dir))
+		if _, err := load(t, properties); (err != nil) != tt.rejected || err != nil && !strings.Contains(err.Error(), "Kafka keeps the byte order mark") {
+			t.Errorf("%s with %q: got %v", tt.setting, tt.content, err)
+		}
+		if _, err := load(t, properties+"\nsasl.enabled.mechanisms=PLAIN"); err != nil {
+			t.Errorf("%s with %q, without Kerberos: %v", tt.setting, tt.content, err)
+		}
 	}
 }

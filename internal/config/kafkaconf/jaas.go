@@ -42,7 +42,8 @@ func (s *Set) systemProperties() config.Inputs {
 }
 
 // ReadJVMOptions applies the JAAS file and the Kerberos settings of KAFKA_OPTS, and rejects JVM options that are not safe to ignore.
-func (s *Set) ReadJVMOptions() {
+// imageJAAS is a JAAS file that the image uses without an option, or "".
+func (s *Set) ReadJVMOptions(imageJAAS string) {
 	properties := s.systemProperties()
 	for _, name := range slices.Sorted(maps.Keys(tlsOptions)) {
 		if in, ok := properties[name]; ok && in.Text != "false" && s.UsesTLS() {
@@ -50,13 +51,16 @@ func (s *Set) ReadJVMOptions() {
 		}
 	}
 	if in, ok := properties[JAASOption]; ok {
-		s.ReadJAAS(strings.TrimPrefix(strings.TrimPrefix(in.Text, "="), "file:"), in.Origin)
+		s.readJAAS(strings.TrimPrefix(strings.TrimPrefix(in.Text, "="), "file:"), in.Origin)
 	}
-	s.readKerberosOptions(properties)
+	if imageJAAS != "" {
+		s.readJAAS(imageJAAS, config.Origin{Kind: config.FromFile, Place: imageJAAS})
+	}
+	s.readKerberosOptions(properties) // last, because it needs the login modules
 }
 
-// ReadJAAS applies a JAAS file to each mechanism of a SASL listener that has no sasl.jaas.config.
-func (s *Set) ReadJAAS(path string, origin config.Origin) {
+// readJAAS applies a JAAS file to each mechanism of a SASL listener that has no sasl.jaas.config.
+func (s *Set) readJAAS(path string, origin config.Origin) {
 	note := config.Note{Name: JAASOption, Origin: origin, Outcome: config.Ignored, Detail: "No listener needs the JAAS file"}
 	s.preferJAASFile()
 	for _, listener := range s.SASLListeners() {
@@ -99,11 +103,10 @@ func (s *Set) loginModules(path, listener, mechanism string) (string, error) {
 		return in.Text
 	}
 	var modules []string
-	if mechanism == "gssapi" && jaas.SkipsKerberos(file.Server(listener)) {
-		return "", fmt.Errorf("%s has a sufficient module before Krb5LoginModule, so Kafka never uses the keytab; change it to required", path)
-	}
-	if mechanism == "gssapi" && jaas.CutsKerberos(file.Server(listener)) {
-		return "", fmt.Errorf("%s: %s; %s", path, bareSlash.Why, bareSlash.Hint)
+	if mechanism == "gssapi" {
+		if err := s.checkKerberosSection(path, file, listener); err != nil {
+			return "", err
+		}
 	}
 	for _, m := range file.Server(listener) {
 		for name, value := range m.Options {
@@ -115,4 +118,21 @@ func (s *Set) loginModules(path, listener, mechanism string) (string, error) {
 		return "", fmt.Errorf("%s has no KafkaServer section for listener %s", path, listener)
 	}
 	return strings.Join(modules, " "), err
+}
+
+// checkKerberosSection rejects a JAAS file in which Java would find another Kerberos module for a listener, or none.
+func (s *Set) checkKerberosSection(path string, file jaas.File, listener string) error {
+	switch modules := file.Server(listener); {
+	case !slices.ContainsFunc(modules, func(m jaas.Module) bool { return m.Class == jaas.Kerberos }):
+	case jaas.SkipsKerberos(modules):
+		return fmt.Errorf("%s has a sufficient module before Krb5LoginModule, so Kafka never uses the keytab; change it to required", path)
+	case jaas.CutsKerberos(modules):
+		return fmt.Errorf("%s: %s; %s", path, bareSlash.Why, bareSlash.Hint)
+	case file.HidesSection():
+		return fmt.Errorf("%s has a comment directly after the name of a section; put a space before the comment", path)
+	case jaas.HasInvisibleLetters(s.verbatim(path)):
+		return fmt.Errorf("%s has a byte order mark or a no-break space, so Kafka ignores the section or option next to it; "+
+			"remove the character, and check that you want what Kafka ignored", path)
+	}
+	return nil
 }

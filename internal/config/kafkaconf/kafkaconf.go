@@ -39,7 +39,7 @@ func Translator(host Host) config.Translator {
 		}
 		s := NewSet(host, inputs)
 		s.Add(file...)
-		s.ReadJVMOptions()
+		s.ReadJVMOptions("")
 		return s.Translate()
 	}
 }

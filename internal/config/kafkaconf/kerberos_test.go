@@ -159,3 +159,30 @@ func TestKerberosIncludesMustAgree(t *testing.T) {
 		}
 	}
 }
+
+func TestJAASFilesThatJavaReadsDifferently(t *testing.T) {
+	properties, module, _ := strings.Cut(kerberized, "listener.name.sasl_plaintext.gssapi.sasl.jaas.config=")
+	general := "KafkaServer { " + module + "};\n"
+	const invisible = "Kafka ignores the section or option"
+	for content, want := range map[string]string{
+		"\ufeffsasl_plaintext." + general + general:                                         invisible,
+		general + "\u00a0sasl_plaintext." + general:                                         invisible,
+		strings.Replace(general, " storeKey", " \u00a0storeKey", 1):                         invisible,
+		strings.Replace(general, "required storeKey=true", "required// storeKey=true\n", 1): "slash outside quotes",
+		general + "sasl_plaintext.KafkaServer/*external*/ { " + module + "};":               "comment directly after",
+		general + "sasl_plaintext.KafkaServer /*external*/ { " + module + "};":              "<nil>",
+		"// a\u00a0comment\n" + general + "Client { a required b=\"\u00a0\"; };":            "<nil>",
+	} {
+		path := filepath.Join(t.TempDir(), "jaas.conf")
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		option := "KAFKA_OPTS=-D" + JAASOption + "=" + path
+		if _, err := load(t, properties, option); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: got %v, want %q", content, err, want)
+		}
+		if _, err := load(t, properties+"sasl.enabled.mechanisms=PLAIN", option); err != nil && want == invisible {
+			t.Errorf("%q without Kerberos: %v", content, err)
+		}
+	}
+}

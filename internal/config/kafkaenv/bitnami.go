@@ -120,10 +120,7 @@ func (r *reader) rival(variable string) string {
 }
 
 func (r *reader) readJAASFiles() {
-	r.ReadJVMOptions()
-	if file := find(r.fs, "kafka_jaas.conf", bitnamiConfigDirs); file != "" {
-		r.ReadJAAS(file, config.Origin{Kind: config.FromFile, Place: file})
-	}
+	r.ReadJVMOptions(find(r.fs, "kafka_jaas.conf", bitnamiConfigDirs))
 }
 
 func (r *reader) enables(listener, mechanism string) bool {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 )
 
 const (
@@ -55,6 +56,30 @@ func (f File) Server(listener string) []Module {
 		return modules
 	}
 	return f[serverSection]
+}
+
+// HidesSection reports whether a comment is attached to the name of a broker's section. Java uses such a section, but
+// Server does not find it.
+func (f File) HidesSection() bool {
+	for name := range f {
+		if strings.Contains(name, serverSection+"/") {
+			return true
+		}
+	}
+	return false
+}
+
+// HasInvisibleLetters reports whether a text has a byte order mark or a space beyond ASCII, outside quotes and comments.
+// Java takes them for letters, and so silently ignores the section or the option next to them.
+func HasInvisibleLetters(text string) bool {
+	const byteOrderMark = '\ufeff'
+	words, _ := tokenize(strings.Map(func(r rune) rune {
+		if r > unicode.MaxASCII && unicode.IsSpace(r) {
+			return byteOrderMark // which tokenize does not skip
+		}
+		return r
+	}, text), fileMarks)
+	return slices.ContainsFunc(words, func(w token) bool { return w.hasBare(string(byteOrderMark)) })
 }
 
 // serverModules parses a broker's sasl.jaas.config, which may also be the content of a JAAS file.

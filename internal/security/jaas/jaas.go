@@ -22,7 +22,7 @@ type Module struct {
 	Options map[string]string
 
 	sufficient bool // its success ends the login
-	bareSlash  bool // an option has a slash outside quotes
+	bareSlash  bool // it has a slash outside quotes
 }
 
 // String returns the module in the syntax that Parse reads, including its secrets.
@@ -62,13 +62,14 @@ func parseModules(words []token) ([]Module, error) {
 		if len(words) < 2 || words[0].mark || words[1].mark {
 			return nil, errors.New("a login module consists of a class name, a flag such as required, options, and a semicolon")
 		}
+		m.bareSlash = words[1].hasBare("/")
 		m.sufficient, words = strings.EqualFold(words[1].text, "sufficient"), words[2:]
 		for len(words) > 0 && !words[0].is(";") {
 			if len(words) < 3 || words[0].mark || !words[1].is("=") || words[2].mark {
 				return nil, fmt.Errorf("option %d of login module %d is not of the form name=\"value\", or the semicolon before it is missing", len(m.Options)+1, len(modules)+1)
 			}
 			m.Options[words[0].text] = words[2].text
-			m.bareSlash = m.bareSlash || words[0].bareSlash || words[2].bareSlash
+			m.bareSlash = m.bareSlash || words[0].hasBare("/") || words[2].hasBare("/")
 			words = words[3:]
 		}
 		if len(words) == 0 {
@@ -81,10 +82,12 @@ func parseModules(words []token) ([]Module, error) {
 
 // token is a word, a quoted string, or a punctuation mark.
 type token struct {
-	text      string
-	mark      bool
-	bareSlash bool // a word with a slash
+	text string
+	mark bool
+	bare bool // a word without quotes
 }
+
+func (w token) hasBare(text string) bool { return w.bare && strings.Contains(w.text, text) }
 
 func (w token) is(mark string) bool { return w.mark && w.text == mark }
 
@@ -125,7 +128,7 @@ func tokenize(text, marks string) (words []token, err error) {
 			if end < 0 {
 				end = len(text)
 			}
-			words, text = append(words, token{text: text[:end], bareSlash: strings.Contains(text[:end], "/")}), text[end:]
+			words, text = append(words, token{text: text[:end], bare: true}), text[end:]
 		}
 	}
 	return words, nil
