@@ -75,6 +75,8 @@ func (t *translator) accepts(subject string, of kraft.Resource, name, value stri
 	switch {
 	case p == nil || p.Own: // Kafka stores broker properties that it does not know, and they had no effect
 		t.add(kafkadata.Dropped, subject, "%s is unknown, or was removed in Kafka 4", name)
+	case name != p.Name && strings.EqualFold(name, p.Name):
+		t.add(kafkadata.Dropped, subject, "%s had no effect in Kafka, because the listener is not in lower case", name)
 	case name == "remote.storage.enable" && strings.EqualFold(strings.TrimSpace(value), "true"):
 		t.block(subject, "it uses Kafka's tiered storage, whose remote segments Chronik cannot read",
 			"copy its records to an untiered topic and delete it, or migrate by mirroring, "+

@@ -89,6 +89,17 @@ func TestDynamicKerberosSettingsBlock(t *testing.T) {
 	}
 }
 
+func TestDynamicListenerInUpperCaseIsDropped(t *testing.T) {
+	for listener, want := range map[string]kafkadata.Outcome{"in": kafkadata.Kept, "IN": kafkadata.Dropped} {
+		given := "listener.name." + listener + ".ssl.client.auth=none"
+		_, findings := Metadata(replayed(t, setting(config.KindBroker, "1", given)), nil)
+		isKept := has(findings, kafkadata.Kept, "ssl.client.auth")
+		if !has(findings, want, "ssl.client.auth") || isKept != (want == kafkadata.Kept) {
+			t.Errorf("%s: %v", given, findings)
+		}
+	}
+}
+
 func TestTopicSettingsOfKafka3(t *testing.T) {
 	for _, c := range []struct {
 		given, want string
