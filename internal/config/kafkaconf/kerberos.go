@@ -183,6 +183,9 @@ func (s *Set) checkKerberosOptions(properties config.Inputs) {
 	if kdc, hasKDC := properties["java.security.krb5.kdc"]; hasRealm != hasKDC {
 		fail(cmp.Or(realm.Origin.Place, kdc.Origin.Place), "Java requires both java.security.krb5.realm and java.security.krb5.kdc", "set both or neither")
 	}
+	if hasRealm && realm.Text == "" {
+		fail(realm.Origin.Place, "Java applies an empty java.security.krb5.realm", "name the realm, or remove this option and java.security.krb5.kdc")
+	}
 	if file, isSet := properties["java.security.krb5.conf"]; isSet && len(filepath.SplitList(file.Text)) != 1 {
 		fail(file.Origin.Place, "Java takes java.security.krb5.conf for the name of a single file", "name one file, which may include others")
 	}

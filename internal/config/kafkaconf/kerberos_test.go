@@ -75,18 +75,19 @@ func TestKerberosOptionsThatJavaReadsDifferently(t *testing.T) {
 		t.Fatal(err)
 	}
 	for variable, want := range map[string]string{
-		`JAVA_TOOL_OPTIONS="-Djava.security.krb5.conf=/a" -Db=c`: "remove the quotes",
-		`KAFKA_OPTS=-Djava.security.krb5.conf="/a"`:              "remove the quotes",
-		`KAFKA_OPTS=-Db="c" -Dsun.security.krb5.debug="true"`:    "<nil>",
-		"KAFKA_LOG4J_OPTS=-Djava.security.krb5.conf=/a":          "move the option",
-		"KAFKA_GC_LOG_OPTS=-Dsun.security.jgss.native=true":      "move the option",
-		"KAFKA_OPTS=@/options":                                   "file with JVM options",
-		"KAFKA_OPTS=-XX:VMOptionsFile=/options":                  "file with JVM options",
-		"KAFKA_OPTS=-Djava.security.krb5.realm=R":                "both or neither",
-		"KAFKA_OPTS=-Djava.security.krb5.kdc=k":                  "both or neither",
-		"KAFKA_OPTS=-Djava.security.krb5.conf=":                  "single file",
-		"KAFKA_OPTS=-Djava.security.krb5.conf=" + latin1:         "not UTF-8",
-		"CHRONIK_KERBEROS_CONFIG_FILE=" + latin1:                 "<nil>",
+		`JAVA_TOOL_OPTIONS="-Djava.security.krb5.conf=/a" -Db=c`:           "remove the quotes",
+		`KAFKA_OPTS=-Djava.security.krb5.conf="/a"`:                        "remove the quotes",
+		`KAFKA_OPTS=-Db="c" -Dsun.security.krb5.debug="true"`:              "<nil>",
+		"KAFKA_LOG4J_OPTS=-Djava.security.krb5.conf=/a":                    "move the option",
+		"KAFKA_GC_LOG_OPTS=-Dsun.security.jgss.native=true":                "move the option",
+		"KAFKA_OPTS=@/options":                                             "file with JVM options",
+		"KAFKA_OPTS=-XX:VMOptionsFile=/options":                            "file with JVM options",
+		"KAFKA_OPTS=-Djava.security.krb5.realm=R":                          "both or neither",
+		"KAFKA_OPTS=-Djava.security.krb5.kdc=k":                            "both or neither",
+		"KAFKA_OPTS=-Djava.security.krb5.realm= -Djava.security.krb5.kdc=": "applies an empty",
+		"KAFKA_OPTS=-Djava.security.krb5.conf=":                            "single file",
+		"KAFKA_OPTS=-Djava.security.krb5.conf=" + latin1:                   "not UTF-8",
+		"CHRONIK_KERBEROS_CONFIG_FILE=" + latin1:                           "<nil>",
 	} {
 		if _, err := load(t, kerberized, variable); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %q", variable, err, want)

@@ -186,3 +186,11 @@ func TestUnusableKeytabs(t *testing.T) {
 	_, err := NewAcceptor(options)
 	wantError(t, err, "is not of the form")
 }
+
+func TestOnlyOnePrefixIsRemovedFromAPath(t *testing.T) {
+	for name, want := range map[string]string{"/k": "/k", "FILE:/k": "/k", "file:/k": "/k", "FILE:file:/k": "file:/k"} {
+		if got := filePath(name); got != want {
+			t.Errorf("%s is the path %s, want %s", name, got, want)
+		}
+	}
+}

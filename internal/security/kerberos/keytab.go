@@ -20,7 +20,10 @@ const maxFileSize = 2 << 20
 
 // filePath removes the prefix with which Java and MIT Kerberos may name a keytab or a ticket cache.
 func filePath(name string) string {
-	return strings.TrimPrefix(strings.TrimPrefix(name, "FILE:"), "file:")
+	if path, found := strings.CutPrefix(name, "FILE:"); found {
+		return path
+	}
+	return strings.TrimPrefix(name, "file:")
 }
 
 func readKeytab(fsys vfs.FS, path string) ([]byte, error) {
