@@ -12,7 +12,6 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -86,6 +85,7 @@ type Balancer struct {
 	plan         atomic.Pointer[plan] // nil while there is no drain or rebalance
 	progress     atomic.Pointer[progress]
 	reviewedWork atomic.Pointer[clusterv1.BalanceStatus_Work] // for Problems, which must not block
+	unverified   atomic.Pointer[[]int32]                      // see emptyNodes; nil before this controller's first step
 
 	nodes       []nodeView // as of the last step
 	nodesSince  time.Time
@@ -151,23 +151,12 @@ func (b *Balancer) Run(ctx context.Context) {
 	}
 }
 
-// emptyNodes returns the decommissioned nodes without replicas that are down, or have deleted their logs. A node keeps the
-// log of a tiered partition while that may be the last copy of records.
-func (b *Balancer) emptyNodes(ctx context.Context, img *metadata.Image) (empty []int32) {
-	measured := sync.OnceValue(func() usage { return b.measure(ctx, img, &clusterv1.DiskUsageRequest{}) })
-	for _, node := range img.Brokers() {
-		if img.Departing(node.ID) && (node.Fenced || measured().hasNoLogs(node.ID)) {
-			empty = append(empty, node.ID)
-		}
-	}
-	return empty
-}
-
 // step does what can be done now, and reports whether moves are making progress.
 func (b *Balancer) step(ctx context.Context) (busy bool, err error) {
 	img := b.opts.Controller.Image()
 	if img == nil || !img.HasMembership() {
 		b.plan.Store(nil)
+		b.unverified.Store(nil)
 		b.nodes, b.drained = nil, false
 		return false, nil
 	}

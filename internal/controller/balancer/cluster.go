@@ -99,6 +99,9 @@ func (u usage) hasNoLogs(node int32) bool {
 	return responded && n.volume.GetLogBytes() == 0
 }
 
+// hasLogs reports whether a node has responded, and has records on its disk.
+func (u usage) hasLogs(node int32) bool { return u[node].volume.GetLogBytes() > 0 }
+
 // size returns the size of the largest replica of a partition.
 func (u usage) size(t *metadata.Topic, p *metadata.Partition) (size int64) {
 	for _, node := range p.Replicas {

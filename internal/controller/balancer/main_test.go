@@ -39,6 +39,9 @@ type cluster struct {
 	free   map[int32]int64 // by node; the other disks are of unknown size
 	size   map[int32]int64 // by partition
 	copied map[int32]int64 // by partition, the size of its replicas that are not in sync
+	kept   map[int32]int64 // by node, the size of the logs of its removed replicas
+
+	departed []int32 // the last argument of RemoveDeparted
 }
 
 // onCluster runs a test on fake time, with the nodes from 1 to nodes, and a partition for each assignment.
@@ -111,11 +114,17 @@ func (c *cluster) DiskUsage(_ context.Context, node int32, req *clusterv1.DiskUs
 	if free, known := c.free[node]; known {
 		resp.Volume = &clusterv1.DiskUsageResponse_Volume{Capacity: capacity, Free: free}
 	}
+	if kept, known := c.kept[node]; known {
+		resp.Volume = &clusterv1.DiskUsageResponse_Volume{LogBytes: kept}
+	}
 	return resp, nil
 }
 
 // RemoveDeparted implements Nodes.
-func (*cluster) RemoveDeparted(context.Context, []int32) error { return nil }
+func (c *cluster) RemoveDeparted(_ context.Context, empty []int32) error {
+	c.departed = empty
+	return nil
+}
 
 // PendingVoterChange implements Nodes.
 func (*cluster) PendingVoterChange() string { return "" }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/controller"
@@ -32,17 +33,18 @@ func (b *Balancer) Status(ctx context.Context) (*clusterv1.BalanceStatus, error)
 
 // Problems implements problem.Source. A move that waits leaves the cluster healthy.
 func (b *Balancer) Problems() (problems []problem.Problem) {
-	if b.plan.Load() == nil {
-		return nil
+	reasons := slices.Sorted(maps.Values(b.stoppedUnverified(b.opts.Controller.Image())))
+	if b.plan.Load() != nil { // the review has those reasons too
+		reasons = b.reviewedWork.Load().GetWaiting()
 	}
-	for _, why := range b.reviewedWork.Load().GetWaiting() {
+	for _, why := range reasons {
 		problems = append(problems, problem.Problem{Kind: problem.Reassignments, Warning: true, Message: "a drain or rebalance is waiting: " + why})
 	}
 	return problems
 }
 
 func (b *Balancer) report(img *metadata.Image, now activity, p *plan, u usage) report {
-	return report{img, now, p, u, b.progress.Load().lagging, b.opts.Nodes.PendingVoterChange()}
+	return report{img, now, p, u, b.progress.Load().lagging, b.opts.Nodes.PendingVoterChange(), b.stoppedUnverified(img)}
 }
 
 // report holds what a status is derived from.
@@ -53,6 +55,7 @@ type report struct {
 	usage       usage
 	lagging     map[int32]bool
 	voterChange string
+	stopped     map[int32]string // see stoppedUnverified
 }
 
 func (r report) nodes() (nodes []*clusterv1.BalanceStatus_Node) {
@@ -123,7 +126,9 @@ func (r report) work(pending bool, match func(replicas []int32) bool) *clusterv1
 	for _, b := range r.img.Brokers() {
 		switch {
 		case !r.img.Departing(b.ID):
-		case r.usage[b.ID].volume.GetLogBytes() > 0:
+		case r.stopped[b.ID] != "":
+			w.Waiting = append(w.Waiting, r.stopped[b.ID])
+		case r.usage.hasLogs(b.ID):
 			w.Waiting = append(w.Waiting, fmt.Sprintf(
 				"node %d keeps the logs of moved replicas until it has verified their records in the object store; %s", b.ID, seeStatus))
 		default:
