@@ -105,6 +105,7 @@ func (d *disk) runExtent(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
+		d.recordStrays()
 		if ends := d.logEnds((*storage.Log).Flushed); !slices.Equal(ends, d.extent.saved) {
 			d.saveExtent(ends, false)
 		}
@@ -166,6 +167,7 @@ func (d *disk) saveExtent(ends []datadir.LogEnd, closed bool) {
 	for _, o := range x.owed {
 		e.Ends = append(e.Ends, o.LogEnd)
 	}
+	d.m.contents.Store(d.id, contents{e.Ends, d.m.lastContents(d.id).strays})
 	if err = p.reserve.Room(func() error { return datadir.SaveExtent(p.fs, p.path, d.id, e) }); err != nil {
 		x.saved = nil
 		if !x.warned {

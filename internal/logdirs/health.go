@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
@@ -113,21 +115,6 @@ func (m *Manager) Describe() (list []Status) {
 	return list
 }
 
-// NeededLogs returns the partitions, as topic:index, for which an online directory must remain even if it has no
-// replicas; see replica.Manager.NeededLogs.
-func (m *Manager) NeededLogs(path string) (partitions []string) {
-	for _, d := range m.disks() {
-		if d.logs.Err() != nil || !datadir.SamePath(d.path, path) {
-			continue
-		}
-		for _, id := range m.o.Replicas.NeededLogs(d.logs) {
-			partitions = append(partitions, fmt.Sprintf("%s:%d", id.Topic, id.Partition))
-		}
-	}
-	slices.Sort(partitions)
-	return slices.Compact(partitions)
-}
-
 // Problems implements problem.Source.
 func (m *Manager) Problems() (problems []problem.Problem) {
 	add := func(kind problem.Kind, warning bool, format string, args ...any) {
@@ -151,6 +138,11 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 		if s := m.slotAt(d.Path); m.epoch.Load() > 0 && (s == nil || s.cause() == nil) {
 			add(problem.Logs, m.Drained(d.Path), "the data directory that node %d had at %s is missing; add its disk to log.dirs, or run "+
 				"'chronik-server node replace-disk %[1]d %[2]s' to copy its replicas from other nodes", m.node, d.Path)
+		}
+		if partitions := m.unverifiedIn(d); len(partitions) > 0 {
+			add(problem.ObjectStore, true, "former replicas in the offline directory %s of node %d may have records that the object store "+
+				"has lost (%s); keep that disk, and mount it again; if it is lost, run 'chronik-server node replace-disk %[2]d %[1]s', "+
+				"or restart the node without that path in log.dirs", d.Path, m.node, metadata.Clip(strings.Join(partitions, " ")))
 		}
 	}
 	return problems

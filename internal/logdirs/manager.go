@@ -61,13 +61,14 @@ type Options struct {
 
 // Manager runs the data directories of a node. Call Recover, Start after the registration, and Close.
 type Manager struct {
-	o       Options
-	node    int32
-	timeout time.Duration // disk.stall.timeout.ms
-	set     *storage.Directories
-	primary *disk
-	slots   []*slot
-	members *members
+	o        Options
+	node     int32
+	timeout  time.Duration // disk.stall.timeout.ms
+	set      *storage.Directories
+	primary  *disk
+	slots    []*slot
+	members  *members
+	contents sync.Map // by directory ID; see needed.go
 
 	epoch   atomic.Int64  // the broker epoch; 0 before the registration
 	changed chan struct{} // capacity 1: wakes the reporter
@@ -93,6 +94,7 @@ func New(o Options) (*Manager, error) {
 	if m.members, err = loadMembers(m); err != nil {
 		return nil, err
 	}
+	m.loadContents()
 	// A node that has had only this directory may need it until the cluster supports several. It is cordoned afterward.
 	separate := p.Fresh || m.members.several() || len(o.Layout.Secondaries()) > 0
 	if err := m.primary.open(separate && !listsPath(c.LogDirs, p.Path)); err != nil {

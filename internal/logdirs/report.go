@@ -142,6 +142,10 @@ func (m *Manager) giveUpObsolete() {
 		if replaced := s != nil && m.o.Config().ReplaceDiskAuto; !replaced && len(m.replicasIn(m.members.missingAt(d.Path))) > 0 {
 			continue
 		}
+		if partitions := m.unverifiedIn(d); len(partitions) > 0 {
+			m.o.Logger.Warn("forgetting data directory whose former replicas were not verified in the object store; keep its disk if it still works",
+				"data_dir", d.Path, "partitions", partitions)
+		}
 		if err := m.members.giveUp(d.Path); err != nil {
 			m.o.Logger.Warn("cannot forget unused data directory", "data_dir", d.Path, "error", err)
 		}

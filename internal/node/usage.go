@@ -49,6 +49,9 @@ func (n *Node) diskUsage(req *clusterv1.DiskUsageRequest) (*clusterv1.DiskUsageR
 		}
 	}
 	resp.Volume.LogBytes += n.replicas.UnverifiedStrayBytes()
+	if n.dirs.HasUnverifiedOffline() {
+		resp.Volume.LogBytes++ // the size is unknown
+	}
 	for id, list := range logs {
 		slices.SortFunc(list, func(a, b log) int { return cmp.Compare(a.index, b.index) })
 		t := &clusterv1.DiskUsageResponse_Topic{Id: id[:]}

@@ -194,16 +194,20 @@ func (c *connection) pollDirDrain(ctx context.Context, d nodeDir) (*clusterv1.Ba
 
 // neededLogs returns the work that remains in a directory without replicas.
 func (c *connection) neededLogs(ctx context.Context, d nodeDir) (*clusterv1.BalanceStatus_Work, error) {
-	resp, err := client.Call(ctx, c.Kafka.Broker(int(d.Node)), &adminv1.Request{Operation: &adminv1.Request_ListNeededLogs{
-		ListNeededLogs: &adminv1.ListNeededLogsRequest{Path: d.Path},
-	}})
-	needed := resp.GetListNeededLogs().GetPartitions()
+	needed, err := c.listNeededLogs(ctx, d)
 	work := &clusterv1.BalanceStatus_Work{Partitions: int32(len(needed))}
 	if len(needed) > 0 {
 		work.Waiting = []string{"former replicas in the directory may have the last copy of records, so keep its disk until they are " +
 			"verified; see 'chronik-server cluster status': " + metadata.Clip(strings.Join(needed, " "))}
 	}
 	return work, err
+}
+
+func (c *connection) listNeededLogs(ctx context.Context, d nodeDir) ([]string, error) {
+	resp, err := client.Call(ctx, c.Kafka.Broker(int(d.Node)), &adminv1.Request{Operation: &adminv1.Request_ListNeededLogs{
+		ListNeededLogs: &adminv1.ListNeededLogsRequest{Path: d.Path},
+	}})
+	return resp.GetListNeededLogs().GetPartitions(), err
 }
 
 // awaitDirDrain shows the progress until the directory is empty. It outlasts a restart of the node.

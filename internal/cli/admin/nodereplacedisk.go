@@ -20,6 +20,7 @@ type replacedDisk struct {
 	LastCopies []string `json:"lastCopies"` // no other node can supply them, so they stay offline
 	Emptied    []string `json:"emptied"`    // they had no other replica, and restart empty
 	Found      []string `json:"found"`      // they have no other replica, but a log in another directory
+	Unverified []string `json:"unverified"` // their former replicas may have records that the object store has lost
 
 	drained, acceptLoss bool
 }
@@ -69,6 +70,9 @@ func (c *connection) confirmReplacement(ctx context.Context, f consent, r replac
 	if len(r.LastCopies) > 0 {
 		risks = append(risks, fmt.Sprintf("the old disk has the last complete copy of %s; keep it, and recover it if you can", strings.Join(r.LastCopies, " ")))
 	}
+	if len(r.Unverified) > 0 {
+		risks = append(risks, r.unverifiedRisk())
+	}
 	switch {
 	case f.yes:
 		return nil
@@ -90,13 +94,25 @@ func (c *connection) replaceDisk(ctx context.Context, d nodeDir, acceptLoss, dry
 		return replacedDisk{}, d.notAmong(dirs)
 	}
 	drained, _ := c.dirList(ctx, d.Node, drainedLogDirs) // only for a note
+	var unverified []string
+	if dirs[d.Path].Err != nil {
+		if unverified, err = c.listNeededLogs(ctx, d); err != nil {
+			return replacedDisk{}, err
+		}
+	}
 	resp, err := client.Call(ctx, c.Kafka.Broker(int(d.Node)), &adminv1.Request{Operation: &adminv1.Request_ReplaceDisk{
 		ReplaceDisk: &adminv1.ReplaceDiskRequest{Path: d.Path, ValidateOnly: dryRun, AcceptLoss: acceptLoss},
 	}})
 	r := resp.GetReplaceDisk()
 	return replacedDisk{
-		d, dryRun, r.GetReplicas(), client.NonNil(r.GetLastCopies()), client.NonNil(r.GetEmptied()), client.NonNil(r.GetFound()), drained.has(d), acceptLoss,
+		d, dryRun, r.GetReplicas(), client.NonNil(r.GetLastCopies()), client.NonNil(r.GetEmptied()), client.NonNil(r.GetFound()),
+		client.NonNil(unverified), drained.has(d), acceptLoss,
 	}, err
+}
+
+func (r replacedDisk) unverifiedRisk() string {
+	return "former replicas on the old disk may have records that the object store has lost; keep that disk if it still works: " +
+		strings.Join(r.Unverified, " ")
 }
 
 func (r replacedDisk) table(t *command.Table) {
@@ -124,6 +140,9 @@ func (r replacedDisk) table(t *command.Table) {
 		t.Line("these partitions continue with logs in other directories, which may lack records or contain deleted ones: %s", found)
 	} else if found != "" {
 		t.Line("these partitions have logs in other directories, which the node can verify only with the old disk in log.dirs: %s", found)
+	}
+	if len(r.Unverified) > 0 {
+		t.Line("%s", r.unverifiedRisk())
 	}
 	if r.drained {
 		t.Line("the directory stays drained until you run 'chronik-server node uncordon %d --dir %s'", r.Node, r.Path)

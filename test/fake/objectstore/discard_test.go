@@ -30,15 +30,19 @@ type lastCopy struct {
 func withLastCopy(t *testing.T, test func(c *lastCopy)) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		w := startWriter(t, 3, "backup.enable=false", "remote.storage.sweep.interval.ms=3600000")
-		w.CreateTopic(ledgerTopic, 1, 2, "remote.storage.enable=true", "segment.ms=10", "min.insync.replicas=1")
-		c := &lastCopy{ledger: &ledger{cluster: w.cluster}, store: w.store}
-		replicas := c.partition().Replicas
-		c.leader, c.follower = w.Node(replicas[0]), w.Node(replicas[1])
-		w.set("log.local.retention.ms", "1", c.leader.ID)
-		c.append(3)
-		c.awaitEvicted(c.leader.ID)
-		test(c)
+		test(newLastCopy(w.store, w.cluster))
 	})
+}
+
+func newLastCopy(s *store, in *cluster) *lastCopy {
+	in.CreateTopic(ledgerTopic, 1, 2, "remote.storage.enable=true", "segment.ms=10", "min.insync.replicas=1")
+	c := &lastCopy{ledger: &ledger{cluster: in}, store: s}
+	replicas := c.partition().Replicas
+	c.leader, c.follower = in.Node(replicas[0]), in.Node(replicas[1])
+	c.set("log.local.retention.ms", "1", c.leader.ID)
+	c.append(3)
+	c.awaitEvicted(c.leader.ID)
+	return c
 }
 
 // fallBehind kills the follower, and lets the leader evict later records.

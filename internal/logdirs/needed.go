@@ -1,0 +1,89 @@
+package logdirs
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+)
+
+// The log of a former replica may have the last copy of records until it is verified in the object store. That remains true
+// while its directory is offline, so the manager remembers what each secondary directory has contained.
+
+// contents is what a directory contained when it was last online. It is immutable.
+type contents struct {
+	ends   []datadir.LogEnd // of its extent
+	strays []storage.LogID  // the needed ones; a restart forgets them
+}
+
+func (m *Manager) lastContents(id metadata.ID) contents {
+	stored, _ := m.contents.Load(id)
+	c, _ := stored.(contents)
+	return c
+}
+
+// loadContents reads the extents, because a directory may be missing at startup.
+func (m *Manager) loadContents() {
+	for _, d := range m.members.all() {
+		if e, err := datadir.LoadExtent(m.primary.fs, m.primary.path, d.ID); err == nil { // checkExtent reports an error
+			m.contents.Store(d.ID, contents{ends: e.Ends})
+		}
+	}
+}
+
+// recordStrays remembers the stray logs that must be kept.
+func (d *disk) recordStrays() {
+	c := contents{ends: d.m.lastContents(d.id).ends}
+	for _, s := range d.logs.Strays() {
+		if d.m.o.Replicas.Needed(s, true) {
+			c.strays = append(c.strays, s.ID)
+		}
+	}
+	if d.logs.Err() == nil { // a failed directory lists none
+		d.m.contents.Store(d.id, c)
+	}
+}
+
+// unverifiedIn returns the tiered partitions of which missing directories have a stray log, or the log of a removed replica.
+func (m *Manager) unverifiedIn(missing ...datadir.Member) (partitions []string) {
+	img := m.o.Image()
+	add := func(topic metadata.ID, index int32, applies func(*metadata.Partition) bool) {
+		if p := img.Partition(topic, index); p != nil && !p.Tier().Empty() && p.Tier().Manifest.Cluster == img.ClusterID() && applies(p) {
+			partitions = append(partitions, fmt.Sprintf("%s:%d", img.TopicByID(topic).Name, index))
+		}
+	}
+	for _, d := range missing {
+		c := m.lastContents(d.ID)
+		for _, e := range c.ends {
+			add(e.TopicID, e.Partition, func(p *metadata.Partition) bool {
+				return !slices.Contains(p.Replicas, m.node) && p.Tier().Start < e.Offset
+			})
+		}
+		for _, s := range c.strays {
+			add(s.TopicID, s.Partition, func(*metadata.Partition) bool { return true })
+		}
+	}
+	slices.Sort(partitions)
+	return slices.Compact(partitions)
+}
+
+// HasUnverifiedOffline reports whether an offline directory may have the last copy of tiered records in a former replica.
+func (m *Manager) HasUnverifiedOffline() bool { return len(m.unverifiedIn(m.members.missing()...)) > 0 }
+
+// NeededLogs returns the partitions, as topic:index, for which a directory must remain even if it has no replicas; see
+// replica.Manager.NeededLogs.
+func (m *Manager) NeededLogs(path string) []string {
+	partitions := m.unverifiedIn(m.members.missingAt(path)...)
+	for _, d := range m.disks() {
+		if d.logs.Err() != nil || !datadir.SamePath(d.path, path) {
+			continue
+		}
+		for _, id := range m.o.Replicas.NeededLogs(d.logs) {
+			partitions = append(partitions, fmt.Sprintf("%s:%d", id.Topic, id.Partition))
+		}
+	}
+	slices.Sort(partitions)
+	return slices.Compact(partitions)
+}
