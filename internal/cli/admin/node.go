@@ -223,7 +223,7 @@ func drained(s *clusterv1.BalanceStatus, ids []int32, goal metadata.NodeState) (
 		case !slices.Contains(ids, n.GetId()) || state == metadata.NodeRemoved:
 		case !state.Drains():
 			return false, fmt.Errorf("node %d was uncordoned, which has canceled its drain", n.GetId())
-		case n.GetReplicas() > 0 || goal == metadata.NodeDecommissioning:
+		case health.HasData(n) || goal == metadata.NodeDecommissioning:
 			done = false
 		}
 	}

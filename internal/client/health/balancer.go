@@ -42,16 +42,21 @@ func Balance(ctx context.Context, cl *kgo.Client) (*clusterv1.BalanceStatus, err
 // AdminState names the state that the operator has given a node.
 func AdminState(n *clusterv1.BalanceStatus_Node) string {
 	state := metadata.NodeState(n.GetState())
-	if state == metadata.NodeDraining && n.GetReplicas() == 0 {
+	if state == metadata.NodeDraining && !HasData(n) {
 		return "drained"
 	}
 	return state.String()
 }
 
+// HasData reports whether a node has replicas, or keeps the logs of former ones until they are verified in the object store.
+func HasData(n *clusterv1.BalanceStatus_Node) bool {
+	return n.GetReplicas() > 0 || n.GetVolume().GetLogBytes() > 0
+}
+
 // Draining returns the nodes whose drain or removal is in progress.
 func Draining(s *clusterv1.BalanceStatus) (ids []int32) {
 	for _, n := range s.GetNodes() {
-		if state := metadata.NodeState(n.GetState()); state == metadata.NodeDecommissioning || state == metadata.NodeDraining && n.GetReplicas() > 0 {
+		if state := metadata.NodeState(n.GetState()); state == metadata.NodeDecommissioning || state == metadata.NodeDraining && HasData(n) {
 			ids = append(ids, n.GetId())
 		}
 	}

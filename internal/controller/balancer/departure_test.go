@@ -59,3 +59,13 @@ func TestWhenAStoppedNodeIsRemoved(t *testing.T) {
 		})
 	}
 }
+
+func TestADrainNamesTheLogsThatItsNodeKeeps(t *testing.T) {
+	onCluster(t, 3, times(1, 1, 2), func(t *testing.T, c *cluster) {
+		c.kept = map[int32]int64{3: 100}
+		c.drain(3)
+		wantLines(t, c.status().GetDrains().GetWaiting(), "node 3 keeps the logs")
+		c.kept = nil
+		wantLines(t, c.status().GetDrains().GetWaiting())
+	})
+}

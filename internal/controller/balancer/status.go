@@ -125,13 +125,13 @@ func (r report) work(pending bool, match func(replicas []int32) bool) *clusterv1
 	w.Waiting = append(w.Waiting, stalled.lines()...)
 	for _, b := range r.img.Brokers() {
 		switch {
-		case !r.img.Departing(b.ID):
+		case !r.img.NodeState(b.ID).Drains() || r.img.BrokerPartitionCount(b.ID, metadata.RoleReplica) > 0:
 		case r.stopped[b.ID] != "":
 			w.Waiting = append(w.Waiting, r.stopped[b.ID])
 		case r.usage.hasLogs(b.ID):
 			w.Waiting = append(w.Waiting, fmt.Sprintf(
 				"node %d keeps the logs of moved replicas until it has verified their records in the object store; %s", b.ID, seeStatus))
-		default:
+		case r.img.Departing(b.ID):
 			w.Waiting = append(w.Waiting, fmt.Sprintf("node %d is empty; %s", b.ID, cmp.Or(r.voterChange, "it is about to be unregistered")))
 		}
 	}
