@@ -57,7 +57,7 @@ func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, erro
 		return LeaderLog{}, storage.ErrCorrupt
 	case missed:
 		return recopy(l), nil
-	case q.End > l.Start && v.log.TieredEnd() == 0 && p.lead.unverified(q): // restartOffset covers a tiered log
+	case q.End > l.Start && v.log.TieredEnd() == 0 && p.lead.unverified(q, v.log): // restartOffset covers a tiered log
 		// The offsets that the follower has deleted may have other records here, which its claim would commit.
 		return LeaderLog{Start: l.Start, End: l.Start, OutOfRange: true}, nil
 	}
@@ -77,9 +77,11 @@ func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, erro
 // unverified reports whether nothing shows that a follower has had this log's records: it has none left to compare,
 // cannot win a clean election, and has not followed in this leader epoch. Without the last condition, a follower
 // whose retention keeps up with its copying would start over forever.
-func (l *leadership) unverified(q *FollowerFetch) bool {
+func (l *leadership) unverified(q *FollowerFetch, log history) bool {
+	// The durable start of an empty log may lag, so a missing epoch suffices unless this log's record has none either.
+	empty := q.LastEpoch < 0 && (q.Start == q.End || log.EpochAt(q.End-1) >= 0)
 	f := l.find(q.Broker)
-	return q.LastEpoch < 0 && q.Start == q.End && f != nil && f.brokerEpoch != q.BrokerEpoch &&
+	return empty && f != nil && f.brokerEpoch != q.BrokerEpoch &&
 		!slices.Contains(l.isr, q.Broker) && !slices.Contains(l.proposed, q.Broker) && !slices.Contains(l.elr, q.Broker)
 }
 

@@ -3,11 +3,13 @@ package replication
 import (
 	"fmt"
 	"slices"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -49,6 +51,32 @@ func TestAFormerLeaderCopiesTheRecordsBelowItsStart(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A fetch reports the durable start offset, which stays below the end of an empty log while the disk is full.
+func TestAnEmptyFormerLeaderCopiesBeforeItsStartIsDurable(t *testing.T) {
+	threeBrokers(t, func(t *testing.T, b *brokers) {
+		id := b.topic("orders", map[string]string{"min.insync.replicas": "1"})
+		b.acked(id, "orders", "common")
+		b.disconnectFor(1)
+		b.acked(id, "orders", "lost")
+		b.acked(id, "orders", "lost")
+		disk := b.nodes[1].disk
+		disk.Inject(vfstest.Rule{Ops: vfstest.OpCreate, Path: "recovery-point*", Err: syscall.ENOSPC})
+		if log := b.partition(1, "orders").LocalLog(); log.TrimBefore(3) == nil || log.Start() != 3 {
+			t.Fatalf("the log starts at %d, and durably at %d", log.Start(), log.DurableStart())
+		}
+
+		b.electUncleanly(id, 2)
+		want := append([]string{"common"}, b.writeBatches(2, "orders", []int{2})...)
+		b.rejoin(1)
+		time.Sleep(5 * time.Second)
+		disk.Heal()
+		b.untilInSync(id)
+		if got := b.has(1, "orders"); !slices.Equal(got, want) {
+			t.Errorf("the former leader has %q, want %q", got, want)
+		}
+	})
 }
 
 // Below the minimum ISR, the new leader accepts writes with acks=1, but its high watermark stays below them.
