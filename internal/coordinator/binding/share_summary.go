@@ -11,8 +11,12 @@ import (
 	sharev1 "github.com/chronik-stream/chronik/proto/share/v1"
 )
 
-// epochEndTimeout bounds how long a summary waits for the partition's leader.
-const epochEndTimeout = 500 * time.Millisecond
+const (
+	// epochEndTimeout bounds how long a summary waits for the partition's leader.
+	epochEndTimeout = 500 * time.Millisecond
+	// recentEpochsTimeout bounds how long a reset waits for it. Unlike a summary, the result is stored.
+	recentEpochsTimeout = 3 * time.Second
+)
 
 // Summary returns the progress of a share partition. Without state, its start offset is delivery.NoOffset.
 //
@@ -56,13 +60,16 @@ func (s *ShareState) truncateToLog(ctx context.Context, leader int32, key shares
 	return snapshot.Truncate(resp.GetEndOffset())
 }
 
-// recentEpochs returns the delivery.Snapshot.Epochs of a partition's log, or none if its leader is unavailable. A reset
-// does not depend on that leader.
+// recentEpochs returns the delivery.Snapshot.Epochs of a partition's log, or none if its leader is unavailable.
+// The reset must not fail then: the group would repeat it under the next leader, with an epoch bound that hides a lost tail.
 func (s *ShareState) recentEpochs(ctx context.Context, leader, epoch int32, key sharestate.Key) []delivery.Epoch {
-	ctx, cancel := context.WithTimeout(ctx, epochEndTimeout)
+	ctx, cancel := context.WithTimeout(ctx, recentEpochsTimeout)
 	defer cancel()
 	resp, err := s.send(ctx, leader, &shareRequest{op: sharev1.Operation_OPERATION_EPOCH_END, key: key, fence: sharestate.Fence{LeaderEpoch: epoch}})
 	if err != nil {
+		s.o.Logger.Warn("resetting share partition without its leader; an unclean election could make the group skip records",
+			"group", key.Group, "topic_id", metadata.ID(key.Topic), "partition", key.Partition, "leader", leader, "error", err,
+			"advice", "after an unclean election, reset the group again unless it has fetched meanwhile")
 		return nil
 	}
 	return decodeSnapshot(resp.GetSnapshot()).Epochs

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/replica"
 )
 
@@ -145,6 +146,21 @@ func TestLoadingTheStateOfAnotherHistory(t *testing.T) {
 			b.member("a").poll(0).wantRecords(want)
 		})
 	}
+}
+
+func TestALeaderAddsItsEpochsToAStateWithoutThem(t *testing.T) {
+	onBroker(t, func(t *testing.T, b *broker) {
+		b.publish(metadata.FeatureRecord(metadata.QueueVersion, 1))
+		b.produce(0, 4)
+		b.elect(1, 1)
+		b.produce(0, 4)
+		b.coordinator.reset(delivery.Snapshot{StartOffset: 8, EpochBound: 2})
+		b.member("a").join(0)
+		s, _, _ := b.coordinator.Read(t.Context(), sharestate.Key{}, 1)
+		if len(s.Epochs) == 0 || s.Epochs[0] != (delivery.Epoch{Epoch: 1, Start: 4}) || s.StartOffset != 8 {
+			t.Errorf("the stored state is %+v", s)
+		}
+	})
 }
 
 func TestANewMemberSeesAReset(t *testing.T) {
