@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"math"
 
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -75,28 +76,33 @@ func (p *Partition) ReadLeader(q ReadRequest) (ReadResult, error) {
 	return res, err
 }
 
-// Read returns the leader's batches like storage.Log.Read, even above the high watermark. It is for the broker's
+// Read returns the leader's batches like storage.Log.ReadVerified, even above the high watermark. It is for the broker's
 // own readers, and may wait for the disk. It returns ErrDownloading instead of waiting for the object store.
 func (p *Partition) Read(from, below int64, maxBytes int, minOne bool) (storage.Slice, error) {
 	v := p.view.Load()
 	if err := v.check(-1); err != nil {
 		return storage.Slice{}, err
 	}
-	s, err := v.log.Read(from, below, maxBytes, minOne)
-	if errors.Is(err, storage.ErrOutOfRange) && isRemote(v.log, from) {
-		s, _, err = p.readRemote(v.log, RemoteRead{From: from, Below: below, MaxBytes: maxBytes, MinOne: minOne})
+	return p.readVerified(v.log, from, below, maxBytes, minOne)
+}
+
+func (p *Partition) readVerified(log *storage.Log, from, below int64, maxBytes int, minOne bool) (storage.Slice, error) {
+	s, err := log.ReadVerified(from, below, maxBytes, minOne)
+	if errors.Is(err, storage.ErrOutOfRange) && isRemote(log, from) {
+		s, _, err = p.readRemote(log, RemoteRead{From: from, Below: below, MaxBytes: maxBytes, MinOne: minOne, Verified: true})
 	}
 	return s, err
 }
 
 // Verify replaces the records of a read from an offset with up to maxBytes of them that are intact. A read does not
-// verify recent records, but leaves that to the consumer. The caller releases r.Records, also after an error.
+// verify recent or downloaded records, but leaves that to the consumer. The caller releases r.Records, also after an
+// error, which may be ErrDownloading.
 func (p *Partition) Verify(r *ReadResult, from int64, maxBytes int) error {
 	log := p.LocalLog()
-	if log == nil || isRemote(log, from) {
-		return nil
+	if log == nil {
+		return ErrNotLeader
 	}
-	intact, err := log.ReadVerified(from, r.Records.Next, maxBytes, true)
+	intact, err := p.readVerified(log, from, r.Records.Next, maxBytes, true)
 	r.Records.Release()
 	if r.Records = intact; errors.Is(err, storage.ErrClosed) {
 		return ErrNotLeader
@@ -104,9 +110,14 @@ func (p *Partition) Verify(r *ReadResult, from int64, maxBytes int) error {
 	return err
 }
 
-// Suspect schedules a check of the batch at an offset, which a reader has found corrupt.
+// Suspect starts a check of the batches from an offset on, which a reader has found corrupt. It may wait for the disk.
 func (p *Partition) Suspect(offset int64) {
-	if log := p.LocalLog(); log != nil && !isRemote(log, offset) {
+	switch log := p.LocalLog(); {
+	case log == nil:
+	case isRemote(log, offset):
+		s, _ := p.readVerified(log, offset, log.End(), math.MaxInt32, true) // discards a corrupt cached block
+		s.Release()
+	default:
 		log.Suspect(offset)
 	}
 }

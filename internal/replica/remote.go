@@ -51,6 +51,8 @@ type RemoteRead struct {
 	From, Below       int64
 	MaxBytes          int
 	MinOne, Committed bool // as in ReadRequest
+	// Verified also verifies the cached copy. If that is corrupt, the read fails, and the next one downloads it again.
+	Verified bool
 	// Wake is called when a download for the partition ends. It must not block.
 	Wake func()
 }

@@ -118,8 +118,11 @@ func (p *partition) acquire(s *session, d demand) (acquired, error) {
 	defer layouts.Put(l)
 	if err := p.describe(l, &r, w); err != nil {
 		r.Records.Release()
-		if errors.Is(err, storage.ErrOutOfRange) {
+		switch {
+		case errors.Is(err, storage.ErrOutOfRange):
 			return acquired{retry: true}, nil
+		case errors.Is(err, replica.ErrDownloading): // the end of the download wakes the fetch
+			return acquired{}, nil
 		}
 		return acquired{}, err
 	}

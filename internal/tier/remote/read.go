@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"sort"
+	"sync"
 
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
@@ -13,6 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/tier/cache"
 	"github.com/chronik-stream/chronik/internal/tier/object"
 )
+
+var chunkBuffers = sync.Pool{New: func() any { return new([object.ChunkBytes]byte) }}
 
 // Read implements replica.Remote.
 func (r *Reader) Read(l replica.RemoteLog, q replica.RemoteRead) (storage.Slice, []record.AbortedTxn, error) {
@@ -38,9 +41,14 @@ func (h *history) read(q replica.RemoteRead) (s storage.Slice, aborted []record.
 		return s, nil, err
 	}
 	s, err = b.locate(f.Data(), q)
+	if err == nil && q.Verified {
+		err = b.verify(f.Data(), q.From, s.Off+int64(s.Len))
+	}
 	if err != nil {
 		f.Discard()
-		err = fmt.Errorf("read %s: %w", f.Data().Name(), err)
+		const msg = "discarding corrupt block of the remote read cache"
+		h.r.failures.warnings.Warn(h.r.o.Logger, msg, msg, "topic", h.log.Topic, "partition", h.log.Index, "file", f.Data().Name(), "error", err)
+		s, err = storage.Slice{}, fmt.Errorf("read %s: %w", f.Data().Name(), err)
 	}
 	if s.Len == 0 {
 		f.Release()
@@ -58,10 +66,33 @@ func (h *history) read(q replica.RemoteRead) (s storage.Slice, aborted []record.
 	return s.Borrowed(f), aborted, nil
 }
 
+// chunksFrom returns the chunk with an offset, and those that follow.
+func (b block) chunksFrom(offset int64) []object.Chunk {
+	return b.chunks[sort.Search(len(b.chunks), func(i int) bool { return b.chunks[i].End > offset }):]
+}
+
+// verify checks the block's file from the chunk with an offset to the chunk that reaches a position. That includes the
+// headers that locate has skipped.
+func (b block) verify(file io.ReaderAt, offset, end int64) error {
+	buffer := chunkBuffers.Get().(*[object.ChunkBytes]byte)
+	defer chunkBuffers.Put(buffer)
+	v := verifier{chunks: b.chunksFrom(offset)}
+	for pos := v.chunks[0].Pos - b.bytes().Pos; ; {
+		p := buffer[:min(v.chunks[0].Size-v.seen, object.ChunkBytes)]
+		if err := segment.ReadFull(file, p, pos); err != nil {
+			return err
+		}
+		pos += int64(len(p))
+		if err := v.add(p); err != nil || v.seen == 0 && pos >= end {
+			return err
+		}
+	}
+}
+
 // locate returns the range of the block's file that answers a read. It scans the headers of at most two chunks.
 func (b block) locate(file io.ReaderAt, q replica.RemoteRead) (storage.Slice, error) {
 	whole := b.bytes()
-	chunks := b.chunks[sort.Search(len(b.chunks), func(i int) bool { return b.chunks[i].End > q.From }):]
+	chunks := b.chunksFrom(q.From)
 	scan := segment.NewScanner(file, chunks[0].Pos-whole.Pos, whole.Size, segment.Headers)
 	defer scan.Close()
 	first, err := scan.Next()
@@ -70,6 +101,9 @@ func (b block) locate(file io.ReaderAt, q replica.RemoteRead) (storage.Slice, er
 	}
 	if err != nil {
 		return storage.Slice{}, err
+	}
+	if first.NextOffset() > b.offsets().End { // otherwise no read would return the batch, and none would fail
+		return storage.Slice{}, fmt.Errorf("%w: the batch at position %d ends after its block", record.ErrCorrupt, first.Pos)
 	}
 	fits := func(end, next int64) bool { return end-first.Pos <= int64(q.MaxBytes) && next <= q.Below }
 	end, next := first.End(), first.NextOffset()
