@@ -2,12 +2,14 @@ package binding
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	sharev1 "github.com/chronik-stream/chronik/proto/share/v1"
 )
 
@@ -65,10 +67,14 @@ func (s *ShareState) truncateToLog(ctx context.Context, leader int32, key shares
 func (s *ShareState) recentEpochs(ctx context.Context, leader, epoch int32, key sharestate.Key) []delivery.Epoch {
 	ctx, cancel := context.WithTimeout(ctx, recentEpochsTimeout)
 	defer cancel()
-	resp, err := s.send(ctx, leader, &shareRequest{op: sharev1.Operation_OPERATION_EPOCH_END, key: key, fence: sharestate.Fence{LeaderEpoch: epoch}})
+	req := &shareRequest{op: sharev1.Operation_OPERATION_EPOCH_END, key: key, fence: sharestate.Fence{LeaderEpoch: epoch}}
+	resp, err := s.send(ctx, leader, req)
+	for errors.Is(err, sharestate.ErrUnavailable) && clock.Sleep(ctx, 100*time.Millisecond) == nil { // it may have just restarted
+		resp, err = s.send(ctx, leader, req)
+	}
 	if err != nil {
 		s.o.Logger.Warn("resetting share partition without its leader; an unclean election could make the group skip records",
-			"group", key.Group, "topic_id", metadata.ID(key.Topic), "partition", key.Partition, "leader", leader, "error", err,
+			"group", key.Group, "topic_id", hex.EncodeToString(key.Topic[:]), "partition", key.Partition, "leader", leader, "error", err,
 			"advice", "after an unclean election, reset the group again unless it has fetched meanwhile")
 		return nil
 	}

@@ -81,6 +81,40 @@ func TestQueueAfterALostTailReturns(t *testing.T) {
 	})
 }
 
+// The leader has just restarted, so the coordinator's first request for its epochs may fail.
+func TestAResetStoresTheEpochsOfARestartedLeader(t *testing.T) {
+	testcluster.SkipShort(t)
+	withJobQueue(t, 3, func(q *jobQueue) {
+		q.move(1, 2)
+		q.must(q.set(kmsg.ConfigResourceTypeTopic, jobs, "unclean.leader.election.enable", "true"))
+		q.produceN(10)
+		q.acknowledge(10, kgo.AckAccept)
+		q.c.Nodes[1].Kill()
+		q.produceN(20)
+
+		q.c.Nodes[0].Kill()
+		q.c.Nodes[1].Start()
+		q.produceN(5)
+		q.await("reset", func() (any, error) {
+			req := kmsg.AlterShareGroupOffsetsRequest{GroupID: jobs, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
+				Topic: jobs, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 15}},
+			}}}
+			k := q.c.Client(clientHost)
+			defer k.Close()
+			resp, err := req.RequestWith(q.ctx, k)
+			if err != nil {
+				return nil, err
+			}
+			return "reset", kerr.ErrorForCode(resp.ErrorCode)
+		})
+		q.awaitStart(15)
+
+		q.c.Nodes[1].Kill()
+		q.c.Nodes[0].Start()
+		q.awaitStart(10)
+	})
+}
+
 func TestShareLocksSurviveAFollowerMove(t *testing.T) {
 	testcluster.SkipShort(t)
 	withJobQueue(t, 3, func(q *jobQueue) {
