@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/node"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 	"github.com/chronik-stream/chronik/internal/security/jaas"
 )
@@ -28,7 +29,7 @@ func withNode(t *testing.T, environ, args []string, use func(addr string)) (code
 	ready, exited := make(chan string, 1), make(chan int, 1)
 	p := &Program{Env: command.Env{Out: &out, Err: &out, Environ: environ}}
 	p.Serve = func(ctx context.Context, cfg *config.Config, logger *slog.Logger, _ Events) error {
-		return node.Run(ctx, cfg, node.Env{Logger: logger, Registry: prometheus.NewRegistry(), Ready: func(n *node.Node) {
+		return node.Run(ctx, cfg, node.Env{FS: unmeteredDisk{}, Logger: logger, Registry: prometheus.NewRegistry(), Ready: func(n *node.Node) {
 			l := n.Image().Broker(cfg.NodeID).Listeners[0]
 			ready <- net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
 		}})
@@ -43,6 +44,11 @@ func withNode(t *testing.T, environ, args []string, use func(addr string)) (code
 	}
 	return code, out.String()
 }
+
+// unmeteredDisk hides the size of the disk, so that a node accepts writes and moves however full the machine is.
+type unmeteredDisk struct{ vfs.OS }
+
+func (unmeteredDisk) Usage(string) (total, free uint64, err error) { return 0, 0, nil }
 
 func TestKafkaVariablesAreObeyedOrNamed(t *testing.T) {
 	s := &secured{t: t, dir: t.TempDir()}

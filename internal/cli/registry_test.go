@@ -45,6 +45,7 @@ func startRegistry(ts *testscript.TestScript, _ bool, args []string) {
 	go func() {
 		defer close(exited)
 		err = node.Run(ctx, cfg, node.Env{
+			FS:     unmeteredDisk{},
 			Logger: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(), Ready: func(n *node.Node) { ready <- n },
 		})
 	}()

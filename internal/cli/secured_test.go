@@ -69,7 +69,7 @@ func (s *secured) start(pairs ...string) {
 	ready, ended := make(chan *node.Node, 1), make(chan error, 1)
 	s.metrics = prometheus.NewRegistry()
 	go func() {
-		ended <- node.Run(ctx, cfg, node.Env{Registry: s.metrics, Logger: s.logger, Ready: func(n *node.Node) { ready <- n }})
+		ended <- node.Run(ctx, cfg, node.Env{FS: unmeteredDisk{}, Registry: s.metrics, Logger: s.logger, Ready: func(n *node.Node) { ready <- n }})
 	}()
 	s.t.Cleanup(func() {
 		stop()
