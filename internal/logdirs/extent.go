@@ -15,6 +15,7 @@ import (
 // detect that: the node has not restarted, or its metadata directory shows a clean shutdown. An outdated log would then
 // lead and truncate the other replicas. So the disk gets a rising sequence number, and the metadata directory then
 // records that number and the ends of the disk's logs. The current disk never has a lower number, unless it has failed.
+// The disk also stores the last number that the metadata directory has recorded, which reveals an older copy of that one.
 
 // extentInterval is how often the extent of a disk is saved while its logs change. After a crash, a copy that is more
 // recent than the last save passes for the current disk.
@@ -25,6 +26,7 @@ const extentInterval = 10 * time.Second
 type extent struct {
 	stamped int64            // the sequence number on the disk
 	issued  int64            // the highest one that any copy of the disk may have
+	peer    int64            // the last one that the metadata directory has recorded
 	saved   []datadir.LogEnd // the ends in the last save, without sequence numbers
 	warned  bool
 	// owed has the earlier entries of the logs that the recovery found missing or unusable. They still apply to the next
@@ -49,26 +51,36 @@ func byLog(ends []datadir.LogEnd) map[storage.MoveID]datadir.LogEnd {
 	return found
 }
 
+// loadExtents reads the extents in the metadata directory and on the disk. It rejects a metadata directory that is an
+// older copy: its logs would lead without their last records, and its metadata may disown the disk's current logs.
+func (d *disk) loadExtents() (recorded, own datadir.Extent, err error) {
+	p := d.m.primary
+	if recorded, err = datadir.LoadExtent(p.fs, p.path, d.id); err == nil {
+		own, err = datadir.LoadExtent(d.fs, d.path, d.id)
+	}
+	if err == nil && recorded.Sequence > 0 && recorded.Sequence < own.Peer {
+		err = fmt.Errorf("%w: %s was in use later than %s; mount the current disk, restore all directories from one backup, or replace "+
+			"the metadata disk. To use this copy and lose its later records and, on a single node, later topics and moved partitions, delete %s",
+			errOlderMetadata, d.path, p.path, datadir.ExtentPath(p.path, d.id))
+	}
+	return recorded, own, err
+}
+
 // checkExtent marks the recovered logs that lack records as incomplete, and gives the disk a new sequence number.
-func (d *disk) checkExtent() error {
-	recorded, err := datadir.LoadExtent(d.m.primary.fs, d.m.primary.path, d.id)
-	if err != nil {
-		return err
-	}
-	own, err := datadir.LoadExtent(d.fs, d.path, d.id)
-	if err != nil {
-		return err
-	}
+func (d *disk) checkExtent(recorded, own datadir.Extent) error {
 	x := &d.extent
-	x.stamped, x.issued = own.Sequence, max(own.Sequence, recorded.Sequence)
+	x.stamped, x.issued, x.peer = own.Sequence, max(own.Sequence, recorded.Sequence), recorded.Sequence
 	ends, accepted := byLog(recorded.Ends), byLog(own.Ends)
+	if own.Sequence < recorded.Peer { // the logs have served since those losses were accepted
+		clear(accepted)
+	}
 	for _, l := range d.logs.Logs() {
 		id := l.ID().MoveID()
 		want, listed := ends[id]
 		if delete(ends, id); !listed {
-			want = datadir.LogEnd{TopicID: id.TopicID, Partition: id.Partition, Sequence: recorded.Sequence, Exact: recorded.Closed}
+			want = datadir.LogEnd{TopicID: id.TopicID, Partition: id.Partition, Epoch: -1, Sequence: required(recorded), Exact: recorded.Closed}
 		}
-		complete := want.Exact && max(l.End(), accepted[id].Offset) >= want.Offset
+		complete := want.Exact && (reaches(l, want) || accepted[id].Offset >= want.Offset)
 		if older := own.Sequence > 0 && own.Sequence < want.Sequence; older && !complete && l.Err() == nil {
 			if err := markOlder(l, want); err != nil {
 				return err
@@ -87,12 +99,33 @@ func (d *disk) checkExtent() error {
 	return nil
 }
 
+// required returns the sequence number below which a disk is judged by its logs. That includes a failed disk that has
+// missed its last number.
+func required(recorded datadir.Extent) int64 {
+	if recorded.Closed {
+		return recorded.Sequence
+	}
+	return recorded.Peer
+}
+
+// reaches reports whether a log has the last record of an end. A copy from before a truncation or an accepted loss
+// may have another record at that offset.
+func reaches(l *storage.Log, want datadir.LogEnd) bool {
+	epoch := l.EpochAt(want.Offset - 1)
+	return l.End() >= want.Offset && (epoch == want.Epoch || epoch < 0 || want.Epoch < 0)
+}
+
 func markOlder(l *storage.Log, want datadir.LogEnd) error {
 	reason := fmt.Sprintf("its disk is an older copy, and may lack the offsets from %d on", l.End())
-	if want.Exact {
+	lost := storage.MissingTail{End: want.Offset, Open: !want.Exact}
+	switch {
+	case want.Exact && l.End() >= want.Offset:
+		reason = fmt.Sprintf("its disk is an older copy with a different record at offset %d, so it lacks records that were written later", want.Offset-1)
+		lost.Open = true
+	case want.Exact:
 		reason = fmt.Sprintf("its disk returned without offsets %d to %d, so it is probably an older copy", l.End(), want.Offset-1)
 	}
-	return l.MarkIncomplete(reason, storage.MissingTail{End: want.Offset, Open: !want.Exact})
+	return l.MarkIncomplete(reason, lost)
 }
 
 // runExtent saves the extent whenever the logs have changed, until ctx ends.
@@ -127,7 +160,7 @@ func (d *disk) logEnds(end func(*storage.Log) int64) (ends []datadir.LogEnd) {
 		if id := l.ID().MoveID(); !unusable[l] {
 			serving[id] = true
 			if offset := end(l); offset > 0 {
-				ends = append(ends, datadir.LogEnd{TopicID: id.TopicID, Partition: id.Partition, Offset: offset})
+				ends = append(ends, datadir.LogEnd{TopicID: id.TopicID, Partition: id.Partition, Offset: offset, Epoch: l.EpochAt(offset - 1)})
 			}
 		}
 	}
@@ -152,23 +185,23 @@ func (d *disk) mayHold(e datadir.LogEnd) bool {
 func (d *disk) saveExtent(ends []datadir.LogEnd, closed bool) {
 	x, p := &d.extent, d.m.primary
 	x.issued++
-	err := d.reserve.Room(func() error { return datadir.SaveExtent(d.fs, d.path, d.id, datadir.Extent{Sequence: x.issued}) })
+	stamp := datadir.Extent{Sequence: x.issued, Peer: x.peer}
+	err := d.reserve.Room(func() error { return datadir.SaveExtent(d.fs, d.path, d.id, stamp) })
 	if err == nil {
 		x.stamped, x.saved = x.issued, ends
 	}
-	e := datadir.Extent{Sequence: x.stamped, Closed: closed}
-	if closed { // a disk that lacks the last number is judged by its logs
-		e.Sequence = x.issued
-	}
+	e := datadir.Extent{Sequence: x.issued, Peer: x.stamped, Closed: closed}
 	for _, end := range ends {
-		end.Sequence, end.Exact = e.Sequence, closed
+		end.Sequence, end.Exact = required(e), closed
 		e.Ends = append(e.Ends, end)
 	}
 	for _, o := range x.owed {
 		e.Ends = append(e.Ends, o.LogEnd)
 	}
 	d.m.contents.Store(d.id, contents{e.Ends, d.m.lastContents(d.id).strays})
-	if err = p.reserve.Room(func() error { return datadir.SaveExtent(p.fs, p.path, d.id, e) }); err != nil {
+	if err = p.reserve.Room(func() error { return datadir.SaveExtent(p.fs, p.path, d.id, e) }); err == nil {
+		x.peer = e.Sequence
+	} else {
 		x.saved = nil
 		if !x.warned {
 			d.m.o.Logger.Warn("cannot record the state of data directory; an older copy of it may go unnoticed", "data_dir", d.path, "error", err)

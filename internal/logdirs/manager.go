@@ -139,7 +139,7 @@ func (m *Manager) Recover(ctx context.Context) error {
 		// A new node needs one directory whatever the feature level. The others wait for Start.
 		first := i == 0 && m.primary.logs.MetadataOnly() && !m.members.several()
 		opening.Go(func() {
-			if err := s.open(ctx, first); errors.Is(err, vfs.ErrLocked) || errors.Is(err, errForeign) {
+			if err := s.open(ctx, first); errors.Is(err, vfs.ErrLocked) || errors.Is(err, errForeign) || errors.Is(err, errOlderMetadata) {
 				errs[i+1] = err
 			}
 		})

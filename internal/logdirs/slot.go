@@ -30,6 +30,8 @@ var (
 	errNoLevel   = errors.New("the directory is new, and the cluster does not support several directories yet")
 	errNotOpened = errors.New("the directory has not been opened yet")
 	errStalled   = errors.New("the disk has still not completed an earlier call")
+
+	errOlderMetadata = errors.New("the metadata directory is an older copy")
 )
 
 // slot is a path in log.dirs other than that of the metadata directory. After Start, only its keep goroutine opens
@@ -351,6 +353,10 @@ func (s *slot) mountPoint(d *disk) string {
 // recover opens the logs of a claimed directory.
 func (s *slot) recover(ctx context.Context, d *disk) error {
 	m, epoch := s.m, s.m.epoch.Load()
+	recorded, own, err := d.loadExtents()
+	if err != nil {
+		return err
+	}
 	d.reserve = datadir.OpenReserve(d.fs, s.path, m.o.Storage.Logger)
 	registration, err := datadir.LoadRegistration(d.fs, s.path)
 	if err != nil {
@@ -370,7 +376,7 @@ func (s *slot) recover(ctx context.Context, d *disk) error {
 	d.check(true)
 	d.startWatching()
 	if err = d.logs.Recover(ctx); err == nil {
-		err = d.checkExtent()
+		err = d.checkExtent(recorded, own)
 	}
 	if err == nil && epoch > 0 {
 		d.noteEpoch(epoch)
@@ -394,7 +400,7 @@ func (s *slot) advice() string {
 	switch cause := s.cause(); {
 	case errors.Is(cause, errNoLevel):
 		return "upgrade all nodes, then run 'chronik-server cluster upgrade'"
-	case errors.Is(cause, errForeign):
+	case errors.Is(cause, errForeign), errors.Is(cause, errOlderMetadata):
 		return "mount the right disk"
 	case errors.Is(cause, datadir.ErrIdentity) && len(s.m.members.missingAt(s.path)) == 0:
 		return "a new directory must be empty; if you have moved logs into it, move them back while the node is stopped"

@@ -206,7 +206,7 @@ func (d *CorruptLog) Repair(fsys vfs.FS, dir string) error {
 			}
 		}
 	}
-	if err := datadir.AcceptLoss(fsys, dir, datadir.LogEnd{TopicID: d.ID.TopicID, Partition: d.ID.Partition, Offset: d.Lost}); err != nil {
+	if err := datadir.AcceptLoss(fsys, dir, datadir.LogEnd{TopicID: d.ID.TopicID, Partition: d.ID.Partition, Offset: d.Lost, Epoch: -1}); err != nil {
 		return err
 	}
 	if err := d.forgetFlushed(fsys, dir); err != nil {

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	extentTitle  = "version=1\nsequence=%d\nclosed=%t\n"
-	logEndFormat = "%s %d %d %d %t\n"
+	extentTitle  = "version=1\nsequence=%d\npeer=%d\nclosed=%t\n"
+	logEndFormat = "%s %d %d %d %d %t\n"
 )
 
 // Extent is what the metadata directory knows of the content of a secondary directory. It reveals a disk that was
@@ -21,7 +21,8 @@ const (
 // the ends of the logs whose losses were accepted.
 type Extent struct {
 	Sequence int64
-	Closed   bool // the directory has not been in service since, so logs that Ends lacks are empty
+	Peer     int64 // the last sequence number that the other of the two directories is known to have stored
+	Closed   bool  // the directory has not been in service since, so logs that Ends lacks are empty
 	Ends     []LogEnd
 }
 
@@ -30,17 +31,19 @@ type LogEnd struct {
 	TopicID   [16]byte
 	Partition int32
 	Offset    int64
+	Epoch     int32 // the leader epoch of the offset before it; -1 if unknown
 	Sequence  int64 // a disk with a lower sequence number may lack records of the log
 	Exact     bool  // the log had no later records
 }
 
-func extentPath(dir string, id [16]byte) string {
+// ExtentPath returns the file in dir with the extent of the directory with an ID.
+func ExtentPath(dir string, id [16]byte) string {
 	return filepath.Join(dir, MembersName+"."+hex.EncodeToString(id[:]))
 }
 
 // LoadExtent reads the extent of the directory with an ID. A corrupt file counts as missing, and the result is then zero.
 func LoadExtent(fsys vfs.FS, dir string, id [16]byte) (e Extent, err error) {
-	p, err := vfs.ReadFile(fsys, extentPath(dir, id))
+	p, err := vfs.ReadFile(fsys, ExtentPath(dir, id))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return e, fmt.Errorf("read the log ends of the data directory: %w", err)
 	}
@@ -49,28 +52,28 @@ func LoadExtent(fsys vfs.FS, dir string, id [16]byte) (e Extent, err error) {
 		return e, nil
 	}
 	body := strings.NewReader(string(p[:end]))
-	_, err = fmt.Fscanf(body, extentTitle, &e.Sequence, &e.Closed)
+	_, err = fmt.Fscanf(body, extentTitle, &e.Sequence, &e.Peer, &e.Closed)
 	for err == nil && body.Len() > 0 {
 		var l LogEnd
 		var topic string
-		if _, err = fmt.Fscanf(body, logEndFormat, &topic, &l.Partition, &l.Offset, &l.Sequence, &l.Exact); err == nil {
+		if _, err = fmt.Fscanf(body, logEndFormat, &topic, &l.Partition, &l.Offset, &l.Epoch, &l.Sequence, &l.Exact); err == nil {
 			l.TopicID, err = decodeID(topic)
 		}
 		e.Ends = append(e.Ends, l)
 	}
 	if err != nil {
-		return Extent{}, fmt.Errorf("read %s: %w", extentPath(dir, id), err)
+		return Extent{}, fmt.Errorf("read %s: %w", ExtentPath(dir, id), err)
 	}
 	return e, nil
 }
 
 // SaveExtent durably writes the extent of the directory with an ID.
 func SaveExtent(fsys vfs.FS, dir string, id [16]byte, e Extent) error {
-	p := fmt.Appendf(nil, extentTitle, e.Sequence, e.Closed)
+	p := fmt.Appendf(nil, extentTitle, e.Sequence, e.Peer, e.Closed)
 	for _, l := range e.Ends {
-		p = fmt.Appendf(p, logEndFormat, encodeID(l.TopicID), l.Partition, l.Offset, l.Sequence, l.Exact)
+		p = fmt.Appendf(p, logEndFormat, encodeID(l.TopicID), l.Partition, l.Offset, l.Epoch, l.Sequence, l.Exact)
 	}
-	return vfs.ReplaceFileDurable(fsys, extentPath(dir, id), append(p, checksumLine(p)...))
+	return vfs.ReplaceFileDurable(fsys, ExtentPath(dir, id), append(p, checksumLine(p)...))
 }
 
 // AcceptLoss durably records in a secondary directory that the operator has abandoned a log's missing records below an

@@ -6,11 +6,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/raftstore"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // This file changes and copies the disks of nodes.
@@ -37,8 +39,17 @@ func (n *Node) Snapshot() *vfstest.Mem { return n.disk.CrashClone(n.c.o.Rand) }
 const metadataLog = "/data/__raft_metadata-0"
 
 // Restore puts a snapshot in the place of the data directory of a node that does not run. The metadata log stays as it is.
+// Like an operator who accepts the older copy, it deletes the extents of the node's other directories.
 func (n *Node) Restore(snapshot *vfstest.Mem) {
-	err := snapshot.RemoveAll(metadataLog)
+	files, err := snapshot.ReadDir(dataDir)
+	for _, f := range files {
+		if strings.HasPrefix(f.Name, datadir.MembersName+".") {
+			err = errors.Join(err, snapshot.Remove(dataDir+"/"+f.Name), snapshot.SyncDir(dataDir))
+		}
+	}
+	if err == nil {
+		err = snapshot.RemoveAll(metadataLog)
+	}
 	if err == nil {
 		err = copyDir(snapshot, n.disk, metadataLog)
 	}

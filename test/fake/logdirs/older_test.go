@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
@@ -158,6 +159,71 @@ func TestAcceptTheLossOfAnOlderCopy(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Both copies reach the recorded end, by other records or by the accepted loss, but lack the record written last.
+func TestACopyFromBeforeTheWritesAfterAnAcceptedLoss(t *testing.T) {
+	for name, end := range map[string]int64{"longer": 5, "repaired": 2} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c, n := onDisk1(t)
+				longer, old := n.Drive(disk1), n.Drive(disk1).Snapshot()
+				c.write(3, 1)
+				c.Must(n.Stop())
+				old.Mount(disk1)
+				c.StartNodes(n)
+				c.Must(n.Stop())
+				c.acceptLoss(old)
+				returning := map[string]*testcluster.Drive{"longer": longer, "repaired": old.Snapshot()}[name]
+				c.StartNodes(n)
+				c.awaitEnd(n, 2)
+				c.Reconnect()
+				c.write(1, 1)
+				c.Must(n.Stop())
+				returning.Mount(disk1)
+				c.StartNodes(n)
+				c.Must(n.Stop())
+				if x := c.acceptLoss(returning); !strings.Contains(x.Reason.Error(), "older copy") {
+					t.Errorf("the log is offline because %v", x.Reason)
+				}
+				c.StartNodes(n)
+				c.awaitEnd(n, end)
+			})
+		})
+	}
+}
+
+func TestAnOlderCopyOfTheMetadataDirectoryIsRejected(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		c.Must(n.Stop())
+		older := n.Backup()
+		c.StartAll()
+		c.Reconnect()
+		c.Must(c.move(n, disk2, 0))
+		c.awaitMoved(n, disk2, 0)
+		c.write(1, 1)
+		c.Must(n.Stop())
+		current := n.Backup()
+		older()
+		n.Start()
+		c.awaitExit(n, "the metadata directory is an older copy")
+		current()
+		c.StartAll()
+		c.verify()
+
+		c.Must(n.Stop())
+		accepted := n.Backup()
+		c.StartAll()
+		dirs := n.Node().Replicas().Directories().All()
+		c.Must(n.Stop())
+		accepted()
+		for _, d := range dirs[1:] {
+			c.Must(n.Files().Remove(datadir.ExtentPath(disk0, d.ID())))
+		}
+		c.StartAll()
+		c.verify()
+	})
 }
 
 func TestTheCurrentDiskIsNoOlderCopy(t *testing.T) {
