@@ -29,8 +29,8 @@ type imports struct {
 
 func newImports(d *Directory) imports {
 	return imports{ends: newOffsetFile(d, importedEndsName, func(l *Log) int64 {
-		if l.hasImported() || l.importedEnd > 0 && l.Err() != nil {
-			return l.importedEnd
+		if l.hasImported() || l.ImportedEnd() > 0 && l.Err() != nil {
+			return l.ImportedEnd()
 		}
 		return -1
 	})}
@@ -57,14 +57,14 @@ func (m *imports) load() (err error) {
 
 // ImportedEnd returns the offset below which Kafka may have written the records. It is 0 or negative if no
 // import is recorded for the log. It does not change when the imported records are deleted or truncated.
-func (l *Log) ImportedEnd() int64 { return l.importedEnd }
+func (l *Log) ImportedEnd() int64 { return l.importedEnd.Load() }
 
 // ImportedTransaction returns a producer's open transaction if it starts below ImportedEnd, and otherwise nil.
 // It also returns the offset of the producer's last marker, or -1 if that is unknown.
 func (l *Log) ImportedTransaction(producerID int64) (open *producers.Unmarked, marker int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.producers.UnmarkedBelow(producerID, l.importedEnd)
+	return l.mu.producers.UnmarkedBelow(producerID, l.ImportedEnd())
 }
 
 // ImportedSize returns the bytes of the segments that start below ImportedEnd.
@@ -89,9 +89,9 @@ func (d *Directory) KeepsOriginals() bool {
 	return found || err != nil
 }
 
-func (l *Log) hasImported() bool { return l.importedEnd > 0 && (*l.segments.Load())[0].imported() }
+func (l *Log) hasImported() bool { return l.ImportedEnd() > 0 && (*l.segments.Load())[0].imported() }
 
-func (s *logSegment) imported() bool { return s.base < s.log.importedEnd }
+func (s *logSegment) imported() bool { return s.base < s.log.ImportedEnd() }
 
 // shared reports whether the segment's file may be a hard link to one of Kafka's original files.
 func (s *logSegment) shared() bool {

@@ -63,7 +63,7 @@ type Log struct {
 		limit     atomic.Pointer[func() int64]
 	}
 
-	importedEnd int64 // Kafka may have written the segments below it; see imported.go
+	importedEnd atomic.Int64 // Kafka may have written the segments below it; see imported.go
 
 	health struct {
 		failure      atomic.Pointer[FailedError]

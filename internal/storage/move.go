@@ -155,7 +155,7 @@ func (m *Move) install(old *Log) (*Log, error) {
 		return nil, ErrExists
 	}
 	l := newLog(d, id, filepath.Join(d.path, id.String()), old.Options())
-	l.importedEnd = old.importedEnd
+	l.importedEnd.Store(old.ImportedEnd())
 	l.cleaning.point.Store(old.cleaning.point.Load())
 	l.cleaning.reach.Store(old.cleaning.reach.Load())
 	l.cleaning.holes.Store(old.cleaning.holes.Load())
@@ -215,8 +215,8 @@ func (m *Move) takeName(l *Log) error {
 }
 
 // HandOver accepts a log of another directory as the one that is missing here, after an operator has moved its files.
-// The log's start offset and its newest records may be only in this directory's files. HandOver applies the offset, and
-// returns an error if records are missing.
+// The log's start offset, its imported end and its newest records may be only in this directory's files. HandOver applies
+// the offsets, and returns an error if records are missing.
 func (d *Directory) HandOver(l *Log) error {
 	e := d.loaded.line(l.id)
 	if e.id != l.id {
@@ -226,6 +226,12 @@ func (d *Directory) HandOver(l *Log) error {
 		return fmt.Errorf("it ends at offset %d instead of %d; stop the node, and move the log's files back to %s", l.End(), end, d.path)
 	}
 	if err := l.TrimBefore(min(e.start, l.End())); err != nil {
+		return err
+	}
+	if end := d.imports.ends.stored(l.id.String()); end > l.ImportedEnd() {
+		l.importedEnd.Store(end)
+	}
+	if err := l.dir.imports.ends.save(); err != nil {
 		return err
 	}
 	d.ForgetMissing(l.id)

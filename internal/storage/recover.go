@@ -187,7 +187,7 @@ func (d *Directory) recoverLog(name string, replayed map[wal.Key]*replayedLog, p
 	l := newLog(d, LogID{Topic: topic, Partition: partition}, filepath.Join(d.path, name), d.defaults)
 	l.cleaning.point.Store(d.cleaner.points.stored(name))
 	l.cleaning.holes.Store(l.cleaning.point.Load() >= 0)
-	l.importedEnd = d.imports.ends.stored(name)
+	l.importedEnd.Store(d.imports.ends.stored(name))
 	r := &recovery{log: l}
 	if d.loaded != nil {
 		r.entry, r.known = d.loaded.entries[name]

@@ -37,7 +37,7 @@ func (d *Directory) Reopen(old *Log) *Log {
 	l.cleaning.point.Store(old.cleaning.point.Load())
 	l.cleaning.reach.Store(old.cleaning.reach.Load())
 	l.cleaning.holes.Store(old.cleaning.holes.Load())
-	l.importedEnd = d.imports.ends.stored(l.id.String())
+	l.importedEnd.Store(d.imports.ends.stored(l.id.String()))
 	d.flushed.passOn(old, l)
 	r := &recovery{log: l, entry: old.checkpointEntry(), known: true, sameBoot: true, flushed: old.Flushed()}
 	if old.Restored() {

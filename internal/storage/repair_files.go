@@ -44,7 +44,7 @@ func (d *Directory) openFiles(path string, e checkpointEntry, cleanPoint int64) 
 	l.health.closed.Store(true)
 	l.recovered.unopened = &e
 	l.cleaning.point.Store(cleanPoint)
-	l.importedEnd = d.imports.ends.stored(e.id.String())
+	l.importedEnd.Store(d.imports.ends.stored(e.id.String()))
 	l.offsets.start.Store(e.start)
 	l.offsets.end.Store(segment.NoEnd)
 	r, all := &recovery{log: l}, make([]*logSegment, len(files))

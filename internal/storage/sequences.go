@@ -14,7 +14,7 @@ const maxGapSearch = 1000
 // checkProducerLocked is producers.State.Check, with an allowance for batches that compaction has removed.
 func (l *Log) checkProducerLocked(a *Append) (producers.Duplicate, bool, error) {
 	state := l.ownProducersLocked()
-	a.Rules.ImportedEnd = l.importedEnd
+	a.Rules.ImportedEnd = l.ImportedEnd()
 	if own := l.mu.ownEpoch; own > 0 {
 		_, a.Rules.MirroredEnd = l.EpochEnd(own - 1)
 	}

@@ -564,7 +564,7 @@ func (l *Log) restoreProducers(cut *truncation) error {
 	l.mu.Lock()
 	// Kafka's snapshots lack the offsets of markers, so LastOffset may be too low for imported batches.
 	// Removing any of those batches therefore forces a rebuild.
-	unchanged := max(l.mu.producers.LastOffset(), l.importedEnd-1) < cut.offset && !cut.fresh
+	unchanged := max(l.mu.producers.LastOffset(), l.ImportedEnd()-1) < cut.offset && !cut.fresh
 	if l.mu.checkpoint.noProducers > cut.offset {
 		l.mu.checkpoint.noProducers = (*l.segments.Load())[0].base
 	}
