@@ -31,17 +31,21 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 	}
 	result := &adminv1.ReplaceDiskResponse{Replicas: int32(len(affected))}
 	discards := &clusterv1.AssignDirectories{BrokerId: m.node, BrokerEpoch: m.epoch.Load()}
-	othersMissing := len(m.members.missing()) > len(missing)
+	others := slices.DeleteFunc(m.members.missing(), func(d datadir.Member) bool { return indexOf(missing, d.ID) >= 0 })
 	for _, r := range affected {
 		directory, _ := r.state.Directory(m.node)
-		mayReturn := directory == metadata.ImportedDirectory && othersMissing
+		mayReturn := directory == metadata.ImportedDirectory && len(others) > 0
 		name, log := fmt.Sprintf("%s:%d", r.topic.Name, r.state.Index), m.set.Log(r.topic.Name, r.state.Index)
 		found := len(r.state.Replicas) == 1 && log != nil && log.ID().TopicID == r.topic.ID // probably moved there by hand
 		if found {
 			result.Found = append(result.Found, name)
 		}
 		switch {
-		case req.GetAcceptLoss() && len(r.state.Replicas) == 1 && !mayReturn:
+		case req.GetAcceptLoss() && len(r.state.Replicas) == 1:
+			if mayReturn {
+				return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot abandon %s: it may be in %s, which is offline too; "+
+					"mount that disk, or first run 'chronik-server node replace-disk %d %[2]s'", name, others[0].Path, m.node)
+			}
 			if !found {
 				result.Emptied = append(result.Emptied, name)
 			}
@@ -49,6 +53,8 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 				&clusterv1.AssignDirectories_Assignment{TopicId: r.topic.ID[:], Partition: r.state.Index, Discard: true})
 		case r.state.LastCopy(m.node):
 			result.LastCopies = append(result.LastCopies, name)
+		case mayReturn:
+			result.Replicas-- // it is not copied while another directory may have it
 		}
 	}
 	slices.Sort(result.LastCopies)
@@ -63,15 +69,16 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 	if req.GetValidateOnly() {
 		return result, nil
 	}
+	if len(discards.Assignments) > 0 { // first, or the replicas would report their logs as missing
+		if _, err := m.o.Submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AssignDirectories{AssignDirectories: discards}}); err != nil {
+			return nil, err
+		}
+	}
 	if err := m.members.giveUp(path); err != nil {
 		return nil, err
 	}
 	chans.Signal(m.changed)
-	if len(discards.Assignments) == 0 {
-		return result, nil
-	}
-	_, err := m.o.Submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AssignDirectories{AssignDirectories: discards}})
-	return result, err
+	return result, nil
 }
 
 func (s *slot) requestReplacement(ctx context.Context, validateOnly bool) error {

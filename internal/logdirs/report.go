@@ -139,7 +139,7 @@ func (m *Manager) giveUpObsolete() {
 		if s != nil && !s.serves() {
 			continue
 		}
-		if replaced := s != nil && m.o.Config().ReplaceDiskAuto; !replaced && len(m.replicasIn(m.members.missingAt(d.Path))) > 0 {
+		if replaced := s != nil && m.o.Config().ReplaceDiskAuto; !replaced && m.mayHaveReplicas(d.Path) {
 			continue
 		}
 		if partitions := m.unverifiedIn(d); len(partitions) > 0 {
@@ -150,6 +150,11 @@ func (m *Manager) giveUpObsolete() {
 			m.o.Logger.Warn("cannot forget unused data directory", "data_dir", d.Path, "error", err)
 		}
 	}
+}
+
+// mayHaveReplicas reports whether the missing directories of a path have replicas, or may have imported ones.
+func (m *Manager) mayHaveReplicas(path string) bool {
+	return len(m.replicasIn(m.members.missingAt(path))) > 0 || !m.Drained(path) && len(m.unlocated()) > 0
 }
 
 func (m *Manager) slotAt(path string) *slot {

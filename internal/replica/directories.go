@@ -107,6 +107,17 @@ func (m *Manager) locate(p *Partition) bool {
 	return true
 }
 
+// forgetAbandoned clears the failure of a sole replica whose loss the operator has accepted. It stands in for locate
+// on a broker with one directory, which may have had another one earlier.
+func (p *Partition) forgetAbandoned() {
+	p.mu.Lock()
+	abandoned := created(p.strandedIn) && !created(p.want.directory) && len(p.want.state.Replicas) == 1
+	p.mu.Unlock()
+	if abandoned {
+		p.setStranded(metadata.ID{}, nil)
+	}
+}
+
 // awaitsDirectory reports whether a partition's log is in an offline directory, or may be.
 func (m *Manager) awaitsDirectory(p *Partition, w *want) bool {
 	offline := m.dirs.Offline()

@@ -130,8 +130,7 @@ func (m *Manager) scanISRs(keep bool) {
 	n, slow := new(Notifications), m.opts.Slow()
 	for _, p := range m.all() {
 		p.mu.Lock()
-		// With several directories, a sole replica may be recovering from the loss of its disk, and must end that.
-		if v := p.view.Load(); p.lead != nil && (len(p.lead.followers) > 0 || p.lead.recovering && m.dirs.Several()) && v.err == nil {
+		if v := p.view.Load(); p.lead != nil && (len(p.lead.followers) > 0 || p.endsRecoveryLocked()) && v.err == nil {
 			moment := p.momentLocked(v)
 			moment.slow = slow
 			p.lead.noteEarly(&moment)
@@ -142,6 +141,13 @@ func (m *Manager) scanISRs(keep bool) {
 		p.mu.Unlock()
 	}
 	n.Send()
+}
+
+// endsRecoveryLocked reports whether the leader of a partition with one replica must end its recovery, for example from
+// the loss of its disk. Only the scan can do that, because the leader receives no fetches.
+func (p *Partition) endsRecoveryLocked() bool {
+	m := p.manager
+	return p.lead.recovering && m.img.Load().Replicates() && (m.dirs.Several() || p.want.state.Tier().Empty())
 }
 
 // minISR returns the effective min.insync.replicas of a partition whose topic has the settings c. From

@@ -120,6 +120,11 @@ func (m *Manager) lost(p *Partition, w *want) error {
 	if len(w.state.Replicas) > 1 {
 		m.opts.Logger.Error("partition log is missing; another replica takes over while the log is copied again", attrs...)
 	} else {
+		if m.dirs.Online(w.directory) == nil {
+			p.mu.Lock()
+			p.strandedIn = w.directory
+			p.mu.Unlock()
+		}
 		name := fmt.Sprintf("%s:%d", p.Topic, p.Index)
 		advice := fmt.Sprintf("restore the log's files and restart this node; the log is not recreated, because an empty log would hide the loss. "+
 			"To accept the loss, stop this node and run 'chronik-server partition move %s --from %d', then "+

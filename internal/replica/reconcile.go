@@ -176,7 +176,9 @@ func (m *Manager) deleteLog(log *storage.Log) {
 
 // reconcile brings one partition to its state in the newest image.
 func (m *Manager) reconcile(p *Partition) {
-	if m.dirs.Several() && !m.locate(p) {
+	if !m.dirs.Several() {
+		p.forgetAbandoned()
+	} else if !m.locate(p) {
 		return
 	}
 	p.mu.Lock()

@@ -1,8 +1,11 @@
 package migration
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,11 +21,13 @@ import (
 )
 
 // addDisk gives node a another log directory of Kafka, on a separate disk without logs.
-func (r *rig) addDisk() *vfstest.Mem {
+func (r *rig) addDisk() *vfstest.Mem { return r.addDiskAt(secondDir) }
+
+func (r *rig) addDiskAt(path string) *vfstest.Mem {
 	n := r.Node(r.a)
-	n.Properties["log.dirs"] = testcluster.DataDir + "," + secondDir
+	n.Properties["log.dirs"] = cmp.Or(n.Properties["log.dirs"], testcluster.DataDir) + "," + path
 	drive := n.NewDrive()
-	drive.Mount(secondDir)
+	drive.Mount(path)
 	r.Must(vfs.ReplaceFileDurable(drive.Files(), "/meta.properties", fmt.Appendf(nil, "version=1\nnode.id=%d\ncluster.id=%s\n", r.a, clusterID)))
 	r.Must(vfs.ReplaceFileDurable(drive.Files(), "/.kafka_cleanshutdown", fmt.Appendf(nil, `{"version":0,"brokerEpoch":%d}`, brokerEpoch)))
 	return drive.Files()
@@ -78,5 +83,84 @@ func TestALogThatWasMissingAtTheImportCanBeAbandoned(t *testing.T) {
 		r.write(r.a, "/lost/meta.properties", fmt.Sprintf("version=1\nnode.id=%d\ncluster.id=%s\n", r.a, clusterID))
 		r.Node(r.a).Properties["log.dirs"] += ",/lost"
 		r.expectExit(r.a, "remove the path from log.dirs")
+	})
+}
+
+// moveByHand moves the files of orders-0 from node a's first directory to another disk.
+func (r *rig) moveByHand(to vfs.FS) {
+	from, dir := r.Node(r.a).Files(), testcluster.DataDir+"/orders-0"
+	files, err := from.ReadDir(dir)
+	r.Must(err)
+	r.Must(vfs.MkdirAllDurable(to, "/orders-0"))
+	for _, f := range files {
+		content, err := vfs.ReadFile(from, dir+"/"+f.Name)
+		r.Must(err)
+		r.Must(vfs.ReplaceFileDurable(to, "/orders-0/"+f.Name, content))
+	}
+	r.Must(from.RemoveAll(dir))
+	r.Must(from.SyncDir(testcluster.DataDir))
+}
+
+func TestALogThatIsMovedByHandStaysImported(t *testing.T) {
+	run(t, combined, func(r *rig) {
+		r.writeMetadata(1, slices.Concat(r.log, topic("orders", inSync(r.a))), r.Nodes...)
+		r.writeLog("orders", 0, "abc", r.a)
+		n, second := r.Node(r.a), r.addDisk()
+		r.start(r.a, r.b, r.c)
+		for restarts := range 3 {
+			var end int64
+			wait.For(r.T, "the log is in service", func() error {
+				p, err := n.Node().Replicas().ByName([]byte("orders"), 0)
+				if err != nil || p.MovableLog() == nil {
+					return cmp.Or(err, errors.New("its directory is not recorded"))
+				}
+				end = p.LocalLog().ImportedEnd()
+				return nil
+			})
+			if end != 3 {
+				r.T.Fatalf("the imported end is %d after %d restarts, want 3", end, restarts)
+			}
+			if r.Must(n.Stop()); restarts == 0 {
+				r.moveByHand(second)
+			}
+			r.start(r.a)
+		}
+	})
+}
+
+// The node has imported its logs, but has not told the controller where they are.
+func TestAnImportedLogMayBeInEitherOfTwoMissingDirectories(t *testing.T) {
+	run(t, combined, func(r *rig) {
+		const thirdDir = "/third"
+		r.writeMetadata(1, slices.Concat(r.log, topic("orders", inSync(r.a), inSync(r.b, r.a))), r.Nodes...)
+		r.writeLog("orders", 0, "abc", r.a)
+		r.writeLog("orders", 1, "abc", r.b)
+		n := r.Node(r.a)
+		r.addDisk()
+		r.moveByHand(r.addDiskAt(thirdDir))
+		n.Start()
+		time.Sleep(10 * time.Second)
+		n.Kill()
+		n.Properties["log.dirs"] = testcluster.DataDir + "," + secondDir
+		n.NewDrive().Mount(secondDir)
+		r.start(r.a, r.b, r.c)
+		k := r.client()
+		defer k.Close()
+		replace := func(path string, acceptLoss bool) (*adminv1.ReplaceDiskResponse, error) {
+			resp, err := client.Call(r.T.Context(), k.Broker(int(r.a)), &adminv1.Request{Operation: &adminv1.Request_ReplaceDisk{
+				ReplaceDisk: &adminv1.ReplaceDiskRequest{Path: path, AcceptLoss: acceptLoss},
+			}})
+			return resp.GetReplaceDisk(), err
+		}
+		if got, err := replace(secondDir, true); err == nil || !strings.Contains(err.Error(), "orders:0: it may be in "+thirdDir) {
+			r.T.Fatalf("replace-disk returned %v, %v", got, err)
+		}
+		if got, err := replace(secondDir, false); err != nil || int(got.GetReplicas()) != len(got.GetLastCopies()) {
+			r.T.Fatalf("no replica can be copied yet, but replace-disk returned %v, %v", got, err)
+		}
+		if got, err := replace(thirdDir, true); err != nil || !slices.Equal(got.GetEmptied(), []string{"orders:0"}) {
+			r.T.Fatalf("replace-disk returned %v, %v", got, err)
+		}
+		r.awaitStatus("orders-0", 0)
 	})
 }
