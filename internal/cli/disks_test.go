@@ -120,7 +120,7 @@ func TestADrainWaitsForAnUnverifiedTieredLog(t *testing.T) {
 	d.serve(0, func() {
 		d.expect("node uncordon 0 --dir @a", true, "is active")
 		d.await("cluster disk --partitions --topic orders", "@b", 3)
-		d.await("node drain 0 --dir @c --timeout 1s", "waiting: former replicas in the directory may have the last copy", 1)
+		d.await("node drain 0 --dir @c --timeout 1s", "waiting: offline or former replicas in the directory may have the last copy", 1)
 		d.expect("topic delete orders --yes --timeout 1m", true, "orders")
 		d.expect("node drain 0 --dir @c --timeout 1m", true, "@c on node 0 is drained")
 	})

@@ -72,15 +72,21 @@ func (m *Manager) unverifiedIn(missing ...datadir.Member) (partitions []string) 
 // HasUnverifiedOffline reports whether an offline directory may have the last copy of tiered records in a former replica.
 func (m *Manager) HasUnverifiedOffline() bool { return len(m.unverifiedIn(m.members.missing()...)) > 0 }
 
-// NeededLogs returns the partitions, as topic:index, for which a directory must remain even if it has no replicas; see
-// replica.Manager.NeededLogs.
+// NeededLogs returns the partitions, as topic:index, for which a directory must remain even if it lists no replicas:
+// those whose logs are there but offline, and those of replica.Manager.NeededLogs.
 func (m *Manager) NeededLogs(path string) []string {
 	partitions := m.unverifiedIn(m.members.missingAt(path)...)
 	for _, d := range m.disks() {
 		if d.logs.Err() != nil || !datadir.SamePath(d.path, path) {
 			continue
 		}
-		for _, id := range m.o.Replicas.NeededLogs(d.logs) {
+		ids := m.o.Replicas.NeededLogs(d.logs)
+		for _, l := range d.logs.Logs() {
+			if p, err := m.o.Replicas.ByName([]byte(l.ID().Topic), l.ID().Partition); err == nil && p.Offline() {
+				ids = append(ids, l.ID())
+			}
+		}
+		for _, id := range ids {
 			partitions = append(partitions, fmt.Sprintf("%s:%d", id.Topic, id.Partition))
 		}
 	}

@@ -197,8 +197,8 @@ func (c *connection) neededLogs(ctx context.Context, d nodeDir) (*clusterv1.Bala
 	needed, err := c.listNeededLogs(ctx, d)
 	work := &clusterv1.BalanceStatus_Work{Partitions: int32(len(needed))}
 	if len(needed) > 0 {
-		work.Waiting = []string{"former replicas in the directory may have the last copy of records, so keep its disk until they are " +
-			"verified; see 'chronik-server cluster status': " + metadata.Clip(strings.Join(needed, " "))}
+		work.Waiting = []string{"offline or former replicas in the directory may have the last copy of records, so keep its disk until " +
+			"they are repaired or verified; see 'chronik-server cluster status': " + metadata.Clip(strings.Join(needed, " "))}
 	}
 	return work, err
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/chans"
@@ -271,6 +272,9 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
 	copied, err := j.move.Copy(copying, log, func(bytes int) error {
+		if err := checkRoom(j.move.Destination(), bytes); err != nil {
+			return err
+		}
 		j.copied.Add(int64(bytes))
 		return m.pacer.Admit(copying, int64(bytes), m.rate)
 	})
@@ -278,6 +282,15 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 		return false, err
 	}
 	return true, m.o.Replicas.FinishMove(ctx, p, log, j.move)
+}
+
+// checkRoom stops a move before its destination rejects the writes of clients, which it does below 5% or 5 GiB of free space.
+func checkRoom(to *storage.Directory, bytes int) error {
+	total, free, err := to.Usage()
+	if err == nil && total > 0 && free < min(total/100*6, 6<<30)+uint64(bytes) {
+		return fmt.Errorf("the destination is nearly full: %w", syscall.ENOSPC)
+	}
+	return nil
 }
 
 func (m *Mover) rate() int64 { return cmp.Or(m.o.Rate(), math.MaxInt64) }

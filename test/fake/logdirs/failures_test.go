@@ -2,6 +2,7 @@ package logdirs
 
 import (
 	"fmt"
+	"log/slog"
 	"net/http"
 	"slices"
 	"strings"
@@ -197,6 +198,44 @@ func TestAcceptTheLossOfTheOnlyReplica(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnAcceptedLossIsNotReportedAsAMissingLog(t *testing.T) {
+	var lines strings.Builder
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Logger: slog.New(slog.NewTextHandler(&lines, nil))}, 3)
+		n := c.Nodes[0]
+		n.NewDrive().Mount(disk1)
+		c.awaitOffline(n, disk1, true)
+		c.AwaitImage("the controller knows", func(img *metadata.Image) bool { return len(img.Broker(n.ID).Directories) == 2 })
+		c.abandonDisk(n, disk1)
+		c.awaitHealthy()
+	})
+	if strings.Contains(lines.String(), "partition log is missing") {
+		t.Errorf("the node has logged an error:\n%s", &lines)
+	}
+}
+
+func (c *cluster) abandonDisk(n *testcluster.Node, path string) {
+	c.T.Helper()
+	_, err := c.call(n, &adminv1.Request{Operation: &adminv1.Request_ReplaceDisk{ReplaceDisk: &adminv1.ReplaceDiskRequest{Path: path, AcceptLoss: true}}})
+	c.Must(err)
+}
+
+func TestTheOnlyReplicaRecoversOnANodeWithOneDirectory(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		c.Must(n.Stop())
+		n.Properties = map[string]string{"log.dirs": disk0}
+		c.StartAll()
+		_, err := c.replaceDisk(n, disk1)
+		c.Must(err)
+		c.Must(n.Stop())
+		c.StartAll()
+		c.abandonDisk(n, disk1)
+		c.awaitHealthy()
+		c.Await("the recovery has ended", func() bool { return !c.partitions()[0].Recovering })
+	})
 }
 
 func TestEachLossOfTheSchemasSkipsTheirIDs(t *testing.T) {
@@ -481,6 +520,11 @@ func TestNewReplicasAvoidOfflineAndCordonedDirectories(t *testing.T) {
 		c.AwaitImage("the node is cordoned", func(img *metadata.Image) bool { return img.NodeState(n.ID) == metadata.NodeCordoned })
 		c.setConfig(n, "cordoned.log.dirs", disk2)
 		c.AwaitImage("the node is active", func(img *metadata.Image) bool { return img.NodeState(n.ID) == metadata.NodeActive })
+		c.setConfig(n, "cordoned.log.dirs", disk2+",/typo")
+		c.Await("the unknown path is reported", func() bool { return strings.Contains(c.problems(n, problem.Logs), "lists /typo") })
+		if text := c.problems(n, problem.Logs); strings.Contains(text, "lists "+disk2) {
+			t.Errorf("a valid path is reported: %s", text)
+		}
 	})
 }
 

@@ -13,10 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 const moveRate = "replica.alter.log.dirs.io.max.bytes.per.second"
@@ -166,6 +168,32 @@ func TestDrainADirectory(t *testing.T) {
 		c.StartAll()
 		c.Await("the directories are forgotten", func() bool { return len(c.describe(n)) == 1 })
 		c.awaitHealthy()
+		c.verify()
+	})
+}
+
+// DescribeLogDirs omits an offline log, so a drain cannot tell it from the replicas of another, offline directory.
+func TestADrainWaitsForAnOfflineLog(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		c.Must(n.Stop())
+		c.Must(vfs.ReplaceFileDurable(n.Drive(disk1).Files(), "/orders-0/incomplete", []byte("test\n")))
+		c.StartNodes(n)
+		c.Await("the log is needed", func() bool {
+			resp, _ := c.call(n, &adminv1.Request{Operation: &adminv1.Request_ListNeededLogs{ListNeededLogs: &adminv1.ListNeededLogsRequest{Path: disk1}}})
+			return slices.Equal(resp.GetListNeededLogs().GetPartitions(), []string{"orders:0"})
+		})
+	})
+}
+
+func TestAMoveDoesNotFillItsDestination(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		n.Drive(disk2).Faults().SetUsage(100<<20, 11<<19) // still enough for clients
+		c.Must(c.move(n, disk2, 0))
+		c.Await("the move is canceled", func() bool { return strings.Contains(c.problems(n, problem.Reassignments), "nearly full") })
+		c.awaitMoved(n, disk1, 0)
+		c.write(1, 1)
 		c.verify()
 	})
 }
