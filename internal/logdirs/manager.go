@@ -153,8 +153,21 @@ func (m *Manager) Recover(ctx context.Context) error {
 	if err := errors.Join(errs...); err != nil || ctx.Err() != nil {
 		return errors.Join(err, ctx.Err())
 	}
+	m.formatIfNoneOnline(ctx)
 	m.applyCordons()
 	return m.checkAnyOnline()
+}
+
+// formatIfNoneOnline lets a node with a separate metadata directory start after the loss of all other disks. Replace
+// needs a running node, so this formats one path that is new, or whose replacement the configuration permits.
+func (m *Manager) formatIfNoneOnline(ctx context.Context) {
+	c := m.o.Config()
+	for _, s := range m.slots {
+		usable := errors.Is(s.cause(), errNoLevel) || errors.Is(s.cause(), errEmpty) && (c.ReplaceDisk || c.ReplaceDiskAuto)
+		if usable && m.members.several() && len(m.logDisks()) == 0 {
+			_ = s.open(ctx, true) // open logs the error
+		}
+	}
 }
 
 // Registration returns the online directories, the metadata directory first, and the broker epochs that the
