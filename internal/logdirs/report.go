@@ -143,7 +143,7 @@ func (m *Manager) giveUpObsolete() {
 			continue
 		}
 		if partitions := m.unverifiedIn(d); len(partitions) > 0 {
-			m.o.Logger.Warn("forgetting data directory whose former replicas were not verified in the object store; keep its disk if it still works",
+			m.o.Logger.Warn("forgetting data directory whose former replicas were not verified in the object store; keep its disk",
 				"data_dir", d.Path, "partitions", partitions)
 		}
 		if err := m.members.giveUp(d.Path); err != nil {
