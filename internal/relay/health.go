@@ -215,7 +215,7 @@ func (r *Relay) neededFollowers() map[int32]bool {
 // Problems implements problem.Source. All are warnings, because the records are replicated anyway.
 func (r *Relay) Problems() (problems []problem.Problem) {
 	report := func(format string, args ...any) {
-		problems = append(problems, problem.Problem{Kind: problem.ZoneRelay, Warning: true, Message: fmt.Sprintf(format, args...)})
+		problems = append(problems, problem.Problem{Kind: problem.ObjectStore, Warning: true, Message: fmt.Sprintf(format, args...)})
 	}
 	if r.used.Load() {
 		if why := r.unusable(); why != "" {

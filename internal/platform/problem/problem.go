@@ -18,7 +18,6 @@ const (
 	Transactions  Kind = "transactions"
 	Queues        Kind = "queues"
 	ObjectStore   Kind = "object-store"
-	ZoneRelay     Kind = "zone-relay"
 	Backup        Kind = "backup" // restore points are overdue, or a restore fails
 	Registry      Kind = "schema-registry"
 	Mirror        Kind = "mirror" // a mirror has stopped, lags, or cannot reach its source
@@ -26,7 +25,7 @@ const (
 
 // Kinds returns the kinds that this release reports.
 func Kinds() []Kind {
-	return []Kind{DiskSpace, Logs, Records, Links, Quorum, Reassignments, Transactions, Queues, ObjectStore, Backup, Registry, Mirror, ZoneRelay}
+	return []Kind{DiskSpace, Logs, Records, Links, Quorum, Reassignments, Transactions, Queues, ObjectStore, Backup, Registry, Mirror}
 }
 
 // WholeTopic is the Partition of a problem that affects a topic as a whole.

@@ -269,7 +269,7 @@ func (c *cluster) problems(n *testcluster.Node) (text string) {
 	resp, err := client.Call(c.Ctx, c.Kafka.Broker(int(c.leader(0).ID)), request)
 	c.Must(err)
 	for _, p := range resp.GetListProblems().GetProblems() {
-		if p.GetKind() == string(problem.ZoneRelay) {
+		if p.GetKind() == string(problem.ObjectStore) {
 			text += string(p.GetMessage()) + "\n"
 		}
 	}
