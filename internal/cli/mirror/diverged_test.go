@@ -49,7 +49,11 @@ func TestTopicsThatDifferBelowTheCutAreSkipped(t *testing.T) {
 		discards = append(discards, d)
 	}
 	reasons, err := findDiverged(t.Context(), plan.Topics, discards, func(_ *adminv1.ReverseMirrorResponse_Topic, d mirrors.Discard) *losses.Partition {
-		return &losses.Partition{Discard: d, Local: oneBatch(t, 0, "a", "b"), Other: other[d.Topic]}
+		read := func(ctx context.Context, offset int64, _ bool) (*adminv1.ReadSourceResponse, error) {
+			batches, err := other[d.Topic](ctx, offset)
+			return &adminv1.ReadSourceResponse{Batches: batches}, err
+		}
+		return &losses.Partition{Discard: d, Local: oneBatch(t, 0, "a", "b"), ReadOther: read}
 	})
 	if got := slices.Sorted(maps.Keys(reasons)); err != nil || !slices.Equal(got, []string{"longer", "replaced"}) {
 		t.Fatalf("the diverged topics are %v, with the error %v", got, err)

@@ -49,6 +49,7 @@ type reversal struct {
 type loss struct {
 	mirrors.Discard
 	Records *losses.Records `json:"records"` // nil if they were not read
+	Keys    *losses.Keys    `json:"keys"`    // nil unless a compacted log was compared
 	Files   []savedFile     `json:"files"`
 }
 
@@ -206,22 +207,38 @@ func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, to
 	return list, nil
 }
 
+// read counts the affected records of a partition, and saves them with --save.
 func (r *reverser) read(ctx context.Context, p *losses.Partition, l *loss) error {
-	readLost := func(save func(*kgo.Record) error) (err error) {
+	err := r.collect(l, "lost", func(save func(*kgo.Record) error) (err error) {
 		l.Records, err = p.Read(ctx, save)
 		return err
+	})
+	if err == nil && r.saveDir != "" {
+		err = r.collect(l, "deleted", func(save func(*kgo.Record) error) error { return p.ReadDeleted(ctx, l.Records, save) })
 	}
-	if r.saveDir == "" {
-		return readLost(func(*kgo.Record) error { return nil })
-	}
-	lost, err := saveRecords(r.saveDir, l.Topic, l.Partition, "lost", readLost)
-	if err != nil {
+	if err != nil || !l.Recopied {
 		return err
 	}
-	deleted, err := saveRecords(r.saveDir, l.Topic, l.Partition, "deleted", func(save func(*kgo.Record) error) error {
-		return p.ReadDeleted(ctx, l.Records, save)
+	err = r.collect(l, "removed", func(save func(*kgo.Record) error) (err error) {
+		l.Keys, err = p.ReadKeys(ctx, l.Records, save)
+		return err
 	})
-	l.Files = slices.DeleteFunc([]savedFile{lost, deleted}, func(f savedFile) bool { return f.Records == 0 })
+	if errors.Is(err, kerr.ResourceNotFound) { // a broker of release 0.4.0 reads only the sources of its mirrored topics
+		r.Warn(fmt.Sprintf("the keys of %s are not compared with the other cluster's; upgrade the brokers to compare them", l.name()))
+		return nil
+	}
+	return err
+}
+
+// collect runs read. With --save, it writes the records to a file of the given kind.
+func (r *reverser) collect(l *loss, kind string, read func(save func(*kgo.Record) error) error) error {
+	if r.saveDir == "" {
+		return read(func(*kgo.Record) error { return nil })
+	}
+	file, err := saveRecords(r.saveDir, l.Topic, l.Partition, kind, read)
+	if err == nil && file.Records > 0 {
+		l.Files = append(l.Files, file)
+	}
 	return err
 }
 

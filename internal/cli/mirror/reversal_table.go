@@ -87,12 +87,15 @@ func (r *reversal) skippedTable(t *command.Table) {
 }
 
 func (r *reversal) summary(t *command.Table) {
-	var offsets, lost, deleted, gone int64
+	var offsets, lost, deleted, gone, keys int64
 	atLeast := ""
 	for _, l := range r.Partitions {
 		offsets += l.Offsets
 		deleted += l.Deleted
 		gone += l.Gone
+		if l.Keys != nil {
+			keys += l.Keys.Removed
+		}
 		if l.Records == nil {
 			atLeast = "at least "
 		} else {
@@ -107,6 +110,9 @@ func (r *reversal) summary(t *command.Table) {
 	records := atLeast + client.Plural(lost, "committed record")
 	if deleted > 0 {
 		records += fmt.Sprintf(" and the %s that the other cluster has deleted", client.Plural(deleted, "offset"))
+	}
+	if keys > 0 {
+		records += fmt.Sprintf(" and the latest value of %s", client.Plural(keys, "key"))
 	}
 	if gone > 0 {
 		t.Line("The totals omit %s that the other cluster never had, and that this one has already deleted.", client.Plural(gone, "offset"))
@@ -146,6 +152,10 @@ func (l loss) lossLines() (lines []string) {
 	if l.Records == nil {
 		return lines
 	}
+	if l.Keys != nil && l.Keys.Removed > 0 {
+		lines = append(lines, fmt.Sprintf("also loses the latest value of %s, which the other cluster has deleted or lost",
+			client.Plural(l.Keys.Removed, "key")))
+	}
 	for _, txn := range l.Records.Transactions {
 		if txn.Here == losses.Committed {
 			lines = append(lines, fmt.Sprintf("the loss includes %s below the cut: %s", client.Plural(txn.Records, "record"), transactionText(txn)))
@@ -168,9 +178,8 @@ func (l loss) revivalLines() (lines []string) {
 	if n := l.Records.Tombstones; n > 0 && l.Recopied {
 		lines = append(lines, fmt.Sprintf("revives deleted keys, because the loss includes %s", client.Plural(n, "tombstone")))
 	}
-	if n := l.Records.Compacted; n > 0 {
-		lines = append(lines, fmt.Sprintf("may revive deleted keys, because compaction has removed %s after the cut, which may include tombstones",
-			client.Plural(n, "offset")))
+	if l.Keys != nil && l.Keys.Revived > 0 {
+		lines = append(lines, fmt.Sprintf("revives the value of %s, which this cluster has deleted or lost", client.Plural(l.Keys.Revived, "key")))
 	}
 	for _, txn := range l.Records.Transactions {
 		switch records := client.Plural(txn.Records, "record"); {

@@ -12,14 +12,18 @@ import (
 func TestThePreviewShowsWhatTheFormerSourceHasRemoved(t *testing.T) {
 	r := &reversal{Topics: []string{"events", "users"}, Partitions: []loss{
 		{Discard: mirrors.Discard{Topic: "events", Cut: 10, Start: 20, End: 20, Gone: 10}, Records: &losses.Records{}},
-		{Discard: mirrors.Discard{Topic: "users", Cut: 2, End: 5, Offsets: 3, Recopied: true}, Records: &losses.Records{Lost: 1, Compacted: 2}},
+		{
+			Discard: mirrors.Discard{Topic: "users", Cut: 5, End: 8, Offsets: 3, Recopied: true},
+			Records: &losses.Records{Lost: 1}, Keys: &losses.Keys{Removed: 3, Revived: 2},
+		},
 	}}
 	var out strings.Builder
 	if err := (command.Result{Table: r.table}).Print(&out, "table"); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"events-0: offsets 10 to 19 are lost", "The totals omit 10 offsets", "users-0: may revive deleted keys, because compaction has removed 2 offsets",
+		"events-0: offsets 10 to 19 are lost", "The totals omit 10 offsets", "users-0: revives the value of 2 keys",
+		"users-0: also loses the latest value of 3 keys", "loses 1 committed record and the latest value of 3 keys",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the preview lacks %q:\n%s", want, &out)

@@ -27,6 +27,12 @@ const (
 	metadataAge = 5 * time.Second
 )
 
+// MaxEmptyReads bounds the wait for records that a broker has to download. Each read waits half a second.
+const MaxEmptyReads = 60
+
+// Reader returns the stored batches of one side of a partition from an offset on.
+type Reader func(ctx context.Context, offset int64, committed bool) (*adminv1.ReadSourceResponse, error)
+
 // Log is a partition on one side of a mirror. An empty ID matches any.
 type Log struct {
 	ClusterID string

@@ -49,7 +49,13 @@ func (c *cluster) losses(plan *adminv1.ReverseMirrorResponse, undecided losses.O
 			read, err := p.Read(c.Ctx, save)
 			c.Must(err)
 			c.Must(p.ReadDeleted(c.Ctx, read, save))
-			if revived := read.Revived + d.Returning; len(values) > 0 || revived > 0 {
+			revived := read.Revived + d.Returning
+			if d.Recopied {
+				keys, err := p.ReadKeys(c.Ctx, read, save)
+				c.Must(err)
+				revived += keys.Revived
+			}
+			if len(values) > 0 || revived > 0 {
 				fmt.Fprintf(&lines, "%s-%d loses %v and revives %d\n", d.Topic, d.Partition, values, revived)
 			}
 		}

@@ -10,11 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/record"
 )
-
-// maxEmptyReads bounds the wait for records that a broker has to download. Each read waits half a second.
-const maxEmptyReads = 60
 
 // Log returns a partition's stored batches from an offset on, including those of open transactions. The last
 // batch may be incomplete.
@@ -30,7 +28,7 @@ func (l Log) batches(ctx context.Context, from, to int64) iter.Seq2[record.Batch
 			case errors.Is(err, io.EOF) || errors.Is(err, record.ErrIncomplete):
 				reads++
 				buffered, err = l(ctx, next)
-				if err == nil && reads > maxEmptyReads {
+				if err == nil && reads > mirrors.MaxEmptyReads {
 					err = errors.New("the broker returns no records")
 				}
 			case err != nil:

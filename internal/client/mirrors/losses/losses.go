@@ -3,7 +3,7 @@
 //
 // The offsets at and above the cut do not tell all of it. A transaction that was open at the cut gets the other
 // cluster's marker, which can hide or reveal its records below the cut. The copy also follows the other cluster's
-// log start offset.
+// log start offset, and a compacted log is replaced completely.
 package losses
 
 import (
@@ -21,10 +21,11 @@ import (
 // Partition is a local partition that is about to be truncated.
 type Partition struct {
 	mirrors.Discard
-	Local, Other Log
+	Local     Log
+	ReadOther mirrors.Reader
 	// TransactionStart is at or below the first offset of every transaction that was open at the cut.
 	TransactionStart int64
-	// CommitLimit is the offset below which Other may have the markers of those transactions. Undecided is the
+	// CommitLimit is the offset below which the other cluster may have the markers of those transactions. Undecided is the
 	// outcome of a transaction without such a marker.
 	CommitLimit int64
 	Undecided   Outcome
@@ -36,8 +37,6 @@ type Records struct {
 	Lost int64 `json:"lost"`
 	// Tombstones counts those among the lost records. In a compacted topic, their keys return.
 	Tombstones int64 `json:"lostTombstones"`
-	// Compacted counts the offsets after the cut whose records compaction has removed. Any of them may have been a tombstone.
-	Compacted int64 `json:"compactedOffsets"`
 	// Revived counts the records below the cut whose transaction only the other cluster has committed.
 	Revived int64 `json:"revived"`
 	// Uncommitted counts the discarded records of open transactions.
@@ -46,6 +45,14 @@ type Records struct {
 	Transactions []*Transaction `json:"transactions"`
 
 	all transactions
+}
+
+// other returns the other cluster's log.
+func (p *Partition) other() Log {
+	return func(ctx context.Context, offset int64) ([]byte, error) {
+		resp, err := p.ReadOther(ctx, offset, false)
+		return resp.GetBatches(), err
+	}
 }
 
 // LastShared returns the batch of each log that has the last offset below the cut. Either is nil if it was deleted.
@@ -57,7 +64,7 @@ func (p *Partition) LastShared(ctx context.Context) (here, there record.Batch, e
 	if here == nil {
 		return nil, nil, err
 	}
-	there, err = p.Other.batchAt(ctx, p.Cut-1)
+	there, err = p.other().batchAt(ctx, p.Cut-1)
 	if err != nil {
 		return nil, nil, fmt.Errorf("in the other cluster: %w", err)
 	}
@@ -88,10 +95,6 @@ func (p *Partition) Read(ctx context.Context, save func(*kgo.Record) error) (*Re
 		}
 	}
 	slices.SortFunc(result.Transactions, func(a, b *Transaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
-	result.Compacted, err = p.compacted(ctx)
-	if err != nil {
-		return nil, err
-	}
 	err = p.Local.records(ctx, max(from, p.Start), p.End, func(b record.Batch, r *kgo.Record) error {
 		if !p.count(result, all.of(b), r.Offset) {
 			return nil
@@ -103,22 +106,6 @@ func (p *Partition) Read(ctx context.Context, save func(*kgo.Record) error) (*Re
 		return save(r)
 	})
 	return result, err
-}
-
-// compacted counts the offsets after the cut that have neither a record nor a marker.
-func (p *Partition) compacted(ctx context.Context) (int64, error) {
-	if !p.Recopied {
-		return 0, nil
-	}
-	from := max(p.Cut, p.Start)
-	missing := p.End - from
-	for b, err := range p.Local.batches(ctx, from, p.End) {
-		if err != nil {
-			return 0, err
-		}
-		missing -= min(int64(b.Count()), b.LastOffset()+1-from)
-	}
-	return max(missing, 0), nil
 }
 
 // count reports whether the record at an offset is lost, and otherwise adds it to the count that applies. t may

@@ -11,11 +11,12 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/record"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 // logOf returns a log with one batch for each word: "v" for a record, "-" for a tombstone, "1v" for a record in a
-// transaction of producer 1, "1+" and "1!" for its commit and abort markers, and "_" for a compacted offset. Each
-// read returns two batches and a part of the next.
+// transaction of producer 1, "1+" and "1!" for its commit and abort markers, and "_" for a compacted offset. "k=v"
+// has the key k. Each read returns two batches and a part of the next.
 func logOf(t *testing.T, text string) Log {
 	var batches []record.Batch
 	for offset, word := range strings.Fields(text) {
@@ -24,11 +25,15 @@ func logOf(t *testing.T, text string) Log {
 			builder.ProducerID, builder.ProducerEpoch, builder.BaseSequence, builder.Transactional = int64(word[0]-'0'), 0, 0, true
 			word = word[1:]
 		}
+		key := "key"
+		if k, v, found := strings.Cut(word, "="); found {
+			key, word = k, v
+		}
 		value := []byte(word)
 		if word == "-" {
 			value = nil
 		}
-		builder.Add(1, []byte("key"), value)
+		builder.Add(1, []byte(key), value)
 		b, err := builder.Build()
 		switch {
 		case err != nil:
@@ -56,13 +61,23 @@ func logOf(t *testing.T, text string) Log {
 	}
 }
 
+func length(text string) int64 { return int64(len(strings.Fields(text))) }
+
+// readerOf is logOf for the other cluster. It reports no aborted transactions.
+func readerOf(t *testing.T, text string) mirrors.Reader {
+	log := logOf(t, text)
+	return func(ctx context.Context, offset int64, _ bool) (*adminv1.ReadSourceResponse, error) {
+		batches, err := log(ctx, offset)
+		return &adminv1.ReadSourceResponse{Batches: batches, LastStable: length(text)}, err
+	}
+}
+
 // partitionOf returns a partition whose logs continue differently after a shared part.
 func partitionOf(t *testing.T, shared, here, there string) *Partition {
-	count := func(text string) int64 { return int64(len(strings.Fields(text))) }
-	cut := count(shared)
+	cut := length(shared)
 	return &Partition{
-		Discard: mirrors.Discard{Cut: cut, End: cut + count(here)}, CommitLimit: cut + count(there), Undecided: Open,
-		Local: logOf(t, shared+" "+here), Other: logOf(t, shared+" "+there),
+		Discard: mirrors.Discard{Cut: cut, End: cut + length(here)}, CommitLimit: cut + length(there), Undecided: Open,
+		Local: logOf(t, shared+" "+here), ReadOther: readerOf(t, shared+" "+there),
 	}
 }
 
@@ -105,14 +120,45 @@ func TestRead(t *testing.T) {
 	}
 }
 
-func TestCompactedOffsetsAfterTheCutAreCounted(t *testing.T) {
-	for here, want := range map[string]int64{"": 0, "1b 1+ -": 0, "_ b _ _ c": 3} {
-		p := partitionOf(t, "_ a", here, "")
-		p.Recopied = true
-		got, err := p.Read(t.Context(), collect(new(string)))
-		if err != nil || got.Compacted != want {
-			t.Errorf("%q: got %+v, %v, want %d compacted offsets", here, got, err, want)
-		}
+func TestReadKeys(t *testing.T) {
+	for _, tt := range []struct {
+		name, here, there string
+		cut               int64
+		saved             string
+		revived           int64
+	}{
+		{"equal", "a=1 b=2", "a=1 b=2", 2, "", 0},
+		{"compacted at different times", "a=1 _ a=3 b=4 b=-", "_ _ a=3 _ _ c=5", 5, "", 0},
+		{"lost there", "a=1 b=2 c=3 d=4", "_ b=2 _ d=4", 4, "13", 0},
+		{"an older value remains there", "a=1 a=2 b=3", "a=1 _ b=3", 3, "2", 0},
+		{"replaced there", "a=1 b=2", "_ _ a=3 b=-", 2, "", 0},
+		{"deleted and purged there", "a=1 b=2", "_ b=2 _ c=3", 2, "1", 0},
+		{"the tombstone is lost there", "a=1 a=- b=2", "a=1 _ b=2", 3, "", 1},
+		{"deleted and purged here", "_ b=2 _ c=3", "a=1 b=2", 2, "", 1},
+		{"replaced here", "_ b=2 a=3", "a=1 b=2", 2, "", 0},
+		{"aborted", "1a=1 1! b=2", "_ _ b=2", 3, "", 0},
+		{"an aborted record replaces nothing", "a=1 b=2 1a=3 1!", "_ b=2", 2, "1", 0},
+		{"committed only here", "1a=1 b=2 1+", "_ b=2 1!", 2, "", 0},
+		{"committed only there", "1a=1 b=2 1!", "1a=1 b=2 1+", 2, "", 0},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			p := &Partition{
+				Discard: mirrors.Discard{Cut: tt.cut, End: length(tt.here), Recopied: true}, CommitLimit: length(tt.there),
+				Local: logOf(t, tt.here), ReadOther: readerOf(t, tt.there),
+			}
+			read, err := p.Read(t.Context(), collect(new(string)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			var saved string
+			got, err := p.ReadKeys(t.Context(), read, collect(&saved))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if want := (Keys{Removed: int64(len(tt.saved)), Revived: tt.revived}); *got != want || saved != tt.saved {
+				t.Errorf("got %+v and saved %q, want %+v and %q", *got, saved, want, tt.saved)
+			}
+		})
 	}
 }
 

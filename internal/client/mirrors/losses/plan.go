@@ -18,7 +18,7 @@ type Clusters struct {
 	// Undecided is Aborted if the other cluster has cut over, and Open if it is the original source.
 	Undecided Outcome
 	Timeout   time.Duration // of each request
-	// Progress is called with the size of each local read.
+	// Progress is called with the size of each read.
 	Progress func(bytes int)
 
 	fetcher mirrors.Fetcher
@@ -41,14 +41,15 @@ func (c *Clusters) Partition(t *adminv1.ReverseMirrorResponse_Topic, d mirrors.D
 		c.Progress(len(resp.GetBatches()))
 		return resp.GetBatches(), err
 	}
-	p.Other = func(ctx context.Context, offset int64) ([]byte, error) {
+	p.ReadOther = func(ctx context.Context, offset int64, committed bool) (*adminv1.ReadSourceResponse, error) {
 		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 		defer cancel()
 		resp, err := mirrors.Read(ctx, c.Kafka, &adminv1.ReadSourceRequest{
-			Mirror: c.Mirror, Topic: d.Topic, Partition: d.Partition, Offset: offset,
+			Mirror: c.Mirror, Topic: d.Topic, Partition: d.Partition, Offset: offset, ReadCommitted: committed,
 			SourceClusterId: c.OtherID, SourceTopicId: t.GetSourceTopicId(),
 		})
-		return resp.GetBatches(), err
+		c.Progress(len(resp.GetBatches()))
+		return resp, err
 	}
 	return p
 }

@@ -98,7 +98,7 @@ func (p *Partition) findOutcomesThere(ctx context.Context, spanning []*Transacti
 	if len(open) == 0 || p.SourceStart > p.Cut { // the other cluster has deleted all their records
 		return nil
 	}
-	for b, err := range p.Other.batches(ctx, p.Cut, p.CommitLimit) {
+	for b, err := range p.other().batches(ctx, p.Cut, p.CommitLimit) {
 		if err != nil {
 			return err
 		}

@@ -8,36 +8,29 @@ import (
 	"io"
 	"math"
 
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/record"
-	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
-const (
-	// afterEpoch is the size of a batch's offset, length and leader epoch.
-	afterEpoch = 16
-	// maxEmptyReads bounds the wait for records that a broker has to download. Each read waits half a second.
-	maxEmptyReads = 60
-)
-
-// reader fetches one side of a partition.
-type reader func(ctx context.Context, offset int64, committed bool) (*adminv1.ReadSourceResponse, error)
+// afterEpoch is the size of a batch's offset, length and leader epoch.
+const afterEpoch = 16
 
 // pair is a range of offsets that both sides of a partition have.
 type pair struct {
-	source, copied reader
+	source, copied mirrors.Reader
 	from, to       int64
 }
 
 // cursor yields the batches of a range. It holds one response.
 type cursor struct {
-	read     reader
+	read     mirrors.Reader
 	next, to int64
 	buffered []byte
 	// The leader epochs of the last batch and of its predecessor; math.MinInt32 if unknown.
 	epoch, previousEpoch int32
 }
 
-func (p pair) cursor(read reader) *cursor {
+func (p pair) cursor(read mirrors.Reader) *cursor {
 	return &cursor{read: read, next: p.from, to: p.to, epoch: math.MinInt32}
 }
 
@@ -48,7 +41,7 @@ func (c *cursor) batch(ctx context.Context) (record.Batch, error) {
 		switch {
 		case errors.Is(err, io.EOF) || errors.Is(err, record.ErrIncomplete):
 			reads++
-			if reads > maxEmptyReads {
+			if reads > mirrors.MaxEmptyReads {
 				return nil, fmt.Errorf("no records are returned at offset %d", c.next)
 			}
 			resp, err := c.read(ctx, c.next, false)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/record"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
@@ -14,7 +15,7 @@ import (
 // logOf returns a reader of a log with one batch for each word. A word is "_" for a compacted offset, "k=v" for a
 // record, "k" for a tombstone, "!k=v" for an aborted record and "!" for its marker. "@n" sets the leader epoch.
 // Each read returns two batches and a part of the next.
-func logOf(t *testing.T, text string) reader {
+func logOf(t *testing.T, text string) mirrors.Reader {
 	var batches []record.Batch
 	var aborted []*adminv1.ReadSourceResponse_Aborted
 	words := strings.Fields(text)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/client/mirrors/live"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
@@ -264,7 +265,7 @@ func (v *verifier) records(ctx context.Context, about Finding, logs pair, compac
 	for {
 		difference, err := logs.compareBatches(ctx)
 		if difference != "" && compacted {
-			difference, err = logs.compareLive(ctx, maxKeys)
+			difference, err = logs.compareLive(ctx, live.MaxKeys)
 		}
 		if difference != "" {
 			v.differ(about, "%s", difference)
@@ -292,7 +293,7 @@ func (v *verifier) commonStart(ctx context.Context, topic string, partition int3
 	return start, cmp.Or(err1, err2)
 }
 
-func (v *verifier) sourceReader(topic string, partition int32) reader {
+func (v *verifier) sourceReader(topic string, partition int32) mirrors.Reader {
 	return func(ctx context.Context, offset int64, committed bool) (*adminv1.ReadSourceResponse, error) {
 		ctx, cancel := context.WithTimeout(ctx, v.Timeout)
 		defer cancel()
@@ -304,7 +305,7 @@ func (v *verifier) sourceReader(topic string, partition int32) reader {
 	}
 }
 
-func (v *verifier) copyReader(topic string, partition int32) reader {
+func (v *verifier) copyReader(topic string, partition int32) mirrors.Reader {
 	return func(ctx context.Context, offset int64, committed bool) (*adminv1.ReadSourceResponse, error) {
 		ctx, cancel := context.WithTimeout(ctx, v.Timeout)
 		defer cancel()
