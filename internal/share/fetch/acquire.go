@@ -164,7 +164,9 @@ func (p *partition) describe(l *layout, r *replica.ReadResult, w window) error {
 			return err
 		}
 		p.verified = verifiedRange{w.first, r.Records.Next, time.Now()}
-		err = l.scan(r, w)
+		if !l.describes(r.Records) {
+			err = l.scan(r, w)
+		}
 	}
 	if err != nil {
 		p.source.Suspect(w.first)

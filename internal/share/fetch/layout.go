@@ -29,9 +29,10 @@ const (
 type layout struct {
 	extents []delivery.Extent // contiguous
 	ends    []int             // the position after each extent
-	// regular reports that the headers describe consecutive offsets without a gap. scanned is the size of their batches.
+	// regular reports that the headers describe consecutive offsets without a gap.
 	regular bool
-	scanned int
+	scanned int   // the size of their batches
+	next    int64 // the offset after them
 
 	buf   []byte
 	bufAt int
@@ -70,7 +71,7 @@ func (l *layout) scan(r *replica.ReadResult, w window) error {
 			}
 			return fmt.Errorf("read the batch at offset %d: %w", next, err)
 		}
-		l.scanned = pos + b.Length()
+		l.scanned, l.next = pos+b.Length(), b.LastOffset()+1
 		if pos > 0 && b.BaseOffset() < next || l.scanned == r.Records.Len && b.LastOffset()+1 != r.Records.Next {
 			l.regular = false
 		}
@@ -84,6 +85,11 @@ func (l *layout) scan(r *replica.ReadResult, w window) error {
 		add(b.LastOffset(), gap, batchAge(b, w.nowMillis))
 	}
 	return nil
+}
+
+// describes reports whether s, a later read from the same offset, has exactly the scanned batches.
+func (l *layout) describes(s storage.Slice) bool {
+	return l.regular && s.Len == l.scanned && s.Next == l.next
 }
 
 // batchAge returns the time since a batch's latest record, which is negative if the batch has no timestamp.
