@@ -22,7 +22,7 @@ var (
 	errProducerLeft = errors.New("the connection closed before its transactional records were appended")
 )
 
-// requestOverhead estimates the memory of a request that waits, and resultOverhead that of each of its partitions.
+// The estimated memory of a deferred request, in bytes per request and per partition.
 const (
 	requestOverhead = 1536
 	resultOverhead  = 128

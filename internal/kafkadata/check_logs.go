@@ -206,7 +206,8 @@ func (p *Plan) summarize() {
 	for _, topic := range p.image().Topics {
 		for index, partition := range topic.Partitions {
 			if name := fmt.Sprintf("%s-%d", topic.Name, index); slices.Contains(partition.Replicas, p.NodeID) && !imported[name] && !p.has(name) {
-				if missing = append(missing, name); len(partition.Replicas) == 1 {
+				missing = append(missing, name)
+				if len(partition.Replicas) == 1 {
 					last = append(last, name)
 				}
 			}
@@ -215,7 +216,8 @@ func (p *Plan) summarize() {
 	if slices.Sort(missing); len(missing) > 0 {
 		p.Findings.note(Dropped, "missing logs", "%s; these replicas count as lost, and are copied from other replicas if there are any", examples(missing))
 	}
-	if slices.Sort(last); len(last) > 0 {
+	slices.Sort(last)
+	if len(last) > 0 {
 		p.Findings.note(Dropped, "offline partitions", "%s have no other replica; if you can recover their logs, do that first, because "+
 			"they cannot be imported later", examples(last))
 	}

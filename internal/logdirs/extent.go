@@ -77,7 +77,8 @@ func (d *disk) checkExtent(recorded, own datadir.Extent) error {
 	for _, l := range d.logs.Logs() {
 		id := l.ID().MoveID()
 		want, listed := ends[id]
-		if delete(ends, id); !listed {
+		delete(ends, id)
+		if !listed {
 			want = datadir.LogEnd{TopicID: id.TopicID, Partition: id.Partition, Epoch: -1, Sequence: required(recorded), Exact: recorded.Closed}
 		}
 		complete := want.Exact && (reaches(l, want) || accepted[id].Offset >= want.Offset)

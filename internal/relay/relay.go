@@ -171,7 +171,7 @@ func (r *Relay) runExpiry(ctx context.Context) {
 	}
 }
 
-// budget is a number of bytes for which nobody waits.
+// budget is a memory limit in bytes. A reservation that exceeds it fails instead of blocking.
 type budget struct {
 	limit int64
 	used  atomic.Int64

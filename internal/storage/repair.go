@@ -81,7 +81,8 @@ func FindCorruptLogs(fsys vfs.FS, dir string, names ...string) ([]*CorruptLog, e
 		if err := d.scan(fsys, filepath.Join(dir, name), max(e.point.offset, flushed.previous[e.id.flushedKey()].offset, tail.End)); err != nil {
 			return nil, fmt.Errorf("read log %s: %w", name, err)
 		}
-		if d.OpenEnd = tail.Open; tail.Open {
+		d.OpenEnd = tail.Open
+		if tail.Open {
 			d.Lost = max(d.Lost, d.next)
 		}
 		if d.Reason = cmp.Or(checkComplete(fsys, filepath.Join(dir, name)), d.Reason); d.Reason != nil {

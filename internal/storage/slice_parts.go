@@ -34,7 +34,7 @@ func (s Slice) Headers() iter.Seq2[int, record.Batch] {
 }
 
 // Part returns the batches between two positions of a slice from Log.Read. It must be released separately. Its Next
-// remains that of the whole slice.
+// field is unchanged.
 func (s Slice) Part(from, to int) Slice {
 	s.handle.refs.Add(1)
 	s.Off, s.Len = s.Off+int64(from), to-from

@@ -143,7 +143,8 @@ func TestAcceptTheLossOfAnOlderCopy(t *testing.T) {
 				c, n := onDisk1(t)
 				old := n.Drive(disk1).Snapshot()
 				c.write(3, 1)
-				if time.Sleep(11 * time.Second); crash {
+				time.Sleep(11 * time.Second)
+				if crash {
 					n.Kill()
 				} else {
 					c.Must(n.Stop())

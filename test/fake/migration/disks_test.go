@@ -46,7 +46,8 @@ func TestACrowdedDiskKeepsItsLogsUntilTheImportIsFinished(t *testing.T) {
 		r.Must(vfs.ReplaceFileDurable(first, "/filler", make([]byte, 1<<20)))
 		first.SetCapacity((total-free+1<<20)*100/89, 0)
 		moved := func() error { _, err := second.Stat("/orders-0"); return err }
-		if time.Sleep(10 * time.Second); moved() == nil {
+		time.Sleep(10 * time.Second)
+		if moved() == nil {
 			r.T.Fatal("the log has moved, although Kafka's original files keep its space")
 		}
 		k := r.client()

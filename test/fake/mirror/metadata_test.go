@@ -178,7 +178,8 @@ func TestShareGroupsGetTheirStartOffsets(t *testing.T) {
 			return l.highWatermark
 		}
 		before := stateEnd()
-		if time.Sleep(11 * time.Second); stateEnd() != before {
+		time.Sleep(11 * time.Second)
+		if stateEnd() != before {
 			t.Error("an unchanged start offset was written again")
 		}
 		worker := dst.NewClient(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
