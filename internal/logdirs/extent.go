@@ -59,11 +59,29 @@ func (d *disk) loadExtents() (recorded, own datadir.Extent, err error) {
 		own, err = datadir.LoadExtent(d.fs, d.path, d.id)
 	}
 	if err == nil && recorded.Sequence > 0 && recorded.Sequence < own.Peer {
-		err = fmt.Errorf("%w: %s was in use later than %s; mount the current disk, restore all directories from one backup, or replace "+
-			"the metadata disk. To use this copy and lose its later records and, on a single node, later topics and moved partitions, delete %s",
-			errOlderMetadata, d.path, p.path, datadir.ExtentPath(p.path, d.id))
+		err = d.olderMetadata(p.path)
 	}
 	return recorded, own, err
+}
+
+// checkRemembered rejects a copy of the metadata directory from before this directory was added. Only the list of members
+// distinguishes that from a corrupt or deleted extent, so the caller must not have added the directory to it.
+func (d *disk) checkRemembered(owner metadata.ID) error {
+	if owner != d.m.primary.id || indexOf(d.m.members.all(), d.id) >= 0 {
+		return nil
+	}
+	recorded, own, err := d.loadExtents() // an abandoned directory keeps its extent
+	if err == nil && recorded.Sequence == 0 && own.Peer > 0 {
+		err = d.olderMetadata(d.path)
+	}
+	return err
+}
+
+// olderMetadata returns the error for an older metadata directory. Deleting the extent in a directory overrides it.
+func (d *disk) olderMetadata(override string) error {
+	return fmt.Errorf("%w: %s was in use later than %s; mount the current disk, restore all directories from one backup, or replace "+
+		"the metadata disk. To use this copy and lose its later records and, on a single node, later topics and moved partitions, delete %s",
+		errOlderMetadata, d.path, d.m.primary.path, datadir.ExtentPath(override, d.id))
 }
 
 // checkExtent marks the recovered logs that lack records as incomplete, and gives the disk a new sequence number.
@@ -81,11 +99,16 @@ func (d *disk) checkExtent(recorded, own datadir.Extent) error {
 		if !listed {
 			want = datadir.LogEnd{TopicID: id.TopicID, Partition: id.Partition, Epoch: -1, Sequence: required(recorded), Exact: recorded.Closed}
 		}
-		complete := want.Exact && (reaches(l, want) || accepted[id].Offset >= want.Offset)
-		if older := own.Sequence > 0 && own.Sequence < want.Sequence; older && !complete && l.Err() == nil {
-			if err := markOlder(l, want); err != nil {
-				return err
-			}
+		var err error
+		switch older := own.Sequence > 0 && own.Sequence < want.Sequence; {
+		case !older, l.Err() != nil:
+		case want.Exact && reaches(l, want):
+			err = d.restoreStart(l, want.Start)
+		case !want.Exact || accepted[id].Offset < want.Offset:
+			err = markOlder(l, want)
+		}
+		if err != nil {
+			return err
 		}
 		if l.Err() != nil {
 			x.owed = append(x.owed, owedEnd{want, l})
@@ -114,6 +137,16 @@ func required(recorded datadir.Extent) int64 {
 func reaches(l *storage.Log, want datadir.LogEnd) bool {
 	epoch := l.EpochAt(want.Offset - 1)
 	return l.End() >= want.Offset && (epoch == want.Epoch || epoch < 0 || want.Epoch < 0)
+}
+
+// restoreStart repeats the deletions that a log has missed, although it has all later records.
+func (d *disk) restoreStart(l *storage.Log, start int64) error {
+	if start <= l.LocalStart() {
+		return nil
+	}
+	d.m.o.Logger.Warn("disk returned with records that were deleted; deleting them again", "log", l.String(), "data_dir", d.path,
+		"from", l.LocalStart(), "log_start_offset", start)
+	return l.TrimBefore(start)
 }
 
 func markOlder(l *storage.Log, want datadir.LogEnd) error {
@@ -161,7 +194,9 @@ func (d *disk) logEnds(end func(*storage.Log) int64) (ends []datadir.LogEnd) {
 		if id := l.ID().MoveID(); !unusable[l] {
 			serving[id] = true
 			if offset := end(l); offset > 0 {
-				ends = append(ends, datadir.LogEnd{TopicID: id.TopicID, Partition: id.Partition, Offset: offset, Epoch: l.EpochAt(offset - 1)})
+				ends = append(ends, datadir.LogEnd{
+					TopicID: id.TopicID, Partition: id.Partition, Start: min(l.Start(), l.DurableStart(), offset), Offset: offset, Epoch: l.EpochAt(offset - 1),
+				})
 			}
 		}
 	}
@@ -182,12 +217,15 @@ func (d *disk) mayHold(e datadir.LogEnd) bool {
 	return here && (dir == d.id || metadata.ReservedID(dir))
 }
 
-// saveExtent writes the next sequence number to the disk, and then the extent to the metadata directory.
+// saveExtent writes the next sequence number to the disk, then the extent to the metadata directory, and then confirms that
+// on the disk. Without the confirmation, a copy of the metadata directory from before the last save would pass as current.
 func (d *disk) saveExtent(ends []datadir.LogEnd, closed bool) {
 	x, p := &d.extent, d.m.primary
 	x.issued++
-	stamp := datadir.Extent{Sequence: x.issued, Peer: x.peer}
-	err := d.reserve.Room(func() error { return datadir.SaveExtent(d.fs, d.path, d.id, stamp) })
+	stamp := func() error {
+		return datadir.SaveExtent(d.fs, d.path, d.id, datadir.Extent{Sequence: x.issued, Peer: x.peer})
+	}
+	err := d.reserve.Room(stamp)
 	if err == nil {
 		x.stamped, x.saved = x.issued, ends
 	}
@@ -202,6 +240,9 @@ func (d *disk) saveExtent(ends []datadir.LogEnd, closed bool) {
 	d.m.contents.Store(d.id, contents{e.Ends, d.m.lastContents(d.id).strays})
 	if err = p.reserve.Room(func() error { return datadir.SaveExtent(p.fs, p.path, d.id, e) }); err == nil {
 		x.peer = e.Sequence
+		if x.stamped != x.issued || d.reserve.Room(stamp) != nil {
+			x.saved = nil // the next interval retries, unless the disk has failed
+		}
 	} else {
 		x.saved = nil
 		if !x.warned {

@@ -267,6 +267,9 @@ func (s *slot) claim(d *disk, format bool) error {
 	if d.lock, err = datadir.Lock(d.fs, s.path); err != nil {
 		return err
 	}
+	if err := d.checkRemembered(meta.Owner); err != nil {
+		return err
+	}
 	return m.members.found(d.id, s.path, s.mountPoint(d))
 }
 

@@ -13,7 +13,7 @@ import (
 
 const (
 	extentTitle  = "version=1\nsequence=%d\npeer=%d\nclosed=%t\n"
-	logEndFormat = "%s %d %d %d %d %t\n"
+	logEndFormat = "%s %d %d %d %d %d %t\n"
 )
 
 // Extent is what the metadata directory knows of the content of a secondary directory. It reveals a disk that was
@@ -30,6 +30,7 @@ type Extent struct {
 type LogEnd struct {
 	TopicID   [16]byte
 	Partition int32
+	Start     int64 // the records below it were deleted
 	Offset    int64
 	Epoch     int32 // the leader epoch of the offset before it; -1 if unknown
 	Sequence  int64 // a disk with a lower sequence number may lack records of the log
@@ -56,7 +57,7 @@ func LoadExtent(fsys vfs.FS, dir string, id [16]byte) (e Extent, err error) {
 	for err == nil && body.Len() > 0 {
 		var l LogEnd
 		var topic string
-		if _, err = fmt.Fscanf(body, logEndFormat, &topic, &l.Partition, &l.Offset, &l.Epoch, &l.Sequence, &l.Exact); err == nil {
+		if _, err = fmt.Fscanf(body, logEndFormat, &topic, &l.Partition, &l.Start, &l.Offset, &l.Epoch, &l.Sequence, &l.Exact); err == nil {
 			l.TopicID, err = decodeID(topic)
 		}
 		e.Ends = append(e.Ends, l)
@@ -71,7 +72,7 @@ func LoadExtent(fsys vfs.FS, dir string, id [16]byte) (e Extent, err error) {
 func SaveExtent(fsys vfs.FS, dir string, id [16]byte, e Extent) error {
 	p := fmt.Appendf(nil, extentTitle, e.Sequence, e.Peer, e.Closed)
 	for _, l := range e.Ends {
-		p = fmt.Appendf(p, logEndFormat, encodeID(l.TopicID), l.Partition, l.Offset, l.Epoch, l.Sequence, l.Exact)
+		p = fmt.Appendf(p, logEndFormat, encodeID(l.TopicID), l.Partition, l.Start, l.Offset, l.Epoch, l.Sequence, l.Exact)
 	}
 	return vfs.ReplaceFileDurable(fsys, ExtentPath(dir, id), append(p, checksumLine(p)...))
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/cluster"
@@ -39,9 +40,20 @@ func (n *Node) Snapshot() *vfstest.Mem { return n.disk.CrashClone(n.c.o.Rand) }
 const metadataLog = "/data/__raft_metadata-0"
 
 // Restore puts a snapshot in the place of the data directory of a node that does not run. The metadata log stays as it is.
-// Like an operator who accepts the older copy, it deletes the extents of the node's other directories.
+// Like an operator who accepts the older copy, it deletes the extents of the node's other directories: in the
+// snapshot, or else on their drives.
 func (n *Node) Restore(snapshot *vfstest.Mem) {
 	files, err := snapshot.ReadDir(dataDir)
+	for _, d := range n.drives {
+		own, failed := d.mem.ReadDir("/")
+		err = errors.Join(err, failed)
+		for _, f := range own {
+			known := slices.ContainsFunc(files, func(other vfs.FileInfo) bool { return other.Name == f.Name })
+			if strings.HasPrefix(f.Name, datadir.MembersName+".") && !known {
+				err = errors.Join(err, d.mem.Remove("/"+f.Name), d.mem.SyncDir("/"))
+			}
+		}
+	}
 	for _, f := range files {
 		if strings.HasPrefix(f.Name, datadir.MembersName+".") {
 			err = errors.Join(err, snapshot.Remove(dataDir+"/"+f.Name), snapshot.SyncDir(dataDir))

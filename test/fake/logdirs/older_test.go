@@ -315,3 +315,57 @@ func TestALogIsMovedByHandFromADiskThatIsRemoved(t *testing.T) {
 		c.verify()
 	})
 }
+
+func TestAnOlderCopyOfADiskDoesNotReviveDeletedRecords(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		old := n.Drive(disk1).Snapshot()
+		_, err := c.Admin.DeleteRecords(c.Ctx, kadm.Offsets{orders: {0: {Topic: orders, At: 1}}})
+		c.Must(err)
+		c.Must(n.Stop())
+		old.Mount(disk1)
+		c.StartNodes(n)
+		c.awaitEnd(n, 2)
+		if start := n.Node().Replicas().Directories().Log(orders, 0).Start(); start != 1 {
+			t.Errorf("the log starts at %d, want 1", start)
+		}
+	})
+}
+
+func TestACopyOfTheMetadataDirectoryThatMissesOneSaveIsRejected(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		n.Kill()
+		older := n.Backup()
+		c.StartAll() // opening a directory saves its extent
+		n.Kill()
+		older()
+		n.Start()
+		c.awaitExit(n, "the metadata directory is an older copy")
+	})
+}
+
+func TestACopyOfTheMetadataDirectoryFromBeforeADiskWasAddedIsRejected(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		c.Must(n.Stop())
+		older, added := n.Backup(), testcluster.DrivePath(3)
+		n.NewDrive().Mount(added)
+		n.Properties = map[string]string{"log.dirs": strings.Join([]string{disk0, disk1, disk2, added}, ",")}
+		c.StartAll()
+		c.Reconnect()
+		c.awaitOffline(n, added, false)
+		meta, err := datadir.LoadMeta(n.Drive(added).Files(), "/")
+		c.Must(errors.Join(err, n.Stop()))
+		older()
+		n.Properties["log.dirs"] = disk0 + "," + added
+		for range 2 { // the first attempt must not make it a member
+			n.Start()
+			c.awaitExit(n, "delete "+datadir.ExtentPath(added, meta.DirectoryID))
+		}
+		c.Must(n.Drive(added).Files().Remove(datadir.ExtentPath("/", meta.DirectoryID)))
+		c.StartAll()
+		c.Reconnect()
+		c.awaitOffline(n, added, false)
+	})
+}
