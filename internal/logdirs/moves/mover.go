@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/chans"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/rate"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -139,7 +140,7 @@ func (m *Mover) endLocked(j *job) error {
 func (m *Mover) end(j *job) {
 	m.changing <- struct{}{}
 	defer func() { <-m.changing }()
-	if err := m.endLocked(j); err != nil {
+	if err := m.endLocked(j); err != nil && !errors.Is(err, ErrBusy) {
 		m.o.Logger.Warn("cannot remove the files of a move; the next start retries", "data_dir", j.move.Destination().Path(), "error", err)
 	}
 }
@@ -207,6 +208,9 @@ func (m *Mover) Run(ctx context.Context) error {
 		ticker := time.NewTicker(interval)
 		defer ticker.Stop()
 		tick = ticker.C
+		var pruning sync.WaitGroup
+		defer pruning.Wait()
+		pruning.Go(func() { m.prune(ctx) })
 	}
 	for {
 		busy, copying := false, false
@@ -231,12 +235,31 @@ func (m *Mover) Run(ctx context.Context) error {
 	}
 }
 
+// obsolete reports whether a move must not continue: it was canceled, its replica is gone, or its destination has
+// failed or is being drained.
+func (m *Mover) obsolete(j *job) bool {
+	to := j.move.Destination()
+	_, err := m.o.Replicas.ByID(j.move.ID.TopicID, j.move.ID.Partition)
+	return err != nil || j.ctx.Err() != nil || to.Err() != nil || m.o.Drained(to.Path())
+}
+
+// prune ends obsolete moves until ctx ends. Run cannot do that alone, because one pass may take hours.
+func (m *Mover) prune(ctx context.Context) {
+	for clock.Sleep(ctx, interval) == nil {
+		for _, j := range m.list() {
+			if ctx.Err() == nil && m.obsolete(j) {
+				m.end(j)
+			}
+		}
+	}
+}
+
 // step runs one pass of a move, and finishes the move if it has caught up. It reports whether the log could be copied,
 // and whether there is more to do immediately.
 func (m *Mover) step(ctx context.Context, j *job) (ran, again bool) {
 	to := j.move.Destination()
 	p, err := m.o.Replicas.ByID(j.move.ID.TopicID, j.move.ID.Partition)
-	if err != nil || to.Err() != nil || j.ctx.Err() != nil {
+	if err != nil || m.obsolete(j) {
 		m.end(j)
 		return false, false
 	}

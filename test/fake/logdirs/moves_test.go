@@ -252,3 +252,24 @@ func TestMovesRelieveAFillingDisk(t *testing.T) {
 		})
 	}
 }
+
+func TestObsoleteMovesEndDuringALongOne(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Properties: map[string]string{moveRate: "1000"}, ClientOptions: uncompressed}, 2)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk0, 0, 1))
+		c.awaitMoved(n, disk1)
+		c.awaitMoved(n, disk2)
+		c.write(2, 500_000)
+		c.Must(c.move(n, disk1, 0))
+		c.Must(c.move(n, disk2, 1))
+		c.setConfig(n, "drained.log.dirs", disk2)
+		c.awaitMoved(n, disk2)
+		if moving := c.in(n, disk1, true); !slices.Equal(moving, []int32{0}) {
+			t.Errorf("the partitions %v move to the other directory, want [0]", moving)
+		}
+		_, err := c.Admin.DeleteTopic(c.Ctx, orders)
+		c.Must(err)
+		c.awaitMoved(n, disk1)
+	})
+}
