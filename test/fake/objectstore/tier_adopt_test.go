@@ -68,6 +68,7 @@ func TestARevertedClusterResumesAfterAdoption(t *testing.T) {
 				s.offload(0)
 				s.awaitObjects(len(s.want)-1, 1)
 				s.verify(1)
+				s.Await("the recovery has ended", func() bool { return !s.partition().Recovering })
 			})
 		})
 	}
