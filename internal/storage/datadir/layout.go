@@ -45,6 +45,9 @@ func Survey(fsys vfs.FS, metadataDir string, logDirs []string, timeout time.Dura
 	} else {
 		paths[0], paths[listed] = paths[listed], paths[0]
 	}
+	if err := checkNesting(logDirs, paths); err != nil {
+		return y, err
+	}
 	if len(paths) == 1 {
 		return y, nil
 	}
@@ -151,6 +154,22 @@ func checkDistinct(logDirs []string) error {
 		for _, b := range logDirs[:i] {
 			if SamePath(a, b) {
 				return fmt.Errorf("%w: log.dirs lists %s twice", ErrIdentity, a)
+			}
+		}
+	}
+	return nil
+}
+
+// checkNesting rejects a path that a log directory could mistake for a log. Creating a partition with that name would
+// set the path aside, and later delete it.
+func checkNesting(logDirs, paths []string) error {
+	for _, outer := range logDirs {
+		for _, path := range paths {
+			relative, err := filepath.Rel(Absolute(outer), Absolute(path))
+			name, _, _ := strings.Cut(filepath.ToSlash(relative), "/")
+			if _, _, isLog := ParseLogName(name); err == nil && isLog {
+				return fmt.Errorf("%w: %s is inside the data directory %s, where %s is the name of a partition's log; move or rename it",
+					ErrIdentity, path, outer, name)
 			}
 		}
 	}
