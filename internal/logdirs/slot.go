@@ -244,6 +244,10 @@ func (s *slot) open(ctx context.Context, format bool) error {
 func (s *slot) claim(d *disk, format bool) error {
 	m := s.m
 	meta, err := d.loadMeta()
+	corrupt := errors.Is(err, datadir.ErrChecksum) && s.checkNotKafka(d) == nil
+	if corrupt {
+		meta, err = s.recognize(d, err)
+	}
 	switch {
 	case errors.Is(err, datadir.ErrNoMeta) && format:
 		return s.format(d)
@@ -270,7 +274,28 @@ func (s *slot) claim(d *disk, format bool) error {
 	if err := d.checkRemembered(meta.Owner); err != nil {
 		return err
 	}
+	if corrupt {
+		if err := s.writeMeta(d); err != nil {
+			return err
+		}
+		m.o.Logger.Warn("rewrote corrupt meta.properties of data directory; check its disk", "data_dir", s.path)
+	}
 	return m.members.found(d.id, s.path, s.mountPoint(d))
+}
+
+// recognize returns the identity of a directory whose meta.properties is corrupt, or else cause. A secondary directory has
+// only its own extent, which is named by its ID. A copy of the metadata directory has extents too, and the list of members.
+func (s *slot) recognize(d *disk, cause error) (*datadir.Meta, error) {
+	m := s.m
+	if lists, err := vfs.Exists(d.fs, filepath.Join(s.path, datadir.MembersName)); lists || err != nil {
+		return nil, cause
+	}
+	for _, member := range m.members.all() {
+		if own, err := datadir.LoadExtent(d.fs, s.path, member.ID); err == nil && own.Sequence > 0 {
+			return &datadir.Meta{NodeID: m.node, DirectoryID: member.ID, Owner: m.primary.id}, nil
+		}
+	}
+	return nil, cause
 }
 
 // checkNotKafka has its own remedy, because kafka.import has no effect on a node that already has Chronik's metadata.

@@ -30,6 +30,8 @@ var (
 	ErrNoMeta = errors.New("storage: no meta.properties")
 	// ErrIdentity means that the data directory is not the intended one, or cannot be identified.
 	ErrIdentity = errors.New("storage: wrong data directory")
+	// ErrChecksum accompanies ErrIdentity if meta.properties is corrupt, or is Apache Kafka's.
+	ErrChecksum = errors.New("checksum mismatch: the file was edited or is corrupt")
 )
 
 // InitialVoter is a node that bootstrapped the cluster, with the data directory that it had then.
@@ -96,7 +98,7 @@ func decodeMeta(p []byte) (*Meta, error) {
 	body, sum, ok := strings.Cut(text, "\ncrc32c=")
 	body += "\n"
 	if want := fmt.Sprintf("%08x\n", crc32.Checksum([]byte(body), castagnoli)); !ok || sum != want {
-		return nil, errors.New("checksum mismatch: the file was edited or is corrupt")
+		return nil, ErrChecksum
 	}
 	fields := map[string]string{}
 	for line := range strings.Lines(body) {
