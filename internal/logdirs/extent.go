@@ -101,7 +101,12 @@ func (d *disk) checkExtent(recorded, own datadir.Extent) error {
 		}
 		var err error
 		switch older := own.Sequence > 0 && own.Sequence < want.Sequence; {
-		case !older, l.Err() != nil:
+		case !older:
+		case l.Err() != nil:
+			// Its end is unknown, and a repair must not make it pass as complete. A failed disk has only missed its last number.
+			if own.Sequence < recorded.Peer {
+				err = markOlder(l, want)
+			}
 		case want.Exact && reaches(l, want):
 			err = d.restoreStart(l, want.Start)
 		case !want.Exact || accepted[id].Offset < want.Offset:
@@ -153,6 +158,8 @@ func markOlder(l *storage.Log, want datadir.LogEnd) error {
 	reason := fmt.Sprintf("its disk is an older copy, and may lack the offsets from %d on", l.End())
 	lost := storage.MissingTail{End: want.Offset, Open: !want.Exact}
 	switch {
+	case l.Err() != nil:
+		reason = "its disk is an older copy, and may lack later records in addition to the unreadable ones"
 	case want.Exact && l.End() >= want.Offset:
 		reason = fmt.Sprintf("its disk is an older copy with a different record at offset %d, so it lacks records that were written later", want.Offset-1)
 		lost.Open = true

@@ -369,3 +369,27 @@ func TestACopyOfTheMetadataDirectoryFromBeforeADiskWasAddedIsRejected(t *testing
 		c.awaitOffline(n, added, false)
 	})
 }
+
+func TestACorruptLogOnAnOlderCopyReportsAllLostRecords(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		c.Must(n.Stop())
+		old := n.Drive(disk1).Snapshot()
+		c.StartAll()
+		c.Reconnect()
+		c.write(3, 1)
+		c.Must(n.Stop())
+		const segment = "/orders-0/00000000000000000000.log"
+		content, err := vfs.ReadFile(old.Files(), segment)
+		c.Must(err)
+		c.Must(vfs.ReplaceFileDurable(old.Files(), segment, content[:len(content)-1]))
+		old.Mount(disk1)
+		c.StartNodes(n)
+		c.Must(n.Stop())
+		if x := c.acceptLoss(old); x.End != 1 || x.Lost != 5 || !strings.Contains(x.Reason.Error(), "older copy") {
+			t.Errorf("offsets %d up to %d are lost because %v", x.End, x.Lost, x.Reason)
+		}
+		c.StartNodes(n)
+		c.awaitEnd(n, 1)
+	})
+}
