@@ -143,6 +143,20 @@ func TestStateEpochs(t *testing.T) {
 	r.expect(nil, r.m.Delete(key, 3, r.done))
 }
 
+func TestAResetKeepsTheAgreedOffset(t *testing.T) {
+	r := newRig(t)
+	r.expect(nil, r.m.Initialize(now, key, 0, at(10), r.done))
+	for i, c := range []struct{ start, agreed int64 }{{90, 10}, {70, 10}, {5, 5}, {90, 5}} {
+		start := delivery.Snapshot{StartOffset: c.start, Epochs: []delivery.Epoch{{Epoch: 2, Start: 70}}}
+		r.expect(nil, r.m.Initialize(now, key, int32(i+1), start, r.done))
+		r.failOver()
+		r.wantStart(c.start)
+		if r.state.Agreed() != c.agreed {
+			t.Errorf("reset %d has stored %+v, want the agreed offset %d", i, r.state.Snapshot, c.agreed)
+		}
+	}
+}
+
 // A record that cannot be loaded would take all share partitions of its shard offline.
 func TestInvalidStateIsNotStored(t *testing.T) {
 	r := newRig(t)

@@ -32,6 +32,7 @@ type partition struct {
 	// These belong to run, which sets stateEpoch together with state.
 	stateEpoch int32
 	epochBound int32 // of the loaded snapshot
+	agreed     int64 // see delivery.WithAgreed
 	resetTo    int64 // the result of share.auto.offset.reset, kept across failed writes
 	stored     bool  // the last round of reading and writing has succeeded
 

@@ -8,7 +8,7 @@ import (
 // reconcile returns a stored snapshot without the state of records that the log has lost, as after an unclean
 // election. Their offsets are reused, so the group would otherwise skip the new records.
 func (p *partition) reconcile(stateEpoch int32, s delivery.Snapshot) (delivery.Snapshot, error) {
-	p.epochBound = s.EpochBound
+	p.epochBound, p.agreed = s.EpochBound, s.Agreed()
 	end, err := p.commonEnd(s)
 	if end >= 0 {
 		s.DueBelow = min(s.DueBelow, end) // it can exceed the offsets that were delivered

@@ -135,7 +135,11 @@ func (p *partition) write(stateEpoch int32, w delivery.Write) error {
 		return replica.ErrNotLeader
 	}
 	epoch := p.leaderEpoch.Load()
-	w.EpochBound, w.Epochs = max(p.epochBound, epoch+1), p.recentEpochs(epoch)
+	epochs := p.recentEpochs(epoch)
+	if len(epochs) == 0 || w.StartOffset < p.agreed {
+		p.agreed = w.StartOffset
+	}
+	w.EpochBound, w.Epochs = max(p.epochBound, epoch+1), delivery.WithAgreed(epochs, p.agreed)
 	return p.m.o.Store.Write(p.ctx, p.key, p.fenceEpoch, stateEpoch, w)
 }
 
@@ -184,7 +188,7 @@ func (p *partition) initialize(stateEpoch int32, reset config.OffsetReset) (deli
 		if err != nil {
 			return delivery.Snapshot{}, err
 		}
-		p.resetTo = offset
+		p.resetTo, p.agreed = offset, offset
 	}
 	snapshot := delivery.Snapshot{StartOffset: p.resetTo}
 	return snapshot, p.write(stateEpoch, delivery.Write{Snapshot: snapshot})

@@ -1,6 +1,7 @@
 package fetch
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -136,6 +137,8 @@ func TestLoadingTheStateOfAnotherHistory(t *testing.T) {
 		"0:6-7x1": {{Epoch: 3, Start: 6}, {Epoch: 2, Start: 4}},
 		"0:4-7x1": {{Epoch: 3, Start: 5}, {Epoch: 0, Start: 0}},
 		"0:2-7x1": {{Epoch: 3, Start: 5}, {Epoch: 1, Start: 2}},
+		"0:1-7x1": delivery.WithAgreed([]delivery.Epoch{{Epoch: 3, Start: 5}}, 1),
+		"0:5-7x1": delivery.WithAgreed([]delivery.Epoch{{Epoch: 3, Start: 5}, {Epoch: 2, Start: 4}}, 1),
 	} {
 		onBroker(t, func(_ *testing.T, b *broker) {
 			b.produce(0, 4)
@@ -159,6 +162,27 @@ func TestALeaderAddsItsEpochsToAStateWithoutThem(t *testing.T) {
 		s, _, _ := b.coordinator.Read(t.Context(), sharestate.Key{}, 1)
 		if len(s.Epochs) == 0 || s.Epochs[0] != (delivery.Epoch{Epoch: 1, Start: 4}) || s.StartOffset != 8 {
 			t.Errorf("the stored state is %+v", s)
+		}
+	})
+}
+
+func TestTheAgreedOffsetAdvancesOnlyWhileAllReplicasAreInSync(t *testing.T) {
+	onBroker(t, func(t *testing.T, b *broker) {
+		b.publish(metadata.FeatureRecord(metadata.QueueVersion, 1))
+		m := b.member("a")
+		for i, step := range []func(){
+			func() {},
+			func() { b.elect(1, 1) },
+			func() { b.elect(1, 3) }, // loads the state again
+		} {
+			step()
+			b.produce(0, 2)
+			first := int64(2 * i)
+			m.poll(0).wantRecords(fmt.Sprintf("0:%d-%dx1", first, first+1))
+			m.acknowledge(first, first+1, delivery.Accept).wantRecords("")
+			if s, _, _ := b.coordinator.Read(t.Context(), sharestate.Key{}, 0); s.Agreed() != 2 {
+				t.Errorf("step %d has stored %+v, want the agreed offset 2", i, s)
+			}
 		}
 	})
 }

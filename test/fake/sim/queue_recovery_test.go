@@ -56,7 +56,8 @@ func TestQueueAfterALostTail(t *testing.T) {
 	}
 }
 
-// The second unclean election brings back records that the group has never received, at offsets that it has settled.
+// The second unclean election brings back records that the group has never received, at offsets that it has settled. The
+// log in between no longer shows where its epoch started.
 func TestQueueAfterALostTailReturns(t *testing.T) {
 	testcluster.SkipShort(t)
 	withJobQueue(t, 3, func(q *jobQueue) {
@@ -69,8 +70,15 @@ func TestQueueAfterALostTailReturns(t *testing.T) {
 
 		q.c.Nodes[0].Kill()
 		q.c.Nodes[1].Start()
-		q.produceN(5)
-		q.acknowledge(5, kgo.AckAccept)
+		q.produceN(4)
+		q.acknowledge(4, kgo.AckAccept)
+		var before kadm.Offsets
+		before.AddOffset(jobs, 0, 13, -1)
+		deleted, err := kadm.NewClient(q.k).DeleteRecords(q.ctx, before)
+		q.must(err)
+		q.must(deleted.Error())
+		q.produceN(1)
+		q.acknowledge(1, kgo.AckAccept)
 		q.awaitStart(15)
 
 		q.c.Nodes[1].Kill()

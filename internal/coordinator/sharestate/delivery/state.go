@@ -58,6 +58,7 @@ type Snapshot struct {
 	DueBelow int64
 	// Epochs are the latest leader epochs of the log that the snapshot describes, newest first. They are stored only
 	// while a replica is out of sync, because only such a replica can have other records at the same offsets.
+	// The last entry may be that of WithAgreed.
 	Epochs []Epoch
 }
 
@@ -67,8 +68,29 @@ type Epoch struct {
 	Start int64
 }
 
-// maxStoredEpochs is how many leader epochs with records a replica can miss before its divergence is found too late.
-const maxStoredEpochs = 16
+const (
+	// maxStoredEpochs is how many leader epochs with records a replica can miss before its divergence is only estimated.
+	maxStoredEpochs = 16
+	// earlierEpochs is the Epoch of an entry that stands for all epochs before the listed ones.
+	earlierEpochs = -1
+)
+
+// WithAgreed completes Snapshot.Epochs with an offset below which no replica has other records than those that the group
+// has settled. The list alone does not bound a divergence, because it is short, and a log forgets the epochs of deleted records.
+func WithAgreed(epochs []Epoch, offset int64) []Epoch {
+	if len(epochs) == 0 {
+		return nil
+	}
+	return append(slices.Clip(epochs), Epoch{Epoch: earlierEpochs, Start: offset})
+}
+
+// Agreed returns the offset of WithAgreed. A snapshot without one applies to all replicas.
+func (s Snapshot) Agreed() int64 {
+	if n := len(s.Epochs); n > 0 && s.Epochs[n-1].Epoch == earlierEpochs {
+		return min(s.Epochs[n-1].Start, s.StartOffset)
+	}
+	return s.StartOffset
+}
 
 // RecentEpochs returns the Snapshot.Epochs of a log in a leader epoch. epochEnd is as in Snapshot.CommonEnd.
 func RecentEpochs(epoch int32, epochEnd func(epoch int32) (int32, int64, error)) (epochs []Epoch) {
@@ -93,6 +115,9 @@ func (s Snapshot) CommonEnd(epochEnd func(epoch int32) (int32, int64, error)) (i
 		return 0, err
 	}
 	for _, e := range s.Epochs {
+		if e.Epoch == earlierEpochs {
+			return min(common, e.Start), nil
+		}
 		found, end, err := epochEnd(e.Epoch)
 		common = min(common, end)
 		if err != nil || found == e.Epoch {
