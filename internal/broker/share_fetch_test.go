@@ -46,7 +46,7 @@ func (q queueBox) key(partition int32) sharestate.Key {
 
 func (q queueBox) initialize(stateEpoch int32, start int64) {
 	for partition := range int32(2) {
-		q.must(q.shareStore.Initialize(q.t.Context(), q.key(partition), stateEpoch, start))
+		q.must(q.shareStore.Initialize(q.t.Context(), q.key(partition), stateEpoch, start, 0))
 	}
 }
 

@@ -76,6 +76,7 @@ func NewGroups(o Options, s GroupSettings) *Groups {
 		NewID:                 NewMemberID,
 		View:                  g.view,
 		ChangeShareState:      g.changeShareState,
+		EpochBound:            g.epochBound,
 		Logger:                o.Logger,
 		Metrics:               group.NewMetrics(o.Registerer),
 	}

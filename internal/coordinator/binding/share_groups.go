@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator/group/ledger"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
 // maxStateChanges bounds the concurrent operations of one share group.
@@ -31,12 +32,22 @@ func (g *Groups) changeShareState(ctx context.Context, groupID string, epoch int
 	return errs
 }
 
+// epochBound is group.Options.EpochBound.
+func (g *Groups) epochBound(topic [16]byte, partition int32) int32 {
+	state := g.settings.ShareState
+	if state.ctl.Image().FeatureLevel(metadata.QueueVersion) == 0 {
+		return 0
+	}
+	_, epoch := state.leadership(sharestate.Key{Topic: topic, Partition: partition})
+	return epoch + 1
+}
+
 func (g *Groups) runShareOp(ctx context.Context, groupID string, epoch int32, op ledger.Op) (err error) {
 	state, key := g.settings.ShareState, sharestate.Key{Group: groupID, Topic: op.Topic, Partition: op.Partition}
 	if op.Delete {
 		err = state.Delete(ctx, key, epoch)
 	} else {
-		err = state.Initialize(ctx, key, epoch, op.StartOffset)
+		err = state.Initialize(ctx, key, epoch, op.StartOffset, op.EpochBound)
 	}
 	if !errors.Is(err, sharestate.ErrFencedStateEpoch) {
 		return err

@@ -24,7 +24,7 @@ func (g *Groups) restoreShareState(ctx context.Context, key sharestate.Key) erro
 		return err
 	}
 	state := g.settings.ShareState
-	err := state.Initialize(ctx, key, restoredEpoch, delivery.NoOffset)
+	err := state.Initialize(ctx, key, restoredEpoch, delivery.NoOffset, 0)
 	if errors.Is(err, sharestate.ErrFencedStateEpoch) { // the state exists
 		return nil
 	}

@@ -19,8 +19,12 @@ import (
 // retry until the write timeout, and their errors are those of package sharestate.
 
 // Initialize starts a state epoch at an offset, or at delivery.NoOffset. It creates __share_group_state if necessary.
-func (s *ShareState) Initialize(ctx context.Context, key sharestate.Key, stateEpoch int32, start int64) error {
+// The offset refers to the log before the leader epoch epochBound, or to the current log if that is 0.
+func (s *ShareState) Initialize(ctx context.Context, key sharestate.Key, stateEpoch int32, start int64, epochBound int32) error {
 	leader, leaderEpoch := s.leadership(key)
+	if epochBound > 0 {
+		leaderEpoch = min(leaderEpoch, epochBound-1)
+	}
 	snapshot := delivery.Snapshot{StartOffset: start, EpochBound: leaderEpoch + 1}
 	if start > 0 && leader != metadata.NoLeader && sharestate.NeedsEpochs(s.ctl.Image(), key) {
 		snapshot.Epochs = s.recentEpochs(ctx, leader, leaderEpoch, key)

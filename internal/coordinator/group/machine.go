@@ -49,6 +49,8 @@ type Options struct {
 	View func() View
 	// ChangeShareState reaches the coordinators of share state. Only share groups use it.
 	ChangeShareState ChangeShareState
+	// EpochBound returns the leader epoch of a partition plus 1, or 0 if a ledger cannot store it. nil: none can.
+	EpochBound func(topicID [16]byte, partition int32) int32
 	// NewID returns a fresh unique string, the random part of a member id.
 	NewID func() string
 	// Logger; nil: discard.

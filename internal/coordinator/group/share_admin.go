@@ -32,9 +32,21 @@ func (m *Machine) ResetShare(now coordinator.Now, id string, offsets StartOffset
 		if t := next.Topics[topicID]; next.DeletesGroup || t != nil && t.Deleting {
 			return reject(id, ErrDeletingState, answer)
 		}
-		next.Reset(topic, partitions)
+		next.Reset(topic, partitions, m.epochBounds(topicID, partitions))
 	}
 	return s.administer(now, next, answer, creation...)
+}
+
+// epochBounds returns the ledger.Topic.EpochBounds of a reset that is requested now.
+func (m *Machine) epochBounds(topic consumer.TopicID, offsets map[int32]int64) map[int32]int32 {
+	if m.o.EpochBound == nil {
+		return nil
+	}
+	bounds := map[int32]int32{}
+	for p := range offsets {
+		bounds[p] = m.o.EpochBound(topic, p)
+	}
+	return bounds
 }
 
 // DeleteShareOffsets handles DeleteShareGroupOffsets: it deletes the delivery state of topics of an empty share group.

@@ -31,6 +31,15 @@ func (q *jobQueue) topic() *metadata.Topic { return q.c.Nodes[2].Node().Image().
 
 func (q *jobQueue) produceN(n int) { q.produce(slices.Repeat([]string{"job"}, n)...) }
 
+func (q *jobQueue) resetTo(offset int64) (*kmsg.AlterShareGroupOffsetsResponse, error) {
+	req := kmsg.AlterShareGroupOffsetsRequest{GroupID: jobs, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
+		Topic: jobs, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}},
+	}}}
+	k := q.c.Client(clientHost)
+	defer k.Close()
+	return req.RequestWith(q.ctx, k)
+}
+
 func TestQueueAfterALostTail(t *testing.T) {
 	testcluster.SkipShort(t)
 	for name, written := range map[string]int{"shorter": 5, "regrown": 30} {
@@ -104,12 +113,7 @@ func TestAResetStoresTheEpochsOfARestartedLeader(t *testing.T) {
 		q.c.Nodes[1].Start()
 		q.produceN(5)
 		q.await("reset", func() (any, error) {
-			req := kmsg.AlterShareGroupOffsetsRequest{GroupID: jobs, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
-				Topic: jobs, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 15}},
-			}}}
-			k := q.c.Client(clientHost)
-			defer k.Close()
-			resp, err := req.RequestWith(q.ctx, k)
+			resp, err := q.resetTo(15)
 			if err != nil {
 				return nil, err
 			}
@@ -118,6 +122,34 @@ func TestAResetStoresTheEpochsOfARestartedLeader(t *testing.T) {
 		q.awaitStart(15)
 
 		q.c.Nodes[1].Kill()
+		q.c.Nodes[0].Start()
+		q.awaitStart(10)
+	})
+}
+
+// The coordinator repeats a failed reset after an unclean election has given its offset to a new record.
+func TestARepeatedResetDetectsALostTail(t *testing.T) {
+	testcluster.SkipShort(t)
+	withJobQueue(t, 3, func(q *jobQueue) {
+		q.move(1, 2)
+		q.must(q.set(kmsg.ConfigResourceTypeTopic, jobs, "unclean.leader.election.enable", "true"))
+		q.produceN(8)
+		q.acknowledge(8, kgo.AckAccept)
+		q.produceN(2)
+		q.must(q.set(kmsg.ConfigResourceTypeTopic, metadata.ShareGroupStateTopic, "min.insync.replicas", "3"))
+		q.c.Nodes[1].Kill()
+		q.produceN(20)
+		q.await("will retry", func() (any, error) {
+			resp, err := q.resetTo(30)
+			if err != nil || resp.ErrorMessage == nil {
+				return nil, err
+			}
+			return *resp.ErrorMessage, nil
+		})
+
+		q.c.Nodes[0].Kill()
+		q.c.Nodes[1].Start()
+		q.produceN(25)
 		q.c.Nodes[0].Start()
 		q.awaitStart(10)
 	})

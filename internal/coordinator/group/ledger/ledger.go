@@ -35,7 +35,10 @@ type Topic struct {
 	Name         string
 	Initialized  []int32         // ascending
 	Initializing map[int32]int64 // start offsets
-	Deleting     bool
+	// EpochBounds has the first leader epoch after the reset of an initializing partition, if that is known. An unclean
+	// election before the Op succeeds can give the start offset to another record.
+	EpochBounds map[int32]int32
+	Deleting    bool
 }
 
 // Op initializes or deletes the state of one partition. Repeating it in the same epoch has no effect.
@@ -43,6 +46,7 @@ type Op struct {
 	Topic       TopicID
 	Partition   int32
 	StartOffset int64
+	EpochBound  int32 // see Topic.EpochBounds; 0 if unknown
 	Delete      bool
 }
 
@@ -57,7 +61,7 @@ func (e *FencedError) Error() string {
 func (l *Ledger) Clone() *Ledger {
 	c := &Ledger{Epoch: l.Epoch, DeletesGroup: l.DeletesGroup, Topics: map[TopicID]*Topic{}}
 	for id, t := range l.Topics {
-		c.Topics[id] = &Topic{t.Name, slices.Clone(t.Initialized), maps.Clone(t.Initializing), t.Deleting}
+		c.Topics[id] = &Topic{t.Name, slices.Clone(t.Initialized), maps.Clone(t.Initializing), maps.Clone(t.EpochBounds), t.Deleting}
 	}
 	return c
 }
@@ -126,10 +130,20 @@ func (l *Ledger) cover(topic membership.Topic) (added bool) {
 	return added
 }
 
-// Reset initializes partitions at new start offsets. The topic must not be Deleting.
-func (l *Ledger) Reset(topic membership.Topic, offsets map[int32]int64) {
+// Reset initializes partitions at new start offsets, with the Topic.EpochBounds that are known. The topic must not be Deleting.
+func (l *Ledger) Reset(topic membership.Topic, offsets map[int32]int64, bounds map[int32]int32) {
 	t := l.entry(topic.ID, topic.Name)
 	maps.Copy(t.Initializing, offsets)
+	for p := range offsets {
+		switch {
+		case bounds[p] == 0:
+			delete(t.EpochBounds, p)
+		case t.EpochBounds == nil:
+			t.EpochBounds = map[int32]int32{p: bounds[p]}
+		default:
+			t.EpochBounds[p] = bounds[p]
+		}
+	}
 	t.Initialized = slices.DeleteFunc(t.Initialized, func(p int32) bool { _, reset := offsets[p]; return reset })
 }
 
@@ -155,7 +169,7 @@ func (l *Ledger) Ops(cluster membership.Cluster) (ops []Op) {
 	for _, id := range l.sorted(func(*Topic) bool { return true }) {
 		t := l.Topics[id]
 		for _, p := range slices.Sorted(maps.Keys(t.Initializing)) {
-			ops = append(ops, Op{Topic: id, Partition: p, StartOffset: t.Initializing[p]})
+			ops = append(ops, Op{Topic: id, Partition: p, StartOffset: t.Initializing[p], EpochBound: t.EpochBounds[p]})
 		}
 		if t.Deleting {
 			topic, _ := cluster.TopicByID(id)
@@ -174,6 +188,7 @@ func (l *Ledger) Complete(ops []Op, errs []error) (changed bool) {
 		failed[op.Topic] = failed[op.Topic] || errs[i] != nil
 		if t := l.Topics[op.Topic]; t != nil && !op.Delete && errs[i] == nil {
 			delete(t.Initializing, op.Partition)
+			delete(t.EpochBounds, op.Partition)
 			t.Initialized, changed = append(t.Initialized, op.Partition), true
 		}
 	}

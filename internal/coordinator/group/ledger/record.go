@@ -15,6 +15,9 @@ const Key int16 = 15
 // Ops: the start offsets in an initializing topic, and Epoch and DeletesGroup in the value itself.
 const tagIntent uint32 = 0x4348
 
+// tagEpochBounds is like tagIntent, and has the Topic.EpochBounds of an initializing topic.
+const tagEpochBounds uint32 = 0x4349
+
 // Encode returns the record's value.
 func (l *Ledger) Encode() []byte {
 	w := wire.NewValue()
@@ -27,7 +30,7 @@ func (l *Ledger) Encode() []byte {
 			rest(l.Topics[id])
 		}
 	}
-	section(func(t *Topic) bool { return len(t.Initializing) > 0 }, func(t *Topic) { writeOffsets(w, t.Initializing) })
+	section(func(t *Topic) bool { return len(t.Initializing) > 0 }, func(t *Topic) { writeOffsets(w, t) })
 	section(func(t *Topic) bool { return len(t.Initialized) > 0 }, func(t *Topic) {
 		w.Int32s(t.Initialized)
 		w.Tags(0)
@@ -45,13 +48,21 @@ func (l *Ledger) Encode() []byte {
 	return w.B
 }
 
-func writeOffsets(w *wire.Writer, offsets map[int32]int64) {
-	partitions := slices.Sorted(maps.Keys(offsets))
+func writeOffsets(w *wire.Writer, t *Topic) {
+	partitions := slices.Sorted(maps.Keys(t.Initializing))
 	w.Int32s(partitions)
-	w.Tags(1)
+	w.Tags(1 + min(len(t.EpochBounds), 1))
 	w.Tag(tagIntent, func(w *wire.Writer) {
 		for _, p := range partitions {
-			w.Int64(offsets[p])
+			w.Int64(t.Initializing[p])
+		}
+	})
+	if len(t.EpochBounds) == 0 {
+		return
+	}
+	w.Tag(tagEpochBounds, func(w *wire.Writer) {
+		for _, p := range partitions {
+			w.Int32(t.EpochBounds[p])
 		}
 	})
 }
@@ -65,12 +76,16 @@ func Parse(b []byte) (Ledger, error) {
 			rest(membership.Topic{ID: r.UUID(), Name: r.Text()})
 		}
 	}
-	section(func(topic membership.Topic) { l.Reset(topic, readOffsets(r)) })
+	section(func(topic membership.Topic) {
+		offsets, bounds := readOffsets(r)
+		l.Reset(topic, offsets, bounds)
+	})
 	section(func(topic membership.Topic) {
 		t := l.entry(topic.ID, topic.Name)
 		t.Initialized = slices.Compact(slices.Sorted(slices.Values(r.Int32s())))
 		for _, p := range t.Initialized {
 			delete(t.Initializing, p)
+			delete(t.EpochBounds, p)
 		}
 		r.Tags(nil)
 	})
@@ -86,17 +101,22 @@ func Parse(b []byte) (Ledger, error) {
 	return l, r.Err()
 }
 
-func readOffsets(r *wire.Reader) map[int32]int64 {
-	partitions, offsets := r.Int32s(), map[int32]int64{}
+func readOffsets(r *wire.Reader) (map[int32]int64, map[int32]int32) {
+	partitions, offsets, bounds := r.Int32s(), map[int32]int64{}, map[int32]int32{}
 	for _, p := range partitions {
 		offsets[p] = NoOffset
 	}
 	r.TaggedFields(func(tag uint32, field *wire.Reader) {
-		if tag == tagIntent {
+		switch tag {
+		case tagIntent:
 			for _, p := range partitions {
 				offsets[p] = field.Int64()
 			}
+		case tagEpochBounds:
+			for _, p := range partitions {
+				bounds[p] = field.Int32()
+			}
 		}
 	})
-	return offsets
+	return offsets, bounds
 }

@@ -5,6 +5,8 @@ import (
 	"encoding/hex"
 	"reflect"
 	"testing"
+
+	"github.com/chronik-stream/chronik/internal/coordinator/group/membership"
 )
 
 // Kafka 4.4.0's generated class wrote these values, the second with tagIntent as an unknown field.
@@ -34,6 +36,18 @@ func TestValueHasKafkasFormat(t *testing.T) {
 				t.Errorf("the first %d bytes of %s were accepted", n, golden)
 			}
 		}
+	}
+}
+
+func TestAnOpKeepsTheEpochBoundOfItsReset(t *testing.T) {
+	l, topic := Ledger{Topics: map[TopicID]*Topic{}}, membership.Topic{ID: TopicID{15: 9}, Name: "t"}
+	l.Reset(topic, map[int32]int64{0: 10, 1: 11, 2: 12}, map[int32]int32{0: 3, 1: 4, 2: 5})
+	l.Reset(topic, map[int32]int64{1: 21}, nil)
+	l.Complete([]Op{{Topic: topic.ID, Partition: 2}}, []error{nil})
+	loaded, err := Parse(l.Clone().Encode())
+	want := []Op{{Topic: topic.ID, StartOffset: 10, EpochBound: 3}, {Topic: topic.ID, Partition: 1, StartOffset: 21}}
+	if got := loaded.Ops(nil); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v (%v), want %+v", got, err, want)
 	}
 }
 
