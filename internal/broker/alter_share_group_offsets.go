@@ -6,6 +6,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
@@ -66,6 +67,10 @@ func (s *session) addStartOffsets(
 			err = metadata.Errorf(codeUnknownTopicOrPartition, "the partition does not exist")
 		case rp.StartOffset < -1:
 			err = metadata.Errorf(codeInvalidRequest, "the start offset must be at least -1")
+		case rp.StartOffset > 0 && t.Partitions[rp.Partition].Leader == metadata.NoLeader &&
+			sharestate.NeedsEpochs(img, sharestate.Key{Topic: t.ID, Partition: rp.Partition}):
+			err = metadata.Errorf(codeLeaderNotAvailable,
+				"the partition has no leader, and its replicas may have different records at the offset; retry after the election")
 		case offsets[t.ID] == nil:
 			offsets[t.ID] = map[int32]int64{rp.Partition: rp.StartOffset}
 		default:

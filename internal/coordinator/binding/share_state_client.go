@@ -26,7 +26,7 @@ func (s *ShareState) Initialize(ctx context.Context, key sharestate.Key, stateEp
 		leaderEpoch = min(leaderEpoch, epochBound-1)
 	}
 	snapshot := delivery.Snapshot{StartOffset: start, EpochBound: leaderEpoch + 1}
-	if start > 0 && leader != metadata.NoLeader && sharestate.NeedsEpochs(s.ctl.Image(), key) {
+	if start > 0 && sharestate.NeedsEpochs(s.ctl.Image(), key) {
 		snapshot.Epochs = s.recentEpochs(ctx, leader, leaderEpoch, key)
 	}
 	_, err := s.call(ctx, &shareRequest{

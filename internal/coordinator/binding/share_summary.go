@@ -62,9 +62,12 @@ func (s *ShareState) truncateToLog(ctx context.Context, leader int32, key shares
 	return snapshot.Truncate(resp.GetEndOffset())
 }
 
-// recentEpochs returns the delivery.Snapshot.Epochs of a partition's log, or none if its leader is unavailable.
-// The reset must not fail then: the group would repeat it under the next leader, with an epoch bound that hides a lost tail.
+// recentEpochs returns the delivery.Snapshot.Epochs of a partition's log, or delivery.UnknownEpochs if its leader is
+// unavailable. The reset must not fail then: the group would repeat it with the epochs of the next leader's log.
 func (s *ShareState) recentEpochs(ctx context.Context, leader, epoch int32, key sharestate.Key) []delivery.Epoch {
+	if leader == metadata.NoLeader {
+		return delivery.UnknownEpochs(epoch)
+	}
 	ctx, cancel := context.WithTimeout(ctx, recentEpochsTimeout)
 	defer cancel()
 	req := &shareRequest{op: sharev1.Operation_OPERATION_EPOCH_END, key: key, fence: sharestate.Fence{LeaderEpoch: epoch}}
@@ -73,10 +76,10 @@ func (s *ShareState) recentEpochs(ctx context.Context, leader, epoch int32, key 
 		resp, err = s.send(ctx, leader, req)
 	}
 	if err != nil {
-		s.o.Logger.Warn("resetting share partition without its leader; an unclean election could make the group skip records",
+		s.o.Logger.Warn("resetting share partition without its leader; the next leader may deliver records that the reset skips",
 			"group", key.Group, "topic_id", hex.EncodeToString(key.Topic[:]), "partition", key.Partition, "leader", leader, "error", err,
-			"advice", "after an unclean election, reset the group again unless it has fetched meanwhile")
-		return nil
+			"advice", "when the partition is available, check the start offset with 'chronik-server group describe'")
+		return delivery.UnknownEpochs(epoch)
 	}
 	return decodeSnapshot(resp.GetSnapshot()).Epochs
 }

@@ -76,10 +76,7 @@ func (m *Machine) Initialize(now coordinator.Now, key Key, stateEpoch int32, sta
 		case mirrored && !s.Replaced.Since(mirror.TruncatedEpoch): // the mirror copies a start offset
 			s.Replaced = nil
 		}
-		if s.StartOffset != delivery.NoOffset {
-			start.Epochs = delivery.WithAgreed(start.Epochs, min(s.Agreed(), start.StartOffset))
-		}
-		s.StateEpoch, s.Snapshot, s.CreateMillis = stateEpoch, start, now.Millis
+		s.StateEpoch, s.Snapshot, s.CreateMillis = stateEpoch, start.Replacing(s.Snapshot), now.Millis
 	default:
 		s.Batches = s.Condensed()
 	}

@@ -157,6 +157,43 @@ func TestAResetKeepsTheAgreedOffset(t *testing.T) {
 	}
 }
 
+func TestAResetWithoutTheLeadersEpochs(t *testing.T) {
+	type log = []delivery.Epoch // newest first; each ends at offset 100
+	known := delivery.WithAgreed(log{{Epoch: 2, Start: 10}, {Epoch: 0, Start: 0}}, 5)
+	lost, clean, same := log{{}}, log{{Epoch: 2, Start: 10}, {}}, log{{Epoch: 4, Start: 30}, {Epoch: 2, Start: 10}, {}}
+	for name, c := range map[string]struct {
+		old   delivery.Snapshot
+		epoch int32 // of the reset to offset 50
+		log   log
+		want  int64
+	}{
+		"the log has the epoch":       {at(8), 4, same, 50},
+		"the log lacks the epoch":     {at(8), 4, lost, 8},
+		"a rewind":                    {at(70), 4, clean, 50},
+		"a new group":                 {at(delivery.NoOffset), 4, clean, 50},
+		"known epochs":                {delivery.Snapshot{StartOffset: 20, Epochs: known}, 2, lost, 10},
+		"earlier epochs":              {delivery.Snapshot{StartOffset: 20, Epochs: known}, 4, clean, 20},
+		"earlier epochs that it lost": {delivery.Snapshot{StartOffset: 20, Epochs: known}, 4, lost, 10},
+	} {
+		r := newRig(t)
+		r.expect(nil, r.m.Initialize(now, key, 0, at(delivery.NoOffset), r.done))
+		r.expect(nil, r.m.Write(now, key, Fence{}, c.old, r.done))
+		reset := delivery.Snapshot{StartOffset: 50, EpochBound: c.epoch + 1, Epochs: delivery.UnknownEpochs(c.epoch)}
+		r.expect(nil, r.m.Initialize(now, key, 1, reset, r.done))
+		end, err := r.state.CommonEnd(func(epoch int32) (int32, int64, error) {
+			end := int64(100)
+			i := 0
+			for ; c.log[i].Epoch > epoch; i++ {
+				end = c.log[i].Start
+			}
+			return c.log[i].Epoch, end, nil
+		})
+		if got := r.state.Truncate(end).StartOffset; err != nil || got != c.want {
+			t.Errorf("%s: the group starts at %d (%v), want %d", name, got, err, c.want)
+		}
+	}
+}
+
 // A record that cannot be loaded would take all share partitions of its shard offline.
 func TestInvalidStateIsNotStored(t *testing.T) {
 	r := newRig(t)

@@ -107,7 +107,7 @@ func hasDeadLetters(s delivery.Snapshot) bool {
 // NeedsEpochs reports whether a key's state must be stored with delivery.Snapshot.Epochs.
 func NeedsEpochs(img *metadata.Image, key Key) bool {
 	p := img.Partition(key.Topic, key.Partition)
-	return p != nil && len(p.ISR) < len(p.Replicas) && img.FeatureLevel(metadata.QueueVersion) > 0
+	return p != nil && len(p.Replicas) > 1 && len(p.ISR) < len(p.Replicas) && img.FeatureLevel(metadata.QueueVersion) > 0
 }
 
 // bytes estimates the memory of a key's state. Unwritten dead letters cost a goroutine in every sweep.

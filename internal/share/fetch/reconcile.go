@@ -1,6 +1,8 @@
 package fetch
 
 import (
+	"slices"
+
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 )
@@ -20,16 +22,16 @@ func (p *partition) reconcile(stateEpoch int32, s delivery.Snapshot) (delivery.S
 		p.m.o.Logger.Warn("truncating share partition state: log has lost records",
 			"group", p.key.Group, "topic", p.source.Topic, "partition", p.key.Partition, "from", s.End(), "to", end)
 		s = s.Truncate(end)
-	case s.EpochBound > 0 && !p.lacksEpochs(s): // otherwise the write adds what is missing
+	case s.EpochBound > 0 && !p.outdatedEpochs(s): // otherwise the write adds what is missing
 		return s, nil
 	}
 	return s, p.write(stateEpoch, delivery.Write{Snapshot: s})
 }
 
-// lacksEpochs reports whether a snapshot needs delivery.Snapshot.Epochs and has none, as after a reset that could not
+// outdatedEpochs reports whether a write would change the delivery.Snapshot.Epochs, as after a reset that could not
 // reach the leader.
-func (p *partition) lacksEpochs(s delivery.Snapshot) bool {
-	return len(s.Epochs) == 0 && s.End() > 0 && len(p.recentEpochs(p.leaderEpoch.Load())) > 0
+func (p *partition) outdatedEpochs(s delivery.Snapshot) bool {
+	return s.End() > 0 && !slices.Equal(s.Epochs, delivery.WithAgreed(p.recentEpochs(p.leaderEpoch.Load()), p.agreed))
 }
 
 // commonEnd returns the offset at which the log diverges from the log that a snapshot describes, or -1.

@@ -155,6 +155,25 @@ func TestARepeatedResetDetectsALostTail(t *testing.T) {
 	})
 }
 
+func TestAResetNeedsALeader(t *testing.T) {
+	testcluster.SkipShort(t)
+	withJobQueue(t, 3, func(q *jobQueue) {
+		q.move(1, 2)
+		q.produceN(10)
+		q.c.Nodes[1].Kill()
+		q.produceN(20)
+		q.c.Nodes[0].Kill()
+		q.c.Nodes[1].Start()
+		q.await("LEADER_NOT_AVAILABLE", func() (any, error) {
+			resp, err := q.resetTo(30)
+			if err != nil || len(resp.Topics) == 0 {
+				return nil, err
+			}
+			return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode), nil
+		})
+	})
+}
+
 func TestShareLocksSurviveAFollowerMove(t *testing.T) {
 	testcluster.SkipShort(t)
 	withJobQueue(t, 3, func(q *jobQueue) {

@@ -84,6 +84,27 @@ func WithAgreed(epochs []Epoch, offset int64) []Epoch {
 	return append(slices.Clip(epochs), Epoch{Epoch: earlierEpochs, Start: offset})
 }
 
+// UnknownEpochs returns the Snapshot.Epochs of a reset in a leader epoch whose leader is unavailable.
+func UnknownEpochs(epoch int32) []Epoch { return []Epoch{{Epoch: epoch, Start: NoOffset}} }
+
+// Replacing completes the Epochs of a reset from the snapshot that it replaces. With UnknownEpochs, the reset skips
+// records only in a log that has its leader epoch. Any other log may have different records at those offsets.
+func (s Snapshot) Replacing(old Snapshot) Snapshot {
+	unknown := len(s.Epochs) > 0 && s.Epochs[0].Start == NoOffset
+	switch {
+	case old.StartOffset == NoOffset && unknown:
+		s.Epochs = nil
+	case old.StartOffset == NoOffset:
+	case !unknown:
+		s.Epochs = WithAgreed(s.Epochs, min(old.Agreed(), s.StartOffset))
+	case len(old.Epochs) > 0 && old.Epochs[0].Epoch == s.Epochs[0].Epoch:
+		s.Epochs = old.Epochs
+	default:
+		s.Epochs = append([]Epoch{{Epoch: s.Epochs[0].Epoch, Start: old.StartOffset}}, old.Epochs...)
+	}
+	return s
+}
+
 // Agreed returns the offset of WithAgreed. A snapshot without one applies to all replicas.
 func (s Snapshot) Agreed() int64 {
 	if n := len(s.Epochs); n > 0 && s.Epochs[n-1].Epoch == earlierEpochs {
