@@ -83,15 +83,22 @@ func (p *Partition) Read(from, below int64, maxBytes int, minOne bool) (storage.
 	if err := v.check(-1); err != nil {
 		return storage.Slice{}, err
 	}
-	return p.readVerified(v.log, from, below, maxBytes, minOne)
+	s, _, err := p.readVerified(v.log, RemoteRead{From: from, Below: below, MaxBytes: maxBytes, MinOne: minOne})
+	return s, err
 }
 
-func (p *Partition) readVerified(log *storage.Log, from, below int64, maxBytes int, minOne bool) (storage.Slice, error) {
-	s, err := log.ReadVerified(from, below, maxBytes, minOne)
-	if errors.Is(err, storage.ErrOutOfRange) && isRemote(log, from) {
-		s, _, err = p.readRemote(log, RemoteRead{From: from, Below: below, MaxBytes: maxBytes, MinOne: minOne, Verified: true})
+// readVerified reads from the local log, or else from the object store.
+func (p *Partition) readVerified(log *storage.Log, q RemoteRead) (s storage.Slice, aborted []record.AbortedTxn, err error) {
+	if q.Committed {
+		s, aborted, err = log.ReadCommittedVerified(q.From, q.Below, q.MaxBytes, q.MinOne)
+	} else {
+		s, err = log.ReadVerified(q.From, q.Below, q.MaxBytes, q.MinOne)
 	}
-	return s, err
+	if errors.Is(err, storage.ErrOutOfRange) && isRemote(log, q.From) {
+		q.Verified = true
+		return p.readRemote(log, q)
+	}
+	return s, aborted, err
 }
 
 // Verify replaces the records of a read from an offset with up to maxBytes of them that are intact. A read does not
@@ -102,9 +109,12 @@ func (p *Partition) Verify(r *ReadResult, from int64, maxBytes int) error {
 	if log == nil {
 		return ErrNotLeader
 	}
-	intact, err := p.readVerified(log, from, r.Records.Next, maxBytes, true)
+	// Compaction may have purged the marker of a listed transaction, which would then hide the producer's next one.
+	q := RemoteRead{From: from, Below: r.Records.Next, MaxBytes: maxBytes, MinOne: true, Committed: len(r.Aborted) > 0}
+	intact, aborted, err := p.readVerified(log, q)
 	r.Records.Release()
-	if r.Records = intact; errors.Is(err, storage.ErrClosed) {
+	r.Records, r.Aborted = intact, aborted
+	if errors.Is(err, storage.ErrClosed) {
 		return ErrNotLeader
 	}
 	return err
@@ -115,7 +125,8 @@ func (p *Partition) Suspect(offset int64) {
 	switch log := p.LocalLog(); {
 	case log == nil:
 	case isRemote(log, offset):
-		s, _ := p.readVerified(log, offset, log.End(), math.MaxInt32, true) // discards a corrupt cached block
+		// The read discards a corrupt cached block.
+		s, _, _ := p.readVerified(log, RemoteRead{From: offset, Below: log.End(), MaxBytes: math.MaxInt32, MinOne: true})
 		s.Release()
 	default:
 		log.Suspect(offset)

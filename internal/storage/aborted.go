@@ -36,9 +36,18 @@ type abortedFiles struct {
 // ReadCommitted is ReadRecords for a read_committed consumer. The argument below must be the last stable offset.
 // ReadCommitted also returns the aborted transactions that overlap the slice, ordered by first offset.
 func (l *Log) ReadCommitted(from, below int64, maxBytes int, minOne bool) (Slice, []record.AbortedTxn, error) {
+	return l.withAborted(func() (Slice, error) { return l.ReadRecords(from, below, maxBytes, minOne) })
+}
+
+// ReadCommittedVerified is ReadVerified with the aborted transactions of ReadCommitted.
+func (l *Log) ReadCommittedVerified(from, below int64, maxBytes int, minOne bool) (Slice, []record.AbortedTxn, error) {
+	return l.withAborted(func() (Slice, error) { return l.ReadVerified(from, below, maxBytes, minOne) })
+}
+
+func (l *Log) withAborted(read func() (Slice, error)) (Slice, []record.AbortedTxn, error) {
 	for {
 		segments := l.segments.Load()
-		s, err := l.ReadRecords(from, below, maxBytes, minOne)
+		s, err := read()
 		if err != nil || s.Len == 0 || s.from >= l.offsets.abortEnd.Load() {
 			return s, nil, err
 		}

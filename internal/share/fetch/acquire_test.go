@@ -1,10 +1,12 @@
 package fetch
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -98,6 +100,45 @@ func (b *broker) transact(producer int64, sequence int32) {
 func (b *broker) end(producer int64, commit bool) {
 	b.t.Helper()
 	b.write(0, replica.Marker{ProducerID: producer, Commit: commit}.Append(time.Now().UnixMilli()))
+}
+
+// Without its marker, an aborted transaction would appear to include the producer's next one.
+func TestACompactionBetweenAReadAndItsVerification(t *testing.T) {
+	onBroker(t, func(t *testing.T, b *broker) {
+		for i, commit := range []bool{false, true} {
+			guard, err := b.partition(0).Guard(7, 0, int32(i))
+			b.must(err)
+			builder := record.NewBuilder()
+			builder.ProducerID, builder.ProducerEpoch, builder.BaseSequence, builder.Transactional = 7, 0, int32(i), true
+			builder.Add(time.Now().UnixMilli(), []byte("key"), []byte("value"))
+			b.write(0, storage.Append{Batch: b.batch(builder, 0), Rules: producers.Rules{Guard: guard}})
+			b.end(7, commit)
+		}
+		p, w := &partition{source: b.partition(0)}, window{last: 3, committed: true}
+		r, err := p.readLog(w, 1<<20)
+		b.must(err)
+
+		b.publish(metadata.ConfigRecord("jobs", map[string]string{
+			"cleanup.policy": "compact", "delete.retention.ms": "1000", "min.cleanable.dirty.ratio": "0", "segment.ms": "1000",
+		}))
+		for range 4 {
+			b.produce(0, 1)
+			pass(20 * time.Second)
+		}
+		later, err := p.readLog(w, 1<<20)
+		later.Records.Release()
+		if err != nil || len(r.Aborted) != 1 || len(later.Aborted) != 0 {
+			t.Errorf("the aborted transactions were %v, and are %v (%v)", r.Aborted, later.Aborted, err)
+		}
+
+		var l layout
+		err = p.describe(&l, &r, w)
+		r.Records.Release()
+		committed := func(e delivery.Extent) bool { return e.First == 2 && !e.Gap }
+		if err != nil || !slices.ContainsFunc(l.extents, committed) {
+			t.Errorf("offset 2 is missing from %+v (%v)", l.extents, err)
+		}
+	})
 }
 
 func TestWhatEndsTheWaitOfAFetch(t *testing.T) {
