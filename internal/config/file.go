@@ -55,7 +55,7 @@ func (l *loader) properties(path string, content []byte) {
 	for _, p := range list {
 		unicode := isUTF8 && p.BeyondASCII || hasByteOrderMark && p.Line == 1 || strings.TrimSpace(p.Value) != strings.Trim(p.Value, " \t\n\v\f\r")
 		origin := Origin{FromFile, fmt.Sprintf("%s:%d", path, p.Line)}
-		l.foreign = append(l.foreign, Foreign{p.Name, Input{Text: strings.TrimSpace(p.Value), Origin: origin, Unicode: unicode}})
+		l.foreign = append(l.foreign, Foreign{p.Name, Input{Text: strings.TrimSpace(p.Value), Origin: origin, Unicode: unicode}, p.IsPadded()})
 	}
 }
 

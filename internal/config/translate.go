@@ -25,6 +25,7 @@ type Inputs map[string]Input
 type Foreign struct {
 	Name string
 	Input
+	Padded bool // Text lacks white space at its start or end, which Kafka keeps in a few properties
 }
 
 // A Translator merges settings that were written for Kafka into inputs, which holds the values from Chronik's own

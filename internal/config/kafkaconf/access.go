@@ -2,7 +2,6 @@ package kafkaconf
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -15,8 +14,10 @@ import (
 // so a node with a Kerberos listener rejects the leniency wherever it decides about access.
 
 const (
-	enabledMechanisms = "sasl.enabled.mechanisms"
-	superUsers        = "super.users"
+	enabledMechanisms   = "sasl.enabled.mechanisms"
+	superUsers          = "super.users"
+	clientAuth          = "ssl.client.auth"
+	trustedCertificates = "ssl.truststore.certificates"
 )
 
 // accessProperties decide which clients a Kerberos listener admits, as which user, for how long, and what they may do.
@@ -25,10 +26,11 @@ var accessProperties = []string{
 	"sasl.server.max.receive.size", "authorizer.class.name", superUsers, "allow.everyone.if.no.acl.found", listeners, protocolMap,
 }
 
-// tlsAccessProperties do the same if the listener uses TLS.
-var tlsAccessProperties = []string{
-	"ssl.client.auth", "ssl.truststore.location", "ssl.truststore.certificates", "ssl.enabled.protocols", "ssl.cipher.suites",
-}
+// tlsAccessProperties do the same if the listener uses TLS, and trustProperties if it also checks client certificates.
+var (
+	tlsAccessProperties = []string{clientAuth, "ssl.enabled.protocols", "ssl.cipher.suites"}
+	trustProperties     = []string{"ssl.truststore.location", trustedCertificates}
+)
 
 // Difference describes how Kafka reads a setting differently from a node, and the remedy.
 type Difference struct{ Why, Hint string }
@@ -42,12 +44,17 @@ var (
 	brokenList = Difference{"Kafka does not separate items at line breaks", "separate rules and mechanisms with commas, and users with semicolons"}
 	unresolved = Difference{
 		"Kafka resolves a reference only if config.providers lists its provider, and the provider allows it",
-		"replace the reference with its value, or declare the provider without restrictions",
+		"replace the reference with its value, or declare the provider without restrictions, spaces, quotes or overriding variables",
 	}
-	bareSlash   = Difference{"in Krb5LoginModule, Java takes a slash outside quotes for the start of a comment", "put values in quotes, and start comments with a space and //"}
-	trimmedFile = Difference{
-		"Kafka keeps the byte order mark, the final line break or the trailing spaces in a file that the value refers to",
-		"remove them from the file, and check that you want the resulting value",
+	bareSlash  = Difference{"in Krb5LoginModule, Java takes a slash outside quotes for the start of a comment", "put values in quotes, and start comments with a space and //"}
+	otherValue = Difference{
+		"Kafka resolves a reference in the value differently",
+		"save the file as UTF-8 without a byte order mark, a final line break or trailing spaces, under a path without colons; " +
+			"then check that you want the resulting value",
+	}
+	byLocale = Difference{
+		"the value refers to a variable with characters outside ASCII, which Java decodes according to its locale",
+		`replace the reference with its value, and write these characters as escapes, such as \u00fc`,
 	}
 	emptyVariable = Difference{"Kafka applies an empty variable", "give the variable a value, or remove it to apply the value that it overrides"}
 )
@@ -55,7 +62,7 @@ var (
 // leniency records where a node has read Kafka's settings differently from Kafka.
 type leniency struct {
 	differences map[config.Origin]Difference
-	written     map[config.Origin]string // the values before their references are resolved
+	references  map[config.Origin]resolution
 	empty       map[string]config.Origin // the ignored empty variables, by property
 }
 
@@ -76,11 +83,7 @@ func (s *Set) IgnoreEmpty(property string, variable config.Origin) {
 func (s *Set) checkAccess(listeners []string) {
 	var reported []config.Origin
 	for _, listener := range listeners {
-		properties := accessProperties
-		if s.protocol(listener).TLS() {
-			properties = slices.Concat(properties, tlsAccessProperties)
-		}
-		for _, property := range properties {
+		for _, property := range s.accessPropertiesOf(listener) {
 			if origin, d := s.difference(listener, property); d.Why != "" && !slices.Contains(reported, origin) {
 				reported = append(reported, origin)
 				s.Fail(&config.Error{
@@ -92,9 +95,20 @@ func (s *Set) checkAccess(listeners []string) {
 	}
 }
 
+func (s *Set) accessPropertiesOf(listener string) []string {
+	auth, _ := s.prefixed(listener, clientAuth) // the general value does not apply to SASL
+	switch {
+	case !s.protocol(listener).TLS():
+		return accessProperties
+	case auth.Text == "" || strings.EqualFold(auth.Text, "none"):
+		return slices.Concat(accessProperties, tlsAccessProperties)
+	}
+	return slices.Concat(accessProperties, tlsAccessProperties, trustProperties)
+}
+
 // difference returns the setting for which Kafka would use another value of a listener's property, if there is one.
 func (s *Set) difference(listener, property string) (config.Origin, Difference) {
-	in, isSet := s.ForListener(listener, property)
+	in, isSet := s.effective(listener, property)
 	if s.isOwn(in) {
 		return in.Origin, Difference{}
 	}
@@ -112,14 +126,23 @@ func (s *Set) difference(listener, property string) (config.Origin, Difference) 
 		return in.Origin, d
 	case property == config.KerberosModule && hasBareSlash(in.Text):
 		return in.Origin, bareSlash
-	case isList && regexp.MustCompile(`[^,;\s]\s*[\r\n]\s*[^,;\s]`).MatchString(in.Text):
+	case isList && strings.ContainsAny(strings.Join(kafkaItems(property, in.Text), ""), "\r\n"):
 		return in.Origin, brokenList
-	case in.Text != s.lenient.written[in.Origin] && !s.kafkaResolves(s.lenient.written[in.Origin]):
-		return in.Origin, unresolved
-	case s.trimsReference(property, s.lenient.written[in.Origin]):
-		return in.Origin, trimmedFile
 	}
-	return in.Origin, Difference{}
+	return in.Origin, s.referenceDifference(property, s.lenient.references[in.Origin])
+}
+
+// kafkaItems splits and trims a value as Kafka does.
+func kafkaItems(property, value string) []string {
+	separator := ","
+	if property == superUsers {
+		separator = ";"
+	}
+	items := strings.Split(value, separator)
+	for i, item := range items {
+		items[i] = strings.TrimFunc(item, func(r rune) bool { return r <= ' ' })
+	}
+	return items
 }
 
 func hasBareSlash(text string) bool {
@@ -128,17 +151,3 @@ func hasBareSlash(text string) bool {
 }
 
 func isUnicodeSpace(r rune) bool { return r > unicode.MaxASCII && unicode.IsSpace(r) }
-
-// kafkaResolves reports whether Kafka is certain to resolve all references in a value. It keeps the others as text.
-func (s *Set) kafkaResolves(value string) bool {
-	for _, reference := range regexp.MustCompile(`\$\{([^}:]*):[^}]*\}`).FindAllStringSubmatch(value, -1) {
-		name := reference[1]
-		prefix := "config.providers." + name
-		isDeclared := slices.Contains(config.Items(s.Text("config.providers")), name) && s.Has(prefix+".class")
-		allowsAll := !s.Has(prefix+".param.allowed.paths") && cmp.Or(s.Text(prefix+".param.allowlist.pattern"), ".*") == ".*"
-		if !isDeclared || !allowsAll {
-			return false
-		}
-	}
-	return true
-}

@@ -15,6 +15,7 @@ func TestAccessSettingsThatKafkaReadsDifferently(t *testing.T) {
 		provider  = class + "config.providers=env\n"
 		reauth    = "listener.name.SASL_PLAINTEXT.connections.max.reauth.ms=0\n"
 	)
+	environ := []string{"ADMIN=a", "OTHER=jürgen", "PROVIDERS=env"}
 	for first, want := range map[string]string{
 		"super.users=User:jürgen":                   "ISO-8859-1",
 		`super.users=User:a;\u00a0User:b`:           "no-break spaces",
@@ -25,6 +26,7 @@ func TestAccessSettingsThatKafkaReadsDifferently(t *testing.T) {
 		"broker.rack=zürich":                        "<nil>",
 
 		`super.users=User:a\nUser:b`:  "line breaks",
+		`super.users=User:a,\nUser:b`: "line breaks",
 		`super.users=User:a;\nUser:b`: "<nil>",
 
 		reauth:                           "upper case",
@@ -34,11 +36,21 @@ func TestAccessSettingsThatKafkaReadsDifferently(t *testing.T) {
 		reference + class:    "config.providers lists",
 		reference + provider: "<nil>",
 		reference + provider + "config.providers.env.param.allowlist.pattern=KAFKA_.*": "config.providers lists",
+		reference + provider + "config.providers.env.param.allowlist.pattern=":         "config.providers lists",
+		reference + provider + "config.providers.env.param.allowlist.pattern=.*":       "<nil>",
+
+		reference + class + "config.providers=file, env":        "config.providers lists",
+		reference + class + "config.providers=env ":             "config.providers lists",
+		reference + class + "config.providers=env, file":        "<nil>",
+		reference + class + "config.providers=${env:PROVIDERS}": "config.providers lists",
+		"\ufeffconfig.providers=env\n" + reference + class:      "config.providers lists",
+
+		provider + "super.users=User:${env:OTHER}": "according to its locale",
 	} {
-		if _, err := load(t, first+"\n"+kerberized, "ADMIN=a"); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := load(t, first+"\n"+kerberized, environ...); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: got %v, want %q", first, err, want)
 		}
-		if _, err := load(t, first+"\n"+kerberized+"sasl.enabled.mechanisms=PLAIN", "ADMIN=a"); err != nil {
+		if _, err := load(t, first+"\n"+kerberized+"sasl.enabled.mechanisms=PLAIN", environ...); err != nil {
 			t.Errorf("%q without Kerberos: %v", first, err)
 		}
 	}
@@ -46,6 +58,13 @@ func TestAccessSettingsThatKafkaReadsDifferently(t *testing.T) {
 
 func TestOwnAccessSettingsNeedNotSuitKafka(t *testing.T) {
 	if _, err := load(t, kerberized+"super.users=User:jürgen", "CHRONIK_SUPER_USERS=User:jürgen\nUser:b"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestOwnListenerVariableReplacesAnAccessSetting(t *testing.T) {
+	const variable = "CHRONIK_LISTENER_NAME_SASL_PLAINTEXT_SASL_KERBEROS_PRINCIPAL_TO_LOCAL_RULES=DEFAULT"
+	if _, err := load(t, kerberized+"sasl.kerberos.principal.to.local.rules=RULE:[1:ü]", variable); err != nil {
 		t.Error(err)
 	}
 }
@@ -85,16 +104,40 @@ config.providers.s.param.mount.path=DIR
 		{"super.users=User:${d:DIR:v}-1", "admin\n", true},
 		{"super.users=${d:DIR:v}", "\ufeffUser:admin", true},
 		{"allow.everyone.if.no.acl.found=${f:DIR/v:k}", "\ufeffk=true", true},
+		{"super.users=User:${f:DIR/v:k}-1", "k=admin \rother=x\r", true},
+		{"super.users=User:${f:DIR/v:k}-1", "k=admin \\\n", true},
+		{"super.users=User:${f:DIR/v:a.b}-1", `a\.b=admin `, true},
+		{"super.users=User:${f:DIR/v:k}-1", "k=old \nk=admin\r\n", false},
+		{"super.users=User:${f:DIR/v:k}-1", `k=admin\u0020`, false},
+		{"super.users=${d:DIR:v}", "User:a;\r\nUser:b\r\n", false},
+		{"super.users=User:${d:DIR:v}", "\xff\xfea\x00", true},
+		{"super.users=User:${d:DIR/a:b/..:v}", "admin", true},
 	} {
 		if err := os.WriteFile(filepath.Join(dir, "v"), []byte(tt.content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		properties := strings.ReplaceAll(kerberized+providers+tt.setting, "DIR", filepath.ToSlash(dir))
-		if _, err := load(t, properties); (err != nil) != tt.rejected || err != nil && !strings.Contains(err.Error(), "Kafka keeps the byte order mark") {
+		if _, err := load(t, properties); (err != nil) != tt.rejected || err != nil && !strings.Contains(err.Error(), otherValue.Why) {
 			t.Errorf("%s with %q: got %v", tt.setting, tt.content, err)
 		}
 		if _, err := load(t, properties+"\nsasl.enabled.mechanisms=PLAIN"); err != nil {
 			t.Errorf("%s with %q, without Kerberos: %v", tt.setting, tt.content, err)
 		}
+	}
+}
+
+func TestProvidersMayHaveEachOthersNames(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "v")
+	if err := os.WriteFile(path, []byte("k=a"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := load(t, `config.providers.file.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
+config.providers.env.class=org.apache.kafka.common.config.provider.FileConfigProvider
+broker.rack=${env:`+filepath.ToSlash(path)+":k}-${file:B}", "B=b")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if rack, _ := cfg.Lookup("broker.rack"); rack.Text != "a-b" {
+		t.Errorf("the rack is %q", rack.Text)
 	}
 }

@@ -30,8 +30,7 @@ var tlsOptions = map[string]string{
 func (s *Set) systemProperties() config.Inputs {
 	properties := config.Inputs{}
 	for _, variable := range JVMVariables {
-		options, _ := config.LookUp("${env:"+variable+"}", s.host.Environ)
-		for option := range strings.FieldsSeq(config.Unquoted(options)) {
+		for option := range strings.FieldsSeq(config.Unquoted(s.variable(variable))) {
 			if option, ok := strings.CutPrefix(option, "-D"); ok {
 				name, value, _ := strings.Cut(option, "=")
 				properties[name] = config.Input{Text: config.Unquoted(value), Origin: config.Origin{Kind: config.FromEnvironment, Place: variable}}
@@ -41,7 +40,7 @@ func (s *Set) systemProperties() config.Inputs {
 	return properties
 }
 
-// ReadJVMOptions applies the JAAS file and the Kerberos settings of KAFKA_OPTS, and rejects JVM options that are not safe to ignore.
+// ReadJVMOptions applies the JAAS file of KAFKA_OPTS, and rejects JVM options that are not safe to ignore.
 // imageJAAS is a JAAS file that the image uses without an option, or "".
 func (s *Set) ReadJVMOptions(imageJAAS string) {
 	properties := s.systemProperties()
@@ -56,7 +55,6 @@ func (s *Set) ReadJVMOptions(imageJAAS string) {
 	if imageJAAS != "" {
 		s.readJAAS(imageJAAS, config.Origin{Kind: config.FromFile, Place: imageJAAS})
 	}
-	s.readKerberosOptions(properties) // last, because it needs the login modules
 }
 
 // readJAAS applies a JAAS file to each mechanism of a SASL listener that has no sasl.jaas.config.
@@ -66,7 +64,7 @@ func (s *Set) readJAAS(path string, origin config.Origin) {
 	for _, listener := range s.SASLListeners() {
 		for _, mechanism := range s.mechanisms(listener) {
 			property := mechanism + ".sasl.jaas.config"
-			if _, set := s.ForListener(listener, property); set || config.Lookup(property) == nil {
+			if _, set := s.effective(listener, property); set || config.Lookup(property) == nil {
 				continue
 			}
 			modules, err := s.loginModules(path, listener, mechanism)
@@ -103,7 +101,7 @@ func (s *Set) loginModules(path, listener, mechanism string) (string, error) {
 		return in.Text
 	}
 	var modules []string
-	if mechanism == "gssapi" {
+	if mechanism == gssapi {
 		if err := s.checkKerberosSection(path, file, listener); err != nil {
 			return "", err
 		}

@@ -59,7 +59,7 @@ func (s *Set) Translate() ([]config.Note, config.Errors) {
 	if s.checkListeners() {
 		s.translateQuorum()
 		s.dropAbsentListeners()
-		s.checkKerberos()
+		s.translateKerberos()
 	}
 	s.checkZooKeeper()
 	s.translateTiering()

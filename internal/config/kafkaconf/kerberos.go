@@ -36,7 +36,10 @@ func IsKerberos(property, value string) bool {
 		strings.HasSuffix(property, kerberosReauth) || config.AdmitsKerberosUsers(property, value)
 }
 
-const kerberosReauth = "gssapi.connections.max.reauth.ms"
+const (
+	gssapi         = "gssapi"
+	kerberosReauth = "gssapi.connections.max.reauth.ms"
+)
 
 // ignoresKerberos returns why Kafka ignores a Kerberos setting that was written under a name, or "".
 func ignoresKerberos(written string, f config.Foreign) string {
@@ -56,35 +59,42 @@ func (s *Set) preferJAASFile() {
 	}
 }
 
-// mechanisms returns the SASL mechanisms of a listener in lower case. The default is GSSAPI.
+// mechanisms returns the SASL mechanisms of a listener that need a login module, in lower case. A CHRONIK_LISTENER_
+// variable decides only about GSSAPI, so that it never activates the passwords in a JAAS file.
 func (s *Set) mechanisms(listener string) []string {
 	in, _ := s.ForListener(listener, enabledMechanisms)
-	return config.Items(strings.ToLower(cmp.Or(in.Text, "gssapi")))
+	list := slices.DeleteFunc(config.Items(strings.ToLower(in.Text)), func(m string) bool { return m == gssapi })
+	if s.enablesKerberos(listener) {
+		list = append(list, gssapi)
+	}
+	return list
 }
 
-// kerberosListeners returns the names of the listeners that enable GSSAPI and have a login module for it. Without a
-// module, either a CHRONIK_LISTENER_ variable replaces the mechanisms after the translation, or the node does not start.
+func (s *Set) enablesKerberos(listener string) bool {
+	in, _ := s.effective(listener, enabledMechanisms)
+	return slices.Contains(config.Items(strings.ToLower(cmp.Or(in.Text, gssapi))), gssapi)
+}
+
+// kerberosListeners returns the names of the listeners that enable GSSAPI and have a login module for it. Package
+// config reports a missing module.
 func (s *Set) kerberosListeners() []string {
 	return slices.DeleteFunc(s.SASLListeners(), func(listener string) bool {
-		module, _ := s.ForListener(listener, config.KerberosModule)
-		return !slices.Contains(s.mechanisms(listener), "gssapi") || jaas.Options(module.Text, jaas.Kerberos) == nil && !s.hasOwnModule()
+		module, _ := s.effective(listener, config.KerberosModule)
+		return !s.enablesKerberos(listener) || jaas.Options(module.Text, jaas.Kerberos) == nil
 	})
 }
 
-// hasOwnModule reports whether a CHRONIK_LISTENER_ variable sets a Kerberos module.
-func (s *Set) hasOwnModule() bool {
-	return slices.ContainsFunc(s.host.Environ, func(entry string) bool {
-		name, _, _ := strings.Cut(entry, "=")
-		return strings.HasPrefix(name, "CHRONIK_LISTENER_") && strings.Contains(name, "_GSSAPI_SASL_JAAS_CONFIG")
-	})
-}
-
-// checkKerberos rejects the settings with which Kafka starts, but authenticates fewer Kerberos clients or none.
-func (s *Set) checkKerberos() {
+// translateKerberos applies Java's Kerberos options, and rejects the settings with which Kafka starts, but
+// authenticates fewer Kerberos clients or none. The listeners and their login modules must be final.
+func (s *Set) translateKerberos() {
 	listeners := s.kerberosListeners()
+	if len(listeners) == 0 {
+		return
+	}
+	s.readKerberosOptions(s.systemProperties())
 	s.checkAccess(listeners)
 	for _, listener := range listeners {
-		module, _ := s.ForListener(listener, config.KerberosModule)
+		module, _ := s.effective(listener, config.KerberosModule)
 		options := jaas.Options(module.Text, jaas.Kerberos)
 		if missing := missingOption(options); missing != "" && !s.isOwn(module) {
 			s.Fail(&config.Error{
@@ -100,7 +110,7 @@ func (s *Set) checkKerberos() {
 	}
 	for _, name := range s.names() { // Kafka passes its properties to Java's SASL server
 		isDefault := name == "javax.security.sasl.qop" && s.Text(name) == "auth"
-		if len(listeners) > 0 && strings.HasPrefix(name, "javax.security.sasl.") && !isDefault {
+		if strings.HasPrefix(name, "javax.security.sasl.") && !isDefault {
 			s.Reject(name, admitsMore, "remove it, and use SASL_SSL to protect connections")
 		}
 	}
@@ -123,11 +133,8 @@ func missingOption(options map[string]string) string {
 	return ""
 }
 
-// readKerberosOptions applies the system properties if a listener uses Kerberos.
+// readKerberosOptions applies Java's system properties, and selects the krb5.conf that Java would.
 func (s *Set) readKerberosOptions(properties config.Inputs) {
-	if len(s.kerberosListeners()) == 0 {
-		return
-	}
 	for _, option := range kerberosOptions {
 		if in, ok := properties[option.java]; ok {
 			s.Fill(option.property, in.Text, in.Origin)
@@ -142,7 +149,7 @@ func (s *Set) readKerberosOptions(properties config.Inputs) {
 	}
 	s.checkKerberosOptions(properties)
 	files := []string{krb5conf.DefaultPath} // Java ignores KRB5_CONFIG
-	if home, missing := config.LookUp("${env:JAVA_HOME}", s.host.Environ); missing == nil && home != "" {
+	if home := s.variable("JAVA_HOME"); home != "" {
 		files = slices.Insert(files, 0, filepath.Join(home, "conf", "security", "krb5.conf"))
 	}
 	for _, file := range files {
@@ -165,8 +172,7 @@ func (s *Set) checkKerberosOptions(properties config.Inputs) {
 		s.Fail(&config.Error{Place: variable, Why: why + ", so the node could admit Kerberos clients that Kafka rejects", Hint: hint})
 	}
 	for _, variable := range slices.Concat(JVMVariables, unreadJVMVariables) {
-		options, _ := config.LookUp("${env:"+variable+"}", s.host.Environ)
-		for option := range strings.FieldsSeq(options) {
+		for option := range strings.FieldsSeq(s.variable(variable)) {
 			name, _, _ := strings.Cut(strings.NewReplacer(`"`, "", "'", "").Replace(option), "=")
 			switch {
 			case strings.HasPrefix(name, "@") || name == "-XX:VMOptionsFile":

@@ -111,6 +111,35 @@ func TestKerberosOptionsAndOwnListenerVariables(t *testing.T) {
 	}
 }
 
+func TestKerberosOptionsApplyToEveryKerberosListener(t *testing.T) {
+	const enabling = "CHRONIK_LISTENER_NAME_SASL_PLAINTEXT_SASL_ENABLED_MECHANISMS"
+	file, module, _ := strings.Cut(kerberized, "listener.name.sasl_plaintext.gssapi.sasl.jaas.config=")
+	dir := t.TempDir()
+	jaasFile, mechanisms := filepath.Join(dir, "jaas"), filepath.Join(dir, "mechanisms")
+	for path, content := range map[string]string{jaasFile: "KafkaServer { " + module + "};", mechanisms: "GSSAPI\n"} {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	options := "KAFKA_OPTS=-Djava.security.krb5.realm=R -Djava.security.krb5.kdc=k -D" + JAASOption + "=" + jaasFile
+	for _, tt := range []struct{ properties, own, realm string }{
+		{kerberized + "sasl.enabled.mechanisms=PLAIN", enabling + "=GSSAPI", "R"},
+		{kerberized + "sasl.enabled.mechanisms=PLAIN", enabling + "_FILE=" + mechanisms, "R"},
+		{file + "sasl.enabled.mechanisms=PLAIN", enabling + "=GSSAPI", "R"},
+		{kerberized, enabling + "=", "R"},
+		{kerberized, enabling + "=PLAIN", ""},
+		{kerberized, enabling + "=PLAIN -olistener.name.sasl_plaintext.sasl.enabled.mechanisms=GSSAPI", "R"},
+		{"advertised.listeners=PLAINTEXT://a:9092\n" + mapping + "PLAINTEXT:SASL_PLAINTEXT\nlistener.name.plaintext.gssapi.sasl.jaas.config=" + module, "", "R"},
+	} {
+		cfg, err := load(t, tt.properties, append(strings.Fields(tt.own), options)...)
+		if err != nil {
+			t.Errorf("%+v: %v", tt, err)
+		} else if cfg.KerberosDefaultRealm != tt.realm {
+			t.Errorf("%+v: the realm is %q", tt, cfg.KerberosDefaultRealm)
+		}
+	}
+}
+
 func TestKerberosRulesThatKafkaDecodesDifferently(t *testing.T) {
 	const rules = "sasl.kerberos.principal.to.local.rules=RULE:[1:$1]"
 	for properties, rejected := range map[string]bool{

@@ -29,6 +29,33 @@ func (s *Set) ForListener(listener, property string) (config.Input, bool) {
 	return in, ok
 }
 
+// effective is ForListener with the CHRONIK_LISTENER_ variables.
+func (s *Set) effective(listener, property string) (config.Input, bool) {
+	in, ok := s.prefixed(listener, property)
+	if !ok {
+		in, ok = s.inputs[property]
+	}
+	return in, ok
+}
+
+// prefixed returns the value that is set for just one listener. It includes the CHRONIK_LISTENER_ variables, which
+// package config applies and validates only after the translation.
+func (s *Set) prefixed(listener, property string) (config.Input, bool) {
+	name := Scoped(listener, property)
+	if p := config.Lookup(name); p != nil {
+		in := config.Input{Origin: config.Origin{Kind: config.FromEnvironment, Place: p.EnvName()}}
+		in.Text, in.Missing = config.LookUp(config.Unquoted(s.variable(p.EnvName())), s.host.Environ)
+		if path := config.Unquoted(s.variable(p.EnvName() + "_FILE")); path != "" {
+			in.Text, in.Missing = config.ReadValue(s.host.FS, path)
+		}
+		if in.Text != "" && !s.outranked(name, in) {
+			return in, true
+		}
+	}
+	in, ok := s.inputs[name]
+	return in, ok
+}
+
 // Listeners returns the valid items of listeners or advertised.listeners, with their protocols.
 func (s *Set) Listeners(property string) []config.Listener {
 	var list []config.Listener

@@ -26,7 +26,7 @@ type Set struct {
 func NewSet(host Host, inputs config.Inputs) *Set {
 	return &Set{
 		host: host, inputs: inputs, providers: map[string]string{}, mounts: map[string]mount{}, noteAt: map[config.Origin]int{},
-		lenient: leniency{map[config.Origin]Difference{}, map[config.Origin]string{}, map[string]config.Origin{}},
+		lenient: leniency{map[config.Origin]Difference{}, map[config.Origin]resolution{}, map[string]config.Origin{}},
 	}
 }
 
@@ -51,9 +51,13 @@ func (s *Set) Add(settings ...config.Foreign) {
 		if written != f.Name {
 			s.Differs(f.Origin, inUpperCase)
 		}
-		s.lenient.written[f.Origin] = f.Text
+		if f.Padded && strings.HasPrefix(f.Name, providerList) {
+			s.Differs(f.Origin, unresolved)
+		}
+		resolved := s.resolve(f.Input)
+		s.lenient.references[f.Origin] = resolution{f.Text, resolved.Text}
 		s.Note(config.Note{Name: f.Name, Origin: f.Origin})
-		s.Put(f.Name, s.resolve(f.Input))
+		s.Put(f.Name, resolved)
 	}
 }
 
@@ -65,10 +69,11 @@ func providerName(property string) (string, bool) {
 }
 
 func (s *Set) resolve(in config.Input) config.Input {
-	text := in.Text
+	var aliases []string
 	for name, builtIn := range s.providers {
-		text = strings.ReplaceAll(text, "${"+name+":", "${"+builtIn+":")
+		aliases = append(aliases, "${"+name+":", "${"+builtIn+":")
 	}
+	text := strings.NewReplacer(aliases...).Replace(in.Text) // in one pass, because an alias may be the name of another provider
 	text, in.Missing = config.LookUp(text, s.host.Environ)
 	if in.Missing == nil {
 		text, in.Missing = s.readMounts(text)

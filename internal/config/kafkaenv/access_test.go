@@ -14,11 +14,17 @@ import (
 
 const (
 	kerberosModule = `com.sun.security.auth.module.Krb5LoginModule required storeKey=true useKeyTab=true keyTab="/k" principal="kafka/b1";`
+	envProvider    = "org.apache.kafka.common.config.provider.EnvVarConfigProvider"
 	rulesVariable  = "SASL_KERBEROS_PRINCIPAL_TO_LOCAL_RULES"
 )
 
 func TestAccessVariablesThatKafkaReadsDifferently(t *testing.T) {
-	const ignored = "may ignore this variable"
+	const (
+		ignored  = "may ignore this variable"
+		provider = "A=a|KAFKA_SUPER_USERS=User:${env:A}|KAFKA_CONFIG_PROVIDERS_ENV_CLASS=" + envProvider + "|KAFKA_CONFIG_PROVIDERS="
+		tls      = "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=SASL_PLAINTEXT:SASL_SSL|KAFKA_SSL_TRUSTSTORE_FILENAME=b|"
+		mutual   = tls + "KAFKA_LISTENER_NAME_SASL__PLAINTEXT_SSL_CLIENT_AUTH=required|"
+	)
 	for _, tt := range []struct{ image, variables, want string }{
 		{prefix, prefix + rulesVariable + "=RULE:[1:a]\nDEFAULT", "first line"},
 		{prefix, prefix + rulesVariable + "=\nDEFAULT", "first line"},
@@ -31,6 +37,17 @@ func TestAccessVariablesThatKafkaReadsDifferently(t *testing.T) {
 		{prefix, "KAFKA_LISTENER_NAME_SASL__PLAINTEXT_SASL_ENABLED_MECHANISMS=", "empty variable"},
 		{prefix, "KAFKA_LISTENER_NAME_SASL_PLAINTEXT_SASL_ENABLED_MECHANISMS=", "<nil>"},
 		{prefix, "KAFKA_SUPER_USERS=", "<nil>"},
+		{prefix, `KAFKA_SUPER_USERS=User:a\`, "KAFKA_SUPER_USERS ends with a backslash"},
+		{prefix, `KAFKA_BROKER_RACK=a\`, "KAFKA_BROKER_RACK ends with a backslash"},
+		{prefix, `KAFKA_BROKER_RACK=a\\`, "<nil>"},
+		{prefix, provider + "env\n", "<nil>"},
+		{prefix, provider + "env ", "config.providers lists"},
+		{prefix, provider + `"env"`, "config.providers lists"},
+		{prefix, provider + "env|KAFKA_CONFIG_PROVIDERS_ENV_PARAM_ALLOWLIST_PATTERN=", "config.providers lists"},
+		{prefix, tls + "KAFKA_SSL_CLIENT_AUTH=required", "<nil>"},
+		{prefix, mutual + "KAFKA_SSL_CLIENT_AUTH=required", ignored},
+		{prefix, mutual + "KAFKA_SSL_TRUSTSTORE_LOCATION=/a", "<nil>"},
+		{prefix, mutual + "KAFKA_SSL_TRUSTSTORE_LOCATION=/a|KAFKA_TLS_TRUSTSTORE_FILE=/b", ignored},
 		{prefix, bitnamiPrefix + rulesVariable + "=RULE:[1:root]", ignored + " beside " + bitnamiPrefix + rulesVariable},
 		{
 			prefix, "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=SASL_PLAINTEXT:SASL_SSL|KAFKA_TLS_SASL_PLAINTEXT_CLIENT_AUTH=none|" +
@@ -74,5 +91,36 @@ func TestAccessVariablesBesideAFile(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("%+v: got %v", tt, err)
 		}
+	}
+}
+
+func TestTrustStoreFileNameNeedsGeneralClientAuth(t *testing.T) {
+	for variable, want := range map[string]string{
+		"KAFKA_SSL_TRUSTSTORE_LOCATION=/a":                   "may ignore this variable",
+		"KAFKA_SSL_TRUSTSTORE_LOCATION=/etc/kafka/secrets/b": "<nil>",
+		"KAFKA_SSL_CLIENT_AUTH=required":                     "<nil>",
+	} {
+		_, err := load(t, []string{
+			variable, "KAFKA_ADVERTISED_LISTENERS=SASL_SSL://b1:9092", "KAFKA_SSL_TRUSTSTORE_FILENAME=b",
+			"KAFKA_LISTENER_NAME_SASL__SSL_SSL_CLIENT_AUTH=required", "KAFKA_LISTENER_NAME_SASL__SSL_GSSAPI_SASL_JAAS_CONFIG=" + kerberosModule,
+		})
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", variable, err, want)
+		}
+	}
+}
+
+func TestVariablesDeclareTheProvidersOfTheFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "server.properties")
+	if err := os.WriteFile(file, []byte("super.users=User:${e:A}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	host := kafkaconf.Host{Environ: []string{"A=a", "KAFKA_CONFIG_PROVIDERS=e", "KAFKA_CONFIG_PROVIDERS_E_CLASS=" + envProvider}, FS: vfstest.NewMem()}
+	cfg, err := config.Load(config.Sources{Mode: config.ByPeers, File: file, Environ: host.Environ, Translator: Translator(host)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if cfg.SuperUsers != "User:a" {
+		t.Errorf("the super users are %q", cfg.SuperUsers)
 	}
 }

@@ -41,6 +41,9 @@ func (r *reader) readBitnamiTLS() {
 		}
 	}
 	if in, ok := r.use("KAFKA_TLS_TRUSTSTORE_FILE"); ok {
+		if !r.isBitnami() || r.Has("ssl.truststore.location") {
+			r.mayBeIgnored("ssl.truststore.location", in)
+		}
 		r.Put("ssl.truststore.location", in)
 	}
 	kind, _ := r.use("KAFKA_TLS_TYPE")

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
@@ -77,6 +78,7 @@ func (r *reader) defaultListeners() {
 func (r *reader) readSecrets() {
 	// The images prefer these variables to the properties only if the name of a listener ends in SSL.
 	preferred := strings.Contains(r.Text("advertised.listeners"), "SSL://")
+	checksClients := slices.Contains([]string{"required", "requested"}, r.variables["KAFKA_SSL_CLIENT_AUTH"]) // or they skip the trust store
 	for _, secret := range []struct{ variable, property string }{
 		{"KAFKA_SSL_KEYSTORE_FILENAME", "ssl.keystore.location"},
 		{"KAFKA_SSL_KEYSTORE_CREDENTIALS", "ssl.keystore.password"},
@@ -92,8 +94,21 @@ func (r *reader) readSecrets() {
 			if strings.HasSuffix(secret.property, ".password") {
 				in.Text = r.readPassword(secret.variable, in.Text)
 			}
+			if strings.HasPrefix(secret.property, "ssl.truststore.") && (!preferred || !checksClients) {
+				r.mayBeIgnored(secret.property, in)
+			}
 			r.Put(secret.property, in)
 		}
+	}
+}
+
+// mayBeIgnored records a setup variable that would change a property, but that Kafka's image may not have applied.
+func (r *reader) mayBeIgnored(property string, in config.Input) {
+	if r.Text(property) != in.Text {
+		r.Differs(in.Origin, kafkaconf.Difference{
+			Why:  "Kafka's image may ignore this variable in this configuration",
+			Hint: "remove it, and set " + property + " to the value that you want",
+		})
 	}
 }
 

@@ -48,8 +48,7 @@ type reader struct {
 func Translator(host kafkaconf.Host) config.Translator {
 	return func(inputs config.Inputs, file []config.Foreign) ([]config.Note, config.Errors) {
 		r := &reader{Set: kafkaconf.NewSet(host, inputs), fs: host.FS, variables: variables(host.Environ), host: host, hasFile: len(file) > 0}
-		r.Add(file...)
-		r.readProperties()
+		r.Add(slices.Concat(file, r.properties())...) // together, because each may declare the config providers of the other
 		r.readCluster()
 		r.defaultListeners()
 		if r.UsesTLS() {
@@ -127,11 +126,13 @@ func propertyName(variable string) string {
 
 func (r *reader) names() []string { return slices.Sorted(maps.Keys(r.variables)) }
 
-// readProperties adds the variables that are named after a property.
-func (r *reader) readProperties() {
+// properties returns the variables that are named after a property.
+func (r *reader) properties() []config.Foreign {
 	var settings []config.Foreign
 	seen := config.Inputs{}
-	for _, variable := range slices.DeleteFunc(r.names(), isScriptVariable) {
+	variables := slices.DeleteFunc(r.names(), isScriptVariable)
+	continued := slices.IndexFunc(variables, r.continuesLine)
+	for _, variable := range variables {
 		name := propertyName(variable)
 		value, err := text.PropertyValue(r.variables[variable]) // the images copy it into a properties file unescaped
 		if p := config.Lookup(name); p == nil || !p.Sensitive() {
@@ -149,19 +150,30 @@ func (r *reader) readProperties() {
 			r.Fail(&config.Error{Name: variable, Why: "conflicts with " + other.Origin.Place, Hint: "remove one of them"})
 		default:
 			written, _ := config.LookUp("${env:"+variable+"}", r.host.Environ) // before it was trimmed
-			if d := r.difference(variable, written); d.Why != "" {
+			lines, _ := text.Properties("name=" + written)                     // as the images write it; the escapes are checked above
+			if d := r.difference(variable, lines); d.Why != "" {
 				r.Differs(origin(variable), d)
 			}
+			if continued >= 0 { // the images write the variables in no fixed order
+				r.Differs(origin(variable), kafkaconf.Difference{
+					Why: variables[continued] + " ends with a backslash that joins it with another variable in Kafka", Hint: "remove that backslash, or double it",
+				})
+			}
 			seen[name] = config.Input{Text: value, Origin: origin(variable), Unicode: !text.IsASCII(written)}
-			settings = append(settings, config.Foreign{Name: name, Input: seen[name]})
+			settings = append(settings, config.Foreign{Name: name, Input: seen[name], Padded: slices.ContainsFunc(lines, text.Property.IsPadded)})
 		}
 	}
-	r.Add(settings...)
+	return settings
+}
+
+// continuesLine reports whether a variable ends with a backslash that escapes the line break after it.
+func (r *reader) continuesLine(variable string) bool {
+	value := r.variables[variable]
+	return (len(value)-len(strings.TrimRight(value, `\`)))%2 == 1
 }
 
 // difference returns how an image would pass a property's variable to Kafka differently from how the node reads it.
-func (r *reader) difference(variable, written string) (d kafkaconf.Difference) {
-	lines, _ := text.Properties("name=" + written) // as the images write it
+func (r *reader) difference(variable string, lines []text.Property) (d kafkaconf.Difference) {
 	switch rival := r.rival(variable); {
 	case strings.HasPrefix(variable, bitnamiPrefix) && (strings.Contains(variable, "__") || propertyName(variable) != imageName(variable)):
 		d.Why, d.Hint = "Bitnami's image takes each underscore in this name for a dot", "remove the variable, or use a CHRONIK_ variable to apply it"

@@ -55,9 +55,13 @@ func readSmall(in io.Reader) (string, error) {
 // Property is a line of a file of properties.
 type Property struct {
 	Name, Value string
-	Line        int  // the first one of those that it takes
-	BeyondASCII bool // has other characters that are not written as escapes
+	Line        int    // the first one of those that it takes
+	BeyondASCII bool   // has other characters that are not written as escapes
+	Padding     string // the spaces after Value, which Java keeps
 }
+
+// IsPadded reports whether the value starts or ends with white space when Java reads it.
+func (p Property) IsPadded() bool { return p.Value+p.Padding != strings.TrimSpace(p.Value) }
 
 // LineError says which line of a file cannot be read.
 type LineError struct {
@@ -77,7 +81,11 @@ func Properties(content string) ([]Property, error) {
 		if err != nil {
 			return nil, &LineError{l.number, err}
 		}
-		list = append(list, Property{name, value, l.number, !IsASCII(l.text)})
+		padding := l.text[len(strings.TrimRight(l.text, " \t")):]
+		if value == "" { // the spaces belong to the separator
+			padding = ""
+		}
+		list = append(list, Property{name, value, l.number, !IsASCII(l.text), padding})
 	}
 	return list, nil
 }

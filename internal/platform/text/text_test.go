@@ -110,7 +110,7 @@ func TestLineEndings(t *testing.T) {
 		if got, err := ReadSmall(strings.NewReader(saved + end)); got != clean || err != nil {
 			t.Errorf("ReadSmall with %q: %q, %v", end, got, err)
 		}
-		if got, err := Properties(saved); !slices.Equal(got, []Property{{"a", "bc", 2, false}, {"d", "e", 5, false}}) || err != nil {
+		if got, err := Properties(saved); !slices.Equal(got, []Property{{"a", "bc", 2, false, ""}, {"d", "e", 5, false, ""}}) || err != nil {
 			t.Errorf("Properties with %q: %v, %v", end, got, err)
 		}
 	}
@@ -118,7 +118,7 @@ func TestLineEndings(t *testing.T) {
 
 func TestProperties(t *testing.T) {
 	list, err := Properties("# comment\r\n! too\r\n\r\na=b\r\n  c : d e  \r\nf g\\\r\n   h\r\ni\\=j=k\\\\\nempty\nu=\\u00c4\\ud83d\\ude00\\n\\q\nlast=\\")
-	want := []Property{{"a", "b", 4, false}, {"c", "d e", 5, false}, {"f", "gh", 6, false}, {"i=j", `k\`, 8, false}, {"empty", "", 9, false}, {"u", "Ä😀\nq", 10, false}, {"last", "", 11, false}}
+	want := []Property{{"a", "b", 4, false, ""}, {"c", "d e", 5, false, "  "}, {"f", "gh", 6, false, ""}, {"i=j", `k\`, 8, false, ""}, {"empty", "", 9, false, ""}, {"u", "Ä😀\nq", 10, false, ""}, {"last", "", 11, false, ""}}
 	if err != nil || !slices.Equal(list, want) {
 		t.Errorf("%+v, %v\nwant %+v", list, err, want)
 	}
