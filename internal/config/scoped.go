@@ -57,6 +57,14 @@ func scoped(name string) *Property {
 // bareName returns the name of a property without a listener and a mechanism.
 func (p *Property) bareName() string { return cmp.Or(p.bare, p.Name) }
 
+// IsStaticInKafka reports whether a property decides which clients a single listener admits, and Kafka ignores its
+// dynamic value. In KRaft mode, Kafka stores that value, but does not apply it even at a restart. A node applies it.
+func (p *Property) IsStaticInKafka() bool {
+	return p.listener != "" && slices.Contains([]string{
+		"sasl.enabled.mechanisms", "ssl.client.auth", "ssl.enabled.protocols", "ssl.cipher.suites", "ssl.endpoint.identification.algorithm",
+	}, p.bareName())
+}
+
 // ForListener returns the value of a property for a listener: that of listener.name.<name>.<property> if it is set, else the property's own.
 func (c *Config) ForListener(listener, property string) Value {
 	if v, ok := c.Lookup(listenerPrefix + strings.ToLower(listener) + "." + property); ok {

@@ -101,6 +101,9 @@ func (t *translation) configs(resourceType metadata.ResourceType, resource strin
 			t.add(kafkadata.Dropped, subject, fmt.Sprintf("%s=%s, %s", name, values[name], unusable[name]), "")
 		case strings.HasSuffix(name, config.KerberosRules):
 			t.add(kafkadata.Dropped, subject, name+", which Chronik has ignored, but Kafka would apply", "")
+		case p.IsStaticInKafka():
+			t.add(kafkadata.Changed, subject, name+" is dropped, because Kafka ignores its dynamic value, and would admit other clients",
+				fmt.Sprintf("add %s=%s to server.properties", name, strings.TrimSpace(values[name])))
 		case threadCount.MatchString(name):
 			t.add(kafkadata.Changed, subject, name+" is dropped, because Kafka rejects all dynamic settings if a thread count is far from its static one",
 				fmt.Sprintf("add %s=%s to server.properties", name, strings.TrimSpace(values[name])))

@@ -90,6 +90,9 @@ func (t *translator) accepts(subject string, of kraft.Resource, name, value stri
 	case config.AdmitsKerberosUsers(name, value):
 		t.block(subject, name+" is set dynamically; Kafka may have applied it to Kerberos clients at a restart, but Chronik would not",
 			"put the value that you want into the brokers' configuration files, and "+deleteSetting)
+	case p.IsStaticInKafka():
+		t.block(subject, name+" is set dynamically; Kafka has not applied it, but Chronik would admit other clients with it",
+			"put the value that you want into the brokers' configuration files, and "+deleteSetting)
 	case invalid != nil:
 		t.block(subject, invalid.Error(), "correct it, or "+deleteSetting)
 	case kind == config.KindBroker && of.Name != "" && (name == "min.insync.replicas" || name == "unclean.leader.election.enable"):
