@@ -111,6 +111,8 @@ config.providers.s.param.mount.path=DIR
 		{"super.users=User:${f:DIR/v:k}-1", `k=admin\u0020`, false},
 		{"super.users=${d:DIR:v}", "User:a;\r\nUser:b\r\n", false},
 		{"super.users=User:${d:DIR:v}", "\xff\xfea\x00", true},
+		{"super.users=User:a${f:DIR/v:k}", "\ufeffk=", true},
+		{"super.users=User:a;${d:DIR:v}", "", false},
 		{"super.users=User:${d:DIR/a:b/..:v}", "admin", true},
 	} {
 		if err := os.WriteFile(filepath.Join(dir, "v"), []byte(tt.content), 0o600); err != nil {

@@ -120,6 +120,7 @@ func (s *Set) loginModules(path, listener, mechanism string) (string, error) {
 
 // checkKerberosSection rejects a JAAS file in which Java would find another Kerberos module for a listener, or none.
 func (s *Set) checkKerberosSection(path string, file jaas.File, listener string) error {
+	content, _ := s.verbatim(path) // the caller has read the file
 	switch modules := file.Server(listener); {
 	case !slices.ContainsFunc(modules, func(m jaas.Module) bool { return m.Class == jaas.Kerberos }):
 	case jaas.SkipsKerberos(modules):
@@ -128,7 +129,7 @@ func (s *Set) checkKerberosSection(path string, file jaas.File, listener string)
 		return fmt.Errorf("%s: %s; %s", path, bareSlash.Why, bareSlash.Hint)
 	case file.HidesSection():
 		return fmt.Errorf("%s has a comment directly after the name of a section; put a space before the comment", path)
-	case jaas.HasInvisibleLetters(s.verbatim(path)):
+	case jaas.HasInvisibleLetters(content):
 		return fmt.Errorf("%s has a byte order mark or a no-break space, so Kafka ignores the section or option next to it; "+
 			"remove the character, and check that you want what Kafka ignored", path)
 	}

@@ -29,12 +29,14 @@ func (s *Set) referenceDifference(property string, value resolution) (d Differen
 	inKafka := reference.ReplaceAllStringFunc(value.written, func(found string) string {
 		parts := reference.FindStringSubmatch(found)
 		provider, path, key := parts[1], parts[2], parts[3]
-		provided := s.provided(provider, path, key)
+		provided, exists := s.provided(provider, path, key)
 		switch {
 		case !s.kafkaUses(provider):
 			d = unresolved
 		case s.providers[provider] == "env" && !text.IsASCII(provided):
 			d = byLocale
+		case !exists:
+			return found
 		}
 		return provided
 	})
@@ -65,29 +67,29 @@ func (s *Set) isReadLeniently(property string) bool {
 	return differs || isEmpty || in.Unicode || reference.written != reference.resolved
 }
 
-// provided returns what Kafka's provider has for a reference, or "".
-func (s *Set) provided(provider, path, key string) string {
+// provided returns what Kafka's provider has for a reference.
+func (s *Set) provided(provider, path, key string) (value string, exists bool) {
 	m, isMount := s.mounts[provider]
 	switch kind := s.providers[provider]; {
 	case isMount || kind == "directory":
 		return s.verbatim(filepath.Join(m.dir, path, key))
 	case kind == "env":
-		return s.variable(key)
+		return s.variable(key), true // package config reports a missing variable
 	}
-	list, _ := text.Properties(s.verbatim(path)) // a malformed file provides nothing
+	content, _ := s.verbatim(path)      // an unreadable file provides nothing,
+	list, _ := text.Properties(content) // and neither does a malformed one
 	for _, p := range slices.Backward(list) {
 		if p.Name == key {
-			return p.Value + p.Padding
+			return p.Value + p.Padding, true
 		}
 	}
-	return ""
+	return "", false
 }
 
-// verbatim returns a file with the characters that config.ReadValue drops or converts. It is empty if the file cannot
-// be read, which config.ReadValue reports.
-func (s *Set) verbatim(path string) string {
-	content, _ := vfs.ReadNamed(s.host.FS, path, maxFileSize)
-	return string(content)
+// verbatim returns a file with the characters that config.ReadValue drops or converts.
+func (s *Set) verbatim(path string) (content string, isReadable bool) {
+	data, err := vfs.ReadNamed(s.host.FS, path, maxFileSize)
+	return string(data), err == nil
 }
 
 // variable returns the value of an environment variable, or "".
