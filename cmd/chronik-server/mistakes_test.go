@@ -96,3 +96,15 @@ func TestMistakesEndTheStart(t *testing.T) {
 		}
 	}
 }
+
+func TestValidateReadsTheCAFileOfEachStore(t *testing.T) {
+	for _, property := range []string{"remote.storage.url", "zone.relay.url"} {
+		dir := t.TempDir()
+		out, err := exec.CommandContext(t.Context(), "chronik-server", "config", "validate", "--data-dir", dir, "-o", property+"=s3://bucket",
+			"-o", "remote.storage.endpoint.url=https://127.0.0.1:9", "-o", "remote.storage.access.key.id=i", "-o", "remote.storage.secret.key=secret",
+			"-o", "remote.storage.truststore.location="+filepath.Join(dir, "missing.pem")).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "missing.pem") {
+			t.Errorf("%s: %v: %s", property, err, out)
+		}
+	}
+}

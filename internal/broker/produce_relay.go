@@ -1,12 +1,13 @@
 package broker
 
 import (
+	"context"
 	"errors"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/listener"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/relay"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -31,7 +32,16 @@ const (
 // delayed is the part of a session that concerns held batches.
 type delayed struct {
 	queue  relay.Queue
-	closed atomic.Bool // the reader has exited
+	closed chan struct{} // created for the first held batches, and closed when the reader has exited
+}
+
+// close appends the held batches without waiting for the store. Their producer may reconnect or restart immediately,
+// and they would otherwise follow its newer records.
+func (d *delayed) close() {
+	if d.closed != nil {
+		close(d.closed)
+		d.queue.Wait()
+	}
 }
 
 // heldGroups is what one call of appendGroups has left to the queue.
@@ -86,9 +96,13 @@ func (s *session) holdGroups() bool {
 	shortest := slices.MinFunc(h.terms, func(a, b terms) int { return a.expires.Compare(b.expires) }).expires.Sub(p.start)
 	p.held = append(p.held, h)
 	deadline := p.start.Add(shortest / 2) // the other half remains for replicating the batches directly
+	if s.delayed.closed == nil {
+		s.delayed.closed = make(chan struct{})
+	}
 	s.delayed.queue.Add(func() {
 		defer held.Release()
-		held.Wait(deadline)
+		held.Wait(deadline, s.delayed.closed)
+		s.awaitOpen(h.groups)
 		s.appendHeld(held, h)
 	})
 	return true
@@ -101,6 +115,7 @@ func (s *session) followHeld(groups []appendGroup) {
 	if !s.awaitHeld() {
 		return
 	}
+	s.awaitOpen(groups)
 	p.remote += time.Since(began)
 	conditions, closed := p.terms(), s.client.HungUp()
 	for i := range groups {
@@ -123,11 +138,23 @@ func (s *session) awaitHeld() bool {
 	return true
 }
 
+// awaitOpen lets late groups wait for a leader epoch that has started meanwhile, as afterOpening does for a new request.
+func (s *session) awaitOpen(groups []appendGroup) {
+	if !slices.ContainsFunc(groups, func(g appendGroup) bool { return g.partition.Opening() }) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(s.broker.ctx, openWait)
+	defer cancel()
+	for i := range groups {
+		_ = groups[i].partition.WaitOpen(ctx) // after a timeout, checkGroup rejects the group
+	}
+}
+
 // appendHeld appends held batches, except those whose conditions no longer hold. It runs on the queue.
 func (s *session) appendHeld(held *relay.Held, h *heldGroups) {
 	var notify replica.Notifications
 	defer notify.Send()
-	closed := s.delayed.closed.Load() || s.client.HungUp()
+	closed := chans.Closed(s.delayed.closed) || s.client.HungUp()
 	for i := range h.groups {
 		g := &h.groups[i]
 		h.errs[i] = s.checkGroup(g, h.terms, closed)

@@ -357,11 +357,10 @@ func (s *session) Written() {
 	}
 }
 
-// Close implements listener.Session. It waits for the held batches, and completes the waiting fetches with whatever
+// Close implements listener.Session. It appends the held batches, and completes the waiting fetches with whatever
 // records are available.
 func (s *session) Close() {
-	s.delayed.closed.Store(true)
-	s.delayed.queue.Wait()
+	s.delayed.close()
 	if s.telemetry != nil {
 		s.telemetry.Close()
 	}

@@ -122,10 +122,8 @@ func (g *globals) configValidate() *cobra.Command {
 			var all config.Errors
 			if err == nil {
 				all = node.CheckTLS(cfg)
-				if store, unavailable := cfg.Tiering.Store(); unavailable == nil {
-					if _, err := objectstore.Open(store, vfs.OS{}); err != nil { // reads the CA file, and connects to nothing
-						all = append(all, err)
-					}
+				if err := checkStores(cfg); err != nil {
+					all = append(all, err)
 				}
 				all = append(all, checkDirectories(cfg)...)
 				if err := checkDataDirListed(cfg, g.Getenv("CHRONIK_DATA_DIR")); err != nil {
@@ -188,4 +186,18 @@ func (g *globals) configReference() *cobra.Command {
 			return config.WriteReference(g.Out)
 		},
 	}
+}
+
+// checkStores opens the node's object stores, which reads their CA file and connects to nothing.
+func checkStores(cfg *config.Config) error {
+	tiering, _ := cfg.Tiering.Store() // the URL stays empty if there is no usable store
+	for _, store := range []objectstore.Options{tiering, cfg.RelayStore()} {
+		if store.URL == "" {
+			continue
+		}
+		if _, err := objectstore.Open(store, vfs.OS{}); err != nil {
+			return err
+		}
+	}
+	return nil
 }

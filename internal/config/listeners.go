@@ -409,7 +409,7 @@ func (c *Config) adminWantsLogins() bool {
 
 // unused reports whether a property that has an effect has none on this node.
 func (c *Config) unused(p *Property) bool {
-	if c.usedByRegistry(p) {
+	if c.usedByRegistry(p) || c.usedByRelay(p) {
 		return false
 	}
 	if p.listener == RegistryListener && len(c.RegistryListenerList) > 0 {

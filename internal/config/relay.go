@@ -1,6 +1,7 @@
 package config
 
 import (
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/objectstore"
@@ -35,6 +36,20 @@ func (c *Config) RelayStore() objectstore.Options {
 	o := c.Tiering.Options
 	o.URL, o.CreateDir = c.Relay.URL, false
 	return o
+}
+
+// usedByRelay reports whether a property of the object store applies to the store that zone.relay.url selects.
+func (c *Config) usedByRelay(p *Property) bool {
+	name, ofStore := strings.CutPrefix(p.Name, storePrefix)
+	if c.Relay.URL == "" || !ofStore {
+		return false
+	}
+	for _, s := range storeSchemes {
+		if s.name == name {
+			return true
+		}
+	}
+	return name == "request.timeout.ms" || name == "sweep.interval.ms"
 }
 
 func (c *Config) checkRelay() *Error {

@@ -74,3 +74,12 @@ func TestADefaultPolicyDoesNotCompactTieredTopics(t *testing.T) {
 		t.Error("a topic that is compacted by default can enable tiering")
 	}
 }
+
+func TestTheRelaysStoreUsesTheStoreSettings(t *testing.T) {
+	c := load(t, Sources{Flags: set("zone.relay.url=s3://b", "remote.storage.endpoint.url=http://127.0.0.1:9", "remote.storage.access.key.id=i",
+		"remote.storage.secret.key=s", "remote.storage.request.timeout.ms=5000", "remote.storage.sweep.interval.ms=5000",
+		"remote.storage.verify.records.enable=false")})
+	if got := strings.Join(c.WithoutEffect(), " "); got != "remote.storage.verify.records.enable" {
+		t.Errorf("reported as without effect: %s", got)
+	}
+}

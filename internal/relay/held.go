@@ -106,8 +106,9 @@ func (r *Relay) openLocked() {
 	chans.Signal(r.opened)
 }
 
-// Wait returns when the followers have staged the batches, the relay has failed, or the deadline has passed.
-func (h *Held) Wait(deadline time.Time) {
+// Wait returns when the followers have staged the batches, the relay has failed, the deadline has passed, or stop is
+// closed.
+func (h *Held) Wait(deadline time.Time, stop <-chan struct{}) {
 	if h.object == nil {
 		return
 	}
@@ -116,13 +117,14 @@ func (h *Held) Wait(deadline time.Time) {
 	select {
 	case <-h.object.ready:
 	case <-late.C:
+	case <-stop:
 	}
 }
 
 // Append is replica.Partition.AppendLeader for one of Groups. It records the tickets of the batches that are staged.
 func (h *Held) Append(group int, n *replica.Notifications) error {
 	g, at := h.Groups[group], h.places[group]
-	if at.section == nil || !h.object.isReady() || len(at.section.staged) == 0 {
+	if at.section == nil || !chans.Closed(h.object.ready) || len(at.section.staged) == 0 {
 		return g.Partition.AppendLeader(g.Appends, n)
 	}
 	l := h.relay.lockLedger(g.Partition)

@@ -56,15 +56,6 @@ type section struct {
 	staged    []int32 // the followers that have the section
 }
 
-func (o *object) isReady() bool {
-	select {
-	case <-o.ready:
-		return true
-	default:
-		return false
-	}
-}
-
 // add appends the payloads of batches to the section of their followers. It keeps followers.
 func (o *object) add(followers []int32, appends []storage.Append) place {
 	slices.Sort(followers)

@@ -31,6 +31,9 @@ const (
 	nextClaimWait  = 200 * time.Millisecond
 )
 
+// downloadTimeout ends a download shortly before its leader stops waiting, so that the leader learns the cause.
+const downloadTimeout = requestTimeout - 50*time.Millisecond
+
 // staging holds the payloads that this broker has downloaded as a follower.
 type staging struct {
 	mu      sync.Mutex
@@ -105,6 +108,8 @@ func rangeBytes(ranges []*relayv1.StageRequest_Range) (size int64, err error) {
 // download reads ranges with one request, because stores charge for requests, but not for the bytes between the ranges.
 func (r *Relay) download(ctx context.Context, name string, wanted []*relayv1.StageRequest_Range) ([]stagedRange, error) {
 	at, last := wanted[0].GetPosition(), wanted[len(wanted)-1]
+	ctx, cancel := context.WithTimeout(ctx, downloadTimeout)
+	defer cancel()
 	r.metrics.requests.WithLabelValues("get").Inc()
 	body, err := r.opts.Store.Get(ctx, name, at, last.GetPosition()+last.GetSize()-at)
 	if err != nil {

@@ -15,7 +15,10 @@ const finalSweeps = 3
 // that is in use only makes its records travel directly.
 func (r *Relay) runSweeps(ctx context.Context) {
 	var found map[string]bool
-	for clock.Sleep(ctx, r.opts.SweepInterval) == nil {
+	for first := true; clock.Sleep(ctx, r.opts.SweepInterval) == nil; first = false {
+		if first && r.unusable() == "" { // a topic may have used the relay until shortly before this start
+			r.sweepsDue.Store(finalSweeps)
+		}
 		due := r.sweepsDue.Load()
 		if due == 0 {
 			continue

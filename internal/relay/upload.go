@@ -87,22 +87,28 @@ func (r *Relay) upload(ctx context.Context, c *content, attempts int) (id uint64
 	results := make(chan result, attempts)
 	var running sync.WaitGroup
 	defer running.Wait()
-	ctx, cancel := context.WithCancel(ctx)
+	limit := time.Duration(attempts) * requestTimeout
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	slow := time.NewTicker(requestTimeout)
 	defer slow.Stop()
-	for range attempts {
+	for {
 		next := rand.Uint64()
 		tried = append(tried, next)
 		r.metrics.requests.WithLabelValues("put").Inc()
 		running.Go(func() { results <- result{next, r.opts.Store.Put(ctx, r.ownName(next), c, c.size)} })
+		if len(tried) == attempts {
+			slow.Stop()
+		}
 		select {
-		case first := <-results: // the store has already repeated a request whose failure may pass
+		case first := <-results: // the store has already repeated a request whose failure may pass, and its error has the cause
+			if first.err != nil && ctx.Err() != nil {
+				return 0, tried, fmt.Errorf("an upload of %d bytes did not succeed within %s: %w", c.size, limit, first.err)
+			}
 			return first.id, tried, first.err
 		case <-slow.C:
 		}
 	}
-	return 0, tried, fmt.Errorf("an upload of %d bytes did not succeed within %s", c.size, time.Duration(attempts)*requestTimeout)
 }
 
 // stage returns the result of each follower's download.

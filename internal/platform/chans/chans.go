@@ -9,3 +9,13 @@ func Signal(c chan<- struct{}) {
 	default:
 	}
 }
+
+// Closed reports whether a channel on which nothing is sent has been closed.
+func Closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

@@ -271,3 +271,26 @@ func TestRepeatedBatchesDoNotExhaustTheFollowersMemory(t *testing.T) {
 		}
 	})
 }
+
+func TestAClosedConnectionsRecordsPrecedeThoseOfItsSuccessor(t *testing.T) {
+	for name, acks := range map[string]int16{"all": -1, "none": 0} {
+		t.Run("acks="+name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c := start(t, testcluster.Options{}, 1, relayOn)
+				c.store.Inject(storetest.Rule{Ops: storetest.Put, Mode: storetest.Hang})
+				old := c.dial()
+				old.send(produce(acks, time.Minute, c.batch(value(0, 0))))
+				c.Must(old.Close())
+				time.Sleep(10 * time.Millisecond)
+				successor := c.dial()
+				successor.send(produce(-1, time.Second, c.batch(value(0, 1)))) // stops waiting for the store first
+				if got := successor.produced(); got.ErrorCode != 0 || got.BaseOffset != 1 {
+					t.Fatalf("the successor got code %d and offset %d, want offset 1", got.ErrorCode, got.BaseOffset)
+				}
+				c.written[0] = 2
+				c.check()
+				c.awaitClean()
+			})
+		})
+	}
+}

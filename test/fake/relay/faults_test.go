@@ -1,14 +1,18 @@
 package relay
 
 import (
+	"errors"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
@@ -52,6 +56,24 @@ func TestAFailingStoreCostsNoAvailability(t *testing.T) {
 				c.wantRelayed()
 				c.check()
 				c.awaitClean()
+			})
+		})
+	}
+}
+
+// The store repeats such requests for longer than the relay waits.
+func TestProblemsNameTheCauseOfRepeatedRequests(t *testing.T) {
+	for name, op := range map[string]storetest.Op{"upload": storetest.Put, "download": storetest.Get} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c := start(t, testcluster.Options{}, 1, relayOn)
+				c.store.Inject(storetest.Rule{Ops: op, Mode: storetest.Fail, Err: objectstore.Transient(errors.New("connection refused"))})
+				for range 3 {
+					c.write(c.Kafka)
+				}
+				if got := c.problems(c.leader(0)); !strings.Contains(got, "connection refused") {
+					t.Errorf("got the problems %q", got)
+				}
 			})
 		})
 	}
@@ -131,6 +153,35 @@ func TestLeadersChangeWhileBatchesAreHeld(t *testing.T) {
 	})
 }
 
+// A reassignment that removes a follower starts a new epoch, which the leader opens after its other work on logs.
+func TestHeldBatchesWaitForTheLeadersNewEpoch(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 1, relayOn)
+		c.store.Inject(storetest.Rule{Ops: storetest.Put, Delay: 400 * time.Millisecond})
+		conn := c.dial()
+		conn.send(produce(-1, time.Minute, c.batch(value(0, 0))))
+		c.written[0]++
+		c.leader(0).Disk().Inject(vfstest.Rule{Ops: vfstest.OpMkdir, Delay: 800 * time.Millisecond, Times: 1})
+		admin := kadm.NewClient(c.NewClient())
+		var creating sync.WaitGroup
+		defer creating.Wait()
+		creating.Go(func() {
+			if _, err := admin.CreateTopic(c.Ctx, 1, 3, nil, "other"); err != nil {
+				t.Error(err)
+			}
+		})
+		time.Sleep(100 * time.Millisecond)
+		var request kadm.AlterPartitionAssignmentsReq
+		request.Assign(orders, 0, c.Image().TopicByName(orders).Partitions[0].Replicas[:2])
+		results, err := c.Admin.AlterPartitionAssignments(c.Ctx, request)
+		c.Must(errors.Join(err, results.Error()))
+		if got := conn.produced(); got.ErrorCode != 0 {
+			t.Fatalf("got code %d", got.ErrorCode)
+		}
+		c.check()
+	})
+}
+
 func TestSweepsRemoveTheObjectsOfADeadLeader(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		const interval = 5 * time.Second
@@ -151,6 +202,25 @@ func TestSweepsRemoveTheObjectsOfADeadLeader(t *testing.T) {
 		time.Sleep(2 * interval)
 		if more := c.store.Count(storetest.List) - lists; more != 0 {
 			t.Errorf("%d sweeps ran long after the relay was disabled", more)
+		}
+	})
+}
+
+func TestSweepsFollowARestartAfterTheRelayWasDisabled(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		const interval = 10 * time.Second
+		c := start(t, testcluster.Options{Properties: map[string]string{"remote.storage.sweep.interval.ms": "10000"}}, 1, relayOn)
+		c.store.Inject(storetest.Rule{Ops: storetest.Delete, Mode: storetest.Fail, Times: 1})
+		c.write(c.Kafka)
+		c.Must(c.setRelay(orders, false))
+		c.Must(c.Stop())
+		if got := c.objects(); len(got) != 1 {
+			t.Fatalf("got the objects %q, want one", got)
+		}
+		c.StartAll()
+		time.Sleep(2*interval + time.Second)
+		if got := c.objects(); len(got) != 0 {
+			t.Errorf("after two sweeps: %q", got)
 		}
 	})
 }
