@@ -86,7 +86,7 @@ func (n *Node) buildMirrorService() {
 			return &mirrorv1.StatusResponse{Partitions: n.mirrors.records.Status(mirror), Sync: n.mirrors.metadata.Status(mirror)}
 		},
 		Gather: n.mirrors.nodes.Status, RevertOffsets: n.mirrors.nodes.RevertOffsets, PreviewSchemas: n.mirrors.nodes.PreviewSchemas,
-		Clock: n.env.Clock, Registerer: n.env.Registry,
+		KeptTierEnd: n.keptTierEnd, Clock: n.env.Clock, Registerer: n.env.Registry,
 	})
 	adminv1.RegisterMirrorSourcesServer(n.cluster, n.mirrors.service.Server())
 }

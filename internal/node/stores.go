@@ -163,6 +163,13 @@ func (n *Node) checkStored(topic metadata.ID, index int32, occasion int64) error
 	return n.stores.tier.CheckStored(manifest.Partition{Topic: topic, Index: index}, occasion)
 }
 
+func (n *Node) keptTierEnd(ctx context.Context, topic metadata.ID, p *metadata.Partition, end int64, lastEpoch int32) (int64, error) {
+	if n.stores.tier == nil {
+		return 0, errors.New("the broker has no object store; set remote.storage.url on all brokers")
+	}
+	return n.stores.tier.KeptEnd(ctx, manifest.Partition{Topic: topic, Index: p.Index}, p.Tier(), end, lastEpoch)
+}
+
 // buildBackup creates the backup manager. Without an object store, it only reports why there are no backups.
 func (n *Node) buildBackup() {
 	o := backup.Options{

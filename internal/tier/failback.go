@@ -29,7 +29,7 @@ func (v *view) cut(ctx context.Context, end int64, lastEpoch int32) error {
 	if err != nil {
 		return err
 	}
-	root, err := v.manifestBelow(ctx, end, lastEpoch)
+	root, err := v.m.manifestBelow(ctx, v.id, v.pointer, end, lastEpoch)
 	if err == nil {
 		err = v.abandonUnlisted(ctx, inv, root)
 	}
@@ -45,9 +45,21 @@ func (v *view) cut(ctx context.Context, end int64, lastEpoch int32) error {
 	return v.commit(ctx, root)
 }
 
+// KeptEnd returns where the objects would end after a failback with these limits. It changes nothing, and works on any broker.
+func (m *Manager) KeptEnd(ctx context.Context, id manifest.Partition, p metadata.TierPointer, end int64, lastEpoch int32) (int64, error) {
+	root, err := m.manifestBelow(ctx, id, p, end, lastEpoch)
+	switch {
+	case isFault(err): // cut then drops all objects
+		return 0, nil
+	case err != nil:
+		return 0, err
+	}
+	return root.Extent().End, nil
+}
+
 // manifestBelow returns the manifest without the objects that end above an offset, or have a later leader epoch.
-func (v *view) manifestBelow(ctx context.Context, end int64, lastEpoch int32) (*manifest.Root, error) {
-	root, err := v.m.loadManifest(ctx, v.id, v.pointer)
+func (m *Manager) manifestBelow(ctx context.Context, id manifest.Partition, p metadata.TierPointer, end int64, lastEpoch int32) (*manifest.Root, error) {
+	root, err := m.loadManifest(ctx, id, p)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +68,7 @@ func (v *view) manifestBelow(ctx context.Context, end int64, lastEpoch int32) (*
 			end = min(end, e.Start)
 		}
 	}
-	pages := v.m.pages(ctx, v.id)
+	pages := m.pages(ctx, id)
 	if err := root.Cut(end, pages); err != nil {
 		return nil, err
 	}

@@ -17,9 +17,10 @@ import (
 )
 
 // findDiverged returns the topics whose logs differ below the cut, with the reasons. The brokers compare only offsets and
-// leader epochs, which a disk from an earlier snapshot uses again.
+// leader epochs, which a disk from an earlier snapshot uses again. The CLI prints only the text of a Kafka error, so
+// explain must convert it before it gets the name of the partition.
 func findDiverged(ctx context.Context, topics []*adminv1.ReverseMirrorResponse_Topic, discards []mirrors.Discard,
-	open func(*adminv1.ReverseMirrorResponse_Topic, mirrors.Discard) *losses.Partition,
+	open func(*adminv1.ReverseMirrorResponse_Topic, mirrors.Discard) *losses.Partition, explain func(error) error,
 ) (map[string]string, error) {
 	byName, reasons := topicsByName(topics), map[string]string{}
 	for _, d := range discards {
@@ -31,7 +32,8 @@ func findDiverged(ctx context.Context, topics []*adminv1.ReverseMirrorResponse_T
 		case errors.Is(err, kerr.OffsetOutOfRange): // retention has just deleted the batch
 		case errors.Is(err, kerr.ResourceNotFound): // a broker of release 0.4.0 reads only the sources of its mirrored topics
 		case err != nil:
-			return nil, fmt.Errorf("cannot compare %s-%d with the other cluster, and nothing was changed: %w", d.Topic, d.Partition, err)
+			return nil, fmt.Errorf("cannot compare offset %d of %s-%d with the other cluster, and nothing was changed: %w; "+
+				"check 'chronik-server cluster status' in both clusters, or name the other topics", d.Cut-1, d.Topic, d.Partition, explain(err))
 		case mirror.Differ(here, there):
 			reasons[d.Topic] = fmt.Sprintf("the clusters have different records at offset %d of partition %d, as after the restore of a disk; "+
 				"save its records with --save, and delete it to copy it from the start", d.Cut-1, d.Partition)

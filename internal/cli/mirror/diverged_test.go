@@ -2,12 +2,15 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -48,18 +51,26 @@ func TestTopicsThatDifferBelowTheCutAreSkipped(t *testing.T) {
 		}
 		discards = append(discards, d)
 	}
-	reasons, err := findDiverged(t.Context(), plan.Topics, discards, func(_ *adminv1.ReverseMirrorResponse_Topic, d mirrors.Discard) *losses.Partition {
+	open := func(_ *adminv1.ReverseMirrorResponse_Topic, d mirrors.Discard) *losses.Partition {
 		read := func(ctx context.Context, offset int64, _ bool) (*adminv1.ReadSourceResponse, error) {
 			batches, err := other[d.Topic](ctx, offset)
 			return &adminv1.ReadSourceResponse{Batches: batches}, err
 		}
 		return &losses.Partition{Discard: d, Local: oneBatch(t, 0, "a", "b"), ReadOther: read}
-	})
+	}
+	explain := func(err error) error { return errors.New(client.ErrorText(err, "")) }
+	reasons, err := findDiverged(t.Context(), plan.Topics, discards, open, explain)
 	if got := slices.Sorted(maps.Keys(reasons)); err != nil || !slices.Equal(got, []string{"longer", "replaced"}) {
 		t.Fatalf("the diverged topics are %v, with the error %v", got, err)
 	}
 	strand(plan, reasons)
 	if len(plan.Topics) != 4 || len(plan.Stranded) != 2 || plan.Stranded[0].GetPoints()[0].GetOffset() != 0 {
 		t.Errorf("the plan is %v", plan)
+	}
+
+	other["equal"] = func(context.Context, int64) ([]byte, error) { return nil, kerr.KafkaStorageError }
+	_, err = findDiverged(t.Context(), plan.Topics, discards, open, explain)
+	if err == nil || errors.Is(err, kerr.KafkaStorageError) || !strings.Contains(err.Error(), "offset 1 of equal-0") {
+		t.Errorf("an unreadable batch causes the error %v", err)
 	}
 }

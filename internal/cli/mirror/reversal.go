@@ -42,7 +42,8 @@ type reversal struct {
 	RevertedGroups []string `json:"revertedGroups"`
 	ActiveGroups   []string `json:"activeGroups"`
 
-	undo bool
+	undo   bool
+	tiered []string // among Topics
 }
 
 // loss is the effect of a reversal on one partition.
@@ -50,7 +51,9 @@ type loss struct {
 	mirrors.Discard
 	Records *losses.Records `json:"records"` // nil if they were not read
 	Keys    *losses.Keys    `json:"keys"`    // nil unless a compacted log was compared
-	Files   []savedFile     `json:"files"`
+	// Removed counts the records below the cut that the other cluster has lost, in a log that is not compacted.
+	Removed int64       `json:"removedRecords"`
+	Files   []savedFile `json:"files"`
 }
 
 func (l loss) name() string { return fmt.Sprintf("%s-%d", l.Topic, l.Partition) }
@@ -148,6 +151,9 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 	maps.Copy(result.Skipped, diverged)
 	for _, t := range plan.GetTopics() {
 		result.Topics = append(result.Topics, t.GetName())
+		if len(t.GetRecopyStarts()) > 0 {
+			result.tiered = append(result.tiered, t.GetName())
+		}
 	}
 	result.Partitions, err = r.findLosses(ctx, clusters, plan.GetTopics(), false)
 	if err != nil {
@@ -163,7 +169,7 @@ func (r *reverser) skipDiverged(ctx context.Context, clusters *losses.Clusters, 
 	if err != nil {
 		return nil, err
 	}
-	reasons, err := findDiverged(ctx, plan.GetTopics(), discards, clusters.Partition)
+	reasons, err := findDiverged(ctx, plan.GetTopics(), discards, clusters.Partition, r.Explain)
 	strand(plan, reasons)
 	return reasons, err
 }
@@ -189,6 +195,9 @@ func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, to
 		t := byName[d.Topic]
 		if skipped && len(t.GetSourceTopicId()) == 0 && r.saveDir == "" {
 			continue // all records of an unrelated topic would be read, only to count them
+		}
+		if skipped && r.saveDir != "" {
+			d.Replaced = d.Cut // the operator may delete the whole topic next
 		}
 		switch err := r.read(ctx, clusters.Partition(t, d), &list[i]); {
 		case client.Denied(err) && r.saveDir == "":
@@ -216,15 +225,19 @@ func (r *reverser) read(ctx context.Context, p *losses.Partition, l *loss) error
 	if err == nil && r.saveDir != "" {
 		err = r.collect(l, "deleted", func(save func(*kgo.Record) error) error { return p.ReadDeleted(ctx, l.Records, save) })
 	}
-	if err != nil || !l.Recopied {
+	if err != nil {
 		return err
 	}
 	err = r.collect(l, "removed", func(save func(*kgo.Record) error) (err error) {
-		l.Keys, err = p.ReadKeys(ctx, l.Records, save)
+		if l.Recopied {
+			l.Keys, err = p.ReadKeys(ctx, l.Records, save)
+		} else {
+			l.Removed, err = p.ReadRemoved(ctx, l.Records, save)
+		}
 		return err
 	})
 	if errors.Is(err, kerr.ResourceNotFound) { // a broker of release 0.4.0 reads only the sources of its mirrored topics
-		r.Warn(fmt.Sprintf("the keys of %s are not compared with the other cluster's; upgrade the brokers to compare them", l.name()))
+		r.Warn(fmt.Sprintf("the records of %s are not compared with the other cluster's; upgrade the brokers to compare them", l.name()))
 		return nil
 	}
 	return err
@@ -264,6 +277,9 @@ func (r *reverser) apply(ctx context.Context, result *reversal) error {
 		if err := r.request(ctx, func(ctx context.Context) error { return r.checkIdle(ctx, result) }); err != nil {
 			return err
 		}
+		if err := r.request(ctx, func(ctx context.Context) error { return r.checkUploads(ctx, result) }); err != nil {
+			return err
+		}
 	}
 	err := r.request(ctx, func(ctx context.Context) error {
 		_, err := r.send(ctx, result.Topics, true)
@@ -290,6 +306,25 @@ func (r *reverser) checkIdle(ctx context.Context, result *reversal) error {
 	}
 	if len(written) > 0 {
 		return fmt.Errorf("nothing was discarded, because %s received records during the save; stop the producers, and repeat the command", client.Some(written))
+	}
+	return nil
+}
+
+// checkUploads fails if an upload since the preview makes a tiered partition drop records that were not compared.
+func (r *reverser) checkUploads(ctx context.Context, result *reversal) error {
+	if len(result.tiered) == 0 {
+		return nil
+	}
+	plan, err := r.send(ctx, result.tiered, false)
+	if err != nil {
+		return err
+	}
+	byName := topicsByName(plan.GetTopics())
+	for _, l := range result.Partitions {
+		starts := byName[l.Topic].GetRecopyStarts()
+		if int(l.Partition) < len(starts) && max(starts[l.Partition], l.Start) < l.Cut-l.Replaced {
+			return fmt.Errorf("nothing was discarded, because %s was uploaded to the object store during the save; repeat the command", l.name())
+		}
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ func (r *reversal) summary(t *command.Table) {
 		if l.Records == nil {
 			atLeast = "at least "
 		} else {
-			lost += l.Records.Lost
+			lost += l.Records.Lost + l.Removed
 		}
 	}
 	topics := client.Plural(len(r.Topics), "topic")
@@ -131,7 +131,7 @@ func (l loss) lostText() string {
 	if l.Records == nil {
 		return "unknown"
 	}
-	return fmt.Sprint(l.Records.Lost)
+	return fmt.Sprint(l.Records.Lost + l.Removed)
 }
 
 func (l loss) note() string {
@@ -155,6 +155,9 @@ func (l loss) lossLines() (lines []string) {
 	if l.Keys != nil && l.Keys.Removed > 0 {
 		lines = append(lines, fmt.Sprintf("also loses the latest value of %s, which the other cluster has deleted or lost",
 			client.Plural(l.Keys.Removed, "key")))
+	}
+	if l.Removed > 0 {
+		lines = append(lines, fmt.Sprintf("the loss includes %s below the cut, which the other cluster has lost", client.Plural(l.Removed, "record")))
 	}
 	for _, txn := range l.Records.Transactions {
 		if txn.Here == losses.Committed {

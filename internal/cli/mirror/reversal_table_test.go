@@ -16,6 +16,7 @@ func TestThePreviewShowsWhatTheFormerSourceHasRemoved(t *testing.T) {
 			Discard: mirrors.Discard{Topic: "users", Cut: 5, End: 8, Offsets: 3, Recopied: true},
 			Records: &losses.Records{Lost: 1}, Keys: &losses.Keys{Removed: 3, Revived: 2},
 		},
+		{Discard: mirrors.Discard{Topic: "history", Cut: 9, End: 9}, Records: &losses.Records{}, Removed: 4},
 	}}
 	var out strings.Builder
 	if err := (command.Result{Table: r.table}).Print(&out, "table"); err != nil {
@@ -23,7 +24,8 @@ func TestThePreviewShowsWhatTheFormerSourceHasRemoved(t *testing.T) {
 	}
 	for _, want := range []string{
 		"events-0: offsets 10 to 19 are lost", "The totals omit 10 offsets", "users-0: revives the value of 2 keys",
-		"users-0: also loses the latest value of 3 keys", "loses 1 committed record and the latest value of 3 keys",
+		"users-0: also loses the latest value of 3 keys", "loses 5 committed records and the latest value of 3 keys",
+		"history-0: the loss includes 4 records below the cut",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the preview lacks %q:\n%s", want, &out)

@@ -15,8 +15,8 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-const saveHelp = "--save writes the lost records to DIR/TOPIC/lost-PARTITION.jsonl, and those that the other cluster has deleted to\n" +
-	"deleted-PARTITION.jsonl. With it, --accept discards nothing if a topic receives records meanwhile."
+const saveHelp = "--save writes the lost records to DIR/TOPIC/lost-PARTITION.jsonl, and those that the other cluster has deleted or lost to\n" +
+	"deleted-PARTITION.jsonl and removed-PARTITION.jsonl. With it, --accept discards nothing if a topic receives records meanwhile."
 
 func (c *connection) reverse() *cobra.Command {
 	cmd := &cobra.Command{
@@ -41,12 +41,14 @@ func (c *connection) reverse() *cobra.Command {
 		if err := settings.apply(m); err != nil {
 			return err
 		}
+		planned := false // the first plan has the settings of an existing mirror
 		r.send = func(ctx context.Context, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
 			plan, err := mirrors.Reverse(ctx, c.Kafka, &adminv1.ReverseMirrorRequest{Mirror: m, Topics: topics, Accept: accept})
-			if ignored := settings.ignored(mirrors.SettingsOf(plan.GetMirror()), m); plan.GetMirror() != nil && !accept && len(ignored) > 0 {
+			if ignored := settings.ignored(mirrors.SettingsOf(plan.GetMirror()), m); plan.GetMirror() != nil && !planned && len(ignored) > 0 {
 				c.Warn(fmt.Sprintf("mirror %s already exists, and keeps its settings; apply %s with 'chronik-server mirror alter'",
 					args[0], strings.Join(ignored, " and ")))
 			}
+			planned = true
 			return plan, err
 		}
 		return r.execute(cmd, args[0], args[1:])

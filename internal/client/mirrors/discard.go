@@ -32,6 +32,8 @@ type Discard struct {
 	Gone int64 `json:"goneOffsets"`
 	// Recopied means that the log is compacted, so that all of it is replaced with the other cluster's.
 	Recopied bool `json:"recopied"`
+	// Replaced counts the last offsets below the cut that a tiered log drops and copies again. The other cluster may lack some.
+	Replaced int64 `json:"-"`
 	// Expired means that the other cluster no longer has the records after the cut, so that the log is emptied.
 	Expired bool `json:"expired"`
 }
@@ -78,6 +80,9 @@ func Discards(ctx context.Context, admin *kadm.Client, topics []*adminv1.Reverse
 				return nil, fmt.Errorf("cannot determine what %s-%d would discard: %w", name, index, e.Err)
 			} else if ok && e.EndOffset >= 0 {
 				d.Cut = min(d.Cut, e.EndOffset)
+			}
+			if i < len(t.GetRecopyStarts()) {
+				d.Replaced = max(0, d.Cut-t.GetRecopyStarts()[i])
 			}
 			d.count(point.GetOffset())
 			list = append(list, d)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/status"
 
 	"github.com/chronik-stream/chronik/internal/client"
@@ -14,7 +15,10 @@ import (
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
-// This file has the effects of a failback or an undo on groups and schemas.
+// This file has the effects of a failback or an undo on groups, tiered objects and schemas.
+
+// maxManifestReads bounds the concurrent requests of a preview to the object store.
+const maxManifestReads = 32
 
 func topicNames(topics []*adminv1.ReverseMirrorResponse_Topic) []string {
 	names := make([]string, len(topics))
@@ -49,6 +53,44 @@ func (s *Service) revert(ctx context.Context, img *metadata.Image, plan *adminv1
 			"cannot reach the offsets of all groups: %v; check 'chronik-server cluster status', and repeat the command", err)
 	}
 	return resp, nil
+}
+
+// addPreview adds the effects that a plan only shows.
+func (s *Service) addPreview(ctx context.Context, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) error {
+	if err := s.addRecopyStarts(ctx, img, plan.GetTopics()); err != nil {
+		return err
+	}
+	s.addSchemaChanges(ctx, img, plan)
+	return nil
+}
+
+// addRecopyStarts finds the records below the points that tiered topics drop, because the other cluster may lack some.
+func (s *Service) addRecopyStarts(ctx context.Context, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) error {
+	reads, ctx := errgroup.WithContext(ctx)
+	reads.SetLimit(maxManifestReads)
+	for _, shown := range topics {
+		t := img.TopicByName(shown.GetName())
+		if !t.Tiered() {
+			continue
+		}
+		shown.RecopyStarts = make([]int64, len(t.Partitions))
+		for i, p := range t.Partitions {
+			point, stable := shown.GetPoints()[i], shown.GetTransactionStarts()[i]
+			if p.Tier().Empty() || !p.Tier().Exceeds(stable, point.GetLeaderEpoch()) {
+				shown.RecopyStarts[i] = point.GetOffset()
+				continue
+			}
+			reads.Go(func() (err error) {
+				shown.RecopyStarts[i], err = s.o.KeptTierEnd(ctx, t.ID, p, stable, point.GetLeaderEpoch())
+				if err != nil {
+					return invalidf("cannot read the manifest of a tiered topic, so its lost records are unknown: %v; "+
+						"fix the object store, or name the topics that are not tiered", err)
+				}
+				return nil
+			})
+		}
+	}
+	return reads.Wait()
 }
 
 // addSchemaChanges reports a failure as a change, because a registry that is unavailable must not prevent a failback.

@@ -70,14 +70,16 @@ type shortenedTopic struct {
 	shown  *adminv1.ReverseMirrorResponse_Topic
 }
 
-// findShortened checks the requested topics that a failback would reverse.
+// findShortened checks the requested topics that the other cluster has taken over, also those that a failback skips.
 func findShortened(ctx context.Context, client *source.Client, img *metadata.Image, other *adminv1.DescribeCutoversResponse,
 	topics []*adminv1.MirroredTopic,
 ) (map[string]shortenedTopic, error) {
 	points := map[string][]*clusterv1.MirrorPoint{}
 	for _, remote := range topics {
-		if obstacle(img, img.TopicByName(remote.GetName()), remote, other.GetClusterId()) == "" {
-			points[remote.GetName()] = cutoverPoints(remote)
+		local := img.TopicByName(remote.GetName())
+		if isRelated(stranded(local, remote, other.GetClusterId())) {
+			all := cutoverPoints(remote)
+			points[local.Name] = all[:min(len(all), len(local.Partitions))]
 		}
 	}
 	logs, err := readLogEnds(ctx, client, points)

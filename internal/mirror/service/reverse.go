@@ -72,7 +72,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 			return nil, nil, err
 		}
 	}
-	related := slices.DeleteFunc(slices.Clone(result.Stranded), func(t *adminv1.ReverseMirrorResponse_Topic) bool { return len(t.GetSourceTopicId()) == 0 })
+	related := slices.DeleteFunc(slices.Clone(result.Stranded), func(t *adminv1.ReverseMirrorResponse_Topic) bool { return !isRelated(t) })
 	if err := addSourceStarts(ctx, client, slices.Concat(result.Topics, related)); err != nil {
 		return nil, nil, sourceError(name, err)
 	}
@@ -80,9 +80,9 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 		return nil, nil, err
 	}
 	if !req.GetAccept() {
-		s.addSchemaChanges(ctx, img, result)
+		err = s.addPreview(ctx, img, result)
 	}
-	return commands, result, nil
+	return commands, result, err
 }
 
 // checkCompaction rejects a topic that only the other cluster compacts. That cluster may have purged tombstones, and the

@@ -47,8 +47,10 @@ type Options struct {
 	// RevertOffsets calls all group coordinators, and PreviewSchemas the node that copies the schemas.
 	RevertOffsets  func(context.Context, *metadata.Image, *mirrorv1.RevertRequest) (*mirrorv1.RevertResponse, error)
 	PreviewSchemas func(context.Context, *metadata.Image, *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error)
-	Clock          clock.Clock
-	Registerer     prometheus.Registerer
+	// KeptTierEnd returns where a partition's objects end after a failback has dropped those above an offset or leader epoch.
+	KeptTierEnd func(ctx context.Context, topic metadata.ID, p *metadata.Partition, end int64, lastEpoch int32) (int64, error)
+	Clock       clock.Clock
+	Registerer  prometheus.Registerer
 }
 
 // Service implements broker.Mirrors and problem.Source.

@@ -28,6 +28,9 @@ func stranded(local *metadata.Topic, remote *adminv1.MirroredTopic, otherID stri
 	return divergence(local, remote.GetPartitions(), remote.GetTopicId())
 }
 
+// isRelated reports whether a result of stranded shares records with the other cluster's topic.
+func isRelated(t *adminv1.ReverseMirrorResponse_Topic) bool { return len(t.GetSourceTopicId()) > 0 }
+
 // addUnrelated adds the selected local topics that the other cluster has no copy of. They were created shortly
 // before the failover, or deleted there since.
 func addUnrelated(

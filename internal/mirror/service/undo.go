@@ -81,9 +81,9 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 		return nil, nil, err
 	}
 	if !req.GetAccept() {
-		s.addSchemaChanges(ctx, img, result)
+		err = s.addPreview(ctx, img, result)
 	}
-	return commands, result, nil
+	return commands, result, err
 }
 
 // compactionObstacle covers a drill that has disabled compaction again, because the replicas empty only a compacted log.

@@ -12,10 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -305,6 +307,51 @@ func TestFailbackOfATieredTopic(t *testing.T) {
 		if copied := a.Counter("chronik_mirror_copied_bytes_total"); copied == 0 || copied > bulkSize {
 			t.Errorf("the failback has copied %v bytes, although the older objects are valid", copied)
 		}
+	})
+}
+
+func TestAFailbackShowsTheRecordsOfDroppedObjectsThatTheOtherClusterLacks(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, withTiering(storetest.NewMem(), 1, 0), testcluster.Options{})
+		a.CreateTopic("t", 1, -1, eagerTiering...)
+		a.Produce("t", 0, "kept")
+		a.awaitEvicted("t", 1)
+		a.setTopic("t", "local.retention.bytes", "-2") // the active segment is no longer rolled
+		a.Produce("t", 0, "dropped")
+		a.Produce("t", 0, "shared")
+		b.mirrorAll()
+		awaitSameOffsets(a, b, "t")
+		b.failOver("t")
+
+		// Compaction leaves the same gaps as 'repair-log'.
+		b.setTopic("t", "cleanup.policy", "compact")
+		b.setTopic("t", "min.cleanable.dirty.ratio", "0")
+		b.setTopic("t", "max.compaction.lag.ms", "1")
+		b.Produce("t", 0, "kept", "dropped")
+		b.Await("the compaction", func() bool {
+			l, err := readLog(b.Node(1), "t", 0)
+			return err == nil && !slices.ContainsFunc(l.batches, func(b record.Batch) bool { return b.BaseOffset() < 2 && b.Count() > 0 })
+		})
+		b.setTopic("t", "cleanup.policy", "delete")
+
+		want := func(lost string) {
+			t.Helper()
+			plan, err := a.reverse(false)
+			a.Must(err)
+			if got := a.losses(plan, losses.Aborted); got != "t-0 loses "+lost+" and revives 0\n" {
+				t.Fatalf("the preview has %q, want the loss of %s", got, lost)
+			}
+		}
+		a.Produce("t", 0, "late")
+		want("[late]")
+		a.setTopic("t", "local.retention.bytes", "0")
+		a.awaitEvicted("t", 4)
+		want("[late dropped]")
+
+		_, err := a.reverse(true)
+		a.Must(err)
+		awaitSameOffsets(b, a, "t")
+		a.wantCommittedKeys("t", "kept", "shared", "kept", "dropped")
 	})
 }
 

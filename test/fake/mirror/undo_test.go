@@ -55,6 +55,8 @@ func (c *cluster) losses(plan *adminv1.ReverseMirrorResponse, undecided losses.O
 				c.Must(err)
 				revived += keys.Revived
 			}
+			_, err = p.ReadRemoved(c.Ctx, read, save)
+			c.Must(err)
 			if len(values) > 0 || revived > 0 {
 				fmt.Fprintf(&lines, "%s-%d loses %v and revives %d\n", d.Topic, d.Partition, values, revived)
 			}
@@ -156,6 +158,13 @@ func TestAFailbackSkipsATopicThatTheOtherClusterHasLostRecordsOf(t *testing.T) {
 			b.ProduceWith(b.NewClient(), "t", 0, "new", "newer")
 		}
 		a.expectCommitted("t", "shared", "lost")
+
+		_, err := a.Admin.UpdatePartitions(a.Ctx, 2, "t")
+		a.Must(err)
+		plan, err := a.reverse(false)
+		a.Must(err)
+		wantText(t, plan.GetSkipped()["t"], "it has 2 partitions here")
+		wantText(t, plan.GetStranded()[0].GetPoints()[0].GetOffset(), "^1$")
 	})
 }
 

@@ -3,7 +3,7 @@
 //
 // The offsets at and above the cut do not tell all of it. A transaction that was open at the cut gets the other
 // cluster's marker, which can hide or reveal its records below the cut. The copy also follows the other cluster's
-// log start offset, and a compacted log is replaced completely.
+// log start offset, a compacted log is replaced completely, and a tiered log from the start of an object on.
 package losses
 
 import (
@@ -133,12 +133,16 @@ func (p *Partition) ReadDeleted(ctx context.Context, read *Records, save func(*k
 	if p.Deleted == 0 {
 		return nil
 	}
-	to := p.Start + p.Deleted
-	all, err := p.transactions(ctx, p.Start, to)
+	return p.committedBelowCut(ctx, p.Start, p.Start+p.Deleted, read, save)
+}
+
+// committedBelowCut passes to save the committed records in [from, to) that are not among the lost records of Read.
+func (p *Partition) committedBelowCut(ctx context.Context, from, to int64, read *Records, save func(*kgo.Record) error) error {
+	all, err := p.transactions(ctx, from, to)
 	if err != nil {
 		return err
 	}
-	return p.Local.records(ctx, p.Start, to, func(b record.Batch, r *kgo.Record) error {
+	return p.Local.records(ctx, from, to, func(b record.Batch, r *kgo.Record) error {
 		t, spanning := all.of(b), read.all.of(b)
 		if t != nil && t.Here != Committed || spanning != nil && spanning.hides() {
 			return nil

@@ -162,6 +162,39 @@ func TestReadKeys(t *testing.T) {
 	}
 }
 
+func TestReadRemoved(t *testing.T) {
+	for _, tt := range []struct {
+		name, here, there string
+		cut, replaced     int64
+		saved             string
+	}{
+		{"equal", "a b c", "a b x", 2, 2, ""},
+		{"gaps", "a b c d e f g", "_ b _ _ e _ x", 6, 6, "acdf"},
+		{"a gap in the kept part", "a b c d", "_ b _ d", 4, 2, "c"},
+		{"nothing is replaced", "a b", "_ b", 2, 0, ""},
+		{"a gap here", "_ b _ d", "a _ c d", 4, 4, "b"},
+		{"another record", "a b", "x b", 2, 2, "a"},
+		{"transactions", "1a 2b 1! 2+ c", "_ _ _ _ c", 5, 5, "b"},
+		{"already counted as lost", "1a b c 1+", "_ _ c 1!", 3, 3, "b"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			p := &Partition{
+				Discard: mirrors.Discard{Cut: tt.cut, End: length(tt.here), Replaced: tt.replaced}, CommitLimit: length(tt.there),
+				Local: logOf(t, tt.here), ReadOther: readerOf(t, tt.there),
+			}
+			read, err := p.Read(t.Context(), collect(new(string)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			var saved string
+			count, err := p.ReadRemoved(t.Context(), read, collect(&saved))
+			if err != nil || saved != tt.saved || count != int64(len(tt.saved)) {
+				t.Errorf("counted %d and saved %q, %v; want %q", count, saved, err, tt.saved)
+			}
+		})
+	}
+}
+
 func TestEachDeletedRecordIsSavedOnce(t *testing.T) {
 	p := partitionOf(t, "gone a 1b 2c 3d 1! e 2+", "3+ f", "3!")
 	p.Start, p.SourceStart, p.Deleted = 1, 5, 4
