@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -19,6 +20,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
+
+// maxRereads bounds the attempts to read one partition ahead of its retention.
+const maxRereads = 5
 
 // reversal is the result of 'mirror reverse' and 'mirror undo'. Both truncate writable topics, and make them copies
 // of another cluster's.
@@ -155,11 +159,12 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 			result.tiered = append(result.tiered, t.GetName())
 		}
 	}
-	result.Partitions, err = r.findLosses(ctx, clusters, plan.GetTopics(), false)
+	refresh := func(ctx context.Context) error { return r.refreshStarts(ctx, plan, topics) }
+	result.Partitions, err = r.findLosses(ctx, clusters, plan.GetTopics(), false, refresh)
 	if err != nil {
 		return nil, err
 	}
-	result.SkippedPartitions, err = r.findLosses(ctx, clusters, plan.GetStranded(), true)
+	result.SkippedPartitions, err = r.findLosses(ctx, clusters, plan.GetStranded(), true, refresh)
 	return result, err
 }
 
@@ -182,26 +187,55 @@ func (r *reverser) discards(ctx context.Context, topics []*adminv1.ReverseMirror
 	return discards, err
 }
 
-// findLosses reads the affected records of topics, and saves them with --save.
-func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, topics []*adminv1.ReverseMirrorResponse_Topic, skipped bool) ([]loss, error) {
+// refreshStarts updates the other cluster's log start offsets in the plan of a request for some topics.
+func (r *reverser) refreshStarts(ctx context.Context, plan *adminv1.ReverseMirrorResponse, requested []string) error {
+	current, err := r.send(ctx, requested, false)
+	if err != nil {
+		return err
+	}
+	byName := topicsByName(slices.Concat(current.GetTopics(), current.GetStranded()))
+	for _, t := range slices.Concat(plan.GetTopics(), plan.GetStranded()) {
+		if now := byName[t.GetName()]; now != nil && bytes.Equal(now.GetSourceTopicId(), t.GetSourceTopicId()) {
+			t.SourceStarts = now.GetSourceStarts()
+		}
+	}
+	return nil
+}
+
+// findLosses reads the affected records of topics, and saves them with --save. Retention runs in both clusters meanwhile,
+// so it calls refresh when it meets deleted records, and continues with the current offsets.
+func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, topics []*adminv1.ReverseMirrorResponse_Topic, skipped bool,
+	refresh func(context.Context) error,
+) ([]loss, error) {
 	discards, err := r.discards(ctx, topics)
 	if err != nil {
 		return nil, err
 	}
 	byName := topicsByName(topics)
 	list, denied := make([]loss, len(discards)), []string(nil)
-	for i, d := range discards {
+	read := func(i int) error {
+		d := discards[i]
 		list[i] = loss{Discard: d, Files: []savedFile{}}
 		t := byName[d.Topic]
 		if skipped && len(t.GetSourceTopicId()) == 0 && r.saveDir == "" {
-			continue // all records of an unrelated topic would be read, only to count them
+			return nil // all records of an unrelated topic would be read, only to count them
 		}
 		if skipped && r.saveDir != "" {
 			d.Replaced = d.Cut // the operator may delete the whole topic next
 		}
-		switch err := r.read(ctx, clusters.Partition(t, d), &list[i]); {
+		return r.read(ctx, clusters.Partition(t, d), &list[i])
+	}
+	update := func() error {
+		err := r.request(ctx, refresh)
+		if err == nil {
+			discards, err = r.discards(ctx, topics)
+		}
+		return err
+	}
+	for i := range list {
+		switch err := reread(func() error { return read(i) }, update); {
 		case client.Denied(err) && r.saveDir == "":
-			list[i].Records, denied = nil, append(denied, d.Topic)
+			list[i].Records, denied = nil, append(denied, list[i].Topic)
 		case errors.Is(err, kerr.OffsetOutOfRange):
 			return nil, fmt.Errorf("records of %s were deleted while they were read, and nothing was changed; repeat the command", list[i].name())
 		case err != nil:
@@ -214,6 +248,18 @@ func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, to
 			client.Some(slices.Compact(denied))))
 	}
 	return list, nil
+}
+
+// reread repeats a read that has met deleted records, after it has updated the offsets.
+func reread(read, update func() error) error {
+	err := read()
+	for retries := 0; errors.Is(err, kerr.OffsetOutOfRange) && retries < maxRereads; retries++ {
+		err = update()
+		if err == nil {
+			err = read()
+		}
+	}
+	return err
 }
 
 // read counts the affected records of a partition, and saves them with --save.

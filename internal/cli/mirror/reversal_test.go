@@ -1,0 +1,60 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+// planning returns a reverser whose plans have one topic.
+func planning(topic func() *adminv1.ReverseMirrorResponse_Topic) *reverser {
+	return &reverser{send: func(_ context.Context, _ []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
+		if accept {
+			return nil, errors.New("the reversal has started")
+		}
+		return &adminv1.ReverseMirrorResponse{Topics: []*adminv1.ReverseMirrorResponse_Topic{topic()}}, nil
+	}}
+}
+
+func TestAPreviewFollowsTheRetentionOfTheOtherCluster(t *testing.T) {
+	for deletions, want := range map[int64]error{0: nil, 2: nil, maxRereads + 1: kerr.OffsetOutOfRange} {
+		var start int64
+		r := planning(func() *adminv1.ReverseMirrorResponse_Topic {
+			return &adminv1.ReverseMirrorResponse_Topic{Name: "t", SourceStarts: []int64{start}}
+		})
+		plan, err := r.send(t.Context(), nil, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		read := func() error {
+			start = min(start+1, deletions)
+			if plan.GetTopics()[0].GetSourceStarts()[0] < start {
+				return kerr.OffsetOutOfRange
+			}
+			return nil
+		}
+		err = reread(read, func() error { return r.refreshStarts(t.Context(), plan, nil) })
+		if !errors.Is(err, want) {
+			t.Errorf("after %d deletions, the error is %v, want %v", deletions, err, want)
+		}
+	}
+}
+
+func TestAnUploadAfterTheSaveStopsTheReversal(t *testing.T) {
+	result := &reversal{tiered: []string{"t"}, Partitions: []loss{
+		{Discard: mirrors.Discard{Topic: "t", Cut: 10, Replaced: 4}}, {Discard: mirrors.Discard{Topic: "local", Cut: 10}},
+	}}
+	for start, fails := range map[int64]bool{5: true, 6: false, 10: false} {
+		r := planning(func() *adminv1.ReverseMirrorResponse_Topic {
+			return &adminv1.ReverseMirrorResponse_Topic{Name: "t", RecopyStarts: []int64{start}}
+		})
+		if err := r.checkUploads(t.Context(), result); (err != nil) != fails {
+			t.Errorf("with objects that are dropped from offset %d on, the error is %v", start, err)
+		}
+	}
+}
