@@ -14,6 +14,12 @@ import (
 
 const stateFailedOver = clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER
 
+// lateWrites is what the source has beyond the cutover of a topic.
+type lateWrites struct {
+	offsets   int64
+	recreated bool
+}
+
 // findLateWrites compares the topics that are cut over with the source. A topic keeps its last result while the source
 // does not respond.
 func (p *pass) findLateWrites(ctx context.Context) {
@@ -30,19 +36,20 @@ func (p *pass) findLateWrites(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	ends, late := p.readEnds(ctx, topics, listed), map[metadata.ID]int64{}
+	ends, late := p.readEnds(ctx, topics, listed), map[metadata.ID]lateWrites{}
 	failedOver, failedBack := false, false
 	for _, t := range topics {
 		failedOver = failedOver || t.Mirror.GetState() == stateFailedOver
 		switch e := ends[t.Name]; {
 		case e.err == nil:
 			failedBack = failedBack || mirror.FailedBack(t, e.Ends)
-			late[t.ID] = mirror.LateWrites(t, e.Ends, listed[t.Name].recreated(t))
+			recreated := listed[t.Name].recreated(t)
+			late[t.ID] = lateWrites{mirror.LateWrites(t, e.Ends, recreated), recreated}
 		case listed[t.Name] != nil:
 			late[t.ID] = p.lateWrites[t.ID]
 		}
-		if late[t.ID] > 0 && p.lateWrites[t.ID] == 0 {
-			p.log.Warn("source has records after the cutover", "topic", t.Name, "offsets", late[t.ID])
+		if late[t.ID].offsets > 0 && p.lateWrites[t.ID].offsets == 0 {
+			p.log.Warn("source has records after the cutover", "topic", t.Name, "offsets", late[t.ID].offsets)
 		}
 	}
 	p.lateWrites = late
@@ -85,13 +92,18 @@ func (p *pass) noteLateWrites() {
 		}
 	}
 	for _, t := range p.topics(statePromoted, stateFailedOver) {
-		n := p.lateWrites[t.ID]
+		n := p.lateWrites[t.ID].offsets
 		if n == 0 {
 			continue
 		}
 		message := fmt.Sprintf("the source's end offsets have risen by %d since the promotion, and those records are not copied; "+
 			"move its producers to this cluster", n)
-		if t.Mirror.GetState() == stateFailedOver {
+		switch {
+		case t.Mirror.GetState() != stateFailedOver:
+		case p.lateWrites[t.ID].recreated: // possibly after a failback, so either topic may be the one in use
+			message = fmt.Sprintf("the source has recreated the topic, and this cluster lacks its %s; in the cluster whose topic is obsolete, "+
+				"save the records with 'chronik-server mirror reverse --save', and delete the topic", client.Plural(n, "offset"))
+		default:
 			message = fmt.Sprintf("the source has %s after the failover point, which this cluster lacks; stop its producers and run "+
 				"'chronik-server mirror reverse --save' there, or end a drill with 'mirror undo'", client.Plural(n, "offset"))
 		}

@@ -46,7 +46,7 @@ type worker struct {
 	configNotes map[string][]string // by topic
 	nextConfigs string              // the topic whose configuration is read next
 	promotions  map[promotionKey]*mirror.Promotion
-	lateWrites  map[metadata.ID]int64
+	lateWrites  map[metadata.ID]lateWrites
 	lateTopics  map[string]int64 // the offsets of the source's topics that had no copy in the failover
 	users       sourceUsers
 	denials     groupDenials

@@ -26,6 +26,13 @@ import (
 // maxPatternBytes is the controller's limit.
 const maxPatternBytes = 1000
 
+const (
+	reasonTookOver = "its latest cutover was to this cluster; run the command on the other cluster"
+	// deleteObsolete leaves the choice to the operator, because a deleted topic takes the order of the cutovers with it.
+	deleteObsolete = "if the applications use the other cluster's topic, delete this one to copy it from the start; " +
+		"otherwise run the command on the other cluster"
+)
+
 // PlanReverse returns the commands of a failback, in order. Those of the topics come last, and are independent. The
 // request may be repeated after any of them. ctx must have a deadline.
 func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
@@ -229,7 +236,7 @@ func obstacle(img *metadata.Image, local *metadata.Topic, remote *adminv1.Mirror
 	case local == nil:
 		return "it does not exist here; a mirror that selects it revives it with all of its records, unless you exclude it"
 	case !bytes.Equal(local.ID[:], remote.GetOrigin().GetSourceTopicId()):
-		return "it was recreated here after it was mirrored; delete it to copy it from the start"
+		return "it was recreated here after it was mirrored; " + deleteObsolete
 	case local.ReadOnly():
 		return "it is still a read-only topic of mirror " + local.Mirror.GetMirror()
 	case !isCutOver(remote):
@@ -239,7 +246,7 @@ func obstacle(img *metadata.Image, local *metadata.Topic, remote *adminv1.Mirror
 	case len(cutoverPoints(remote)) > len(local.Partitions):
 		return "the other cluster has mirrored more partitions than it has here"
 	case tookOverLater(local, remote, otherID):
-		return "its latest cutover was to this cluster; run the command on the other cluster"
+		return reasonTookOver
 	case len(local.Partitions) > len(remote.GetPartitions()):
 		return fmt.Sprintf("it has %d partitions here, but %d on the other cluster; add the missing ones there",
 			len(local.Partitions), len(remote.GetPartitions()))

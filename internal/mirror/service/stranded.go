@@ -52,7 +52,13 @@ func addUnrelated(
 	if err != nil {
 		return sourceError(m.GetName(), err)
 	}
-	exists, copied := map[string]bool{}, map[string]bool{}
+	exists, copied, deleted := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	for _, message := range other.GetDeletedEntries() {
+		e := metadata.MirrorEntryOf(message)
+		if t := img.TopicByName(e.Topic); t != nil && t.ID == e.SourceTopicID {
+			deleted[t.Name] = true
+		}
+	}
 	for _, name := range names {
 		exists[name] = true
 	}
@@ -64,7 +70,12 @@ func addUnrelated(
 		case copied[t.Name] || !selection.Topic(t.Name) || t.ReadOnly():
 		case !exists[t.Name]:
 			result.LocalOnly = append(result.LocalOnly, t.Name)
-		case t.Mirror.GetSourceClusterId() != other.GetClusterId():
+		case deleted[t.Name]:
+			result.Skipped[t.Name] = "the other cluster has recreated it; " + deleteObsolete
+			result.Stranded = append(result.Stranded, divergence(t, nil, nil))
+		case t.Mirror.GetSourceClusterId() == other.GetClusterId():
+			result.Skipped[t.Name] = reasonTookOver
+		default:
 			result.Skipped[t.Name] = "the other cluster has an unrelated topic of this name; delete this one to copy it, or exclude it"
 			result.Stranded = append(result.Stranded, divergence(t, nil, nil))
 		}

@@ -198,6 +198,38 @@ func TestLateWritesIncludeNewTopicsAndPartitions(t *testing.T) {
 	})
 }
 
+func TestTheLastStepOfAFailbackNamesTheUnprotectedTopics(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		topics := []string{"intact", "recreated", "skipped"}
+		for _, topic := range topics {
+			a.CreateTopic(topic, 1, -1)
+		}
+		b.mirrorAll()
+		awaitCopied(a, b, topics...)
+		b.failOver(topics...)
+		_, err := a.Admin.UpdatePartitions(a.Ctx, 2, "skipped")
+		a.Must(err)
+		_, err = a.reverse(true)
+		a.Must(err)
+		awaitCopied(b, a, "intact", "recreated")
+		a.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		a.awaitWritable("intact", "recreated")
+		_, err = a.Admin.DeleteTopic(a.Ctx, "recreated")
+		a.Must(err)
+		a.CreateTopic("recreated", 1, -1)
+		a.ProduceWith(a.NewClient(), "recreated", 0, "live")
+
+		plan, err := b.reverse(true)
+		b.Must(err)
+		wantText(t, plan.GetSkipped(), "recreated:the other cluster has recreated it.* skipped:its latest cutover was to this cluster")
+		b.awaitSyncNote("LATE_WRITES recreated: the source has recreated the topic", true)
+		plan, err = a.reverse(false)
+		a.Must(err)
+		wantText(t, plan.GetSkipped(), "recreated:it was recreated here.*; if the applications use the other cluster's topic")
+	})
+}
+
 func TestADrillIsUndone(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3})
