@@ -162,3 +162,29 @@ func (p *Plan) checkRegistration() error {
 	}
 	return nil
 }
+
+// checkUnnamedDirectories stands in for checkRegistration before Kafka 3.7, whose metadata names no directories. missing
+// lists logs that the node must have had. A log that was removed from a listed directory remains in its checkpoint, so
+// any other was in a directory that log.dirs omits. An empty directory takes the place of a lost one.
+func (p *Plan) checkUnnamedDirectories(missing []string) {
+	empty := func(d *dirPlan) bool { return len(p.logsIn(d)) == 0 }
+	if p.DirectoryID != (kraft.UUID{}) || slices.ContainsFunc(p.dirs[1:], empty) {
+		return
+	}
+	recordedLogs, recordedTopics := map[string]bool{}, map[string]bool{}
+	for _, d := range p.dirs {
+		for name := range d.points[recoveryPointsName] {
+			topic, _, _ := datadir.ParseLogName(name)
+			recordedLogs[name], recordedTopics[topic] = true, true
+		}
+	}
+	elsewhere := slices.DeleteFunc(slices.Sorted(slices.Values(missing)), func(name string) bool {
+		topic, _, _ := datadir.ParseLogName(name)
+		return recordedLogs[name] || !recordedTopics[topic] // Kafka may have stopped before it created any log of a new topic
+	})
+	if len(elsewhere) > 0 {
+		p.Findings.block("log.dirs", "it seems to lack a directory, because Kafka has recorded none of these logs in the listed ones: "+examples(elsewhere),
+			"mount and list that directory; if the logs are lost, list an empty directory instead, and give it a copy of another directory's "+
+				"meta.properties. Do not start Kafka, which would recreate these logs empty, and may truncate their other replicas")
+	}
+}

@@ -202,25 +202,44 @@ func (p *Plan) summarize() {
 	if len(p.logs) > 0 && !p.Clean {
 		p.Findings.note(Translated, "unflushed records", "Kafka is running or did not shut down cleanly, so the segments from its recovery points on are verified")
 	}
-	var missing, last []string
+	var missing, last, complete []string
 	for _, topic := range p.image().Topics {
 		for index, partition := range topic.Partitions {
-			if name := fmt.Sprintf("%s-%d", topic.Name, index); slices.Contains(partition.Replicas, p.NodeID) && !imported[name] && !p.has(name) {
-				missing = append(missing, name)
-				if len(partition.Replicas) == 1 {
-					last = append(last, name)
-				}
+			name := fmt.Sprintf("%s-%d", topic.Name, index)
+			if !slices.Contains(partition.Replicas, p.NodeID) || imported[name] || p.has(name) {
+				continue
+			}
+			missing = append(missing, name)
+			holders := completeReplicas(partition)
+			if slices.Contains(holders, p.NodeID) {
+				complete = append(complete, name)
+			}
+			if slices.Equal(holders, []int32{p.NodeID}) {
+				last = append(last, name)
 			}
 		}
 	}
-	if slices.Sort(missing); len(missing) > 0 {
+	p.checkUnnamedDirectories(complete)
+	slices.Sort(missing)
+	if len(missing) > 0 {
 		p.Findings.note(Dropped, "missing logs", "%s; these replicas count as lost, and are copied from other replicas if there are any", examples(missing))
 	}
 	slices.Sort(last)
 	if len(last) > 0 {
-		p.Findings.note(Dropped, "offline partitions", "%s have no other replica; if you can recover their logs, do that first, because "+
-			"they cannot be imported later", examples(last))
+		p.Findings.note(Dropped, "offline partitions", "%s have no other replica that is known to be complete; if you can recover their logs, "+
+			"do that first, because they cannot be imported later", examples(last))
 	}
+}
+
+// completeReplicas returns the replicas that may lead without an unclean election.
+func completeReplicas(p kraft.Partition) []int32 {
+	if len(p.Replicas) == 1 {
+		return p.Replicas
+	}
+	if known := slices.Concat(p.ISR, p.EligibleLeaderReplicas); len(known) > 0 {
+		return known
+	}
+	return p.LastKnownELR
 }
 
 // parallel calls do for each of n logs, until the first error. It logs the progress of a long run.

@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -120,4 +121,11 @@ func TestProbeLocks(t *testing.T) {
 		faults.Inject(vfstest.Rule{Ops: vfstest.OpOpen, Path: strings.TrimPrefix(lock, "/"), Err: fs.ErrPermission})
 		f.wantError(probe().Findings.Err(), "chown -R")
 	}
+}
+
+func TestReadOnlyDirectoryNamesTheRemedy(t *testing.T) {
+	f := newFixture(t)
+	f.faults().Inject(vfstest.Rule{Ops: vfstest.OpLock, Err: syscall.EROFS})
+	_, err := Lock(f.fs, f.dirs)
+	f.wantError(err, "add /data to ReadWritePaths=")
 }

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -148,6 +149,8 @@ func Lock(fsys vfs.FS, d Dirs) (io.Closer, error) {
 			err = lockedError(dir)
 		case errors.Is(err, fs.ErrPermission):
 			err = fmt.Errorf("%w; %s", err, ownerRemedy(dir))
+		case errors.Is(err, syscall.EROFS):
+			err = fmt.Errorf("%w; under systemd, add %s to ReadWritePaths= with 'systemctl edit chronik'; otherwise mount it writable", err, dir)
 		}
 		if err != nil {
 			return nil, errors.Join(err, l.Close())

@@ -173,6 +173,43 @@ func TestOmittedDirectoryWithUnplacedReplicas(t *testing.T) {
 	f.wantError(err, "in which Kafka has orders-0")
 }
 
+func TestOmittedDirectoryBeforeDirectoryIDs(t *testing.T) {
+	const offline = "offline partitions orders-1 have no other replica"
+	for name, c := range map[string]struct {
+		isr             []int32
+		change          func(*fixture)
+		blocks, offline bool
+	}{
+		"in the ISR":            {isr: []int32{1, 2}, blocks: true},
+		"last in the ISR":       {isr: []int32{1}, blocks: true, offline: true},
+		"possibly never copied": {isr: []int32{2}},
+		"moved out":             {isr: []int32{1}, offline: true, change: func(f *fixture) { f.write(recoveryPointsName, "0\n2\norders 0 0\norders 1 0\n") }},
+		"new topic":             {isr: []int32{1, 2}, change: func(f *fixture) { f.write(recoveryPointsName, "0\n1\nother 0 0\n") }},
+		"replaced disk": {isr: []int32{1}, offline: true, change: func(f *fixture) {
+			f.dirs.Others = []string{"/new"}
+			f.write("/new/"+metaName, kafkaMeta)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.metadataSegment(2, kraft.Partition{TopicID: ordersID, PartitionID: 1, Replicas: []int32{1, 2}, ISR: c.isr})
+			f.checkpoint(recoveryPointsName, 0)
+			if c.change != nil {
+				c.change(f)
+			}
+			findings := must(Check(t.Context(), f.fs, Options{Dirs: f.dirs, NodeID: 1})).Findings
+			if err := findings.Err(); c.blocks {
+				f.wantError(err, "none of these logs in the listed ones: orders-1")
+			} else {
+				f.ok(err)
+			}
+			if strings.Contains(fmt.Sprint(findings), offline) != c.offline {
+				t.Errorf("findings %v", findings)
+			}
+		})
+	}
+}
+
 func TestDiskThatIsLostAfterKafkasShutdown(t *testing.T) {
 	f := newTwoDisks(t, firstDir)
 	f.putLog(firstDir, "orders-0", 2)

@@ -126,9 +126,13 @@ func (m *Manager) lost(p *Partition, w *want) error {
 			p.mu.Unlock()
 		}
 		name := fmt.Sprintf("%s:%d", p.Topic, p.Index)
-		advice := fmt.Sprintf("restore the log's files and restart this node; the log is not recreated, because an empty log would hide the loss. "+
+		recovery := "restore the log's files and restart this node"
+		if w.directory == metadata.ImportedDirectory { // Kafka keeps the log start outside the log's directory
+			recovery = "if you have Kafka's log, undo the import and repeat it with that log, because copying it now would bring back deleted records"
+		}
+		advice := fmt.Sprintf("%s; the log is not recreated, because an empty log would hide the loss. "+
 			"To accept the loss, stop this node and run 'chronik-server partition move %s --from %d', then "+
-			"'chronik-server partition elect --unclean %s' on another node. If there is no other node, delete the topic", name, m.opts.NodeID, name)
+			"'chronik-server partition elect --unclean %s' on another node. If there is no other node, delete the topic", recovery, name, m.opts.NodeID, name)
 		if m.dirs.Several() && m.dirs.Online(w.directory) == nil {
 			remedy := "mount its old disk at a path in log.dirs"
 			if w.directory == metadata.ImportedDirectory {
