@@ -114,6 +114,7 @@ func (p *Program) root() *cobra.Command {
 	root.SetHelpCommandGroupID("look")
 	root.SetCompletionCommandGroupID("look")
 	g.Register(root)
+	command.PropertyFlag(root, "replace.disk") // errors advise it, also to a member that starts without raft-cluster
 	for _, cmd := range []*cobra.Command{g.standalone(), g.raftCluster(), demo.Command(shared)} {
 		cmd.GroupID = "run"
 		root.AddCommand(cmd)

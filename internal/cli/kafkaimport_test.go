@@ -56,3 +56,11 @@ func TestKafkaCheckImportAndUndo(t *testing.T) {
 		t.Errorf("the undo has left files of the node: %v", entries)
 	}
 }
+
+// A node that starts from Kafka's configuration has no raft-cluster command, but its errors advise the flag.
+func TestTheBareCommandAcceptsReplaceDisk(t *testing.T) {
+	s := &secured{t: t, dir: t.TempDir()}
+	if _, _, errs := s.run("", nil, "--replace-disk=perhaps", "--data-dir", s.dir); !strings.Contains(errs, "is not a boolean") {
+		t.Errorf("the flag does not reach the property: %s", errs)
+	}
+}

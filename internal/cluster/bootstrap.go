@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/raftrpc"
 	"github.com/chronik-stream/chronik/internal/rpc"
@@ -256,6 +257,9 @@ func (b *bootstrap) meetMember(h *clusterv1.Hello) ([]metadata.InitialVoter, err
 		return nil, err
 	case initialVoters[at].Directory != b.opts.DirectoryID && registered && !b.opts.mayReplaceDisk():
 		// The controller would reject this node too, but there may be no controller while volumes are missing.
+		if b.opts.importsKafka() {
+			return nil, fatalf(ReasonNotMember, "%s", controller.ImportedAgain(b.opts.NodeID).Message)
+		}
 		return nil, fatalf(ReasonNotMember, "node %d bootstrapped cluster %s with data directory %s, but this is the empty directory %s; "+
 			"mount the volume or, if the disk is permanently lost, start the node with --replace-disk",
 			b.opts.NodeID, h.GetClusterId(), rpc.FormatUUID(initialVoters[at].Directory), rpc.FormatUUID(b.opts.DirectoryID))

@@ -32,6 +32,15 @@ type Seeder interface {
 	Problems(img, onController *metadata.Image) []problem.Problem
 }
 
+// importsKafka reports whether this node offers data that it has imported from Kafka.
+func (o *Options) importsKafka() bool {
+	var own clusterv1.Hello
+	for _, seeder := range o.Seeders {
+		seeder.Offer(&own)
+	}
+	return own.GetKafka() != nil
+}
+
 // fetchError is a temporary failure to fetch a proposal.
 type fetchError struct{ error }
 

@@ -34,6 +34,8 @@ func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metada
 		return nil, metadata.Errorf(metadata.CodeInvalidRegistration,
 			"node %d was a member with this data directory, which has since been emptied or restored from an older copy; "+
 				"delete the directory and start the node with --replace-disk", old.ID)
+	case !req.GetReplaceDisk() && req.GetKafka() != nil:
+		return nil, ImportedAgain(old.ID)
 	case !req.GetReplaceDisk():
 		return nil, metadata.Errorf(metadata.CodeInvalidRegistration,
 			"node %d is a member with another data directory, and this directory is empty; mount its volume or, if the disk is permanently "+

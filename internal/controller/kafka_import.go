@@ -28,6 +28,13 @@ func CheckKafkaData(img *metadata.Image, node int32, data *clusterv1.KafkaData) 
 	return nil
 }
 
+// ImportedAgain rejects a member that returns with a new import of Kafka's data.
+func ImportedAgain(node int32) *metadata.Error {
+	return metadata.Errorf(metadata.CodeInvalidRegistration, "node %d has already run in this cluster, but has imported Kafka's files again, "+
+		"as after an undo; to return to Kafka, run 'chronik-server kafka undo' on all nodes; to restore this node from the others instead, "+
+		"start it with --replace-disk", node)
+}
+
 // kafkaStoppedCleanly reports whether an imported broker shut down cleanly the last time it ran Kafka. Kafka
 // acknowledges records before it flushes them, so a broker that did not shut down cleanly may have lost some.
 func (d *decision) kafkaStoppedCleanly(node int32, data *clusterv1.KafkaData) bool {
