@@ -105,14 +105,19 @@ func TestAReferencedVersionWithItsNumberInTheMetadataReturns(t *testing.T) {
 	}
 }
 
-func TestASchemaRetiredWithoutAClosureGetsNoOtherMeaning(t *testing.T) {
-	r, guid := newRigWithRetiredBill(t)
-	for key, value := range r.store.records { // as release 0.4.0 stores them
+// forgetClosures stores the retired schemas as release 0.4.0 does.
+func (r *rig) forgetClosures() {
+	for key, value := range r.store.records {
 		if rest, _, found := strings.Cut(string(value), `,"pins"`); found {
 			r.store.records[key] = []byte(rest + "}")
 		}
 	}
-	r.store.load(t)
+	r.store.load(r.t)
+}
+
+func TestASchemaRetiredWithoutAClosureGetsNoOtherMeaning(t *testing.T) {
+	r, guid := newRigWithRetiredBill(t)
+	r.forgetClosures()
 	r.want(register("money", taxFirst), `{"version":1}`)
 	r.want(`PUT /mode/line {"mode":"IMPORT"}`, `{}`)
 	r.want(register("line", lineAvro, avroReferences("Money:1"), `"id":2`), 42205)
@@ -130,6 +135,28 @@ func TestASchemaRetiredWithoutAClosureGetsNoOtherMeaning(t *testing.T) {
 	r.want(register("again", billAvro, avroReferences("Line:1")), `{"version":1}`)
 	r.want("GET /schemas/guids/"+guid, 40403) // lower IDs prove nothing
 	r.want(register("bill", billAvro, avroReferences("Line:1"), `"id":3`), `{"guid":"`+guid+`"}`)
+}
+
+func TestAGUIDRetiredWithoutAClosureGoesToNoOtherID(t *testing.T) {
+	r, guid := newRigWithRetiredBill(t)
+	r.forgetClosures()
+	r.want(register("money", taxFirst), `{"version":1}`)
+	r.want(register("line", lineAvro, avroReferences("Money:1")), `{"version":1}`)
+	r.want(register("revived", billAvro, avroReferences("Line:1"), `"id":9`, `"copied":true`, `"guid":"`+guid+`"`), 42205)
+	r.want(register("revived", billAvro, avroReferences("Line:1"), `"id":9`, `"copied":true`), `{"id":9}`)
+	r.want("GET /schemas/guids/"+guid, 40403)
+}
+
+func TestOnlyAnImportSuppliesAMissingReferenceThroughAnAlias(t *testing.T) {
+	script(t,
+		register("a", taxFirst), `{"id":1}`,
+		`PUT /mode/line {"mode":"IMPORT"}`, `{}`,
+		register("line", lineAvro, avroReferences("Money:1"), `"id":9`, `"copied":true`), `{"unparsed":true}`,
+		`PUT /config/money {"alias":"a"}`, 42206,
+		`PUT /config/money {"alias":"empty"}`, `{}`,
+		`PUT /mode/money {"mode":"IMPORT"}`, `{}`,
+		`PUT /config/money {"alias":"a"}`, `{}`,
+	)
 }
 
 func TestAReferenceThroughAnAliasKeepsItsSchema(t *testing.T) {

@@ -59,6 +59,7 @@ var routes = []route{
 	{"GET", "/v1/metadata/id", (*call).getClusterID},
 	{"GET", "/v1/metadata/version", (*call).getServerVersion},
 	{"GET", "/chronik/configured-subjects", (*call).listConfiguredSubjects},
+	{"GET", "/chronik/id-floor", (*call).getIDFloor},
 	{"GET", "/chronik/retired-ids", (*call).listRetiredIDs},
 	{"POST", "/chronik/retired-ids", (*call).checkRetiredID},
 }

@@ -203,6 +203,16 @@ func (c *call) matchingSchemas(yield func(*entity) bool) {
 	}
 }
 
+// getIDFloor returns the ID above which the next new schema gets its own. Beside a mirror or the topic of another registry, that
+// is far above the highest assigned ID.
+func (c *call) getIDFloor() (any, error) {
+	if err := c.requireSettings(state.Global); err != nil {
+		return nil, err
+	}
+	floor, err := c.o.Admit(c.ctx, c.state, state.Global)
+	return map[string]int32{"idFloor": c.state.Floor(floor)}, err
+}
+
 func (c *call) listRetiredIDs() (any, error) {
 	if err := c.requireSettings(state.Global); err != nil {
 		return nil, err

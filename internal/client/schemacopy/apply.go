@@ -99,18 +99,6 @@ func (p *Plan) omit(name string) {
 	delete(p.from.subjects, name)
 }
 
-// omitDependent omits a version if it references one that is not copied, and reports whether it did. The destination would
-// resolve that reference to another schema.
-func (p *Plan) omitDependent(v subjects.Entry) bool {
-	for _, r := range v.References {
-		if used, ok := p.from.referenced(r.Subject, r.Version); ok && p.absent[keyOf(used)] {
-			p.omitVersion(v, fmt.Errorf("it references %v, which is not copied", keyOf(used)))
-			return true
-		}
-	}
-	return false
-}
-
 func (p *Plan) omitVersion(v subjects.Entry, cause error) {
 	p.absent[keyOf(v)] = true
 	p.Omitted = append(p.Omitted, fmt.Errorf("%v (ID %d): %w", keyOf(v), v.ID, cause))

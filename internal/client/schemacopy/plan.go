@@ -61,6 +61,10 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	if err := from.omitDuplicates(ctx, source); err != nil {
 		return nil, err
 	}
+	from.idFloor, err = source.IDFloor(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the next ID of the registry at %s: %w", source.Host(), err)
+	}
 	isKarapace, err := source.IsKarapace(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot identify the registry at %s: %w", source.Host(), err)
@@ -69,12 +73,12 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 }
 
 func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, destination *subjects.Client) (*Plan, error) {
-	from.pinReferences()
-	from.adaptKarapace(byKarapace)
 	to, err := read(ctx, destination)
 	if err != nil {
 		return nil, err
 	}
+	from.pinReferences(to)
+	from.adaptKarapace(byKarapace)
 	if from.fromTopic {
 		if err := from.keepChanges(ctx, destination, to); err != nil {
 			return nil, err
@@ -105,9 +109,7 @@ func newPlan(from, to *snapshot) *Plan {
 		}
 	}
 	slices.Reverse(p.Deletions)
-	if reserved := p.reservation(); reserved > highest {
-		p.ReservedID = reserved
-	}
+	p.reserve(highest)
 	for _, name := range append([]string{subjects.Global}, from.names...) {
 		p.compareSettings(name)
 	}
@@ -115,6 +117,11 @@ func newPlan(from, to *snapshot) *Plan {
 		p.omit(name)
 	}
 	p.Imports = slices.DeleteFunc(p.Imports, p.omitDependent)
+	for _, v := range p.Imports {
+		if _, err := from.parse(v); err != nil {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("%v (ID %d) is copied as unparsed text: %v", keyOf(v), v.ID, err))
+		}
+	}
 	p.omitShadowed()
 	if mode := to.subjects[subjects.Global].mode; strings.HasPrefix(mode, subjects.ReadOnly) && !p.Empty() {
 		p.Conflicts = append(p.Conflicts, "the destination is in the mode "+mode)
@@ -122,22 +129,27 @@ func newPlan(from, to *snapshot) *Plan {
 	return p
 }
 
-// reservation returns the ID up to which the destination must assign none. It leaves the source room, because nothing proves
+// reserve sets ReservedID, unless the destination gets a higher ID anyway. It leaves the source room, because nothing proves
 // that the source has stopped, and its producers write to the same topics.
-func (p *Plan) reservation() int {
+func (p *Plan) reserve(highest int) {
 	from, to := p.from, p.to
-	switch {
+	room := schema.RoomAbove(int32(from.maxID))
+	if from.retired != nil { // Chronik continues at that very ID once it has the topic of another registry
+		room = schema.RoomAbove(room)
+	}
+	reserved := int(max(room, schema.RoomAbove(int32(from.idFloor))))
+	switch mode := to.subjects[subjects.Global].mode; {
+	case reserved <= highest:
+		return
 	case len(p.Imports) > 0:
-	case strings.HasPrefix(to.subjects[subjects.Global].mode, subjects.ReadOnly):
-		return from.maxID
-	case from.endsInReservation && int(schema.RoomAbove(int32(to.maxID))) <= from.maxID:
-		return 0 // the source has left room for the destination, and copies in both directions must not use up the IDs
+	case from.endsInReservation && to.maxID > 0 && int(schema.RoomAbove(int32(to.maxID))) <= from.maxID:
+		return // the source has left room for the destination, and copies in both directions must not use up the IDs
+	case strings.HasPrefix(mode, subjects.ReadOnly) && from.maxID <= highest:
+		p.Warnings = append(p.Warnings, fmt.Sprintf("not reserving the source's next IDs, because the destination is in the mode %s; "+
+			"if you make it writable, repeat the copy before applications register schemas there", mode))
+		return
 	}
-	reserved := schema.RoomAbove(int32(from.maxID))
-	if from.retired != nil { // Chronik continues at that very ID if it has the topic of another registry
-		reserved = schema.RoomAbove(reserved)
-	}
-	return int(reserved)
+	p.ReservedID = reserved
 }
 
 // Empty reports whether the plan has no writes.
@@ -185,9 +197,6 @@ func (p *Plan) differentGUIDs(v, existing subjects.Entry) bool {
 
 // add plans for a version that the destination lacks. The maps hold the destination's versions.
 func (p *Plan) add(v subjects.Entry, byID map[int]subjects.Entry, byGUID map[string]subjects.Entry) {
-	if _, err := p.from.parse(v); err != nil {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("%v (ID %d) is copied as unparsed text: %v", keyOf(v), v.ID, err))
-	}
 	if other, taken := byID[v.ID]; taken && (!sameContent(p.from, v, p.to, other) || p.differentGUIDs(v, other)) {
 		p.conflictf(v.Subject, "ID %d is %v in the source, but a different schema in the destination: %v", v.ID, keyOf(v), keyOf(other))
 	}

@@ -106,6 +106,8 @@ func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
 		"source that may jump":     {chronik, empty, 200_000},
 		"opposite direction":       {copied, chronik, 0},
 		"two copies of one source": {copied, copied, 300_000},
+		"source beside high IDs":   {registry(map[string]any{"/chronik/id-floor": map[string]int{"idFloor": 200_000}}), empty, 300_000},
+		"empty copy of another":    {fixedRegistry(t, map[string]any{"/subjects": []string{}, "/chronik/retired-ids": []subjects.Version{reservation}}), empty, 300_000},
 		"read-only destination":    {confluent, registry(map[string]any{"/mode": map[string]string{"mode": subjects.ReadOnly}}), 0},
 	} {
 		plan, err := Prepare(t.Context(), c.from, c.to)
@@ -114,6 +116,9 @@ func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
 		}
 		if plan.ReservedID != c.want || len(plan.Conflicts) > 0 {
 			t.Errorf("%s: reserves %d, want %d; conflicts %q", name, plan.ReservedID, c.want, plan.Conflicts)
+		}
+		if warned := len(plan.Warnings) > 0; warned != (name == "read-only destination") {
+			t.Errorf("%s: warnings %q", name, plan.Warnings)
 		}
 	}
 }

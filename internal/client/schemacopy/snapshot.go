@@ -40,8 +40,11 @@ type snapshot struct {
 	names    []string           // in order, without Global
 	subjects map[string]subject // with Global
 	versions map[key]subjects.Entry
+	// aliases has the target of each alias as it was read. A plan changes subjects, but not what the references mean.
+	aliases  map[string]string
 	retired  map[int]string // the GUIDs of permanently deleted IDs, if the registry reports them
 	maxID    int
+	idFloor  int              // the ID above which a running source assigns its next one, if it reports that
 	skipped  []string         // subjects of named contexts, which have separate IDs
 	foreign  []subjects.Entry // the versions of those subjects
 	warnings []string
@@ -56,7 +59,7 @@ type snapshot struct {
 }
 
 func newSnapshot() *snapshot {
-	return &snapshot{subjects: map[string]subject{}, versions: map[key]subjects.Entry{}}
+	return &snapshot{subjects: map[string]subject{}, versions: map[key]subjects.Entry{}, aliases: map[string]string{}}
 }
 
 // replace stores a changed version.
@@ -73,6 +76,9 @@ func (s *snapshot) put(one subject) {
 		s.names = slices.Insert(s.names, i, one.name)
 	}
 	s.subjects[one.name] = one
+	if one.isAlias() {
+		s.aliases[one.name] = one.alias()
+	}
 	for _, v := range one.versions {
 		s.versions[keyOf(v)], s.maxID = v, max(s.maxID, v.ID)
 	}
@@ -169,7 +175,13 @@ func describe(name string) string {
 	return fmt.Sprintf("subject %q", name)
 }
 
-func (s subject) isAlias() bool { return s.config["alias"] != nil && s.config["alias"] != "" }
+func (s subject) isAlias() bool { return s.alias() != "" }
+
+// alias returns the subject for which this one is another name, or "".
+func (s subject) alias() string {
+	target, _ := s.config["alias"].(string) // a missing setting is no string
+	return target
+}
 
 // parse compiles a version with the versions that it references.
 func (s *snapshot) parse(v subjects.Entry) (*schema.Schema, error) {
@@ -186,11 +198,12 @@ func (s *snapshot) parse(v subjects.Entry) (*schema.Schema, error) {
 	return schema.Parse(schema.Type(v.Type), v.Text, dependencies)
 }
 
+// referenced returns the version that a reference leads to: that of the subject itself, or else that of its alias's target.
 func (s *snapshot) referenced(subject string, number int) (subjects.Entry, bool) {
-	if target, ok := s.subjects[subject].config["alias"].(string); ok && target != "" && len(s.subjects[subject].versions) == 0 {
-		subject = target
-	}
 	v, ok := s.versions[key{subject, number}]
+	if !ok {
+		v, ok = s.versions[key{s.aliases[subject], number}]
+	}
 	return v, ok
 }
 

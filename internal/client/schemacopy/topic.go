@@ -75,7 +75,6 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, destination *subjec
 	for _, v := range log.Versions() {
 		entry := entryOf(v)
 		versions[v.Subject] = append(versions[v.Subject], entry)
-		from.versions[keyOf(entry)] = entry
 		sorted[entry.ID] = v.Sorted
 	}
 	names := slices.Concat([]string{subjects.Global},
@@ -90,9 +89,8 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, destination *subjec
 		if name != subjects.Global && len(one.config) > 0 && one.config[levelSetting] == nil && !one.isAlias() {
 			from.withoutLevel = append(from.withoutLevel, name)
 		}
-		from.subjects[name] = one
+		from.put(one)
 	}
-	from.names = names[1:] // Global sorts first
 	return prepare(ctx, from, func(id int) bool { return sorted[id] }, destination)
 }
 

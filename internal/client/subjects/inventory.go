@@ -68,6 +68,16 @@ func (c *Client) MaxID(ctx context.Context, existing int) (int, error) {
 	return response.MaxID, err
 }
 
+// IDFloor returns the ID above which the registry assigns its next one, or 0. Only Chronik reports it.
+func (c *Client) IDFloor(ctx context.Context) (int, error) {
+	var response struct{ IDFloor int }
+	err := c.do(ctx, http.MethodGet, "/chronik/id-floor", nil, &response)
+	if isUnsupported(err) {
+		return 0, nil
+	}
+	return response.IDFloor, err
+}
+
 // RetiredIDs returns the permanently deleted IDs with their GUIDs. Only Chronik reports them.
 func (c *Client) RetiredIDs(ctx context.Context) (map[int]string, error) {
 	var retired []Version

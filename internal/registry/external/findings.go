@@ -47,7 +47,8 @@ func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 	}
 	var absent []*schemalog.Version
 	skipped, conflicting := map[versionKey]bool{}, map[string]bool{}
-	for _, v := range g.replay.log.Versions() {
+	versions := g.replay.log.Versions()
+	for _, v := range versions {
 		_, invalid := state.ParseSubject(v.Subject)
 		ours := current.Assigned(v.ID)
 		existing, _ := current.Version(v.Subject, v.Number, state.All) // nil if there is none
@@ -66,7 +67,10 @@ func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 			skipped[keyOf(v)], conflicting[v.Subject] = true, true
 		}
 	}
-	skipDependents(absent, skipped, conflicting)
+	for _, v := range absent {
+		skipped[keyOf(v)] = conflicting[v.Subject]
+	}
+	g.skipDependents(current, versions, skipped)
 	for _, v := range absent {
 		switch {
 		case current.Assigned(v.ID) != nil:
@@ -91,13 +95,31 @@ func (g *Guard) findShadowed(current *state.State) map[int32][]string {
 	return shadowed
 }
 
-// skipDependents adds the versions of conflicting subjects to skipped, and all versions that depend on a skipped one.
-func skipDependents(absent []*schemalog.Version, skipped map[versionKey]bool, conflicting map[string]bool) {
-	isSkipped := func(r schema.Reference) bool { return skipped[versionKey{r.Subject, int32(r.Version)}] }
+// skipDependents adds the versions to skipped whose direct or indirect references the registry would resolve differently.
+func (g *Guard) skipDependents(current *state.State, versions []*schemalog.Version, skipped map[versionKey]bool) {
+	differs := func(r schema.Reference) bool {
+		theirs := g.replay.log.Referenced(r)
+		if theirs != nil {
+			r.Version = int(theirs.Number) // a copy pins "latest"
+		}
+		ours := current.Referenced(state.Reference{Subject: r.Subject, Version: int32(r.Version)})
+		switch {
+		case theirs == nil:
+			return ours != nil
+		case skipped[keyOf(theirs)]:
+			return true
+		case ours != nil:
+			return ours.ID != theirs.ID
+		}
+		// A copy adds the topic's alias only to a name that has neither an alias nor versions.
+		target := current.Target(r.Subject)
+		isUsed := target != r.Subject || current.CheckSubject(r.Subject, state.All) == nil
+		return theirs.Subject != r.Subject && theirs.Subject != target && isUsed
+	}
 	for grown := true; grown; {
 		grown = false
-		for _, v := range absent {
-			if !skipped[keyOf(v)] && (conflicting[v.Subject] || slices.ContainsFunc(v.References, isSkipped)) {
+		for _, v := range versions {
+			if !skipped[keyOf(v)] && slices.ContainsFunc(v.References, differs) {
 				skipped[keyOf(v)], grown = true, true
 			}
 		}

@@ -188,7 +188,9 @@ func (m *merger) mergeSettings(before *State, subject string) {
 	if lost || !m.follows[subject] && !isNew {
 		return
 	}
-	m.write(Key{Kind: KindConfig, Subject: subject}.replace(m.local.configs.get(subject), m.from.configs.get(subject))...)
+	if m.local.checkAlias(subject, m.from.Config(subject).Alias, true) == nil { // other registries let an alias redirect references
+		m.write(Key{Kind: KindConfig, Subject: subject}.replace(m.local.configs.get(subject), m.from.configs.get(subject))...)
+	}
 	if subject != Global {
 		m.write(Key{Kind: KindMode, Subject: subject}.replace(m.local.modes.get(subject), m.from.modes.get(subject))...)
 	}

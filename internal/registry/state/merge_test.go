@@ -393,3 +393,82 @@ func TestAFailbackNamesTheVersionsThatItRevives(t *testing.T) {
 		t.Errorf("the changes are %q, want %q", merge.Changes, want)
 	}
 }
+
+// otherRegistry is a site whose state is translated from the topic of another registry.
+type otherRegistry struct {
+	*site
+	copy        *site
+	log         *schemalog.Log
+	translation Translation
+}
+
+func newOtherRegistry(t *testing.T) (*otherRegistry, *site) {
+	a, b := newSites(t)
+	return &otherRegistry{site: a, copy: b, log: schemalog.New()}, b
+}
+
+func (o *otherRegistry) add(subject string, number, id int, text, references string) {
+	o.log.Apply(schemalog.Record{
+		Key:   fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":%d}`, subject, number),
+		Value: fmt.Appendf(nil, `{"id":%d,"schema":%q,"references":[%s]}`, id, text, references),
+	})
+}
+
+func (o *otherRegistry) addReferrer(id, version int) {
+	o.add("user", 1, id, `["null","R"]`, fmt.Sprintf(`{"name":"R","subject":"base","version":%d}`, version))
+}
+
+func (o *otherRegistry) alias(target string) {
+	o.log.Apply(schemalog.Record{Key: []byte(`{"keytype":"CONFIG","subject":"base"}`), Value: fmt.Appendf(nil, `{"alias":%q}`, target)})
+}
+
+func (o *otherRegistry) sync() *Merge {
+	o.t.Helper()
+	var err error
+	o.State, _, err = o.translation.Update(o.log, o.copy.State)
+	o.write(nil, err)
+	return o.copy.mirror(o.site, Unclaimed, false)
+}
+
+func TestAMirrorCopiesNoReferenceThatLeadsToALocalSchema(t *testing.T) {
+	for _, local := range []string{"own", "renamed"} {
+		a, b := newOtherRegistry(t)
+		b.register(local, "y")
+		if local == "own" {
+			_, records, err := b.UpdateConfig("base", func(c *Config) { c.Alias = local })
+			b.write(records, err)
+		}
+		a.add("renamed", 1, 7, recordSchema("x"), "")
+		a.alias("renamed")
+		a.addReferrer(8, 1)
+		wantFindings(t, a.sync().Conflicts, `(ID 8) is not copied: it references version 1 of subject "base"`)
+	}
+}
+
+func TestAMirrorFollowsNoAliasThatRedirectsAReference(t *testing.T) {
+	a, b := newOtherRegistry(t)
+	a.add("first", 1, 1, recordSchema("x"), "")
+	a.add("second", 1, 2, recordSchema("y"), "")
+	a.alias("first")
+	a.addReferrer(3, 1)
+	wantFindings(t, a.sync().Conflicts)
+	a.alias("second")
+	wantFindings(t, a.sync().Conflicts, "(ID 3) is not copied: its ID belongs to another schema here")
+	if got := b.Target("base"); got != "first" {
+		t.Errorf("the alias leads to %q", got)
+	}
+}
+
+func TestAMirrorPinsAReferenceToTheLatestVersion(t *testing.T) {
+	for _, numbers := range [][]int{{1, 2}, {2}} {
+		a, b := newOtherRegistry(t)
+		a.addReferrer(2, -1)
+		for _, n := range numbers {
+			a.add("base", n, 2*n-1, recordSchema(fmt.Sprint("f", n)), "")
+		}
+		wantFindings(t, a.sync().Conflicts)
+		if got := b.Schema(2); got.Unparsed || got.References[0].Version != 2 {
+			t.Errorf("with the versions %v, the schema is %+v", numbers, got)
+		}
+	}
+}

@@ -34,7 +34,7 @@ func (m *merger) sameMeaning(ours, theirs *Schema, visited map[[2]int32]bool) bo
 	}
 	visited[pair] = true
 	return !slices.ContainsFunc(ours.References, func(r Reference) bool {
-		a, b := m.local.versions.get(r.key()), m.from.versions.get(r.key())
+		a, b := m.local.Referenced(r), m.from.Referenced(r)
 		return a != nil && b != nil && !m.sameMeaning(m.local.SchemaOf(a), m.from.SchemaOf(b), visited)
 	})
 }
@@ -181,7 +181,7 @@ func (m *merger) insert(v *Version) (conflict string) {
 	theirs := m.from.SchemaOf(v)
 	for _, r := range theirs.References {
 		// The references of an unparsed schema may be missing, or form a cycle.
-		if ours := m.local.versions.get(r.key()); ours == nil && !theirs.Unparsed || ours != nil && !m.isShared(ours) {
+		if m.local.versions.get(r.key()) == nil && !theirs.Unparsed || m.leadsElsewhere(r) {
 			return fmt.Sprintf("it references version %d of subject %q, which is missing or differs here", r.Version, r.Subject)
 		}
 	}
@@ -191,4 +191,14 @@ func (m *merger) insert(v *Version) (conflict string) {
 	}
 	m.write(records...)
 	return ""
+}
+
+// leadsElsewhere reports whether a reference leads to another schema here than in the source, now or once its subject has the
+// source's alias.
+func (m *merger) leadsElsewhere(r Reference) bool {
+	theirs := m.from.Referenced(r)
+	return slices.ContainsFunc([]string{m.local.Target(r.Subject), m.from.Target(r.Subject)}, func(target string) bool {
+		ours := m.local.served(r, target)
+		return ours != nil && (theirs == nil || theirs.ID != ours.ID || m.hasTwoMeanings(theirs))
+	})
 }

@@ -25,7 +25,7 @@ type pin struct {
 func (s *State) retired(stored *Schema) *Schema {
 	rest := &Schema{ID: stored.ID, GUID: stored.GUID, Retired: stored.digest, Closure: s.closure(stored.References)}
 	for _, r := range stored.References {
-		if v := s.served(r, s.Target(r.Subject)); v != nil {
+		if v := s.Referenced(r); v != nil {
 			rest.Pins = append(rest.Pins, pin{v.Subject, v.Number, s.SchemaOf(v).digest})
 		}
 	}
@@ -50,7 +50,7 @@ func (s *State) reached(references []Reference) iter.Seq2[Reference, *Schema] {
 		seen := map[string]bool{}
 		for pending := slices.Clone(references); len(pending) > 0; pending = pending[1:] {
 			r := pending[0]
-			v := s.served(r, s.Target(r.Subject))
+			v := s.Referenced(r)
 			if v == nil || seen[r.key()] {
 				continue
 			}
@@ -63,15 +63,14 @@ func (s *State) reached(references []Reference) iter.Seq2[Reference, *Schema] {
 	}
 }
 
-// mayDiffer reports whether a schema, which may be nil, was retired without a closure, as by release 0.4.0, and may have had
-// other references than a wanted one. A registration needs no former GUID, so any reference is a reason. An import must be able
-// to recover a deleted schema, so only a reference to a later ID is.
+// mayDiffer reports whether a schema that was retired without a closure, as by release 0.4.0, may have had other references than an
+// import under its ID. An import must be able to recover a deleted schema, so only a reference to a later ID is a reason.
 func (s *State) mayDiffer(assigned, wanted *Schema) bool {
-	if assigned == nil || assigned.Retired == "" || assigned.Closure != "" {
+	if assigned.Retired == "" || assigned.Closure != "" {
 		return false
 	}
 	for _, used := range s.reached(wanted.References) {
-		if wanted.ID == 0 || used.ID > assigned.ID {
+		if used.ID > assigned.ID {
 			return true
 		}
 	}
@@ -125,12 +124,20 @@ func (s *State) isReferenced(subject string, n int32) bool {
 	return first(s.dependents(subject, n, true)) != nil
 }
 
-// checkAlias returns an error if a new alias of a subject, which is "" for none, changes what a reference resolves to.
-func (s *State) checkAlias(subject, alias string) error {
+// Referenced returns the version that clients get for a reference, or nil.
+func (s *State) Referenced(r Reference) *Version { return s.served(r, s.Target(r.Subject)) }
+
+// checkAlias returns an error if a new alias of a subject, which is "" for none, changes what a reference resolves to. Only an
+// import may supply a missing version, because the registry cannot tell whether it is the right one.
+func (s *State) checkAlias(subject, alias string, imported bool) error {
 	for referrer := range s.referrers.under(name(subject)) {
 		for _, r := range referrer.References {
-			old, next := s.served(r, s.Target(subject)), s.served(r, alias)
-			if r.Subject == subject && old != nil && (next == nil || s.SchemaOf(next).digest != s.SchemaOf(old).digest) {
+			switch old, next := s.Referenced(r), s.served(r, alias); {
+			case r.Subject != subject:
+			case old == nil && next != nil && !imported:
+				return Errorf(CodeReferenceExists, "Schema %d references the missing version %d of subject '%s', and would get that of '%s'; "+
+					"if that is the right schema, set the alias in the mode IMPORT.", referrer.ID, r.Version, subject, alias)
+			case old != nil && (next == nil || s.SchemaOf(next).digest != s.SchemaOf(old).digest):
 				return Errorf(CodeReferenceExists, "Schema %d references version %d of subject '%s' through the alias '%s', which "+
 					"therefore cannot change; delete that schema permanently first.", referrer.ID, old.Number, old.Subject, subject)
 			}

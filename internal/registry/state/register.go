@@ -207,7 +207,7 @@ func (s *State) identify(wanted Schema, floor int32) (*Schema, []coordinator.Rec
 
 // unambiguousGUID returns the schema's GUID or, if another content has that, the start of a digest.
 func (s *State) unambiguousGUID(wanted *Schema) string {
-	if !s.guidTaken(wanted.GUID, wanted) && !s.mayDiffer(first(s.guids.under(wanted.GUID)), wanted) {
+	if !s.guidTaken(wanted.GUID, wanted) {
 		return wanted.GUID
 	}
 	digest := wanted.digest
@@ -218,7 +218,19 @@ func (s *State) unambiguousGUID(wanted *Schema) string {
 	return guid
 }
 
+// guidTaken reports whether a GUID has, or may have had, another meaning than a wanted schema. Without a closure, as release 0.4.0
+// retires schemas, nothing shows what the references have led to.
 func (s *State) guidTaken(guid string, wanted *Schema) bool {
-	other := first(s.guids.under(guid))
-	return other != nil && s.differs(other, wanted)
+	if served := s.ByGUID(guid); len(served) > 0 {
+		return s.differs(served[0], wanted)
+	}
+	if revived := s.Assigned(wanted.ID); revived != nil && revived.GUID == guid {
+		return false // checkImport has compared them
+	}
+	for retired := range s.guids.under(guid) {
+		if s.differs(retired, wanted) || retired.Closure == "" && len(wanted.References) > 0 {
+			return true
+		}
+	}
+	return false
 }

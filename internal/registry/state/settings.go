@@ -91,7 +91,8 @@ func (s *State) UpdateConfig(subject string, edit func(*Config)) (c Config, _ []
 		return c, nil, Errorf(CodeInvalidLevel, "Invalid compatibilityPolicy %.40q; use STRICT or LENIENT.", c.Policy)
 	}
 	c.Alias, err = ParseSubject(c.Alias)
-	if err := cmp.Or(err, c.DefaultRuleSet.check(), c.OverrideRuleSet.check(), s.checkWritable(subject), s.checkAlias(subject, c.Alias)); err != nil {
+	errAlias := s.checkAlias(subject, c.Alias, s.Mode(subject) == Import)
+	if err := cmp.Or(err, c.DefaultRuleSet.check(), c.OverrideRuleSet.check(), s.checkWritable(subject), errAlias); err != nil {
 		return c, nil, err
 	}
 	c.DefaultRuleSet, c.OverrideRuleSet = withDefaults(c.DefaultRuleSet), withDefaults(c.OverrideRuleSet)
@@ -107,7 +108,7 @@ func (s *State) DeleteConfig(subject string) (Config, []coordinator.Record, erro
 	if !found {
 		return c, nil, subjectNotFound(subject)
 	}
-	if err := cmp.Or(s.checkWritable(subject), s.checkAlias(subject, "")); err != nil || s.configs.get(subject) == nil {
+	if err := cmp.Or(s.checkWritable(subject), s.checkAlias(subject, "", false)); err != nil || s.configs.get(subject) == nil {
 		return c, nil, err
 	}
 	return c, []coordinator.Record{Key{Kind: KindConfig, Subject: subject}.tombstone()}, nil

@@ -18,6 +18,7 @@ type Translation struct {
 	schemas map[int32]*schemalog.Schema // from which the schemas of state were translated
 
 	// The remaining fields are valid during an update.
+	log     *schemalog.Log
 	local   *State
 	pending map[string]*schemalog.Version // by the key of the version
 	notes   []string
@@ -29,7 +30,7 @@ func (t *Translation) Update(log *schemalog.Log, local *State) (_ *State, notes 
 	if t.schemas == nil {
 		t.schemas = map[int32]*schemalog.Schema{}
 	}
-	t.local, t.pending, t.notes = local, map[string]*schemalog.Version{}, slices.Clone(log.Warnings())
+	t.log, t.local, t.pending, t.notes = log, local, map[string]*schemalog.Version{}, slices.Clone(log.Warnings())
 	if len(log.Foreign) > 0 {
 		t.notef("the subjects of named contexts are not copied, such as %.100q", slices.Min(slices.Collect(maps.Keys(log.Foreign))))
 	}
@@ -87,7 +88,9 @@ func (t *Translation) add(key string) {
 	}
 	delete(t.pending, key)
 	for _, r := range v.References {
-		t.add(versionKey(r.Subject, int32(r.Version)))
+		if used := t.log.Referenced(r); used != nil {
+			t.add(versionKey(used.Subject, used.Number))
+		}
 	}
 	if t.schemas[v.ID] != v.Schema {
 		translated, err := t.translate(v)
@@ -114,12 +117,17 @@ func (t *Translation) translate(v *schemalog.Version) (*Schema, error) {
 	// Both are optional, and records decode without them.
 	_ = json.Unmarshal(v.Metadata, &sub.Metadata)
 	_ = json.Unmarshal(v.RuleSet, &sub.RuleSet)
+	guid := cmp.Or(v.GUID, sub.guid()) // Confluent derives it from its own format of the text
+	for i, r := range v.References {
+		if r.Version == int(Latest) { // like a copy, so that no later version changes the meaning of the ID
+			sub.References[i].Version = cmp.Or(t.log.Referenced(r), &schemalog.Version{Number: 1}).Number
+		}
+	}
 	c, err := t.state.compileImport(sub)
 	if err != nil {
 		return nil, err
 	}
-	// Confluent derives the GUID from its own format of the text.
-	return &Schema{ID: v.ID, GUID: cmp.Or(v.GUID, sub.guid()), Content: c.Content, Unparsed: c.parsed == nil}, nil
+	return &Schema{ID: v.ID, GUID: guid, Content: c.Content, Unparsed: c.parsed == nil}, nil
 }
 
 // updateSettings translates the settings and modes. sorted has the subjects whose schemas Karapace has sorted. Producers
