@@ -7,6 +7,10 @@ import (
 	"strings"
 )
 
+// ReservedSubject keeps a Reservation as a soft-deleted version. Confluent's registry has no counter, and continues above the
+// highest ID in its topic, from which compaction removes a permanently deleted one.
+const ReservedSubject = "_chronik-reserved-ids"
+
 // RoomAbove returns an ID that leaves another registry at least 10,000 IDs above its highest one, if that many remain. Its step
 // is small enough to stay within the ranges of metadata.SchemaIDFloor.
 func RoomAbove(highest int32) int32 {

@@ -210,7 +210,7 @@ func (p *Plan) writeSettings(ctx context.Context, destination *subjects.Client, 
 	return destination.SetMode(ctx, name, p.finalMode(name), true)
 }
 
-// reserveID imports and permanently deletes a schema with the reserved ID. It also removes the remains of an earlier attempt.
+// reserveID imports and deletes a schema with the reserved ID. It also removes the remains of an earlier attempt.
 func (p *Plan) reserveID(ctx context.Context, destination *subjects.Client) error {
 	remove := func() error {
 		for _, permanent := range []bool{false, true} {
@@ -228,12 +228,27 @@ func (p *Plan) reserveID(ctx context.Context, destination *subjects.Client) erro
 	if p.ReservedID == 0 {
 		return nil
 	}
-	if err := destination.SetMode(ctx, placeholder, subjects.Import, true); err != nil {
+	if p.to.retired != nil {
+		return cmp.Or(p.importReservation(ctx, destination, placeholder), remove())
+	}
+	// A registry that does not report its deleted IDs may also forget them.
+	if err := p.importReservation(ctx, destination, schema.ReservedSubject); err != nil {
+		return err
+	}
+	if _, err := destination.DeleteSubject(ctx, schema.ReservedSubject, false); err != nil {
+		return err
+	}
+	return destination.SetMode(ctx, schema.ReservedSubject, "", false)
+}
+
+// importReservation adds the reserved ID to a subject. The ID is also the version's number, which no earlier reservation has.
+func (p *Plan) importReservation(ctx context.Context, destination *subjects.Client, subject string) error {
+	if err := destination.SetMode(ctx, subject, subjects.Import, true); err != nil {
 		return err
 	}
 	text := schema.Reservation(p.ReservedID)
-	v := subjects.Version{Subject: placeholder, Number: 1, ID: p.ReservedID, Schema: subjects.Schema{Text: text}}
-	return cmp.Or(destination.Import(ctx, subjects.Entry{Version: v}), remove())
+	v := subjects.Version{Subject: subject, Number: p.ReservedID, ID: p.ReservedID, Schema: subjects.Schema{Text: text}}
+	return destination.Import(ctx, subjects.Entry{Version: v})
 }
 
 // verify detects a destination that accepts an import, but stores something else.

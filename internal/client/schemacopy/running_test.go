@@ -123,6 +123,31 @@ func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
 	}
 }
 
+func TestAReservationInConfluentsRegistryIsOnlySoftDeleted(t *testing.T) {
+	writes := make(chan string, 20)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		writes <- r.Method + " " + r.URL.RequestURI()
+		fmt.Fprint(w, "null")
+	}))
+	defer server.Close()
+	destination, err := subjects.New(server.URL, subjects.Access{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer destination.Close()
+	plan := &Plan{ReservedID: 100_000, to: newSnapshot()}
+	if err := plan.reserveID(t.Context(), destination); err != nil {
+		t.Fatal(err)
+	}
+	var got string
+	for len(writes) > 0 {
+		got += strings.ReplaceAll(<-writes, schema.ReservedSubject, "S") + "; "
+	}
+	if want := "PUT /mode/S?force=true; POST /subjects/S/versions; DELETE /subjects/S?permanent=false; DELETE /mode/S; "; got != want {
+		t.Errorf("sends %s, want %s", got, want)
+	}
+}
+
 func TestACopyReservesTheIDsOfNamedContexts(t *testing.T) {
 	plan, imports := planned(t, fixedRegistry(t, map[string]any{"/subjects": []string{"a", ":.cloud:b"}},
 		avroVersion("a", 1, `"int"`), avroVersion(":.cloud:b", 100_001, `"long"`)))

@@ -16,10 +16,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
-// reservedSubject has one soft-deleted version, if the schemas do not show the highest ID. Confluent's registry has no
-// counter, and continues above the highest ID in its topic.
-const reservedSubject = "_chronik-reserved-ids"
-
 // key has the members in Confluent's order, so that compaction matches it with the keys that Confluent writes later.
 type key struct {
 	Type    string  `json:"keytype"`
@@ -66,11 +62,11 @@ func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level)
 	if used := s.Floor(0); used > highest && used < math.MaxInt32 {
 		// The subject exists if the schemas have been exported and copied back before.
 		number := int32(1)
-		for _, v := range s.Versions(reservedSubject, state.All) {
+		for _, v := range s.Versions(schema.ReservedSubject, state.All) {
 			number = max(number, v.Number+1)
 		}
 		out.schema(schemaValue{
-			Subject: reservedSubject, Version: number, ID: used + 1, Content: state.Content{Text: schema.Reservation(int(used + 1))}, Deleted: true,
+			Subject: schema.ReservedSubject, Version: number, ID: used + 1, Content: state.Content{Text: schema.Reservation(int(used + 1))}, Deleted: true,
 		})
 	}
 	out.settings(s, nil)

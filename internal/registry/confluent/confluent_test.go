@@ -58,7 +58,7 @@ func TestIDsThatOthersMayHaveAssignedStayReserved(t *testing.T) {
 		{`source/0/other {"idFloor":30000}`, 0, "Reserved30001"},
 	} {
 		got, _, err := Encode(records(derivedGUID, version, counter, c.last), c.epoch, "")
-		if text := string(got); err != nil || !strings.Contains(text, c.want) || strings.Contains(text, reservedSubject) != (c.want != "") {
+		if text := string(got); err != nil || !strings.Contains(text, c.want) || strings.Contains(text, schema.ReservedSubject) != (c.want != "") {
 			t.Errorf("%+v: error %v and\n%s", c, err, got)
 		}
 	}
