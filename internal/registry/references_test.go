@@ -153,7 +153,8 @@ func TestOnlyAnImportSuppliesAMissingReferenceThroughAnAlias(t *testing.T) {
 		`PUT /mode/line {"mode":"IMPORT"}`, `{}`,
 		register("line", lineAvro, avroReferences("Money:1"), `"id":9`, `"copied":true`), `{"unparsed":true}`,
 		`PUT /config/money {"alias":"a"}`, 42206,
-		`PUT /config/money {"alias":"empty"}`, `{}`,
+		`PUT /config/money {"alias":"empty"}`, 42206, // a copy could add the version
+		`PUT /config/money {"compatibility":"NONE"}`, `{}`,
 		`PUT /mode/money {"mode":"IMPORT"}`, `{}`,
 		`PUT /config/money {"alias":"a"}`, `{}`,
 	)

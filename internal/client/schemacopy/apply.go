@@ -148,6 +148,7 @@ func (p *Plan) writeVersions(ctx context.Context, destination *subjects.Client) 
 // importVersion keeps at least the ID of a version whose GUID had another meaning in the destination. A GUID covers only the numbers
 // of the referenced versions, which other registries reuse after a permanent deletion.
 func (p *Plan) importVersion(ctx context.Context, destination *subjects.Client, v subjects.Entry) error {
+	v.References = p.from.respell(v)
 	err := destination.Import(ctx, v)
 	if !isRejection(err) || !p.to.hasRetired(v.GUID) {
 		return err

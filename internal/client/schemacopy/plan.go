@@ -62,8 +62,8 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 		return nil, err
 	}
 	from.idFloor, err = source.IDFloor(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the next ID of the registry at %s: %w", source.Host(), err)
+	if err != nil { // it depends on another topic, whose outage must not prevent a recovery
+		from.warnf("cannot read the source's next ID, so the reserved IDs may not cover it: %v; if the source stays in use, repeat the copy", err)
 	}
 	isKarapace, err := source.IsKarapace(ctx)
 	if err != nil {
@@ -137,7 +137,11 @@ func (p *Plan) reserve(highest int) {
 	if from.retired != nil { // Chronik continues at that very ID once it has the topic of another registry
 		room = schema.RoomAbove(room)
 	}
-	reserved := int(max(room, schema.RoomAbove(int32(from.idFloor))))
+	// A source that continues far enough above has left room. It may watch the destination's topic, and evade each reservation.
+	if int32(from.idFloor) < schema.RoomAbove(max(room, int32(highest))) {
+		room = max(room, schema.RoomAbove(int32(from.idFloor)))
+	}
+	reserved := int(room)
 	switch mode := to.subjects[subjects.Global].mode; {
 	case reserved <= highest:
 		return
@@ -224,6 +228,9 @@ func (p *Plan) compareSettings(name string) {
 	})
 	if source.isAlias() && len(destination.versions) > len(source.versions) {
 		p.conflictf(name, "%s is an alias in the source, but has versions in the destination", describe(name))
+	}
+	if change.Config["alias"] != nil {
+		p.checkAlias(name)
 	}
 	// The global mode is left alone, because it is how an operator freezes the source.
 	if mode := p.finalMode(name); name != subjects.Global && mode != destination.mode {

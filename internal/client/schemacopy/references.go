@@ -4,9 +4,35 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
+
+// defaultContext is an optional prefix of subjects. Confluent stores it in references and aliases, and Chronik removes it.
+const defaultContext = ":.:"
+
+func unqualified(references []subjects.Reference) []subjects.Reference {
+	references = slices.Clone(references)
+	for i, r := range references {
+		references[i].Subject = strings.TrimPrefix(r.Subject, defaultContext)
+	}
+	return references
+}
+
+// respell returns the references of a version with the prefixes that they had, because its GUID derives from those too.
+func (s *snapshot) respell(v subjects.Entry) []subjects.Reference {
+	references := slices.Clone(v.References)
+	for i, r := range references {
+		isQualified := func(read subjects.Reference) bool {
+			return read.Name == r.Name && read.Subject == defaultContext+r.Subject
+		}
+		if slices.ContainsFunc(s.spelled[v.ID], isQualified) {
+			references[i].Subject = defaultContext + r.Subject
+		}
+	}
+	return references
+}
 
 // pinReferences replaces the version "latest", which early registries have stored in references, with its current number. An ID
 // that the destination has keeps its numbers.
@@ -53,6 +79,8 @@ func (s *snapshot) latest(subject string) (number, count int) {
 	return cmp.Or(live, last, 1), len(versions)
 }
 
+const conflictAdvice = `follow "Resolve conflicting references" in docs/migration/schemas.md`
+
 // omitDependent omits a version unless each of its direct and indirect references leads to the same ID in both registries, or
 // to none in both. It reports whether it did. The ID of the version would otherwise have another meaning in the destination.
 func (p *Plan) omitDependent(v subjects.Entry) bool {
@@ -64,13 +92,16 @@ func (p *Plan) omitDependent(v subjects.Entry) bool {
 		}
 		seen[wanted] = true
 		used, exists := p.from.referenced(wanted.subject, wanted.number)
-		switch served := p.servedID(wanted); {
+		switch served, alias := p.servedID(wanted), p.finalAlias(wanted.subject); {
 		case exists && p.absent[keyOf(used)]:
 			p.omitVersion(v, fmt.Errorf("it references %v, which is not copied", keyOf(used)))
 			return true
 		case served != used.ID:
-			p.omitVersion(v, fmt.Errorf(`it references %v, which is %s in the source, and %s in the destination; `+
-				`follow "Resolve conflicting references" in docs/migration/schemas.md`, wanted, describeID(used.ID), describeID(served)))
+			p.omitVersion(v, fmt.Errorf(`it references %v, which is %s in the source, and %s in the destination; `+conflictAdvice,
+				wanted, describeID(used.ID), describeID(served)))
+			return true
+		case !exists && alias != "" && alias != p.from.aliases[wanted.subject]: // a later copy could add that version to the target
+			p.omitVersion(v, fmt.Errorf(`it references the missing %v, which is an alias of %q only in the destination; `+conflictAdvice, wanted, alias))
 			return true
 		}
 		pending = append(pending, used.References...)
@@ -80,8 +111,7 @@ func (p *Plan) omitDependent(v subjects.Entry) bool {
 
 // servedID returns the ID to which the destination resolves a reference after the copy, or 0 if there is none.
 func (p *Plan) servedID(wanted key) int {
-	alias := cmp.Or(p.from.subjects[wanted.subject].alias(), p.to.aliases[wanted.subject])
-	for _, k := range []key{wanted, {alias, wanted.number}} {
+	for _, k := range []key{wanted, {p.finalAlias(wanted.subject), wanted.number}} {
 		if v, ok := p.to.versions[k]; ok {
 			return v.ID
 		}
@@ -90,6 +120,29 @@ func (p *Plan) servedID(wanted key) int {
 		}
 	}
 	return 0
+}
+
+// finalAlias returns the target of a name in the destination after the copy, or "".
+func (p *Plan) finalAlias(name string) string {
+	return cmp.Or(p.from.subjects[name].alias(), p.to.aliases[name])
+}
+
+// checkAlias records a conflict if the source's alias would give a reference of the destination another ID than the source has.
+func (p *Plan) checkAlias(name string) {
+	for _, v := range p.to.ordered() {
+		for _, r := range v.References {
+			_, resolves := p.to.referenced(r.Subject, r.Version)
+			if r.Subject != name || resolves { // the destination protects a reference that resolves
+				continue
+			}
+			wanted := key{name, r.Version}
+			used, _ := p.from.referenced(name, r.Version) // its ID is 0 if it is missing
+			if served := p.servedID(wanted); served != 0 && served != used.ID {
+				p.conflictf(name, "%v references %v, to which the source's alias would give ID %d of the destination", keyOf(v), wanted, served)
+				return
+			}
+		}
+	}
 }
 
 func describeID(id int) string {

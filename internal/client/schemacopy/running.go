@@ -69,6 +69,7 @@ func (s *snapshot) omitDuplicates(ctx context.Context, source *subjects.Client) 
 		if err != nil {
 			return fmt.Errorf("cannot read ID %d, which the source has assigned to several schemas: %w", v.ID, err)
 		}
+		served.References = unqualified(served.References)
 		duplicates = append(duplicates, slices.DeleteFunc(versions, func(other subjects.Entry) bool {
 			return sameContent(s, subjects.Entry{Version: served}, s, other)
 		})...)

@@ -67,6 +67,21 @@ func TestACopyFindsAReferencedSubjectThatWasAddedMeanwhile(t *testing.T) {
 	}
 }
 
+func TestAReferenceMayNameTheDefaultContext(t *testing.T) {
+	registry := func(used string) *subjects.Client {
+		return fixedRegistry(t, map[string]any{"/subjects": []string{"list", "m"}},
+			avroVersion("list", 2, `{"type":"array","items":"M"}`, subjects.Reference{Name: "M", Subject: used, Version: 1}),
+			avroVersion("m", 1, `{"type":"fixed","name":"M","size":1}`))
+	}
+	if plan, imports := planned(t, registry(":.:m")); imports != "m list" || len(plan.Warnings) > 0 {
+		t.Errorf("imports %q, warnings %q", imports, plan.Warnings)
+	}
+	plan, err := Prepare(t.Context(), registry(":.:m"), registry("m"))
+	if err != nil || plan.Unchanged != 2 {
+		t.Errorf("a repeated copy plans %+v, %v", plan, err)
+	}
+}
+
 func TestADuplicateIDKeepsTheMeaningThatTheSourceServes(t *testing.T) {
 	plan, imports := planned(t, fixedRegistry(t, map[string]any{"/subjects": []string{"a", "b", "c"}},
 		avroVersion("a", 1, `"int"`), avroVersion("b", 1, `{"type":"string"}`), avroVersion("c", 1, `"string"`)))
@@ -91,6 +106,9 @@ func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
 		responses["/subjects"] = []string{"a"}
 		return fixedRegistry(t, responses, avroVersion("a", 7, `"int"`))
 	}
+	floored := func(floor int) *subjects.Client {
+		return registry(map[string]any{"/chronik/id-floor": map[string]int{"idFloor": floor}})
+	}
 	reservation := subjects.Version{ID: 100_000, GUID: schema.GUID(md5.Sum([]byte(schema.Reservation(100_000)))).String()}
 	empty, confluent := fixedRegistry(t, map[string]any{"/subjects": []string{}}), registry(map[string]any{})
 	chronik := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{}})
@@ -106,7 +124,8 @@ func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
 		"source that may jump":     {chronik, empty, 200_000},
 		"opposite direction":       {copied, chronik, 0},
 		"two copies of one source": {copied, copied, 300_000},
-		"source beside high IDs":   {registry(map[string]any{"/chronik/id-floor": map[string]int{"idFloor": 200_000}}), empty, 300_000},
+		"source beside high IDs":   {floored(100_000), empty, 200_000},
+		"source that has evaded":   {floored(200_000), copied, 0},
 		"empty copy of another":    {fixedRegistry(t, map[string]any{"/subjects": []string{}, "/chronik/retired-ids": []subjects.Version{reservation}}), empty, 300_000},
 		"read-only destination":    {confluent, registry(map[string]any{"/mode": map[string]string{"mode": subjects.ReadOnly}}), 0},
 	} {

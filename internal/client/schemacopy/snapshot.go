@@ -40,6 +40,8 @@ type snapshot struct {
 	names    []string           // in order, without Global
 	subjects map[string]subject // with Global
 	versions map[key]subjects.Entry
+	// spelled has the references of each ID as they were read. Those of the versions lack the prefix of the default context.
+	spelled map[int][]subjects.Reference
 	// aliases has the target of each alias as it was read. A plan changes subjects, but not what the references mean.
 	aliases  map[string]string
 	retired  map[int]string // the GUIDs of permanently deleted IDs, if the registry reports them
@@ -59,7 +61,10 @@ type snapshot struct {
 }
 
 func newSnapshot() *snapshot {
-	return &snapshot{subjects: map[string]subject{}, versions: map[key]subjects.Entry{}, aliases: map[string]string{}}
+	return &snapshot{
+		subjects: map[string]subject{}, versions: map[key]subjects.Entry{}, aliases: map[string]string{},
+		spelled: map[int][]subjects.Reference{},
+	}
 }
 
 // replace stores a changed version.
@@ -77,9 +82,13 @@ func (s *snapshot) put(one subject) {
 	}
 	s.subjects[one.name] = one
 	if one.isAlias() {
+		one.config["alias"] = strings.TrimPrefix(one.alias(), defaultContext)
 		s.aliases[one.name] = one.alias()
 	}
-	for _, v := range one.versions {
+	for i, v := range one.versions {
+		s.spelled[v.ID] = v.References
+		v.References = unqualified(v.References)
+		one.versions[i] = v
 		s.versions[keyOf(v)], s.maxID = v, max(s.maxID, v.ID)
 	}
 }

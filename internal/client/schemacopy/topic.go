@@ -74,6 +74,7 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, destination *subjec
 	versions, sorted := map[string][]subjects.Entry{}, map[int]bool{}
 	for _, v := range log.Versions() {
 		entry := entryOf(v)
+		entry.References = v.Spelled
 		versions[v.Subject] = append(versions[v.Subject], entry)
 		sorted[entry.ID] = v.Sorted
 	}

@@ -68,7 +68,7 @@ func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 		}
 	}
 	for _, v := range absent {
-		skipped[keyOf(v)] = conflicting[v.Subject]
+		skipped[keyOf(v)] = conflicting[v.Subject] || current.Target(v.Subject) != v.Subject // an alias accepts no import
 	}
 	g.skipDependents(current, versions, skipped)
 	for _, v := range absent {
@@ -103,16 +103,16 @@ func (g *Guard) skipDependents(current *state.State, versions []*schemalog.Versi
 			r.Version = int(theirs.Number) // a copy pins "latest"
 		}
 		ours := current.Referenced(state.Reference{Subject: r.Subject, Version: int32(r.Version)})
+		target := current.Target(r.Subject)
 		switch {
 		case theirs == nil:
-			return ours != nil
+			return ours != nil || target != r.Subject && target != g.replay.log.Alias(r.Subject)
 		case skipped[keyOf(theirs)]:
 			return true
 		case ours != nil:
 			return ours.ID != theirs.ID
 		}
 		// A copy adds the topic's alias only to a name that has neither an alias nor versions.
-		target := current.Target(r.Subject)
 		isUsed := target != r.Subject || current.CheckSubject(r.Subject, state.All) == nil
 		return theirs.Subject != r.Subject && theirs.Subject != target && isUsed
 	}

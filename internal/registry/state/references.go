@@ -134,8 +134,8 @@ func (s *State) checkAlias(subject, alias string, imported bool) error {
 		for _, r := range referrer.References {
 			switch old, next := s.Referenced(r), s.served(r, alias); {
 			case r.Subject != subject:
-			case old == nil && next != nil && !imported:
-				return Errorf(CodeReferenceExists, "Schema %d references the missing version %d of subject '%s', and would get that of '%s'; "+
+			case old == nil && alias != "" && alias != s.Target(subject) && !imported:
+				return Errorf(CodeReferenceExists, "Schema %d references the missing version %d of subject '%s', and would use that of '%s'; "+
 					"if that is the right schema, set the alias in the mode IMPORT.", referrer.ID, r.Version, subject, alias)
 			case old != nil && (next == nil || s.SchemaOf(next).digest != s.SchemaOf(old).digest):
 				return Errorf(CodeReferenceExists, "Schema %d references version %d of subject '%s' through the alias '%s', which "+

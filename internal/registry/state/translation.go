@@ -111,7 +111,7 @@ func (t *Translation) translate(v *schemalog.Version) (*Schema, error) {
 		return ours, nil
 	}
 	sub := &Submission{Subject: v.Subject, ID: v.ID, Normalize: v.Sorted, Copied: true, Content: Content{Type: v.Type, Text: v.Text}}
-	for _, r := range v.References {
+	for _, r := range v.Spelled {
 		sub.References = append(sub.References, Reference{Name: r.Name, Subject: r.Subject, Version: int32(r.Version)})
 	}
 	// Both are optional, and records decode without them.

@@ -7,8 +7,7 @@ const latest = -1
 
 // Referenced returns the version that a reference leads to, or nil: that of the subject itself, or else that of its alias's target.
 func (l *Log) Referenced(r schema.Reference) *Version {
-	alias, _ := l.Configs[r.Subject]["alias"].(string) // a missing setting is no string
-	for _, subject := range []string{r.Subject, alias} {
+	for _, subject := range []string{r.Subject, l.Alias(r.Subject)} {
 		v := l.subjects[subject][int32(r.Version)]
 		if r.Version == latest {
 			v = l.newest(subject)
@@ -18,6 +17,12 @@ func (l *Log) Referenced(r schema.Reference) *Version {
 		}
 	}
 	return nil
+}
+
+// Alias returns the subject for which a name stands, or "".
+func (l *Log) Alias(subject string) string {
+	target, _ := l.Configs[subject]["alias"].(string) // a missing setting is no string
+	return unqualified(target)
 }
 
 // newest returns a soft-deleted version only if a subject has no other.

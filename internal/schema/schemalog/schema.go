@@ -19,6 +19,8 @@ type Schema struct {
 	References []schema.Reference `json:"references"`
 	Metadata   json.RawMessage    `json:"metadata"`
 	RuleSet    json.RawMessage    `json:"ruleSet"`
+	// Spelled is References as the registry has stored them, possibly with the prefix of the default context. Its GUID covers that.
+	Spelled []schema.Reference `json:"-"`
 	// GUID is empty if it follows from the fields above. Confluent stores it only beside encrypted metadata.
 	GUID string `json:"-"`
 	// Sorted means that Karapace has sorted the members of an Avro or JSON schema, so that producers send another order.
@@ -52,6 +54,7 @@ func decodeSchema(data []byte) (*schemaValue, error) {
 	if len(v.MD5) == len(schema.GUID{}) {
 		v.GUID = schema.GUID(v.MD5).String()
 	}
+	v.Spelled = slices.Clone(v.References)
 	for i, r := range v.References {
 		v.References[i].Subject = unqualified(r.Subject)
 	}
