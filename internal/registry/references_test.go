@@ -145,6 +145,10 @@ func TestAGUIDRetiredWithoutAClosureGoesToNoOtherID(t *testing.T) {
 	r.want(register("revived", billAvro, avroReferences("Line:1"), `"id":9`, `"copied":true`, `"guid":"`+guid+`"`), 42205)
 	r.want(register("revived", billAvro, avroReferences("Line:1"), `"id":9`, `"copied":true`), `{"id":9}`)
 	r.want("GET /schemas/guids/"+guid, 40403)
+
+	r.purge("revived") // as release 0.4.0 would during an upgrade, so that the replacement GUID has no closure either
+	r.forgetClosures()
+	r.want(register("bill", billAvro, avroReferences("Line:1")), `{"id":10}`)
 }
 
 func TestOnlyAnImportSuppliesAMissingReferenceThroughAnAlias(t *testing.T) {

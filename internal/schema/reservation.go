@@ -22,7 +22,7 @@ func RoomAbove(highest int32) int32 {
 	return int32(above)
 }
 
-// Reservation returns the Avro schema that a copy imports and permanently deletes to advance a registry's counter to an ID. No
+// Reservation returns the Avro schema that a copy imports and deletes to advance a registry's counter to an ID. No
 // record has it, so a later import may still give that ID its real schema.
 func Reservation(id int) string {
 	return fmt.Sprintf(`{"type":"record","name":"Reserved%d","fields":[]}`, id)

@@ -1,6 +1,7 @@
 package external
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -99,8 +100,8 @@ func (g *Guard) findShadowed(current *state.State) map[int32][]string {
 func (g *Guard) skipDependents(current *state.State, versions []*schemalog.Version, skipped map[versionKey]bool) {
 	differs := func(r schema.Reference) bool {
 		theirs := g.replay.log.Referenced(r)
-		if theirs != nil {
-			r.Version = int(theirs.Number) // a copy pins "latest"
+		if r.Version == int(state.Latest) { // as a copy pins it
+			r.Version = int(cmp.Or(theirs, &schemalog.Version{Number: 1}).Number)
 		}
 		ours := current.Referenced(state.Reference{Subject: r.Subject, Version: int32(r.Version)})
 		target := current.Target(r.Subject)

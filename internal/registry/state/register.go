@@ -210,6 +210,11 @@ func (s *State) unambiguousGUID(wanted *Schema) string {
 	if !s.guidTaken(wanted.GUID, wanted) {
 		return wanted.GUID
 	}
+	return s.digestGUID(wanted)
+}
+
+// digestGUID returns a GUID that covers the content of a schema and of all schemas that it references.
+func (s *State) digestGUID(wanted *Schema) string {
 	digest := wanted.digest
 	if closure := s.closure(wanted.References); closure != "" {
 		digest = digest[:16] + closure
@@ -228,7 +233,7 @@ func (s *State) guidTaken(guid string, wanted *Schema) bool {
 		return false // checkImport has compared them
 	}
 	for retired := range s.guids.under(guid) {
-		if s.differs(retired, wanted) || retired.Closure == "" && len(wanted.References) > 0 {
+		if s.differs(retired, wanted) || retired.Closure == "" && len(wanted.References) > 0 && guid != s.digestGUID(wanted) {
 			return true
 		}
 	}
