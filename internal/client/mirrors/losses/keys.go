@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/client/mirrors/live"
 	"github.com/chronik-stream/chronik/internal/record"
 )
@@ -32,13 +33,21 @@ func (p *Partition) ReadKeys(ctx context.Context, read *Records, save func(*kgo.
 	if err != nil {
 		return nil, fmt.Errorf("in the other cluster: %w", err)
 	}
-	below := min(p.Cut, there.GetLastStable())
+	scanThere := live.Committed(p.ReadOther, from, p.Cut)
+	// A read_committed fetch ends at the first open transaction, and may still apply the lost marker of an orphan.
+	if there.GetLastStable() < p.Cut || read.hasOrphans {
+		other := &Partition{Local: p.other(), Discard: mirrors.Discard{End: there.GetHighWatermark()}}
+		scanThere, err = other.scanCommitted(ctx, from, &Records{})
+		if err != nil {
+			return nil, fmt.Errorf("in the other cluster: %w", err)
+		}
+	}
 	here, err := p.scanCommitted(ctx, from, read)
 	if err != nil {
 		return nil, err
 	}
 	var removed []int64
-	err = live.Compare(ctx, here, live.Committed(p.ReadOther, from, below), below, live.MaxKeys, func(here, there live.Version) {
+	err = live.Compare(ctx, here, scanThere, p.Cut, live.MaxKeys, func(here, there live.Version) {
 		if here.Exists() && here.Offset >= there.Offset {
 			removed = append(removed, here.Offset)
 		} else {

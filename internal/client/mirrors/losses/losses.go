@@ -41,10 +41,11 @@ type Records struct {
 	Revived int64 `json:"revived"`
 	// Uncommitted counts the discarded records of open transactions.
 	Uncommitted int64 `json:"uncommitted"`
-	// Transactions were open at the cut, and have different outcomes in the two clusters.
+	// Transactions were open at the cut or lose their markers, and have different outcomes in the two clusters.
 	Transactions []*Transaction `json:"transactions"`
 
-	all transactions
+	all        transactions
+	hasOrphans bool
 }
 
 // other returns the other cluster's log.
@@ -88,8 +89,15 @@ func (p *Partition) Read(ctx context.Context, save func(*kgo.Record) error) (*Re
 	if err := p.findOutcomesThere(ctx, spanning); err != nil {
 		return nil, fmt.Errorf("in the other cluster: %w", err)
 	}
-	result, from := &Records{Transactions: []*Transaction{}, all: all}, p.Cut
-	for _, t := range spanning {
+	orphans, err := p.orphans(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range orphans {
+		all.put(t)
+	}
+	result, from := &Records{Transactions: []*Transaction{}, all: all, hasOrphans: len(orphans) > 0}, p.Cut
+	for _, t := range slices.Concat(spanning, orphans) {
 		if t.Here != t.There {
 			result.Transactions, from = append(result.Transactions, t), min(from, t.FirstOffset)
 		}

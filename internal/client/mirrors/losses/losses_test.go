@@ -68,7 +68,7 @@ func readerOf(t *testing.T, text string) mirrors.Reader {
 	log := logOf(t, text)
 	return func(ctx context.Context, offset int64, _ bool) (*adminv1.ReadSourceResponse, error) {
 		batches, err := log(ctx, offset)
-		return &adminv1.ReadSourceResponse{Batches: batches, LastStable: length(text)}, err
+		return &adminv1.ReadSourceResponse{Batches: batches, HighWatermark: length(text), LastStable: length(text)}, err
 	}
 }
 
@@ -192,6 +192,75 @@ func TestReadRemoved(t *testing.T) {
 				t.Errorf("counted %d and saved %q, %v; want %q", count, saved, err, tt.saved)
 			}
 		})
+	}
+}
+
+func TestAMarkerThatTheOtherClusterHasLost(t *testing.T) {
+	const compacted = -1
+	for _, tt := range []struct {
+		name, here, there string
+		replaced          int64
+		saved             string
+		revived           int64
+	}{
+		{"the next transaction aborts", "1a 1+ 1b 1! c", "1a _ 1b 1! c", 5, "a", 0},
+		{"the next transaction commits", "1a 1+ 1b 1+ c", "1a _ 1b 1+ c", 5, "", 0},
+		{"it commits after the cut", "1a 1+ c", "1a _ c 1b 1+", 3, "", 0},
+		{"no marker follows", "1a 1+ 2b 2+ c", "1a _ 2b 2+ c", 5, "a", 0},
+		{"an abort marker", "1a 1! 1b 1+ c", "1a _ 1b 1+ c", 5, "", 1},
+		{"two markers", "1a 1+ 1b 1+ 1c 1+ 1d 1+ 1! e", "1a _ 1b 1+ 1c _ 1d _ 1! e", 10, "cd", 0},
+		{"the records are kept", "1a 1+ 1b 1c 1+ 1d 1! e", "1a 1+ 1b 1c _ 1d 1! e", 4, "bc", 0},
+		{"the marker is kept", "1a 1+ 1b 1! c", "1a _ 1b 1! c", 3, "", 0},
+		{"a record is lost too", "1a 1b 1+ 1! c", "_ 1b _ 1! c", 5, "ab", 0},
+		{"an aborted transaction is lost completely", "x 1a 1! 1b 1+", "x _ _ 1b 1+", 4, "", 0},
+		{"a compacted log", "1a=1 1+ 1b=2 1! c=3", "1a=1 _ 1b=2 1! c=3", compacted, "1", 0},
+		{"an abort marker of a compacted log", "1a=1 1! 1b=2 1+", "1a=1 _ 1b=2 1+", compacted, "", 1},
+		{"compaction has removed the transaction", "1a=1 1+ a=2", "_ _ a=2", compacted, "", 0},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			end := length(tt.here)
+			p := &Partition{
+				Discard:          mirrors.Discard{Cut: end, End: end, Replaced: max(tt.replaced, 0), Recopied: tt.replaced == compacted},
+				TransactionStart: end, CommitLimit: end, Undecided: Aborted, Local: logOf(t, tt.here), ReadOther: readerOf(t, tt.there),
+			}
+			var saved string
+			read, err := p.Read(t.Context(), collect(&saved))
+			if err != nil {
+				t.Fatal(err)
+			}
+			keys := &Keys{}
+			if p.Recopied {
+				keys, err = p.ReadKeys(t.Context(), read, collect(&saved))
+			} else {
+				_, err = p.ReadRemoved(t.Context(), read, collect(&saved))
+			}
+			if err != nil || saved != tt.saved || read.Lost != int64(len(tt.saved)) || read.Revived != tt.revived || *keys != (Keys{}) {
+				t.Errorf("saved %q with %+v and %+v, %v; want %q and %d revived", saved, read, keys, err, tt.saved, tt.revived)
+			}
+		})
+	}
+}
+
+func TestKeysAreComparedAboveAnOpenTransaction(t *testing.T) {
+	there := logOf(t, "1a=1 _ c=3 _ d=5")
+	p := &Partition{
+		Discard: mirrors.Discard{Cut: 4, End: 5, Recopied: true}, CommitLimit: 5, Undecided: Open, Local: logOf(t, "1a=1 b=2 c=3 d=4 1!"),
+		ReadOther: func(ctx context.Context, offset int64, committed bool) (resp *adminv1.ReadSourceResponse, err error) {
+			resp = &adminv1.ReadSourceResponse{HighWatermark: 5}
+			if !committed {
+				resp.Batches, err = there(ctx, offset)
+			}
+			return resp, err
+		},
+	}
+	read, err := p.Read(t.Context(), collect(new(string)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var saved string
+	keys, err := p.ReadKeys(t.Context(), read, collect(&saved))
+	if err != nil || saved != "2" || *keys != (Keys{Removed: 1}) {
+		t.Errorf("got %+v and saved %q, %v", keys, saved, err)
 	}
 }
 

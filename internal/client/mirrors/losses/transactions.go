@@ -27,10 +27,13 @@ type Transaction struct {
 	There       Outcome `json:"outcomeThere"`
 
 	marker int64 // the offset of the local marker, or math.MaxInt64
+	orphan bool  // the local marker is replaced, and the other cluster has lost it
 }
 
-// spans reports whether the transaction was open at the cut. The other cluster's marker then replaces the local one.
-func (t *Transaction) spans(cut int64) bool { return t.FirstOffset < cut && t.marker >= cut }
+// spans reports whether the transaction was open at the cut, or is an orphan. Another marker then replaces the local one.
+func (t *Transaction) spans(cut int64) bool {
+	return t.orphan || t.FirstOffset < cut && t.marker >= cut
+}
 
 // hides reports whether the truncation makes the committed records of a transaction that spans the cut unreadable.
 func (t *Transaction) hides() bool { return t.Here == Committed && t.There != Committed }
