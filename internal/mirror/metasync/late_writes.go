@@ -16,8 +16,9 @@ const stateFailedOver = clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER
 
 // lateWrites is what the source has beyond the cutover of a topic.
 type lateWrites struct {
-	offsets   int64
-	recreated bool
+	offsets    int64
+	recreated  bool
+	failedBack bool
 }
 
 // findLateWrites compares the topics that are cut over with the source. A topic keeps its last result while the source
@@ -42,40 +43,41 @@ func (p *pass) findLateWrites(ctx context.Context) {
 		failedOver = failedOver || t.Mirror.GetState() == stateFailedOver
 		switch e := ends[t.Name]; {
 		case e.err == nil:
-			failedBack = failedBack || mirror.FailedBack(t, e.Ends)
 			recreated := listed[t.Name].recreated(t)
-			late[t.ID] = lateWrites{mirror.LateWrites(t, e.Ends, recreated), recreated}
+			late[t.ID] = lateWrites{mirror.LateWrites(t, e.Ends, recreated), recreated, mirror.FailedBack(t, e.Ends)}
 		case listed[t.Name] != nil:
 			late[t.ID] = p.lateWrites[t.ID]
 		}
+		failedBack = failedBack || late[t.ID].failedBack
 		if late[t.ID].offsets > 0 && p.lateWrites[t.ID].offsets == 0 {
 			p.log.Warn("source has records after the cutover", "topic", t.Name, "offsets", late[t.ID].offsets)
 		}
 	}
 	p.lateWrites = late
-	if failedOver && !failedBack && p.mirror.GetClosed() {
-		p.findLateTopics(ctx, listed)
+	if failedOver && p.mirror.GetClosed() {
+		p.findLateTopics(ctx, listed, failedBack)
 	} else {
 		p.lateTopics = nil
 	}
 }
 
 // findLateTopics finds the records of the selected topics that were created too late to be copied before the failover.
-func (p *pass) findLateTopics(ctx context.Context, listed map[string]*sourceTopic) {
+// After a failback, it follows only the topics that it has already reported, because applications may create others there.
+func (p *pass) findLateTopics(ctx context.Context, listed map[string]*sourceTopic, failedBack bool) {
 	img := p.img.Load()
 	var uncopied []*metadata.Topic
 	for name, s := range listed {
 		t := img.TopicByName(name)
 		copied := t != nil && (t.Mirror.GetMirror() == p.name || t.ID == s.id) || img.DeletedAfterCutover(p.name, name, s.id[:])
-		if !copied && !s.internal && p.selection.Topic(name) {
+		if !copied && !s.internal && p.selection.Topic(name) && (!failedBack || p.lateTopics[name] > 0) {
 			uncopied = append(uncopied, &metadata.Topic{Name: name})
 		}
 	}
-	late := map[string]int64{}
+	late, starts := map[string]int64{}, p.readOffsets(ctx, uncopied, listed, timestampEarliest)
 	for name, e := range p.readEnds(ctx, uncopied, listed) {
 		late[name] = p.lateTopics[name]
-		if e.err == nil {
-			late[name] = e.Original()
+		if start := starts[name]; e.err == nil && start.err == nil {
+			late[name] = max(0, e.Original()-start.Original())
 		}
 		if late[name] > 0 && p.lateTopics[name] == 0 {
 			p.log.Warn("source has records after the cutover", "topic", name, "offsets", late[name])
@@ -88,7 +90,8 @@ func (p *pass) noteLateWrites() {
 	for _, name := range slices.Sorted(maps.Keys(p.lateTopics)) {
 		if n := p.lateTopics[name]; n > 0 && p.mirror.GetClosed() {
 			p.notes.add(note{kind: kindLateWrites, topic: name, message: fmt.Sprintf("the source has %s in this topic, which had no copy in the failover; "+
-				"run 'chronik-server mirror reverse' there, end a drill with 'mirror undo', or exclude the topic", client.Plural(n, "offset"))})
+				"a failback does not copy it, so move its records and delete it there, end a drill with 'mirror undo', or exclude the topic",
+				client.Plural(n, "offset"))})
 		}
 	}
 	for _, t := range p.topics(statePromoted, stateFailedOver) {

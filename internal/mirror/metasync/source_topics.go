@@ -215,6 +215,16 @@ type sourceEnds struct {
 
 // readEnds returns an entry for each topic.
 func (p *pass) readEnds(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic) map[string]*sourceEnds {
+	return p.readOffsets(ctx, topics, listed, timestampLatest)
+}
+
+// The timestamps with which ListOffsets requests the high watermark and the log start offset.
+const (
+	timestampLatest   = -1
+	timestampEarliest = -2
+)
+
+func (p *pass) readOffsets(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic, timestamp int64) map[string]*sourceEnds {
 	ends, req := map[string]*sourceEnds{}, kmsg.NewPtrListOffsetsRequest()
 	for _, t := range topics {
 		switch s := listed[t.Name]; {
@@ -227,7 +237,7 @@ func (p *pass) readEnds(ctx context.Context, topics []*metadata.Topic, listed ma
 			rt := kmsg.ListOffsetsRequestTopic{Topic: t.Name}
 			for i := range s.epochs {
 				rp := kmsg.NewListOffsetsRequestTopicPartition()
-				rp.Partition, rp.Timestamp = int32(i), -1 // the high watermark
+				rp.Partition, rp.Timestamp = int32(i), timestamp
 				rt.Partitions = append(rt.Partitions, rp)
 			}
 			req.Topics = append(req.Topics, rt)

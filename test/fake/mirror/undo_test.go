@@ -189,11 +189,23 @@ func TestLateWritesIncludeNewTopicsAndPartitions(t *testing.T) {
 		b.awaitSyncNote("LATE_WRITES grown: the source has 1 offset", true)
 		b.awaitSyncNote("LATE_WRITES twice: the source has 1 offset", true)
 		b.awaitSyncNote("LATE_WRITES late: the source has 2 offsets", true)
+		a.Must(a.deleteBefore("late", 1))
+		b.awaitSyncNote("LATE_WRITES late: the source has 1 offset", true)
 
 		b.Produce("grown", 0, "new")
 		_, err := a.reverse(true)
 		testcluster.Must(t, err)
 		awaitCopied(b, a, "grown", "new")
+		b.awaitSyncNote("LATE_WRITES grown", false)
+
+		// The failback has left these topics as they were.
+		a.CreateTopic("after", 1, -1)
+		a.Produce("after", 0, "a")
+		a.Produce("late", 0, "c", "d")
+		b.awaitSyncNote("LATE_WRITES late: the source has 3 offsets", true)
+		a.Must(a.deleteBefore("late", 4))
+		_, err = a.Admin.DeleteTopic(a.Ctx, "twice")
+		a.Must(err)
 		b.awaitSyncNote("LATE_WRITES", false)
 	})
 }
