@@ -89,12 +89,36 @@ func (p *Plan) blockIfDenied(err error) error {
 	return nil
 }
 
-// ProbeLocks adds a finding if Lock would lack permission. The caller must not hold Lock, because closing a lock file
-// releases the locks that the process has on it.
-func (p *Plan) ProbeLocks() {
+// ProbePermissions adds a finding if Lock or the import would lack permission. The caller must not hold Lock, because
+// closing a lock file releases the locks that the process has on it.
+func (p *Plan) ProbePermissions() {
 	for _, dir := range p.options.All() {
 		_ = p.blockIfDenied(checkWritable(p.fs, filepath.Join(dir, lockName))) // checkWritable returns no other error
+		_ = p.blockIfDenied(probeDirs(p.fs, dir))                              // a check may run on a read-only mount, and Check reports unreadable directories
 	}
+}
+
+// probeDirs fails if the import could not write to dir or move its subdirectories. Moving a directory to another parent
+// requires write permission on that directory too.
+func probeDirs(fsys vfs.FS, dir string) error {
+	prober, ok := fsys.(vfs.DirProber)
+	if !ok {
+		return nil
+	}
+	if err := prober.ProbeDir(dir); err != nil {
+		return err
+	}
+	entries, err := brokerEntries(fsys, dir)
+	for _, e := range entries {
+		if !e.IsDir {
+			continue
+		}
+		// A running Kafka may have deleted the log since the listing.
+		if err := ignoreMissing(prober.ProbeDir(filepath.Join(dir, e.Name))); err != nil {
+			return err
+		}
+	}
+	return err
 }
 
 // checkState finds Kafka's meta.properties, which an interrupted import has moved to its journal.

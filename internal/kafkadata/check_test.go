@@ -106,7 +106,7 @@ func TestProbeLocks(t *testing.T) {
 		faults, lock := f.faults(), dir+"/"+lockName
 		probe := func() *Plan {
 			p := f.check(Thorough)
-			p.ProbeLocks()
+			p.ProbePermissions()
 			return p
 		}
 		before := f.tree()
@@ -121,6 +121,36 @@ func TestProbeLocks(t *testing.T) {
 		faults.Inject(vfstest.Rule{Ops: vfstest.OpOpen, Path: strings.TrimPrefix(lock, "/"), Err: fs.ErrPermission})
 		f.wantError(probe().Findings.Err(), "chown -R")
 	}
+}
+
+// unwritableDir is a file system in which ProbeDir fails for one directory.
+type unwritableDir struct {
+	vfs.FS
+	path string
+	err  error
+}
+
+func (u unwritableDir) ProbeDir(name string) error {
+	if name == u.path {
+		return &fs.PathError{Op: "write to", Path: name, Err: u.err}
+	}
+	return nil
+}
+
+func TestUnwritableDirectoriesBlock(t *testing.T) {
+	f := newFixture(t)
+	f.write("/data/lost+found/file", "")
+	probe := func(path string, err error) *Plan {
+		p := f.check(Quick)
+		p.fs = unwritableDir{p.fs, path, err}
+		p.ProbePermissions()
+		return p
+	}
+	for _, path := range []string{"/data", "/data/orders-0", "/data/" + metadataLogName} {
+		f.wantError(probe(path, fs.ErrPermission).Findings.Err(), "write to "+path+": permission denied")
+	}
+	f.wantBlocking(probe("/data/lost+found", fs.ErrPermission))
+	f.wantBlocking(probe("/data", syscall.EROFS))
 }
 
 func TestReadOnlyDirectoryNamesTheRemedy(t *testing.T) {

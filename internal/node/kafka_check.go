@@ -28,7 +28,7 @@ func CheckKafka(ctx context.Context, fsys vfs.FS, cfg *config.Config, depth kafk
 		return nil, err
 	}
 	plan.Findings = append(plan.Findings, blockers(newNode(cfg, env).probePorts(ctx))...)
-	plan.ProbeLocks()
+	plan.ProbePermissions()
 	return plan, nil
 }
 

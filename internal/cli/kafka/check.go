@@ -83,7 +83,7 @@ func check(g *command.Globals, cmd *cobra.Command, depth kafkadata.Depth) (kafka
 	if err != nil {
 		return nil, err
 	}
-	plan.ProbeLocks()
+	plan.ProbePermissions()
 	// A property that is missing from the salvaged configuration would be mistaken for a default.
 	ofData := slices.DeleteFunc(plan.Findings, func(f kafkadata.Finding) bool { return f.Outcome == kafkadata.Changed })
 	return append(append(findings, ofData...), unchecked("ports and certificates", "the listeners or their security")), nil
