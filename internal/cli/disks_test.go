@@ -130,14 +130,25 @@ var uploaded = regexp.MustCompile(`"tieredEnd": [1-9]`)
 
 func TestReplaceADisk(t *testing.T) {
 	t.Parallel()
-	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
+	d := &disks{secured: &secured{t: t, dir: t.TempDir()}, options: []string{"-o", "offsets.topic.num.partitions=1"}}
 	d.serve(0, func() {
 		d.createInB()
+		d.expect("produce orders old -p 0", true, "")
 		d.expect("node replace-disk 0 @b", false, "no offline data directory")
 		// The controller records a replica's directory after its log is open. A move waits for that.
 		d.expect("node uncordon 0 --dir @c", true, "is active")
 		d.await("cluster disk", "cordoned", 1)
 		d.expect("node drain 0 --dir @b --timeout 1m", true, "@b on node 0 is drained")
+		// The offsets topic must be created in a, which survives.
+		d.expect("node uncordon 0 --dir @a", true, "is active")
+		d.await("cluster disk", "cordoned", 1)
+		d.expect("node cordon 0 --dir @c", true, "is cordoned")
+		d.await("cluster disk", "cordoned", 2)
+		d.expect("group reset billing --topic orders --to-latest --execute --timeout 1m", true, "orders")
+		d.expect("node uncordon 0 --dir @c", true, "is active")
+		d.await("cluster disk", "cordoned", 1)
+		d.expect("node cordon 0 --dir @a", true, "is cordoned")
+		d.await("cluster disk", "cordoned", 2)
 	})
 	if err := os.RemoveAll(d.expand("@c")); err != nil {
 		t.Fatal(err)
@@ -151,7 +162,9 @@ func TestReplaceADisk(t *testing.T) {
 		d.expect("node replace-disk 0 @c --format json", true, "last complete copy of orders:0 orders:1", `"replicas": 2`, `"dryRun": false`)
 		d.await("cluster disk", "offline", 0)
 		d.expect("node replace-disk 0 @c --accept-loss", false, "all records of orders:0 orders:1 will be lost", "--yes")
-		d.expect("node replace-disk 0 @c --accept-loss --yes", true, "restart empty: orders:0 orders:1", "a tiered partition keeps its uploaded records")
+		d.await("node replace-disk 0 @c --accept-loss --dry-run", "group \"billing\" has old offsets in orders:0\n", 1)
+		d.expect("node replace-disk 0 @c --accept-loss --yes", true, "restart empty: orders:0 orders:1", "a tiered partition keeps its uploaded records",
+			"group reset GROUP --topic TOPIC:PARTITION --to-earliest --execute")
 		d.await("cluster disk --partitions --topic orders", "@c", 3)
 	})
 }

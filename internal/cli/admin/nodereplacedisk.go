@@ -1,14 +1,20 @@
 package admin
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/groups"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -21,7 +27,10 @@ type replacedDisk struct {
 	Emptied    []string `json:"emptied"`    // they had no other replica, and restart empty
 	Found      []string `json:"found"`      // they have no other replica, but a log in another directory
 	Unverified []string `json:"unverified"` // their former replicas may have records that the object store has lost
+	// GroupsToReset has, for each consumer group, the emptied partitions in which it has committed an offset.
+	GroupsToReset map[string][]string `json:"groupsToReset"`
 
+	groupsErr           error // why GroupsToReset may be incomplete
 	drained, acceptLoss bool
 }
 
@@ -50,6 +59,8 @@ func (c *connection) nodeReplaceDisk() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			// Before the replacement, no group can have committed an offset of the new records.
+			stale, groupsErr := c.groupsWithOffsets(ctx, r.Emptied)
 			if !f.dryRun {
 				if err := c.confirmReplacement(ctx, f, r); err != nil {
 					return err
@@ -58,6 +69,7 @@ func (c *connection) nodeReplaceDisk() *cobra.Command {
 					return err
 				}
 			}
+			r.GroupsToReset, r.groupsErr = stale, groupsErr
 			return c.Print(command.Result{Value: r, Names: d.names(), Table: r.table})
 		})
 	}
@@ -105,9 +117,50 @@ func (c *connection) replaceDisk(ctx context.Context, d nodeDir, acceptLoss, dry
 	}})
 	r := resp.GetReplaceDisk()
 	return replacedDisk{
-		d, dryRun, r.GetReplicas(), client.NonNil(r.GetLastCopies()), client.NonNil(r.GetEmptied()), client.NonNil(r.GetFound()),
-		client.NonNil(unverified), drained.has(d), acceptLoss,
+		nodeDir: d, DryRun: dryRun, Replicas: r.GetReplicas(), LastCopies: client.NonNil(r.GetLastCopies()),
+		Emptied: client.NonNil(r.GetEmptied()), Found: client.NonNil(r.GetFound()), Unverified: client.NonNil(unverified),
+		drained: drained.has(d), acceptLoss: acceptLoss,
 	}, err
+}
+
+// groupsWithOffsets returns, for each consumer group, the given partitions in which it has committed an offset above 0.
+// With an error, it returns the groups that it could read. It omits share groups, whose state follows a truncated log.
+func (c *connection) groupsWithOffsets(ctx context.Context, partitions []string) (map[string][]string, error) {
+	found := map[string][]string{}
+	if len(partitions) == 0 {
+		return found, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, min(c.Timeout, 5*time.Second)) // a coordinator's log may be on the lost disk
+	defer cancel()
+	leaderless, _, err := c.groupOps().Leaderless(ctx)
+	if leaderless > 0 { // ListGroups omits their groups without an error
+		err = errors.New("a partition of __consumer_offsets has no leader")
+	}
+	listed, listErr := c.Admin.ListGroups(ctx)
+	err = cmp.Or(err, listErr)
+	names := slices.DeleteFunc(listed.Groups(), func(name string) bool { return strings.EqualFold(listed[name].GroupType, groups.Share) })
+	for name, response := range c.Admin.FetchManyOffsets(ctx, names...) {
+		err = cmp.Or(err, response.Err)
+		for _, o := range response.Fetched.Sorted() {
+			partition := fmt.Sprintf("%s:%d", o.Topic, o.Partition)
+			if o.At > 0 && slices.Contains(partitions, partition) {
+				found[name] = append(found[name], partition)
+			}
+		}
+	}
+	return found, err
+}
+
+// adviseResets is needed because librdkafka does not validate the leader epoch of a committed offset when it starts.
+func (r replacedDisk) adviseResets(t *command.Table) {
+	t.Line("consumer groups keep their old offsets, and can skip the new records below them; after the replacement, stop each group " +
+		"of these partitions, and run 'chronik-server group reset GROUP --topic TOPIC:PARTITION --to-earliest --execute'")
+	for _, name := range slices.Sorted(maps.Keys(r.GroupsToReset)) {
+		t.Line("group %q has old offsets in %s", name, strings.Join(r.GroupsToReset[name], " "))
+	}
+	if r.groupsErr != nil {
+		t.Line("cannot read the offsets of all groups: %v; find the others with 'chronik-server group describe'", r.groupsErr)
+	}
 }
 
 func (r replacedDisk) unverifiedRisk() string {
@@ -130,6 +183,7 @@ func (r replacedDisk) table(t *command.Table) {
 		t.Line("these partitions restart empty: %s", strings.Join(r.Emptied, " "))
 		t.Line("a tiered partition keeps its uploaded records; to recover records from a backup, run 'chronik-server backup restore' " +
 			"with --as, and with a --point from before the replacement")
+		r.adviseResets(t)
 	}
 	if len(r.LastCopies) > 0 {
 		t.Line("no other node has all records of these partitions, so they stay offline: %s", strings.Join(r.LastCopies, " "))
