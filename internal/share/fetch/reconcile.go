@@ -55,7 +55,7 @@ func (p *partition) recentEpochs(epoch int32) []delivery.Epoch {
 	if !sharestate.NeedsEpochs(p.m.o.Image(), p.key) {
 		return nil
 	}
-	return delivery.RecentEpochs(epoch, p.epochEnd)
+	return delivery.RecentEpochs(epoch, p.source.LogStart(), p.epochEnd)
 }
 
 func (p *partition) epochEnd(epoch int32) (int32, int64, error) { return p.source.EpochEnd(-1, epoch) }

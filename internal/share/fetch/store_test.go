@@ -187,6 +187,26 @@ func TestTheAgreedOffsetAdvancesOnlyWhileAllReplicasAreInSync(t *testing.T) {
 	})
 }
 
+// An epoch without records disappears from the log, so the state must also list the epoch before it.
+func TestCleanElectionsWithAReplicaOutOfSyncRedeliverNothing(t *testing.T) {
+	for _, first := range []int32{0, 1} {
+		onBroker(t, func(t *testing.T, b *broker) {
+			b.publish(metadata.FeatureRecord(metadata.QueueVersion, 1))
+			if first > 0 {
+				b.elect(1, first)
+			}
+			b.produce(0, 4)
+			b.elect(1, 2)
+			m := b.member("a")
+			m.poll(0).wantRecords("0:0-3x1")
+			m.acknowledge(0, 3, delivery.Accept).wantRecords("")
+			b.elect(1, 4)
+			b.produce(0, 1)
+			b.member("b").poll(0).wantRecords("0:4-4x1")
+		})
+	}
+}
+
 func TestANewMemberSeesAReset(t *testing.T) {
 	holding(t, func(_ *testing.T, b *broker, m *member) {
 		m.acknowledge(0, 2, delivery.Accept).wantRecords("")

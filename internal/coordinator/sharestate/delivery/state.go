@@ -114,9 +114,12 @@ func (s Snapshot) Agreed() int64 {
 }
 
 // RecentEpochs returns the Snapshot.Epochs of a log in a leader epoch. epochEnd is as in Snapshot.CommonEnd.
-func RecentEpochs(epoch int32, epochEnd func(epoch int32) (int32, int64, error)) (epochs []Epoch) {
+func RecentEpochs(epoch int32, logStart int64, epochEnd func(epoch int32) (int32, int64, error)) (epochs []Epoch) {
 	for len(epochs) < maxStoredEpochs {
 		previous, start, err := epochEnd(epoch - 1)
+		if epoch == 0 && len(epochs) > 0 {
+			start = logStart // no earlier epoch ends where this one starts
+		}
 		if n := len(epochs); err != nil || start < 0 || n > 0 && start >= epochs[n-1].Start {
 			break
 		}
