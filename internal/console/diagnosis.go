@@ -14,7 +14,7 @@ import (
 // judgeGroup explains why a group lags.
 func judgeGroup(d groups.Description, sampled *monitor.Group) verdict {
 	say := func(tone, sentence string, details ...string) verdict { return verdict{tone, sentence, details} }
-	outside, blocked := d.Notes(groups.PastEnd, groups.BeforeStart), d.Notes(groups.OpenTransaction)
+	outside, blocked := d.Notes(groups.PastEnd, groups.Diverged, groups.BeforeStart), d.Notes(groups.OpenTransaction)
 	switch trend := sampled.Trend(); {
 	case d.State == "NotReady":
 		return say("warn", "The group is not ready.", "check that the source topics of its topology exist")

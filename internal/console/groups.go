@@ -83,6 +83,7 @@ func (r *request) group() (any, error) {
 		return nil, err
 	}
 	p := groupPage{Description: described[0], Sampled: &monitor.Group{}}
+	client.AddDivergence(r.ctx, &p.Description)
 	client.AddLagSeconds(r.ctx, &p.Description)
 	if sample := optional(r, r.monitor.Groups); sample != nil {
 		p.Sampled = sample.Find(p.Name)

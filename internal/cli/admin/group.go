@@ -141,6 +141,7 @@ func (c *connection) describeGroups(ctx context.Context, names []string) ([]grou
 			return nil, fmt.Errorf("cannot describe group %s: %w", d.Name, c.Explain(d.Err))
 		}
 		ctx, cancel := context.WithTimeout(ctx, c.patience())
+		cl.AddDivergence(ctx, &list[i])
 		cl.AddLagSeconds(ctx, &list[i])
 		cancel()
 	}
@@ -167,7 +168,8 @@ func groupTable(t *command.Table, list []groups.Description, members bool) {
 				t.Line("member %s (client %s on %s, epoch %d) has not released %s", m.MemberID, command.OrDash(m.ClientID), m.Host, *m.Epoch, m.Releasing.String())
 			}
 		}
-		for _, note := range append(d.Notes(groups.PastEnd, groups.BeforeStart, groups.OpenTransaction, groups.NoRecords), d.Waiting.Notes()...) {
+		notes := d.Notes(groups.PastEnd, groups.Diverged, groups.BeforeStart, groups.OpenTransaction, groups.NoRecords)
+		for _, note := range append(notes, d.Waiting.Notes()...) {
 			t.Line("%s", note)
 		}
 		if members {

@@ -213,6 +213,10 @@ func electedResult(list []election, dryRun bool) command.Result {
 			}
 			t.Row(row...)
 		}
+		if lost {
+			t.Line("consumer groups keep their offsets, and can skip the new records below them; after the election, " +
+				"'chronik-server group describe' shows which ones need a reset")
+		}
 		if dryRun {
 			t.Line("dry run: nothing was changed")
 		}

@@ -2,7 +2,6 @@ package groups
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/chronik-stream/chronik/internal/client"
 )
@@ -13,6 +12,8 @@ type Condition string
 const (
 	// PastEnd means that the committed offset exceeds the log end offset. The lag is then unknown.
 	PastEnd Condition = "past-end"
+	// Diverged means that the log has lost records below the committed offset, and has reused their offsets.
+	Diverged Condition = "diverged"
 	// BeforeStart means that the lag includes deleted offsets.
 	BeforeStart Condition = "before-start"
 	// OpenTransaction means that the group has reached the last stable offset, and has waited there for a while.
@@ -24,10 +25,20 @@ const (
 // NormalLagSeconds is the lag that the interval between automatic commits explains.
 const NormalLagSeconds = 10
 
-// Notes explains each of the given conditions that occurs, by its first partition.
+// Notes explains each of the given conditions that occurs, by its first partition. Each partition that has lost records
+// gets its own note, because it needs its own reset.
 func (d *Description) Notes(conditions ...Condition) (notes []string) {
 	for _, condition := range conditions {
-		affected := slices.DeleteFunc(slices.Clone(d.Partitions), func(p Partition) bool { return p.Condition != condition })
+		var affected []Partition
+		for _, p := range d.Partitions {
+			switch {
+			case p.Condition != condition:
+			case p.DivergedAt != nil:
+				notes = append(notes, p.explain())
+			default:
+				affected = append(affected, p)
+			}
+		}
 		switch n := len(affected); {
 		case n == 1:
 			notes = append(notes, affected[0].explain())
@@ -41,6 +52,11 @@ func (d *Description) Notes(conditions ...Condition) (notes []string) {
 // explain describes the partition's condition with its remedy, or returns "".
 func (p Partition) explain() string {
 	name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
+	if p.DivergedAt != nil {
+		return fmt.Sprintf("%s has lost its records from offset %d on, but the group has committed %d, so it can skip new records; "+
+			"stop the group, and run 'chronik-server group reset GROUP --topic %s:%d --to-offset %d --execute'",
+			name, *p.DivergedAt, *p.Committed, p.Topic, p.Partition, *p.DivergedAt)
+	}
 	switch p.Condition {
 	case PastEnd:
 		return fmt.Sprintf("offset %d is past the end of %s, which is %d; the log was truncated or the commit is wrong; "+

@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client"
 )
 
-// Description is a group with its members. AddLag and AddLagSeconds fill in the lag and the partitions.
+// Description is a group with its members. AddLag, AddDivergence and AddLagSeconds fill in the lag and the partitions.
 type Description struct {
 	Summary
 	Protocol        string      `json:"protocol"`                  // the assignor
@@ -29,7 +29,8 @@ type Description struct {
 	Partitions      []Partition `json:"partitions"`
 	Err             error       `json:"-"` // kerr.GroupIDNotFound if the group does not exist
 
-	subscribed kadm.TopicsSet // the topics that members subscribe to or are assigned
+	subscribed   kadm.TopicsSet                   // the topics that members subscribe to or are assigned
+	commitEpochs kadm.OffsetForLeaderEpochRequest // of the committed offsets in partitions that have a leader
 }
 
 // Assignment maps topics or subtopologies to partitions in ascending order.

@@ -2,10 +2,12 @@ package groups
 
 import (
 	"math"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client"
@@ -103,6 +105,20 @@ func TestEveryPositionInALog(t *testing.T) {
 		if lag != c.lag || p.Condition != c.condition || (p.explain() == "") != (c.condition == "") {
 			t.Errorf("%s: lag %d, condition %q; want %d, %q", name, lag, p.Condition, c.lag, c.condition)
 		}
+	}
+}
+
+func TestEachDivergedPartitionGetsItsReset(t *testing.T) {
+	var d Description
+	for i := range int32(5) {
+		d.addPartition(Partition{Topic: "orders", Partition: i, Committed: new(int64(30))})
+	}
+	d.setDivergence(kadm.OffsetsForLeaderEpochs{"orders": {
+		0: {EndOffset: 10}, 1: {EndOffset: 29}, 2: {EndOffset: 30}, 3: {EndOffset: -1}, 4: {Err: kerr.NotLeaderForPartition},
+	}})
+	notes := d.Notes(Diverged)
+	if len(notes) != 2 || !strings.Contains(notes[0], "orders:0 --to-offset 10 ") || !strings.Contains(notes[1], "orders:1 --to-offset 29 ") {
+		t.Errorf("notes: %q", notes)
 	}
 }
 

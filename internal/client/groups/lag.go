@@ -27,8 +27,9 @@ type Partition struct {
 
 	Waiting *Waiting `json:"waiting,omitempty"` // in a share group with a backoff or a delay
 
-	Condition Condition `json:"condition,omitempty"`
-	Start     *int64    `json:"logStart,omitempty"` // only with BeforeStart
+	Condition  Condition `json:"condition,omitempty"`
+	Start      *int64    `json:"logStart,omitempty"`   // only with BeforeStart
+	DivergedAt *int64    `json:"divergedAt,omitempty"` // the first lost offset; only with Diverged or PastEnd
 }
 
 type key struct {
@@ -136,6 +137,9 @@ func (d *Description) setLag(committed kadm.OffsetResponses, starts, ends kadm.L
 			p := position(key{t.Topic, n}, committed, starts, ends)
 			if m := owners[key{t.Topic, n}]; m != nil {
 				p.MemberID, p.ClientID = m.MemberID, m.ClientID
+			}
+			if epoch := committed[t.Topic][n].LeaderEpoch; p.Committed != nil && p.End != nil && epoch >= 0 {
+				d.commitEpochs.Add(t.Topic, n, epoch)
 			}
 			d.addPartition(p)
 		}
