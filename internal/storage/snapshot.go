@@ -23,8 +23,9 @@ type Snapshot struct {
 	Segments []SnapshotSegment
 	// Epochs has the leader epochs of the records from Start to End.
 	Epochs []Epoch
-	// Aborted has the aborted transactions that overlap the segments, in the order of their markers. Each marker
-	// is below the high watermark, but may be at or above End.
+	// Aborted has the aborted transactions that overlap the segments, in the order of their markers. A marker
+	// may be at or above End, and even above the high watermark: after a crash, the stored high watermark can be
+	// below the marker of a transaction that LastStable has already passed.
 	Aborted []txnindex.Entry
 	// BaseProducers is the producer state before the first segment, and EndProducers the state at End, both in
 	// the format of a .snapshot file.
@@ -58,11 +59,11 @@ type SnapshotSegment struct {
 // If the range ends before the high watermark, compaction may have removed records in favor of later ones that
 // the snapshot lacks.
 func (l *Log) Snapshot(from, below int64) (*Snapshot, error) {
-	return l.snapshot(from, below, func(snap *Snapshot, segments []*logSegment, from, below, committed int64) error {
+	return l.snapshot(from, below, func(snap *Snapshot, segments []*logSegment, from, below int64) error {
 		if err := snap.captureRecords(l, segments, from, below, math.MaxInt64); err != nil {
 			return err
 		}
-		return snap.captureState(l, segments, committed)
+		return snap.captureState(l, segments)
 	})
 }
 
@@ -70,7 +71,7 @@ func (l *Log) Snapshot(from, below int64) (*Snapshot, error) {
 // the segments' batch headers. It ends early, at a segment boundary, once the segments after the first have
 // reached maxBytes.
 func (l *Log) SnapshotRecords(from, below, maxBytes int64) (*Snapshot, error) {
-	return l.snapshot(from, below, func(snap *Snapshot, segments []*logSegment, from, below, _ int64) (err error) {
+	return l.snapshot(from, below, func(snap *Snapshot, segments []*logSegment, from, below int64) (err error) {
 		if err := snap.captureRecords(l, segments, from, below, maxBytes); err != nil {
 			return err
 		}
@@ -98,7 +99,7 @@ func (l *Log) CompactionReach() int64 { return l.cleaning.reach.Load() }
 // start only after it has removed the superseded records.
 func (l *Log) CleanPoint() int64 { return max(l.cleaning.point.Load(), 0) }
 
-func (l *Log) snapshot(from, below int64, capture func(snap *Snapshot, segments []*logSegment, from, below, committed int64) error) (*Snapshot, error) {
+func (l *Log) snapshot(from, below int64, capture func(snap *Snapshot, segments []*logSegment, from, below int64) error) (*Snapshot, error) {
 	l.maint.Lock() // excludes truncation, retention and the cleaner's replacements
 	defer l.maint.Unlock()
 	if err := l.Err(); err != nil {
@@ -111,7 +112,7 @@ func (l *Log) snapshot(from, below int64, capture func(snap *Snapshot, segments 
 	}
 	snap := &Snapshot{Gaps: l.cleaning.point.Load() >= 0 || l.hasImported(), PurgeOffset: l.PurgeOffset()}
 	segments := *l.segments.Load()
-	if err := capture(snap, segments[findSegment(segments, from):], from, below, committed); err != nil {
+	if err := capture(snap, segments[findSegment(segments, from):], from, below); err != nil {
 		snap.Release()
 		return nil, fmt.Errorf("snapshot of %s: %w", l.id, err)
 	}
@@ -139,7 +140,7 @@ func (snap *Snapshot) captureRecords(l *Log, segments []*logSegment, from, below
 	return nil
 }
 
-func (snap *Snapshot) captureState(l *Log, segments []*logSegment, committed int64) error {
+func (snap *Snapshot) captureState(l *Log, segments []*logSegment) error {
 	atBase, err := l.producersAt(segments[0].base)
 	if err != nil {
 		return err
@@ -150,7 +151,7 @@ func (snap *Snapshot) captureState(l *Log, segments []*logSegment, committed int
 	}
 	snap.BaseProducers, snap.EndProducers = atBase.Encode(), atEnd.Encode()
 
-	snap.Aborted, err = abortedEntries(segments, snap.End, committed)
+	snap.Aborted, err = abortedEntries(segments, snap.End)
 	if errors.Is(err, txnindex.ErrInvalid) { // schedule a rebuild of the index, so that a later snapshot succeeds
 		l.checkpointing.brokenIndex.Store(true)
 		l.dir.checkpoints.enqueue(l)
@@ -158,9 +159,8 @@ func (snap *Snapshot) captureState(l *Log, segments []*logSegment, committed int
 	return err
 }
 
-// abortedEntries returns the segments' aborted transactions that start below end, and whose markers lie below
-// the offset committed.
-func abortedEntries(segments []*logSegment, end, committed int64) ([]txnindex.Entry, error) {
+// abortedEntries returns the segments' aborted transactions that start below end.
+func abortedEntries(segments []*logSegment, end int64) ([]txnindex.Entry, error) {
 	var all []txnindex.Entry
 	for _, s := range segments {
 		x := s.aborted.Load()
@@ -172,7 +172,7 @@ func abortedEntries(segments []*logSegment, end, committed int64) ([]txnindex.En
 			return nil, err
 		}
 		done := len(entries) > 0 && entries[len(entries)-1].Stable >= end
-		all = append(all, slices.DeleteFunc(entries, func(e txnindex.Entry) bool { return e.First >= end || e.Last >= committed })...)
+		all = append(all, slices.DeleteFunc(entries, func(e txnindex.Entry) bool { return e.First >= end })...)
 		if done {
 			break
 		}

@@ -128,7 +128,7 @@ func snapshotsUnderLoad(t *testing.T, w *transacted) (all []*Snapshot) {
 
 // sameState compares the aborted and open transactions of a snapshot with those that its copy has derived.
 func sameState(snap *Snapshot, l *Log) error {
-	derived, err := abortedEntries(*l.segments.Load(), snap.End, snap.End)
+	derived, err := abortedEntries(*l.segments.Load(), snap.End)
 	if err != nil {
 		return err
 	}
@@ -139,7 +139,8 @@ func sameState(snap *Snapshot, l *Log) error {
 	// Compaction removes aborted records before their index entries, so compare what the entries cover.
 	for _, b := range batches {
 		covers := func(e txnindex.Entry) bool {
-			return e.ProducerID == b.ProducerID() && e.First <= b.BaseOffset() && b.BaseOffset() < e.Last && b.Count() > 0
+			copied := e.Last < snap.End
+			return copied && e.ProducerID == b.ProducerID() && e.First <= b.BaseOffset() && b.BaseOffset() < e.Last && b.Count() > 0
 		}
 		if slices.ContainsFunc(snap.Aborted, covers) != slices.ContainsFunc(derived, covers) {
 			return fmt.Errorf("at offset %d, the snapshot aborts %v, but its copy %v", b.BaseOffset(), snap.Aborted, derived)
@@ -185,6 +186,24 @@ func TestASnapshotAcceptsTheGapsOfImportedSegments(t *testing.T) {
 	}
 }
 
+// Tiering uploads the stable records, and treats each transaction as committed that the snapshot does not list.
+func TestASnapshotListsTheAbortsOfAllStableRecordsAfterARestart(t *testing.T) {
+	l := newCleanable(t, LogOptions{}, CleanerOptions{})
+	l.transact(1, 0, "a=1")
+	l.marker(1, false)
+	l.SetReplicated(true)
+	l.SetRetentionBound(2) // the producer state forgets the transaction
+	l.SetRetentionBound(1) // the stored high watermark lags, as after a crash
+	if err := l.dir.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	reopened := memDirectory(t, l.mem).Log("a", 0)
+	snap := mustSnapshot(t, reopened, 0, reopened.LastStable(reopened.RetentionBound()))
+	if snap.End != 1 || len(snap.Aborted) != 1 {
+		t.Errorf("the snapshot ends at %d, and has the aborted transactions %v", snap.End, snap.Aborted)
+	}
+}
+
 func TestSnapshotRanges(t *testing.T) {
 	l := newCleanable(t, LogOptions{SegmentBytes: 300}, CleanerOptions{})
 	if snap := mustSnapshot(t, l.Log, 0, 10); openSnapshot(t, snap).End() != 0 {
@@ -199,11 +218,11 @@ func TestSnapshotRanges(t *testing.T) {
 	l.marker(2, false) // offset 5, not committed
 	l.SetRetentionBound(5)
 	for bounds, want := range map[[2]int64]string{
-		{0, 9}: "0..5, 2 segments, epochs [{0 0} {3 3}], aborted [{1 2 4 3}]",
+		{0, 9}: "0..5, 2 segments, epochs [{0 0} {3 3}], aborted [{1 2 4 3} {2 3 5 6}]",
 		{0, 3}: "0..3, 1 segments, epochs [{0 0}], aborted [{1 2 4 3}]",
 		{1, 2}: "1..2, 1 segments, epochs [{0 1}], aborted []",
 		{0, 1}: "0..0, 1 segments, epochs [], aborted []", // inside a batch
-		{4, 5}: "4..5, 1 segments, epochs [{3 4}], aborted [{1 2 4 3}]",
+		{4, 5}: "4..5, 1 segments, epochs [{3 4}], aborted [{1 2 4 3} {2 3 5 6}]",
 	} {
 		snap := mustSnapshot(t, l.Log, bounds[0], bounds[1])
 		if got := fmt.Sprintf("%d..%d, %d segments, epochs %v, aborted %v", snap.Start, snap.End, len(snap.Segments), snap.Epochs, snap.Aborted); got != want {
