@@ -72,6 +72,7 @@ func (p *partition) retries(stateEpoch int32, tail *undelivered) (w delivery.Wai
 	w = p.state.Retries(now)
 	w.Full = p.state.Full(p.source.HighWatermark())
 	tail.from, tail.wait = p.state.Undelivered(now)
+	tail.minAge = p.state.SinceArrival(now)
 	return w
 }
 
@@ -80,6 +81,7 @@ type undelivered struct {
 	source *replica.Partition
 	from   int64
 	wait   time.Duration // of the first record, if a fetch has found that it is not due
+	minAge time.Duration // for which all records are known to have been in the log, whatever their timestamps
 }
 
 // addDelayed counts the records that the delay holds back. It searches the log by the timestamps in batch headers.
@@ -99,9 +101,16 @@ func (u undelivered) addDelayed(ctx context.Context, w *delivery.Waits, delay ti
 			u.wait = delay - first
 		}
 	}
-	if u.wait > 0 && u.from < end {
-		w.Add(end-u.from, u.wait, max(u.wait, delay-max(age(end-1), 0)))
+	if u.wait <= 0 || u.from >= end {
+		return
 	}
+	// Markers and old timestamps at the end of the log wait only for the records before them.
+	last := end - 1
+	last -= searchForward(0, last-u.from, func(distance int64) bool {
+		a := age(last - distance)
+		return a != 0 && a < delay
+	})
+	w.Add(end-u.from, u.wait, max(u.wait, delay-max(age(last), u.minAge)))
 }
 
 // searchForward is a binary search that first doubles its distance from the start. The result is usually near the start,

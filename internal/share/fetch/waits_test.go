@@ -404,6 +404,34 @@ func TestOldTimestampsWaitBehindANewOne(t *testing.T) {
 	})
 }
 
+func TestTheLastDueTimeIsThatOfTheDelivery(t *testing.T) {
+	const delay = 25600 * time.Millisecond
+	for name, tc := range map[string]struct {
+		tail func(b *broker)
+		last time.Duration
+	}{
+		"markers": {func(b *broker) {
+			for producer := range int64(3) {
+				b.end(producer, true)
+			}
+		}, delay - 15*time.Second},
+		"old timestamp":    {func(b *broker) { b.produceAt(-time.Hour) }, delay - 15*time.Second},
+		"future timestamp": {func(b *broker) { b.produceAt(time.Hour) }, delay - 10*time.Second},
+	} {
+		onBroker(t, func(t *testing.T, b *broker) {
+			b.group[config.ShareDelay] = "25600"
+			b.produceAt(-10 * time.Second)
+			b.produceAt(-5 * time.Second)
+			tc.tail(b)
+			b.member("a").poll(0).wantWaiting()
+			pass(10 * time.Second)
+			if got := b.waits(); got.Next != delay-20*time.Second || got.Last != tc.last {
+				t.Errorf("%s: the waits are %+v, want the last after %v", name, got, tc.last)
+			}
+		})
+	}
+}
+
 func TestSearchForward(t *testing.T) {
 	for want := int64(3); want <= 40; want++ {
 		if got := searchForward(3, 40, func(offset int64) bool { return offset >= want }); got != want {

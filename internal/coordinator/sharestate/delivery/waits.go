@@ -181,6 +181,14 @@ func (p *Partition) Undelivered(now time.Duration) (offset int64, wait time.Dura
 	return p.end, wait
 }
 
+// SinceArrival returns the time since the last record arrived, or 0 if that is unknown.
+func (p *Partition) SinceArrival(now time.Duration) time.Duration {
+	if n := len(p.delay.arrivals); n > 0 {
+		return max(now-p.delay.arrivals[n-1].at, 0)
+	}
+	return 0
+}
+
 // Suspend prepares a partition without consumers for being unloaded. It returns how long the partition must stay
 // loaded. After that, it may require another write.
 //
