@@ -96,6 +96,9 @@ func (s *ShareState) epochEnd(r *shareRequest) *sharev1.Response {
 	if err != nil {
 		return r.response(sharestate.State{}, err)
 	}
-	own := delivery.Snapshot{Epochs: delivery.RecentEpochs(r.fence.LeaderEpoch, p.LogStart(), epochEnd)}
+	var own delivery.Snapshot
+	if own.Epochs, err = delivery.RecentEpochs(r.fence.LeaderEpoch, p.LogStart(), epochEnd); err != nil {
+		return r.response(sharestate.State{}, err)
+	}
 	return &sharev1.Response{Status: sharev1.Status_STATUS_OK, EndOffset: end, Snapshot: encodeSnapshot(own)}
 }

@@ -31,7 +31,8 @@ func (p *partition) reconcile(stateEpoch int32, s delivery.Snapshot) (delivery.S
 // outdatedEpochs reports whether a write would change the delivery.Snapshot.Epochs, as after a reset that could not
 // reach the leader.
 func (p *partition) outdatedEpochs(s delivery.Snapshot) bool {
-	return s.End() > 0 && !slices.Equal(s.Epochs, delivery.WithAgreed(p.recentEpochs(p.leaderEpoch.Load()), p.agreed))
+	epochs, err := p.recentEpochs(p.leaderEpoch.Load())
+	return err != nil || s.End() > 0 && !slices.Equal(s.Epochs, delivery.WithAgreed(epochs, p.agreed)) // the write reports the error
 }
 
 // commonEnd returns the offset at which the log diverges from the log that a snapshot describes, or -1.
@@ -51,9 +52,9 @@ func (p *partition) commonEnd(s delivery.Snapshot) (int64, error) {
 }
 
 // recentEpochs returns the delivery.Snapshot.Epochs of a write in a leader epoch.
-func (p *partition) recentEpochs(epoch int32) []delivery.Epoch {
+func (p *partition) recentEpochs(epoch int32) ([]delivery.Epoch, error) {
 	if !sharestate.NeedsEpochs(p.m.o.Image(), p.key) {
-		return nil
+		return nil, nil
 	}
 	return delivery.RecentEpochs(epoch, p.source.LogStart(), p.epochEnd)
 }

@@ -135,7 +135,10 @@ func (p *partition) write(stateEpoch int32, w delivery.Write) error {
 		return replica.ErrNotLeader
 	}
 	epoch := p.leaderEpoch.Load()
-	epochs := p.recentEpochs(epoch)
+	epochs, err := p.recentEpochs(epoch)
+	if err != nil {
+		return err
+	}
 	if len(epochs) == 0 || w.StartOffset < p.agreed {
 		p.agreed = w.StartOffset
 	}

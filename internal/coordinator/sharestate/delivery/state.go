@@ -114,18 +114,21 @@ func (s Snapshot) Agreed() int64 {
 }
 
 // RecentEpochs returns the Snapshot.Epochs of a log in a leader epoch. epochEnd is as in Snapshot.CommonEnd.
-func RecentEpochs(epoch int32, logStart int64, epochEnd func(epoch int32) (int32, int64, error)) (epochs []Epoch) {
+func RecentEpochs(epoch int32, logStart int64, epochEnd func(epoch int32) (int32, int64, error)) (epochs []Epoch, err error) {
 	for len(epochs) < maxStoredEpochs {
 		previous, start, err := epochEnd(epoch - 1)
+		if err != nil { // a partial list would make the next leader assume that its log has diverged
+			return nil, err
+		}
 		if epoch == 0 && len(epochs) > 0 {
 			start = logStart // no earlier epoch ends where this one starts
 		}
-		if n := len(epochs); err != nil || start < 0 || n > 0 && start >= epochs[n-1].Start {
+		if n := len(epochs); start < 0 || n > 0 && start >= epochs[n-1].Start {
 			break
 		}
 		epochs, epoch = append(epochs, Epoch{Epoch: epoch, Start: start}), previous
 	}
-	return epochs
+	return epochs, nil
 }
 
 // CommonEnd returns the offset at which a log diverges from the log that the snapshot describes, or -1 if that is unknown.
