@@ -38,7 +38,7 @@ func (d *disk) use(gained int64) float64 {
 type choice struct{ from, log, to int }
 
 // plan chooses the next move. Draining comes first, then the relief of crowded disks, and then, with balance, even
-// use. The destination is the emptiest disk.
+// use. The destination is the emptiest disk that has room, because the emptiest of all may be too small for any log.
 func plan(disks []disk, balance bool) (choice, bool) {
 	order := make([]int, len(disks))
 	for i := range order {
@@ -53,17 +53,15 @@ func plan(disks []disk, balance bool) (choice, bool) {
 			return c, true
 		}
 	}
-	if len(targets) == 0 {
-		return choice{}, false
-	}
-	to := targets[0]
 	for _, from := range slices.Backward(order) {
-		use, gap := disks[from].use(0), disks[from].use(0)-disks[to].use(0)
-		if disks[to].total == 0 || !(use > crowded && gap > minGain || balance && gap > uneven) {
-			continue
-		}
-		if log := bestToMove(&disks[from], &disks[to]); log >= 0 {
-			return choice{from, log, to}, true
+		for _, to := range targets {
+			use, gap := disks[from].use(0), disks[from].use(0)-disks[to].use(0)
+			if disks[to].total == 0 || !(use > crowded && gap > minGain || balance && gap > uneven) {
+				continue
+			}
+			if log := bestToMove(&disks[from], &disks[to]); log >= 0 {
+				return choice{from, log, to}, true
+			}
 		}
 	}
 	return choice{}, false
@@ -85,12 +83,14 @@ func drain(disks []disk, from int, targets []int) (best choice, found bool) {
 }
 
 // bestToMove returns the log whose move leaves the fuller of two disks emptiest, or -1 if no move helps. A move must
-// close the gap by at least half of the log's size, so that a growing log does not move back and forth.
+// close the gap by at least half of the log's size, or end the crowding of both disks, so that a growing log does not move
+// back and forth.
 func bestToMove(from, to *disk) int {
 	best, least := -1, math.Inf(1)
 	for log, size := range from.logs {
 		after := max(from.use(-size), to.use(size))
-		if size > 0 && after <= from.use(-size/2) && to.use(size) <= ceiling && after < least {
+		relieves := from.use(0) > crowded && after <= crowded
+		if size > 0 && (after <= from.use(-size/2) || relieves) && to.use(size) <= ceiling && after < least {
 			best, least = log, after
 		}
 	}

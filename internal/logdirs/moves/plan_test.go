@@ -28,6 +28,8 @@ func TestPlan(t *testing.T) {
 		"uneven without balancing":     {[]disk{used(5, 20, 35), used(20)}, false, nil},
 		"crowded without balancing":    {[]disk{used(10), used(46, 40), used(30)}, false, &choice{1, 1, 0}},
 		"one log would only swap them": {[]disk{used(88), used()}, true, nil},
+		"the emptiest is too small":    {[]disk{used(46, 40), {total: 20, free: 20, accepts: true}, used(30)}, false, &choice{0, 1, 2}},
+		"large logs on a crowded disk": {[]disk{used(48, 47), used(30)}, false, &choice{0, 1, 1}},
 		"cordoned destination":         {[]disk{used(46, 40), cordoned}, true, nil},
 		"drain the largest that fits":  {[]disk{drained, used(60)}, false, &choice{0, 2, 1}},
 		"drain without room":           {[]disk{drained, used(89)}, false, nil},
