@@ -43,8 +43,9 @@ func (d *Directory) LacksSpace() bool {
 	return d.lack.Load() != nil || d.reserve.Full() || d.reserve.LacksInodes()
 }
 
-// Place returns the directory for a new log: the one with the most room among those that usable accepts. Cordoned,
-// nearly full and blocked directories are the last choice.
+// Place returns the directory for a new log: the one with the most room among those that usable accepts. It avoids nearly
+// full directories, but prefers them to cordoned ones, whose disks the operator may be about to remove. A blocked directory is
+// the last choice, because creating a log there would delay the partitions of all disks.
 func (s *Directories) Place(usable func(*Directory) bool) (*Directory, error) {
 	if !s.Several() {
 		return s.All()[0], nil
@@ -64,11 +65,13 @@ func (s *Directories) Place(usable func(*Directory) bool) (*Directory, error) {
 		if _, measured := p.rooms[d]; !measured {
 			p.rooms[d] = d.measureRoom(p.expected)
 		}
-		if d.Cordoned() {
-			rank[d]++
-		}
-		if d.LacksSpace() || d.Blocked() {
-			rank[d] += 2
+		switch {
+		case d.Blocked():
+			rank[d] = 3
+		case d.Cordoned():
+			rank[d] = 2
+		case d.LacksSpace():
+			rank[d] = 1
 		}
 	}
 	best := slices.MinFunc(dirs, func(a, b *Directory) int {
