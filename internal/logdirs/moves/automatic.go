@@ -2,7 +2,6 @@ package moves
 
 import (
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -12,24 +11,31 @@ import (
 )
 
 // plan starts the next automatic move, if one is needed.
-func (m *Mover) plan(set *storage.Directories) {
-	if time.Since(m.failedAt) < failurePause {
+func (m *Mover) plan(balance bool) {
+	p, to := m.choose(balance)
+	if p == nil {
 		return
 	}
-	if time.Since(m.failedAt) > problemAge {
-		m.failure.Store(nil)
+	if err := m.Request(p, to); err != nil {
+		m.o.Logger.Warn("cannot start to move log; retrying", "to", to.Path(), "error", err, "retry_in", failurePause)
+		m.failedAt = time.Now()
 	}
-	maps.DeleteFunc(m.canceled, func(_ storage.MoveID, at time.Time) bool { return time.Since(at) > skipFailed })
-	dirs := set.All()
+}
+
+// choose returns the next automatic move, or nil if none is needed or possible.
+func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
+	if time.Since(m.failedAt) < failurePause {
+		return nil, nil
+	}
+	dirs := m.o.Replicas.Directories().All()
 	disks := make([]disk, len(dirs))
 	partitions := make([][]*replica.Partition, len(dirs))
 	for i, dir := range dirs {
 		disks[i] = m.measure(dir)
 	}
-	balance := m.o.Balance()
 	for i, dir := range dirs {
 		if dir.Freeing() && !disks[i].drained { // the free space does not show the last move yet
-			return
+			return nil, nil
 		}
 		if needsLogs(disks, i, balance) {
 			partitions[i], disks[i].logs = m.movable(dir, disks[i].drained)
@@ -37,11 +43,7 @@ func (m *Mover) plan(set *storage.Directories) {
 	}
 	m.stuck.Store(nil)
 	if c, ok := plan(disks, balance); ok {
-		if err := m.Request(partitions[c.from][c.log], dirs[c.to]); err != nil {
-			m.o.Logger.Warn("cannot start to move log; retrying", "to", dirs[c.to].Path(), "error", err, "retry_in", failurePause)
-			m.failedAt = time.Now()
-		}
-		return
+		return partitions[c.from][c.log], dirs[c.to]
 	}
 	for i, d := range disks {
 		if d.drained && len(d.logs) > 0 {
@@ -49,10 +51,52 @@ func (m *Mover) plan(set *storage.Directories) {
 				"add space, or move partitions to other nodes", m.o.NodeID, dirs[i].Path())))
 		}
 	}
+	return nil, nil
 }
 
-// problemAge is how long a canceled move is reported.
-const problemAge = time.Hour
+// urgent returns the moves that leave a drained directory or a crowded disk. The others wait for them.
+func (m *Mover) urgent() []*job {
+	pressed := map[*storage.Directory]bool{}
+	for _, dir := range m.o.Replicas.Directories().All() {
+		d := m.measure(dir)
+		pressed[dir] = d.drained || d.use(0) > crowded
+	}
+	return slices.DeleteFunc(m.list(), func(j *job) bool {
+		p, err := m.o.Replicas.ByID(j.move.ID.TopicID, j.move.ID.Partition)
+		if err != nil {
+			return true
+		}
+		log := p.MovableLog()
+		return log == nil || !pressed[log.Directory()]
+	})
+}
+
+// due returns the moves of the next round. It starts an urgent move even if others are unfinished.
+func (m *Mover) due() []*job {
+	if len(m.list()) == 0 {
+		return nil
+	}
+	if len(m.urgent()) == 0 {
+		m.plan(false)
+	}
+	if urgent := m.urgent(); len(urgent) > 0 {
+		return urgent
+	}
+	return m.list()
+}
+
+// mustYield reports whether a move that is copying delays an urgent one. It checks once per interval.
+func (m *Mover) mustYield(j *job) bool {
+	if time.Since(m.checkedAt) < interval {
+		return false
+	}
+	m.checkedAt = time.Now()
+	if urgent := m.urgent(); len(urgent) > 0 {
+		return !slices.Contains(urgent, j)
+	}
+	p, _ := m.choose(false)
+	return p != nil
+}
 
 // needsLogs reports whether a log may have to leave a disk. It saves listing the logs of balanced disks.
 func needsLogs(disks []disk, from int, balance bool) bool {
@@ -91,7 +135,7 @@ func (m *Mover) movable(dir *storage.Directory, drained bool) (partitions []*rep
 			partitions = append(partitions, p)
 		}
 	}
-	failed := func(p *replica.Partition) bool { return !m.canceled[p.LocalLog().ID().MoveID()].IsZero() }
+	failed := func(p *replica.Partition) bool { return m.canceled.has(p.LocalLog().ID().MoveID()) }
 	if others := slices.DeleteFunc(slices.Clone(partitions), failed); len(others) > 0 {
 		partitions = others
 	}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -35,12 +36,13 @@ const (
 	cancelWait = 2 * time.Second
 	// failurePause is how long automatic moves wait after one has failed.
 	failurePause = time.Minute
-	// skipFailed is how long they prefer other logs, so that an unreadable one does not keep them on a dying disk.
-	skipFailed = time.Hour
 )
 
 // ErrBusy means that an earlier move of the replica has not stopped yet.
 var ErrBusy = errors.New("an earlier move of the replica is still finishing")
+
+// errYielded ends a pass in favor of an urgent move.
+var errYielded = errors.New("another move is more urgent")
 
 // Options configure a Mover. All fields are required.
 type Options struct {
@@ -63,14 +65,18 @@ type Mover struct {
 
 	// changing is held while a move starts or ends, which waits for a disk. It is locked by sending.
 	changing chan struct{}
+	// requested has the destination of the last request for each replica, because a directory that was offline may return
+	// with an earlier move. changing guards it.
+	requested map[storage.MoveID][16]byte
 
 	mu   sync.Mutex
 	jobs []*job // in the order in which they run
 
-	canceled map[storage.MoveID]time.Time // when the move of each log last failed; only Run uses it
-	failedAt time.Time                    // when a move was last canceled after a failure; only Run uses it
-	failure  atomic.Pointer[string]       // why, until a move succeeds
-	stuck    atomic.Pointer[string]       // a drained directory whose replicas fit nowhere
+	canceled  cancellations
+	failedAt  time.Time              // when a move was last canceled after a failure; only Run uses it
+	checkedAt time.Time              // when mustYield last checked; only Run uses it
+	yielded   bool                   // a pass of this round has ended with errYielded; only Run uses it
+	stuck     atomic.Pointer[string] // a drained directory whose replicas fit nowhere
 }
 
 // job is one move.
@@ -86,7 +92,7 @@ type job struct {
 
 // New returns a mover.
 func New(o Options) *Mover {
-	return &Mover{o: o, canceled: map[storage.MoveID]time.Time{}, wake: make(chan struct{}, 1), changing: make(chan struct{}, 1)}
+	return &Mover{o: o, requested: map[storage.MoveID][16]byte{}, wake: make(chan struct{}, 1), changing: make(chan struct{}, 1)}
 }
 
 func (m *Mover) list() []*job {
@@ -150,7 +156,9 @@ func (m *Mover) end(j *job) {
 func (m *Mover) Request(p *replica.Partition, to *storage.Directory) error {
 	m.changing <- struct{}{}
 	defer func() { <-m.changing }()
-	if j := m.find(p.LocalLog().ID().MoveID()); j != nil {
+	id := p.LocalLog().ID().MoveID()
+	m.requested[id] = to.ID()
+	if j := m.find(id); j != nil {
 		if j.move.Destination() == to && j.ctx.Err() == nil {
 			return nil
 		}
@@ -176,10 +184,11 @@ func (m *Mover) Resume(dir *storage.Directory) {
 	defer func() { <-m.changing }()
 	moves, err := dir.Moves()
 	for _, move := range moves {
+		to, requested := m.requested[move.ID]
 		switch j := m.find(move.ID); {
-		case j == nil:
+		case j == nil && (!requested || to == dir.ID()):
 			m.add(move)
-		case j.move.Destination() != dir: // a later request has replaced it
+		case j == nil || j.move.Destination() != dir: // a later request has replaced it
 			err = errors.Join(err, move.End())
 		}
 	}
@@ -214,8 +223,9 @@ func (m *Mover) Run(ctx context.Context) error {
 	}
 	for {
 		busy, copying := false, false
-		for _, j := range m.list() {
-			if ctx.Err() == nil {
+		m.yielded = false
+		for _, j := range m.due() {
+			if ctx.Err() == nil && !m.yielded {
 				ran, again := m.step(ctx, j)
 				copying, busy = copying || ran, busy || again
 			}
@@ -224,7 +234,7 @@ func (m *Mover) Run(ctx context.Context) error {
 			continue
 		}
 		if !copying && dirs.Several() {
-			m.plan(dirs)
+			m.plan(m.o.Balance())
 		}
 		select {
 		case <-ctx.Done():
@@ -239,8 +249,13 @@ func (m *Mover) Run(ctx context.Context) error {
 // failed or is being drained.
 func (m *Mover) obsolete(j *job) bool {
 	to := j.move.Destination()
-	_, err := m.o.Replicas.ByID(j.move.ID.TopicID, j.move.ID.Partition)
-	return err != nil || j.ctx.Err() != nil || to.Err() != nil || m.o.Drained(to.Path())
+	return m.gone(j.move.ID) || j.ctx.Err() != nil || to.Err() != nil || m.o.Drained(to.Path())
+}
+
+// gone reports whether the node no longer has a replica.
+func (m *Mover) gone(id storage.MoveID) bool {
+	_, err := m.o.Replicas.ByID(id.TopicID, id.Partition)
+	return err != nil
 }
 
 // prune ends obsolete moves until ctx ends. Run cannot do that alone, because one pass may take hours.
@@ -251,6 +266,10 @@ func (m *Mover) prune(ctx context.Context) {
 				m.end(j)
 			}
 		}
+		m.canceled.forget(m.gone)
+		m.changing <- struct{}{}
+		maps.DeleteFunc(m.requested, func(id storage.MoveID, _ [16]byte) bool { return m.gone(id) })
+		<-m.changing
 	}
 }
 
@@ -275,6 +294,9 @@ func (m *Mover) step(ctx context.Context, j *job) (ran, again bool) {
 	switch {
 	case ctx.Err() != nil, j.ctx.Err() != nil, errors.Is(err, replica.ErrNotMovable):
 		return true, false
+	case errors.Is(err, errYielded):
+		m.yielded = true
+		return true, true
 	case err != nil:
 		m.failed(j, log, err)
 		return true, false
@@ -299,6 +321,9 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 			return err
 		}
 		j.copied.Add(int64(bytes))
+		if m.mustYield(j) {
+			return errYielded
+		}
 		return m.pacer.Admit(copying, int64(bytes), m.rate)
 	})
 	if err != nil || copied > caughtUp {
@@ -321,7 +346,7 @@ func (m *Mover) rate() int64 { return cmp.Or(m.o.Rate(), math.MaxInt64) }
 func (m *Mover) finished(j *job, p *replica.Partition, from *storage.Log) {
 	if to := j.move.Destination(); p.LocalLog().Directory() == to {
 		m.o.Logger.Info("moved log to another data directory", "log", from.String(), "from", from.Directory().Path(), "to", to.Path())
-		m.failure.Store(nil)
+		m.canceled.forget(func(id storage.MoveID) bool { return id == j.move.ID })
 		m.end(j)
 	}
 }
@@ -335,15 +360,14 @@ func (m *Mover) failed(j *job, log *storage.Log, err error) {
 	}
 	to := j.move.Destination().Path()
 	m.o.Logger.Error("cannot move log; it stays in its directory", "log", log.String(), "to", to, "error", err)
-	m.failure.Store(new(fmt.Sprintf("node %d canceled the move of %s to %s: %v", m.o.NodeID, log, to, err)))
+	m.canceled.add(j.move.ID, fmt.Sprintf("node %d canceled the move of %s to %s: %v", m.o.NodeID, log, to, err))
 	m.failedAt = time.Now()
-	m.canceled[j.move.ID] = m.failedAt
 	m.end(j)
 }
 
 // Problems implements problem.Source.
 func (m *Mover) Problems() (problems []problem.Problem) {
-	for _, text := range []*string{m.failure.Load(), m.stuck.Load()} {
+	for _, text := range []*string{m.canceled.summary(), m.stuck.Load()} {
 		if text != nil {
 			problems = append(problems, problem.Problem{Kind: problem.Reassignments, Warning: true, Message: *text})
 		}

@@ -26,7 +26,7 @@ func TestMain(m *testing.M) { testcluster.Main(m) }
 const orders = "orders"
 
 // The data directories of each node.
-var disk0, disk1, disk2 = testcluster.DrivePath(0), testcluster.DrivePath(1), testcluster.DrivePath(2)
+var disk0, disk1, disk2, disk3 = testcluster.DrivePath(0), testcluster.DrivePath(1), testcluster.DrivePath(2), testcluster.DrivePath(3)
 
 // cluster has the topic orders, with a replica of each partition on every node.
 type cluster struct {

@@ -273,3 +273,92 @@ func TestObsoleteMovesEndDuringALongOne(t *testing.T) {
 		c.awaitMoved(n, disk1)
 	})
 }
+
+// longMove starts to move partition 0, with 8 MB, from disk3 to disk1 at 500 kB/s. Partitions 1 and 2 are small, and on disk2.
+func longMove(t *testing.T) (*cluster, *testcluster.Node) {
+	c := start(t, testcluster.Options{Drives: 3, Properties: map[string]string{moveRate: "500000"}, ClientOptions: uncompressed}, 3, "segment.bytes=1048576")
+	n := c.Nodes[0]
+	c.Must(c.move(n, disk3, 0))
+	c.Must(c.move(n, disk2, 1, 2))
+	c.awaitMoved(n, disk3, 0)
+	c.awaitMoved(n, disk2, 1, 2)
+	c.write(1, 1000)
+	for range 16 {
+		c.Must(c.writeNext(c.Kafka, 0, 500_000))
+	}
+	c.Must(c.move(n, disk1, 0))
+	c.Await("the move copies", func() bool { return c.describe(n)[disk1].Topics[orders][0].Size > 0 })
+	return c, n
+}
+
+func TestUrgentMovesInterruptALongOne(t *testing.T) {
+	for name, press := range map[string]func(*cluster, *testcluster.Node){
+		"drain":  func(c *cluster, n *testcluster.Node) { c.setConfig(n, "drained.log.dirs", disk2) },
+		"relief": func(_ *cluster, n *testcluster.Node) { n.Drive(disk2).Faults().SetUsage(1<<30, 100<<20) },
+		"queued": func(c *cluster, n *testcluster.Node) {
+			c.Must(c.move(n, disk3, 1, 2))
+			c.setConfig(n, "drained.log.dirs", disk2)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c, n := longMove(t)
+				n.Drive(disk3).Faults().SetUsage(1<<30, 1<<29)
+				press(c, n)
+				c.awaitMoved(n, disk2)
+				if moving := c.in(n, disk1, true); !slices.Contains(moving, 0) {
+					t.Errorf("the long move has ended first")
+				}
+				c.Await("the long move has finished", func() bool { return slices.Contains(c.in(n, disk1, false), 0) })
+				c.verify()
+			})
+		})
+	}
+}
+
+func TestAReturningDiskDoesNotResumeAReplacedMove(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := longMove(t)
+		drive := n.Drive(disk1)
+		drive.Unmount()
+		c.awaitOffline(n, disk1, true)
+		c.Must(c.move(n, disk3, 0))
+		drive.Mount(disk1)
+		c.awaitOffline(n, disk1, false)
+		c.awaitMoved(n, disk1)
+	})
+}
+
+func TestACanceledMoveIsReportedUntilItsLogMoves(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := longMove(t)
+		n.Drive(disk1).Faults().SetUsage(100<<20, 11<<19)
+		c.Await("the move is canceled", func() bool { return c.problems(n, problem.Reassignments) != "" })
+		c.Must(c.move(n, disk3, 1))
+		c.awaitMoved(n, disk3, 0, 1)
+		if text := c.problems(n, problem.Reassignments); !strings.Contains(text, "orders-0") {
+			t.Errorf("after the move of another log, the problems are %q", text)
+		}
+		c.Must(c.move(n, disk2, 0))
+		c.awaitMoved(n, disk2, 0, 2)
+		if text := c.problems(n, problem.Reassignments); text != "" {
+			t.Errorf("after the log has moved, the problems are %q", text)
+		}
+	})
+}
+
+func TestANearlyFullDiskDoesNotOverrideADrain(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 1)
+		n := c.Nodes[0]
+		c.setConfig(n, "drained.log.dirs", disk0+","+disk2)
+		c.awaitMoved(n, disk1, 0)
+		n.Drive(disk1).Faults().SetUsage(100<<20, 4<<20)
+		c.Await("the disk lacks space", n.Node().Replicas().Directories().Log(orders, 0).Directory().LacksSpace)
+		c.CreateTopic("later", 1, 1)
+		c.Await("the log is created", func() bool { return n.Node().Replicas().Directories().Log("later", 0) != nil })
+		if path := n.Node().Replicas().Directories().Log("later", 0).Directory().Path(); path != disk1 {
+			t.Errorf("the drained directory %s has a new replica", path)
+		}
+	})
+}
