@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -82,6 +83,20 @@ func (d *disk) olderMetadata(override string) error {
 	return fmt.Errorf("%w: %s was in use later than %s; mount the current disk, restore all directories from one backup, or replace "+
 		"the metadata disk. To use this copy and lose its later records and, on a single node, later topics and moved partitions, delete %s",
 		errOlderMetadata, d.path, d.m.primary.path, datadir.ExtentPath(override, d.id))
+}
+
+// checkWhole rejects a directory that had records, but lacks its recovery points, such as an unfinished copy of its files. That
+// copy has the current sequence number, so only the recovery points reveal missing segments and deleted records.
+func (d *disk) checkWhole(recorded datadir.Extent) error {
+	if len(recorded.Ends) == 0 {
+		return nil
+	}
+	points := storage.RecoveryPointPath(d.path)
+	if found, err := vfs.Exists(d.fs, points); found || err != nil {
+		return err
+	}
+	return fmt.Errorf("%s is missing, so the directory may be an unfinished copy; finish the copy while the node is stopped. If that file "+
+		"is lost, create it empty; the logs may then lack records or contain deleted ones", points)
 }
 
 // checkExtent marks the recovered logs that lack records as incomplete, and gives the disk a new sequence number.

@@ -244,7 +244,7 @@ func (s *slot) open(ctx context.Context, format bool) error {
 func (s *slot) claim(d *disk, format bool) error {
 	m := s.m
 	meta, err := d.loadMeta()
-	corrupt := errors.Is(err, datadir.ErrChecksum) && s.checkNotKafka(d) == nil
+	corrupt := (errors.Is(err, datadir.ErrChecksum) || errors.Is(err, datadir.ErrLostMeta)) && s.checkNotKafka(d) == nil
 	if corrupt {
 		meta, err = s.recognize(d, err)
 	}
@@ -267,7 +267,9 @@ func (s *slot) claim(d *disk, format bool) error {
 	if err := m.checkReturn(d.id); err != nil {
 		return err
 	}
-	d.guard.Require(datadir.MetaPath(s.path))
+	if !corrupt {
+		d.guard.Require(datadir.MetaPath(s.path))
+	}
 	if d.lock, err = datadir.Lock(d.fs, s.path); err != nil {
 		return err
 	}
@@ -278,20 +280,27 @@ func (s *slot) claim(d *disk, format bool) error {
 		if err := s.writeMeta(d); err != nil {
 			return err
 		}
-		m.o.Logger.Warn("rewrote corrupt meta.properties of data directory; check its disk", "data_dir", s.path)
+		d.guard.Require(datadir.MetaPath(s.path))
+		m.o.Logger.Warn("rewrote corrupt or missing meta.properties of data directory; check its disk", "data_dir", s.path)
 	}
 	return m.members.found(d.id, s.path, s.mountPoint(d))
 }
 
-// recognize returns the identity of a directory whose meta.properties is corrupt, or else cause. A secondary directory has
-// only its own extent, which is named by its ID. A copy of the metadata directory has extents too, and the list of members.
+// recognize returns the identity of a directory whose meta.properties is corrupt or missing, or else cause. A secondary
+// directory has only its own extent, which is named by its ID. So has a copy of it, which is at another path. A copy of the
+// metadata directory has extents too, and the list of members.
 func (s *slot) recognize(d *disk, cause error) (*datadir.Meta, error) {
 	m := s.m
 	if lists, err := vfs.Exists(d.fs, filepath.Join(s.path, datadir.MembersName)); lists || err != nil {
 		return nil, cause
 	}
-	for _, member := range m.members.all() {
-		if own, err := datadir.LoadExtent(d.fs, s.path, member.ID); err == nil && own.Sequence > 0 {
+	for _, member := range m.members.missingAt(s.path) {
+		own, err := datadir.LoadExtent(d.fs, s.path, member.ID)
+		switch {
+		case err != nil || own.Sequence == 0:
+		case errors.Is(cause, datadir.ErrLostMeta) && m.epoch.Load() > 0: // an operator may be emptying or filling the directory
+			return nil, fmt.Errorf("%s is missing; if the other files are complete, restart the node, which rewrites it", datadir.MetaPath(s.path))
+		default:
 			return &datadir.Meta{NodeID: m.node, DirectoryID: member.ID, Owner: m.primary.id}, nil
 		}
 	}
@@ -383,6 +392,9 @@ func (s *slot) recover(ctx context.Context, d *disk) error {
 	m, epoch := s.m, s.m.epoch.Load()
 	recorded, own, err := d.loadExtents()
 	if err != nil {
+		return err
+	}
+	if err := d.checkWhole(recorded); err != nil {
 		return err
 	}
 	d.reserve = datadir.OpenReserve(d.fs, s.path, m.o.Storage.Logger)

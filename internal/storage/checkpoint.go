@@ -17,6 +17,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // checkpointName is the file with the recovery points of all logs; docs/development/formats/recovery-point.md.
 const checkpointName = "recovery-point"
 
+// RecoveryPointPath returns the file with the recovery points. A directory has it before it has any log.
+func RecoveryPointPath(dir string) string { return filepath.Join(dir, checkpointName) }
+
 const (
 	checkpointTitle = "chronik recovery-point 1\n"
 	checkpointHead  = "# topic partition topic-id start recovery-point segment position index-entries time-entries producers max-timestamp max-timestamp-offset state\n"

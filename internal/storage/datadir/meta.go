@@ -32,6 +32,8 @@ var (
 	ErrIdentity = errors.New("storage: wrong data directory")
 	// ErrChecksum accompanies ErrIdentity if meta.properties is corrupt, or is Apache Kafka's.
 	ErrChecksum = errors.New("checksum mismatch: the file was edited or is corrupt")
+	// ErrLostMeta accompanies ErrIdentity if a directory has data, but no meta.properties.
+	ErrLostMeta = errors.New("no " + metaName)
 )
 
 // InitialVoter is a node that bootstrapped the cluster, with the data directory that it had then.
@@ -201,9 +203,9 @@ func noMeta(fsys vfs.FS, dir string) error {
 		return info.Name == cleanName
 	})
 	if i >= 0 {
-		return fmt.Errorf("%w: %s has data (%s) but no %s, so its node and cluster are unknown; restore that file, or use another data "+
+		return fmt.Errorf("%w: %s has data (%s) but %w, so its node and cluster are unknown; restore that file, or use another data "+
 			"directory (--data-dir)",
-			ErrIdentity, dir, infos[i].Name, metaName)
+			ErrIdentity, dir, infos[i].Name, ErrLostMeta)
 	}
 	return fmt.Errorf("%w in %s", ErrNoMeta, dir)
 }

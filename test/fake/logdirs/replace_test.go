@@ -2,9 +2,14 @@ package logdirs
 
 import (
 	"reflect"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
@@ -46,4 +51,62 @@ func TestADirectoryWithACorruptIdentityReturns(t *testing.T) {
 			t.Errorf("the identity is %+v (%v), want %+v", got, err, want)
 		}
 	})
+}
+
+func TestADirectoryWithoutItsIdentityReturnsAtARestart(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		c.Must(n.Drive(disk1).Files().Remove(datadir.MetaPath("/")))
+		c.Await("a restart is advised", func() bool { return strings.Contains(c.problems(n, problem.Logs), "restart the node") })
+		c.Must(n.Stop())
+		c.StartAll()
+		c.Reconnect()
+		c.awaitOffline(n, disk1, false)
+		c.verify()
+	})
+}
+
+func TestAnEditedCloneDoesNotTakeTheIdentityOfItsOriginal(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		c.Must(n.Stop())
+		clone := n.Drive(disk1).Snapshot()
+		clone.Mount(disk2)
+		c.Must(vfs.ReplaceFileDurable(clone.Files(), datadir.MetaPath("/"), []byte("edited")))
+		n.Drive(disk1).Faults().Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "meta.properties", Delay: time.Second}) // the clone opens first
+		c.StartAll()
+		c.Reconnect()
+		if dirs := c.describe(n); dirs[disk1].Err != nil || dirs[disk2].Err == nil {
+			t.Errorf("the original has the error %v, and the clone %v", dirs[disk1].Err, dirs[disk2].Err)
+		}
+		c.verify()
+	})
+}
+
+func TestAnUnfinishedCopyOfADirectoryStaysOffline(t *testing.T) {
+	for name, finish := range map[string]bool{"finished": true, "accepted": false} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c, n := onDisk1(t)
+				c.Must(n.Stop())
+				whole := n.Drive(disk1)
+				part, points := whole.Snapshot(), storage.RecoveryPointPath("/")
+				c.Must(part.Files().Remove(points))
+				part.Mount(disk1)
+				c.StartAll()
+				c.Reconnect()
+				if text := c.problems(n, problem.Logs); !strings.Contains(text, "unfinished copy") {
+					t.Fatalf("the problems lack the cause: %s", text)
+				}
+				if finish {
+					whole.Mount(disk1)
+				} else {
+					c.Must(vfs.ReplaceFileDurable(part.Files(), points, nil))
+				}
+				c.awaitOffline(n, disk1, false)
+				c.awaitHealthy()
+				c.verify()
+			})
+		})
+	}
 }
