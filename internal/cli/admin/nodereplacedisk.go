@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/groups"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -163,6 +164,21 @@ func (r replacedDisk) adviseResets(t *command.Table) {
 	}
 }
 
+// adviseCoordinators explains how the loss of a coordinator's log affects the topics on other disks.
+func (r replacedDisk) adviseCoordinators(t *command.Table) {
+	emptied := func(topic string) bool {
+		return slices.ContainsFunc(r.Emptied, func(partition string) bool { return strings.HasPrefix(partition, topic+":") })
+	}
+	if emptied(metadata.TransactionStateTopic) {
+		t.Line("open transactions lose their coordinator, and then block read_committed consumers of any topic; after the replacement, " +
+			"run 'chronik-server txn find-hanging --min-age 0', and abort them")
+	}
+	if emptied(metadata.OffsetsTopic) || emptied(metadata.ShareGroupStateTopic) {
+		t.Line("groups of any topic lose their positions, and can then skip or repeat records; stop their consumers, and reset " +
+			"their offsets after the replacement")
+	}
+}
+
 func (r replacedDisk) unverifiedRisk() string {
 	return "former replicas on the old disk may have records that the object store has lost; keep that disk if it still works: " +
 		strings.Join(r.Unverified, " ")
@@ -184,6 +200,7 @@ func (r replacedDisk) table(t *command.Table) {
 		t.Line("a tiered partition keeps its uploaded records; to recover records from a backup, run 'chronik-server backup restore' " +
 			"with --as, and with a --point from before the replacement")
 		r.adviseResets(t)
+		r.adviseCoordinators(t)
 	}
 	if len(r.LastCopies) > 0 {
 		t.Line("no other node has all records of these partitions, so they stay offline: %s", strings.Join(r.LastCopies, " "))

@@ -1,0 +1,26 @@
+package admin
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+)
+
+func TestReplaceDiskExplainsTheLossOfCoordinatorLogs(t *testing.T) {
+	for partition, want := range map[string]struct{ transactions, groups bool }{
+		"orders:0":              {},
+		"__transaction_state:3": {transactions: true},
+		"__consumer_offsets:3":  {groups: true},
+		"__share_group_state:3": {groups: true},
+	} {
+		var out strings.Builder
+		r := replacedDisk{Replicas: 1, Emptied: []string{partition}}
+		if err := (command.Result{Table: r.table}).Print(&out, "table"); err != nil {
+			t.Fatal(err)
+		}
+		if text := out.String(); strings.Contains(text, "txn find-hanging") != want.transactions || strings.Contains(text, "lose their positions") != want.groups {
+			t.Errorf("%s: %s", partition, text)
+		}
+	}
+}
