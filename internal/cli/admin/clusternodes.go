@@ -159,7 +159,8 @@ func (c *connection) clusterDisk() *cobra.Command {
 		Use:   "disk",
 		Short: "Print the disk usage and free space of each node",
 		Long: "Prints every data directory of every node, the size of its logs, and the free space on its volume. A directory in the\n" +
-			"state 'full' rejects writes until you delete records or topics. The replicas in an 'offline' one are unavailable.\n\n" +
+			"state 'full' rejects writes until you delete records or topics. The replicas in an 'offline' one are unavailable.\n" +
+			"One in the state 'low' is nearly full, and may reject writes too.\n\n" +
 			"The exit code is 1 if a directory is unusable or a node does not respond.",
 		Example: "  chronik-server cluster disk\n  chronik-server cluster disk --partitions --topic orders",
 		Args:    command.NoArgs,
@@ -269,6 +270,12 @@ func partitionTable(t *command.Table, dirs []logDir, paths bool) {
 	}
 }
 
+// low reports whether the node may reject writes to the directory. It does below 5% or 5 GiB of free space, and on a disk
+// that has filled up, whose released reserve then counts as free.
+func (d logDir) low() bool {
+	return d.Total > 0 && d.Usable >= 0 && d.Usable < max(min(d.Total/20, 5<<30), 2*int64(datadir.ReserveSize(uint64(d.Total))))
+}
+
 func diskResult(dirs []logDir, partitions bool) command.Result {
 	r := command.Result{Value: dirs, Table: func(t *command.Table) {
 		volume := func(n int64) string {
@@ -291,6 +298,8 @@ func diskResult(dirs []logDir, partitions bool) command.Result {
 				state = d.Error
 			case d.Total > 0 && d.Usable >= 0 && uint64(d.Usable) < datadir.ReserveSize(uint64(d.Total)):
 				state = "full"
+			case d.low():
+				state = "low"
 			case d.Cordoned && several[d.Node] > 1:
 				state = "cordoned"
 			}
