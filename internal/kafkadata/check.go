@@ -66,7 +66,7 @@ func Check(ctx context.Context, fsys vfs.FS, o Options) (*Plan, error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	p := &Plan{fs: fsys, options: o, Origin: Origin{BrokerEpoch: -1, Defaults: o.Defaults}}
 	checkLogs := func() error { return p.checkLogs(ctx) }
-	for _, step := range []func() error{p.checkState, p.checkIdentity, p.list, p.checkMetadata, p.checkRegistration, checkLogs, p.checkSpace} {
+	for _, step := range []func() error{p.checkState, p.checkIdentity, p.list, p.checkMetadata, p.checkRegistration, checkLogs, p.checkEpochs, p.checkSpace} {
 		if err := p.blockIfDenied(step()); err != nil {
 			return nil, fmt.Errorf("check %s: %w", o.Data, err)
 		}

@@ -155,8 +155,10 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, f *Findings
 	case errors.Is(err, errOldFormat):
 		f.block(name, err.Error(), "let Kafka's retention or compaction remove those records, or copy the topic with MirrorMaker and delete it; "+
 			"in __consumer_offsets, commit or delete the old offsets first")
-	case (segment.IsCorrupt(err) || errors.Is(err, errTransactionIndex)) && l.replaced(listed):
+	case (segment.IsCorrupt(err) || errors.Is(err, errTransactionIndex) || errors.Is(err, errEpochOrder)) && l.replaced(listed):
 		return nil, fmt.Errorf("%s: Kafka replaced a segment during the check; repeat the check: %w", name, fs.ErrNotExist)
+	case errors.Is(err, errEpochOrder):
+		f.block(name, err.Error(), foreignEpochsRemedy)
 	case errors.Is(err, errTransactionIndex), errors.Is(err, errForgottenTransaction):
 		f.block(name, err.Error(), "stop Kafka, and delete the log's .index files; Kafka and the import then rebuild its transactions from the records")
 	case segment.IsCorrupt(err):

@@ -56,7 +56,7 @@ func newFixture(t *testing.T) *fixture { return newFixtureOn(t, vfstest.NewMem()
 
 func newFixtureOn(t *testing.T, fsys vfs.FS, dirs Dirs) *fixture {
 	f := &fixture{T: t, fs: fsys, dirs: dirs, producers: producers.New()}
-	f.metadataSegment(0, kraft.Topic{Name: "orders", TopicID: ordersID}, kraft.Partition{TopicID: ordersID, Replicas: []int32{1, 2}})
+	f.metadataSegment(0, kraft.Topic{Name: "orders", TopicID: ordersID}, kraft.Partition{TopicID: ordersID, Replicas: []int32{1, 2}, LeaderEpoch: 4})
 	for _, dir := range dirs.All() {
 		f.write(filepath.Join(dir, metaName), kafkaMeta)
 	}

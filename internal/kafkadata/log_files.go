@@ -46,6 +46,7 @@ type logPlan struct {
 	fillers    []filler
 	snapshots  []int64 // the offsets of the producer snapshots to keep, ascending
 	replayFrom int64   // the offset of the last of them, or 0
+	lastBatch  int64   // the base offset of the last batch
 }
 
 // segmentPlan is one of Kafka's segments.

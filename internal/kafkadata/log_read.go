@@ -162,7 +162,7 @@ func (r *logReader) sample(s *segmentPlan, f io.ReaderAt) bool {
 	r.fill(s.base, first)
 	r.noteEpoch(first, start)
 	r.adoptEpochs(end, last)
-	s.end, r.End = end, end
+	s.end, r.End, r.lastBatch = end, end, b.Header.BaseOffset()
 	return true
 }
 
@@ -208,7 +208,7 @@ func (r *logReader) scan(s *segmentPlan, f io.ReaderAt) error {
 		case err != nil:
 			return fmt.Errorf("position %d: %w", pos, err)
 		case b.Header.LeaderEpoch() < r.lastEpoch():
-			return fmt.Errorf("position %d: %w: leader epoch %d after %d", pos, record.ErrCorrupt, b.Header.LeaderEpoch(), r.lastEpoch())
+			return fmt.Errorf("position %d: %w: epoch %d follows %d", pos, errEpochOrder, b.Header.LeaderEpoch(), r.lastEpoch())
 		}
 		h := b.Header
 		r.compacted = r.compacted || h.BaseOffset() > s.end || h.Count() <= h.LastOffsetDelta()
@@ -217,7 +217,7 @@ func (r *logReader) scan(s *segmentPlan, f io.ReaderAt) error {
 		r.transactional = r.transactional || h.IsTransactional()
 		r.fill(s.base, h.LeaderEpoch())
 		r.noteEpoch(h.LeaderEpoch(), h.BaseOffset())
-		s.end, r.End = b.NextOffset(), b.NextOffset()
+		s.end, r.End, r.lastBatch = b.NextOffset(), b.NextOffset(), h.BaseOffset()
 	}
 	return nil
 }

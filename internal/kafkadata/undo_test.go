@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -167,6 +168,7 @@ func TestRepairsDoNotWriteTheOriginals(t *testing.T) {
 
 func TestEpochRepairDoesNotWriteTheOriginal(t *testing.T) {
 	f := newFixture(t)
+	f.metadataSegment(2, kraft.Partition{TopicID: ordersID, Replicas: []int32{1}, LeaderEpoch: 1})
 	f.segment(0, batch(0), batch(2, inEpoch(65)))
 	before := f.tree()
 	f.mustImport()
