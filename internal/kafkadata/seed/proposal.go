@@ -70,7 +70,7 @@ func Check(ctx context.Context, fsys vfs.FS, cfg *config.Config, depth kafkadata
 		return nil, nil, err
 	}
 	plan.CheckRetention(translate.InheritedRetention(cfg, proposal.Image), cfg.LogRetentionCheck)
-	plan.CheckOffsetRetention(cfg.OffsetsRetention, cfg.OffsetsRetentionCheck)
+	plan.CheckGroups(cfg.OffsetsRetention, cfg.OffsetsRetentionCheck)
 	plan.Findings = slices.Concat(plan.Findings, proposal.Findings, translate.Settings(cfg, proposal.Image))
 	return plan, proposal.Image, nil
 }
