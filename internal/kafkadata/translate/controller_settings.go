@@ -1,11 +1,22 @@
 package translate
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/metadata"
 )
+
+// controllerReplicas blocks the import of a dedicated controller that has replicas, because it could not register. Kafka keeps
+// assigning replicas to a node that has lost the broker role, until the operator unregisters it.
+func (r *report) controllerReplicas(cfg *config.Config, image *metadata.Image) {
+	if n := image.BrokerPartitionCount(cfg.NodeID, metadata.RoleReplica); n > 0 && !cfg.HasRole(config.RoleBroker) {
+		r.block("process.roles", fmt.Sprintf("this node is only a controller, but Kafka's metadata assigns it replicas of %d partitions", n),
+			fmt.Sprintf("reassign them in Kafka, and run kafka-cluster unregister --id %d; or give the node its broker role again", cfg.NodeID))
+	}
+}
 
 // controllerSettings reports the settings that Kafka reads on the controller, but Chronik on the broker that receives a
 // request. A node does not know the configuration of the others, so the operator has to compare them.

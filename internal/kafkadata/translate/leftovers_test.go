@@ -76,3 +76,16 @@ func TestAnACLThatKafkaNeverMatchesIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovedBrokersAreReported(t *testing.T) {
+	log := replayed(t, kraft.RegisterBroker{BrokerID: 1}, kraft.RegisterBroker{BrokerID: 2, Fenced: true},
+		kraft.RegisterBroker{BrokerID: 4}, kraft.RegisterBroker{BrokerID: 5, Fenced: true}, kraft.RegisterBroker{BrokerID: 6, Fenced: true})
+	_, findings := Metadata(log, []int32{6})
+	for text, want := range map[string]bool{
+		"broker 1": false, "broker 2": false, "broker 3: it is not registered": true, "broker 4": false, "unregister --id 5": true, "broker 6": false,
+	} {
+		if has(findings, kafkadata.Changed, text) != want {
+			t.Errorf("%s: findings %v", text, findings)
+		}
+	}
+}

@@ -148,8 +148,22 @@ func (t *translator) brokers() {
 			b.Listeners = append(b.Listeners, metadata.Listener{Name: l.Name, Host: l.Host, Port: int32(l.Port), SecurityProtocol: l.SecurityProtocol})
 		}
 		t.emit(subject, metadata.BrokerRecord(b))
+		t.reportRemoved(subject, id)
 	}
 	t.keep("brokers", len(t.replicas))
+}
+
+// reportRemoved names a broker that the operator has probably removed. It counts for the default replication factor, which
+// Kafka does not derive from the number of brokers. A clean shutdown fences a broker too, so it cannot be dropped.
+func (t *translator) reportRemoved(subject string, id int32) {
+	const effect = "the cluster waits for it, and assigns it replicas of new topics; if it no longer exists, "
+	switch from, registered := t.from.Brokers[id]; {
+	case slices.Contains(t.voters, id): // it arrives as a controller
+	case !registered:
+		t.add(kafkadata.Changed, subject, "it is not registered, but still has replicas, so "+effect+"reassign its replicas in Kafka first")
+	case from.Fenced && t.replicas[id] == 0:
+		t.add(kafkadata.Changed, subject, "it is down and has no replicas, but "+effect+"remove it first with kafka-cluster unregister --id %d", id)
+	}
 }
 
 // producerIDs continues above Kafka's blocks. A log would take the batches of a reused id for duplicates.

@@ -30,6 +30,7 @@ func Settings(cfg *config.Config, image *metadata.Image) kafkadata.Findings {
 		r.block("dynamic broker configuration", err.Error(), "correct it in Kafka with kafka-configs --alter")
 	}
 	r.changedDefaults(effective, image)
+	r.controllerReplicas(cfg, image)
 	r.controllerSettings(effective)
 	r.dormantSettings(effective, image)
 	if n := image.ACLs().Len(); n > 0 && cfg.Rights() == nil && cfg.HasRole(config.RoleBroker) {

@@ -6,6 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
 func TestDedicatedControllersForbidTopicDeletion(t *testing.T) {
@@ -23,5 +26,15 @@ func TestDedicatedControllersForbidTopicDeletion(t *testing.T) {
 			}
 		}
 		r.expect(want)
+	})
+}
+
+func TestADedicatedControllerWithReplicasChangesNoFile(t *testing.T) {
+	run(t, dedicated, func(r *rig) {
+		r.writeMetadata(1, append(r.log, topic("orders", inSync(r.a, 1))...), r.Nodes...)
+		r.expectExit(1, "assigns it replicas of 1 partitions")
+		if !datadir.IsKafka(r.Node(1).Files(), testcluster.DataDir) {
+			r.T.Error("the directory was converted")
+		}
 	})
 }
