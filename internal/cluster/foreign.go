@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 )
 
@@ -60,6 +61,10 @@ func (s *foreignPeers) checkMajority(own string, peers []Peer) error {
 		return nil
 	}
 	slices.Sort(foreign)
-	return fatalf(ReasonNotMember, "this data directory belongs to cluster %s, but node %s in --peers belongs to cluster %s; "+
-		"use this node's --data-dir for that cluster, or correct --peers", own, idList(foreign), s.clusters[foreign[0]])
+	other, remedy := s.clusters[foreign[0]], "use this node's --data-dir for that cluster, or correct --peers"
+	if preset, _, found := strings.Cut(own, "#"); found && strings.HasPrefix(other, preset+"#") {
+		remedy += "; if the voters have imported Kafka's files again after an undo, " + undoAdvice
+	}
+	return fatalf(ReasonNotMember, "this data directory belongs to cluster %s, but node %s in --peers belongs to cluster %s; %s",
+		own, idList(foreign), other, remedy)
 }

@@ -50,6 +50,7 @@ func (c *Cluster) join(ctx context.Context, found ...string) error {
 	began, progress := time.Now(), time.NewTicker(logEvery)
 	defer progress.Stop()
 	var takenSince time.Time
+	var advice []any
 	err := errors.New("no member has responded yet")
 	for {
 		select {
@@ -63,8 +64,12 @@ func (c *Cluster) join(ctx context.Context, found ...string) error {
 				return err
 			}
 			c.log.Debug("cannot join cluster yet", "error", err)
+			if c.opts.importedAgain(m.hello) { // without this voter, there may be no controller to reject it
+				advice = []any{"advice", "this voter has imported Kafka's files again, as after an undo; if too few other voters remain, " + undoAdvice}
+			}
 		case <-progress.C:
-			c.log.Warn("waiting to join cluster", "node", c.opts.NodeID, "waited", time.Since(began).Round(time.Second), "error", errorText(err))
+			about := []any{"node", c.opts.NodeID, "waited", time.Since(began).Round(time.Second), "error", errorText(err)}
+			c.log.Warn("waiting to join cluster", append(about, advice...)...)
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
@@ -39,6 +40,14 @@ func (o *Options) importsKafka() bool {
 		seeder.Offer(&own)
 	}
 	return own.GetKafka() != nil
+}
+
+const undoAdvice = "stop all nodes, and run 'chronik-server kafka undo --dry-run' on each to see what a return to Kafka discards"
+
+// importedAgain reports whether this node offers Kafka's data to a cluster that it has bootstrapped with an earlier import.
+func (o *Options) importedAgain(member *clusterv1.Hello) bool {
+	earlier := func(f metadata.InitialVoter) bool { return f.Node == o.NodeID && f.Directory != o.DirectoryID }
+	return slices.ContainsFunc(decodeInitialVoters(member.GetFoundingSet()), earlier) && o.importsKafka()
 }
 
 // fetchError is a temporary failure to fetch a proposal.
