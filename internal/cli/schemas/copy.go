@@ -67,6 +67,7 @@ func (c connection) copy() *cobra.Command {
 			return err
 		}
 		defer destination.Close()
+		destination.RetryFor(c.Timeout)
 		plan, err := c.planCopy(cmd, from, destination)
 		if err != nil {
 			return err
@@ -102,6 +103,7 @@ func (c connection) planCopy(cmd *cobra.Command, from copySource, destination *s
 		return nil, err
 	}
 	defer source.Close()
+	source.RetryFor(c.Timeout)
 	plan, err := schemacopy.Prepare(cmd.Context(), source, destination)
 	return plan, c.ExplainRegistry(err)
 }

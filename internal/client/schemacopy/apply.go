@@ -236,7 +236,7 @@ func (p *Plan) reserveID(ctx context.Context, destination *subjects.Client) erro
 	if err := p.importReservation(ctx, destination, schema.ReservedSubject); err != nil {
 		return err
 	}
-	if _, err := destination.DeleteSubject(ctx, schema.ReservedSubject, false); err != nil {
+	if _, err := destination.DeleteSubject(ctx, schema.ReservedSubject, false); err != nil && !subjects.IsNotFound(err) {
 		return err
 	}
 	return destination.SetMode(ctx, schema.ReservedSubject, "", false)

@@ -46,7 +46,7 @@ type snapshot struct {
 	aliases  map[string]string
 	retired  map[int]string // the GUIDs of permanently deleted IDs, if the registry reports them
 	maxID    int
-	idFloor  int              // the ID above which a running source assigns its next one, if it reports that
+	idFloor  int              // the ID above which a running registry assigns its next one, if it reports that
 	skipped  []string         // subjects of named contexts, which have separate IDs
 	foreign  []subjects.Entry // the versions of those subjects
 	warnings []string
@@ -165,17 +165,32 @@ func readSubject(ctx context.Context, c *subjects.Client, name string) (s subjec
 	case s.isAlias(): // other requests would return the versions of its target
 		s.versions, errVersions = c.HiddenVersions(ctx, name)
 	default:
-		if _, errVersions = c.Versions(ctx, name, true); errVersions == nil {
-			s.versions, errVersions = c.History(ctx, name, true)
-		} else if subjects.IsNotFound(errVersions) {
-			errVersions = nil
+		s.versions, errVersions = c.History(ctx, name, true)
+		if subjects.IsNotFound(errVersions) && lacksVersions(ctx, c, name) {
+			s.versions, errVersions = nil, nil
 		}
 	}
 	if err := cmp.Or(errConfig, errMode, errVersions); err != nil {
-		return s, fmt.Errorf("%s: %w", describe(name), err)
+		return s, &subjectError{name, err}
 	}
 	return s, nil
 }
+
+// lacksVersions distinguishes a name without versions from a subject that lists a version, but does not serve it.
+func lacksVersions(ctx context.Context, c *subjects.Client, name string) bool {
+	_, err := c.Versions(ctx, name, true)
+	return subjects.IsNotFound(err)
+}
+
+// subjectError is a failure to read one subject.
+type subjectError struct {
+	name  string
+	cause error
+}
+
+func (e *subjectError) Error() string { return fmt.Sprintf("%s: %v", describe(e.name), e.cause) }
+
+func (e *subjectError) Unwrap() error { return e.cause }
 
 func describe(name string) string {
 	if name == subjects.Global {

@@ -41,6 +41,9 @@ type Access struct {
 type Client struct {
 	nodes   []node
 	current atomic.Int32 // the index of the node that responded last
+	// patience is how long a request is repeated after temporary errors, once the registry has responded.
+	patience  time.Duration
+	responded atomic.Bool
 }
 
 type node struct {

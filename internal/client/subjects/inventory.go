@@ -23,35 +23,29 @@ func (c *Client) Names(ctx context.Context) ([]string, error) {
 }
 
 func (c *Client) aliases(ctx context.Context) (names []string, _ error) {
-	const pageSize = 100
-	for offset, first := 0, ""; ; offset += pageSize {
-		var page []struct {
-			Subject string
-			Aliases []string
-		}
-		err := c.do(ctx, http.MethodGet, "/schemas", nil, &page,
-			"aliases", "true", "latestOnly", "true", "offset", strconv.Itoa(offset), "limit", strconv.Itoa(pageSize))
-		if isUnsupported(err) {
-			return names, nil
-		}
-		for _, version := range page {
-			names = append(names, version.Aliases...)
-		}
-		if err != nil || len(page) != pageSize || page[0].Subject == first { // Karapace ignores the paging
-			return names, err
-		}
-		first = page[0].Subject
+	type target struct {
+		Subject string
+		Aliases []string
 	}
+	targets, err := list(ctx, c, "/schemas", func(t target) string { return t.Subject },
+		"aliases", "true", "latestOnly", "true", "deleted", "true", "limit", "100")
+	if isUnsupported(err) {
+		return nil, nil
+	}
+	for _, t := range targets {
+		names = append(names, t.Aliases...)
+	}
+	return names, err
 }
 
 // HiddenVersions returns the versions that a subject had before it became an alias, including the soft-deleted ones.
 func (c *Client) HiddenVersions(ctx context.Context, subject string) ([]Entry, error) {
-	var all, live []Entry // Confluent's list does not mark deleted versions
-	errAll := c.do(ctx, http.MethodGet, "/schemas", nil, &all, "subjectPrefix", subject, "deleted", "true")
+	key := func(e Entry) Reference { return Reference{Subject: e.Subject, Version: e.Number} }
+	all, errAll := list(ctx, c, "/schemas", key, "subjectPrefix", subject, "deleted", "true")
 	if isUnsupported(errAll) {
 		return nil, nil
 	}
-	errLive := c.do(ctx, http.MethodGet, "/schemas", nil, &live, "subjectPrefix", subject)
+	live, errLive := list(ctx, c, "/schemas", key, "subjectPrefix", subject) // Confluent's list does not mark deleted versions
 	all = slices.DeleteFunc(all, func(e Entry) bool { return e.Subject != subject })
 	for i, v := range all {
 		all[i].Type = cmp.Or(v.Type, "AVRO")

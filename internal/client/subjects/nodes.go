@@ -11,6 +11,14 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/clock"
+)
+
+const (
+	shortestPause, longestPause = 50 * time.Millisecond, 2 * time.Second
+	// codeCorruptStore has status 500, but lasts until an operator recovers the schemas.
+	codeCorruptStore = 50001
 )
 
 // nextURL matches the start of a further URL in a list. A comma alone may be part of a password.
@@ -39,9 +47,37 @@ func ParseURLs(list string) ([]*url.URL, error) {
 	}
 }
 
-// do sends a request to the node that responded last, and to the other nodes if that node is unavailable. The query holds
-// names and values in turns.
+// RetryFor makes the client repeat each request for some time after a temporary error, such as a rate limit. That includes
+// deletions, so the caller must not delete the version Latest. It must not be called concurrently with requests.
+func (c *Client) RetryFor(patience time.Duration) { c.patience = patience }
+
+// do sends a request. The query holds names and values in turns.
 func (c *Client) do(ctx context.Context, method, path string, body, result any, query ...string) error {
+	for began := time.Now(); ; {
+		err := c.tryNodes(ctx, method, path, body, result, query)
+		if !isTemporary(err) {
+			c.responded.Store(true)
+			return err
+		}
+		failingFor := time.Since(began)
+		if !c.responded.Load() || failingFor >= c.patience { // a wrong URL fails immediately
+			return err
+		}
+		if clock.Sleep(ctx, clock.Backoff(failingFor, shortestPause, longestPause)) != nil {
+			return err
+		}
+	}
+}
+
+func isTemporary(err error) bool {
+	if rejection, ok := errors.AsType[*Error](err); ok {
+		return isUnavailable(err) && rejection.Code != codeCorruptStore
+	}
+	return errors.As(err, new(*UnreachableError))
+}
+
+// tryNodes sends a request to the node that responded last, and to the other nodes if that node is unavailable.
+func (c *Client) tryNodes(ctx context.Context, method, path string, body, result any, query []string) error {
 	first := int(c.current.Load())
 	// Other requests have the same effect if they are repeated, but a second deletion can delete another version.
 	isRepeatable := method != http.MethodDelete

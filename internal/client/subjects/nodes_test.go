@@ -75,6 +75,39 @@ func TestFailover(t *testing.T) {
 	}
 }
 
+func TestRetries(t *testing.T) {
+	ok := status(http.StatusOK)
+	drop := func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
+	corrupt := func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusInternalServerError)
+		fmt.Fprint(w, `{"error_code":50001}`)
+	}
+	for name, c := range map[string]struct {
+		patience time.Duration
+		handlers []http.HandlerFunc // for the requests in order, of which the last one ends the test
+		succeeds bool
+	}{
+		"rate limit":    {time.Hour, []http.HandlerFunc{ok, status(http.StatusTooManyRequests), ok}, true},
+		"lost response": {time.Hour, []http.HandlerFunc{ok, drop, ok}, true},
+		"first request": {time.Hour, []http.HandlerFunc{status(http.StatusBadGateway)}, false},
+		"lasting error": {time.Hour, []http.HandlerFunc{ok, corrupt}, false},
+		"no patience":   {0, []http.HandlerFunc{ok, status(http.StatusBadGateway)}, false},
+	} {
+		var requests atomic.Int32
+		client := newClient(t, startNode(t, func(w http.ResponseWriter, r *http.Request) {
+			append(c.handlers, ok)[requests.Add(1)-1](w, r)
+		}).url)
+		client.RetryFor(c.patience)
+		err := client.do(t.Context(), http.MethodDelete, "/", nil, nil)
+		if err == nil {
+			err = client.do(t.Context(), http.MethodDelete, "/", nil, nil)
+		}
+		if (err == nil) != c.succeeds || int(requests.Load()) != len(c.handlers) {
+			t.Errorf("%s: %v after %d requests", name, err, requests.Load())
+		}
+	}
+}
+
 func TestANodeThatHangsLeavesTimeForTheOthers(t *testing.T) {
 	hanging := startNode(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	urls := []string{hanging.url}

@@ -15,10 +15,11 @@ type Entry struct {
 
 // History returns the versions of a subject, oldest first, optionally with the soft-deleted ones.
 func (c *Client) History(ctx context.Context, subject string, deleted bool) ([]Entry, error) {
-	live, err := c.Versions(ctx, subject, false)
-	numbers := live
-	if deleted && ignoreNotFound(err) == nil {
-		numbers, err = c.Versions(ctx, subject, true)
+	numbers, err := c.Versions(ctx, subject, deleted)
+	live := numbers
+	if deleted && err == nil { // in this order, a version that is registered meanwhile does not look deleted
+		live, err = c.Versions(ctx, subject, false)
+		err = ignoreNotFound(err)
 	}
 	if err != nil {
 		return nil, err

@@ -55,15 +55,15 @@ func versionPath(subject string, version int) string {
 }
 
 // Subjects returns the names of the subjects in order, optionally with those that have only soft-deleted versions.
-func (c *Client) Subjects(ctx context.Context, deleted bool) (names []string, _ error) {
-	err := c.do(ctx, http.MethodGet, "/subjects", nil, &names, "deleted", strconv.FormatBool(deleted))
+func (c *Client) Subjects(ctx context.Context, deleted bool) ([]string, error) {
+	names, err := list(ctx, c, "/subjects", itself[string], "deleted", strconv.FormatBool(deleted))
 	slices.Sort(names)
 	return names, err
 }
 
 // Versions returns the version numbers of a subject in order, optionally with the soft-deleted ones.
-func (c *Client) Versions(ctx context.Context, subject string, deleted bool) (numbers []int, _ error) {
-	err := c.do(ctx, http.MethodGet, subjectPath("/subjects", subject)+"/versions", nil, &numbers, "deleted", strconv.FormatBool(deleted))
+func (c *Client) Versions(ctx context.Context, subject string, deleted bool) ([]int, error) {
+	numbers, err := list(ctx, c, subjectPath("/subjects", subject)+"/versions", itself[int], "deleted", strconv.FormatBool(deleted))
 	slices.Sort(numbers)
 	return numbers, err
 }

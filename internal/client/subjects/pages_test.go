@@ -1,0 +1,80 @@
+package subjects
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+// paged serves two items of a list in each response. Without offsets, it serves all of them.
+func paged(offsets bool, items func(*http.Request) []any) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		all := items(r)
+		if all == nil {
+			w.WriteHeader(http.StatusNotFound)
+			return
+		}
+		if offsets {
+			offset, _ := strconv.Atoi(r.URL.Query().Get("offset")) // the first request has none
+			all = all[min(offset, len(all)):min(offset+2, len(all))]
+		}
+		_ = json.NewEncoder(w).Encode(all)
+	}
+}
+
+func TestListsContinueBeyondTheRegistrysLimit(t *testing.T) {
+	items := func(r *http.Request) (all []any) {
+		for n := 1; n <= 5; n++ {
+			switch query := r.URL.Query(); {
+			case r.URL.Path == "/subjects":
+				all = append(all, fmt.Sprint("s", n))
+			case r.URL.Path == "/subjects/s/versions":
+				all = append(all, n)
+			case r.URL.Path != "/schemas" || n == 5 && query.Get("deleted") != "true":
+			case query.Has("aliases"):
+				all = append(all, map[string]any{"subject": fmt.Sprint("s", n), "aliases": []string{fmt.Sprint("a", n)}})
+			default:
+				all = append(all, Version{Subject: "s", Number: n})
+			}
+		}
+		return all
+	}
+	for _, offsets := range []bool{true, false} {
+		c := newClient(t, startNode(t, paged(offsets, items)).url)
+		names, err := c.Names(t.Context())
+		if got := strings.Join(names, " "); err != nil || got != "a1 a2 a3 a4 a5 s1 s2 s3 s4 s5" {
+			t.Errorf("offsets %t: names %s, %v", offsets, got, err)
+		}
+		numbers, err := c.Versions(t.Context(), "s", true)
+		if err != nil || !slices.Equal(numbers, []int{1, 2, 3, 4, 5}) {
+			t.Errorf("offsets %t: versions %v, %v", offsets, numbers, err)
+		}
+		hidden, err := c.HiddenVersions(t.Context(), "s")
+		if err != nil || len(hidden) != 5 || hidden[3].Deleted || !hidden[4].Deleted {
+			t.Errorf("offsets %t: hidden versions %+v, %v", offsets, hidden, err)
+		}
+	}
+}
+
+func TestAVersionThatIsRegisteredMeanwhileIsNotDeleted(t *testing.T) {
+	var versions atomic.Int32
+	c := newClient(t, startNode(t, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case !strings.HasSuffix(r.URL.Path, "/versions"):
+			fmt.Fprint(w, "{}")
+		case r.URL.Query().Has("offset"):
+			fmt.Fprint(w, "[]")
+		default:
+			_ = json.NewEncoder(w).Encode([]int{1, 2}[:versions.Add(1)])
+		}
+	}).url)
+	history, err := c.History(t.Context(), "s", true)
+	if err != nil || len(history) == 0 || slices.ContainsFunc(history, func(e Entry) bool { return e.Deleted }) {
+		t.Errorf("history %+v, %v", history, err)
+	}
+}
