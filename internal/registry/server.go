@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/chronik-stream/chronik/internal/platform/turns"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
@@ -44,7 +45,7 @@ const MaxConnections = 1000
 
 const (
 	// maxBody fits a schema of schema.MaxSize with its escapes and its metadata.
-	maxBody = 4 << 20
+	maxBody = state.MaxRequestBytes
 	// maxBuffered bounds the request bodies in memory, and separately the responses. Those up to smallBody do not count,
 	// so that slow clients with large ones do not block serializers.
 	maxBuffered = 64 << 20

@@ -2,6 +2,7 @@ package schemacopy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -46,11 +47,20 @@ type Setting struct {
 	Mode    string          `json:"mode,omitempty"`   // the new mode, if it changes
 }
 
+// unpagedLimit is where some registries cut the list of subjects, although they support no offset.
+const unpagedLimit = 1000
+
 // Prepare reads both registries, and writes nothing.
 func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, error) {
 	from, err := read(ctx, source)
+	if unreadable, ok := errors.AsType[*subjectError](err); ok && isRejection(unreadable) {
+		return nil, fmt.Errorf("%v; copy from the source's topic with --from-topic instead", err) // its status needs no other remedy
+	}
 	if err != nil {
 		return nil, err
+	}
+	if len(from.names) == unpagedLimit {
+		from.warnf("the source lists exactly %d subjects; if that is its limit, as in Apicurio Registry, raise it, and repeat the copy", unpagedLimit)
 	}
 	if err := from.readReferenced(ctx, source); err != nil {
 		return nil, err
@@ -76,6 +86,12 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 	to, err := read(ctx, destination)
 	if err != nil {
 		return nil, err
+	}
+	if from.idFloor > from.maxID { // both may continue above the same foreign IDs
+		to.idFloor, err = destination.IDFloor(ctx)
+		if err != nil {
+			from.warnf("cannot read the destination's next ID, which may be that of the source: %v; if the source stays in use, repeat the copy", err)
+		}
 	}
 	from.pinReferences(to)
 	from.adaptKarapace(byKarapace)
@@ -138,7 +154,7 @@ func (p *Plan) reserve(highest int) {
 		room = schema.RoomAbove(room)
 	}
 	// A source that continues far enough above has left room. It may watch the destination's topic, and evade each reservation.
-	if int32(from.idFloor) < schema.RoomAbove(max(room, int32(highest))) {
+	if int32(from.idFloor) < schema.RoomAbove(max(room, int32(highest), int32(to.idFloor))) {
 		room = max(room, schema.RoomAbove(int32(from.idFloor)))
 	}
 	reserved := int(room)
@@ -226,7 +242,8 @@ func (p *Plan) compareSettings(name string) {
 		existing, ok := destination.config[setting]
 		return ok && sameValue(value, existing)
 	})
-	if source.isAlias() && len(destination.versions) > len(source.versions) {
+	isLocal := func(v subjects.Entry) bool { return p.from.versions[keyOf(v)].ID == 0 }
+	if source.isAlias() && slices.ContainsFunc(destination.versions, isLocal) {
 		p.conflictf(name, "%s is an alias in the source, but has versions in the destination", describe(name))
 	}
 	if change.Config["alias"] != nil {

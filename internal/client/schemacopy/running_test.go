@@ -29,6 +29,9 @@ func fixedRegistry(t *testing.T, responses map[string]any, versions ...subjects.
 			w.WriteHeader(http.StatusNotFound)
 			response = map[string]any{"error_code": 40401, "message": "not found"}
 		}
+		if rejection, ok := response.(subjects.Error); ok {
+			w.WriteHeader(rejection.Status)
+		}
 		_ = json.NewEncoder(w).Encode(response)
 	}))
 	t.Cleanup(server.Close)
@@ -125,6 +128,7 @@ func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
 		"opposite direction":       {copied, chronik, 0},
 		"two copies of one source": {copied, copied, 300_000},
 		"source beside high IDs":   {floored(100_000), empty, 200_000},
+		"both beside high IDs":     {floored(300_000), floored(300_000), 400_000},
 		"source that has evaded":   {floored(200_000), copied, 0},
 		"empty copy of another":    {fixedRegistry(t, map[string]any{"/subjects": []string{}, "/chronik/retired-ids": []subjects.Version{reservation}}), empty, 300_000},
 		"read-only destination":    {confluent, registry(map[string]any{"/mode": map[string]string{"mode": subjects.ReadOnly}}), 0},
@@ -193,5 +197,18 @@ func TestACopyHasTheGlobalSettingsThatTheSourceInherits(t *testing.T) {
 	}))
 	if len(plan.Settings) != 1 || plan.Settings[0].Config[levelSetting] != "FULL" {
 		t.Errorf("sets %v", plan.Settings)
+	}
+}
+
+func TestASubjectThatTheSourceDoesNotServeStopsTheCopy(t *testing.T) {
+	for want, responses := range map[string]map[string]any{
+		"--from-topic": {"/subjects/a/versions": subjects.Error{Status: http.StatusBadRequest}},
+		"not found":    {"/subjects/a/versions": []int{1}},
+	} {
+		responses["/subjects"] = []string{"a"}
+		_, err := Prepare(t.Context(), fixedRegistry(t, responses), fixedRegistry(t, map[string]any{"/subjects": []string{}}))
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("the error is %v, want %q", err, want)
+		}
 	}
 }

@@ -69,7 +69,8 @@ func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 		}
 	}
 	for _, v := range absent {
-		skipped[keyOf(v)] = conflicting[v.Subject] || current.Target(v.Subject) != v.Subject // an alias accepts no import
+		isAlias := current.Target(v.Subject) != v.Subject // which accepts no import
+		skipped[keyOf(v)] = conflicting[v.Subject] || isAlias || g.omitsAlias(current, v.Subject) || len(v.Text) > state.MaxRequestBytes
 	}
 	g.skipDependents(current, versions, skipped)
 	for _, v := range absent {
@@ -113,9 +114,9 @@ func (g *Guard) skipDependents(current *state.State, versions []*schemalog.Versi
 		case ours != nil:
 			return ours.ID != theirs.ID
 		}
-		// A copy adds the topic's alias only to a name that has neither an alias nor versions.
-		isUsed := target != r.Subject || current.CheckSubject(r.Subject, state.All) == nil
-		return theirs.Subject != r.Subject && theirs.Subject != target && isUsed
+		// A repeated copy adds no settings to a subject that it has copied before.
+		lacksAlias := g.omitsAlias(current, r.Subject) || current.CheckSubject(r.Subject, state.All) == nil
+		return theirs.Subject != r.Subject && theirs.Subject != target && lacksAlias
 	}
 	for grown := true; grown; {
 		grown = false
@@ -125,6 +126,24 @@ func (g *Guard) skipDependents(current *state.State, versions []*schemalog.Versi
 			}
 		}
 	}
+}
+
+// omitsAlias reports whether the topic has an alias that a copy would not set. The name may already be an alias, or the alias
+// would hide local versions, or supply one for a missing reference.
+func (g *Guard) omitsAlias(current *state.State, name string) bool {
+	target := g.replay.log.Alias(name)
+	if target == "" {
+		return false
+	}
+	isLocal := func(v *state.Version) bool {
+		theirs := g.replay.log.Referenced(schema.Reference{Subject: v.Subject, Version: int(v.Number)})
+		return theirs == nil || theirs.Subject != v.Subject || theirs.ID != v.ID
+	}
+	fillsReference := func(v *state.Version) bool {
+		return isLocal(v) && len(current.Referrers(&state.Version{Subject: name, Number: v.Number}, state.All)) > 0
+	}
+	return current.Target(name) != name || slices.ContainsFunc(current.Versions(name, state.All), isLocal) ||
+		slices.ContainsFunc(current.Versions(target, state.All), fillsReference)
 }
 
 // describe returns the problems in some findings, or "".

@@ -157,7 +157,8 @@ func (g *Guard) same(state *state.State, ours *state.Schema, theirs *schemalog.S
 	pair := match{theirs, ours.GUID}
 	same, known := g.matches[pair]
 	if !known {
-		same = state.Matches(ours, theirs)
+		// A retired schema has only its digest, and the versions that are needed to parse it may be deleted too.
+		same = state.Matches(ours, theirs) || ours.Retired != "" && state.Matches(ours, g.replay.log.AsCopied(theirs))
 		g.matches[pair] = same
 	}
 	return same

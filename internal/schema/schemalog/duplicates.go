@@ -67,7 +67,7 @@ func contradict(a, b []schema.Reference) bool {
 
 func (l *Log) parse(s *Schema) (*schema.Schema, error) {
 	dependencies, err := schema.Resolve(s.References, func(subject string, number int) (string, []schema.Reference, error) {
-		v := l.subjects[subject][int32(number)]
+		v := l.Referenced(schema.Reference{Subject: subject, Version: number})
 		if v == nil {
 			return "", nil, fmt.Errorf("version %d of %q does not exist", number, subject)
 		}

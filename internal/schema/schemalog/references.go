@@ -1,6 +1,12 @@
 package schemalog
 
-import "github.com/chronik-stream/chronik/internal/schema"
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/schema"
+)
 
 // latest is the version with which early registries have stored a reference to the newest version.
 const latest = -1
@@ -17,6 +23,26 @@ func (l *Log) Referenced(r schema.Reference) *Version {
 		}
 	}
 	return nil
+}
+
+// AsCopied returns a schema as a copy imports it: with numbers in all references, and normalized if Karapace has sorted it.
+func (l *Log) AsCopied(s *Schema) *Schema {
+	copied := *s
+	copied.References = slices.Clone(s.References)
+	for i, r := range s.References {
+		if r.Version == latest {
+			copied.References[i].Version = int(cmp.Or(l.Referenced(r), &Version{Number: 1}).Number)
+		}
+	}
+	if !s.Sorted {
+		return &copied
+	}
+	parsed, err := l.parse(&copied)
+	if err == nil { // otherwise, it is copied as text
+		copied.Text = parsed.Normalized()
+		slices.SortStableFunc(copied.References, func(a, b schema.Reference) int { return strings.Compare(a.Name, b.Name) })
+	}
+	return &copied
 }
 
 // Alias returns the subject for which a name stands, or "".
