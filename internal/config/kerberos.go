@@ -45,8 +45,7 @@ func kerberosProperties() []Property {
 	}
 }
 
-// AdmitsKerberosUsers reports whether a setting enables GSSAPI or maps its principals. Kafka can apply such a
-// dynamic setting from its metadata snapshot at a restart, but a node never does.
+// AdmitsKerberosUsers reports whether a setting enables GSSAPI or maps its principals.
 func AdmitsKerberosUsers(name, value string) bool {
 	return strings.HasSuffix(name, KerberosRules) || strings.HasSuffix(name, "sasl.enabled.mechanisms") && slices.Contains(Items(value), gssapi)
 }

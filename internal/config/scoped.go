@@ -57,12 +57,29 @@ func scoped(name string) *Property {
 // bareName returns the name of a property without a listener and a mechanism.
 func (p *Property) bareName() string { return cmp.Or(p.bare, p.Name) }
 
-// IsStaticInKafka reports whether a property decides which clients a single listener admits, and Kafka ignores its
-// dynamic value. In KRaft mode, Kafka stores that value, but does not apply it even at a restart. A node applies it.
-func (p *Property) IsStaticInKafka() bool {
-	return p.listener != "" && slices.Contains([]string{
-		"sasl.enabled.mechanisms", "ssl.client.auth", "ssl.enabled.protocols", "ssl.cipher.suites", "ssl.endpoint.identification.algorithm",
-	}, p.bareName())
+// admissionProperties decide which clients a listener admits, and as which user.
+var admissionProperties = []string{
+	"sasl.enabled.mechanisms", KerberosRules, "ssl.client.auth", "ssl.enabled.protocols", "ssl.cipher.suites", "ssl.endpoint.identification.algorithm",
+}
+
+// DecidesAdmission reports whether a property decides which clients a listener admits, and Kafka reads it only at
+// startup. Kafka then applies a dynamic value if the name has no listener and the broker's metadata snapshot contains it.
+func (p *Property) DecidesAdmission() bool { return slices.Contains(admissionProperties, p.bareName()) }
+
+// IsStaticInKafka reports whether such a property is for a single listener, so that Kafka never applies its dynamic value.
+func (p *Property) IsStaticInKafka() bool { return p.listener != "" && p.DecidesAdmission() }
+
+// WouldChange reports whether text differs from the value that a property has or inherits. It is false for the property
+// of a listener that the node does not have.
+func (c *Config) WouldChange(p *Property, text string) bool {
+	if p.listener != "" && !c.hasListener(p.listener) {
+		return false
+	}
+	v, isSet := c.Lookup(p.Name)
+	if !isSet {
+		v, _ = c.Lookup(p.bareName())
+	}
+	return !slices.Equal(Items(p.spelled(v.Text)), Items(p.spelled(strings.TrimSpace(text))))
 }
 
 // ForListener returns the value of a property for a listener: that of listener.name.<name>.<property> if it is set, else the property's own.

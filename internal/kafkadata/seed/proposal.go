@@ -71,6 +71,6 @@ func Check(ctx context.Context, fsys vfs.FS, cfg *config.Config, depth kafkadata
 	}
 	plan.CheckRetention(translate.InheritedRetention(cfg, proposal.Image), cfg.LogRetentionCheck)
 	plan.CheckGroups(cfg.OffsetsRetention, cfg.OffsetsRetentionCheck)
-	plan.Findings = slices.Concat(plan.Findings, proposal.Findings, translate.Settings(cfg, proposal.Image))
+	plan.Findings = slices.Concat(plan.Findings, proposal.Findings, translate.Admission(cfg, plan.Metadata), translate.Settings(cfg, proposal.Image))
 	return plan, proposal.Image, nil
 }

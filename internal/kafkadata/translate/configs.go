@@ -85,14 +85,10 @@ func (t *translator) accepts(subject string, of kraft.Resource, name, value stri
 		t.block(subject, invalid.Error(), "move its users to a built-in class, and "+deleteSetting)
 	case p.NoEffect != "" && (static || invalid != nil):
 		t.add(kafkadata.Dropped, subject, "%s has no effect in Chronik", name)
+	case p.DecidesAdmission() && of.Name != "": // see Admission
+		t.add(kafkadata.Dropped, subject, "%s is set dynamically; the value in that broker's configuration applies", name)
 	case static:
 		t.block(subject, name+" is set dynamically, but Chronik reads it only at startup", "add it to the brokers' configuration files, and "+deleteSetting)
-	case config.AdmitsKerberosUsers(name, value):
-		t.block(subject, name+" is set dynamically; Kafka may have applied it to Kerberos clients at a restart, but Chronik would not",
-			"put the value that you want into the brokers' configuration files, and "+deleteSetting)
-	case p.IsStaticInKafka():
-		t.block(subject, name+" is set dynamically; Kafka has not applied it, but Chronik would admit other clients with it",
-			"put the value that you want into the brokers' configuration files, and "+deleteSetting)
 	case invalid != nil:
 		t.block(subject, invalid.Error(), "correct it, or "+deleteSetting)
 	case kind == config.KindBroker && of.Name != "" && (name == "min.insync.replicas" || name == "unclean.leader.election.enable"):
@@ -101,4 +97,25 @@ func (t *translator) accepts(subject string, of kraft.Resource, name, value stri
 		return true
 	}
 	return false
+}
+
+// Admission blocks the import of a node if one of its dynamic settings would admit other clients than its configuration.
+// The import drops these settings, because the metadata does not show which of them Kafka has applied.
+func Admission(cfg *config.Config, log *kraft.Log) kafkadata.Findings {
+	var r report
+	of := kraft.Resource{Type: int8(config.KindBroker), Name: fmt.Sprint(cfg.NodeID)}
+	subject, settings := "broker "+of.Name, log.Image.Configs[of]
+	for _, name := range sortedKeys(settings) {
+		p, setting := config.Lookup(name), name+"="+settings[name]
+		switch {
+		case p == nil || p.Name != name || !p.DecidesAdmission() || !cfg.WouldChange(p, settings[name]):
+		case p.IsStaticInKafka():
+			r.block(subject, setting+" is set dynamically and differs from this node's configuration; Kafka has not applied it",
+				"to keep Kafka's behavior, "+deleteSetting+"; to apply it, add it to this node's configuration")
+		default:
+			r.block(subject, setting+" is set dynamically and differs from this node's configuration; Kafka may have applied it at a restart",
+				"if the clients need it, add it to this node's configuration; otherwise "+deleteSetting)
+		}
+	}
+	return r.findings
 }

@@ -75,37 +75,6 @@ func TestATieredTopicWarnsOfTheSpaceForAMirror(t *testing.T) {
 	}
 }
 
-func TestDynamicKerberosSettingsBlock(t *testing.T) {
-	for given, blocks := range map[string]bool{
-		config.KerberosRules + "=RULE:[1:root]":                      true,
-		"listener.name.in." + config.KerberosRules + "=DEFAULT":      true,
-		"listener.name.in.sasl.enabled.mechanisms=PLAIN,GSSAPI":      true,
-		"listener.name.in.sasl.enabled.mechanisms=PLAIN,OAUTHBEARER": false,
-	} {
-		_, findings := Metadata(replayed(t, setting(config.KindBroker, "1", given)), nil)
-		if has(findings, kafkadata.Blocking, "Kerberos clients") != blocks {
-			t.Errorf("%s: %v", given, findings)
-		}
-	}
-}
-
-func TestDynamicListenerSettingsThatKafkaIgnoresBlock(t *testing.T) {
-	for given, blocks := range map[string]bool{
-		"listener.name.in.ssl.client.auth=none":          true,
-		"listener.name.in.ssl.enabled.protocols=TLSv1.2": true,
-		"listener.name.in.sasl.enabled.mechanisms=PLAIN": true,
-		"listener.name.IN.ssl.client.auth=none":          false,
-		"listener.name.in.ssl.truststore.location=/t":    false,
-		"listener.name.in.max.connections=5":             false,
-		"ssl.client.auth=required":                       false,
-	} {
-		_, findings := Metadata(replayed(t, setting(config.KindBroker, "1", given)), nil)
-		if has(findings, kafkadata.Blocking, "Kafka has not applied it") != blocks {
-			t.Errorf("%s: %v", given, findings)
-		}
-	}
-}
-
 func TestDynamicListenerInUpperCaseIsDropped(t *testing.T) {
 	for listener, want := range map[string]kafkadata.Outcome{"in": kafkadata.Kept, "IN": kafkadata.Dropped} {
 		given := "listener.name." + listener + ".ssl.truststore.location=/t"

@@ -1,0 +1,56 @@
+package translate
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+func TestDynamicAdmissionSettingsAreDroppedAndBlockIfTheyDiffer(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "chronik.yaml")
+	content := "node.id: 1\nlisteners: SASL_PLAINTEXT://localhost:9092\nsasl.enabled.mechanisms: PLAIN,SCRAM-SHA-256\n" +
+		"listener.name.sasl_plaintext.ssl.enabled.protocols: TLSv1.3\n"
+	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := config.Load(config.Sources{Mode: config.ByPeers, File: file})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const listener, never, maybe = "listener.name.sasl_plaintext.", "has not applied it", "may have applied it"
+	for given, want := range map[string]string{
+		"sasl.enabled.mechanisms=PLAIN":                          maybe,
+		"sasl.enabled.mechanisms=PLAIN, SCRAM-SHA-256":           "",
+		"ssl.client.auth=required":                               maybe,
+		"ssl.client.auth=none":                                   "",
+		config.KerberosRules + "=RULE:[1:root]":                  maybe,
+		config.KerberosRules + "=":                               maybe,
+		config.KerberosRules + "=DEFAULT":                        "",
+		listener + config.KerberosRules + "=RULE:[1:root]":       never,
+		listener + "sasl.enabled.mechanisms=PLAIN,GSSAPI":        never,
+		listener + "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256": "",
+		listener + "ssl.enabled.protocols=TLSv1.2,TLSv1.3":       never,
+		listener + "ssl.enabled.protocols=TLSv1.3":               "",
+		listener + "ssl.client.auth=required":                    never,
+		listener + "ssl.client.auth=NONE ":                       "",
+		"listener.name.SASL_PLAINTEXT.ssl.client.auth=required":  "",
+		"listener.name.absent.ssl.client.auth=required":          "",
+	} {
+		log := replayed(t, setting(config.KindBroker, "1", given))
+		image, findings := Metadata(log, nil)
+		if kept := image.Config(metadata.ResourceBroker, "1"); len(kept) > 0 || findings.Err() != nil {
+			t.Errorf("%s: the import keeps %v; findings %v", given, kept, findings)
+		}
+		findings = Admission(cfg, log)
+		if want == "" && len(findings) > 0 || want != "" && !has(findings, kafkadata.Blocking, want) {
+			t.Errorf("%s: got %v, want %q", given, findings, want)
+		}
+		if findings := Admission(cfg, replayed(t, setting(config.KindBroker, "2", given))); len(findings) > 0 {
+			t.Errorf("%s on another broker: %v", given, findings)
+		}
+	}
+}
