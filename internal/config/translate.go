@@ -54,7 +54,8 @@ type Note struct {
 	Origin  Origin
 	Outcome Outcome
 	Detail  string
-	Caution bool // the translation rests on an assumption that the operator must check
+	Caution bool   // the translation rests on an assumption that the operator must check
+	Differs string // why Kafka may use another value, with the remedy
 }
 
 func (l *loader) translate(translator Translator) {
@@ -87,6 +88,9 @@ func (c *Config) Notes() []Note {
 			n.Outcome, n.Detail = Ignored, "No listener, authorizer or telemetry collector of this node uses it"
 		default:
 			n.Detail = v.Shown()
+		}
+		if n.Differs != "" {
+			n.Detail, n.Caution = strings.TrimPrefix(n.Detail+"; "+n.Differs, "; "), true
 		}
 	}
 	slices.SortStableFunc(notes, func(a, b Note) int { return cmp.Compare(a.Outcome, b.Outcome) })

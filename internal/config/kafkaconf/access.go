@@ -95,6 +95,23 @@ func (s *Set) checkAccess(listeners []string) {
 	}
 }
 
+// warnAboutProtocols reports the leniency that could have turned a Kerberos listener into another one, for which
+// checkAccess does not run. It is no error, because nodes without Kerberos must keep starting with these settings.
+func (s *Set) warnAboutProtocols() {
+	for _, l := range s.Listeners(listeners) {
+		properties := []string{listeners, protocolMap}
+		if l.Protocol.SASL() {
+			properties = append(properties, enabledMechanisms)
+		}
+		for _, property := range properties {
+			origin, d := s.difference(l.Name, property)
+			if i, hasNote := s.noteAt[origin]; hasNote && d.Why != "" {
+				s.notes[i].Differs = d.Why + ", so clients may have to authenticate differently than in Kafka, or not at all; " + d.Hint
+			}
+		}
+	}
+}
+
 func (s *Set) accessPropertiesOf(listener string) []string {
 	auth, _ := s.prefixed(listener, clientAuth) // the general value does not apply to SASL
 	switch {

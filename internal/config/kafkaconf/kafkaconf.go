@@ -60,6 +60,7 @@ func (s *Set) Translate() ([]config.Note, config.Errors) {
 		s.translateQuorum()
 		s.dropAbsentListeners()
 		s.translateKerberos()
+		s.warnAboutProtocols()
 	}
 	s.checkZooKeeper()
 	s.translateTiering()

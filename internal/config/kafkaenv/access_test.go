@@ -94,6 +94,43 @@ func TestAccessVariablesBesideAFile(t *testing.T) {
 	}
 }
 
+func TestLeniencyThatRemovesKerberosIsReported(t *testing.T) {
+	const (
+		kerberized = "listeners=A_B://:9092\nlistener.security.protocol.map=A_B:SASL_PLAINTEXT\n" +
+			"listener.name.a_b.gssapi.sasl.jaas.config=" + kerberosModule + "\n"
+		scram = "=SCRAM-SHA-256"
+	)
+	file := filepath.Join(t.TempDir(), "server.properties")
+	for _, tt := range []struct{ line, variable, want string }{
+		{"listener.name.A_B.sasl.enabled.mechanisms" + scram, "", "upper case"},
+		{"listener.name.a_b.sasl.enabled.mechanisms" + scram, "", ""},
+		{"", "KAFKA_LISTENER_NAME_A_B_SASL_ENABLED_MECHANISMS" + scram, "double the underscore"},
+		{"", "KAFKA_LISTENER_NAME_A__B_SASL_ENABLED_MECHANISMS" + scram, ""},
+		{"sasl.enabled.mechanisms" + scram, "KAFKA_SASL_ENABLED_MECHANISMS=", "empty variable"},
+		{"", "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=A_B:PLAINTEXT", "may ignore"},
+		{"", "KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=A_B:PLAINTEXT", ""},
+		{"", "KAFKA_CFG_LISTENERS=PLAINTEXT://:9092", "may ignore"},
+	} {
+		if err := os.WriteFile(file, []byte(kerberized+tt.line), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		host := kafkaconf.Host{Environ: []string{tt.variable}, FS: vfstest.NewMem(), File: file}
+		cfg, err := config.Load(config.Sources{Mode: config.ByPeers, File: file, Environ: host.Environ, Translator: Translator(host)})
+		if err != nil {
+			t.Fatalf("%+v: %v", tt, err)
+		}
+		warnings := ""
+		for _, n := range cfg.Notes() {
+			if n.Caution {
+				warnings += n.Detail
+			}
+		}
+		if !strings.Contains(warnings, tt.want) || tt.want == "" && warnings != "" {
+			t.Errorf("%+v: got the warnings %q", tt, warnings)
+		}
+	}
+}
+
 func TestTrustStoreFileNameNeedsGeneralClientAuth(t *testing.T) {
 	for variable, want := range map[string]string{
 		"KAFKA_SSL_TRUSTSTORE_LOCATION=/a":                   "may ignore this variable",

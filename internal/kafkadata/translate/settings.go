@@ -17,10 +17,12 @@ func Settings(cfg *config.Config, image *metadata.Image) kafkadata.Findings {
 			r.add(kafkadata.Changed, n.Name, "Kafka 4 ignores it, but Chronik rejects records whose timestamps exceed it; remove it to keep Kafka's behavior")
 			continue
 		}
-		switch n.Outcome {
-		case config.Translated:
+		switch {
+		case n.Differs != "":
+			r.add(kafkadata.Changed, n.Name, "%s", n.Detail)
+		case n.Outcome == config.Translated:
 			r.add(kafkadata.Translated, n.Name, "%s", cmp.Or(n.Detail, "replaced by Chronik's properties"))
-		case config.Ignored:
+		case n.Outcome == config.Ignored:
 			r.add(kafkadata.Dropped, n.Name, "%s", n.Detail)
 		}
 	}
