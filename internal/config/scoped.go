@@ -66,8 +66,11 @@ var admissionProperties = []string{
 // startup. Kafka then applies a dynamic value if the name has no listener and the broker's metadata snapshot contains it.
 func (p *Property) DecidesAdmission() bool { return slices.Contains(admissionProperties, p.bareName()) }
 
-// IsStaticInKafka reports whether such a property is for a single listener, so that Kafka never applies its dynamic value.
-func (p *Property) IsStaticInKafka() bool { return p.listener != "" && p.DecidesAdmission() }
+// IsStaticInKafka reports whether a property affects authentication on a single listener, and Kafka never applies its
+// dynamic value. Of these properties, Kafka reconfigures only the key and trust stores.
+func (p *Property) IsStaticInKafka() bool {
+	return p.listener != "" && (p.DecidesAdmission() || isOfLogins(p.bareName()) || p.bareName() == "ssl.principal.mapping.rules")
+}
 
 // WouldChange reports whether text differs from the value that a property has or inherits. It is false for the property
 // of a listener that the node does not have.

@@ -101,7 +101,7 @@ func (t *translation) configs(resourceType metadata.ResourceType, resource strin
 			t.add(kafkadata.Dropped, subject, fmt.Sprintf("%s=%s, %s", name, values[name], unusable[name]), "")
 		case strings.HasSuffix(name, config.KerberosRules):
 			t.add(kafkadata.Dropped, subject, name+", which Chronik has ignored, but Kafka would apply", "")
-		case p.IsStaticInKafka():
+		case p.DecidesAdmission() && p.IsStaticInKafka():
 			t.add(kafkadata.Changed, subject, name+" is dropped, because Kafka ignores its dynamic value, and would admit other clients",
 				fmt.Sprintf("add %s=%s to server.properties", name, strings.TrimSpace(values[name])))
 		case threadCount.MatchString(name):

@@ -87,6 +87,9 @@ func (t *translator) accepts(subject string, of kraft.Resource, name, value stri
 		t.add(kafkadata.Dropped, subject, "%s has no effect in Chronik", name)
 	case p.DecidesAdmission() && of.Name != "": // see Admission
 		t.add(kafkadata.Dropped, subject, "%s is set dynamically; the value in that broker's configuration applies", name)
+	case static && p.IsStaticInKafka():
+		t.block(subject, name+" is set dynamically, but Kafka has not applied it",
+			"to keep Kafka's behavior, "+deleteSetting+"; to apply it, also add it to the broker's configuration")
 	case static:
 		t.block(subject, name+" is set dynamically, but Chronik reads it only at startup", "add it to the brokers' configuration files, and "+deleteSetting)
 	case invalid != nil:

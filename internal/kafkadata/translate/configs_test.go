@@ -54,3 +54,32 @@ func TestDynamicAdmissionSettingsAreDroppedAndBlockIfTheyDiffer(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceKeepsKafkasBehaviorForSettingsThatItHasNotApplied(t *testing.T) {
+	for property, isIgnored := range map[string]bool{
+		config.KerberosModule + "=secret":     true,
+		"gssapi.connections.max.reauth.ms=0":  true,
+		"connections.max.reauth.ms=0":         true,
+		"ssl.principal.mapping.rules=DEFAULT": true,
+		"ssl.keystore.password=secret":        false,
+	} {
+		_, findings := Metadata(replayed(t, setting(config.KindBroker, "1", "listener.name.sasl."+property)), nil)
+		if findings.Err() == nil || has(findings, kafkadata.Blocking, "has not applied it") != isIgnored {
+			t.Errorf("%s: %v", property, findings)
+		}
+	}
+}
+
+func TestSettingThatKafkaMayReadDifferentlyIsReported(t *testing.T) {
+	translator := func(config.Inputs, []config.Foreign) ([]config.Note, config.Errors) {
+		return []config.Note{{Name: "listeners", Differs: "Kafka ignores it"}}, nil
+	}
+	cfg, err := config.Load(config.Sources{Translator: translator})
+	if err != nil {
+		t.Fatal(err)
+	}
+	image, _ := Metadata(replayed(t), nil)
+	if findings := Settings(cfg, image); !has(findings, kafkadata.Changed, "Kafka ignores it") {
+		t.Errorf("got %v", findings)
+	}
+}
