@@ -56,4 +56,10 @@ func TestAnUnauditedCopyIsNotPromoted(t *testing.T) {
 	if !strings.Contains(strings.Join(blockers, "\n"), "partition 0 is being compared with the source") {
 		t.Errorf("the promotion waits only for %q", blockers)
 	}
+
+	status.LastStable = 2
+	blockers = new(Promotion).Observe(time.Now(), Usage{Ends: Ends{{Offset: 5}}}, []*mirrorv1.PartitionStatus{status})
+	if !strings.Contains(strings.Join(blockers, "\n"), "partition 0 has an open transaction at offset 2") {
+		t.Errorf("the promotion does not name the transaction that blocks the audit: %q", blockers)
+	}
 }

@@ -122,12 +122,12 @@ func uncopied(end int64, s *mirrorv1.PartitionStatus, stalled bool) string {
 		return fmt.Sprintf("is %d offsets behind the source", end-copied)
 	case copied > end:
 		return fmt.Sprintf("ends at offset %d, but at %d on the source", copied, end)
+	case s.GetLastStable() < copied: // it also blocks an audit
+		return fmt.Sprintf("has an open transaction at offset %d; commit or abort it on the source", s.GetLastStable())
 	case s.GetUnaudited():
 		return "is being compared with the source, which may have purged tombstones during the first copy"
 	case s.GetStoreError() != "":
 		return "may be incomplete in this cluster: " + s.GetStoreError()
-	case s.GetLastStable() < copied:
-		return fmt.Sprintf("has an open transaction at offset %d; commit or abort it on the source", s.GetLastStable())
 	}
 	return ""
 }
