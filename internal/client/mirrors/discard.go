@@ -84,21 +84,27 @@ func Discards(ctx context.Context, admin *kadm.Client, topics []*adminv1.Reverse
 			if i < len(t.GetRecopyStarts()) {
 				d.Replaced = max(0, d.Cut-t.GetRecopyStarts()[i])
 			}
-			d.count(point.GetOffset())
+			var stable int64
+			if i < len(t.GetTransactionStarts()) {
+				stable = t.GetTransactionStarts()[i]
+			}
+			d.count(point.GetOffset(), stable)
 			list = append(list, d)
 		}
 	}
 	return list, nil
 }
 
-// count derives the other fields from the bounds of both logs, the cut, and the end of the mirrored records.
-func (d *Discard) count(point int64) {
+// count derives the other fields from the bounds of both logs, the cut, the end of the mirrored records, and the
+// start of the transactions that were open there.
+func (d *Discard) count(point, stable int64) {
 	d.Offsets = max(0, d.End-max(d.Cut, d.Start))
 	d.Gone = max(0, d.Start-d.Cut)
 	d.Deleted = max(0, min(d.SourceStart, d.Cut)-d.Start)
 	d.Returning = max(0, point-max(d.Cut, d.SourceStart))
 	deletedHere := max(0, min(d.Start, d.Cut)-d.SourceStart)
-	if d.Recopied || d.Cut <= d.Start { // the replicas empty such a log, and copy it from the other cluster's start
+	// The replicas empty such a log, and copy it from the other cluster's start. A tiered log keeps no object above stable.
+	if d.Recopied || d.Cut <= d.Start || d.Replaced > 0 && stable <= d.Start {
 		d.Returning += deletedHere
 	} else {
 		d.Missing = deletedHere
