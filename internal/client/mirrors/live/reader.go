@@ -3,6 +3,7 @@ package live
 import (
 	"context"
 	"fmt"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,18 +12,17 @@ import (
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
-// Committed returns a Scan of the offsets [from, to), and then of the later ones that existed when those were read.
-// The range must end at or below the last stable offset.
+// Committed returns a Scan of the offsets [from, to), which must end at or below the last stable offset. It then
+// follows the log to its end, because compaction can replace any unread record with a newer one. It stops earlier only
+// if the log grows as fast as it is read.
 func Committed(read mirrors.Reader, from, to int64) Scan {
 	return func(ctx context.Context, visit func(*kgo.Record)) error {
 		decompressor := kgo.DefaultDecompressor()
+		lastLag := int64(math.MaxInt64)
 		for offset, end, empty := from, to, 0; offset < end; {
 			resp, err := read(ctx, offset, true)
 			if err != nil {
 				return err
-			}
-			if offset < to {
-				end = max(end, resp.GetLastStable())
 			}
 			opts := kgo.ProcessFetchPartitionOpts{Offset: offset, IsolationLevel: kgo.ReadCommitted()}
 			fetched, next := kgo.ProcessFetchPartition(opts, fetchResponse(resp), decompressor, nil)
@@ -37,6 +37,9 @@ func Committed(read mirrors.Reader, from, to int64) Scan {
 				offset, empty = next, 0
 			} else if empty > mirrors.MaxEmptyReads {
 				return fmt.Errorf("no records are returned at offset %d", offset)
+			}
+			if lag := resp.GetLastStable() - offset; offset >= end && lag < lastLag {
+				end, lastLag = resp.GetLastStable(), lag
 			}
 		}
 		return nil

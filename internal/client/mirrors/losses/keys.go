@@ -29,25 +29,16 @@ func (p *Partition) ReadKeys(ctx context.Context, read *Records, save func(*kgo.
 	if from >= p.Cut {
 		return keys, nil
 	}
-	there, err := p.ReadOther(ctx, from, true)
+	there, err := p.scanOther(ctx, from)
 	if err != nil {
 		return nil, fmt.Errorf("in the other cluster: %w", err)
-	}
-	scanThere := live.Committed(p.ReadOther, from, p.Cut)
-	// A read_committed fetch ends at the first open transaction, and may still apply the lost marker of an orphan.
-	if there.GetLastStable() < p.Cut || read.hasOrphans {
-		other := &Partition{Local: p.other(), Discard: mirrors.Discard{End: there.GetHighWatermark()}}
-		scanThere, err = other.scanCommitted(ctx, from, &Records{})
-		if err != nil {
-			return nil, fmt.Errorf("in the other cluster: %w", err)
-		}
 	}
 	here, err := p.scanCommitted(ctx, from, read)
 	if err != nil {
 		return nil, err
 	}
 	var removed []int64
-	err = live.Compare(ctx, here, scanThere, p.Cut, live.MaxKeys, func(here, there live.Version) {
+	err = live.Compare(ctx, here, there, p.Cut, live.MaxKeys, func(here, there live.Version) {
 		if here.Exists() && here.Offset >= there.Offset {
 			removed = append(removed, here.Offset)
 		} else {
@@ -65,6 +56,33 @@ func (p *Partition) ReadKeys(ctx context.Context, read *Records, save func(*kgo.
 		}
 		return save(r)
 	})
+}
+
+// scanOther returns a scan of what a copy of the other cluster's log contains. The markers decide that. A read_committed
+// fetch ends at the first open transaction, and may still apply a marker that the log has lost.
+func (p *Partition) scanOther(ctx context.Context, from int64) (live.Scan, error) {
+	there, err := p.ReadOther(ctx, from, true)
+	if err != nil {
+		return nil, err
+	}
+	other := &Partition{Local: p.other(), Discard: mirrors.Discard{End: there.GetHighWatermark()}}
+	scan, err := other.scanCommitted(ctx, from, &Records{})
+	stable := there.GetLastStable()
+	if err != nil || stable < p.Cut { // an open transaction also stops compaction
+		return scan, err
+	}
+	// That cluster keeps writing and compacting. The first read repeats a record, because one at the end of the log waits.
+	follow := live.Committed(p.ReadOther, stable-1, stable)
+	return func(ctx context.Context, visit func(*kgo.Record)) error {
+		if err := scan(ctx, visit); err != nil {
+			return err
+		}
+		return follow(ctx, func(r *kgo.Record) {
+			if r.Offset >= p.Cut {
+				visit(r)
+			}
+		})
+	}, nil
 }
 
 // scanCommitted returns a scan of the local log. Below the cut, a transaction that spans it has the other cluster's

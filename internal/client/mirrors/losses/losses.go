@@ -44,8 +44,7 @@ type Records struct {
 	// Transactions were open at the cut or lose their markers, and have different outcomes in the two clusters.
 	Transactions []*Transaction `json:"transactions"`
 
-	all        transactions
-	hasOrphans bool
+	all transactions
 }
 
 // other returns the other cluster's log.
@@ -96,7 +95,7 @@ func (p *Partition) Read(ctx context.Context, save func(*kgo.Record) error) (*Re
 	for _, t := range orphans {
 		all.put(t)
 	}
-	result, from := &Records{Transactions: []*Transaction{}, all: all, hasOrphans: len(orphans) > 0}, p.Cut
+	result, from := &Records{Transactions: []*Transaction{}, all: all}, p.Cut
 	for _, t := range slices.Concat(spanning, orphans) {
 		if t.Here != t.There {
 			result.Transactions, from = append(result.Transactions, t), min(from, t.FirstOffset)

@@ -140,6 +140,7 @@ func TestReadKeys(t *testing.T) {
 		{"an aborted record replaces nothing", "a=1 b=2 1a=3 1!", "_ b=2", 2, "1", 0},
 		{"committed only here", "1a=1 b=2 1+", "_ b=2 1!", 2, "", 0},
 		{"committed only there", "1a=1 b=2 1!", "1a=1 b=2 1+", 2, "", 0},
+		{"aborted there", "_ _ b=2", "1a=1 1! b=2", 3, "", 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := &Partition{
@@ -261,6 +262,64 @@ func TestKeysAreComparedAboveAnOpenTransaction(t *testing.T) {
 	keys, err := p.ReadKeys(t.Context(), read, collect(&saved))
 	if err != nil || saved != "2" || *keys != (Keys{Removed: 1}) {
 		t.Errorf("got %+v and saved %q, %v", keys, saved, err)
+	}
+}
+
+func TestKeysFollowTheMarkersOfTheOtherCluster(t *testing.T) {
+	// Compaction has removed the aborted transaction here. The other cluster has lost its marker, but not its index entry.
+	there := readerOf(t, "1a=1 _ 1b=2 1+")
+	p := &Partition{
+		Discard: mirrors.Discard{Cut: 4, End: 4, Recopied: true}, Local: logOf(t, "_ _ 1b=2 1+"),
+		ReadOther: func(ctx context.Context, offset int64, committed bool) (*adminv1.ReadSourceResponse, error) {
+			resp, err := there(ctx, offset, committed)
+			resp.Aborted = []*adminv1.ReadSourceResponse_Aborted{{ProducerId: 1}}
+			return resp, err
+		},
+	}
+	keys, err := p.ReadKeys(t.Context(), &Records{}, collect(new(string)))
+	if err != nil || *keys != (Keys{Revived: 1}) {
+		t.Errorf("got %+v, %v", keys, err)
+	}
+}
+
+func TestAKeyThatTheOtherClusterKeepsReplacingIsNotLost(t *testing.T) {
+	// The value of a moves to the end of the log before each of the first reads that would return it.
+	const shared = "_ b=1 "
+	states := []string{
+		shared + "x=1 x=2 x=3 x=4 x=5 x=6 x=7 a=2",
+		shared + "x=1 x=2 x=3 x=4 x=5 x=6 x=7 _ y=1 y=2 y=3 y=4 y=5 y=6 a=3",
+		shared + "x=1 x=2 x=3 x=4 x=5 x=6 x=7 _ y=1 y=2 y=3 y=4 y=5 y=6 _ z=1 z=2 a=4",
+	}
+	p := &Partition{
+		Discard: mirrors.Discard{Cut: 2, End: 2, Recopied: true}, Local: logOf(t, "a=1 b=1"),
+		ReadOther: func(ctx context.Context, offset int64, committed bool) (*adminv1.ReadSourceResponse, error) {
+			if len(states) > 1 && offset >= length(states[0])-2 {
+				states = states[1:]
+			}
+			return readerOf(t, states[0])(ctx, offset, committed)
+		},
+	}
+	keys, err := p.ReadKeys(t.Context(), &Records{}, collect(new(string)))
+	if err != nil || *keys != (Keys{}) {
+		t.Errorf("got %+v, %v", keys, err)
+	}
+}
+
+func TestKeysAreComparedWithALogThatOutgrowsTheReads(t *testing.T) {
+	there := "a=1"
+	p := &Partition{
+		Discard: mirrors.Discard{Cut: 1, End: 1, Recopied: true}, Local: logOf(t, there),
+		ReadOther: func(ctx context.Context, offset int64, committed bool) (*adminv1.ReadSourceResponse, error) {
+			there += " x=1 x=2"
+			if length(there) > 200 {
+				return nil, errors.New("the reads do not end")
+			}
+			return readerOf(t, there)(ctx, offset, committed)
+		},
+	}
+	keys, err := p.ReadKeys(t.Context(), &Records{}, collect(new(string)))
+	if err != nil || *keys != (Keys{}) {
+		t.Errorf("got %+v, %v", keys, err)
 	}
 }
 
