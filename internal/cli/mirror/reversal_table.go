@@ -160,7 +160,7 @@ func (l loss) lossLines() (lines []string) {
 		lines = append(lines, fmt.Sprintf("the loss includes %s below the cut, which the other cluster has lost", client.Plural(l.Removed, "record")))
 	}
 	for _, txn := range l.Records.Transactions {
-		if txn.Here == losses.Committed {
+		if txn.Here == losses.Committed && txn.Records > 0 {
 			lines = append(lines, fmt.Sprintf("the loss includes %s below the cut: %s", client.Plural(txn.Records, "record"), transactionText(txn)))
 		}
 	}
@@ -185,13 +185,17 @@ func (l loss) revivalLines() (lines []string) {
 		lines = append(lines, fmt.Sprintf("revives the value of %s, which this cluster has deleted or lost", client.Plural(l.Keys.Revived, "key")))
 	}
 	for _, txn := range l.Records.Transactions {
-		switch records := client.Plural(txn.Records, "record"); {
+		records := client.Plural(txn.Records, "record")
+		if txn.Records == 0 {
+			records = "records that this cluster has compacted"
+		}
+		switch {
 		case txn.Here == losses.Committed:
 		case txn.There == losses.Committed:
 			lines = append(lines, fmt.Sprintf("revives %s: %s", records, transactionText(txn)))
 		case txn.There == losses.Open:
 			lines = append(lines, fmt.Sprintf("may revive %s: %s", records, transactionText(txn)))
-		default:
+		case txn.Records > 0:
 			lines = append(lines, fmt.Sprintf("aborts %s: %s", records, transactionText(txn)))
 		}
 	}

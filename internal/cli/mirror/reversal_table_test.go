@@ -14,7 +14,10 @@ func TestThePreviewShowsWhatTheFormerSourceHasRemoved(t *testing.T) {
 		{Discard: mirrors.Discard{Topic: "events", Cut: 10, Start: 20, End: 20, Gone: 10}, Records: &losses.Records{}},
 		{
 			Discard: mirrors.Discard{Topic: "users", Cut: 5, End: 8, Offsets: 3, Recopied: true},
-			Records: &losses.Records{Lost: 1}, Keys: &losses.Keys{Removed: 3, Revived: 2},
+			Keys:    &losses.Keys{Removed: 3, Revived: 2},
+			Records: &losses.Records{Lost: 1, Transactions: []*losses.Transaction{
+				{Here: losses.Aborted, There: losses.Open}, {Here: losses.Committed, There: losses.Aborted},
+			}},
 		},
 		{Discard: mirrors.Discard{Topic: "history", Cut: 9, End: 9}, Records: &losses.Records{}, Removed: 4},
 	}}
@@ -25,10 +28,13 @@ func TestThePreviewShowsWhatTheFormerSourceHasRemoved(t *testing.T) {
 	for _, want := range []string{
 		"events-0: offsets 10 to 19 are lost", "The totals omit 10 offsets", "users-0: revives the value of 2 keys",
 		"users-0: also loses the latest value of 3 keys", "loses 5 committed records and the latest value of 3 keys",
-		"history-0: the loss includes 4 records below the cut",
+		"history-0: the loss includes 4 records below the cut", "users-0: may revive records that this cluster has compacted",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the preview lacks %q:\n%s", want, &out)
 		}
+	}
+	if strings.Contains(out.String(), " 0 records") {
+		t.Errorf("the preview names an effect on no records:\n%s", &out)
 	}
 }
