@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -184,6 +185,10 @@ func (r *reverser) discards(ctx context.Context, topics []*adminv1.ReverseMirror
 		discards, err = mirrors.Discards(ctx, r.Admin, topics)
 		return err
 	})
+	if kerr.IsRetriable(err) {
+		r.Notef("chronik-server: a partition does not report its offsets, and nothing was changed; start all replicas, " +
+			"check 'chronik-server cluster status', and repeat the command")
+	}
 	return discards, err
 }
 
@@ -340,15 +345,25 @@ func (r *reverser) apply(ctx context.Context, result *reversal) error {
 
 // checkIdle fails if a partition has records that the saved files lack.
 func (r *reverser) checkIdle(ctx context.Context, result *reversal) error {
-	ends, err := r.Admin.ListEndOffsets(ctx, result.Topics...)
-	if err := cmp.Or(err, ends.Error()); err != nil {
+	ends, err := mirrors.LogEnds(ctx, r.Admin, result.Topics...)
+	if err != nil {
 		return err
 	}
-	var written []string
-	for _, l := range result.Partitions {
-		if ends[l.Topic][l.Partition].Offset != l.End {
+	return checkSaved(result.Partitions, ends)
+}
+
+func checkSaved(partitions []loss, logEnds kadm.ListedOffsets) error {
+	var unreplicated, written []string
+	for _, l := range partitions {
+		if l.Unreplicated > 0 {
+			unreplicated = append(unreplicated, l.name())
+		} else if logEnds[l.Topic][l.Partition].Offset != l.End {
 			written = append(written, l.name())
 		}
+	}
+	if len(unreplicated) > 0 {
+		return fmt.Errorf("nothing was discarded, because the last records of %s are not replicated yet, and cannot be saved; "+
+			"stop the producers, start all replicas or lower min.insync.replicas, and repeat the command", client.Some(unreplicated))
 	}
 	if len(written) > 0 {
 		return fmt.Errorf("nothing was discarded, because %s received records during the save; stop the producers, and repeat the command", client.Some(written))

@@ -96,9 +96,10 @@ func (r *reversal) summary(t *command.Table) {
 		if l.Keys != nil {
 			keys += l.Keys.Removed
 		}
-		if l.Records == nil {
+		if l.Records == nil || l.Unreplicated > 0 {
 			atLeast = "at least "
-		} else {
+		}
+		if l.Records != nil {
 			lost += l.Records.Lost + l.Removed
 		}
 	}
@@ -148,6 +149,10 @@ func (l loss) note() string {
 func (l loss) lossLines() (lines []string) {
 	if l.Deleted > 0 {
 		lines = append(lines, fmt.Sprintf("offsets %d to %d are lost too, because the other cluster has deleted them", l.Start, l.Start+l.Deleted-1))
+	}
+	if l.Unreplicated > 0 {
+		lines = append(lines, fmt.Sprintf("offsets %d to %d are lost too, and are neither counted nor saved until enough replicas have them",
+			l.End, l.End+l.Unreplicated-1))
 	}
 	if l.Records == nil {
 		return lines

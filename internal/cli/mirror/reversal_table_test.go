@@ -19,7 +19,7 @@ func TestThePreviewShowsWhatTheFormerSourceHasRemoved(t *testing.T) {
 				{Here: losses.Aborted, There: losses.Open}, {Here: losses.Committed, There: losses.Aborted},
 			}},
 		},
-		{Discard: mirrors.Discard{Topic: "history", Cut: 9, End: 9}, Records: &losses.Records{}, Removed: 4},
+		{Discard: mirrors.Discard{Topic: "history", Cut: 9, End: 9, Unreplicated: 2}, Records: &losses.Records{}, Removed: 4},
 	}}
 	var out strings.Builder
 	if err := (command.Result{Table: r.table}).Print(&out, "table"); err != nil {
@@ -27,8 +27,9 @@ func TestThePreviewShowsWhatTheFormerSourceHasRemoved(t *testing.T) {
 	}
 	for _, want := range []string{
 		"events-0: offsets 10 to 19 are lost", "The totals omit 10 offsets", "users-0: revives the value of 2 keys",
-		"users-0: also loses the latest value of 3 keys", "loses 5 committed records and the latest value of 3 keys",
+		"users-0: also loses the latest value of 3 keys", "loses at least 5 committed records and the latest value of 3 keys",
 		"history-0: the loss includes 4 records below the cut", "users-0: may revive records that this cluster has compacted",
+		"history-0: offsets 9 to 10 are lost too",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the preview lacks %q:\n%s", want, &out)

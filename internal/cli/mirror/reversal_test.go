@@ -3,8 +3,11 @@ package mirror
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
@@ -55,6 +58,19 @@ func TestAnUploadAfterTheSaveStopsTheReversal(t *testing.T) {
 		})
 		if err := r.checkUploads(t.Context(), result); (err != nil) != fails {
 			t.Errorf("with objects that are dropped from offset %d on, the error is %v", start, err)
+		}
+	}
+}
+
+func TestRecordsThatAreNotSavedStopTheReversal(t *testing.T) {
+	for _, tt := range []struct {
+		unreplicated, logEnd int64
+		want                 string
+	}{{0, 5, "<nil>"}, {0, 6, "t-0 received records"}, {2, 7, "the last records of t-0 are not replicated"}} {
+		partitions := []loss{{Discard: mirrors.Discard{Topic: "t", End: 5, Unreplicated: tt.unreplicated}}}
+		err := checkSaved(partitions, kadm.ListedOffsets{"t": {0: {Offset: tt.logEnd}}})
+		if !strings.Contains(fmt.Sprint(err), tt.want) {
+			t.Errorf("with the log end %d, the error is %v, want %q", tt.logEnd, err, tt.want)
 		}
 	}
 }

@@ -30,6 +30,9 @@ type Discard struct {
 	Missing   int64 `json:"missingOffsets"`
 	// Gone counts the offsets after the cut that this cluster has already deleted, so that neither cluster has them.
 	Gone int64 `json:"goneOffsets"`
+	// Unreplicated counts the offsets above End, the high watermark. No client can read them, but their producers may
+	// have an acknowledgment (acks=1).
+	Unreplicated int64 `json:"unreplicatedOffsets"`
 	// Recopied means that the log is compacted, so that all of it is replaced with the other cluster's.
 	Recopied bool `json:"recopied"`
 	// Replaced counts the last offsets below the cut that a tiered log drops and copies again. The other cluster may lack some.
@@ -54,10 +57,11 @@ func Discards(ctx context.Context, admin *kadm.Client, topics []*adminv1.Reverse
 			}
 		}
 	}
+	logEnds, err0 := LogEnds(ctx, admin, names...) // first, so that records in flight do not count as unreplicated
 	starts, err1 := admin.ListStartOffsets(ctx, names...)
 	ends, err2 := admin.ListEndOffsets(ctx, names...)
 	compacted, err3 := CompactedTopics(ctx, admin, names...)
-	if err := cmp.Or(err1, err2, err3, starts.Error(), ends.Error()); err != nil {
+	if err := cmp.Or(err0, err1, err2, err3, starts.Error(), ends.Error()); err != nil {
 		return nil, fmt.Errorf("cannot determine what would be discarded: %w", err)
 	}
 	var epochEnds kadm.OffsetsForLeaderEpochs
@@ -75,6 +79,7 @@ func Discards(ctx context.Context, admin *kadm.Client, topics []*adminv1.Reverse
 				d.SourceStart = t.GetSourceStarts()[i]
 			}
 			d.Cut = min(point.GetOffset(), d.End)
+			d.Unreplicated = max(0, logEnds[name][index].Offset-d.End)
 			// If this cluster lost records that were already mirrored, its log diverges before the point.
 			if e, ok := epochEnds[name][index]; ok && e.Err != nil {
 				return nil, fmt.Errorf("cannot determine what %s-%d would discard: %w", name, index, e.Err)
@@ -93,6 +98,26 @@ func Discards(ctx context.Context, admin *kadm.Client, topics []*adminv1.Reverse
 		}
 	}
 	return list, nil
+}
+
+// LogEnds returns the log end offsets of the topics' leaders. ListOffsets returns only high watermarks, so it requests
+// the end of each current leader epoch.
+func LogEnds(ctx context.Context, admin *kadm.Client, topics ...string) (kadm.ListedOffsets, error) {
+	ends, err := admin.ListEndOffsets(ctx, topics...)
+	err = cmp.Or(err, ends.Error())
+	if err != nil {
+		return nil, err
+	}
+	var epochs kadm.OffsetForLeaderEpochRequest
+	ends.Each(func(o kadm.ListedOffset) { epochs.Add(o.Topic, o.Partition, o.LeaderEpoch) })
+	epochEnds, err := admin.OffsetForLeaderEpoch(ctx, epochs)
+	ends.Each(func(o kadm.ListedOffset) {
+		e := epochEnds[o.Topic][o.Partition]
+		err = cmp.Or(err, e.Err)
+		o.Offset = max(o.Offset, e.EndOffset) // the end of an epoch can be unknown
+		ends[o.Topic][o.Partition] = o
+	})
+	return ends, err
 }
 
 // count derives the other fields from the bounds of both logs, the cut, the end of the mirrored records, and the

@@ -124,6 +124,34 @@ func TestAFailbackShowsEveryLoss(t *testing.T) {
 	})
 }
 
+func TestAFailbackShowsRecordsAboveTheHighWatermark(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{Nodes: 3}, testcluster.Options{})
+		a.CreateTopic("t", 1, 3, "min.insync.replicas=3")
+		a.Produce("t", 0, "shared")
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		b.failOver("t")
+		plan, err := a.reverse(false)
+		a.Must(err)
+
+		producer := a.NewClient(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()))
+		a.ProduceWith(producer, "t", 0, "replicated")
+		wait.For(t, "the high watermark", func() error { return wantDiscard(a, plan, 2, 0) })
+		a.Node(a.Image().TopicByName("t").Partitions[0].Leader%3 + 1).Kill()
+		a.ProduceWith(producer, "t", 0, "acknowledged")
+		wait.For(t, "the unreplicated record", func() error { return wantDiscard(a, plan, 2, 1) })
+	})
+}
+
+func wantDiscard(c *cluster, plan *adminv1.ReverseMirrorResponse, end, unreplicated int64) error {
+	discards, err := mirrors.Discards(c.Ctx, c.Admin, plan.GetTopics())
+	if err == nil && (discards[0].End != end || discards[0].Unreplicated != unreplicated) {
+		return fmt.Errorf("the preview has %+v", discards[0])
+	}
+	return err
+}
+
 func TestAFailbackSkipsATopicThatTheOtherClusterHasLostRecordsOf(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		a, b := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3, Properties: map[string]string{
