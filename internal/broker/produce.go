@@ -103,6 +103,7 @@ type target struct {
 	partition *replica.Partition
 	offset    int64
 	position  int
+	epoch     int32 // see appendGroup
 }
 
 // appendGroup holds the batches that are appended to one partition together.
@@ -110,6 +111,7 @@ type appendGroup struct {
 	partition *replica.Partition
 	appends   []storage.Append
 	origins   []origin // parallel to appends
+	epoch     int32    // the leader epoch before the append
 }
 
 // origin identifies the request of an append, and the partition's index in it.
@@ -179,6 +181,8 @@ func (s *session) produce(c *call, body []byte) (func(), error) {
 	return nil, nil
 }
 
+var noResult = wire.ProduceResult{BaseOffset: -1, LogAppendTime: -1, LogStart: -1, Leader: wire.NoLeaderHint}
+
 // begin prepares the results of a request that was decoded.
 func (r *produceRequest) begin(c *call) {
 	r.correlationID, r.quota = c.correlationID, c.quota
@@ -187,7 +191,7 @@ func (r *produceRequest) begin(c *call) {
 	r.endpoints = r.endpoints[:0]
 	r.rejected, r.timestamps = nil, noTimestamps
 	for range r.body.Partitions {
-		r.results = append(r.results, wire.ProduceResult{BaseOffset: -1, LogAppendTime: -1, LogStart: -1, Leader: wire.NoLeaderHint})
+		r.results = append(r.results, noResult)
 	}
 }
 
@@ -390,9 +394,12 @@ func (s *session) settleProduce() {
 	s.begun = time.Since(p.start) // the pending requests arrived in one read, so they share a start time
 	p.local = s.begun - p.queue - p.remote
 	s.throttleProduce(p.requests[:p.numRequests])
-	if len(p.held) > 0 {
+	switch {
+	case len(p.held) > 0:
 		s.respondAfterHeld(p.requests[:p.numRequests])
-	} else {
+	case s.delayed.queue.Busy():
+		s.respondBehindHeld(p.requests[:p.numRequests])
+	default:
 		s.respondToProduce(p.requests[:p.numRequests])
 	}
 	s.broker.metrics.arrived(produceKey, p.bytes)
@@ -415,10 +422,9 @@ func (s *session) appendGroups() {
 	if p.verify {
 		s.verifyGroups()
 	}
-	if !s.holdGroups() {
-		for i := range p.groups[:p.numGroups] {
-			s.appendGroup(&p.groups[i])
-		}
+	s.holdGroups()
+	for i := range p.groups[:p.numGroups] {
+		s.appendGroup(&p.groups[i])
 	}
 	if p.rebuilt > 0 {
 		s.broker.opts.Memory.Give(int64(p.rebuilt))
@@ -430,6 +436,7 @@ func (s *session) appendGroups() {
 func (s *session) appendGroup(g *appendGroup) {
 	var err error
 	if len(g.appends) > 0 {
+		_, g.epoch = g.partition.LeaderEpoch()
 		err = g.partition.AppendLeader(g.appends, &s.pending.notify)
 	}
 	s.recordResults(s.pending.requests, g, err)
@@ -451,7 +458,7 @@ func (s *session) recordResults(requests []produceRequest, g *appendGroup, err e
 			res := &r.results[position]
 			res.BaseOffset, res.LogAppendTime, res.LogStart = a.BaseOffset, a.LogAppendTime, a.LogStart
 			if r.body.Acks != acksNone {
-				r.targets = append(r.targets, target{g.partition, replica.NextOffset(a), position})
+				r.targets = append(r.targets, target{g.partition, replica.NextOffset(a), position, g.epoch})
 			}
 		}
 	}

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/listener"
-	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/relay"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -15,8 +15,8 @@ import (
 
 // The batches of a topic with zone.relay.enable are validated as usual, but appended only after they have passed
 // through the object store (package relay). The reader continues meanwhile. The connection's queue appends them and
-// starts the waits for their responses. While it is busy, the batches of all topics join it, and other requests wait
-// for it, so that the connection's order is kept.
+// starts the waits for their responses. Requests of other APIs wait for it. The batches of other
+// partitions do not, because the client's next batch for such a partition could overtake them on another connection.
 
 var (
 	errHeldTooLong  = errors.New("the request timed out before its records were appended")
@@ -32,16 +32,7 @@ const (
 // delayed is the part of a session that concerns held batches.
 type delayed struct {
 	queue  relay.Queue
-	closed chan struct{} // created for the first held batches, and closed when the reader has exited
-}
-
-// close appends the held batches without waiting for the store. Their producer may reconnect or restart immediately,
-// and they would otherwise follow its newer records.
-func (d *delayed) close() {
-	if d.closed != nil {
-		close(d.closed)
-		d.queue.Wait()
-	}
+	closed atomic.Bool // the reader has exited
 }
 
 // heldGroups is what one call of appendGroups has left to the queue.
@@ -66,57 +57,78 @@ func (p *pendingProduce) terms() []terms {
 	return all
 }
 
-// holdGroups leaves the pending groups to the queue, if one of them is relayed or earlier ones are still held.
-// Otherwise it returns false, and the caller appends them.
-func (s *session) holdGroups() bool {
+// deadline returns when the pending requests stop waiting for the store. The other half of the shortest timeout remains for
+// replicating the batches directly.
+func (p *pendingProduce) deadline() time.Time {
+	shortest := p.requests[0].timeout()
+	for i := range p.requests[:p.numRequests] {
+		shortest = min(shortest, p.requests[i].timeout())
+	}
+	return p.start.Add(shortest / 2)
+}
+
+// holdGroups leaves the relayed groups to the queue, and empties them. The caller appends the other pending groups.
+func (s *session) holdGroups() {
 	p, r := s.pending, s.broker.opts.Relay
-	groups := p.groups[:p.numGroups]
-	if r == nil || len(groups) == 0 {
-		return false
+	if r == nil {
+		return
 	}
-	if !slices.ContainsFunc(groups, func(g appendGroup) bool { return r.Wants(g.partition) }) && !s.delayed.queue.Busy() {
-		return false
+	var relayed []*appendGroup
+	for i := range p.groups[:p.numGroups] {
+		if g := &p.groups[i]; len(g.appends) > 0 && r.Wants(g.partition) {
+			relayed = append(relayed, g)
+		}
 	}
+	if len(relayed) > 0 {
+		s.hold(relayed)
+	}
+	s.followHeld(p.groups[:p.numGroups])
+}
+
+// hold moves the batches of groups to the queue, unless the relay has no memory for them.
+func (s *session) hold(groups []*appendGroup) {
 	batches := make([]relay.Group, len(groups))
 	for i, g := range groups {
 		batches[i] = relay.Group{Partition: g.partition, Appends: g.appends}
 	}
-	held := r.Hold(batches)
+	held := s.broker.opts.Relay.Hold(batches)
 	if held == nil {
-		s.followHeld(groups)
-		return false
+		return
 	}
-	h := &heldGroups{errs: make([]error, len(groups)), terms: p.terms()}
-	for i := range groups {
-		g := &groups[i]
-		h.groups = append(h.groups, appendGroup{g.partition, held.Groups[i].Appends, slices.Clone(g.origins)})
+	p := s.pending
+	h, deadline := &heldGroups{errs: make([]error, len(groups)), terms: p.terms()}, p.deadline()
+	for i, g := range groups {
+		h.groups = append(h.groups, appendGroup{partition: g.partition, appends: held.Groups[i].Appends, origins: slices.Clone(g.origins)})
 		clear(g.appends)
-		g.partition = nil
+		g.appends = g.appends[:0]
 	}
-	shortest := slices.MinFunc(h.terms, func(a, b terms) int { return a.expires.Compare(b.expires) }).expires.Sub(p.start)
 	p.held = append(p.held, h)
-	deadline := p.start.Add(shortest / 2) // the other half remains for replicating the batches directly
-	if s.delayed.closed == nil {
-		s.delayed.closed = make(chan struct{})
-	}
 	s.delayed.queue.Add(func() {
 		defer held.Release()
-		held.Wait(deadline, s.delayed.closed)
+		held.Wait(deadline)
 		s.awaitOpen(h.groups)
 		s.appendHeld(held, h)
 	})
-	return true
 }
 
-// followHeld prepares the direct append of groups for which the relay has no memory. They wait for the held batches,
-// and are then as late as those.
+// followHeld prepares the direct append of groups. If their partitions have held batches, because the relay has just stopped
+// or has no more memory, the groups wait for those batches, and are then as late.
 func (s *session) followHeld(groups []appendGroup) {
-	p, began := s.pending, time.Now()
-	if !s.awaitHeld() {
+	p, r := s.pending, s.broker.opts.Relay
+	follows := func(g appendGroup) bool { return len(g.appends) > 0 && r.Holds(g.partition) }
+	if !slices.ContainsFunc(groups, follows) {
 		return
 	}
+	began := time.Now()
+	s.Waits()
+	for _, g := range groups {
+		if follows(g) {
+			r.Follow(g.partition, p.deadline())
+		}
+	}
+	s.awaitHeld() // Follow waits only briefly for a blocked connection, which may be this one
 	s.awaitOpen(groups)
-	p.remote += time.Since(began)
+	p.remote, s.wall = p.remote+time.Since(began), 0
 	conditions, closed := p.terms(), s.client.HungUp()
 	for i := range groups {
 		g := &groups[i]
@@ -154,13 +166,16 @@ func (s *session) awaitOpen(groups []appendGroup) {
 func (s *session) appendHeld(held *relay.Held, h *heldGroups) {
 	var notify replica.Notifications
 	defer notify.Send()
-	closed := chans.Closed(s.delayed.closed) || s.client.HungUp()
+	closed := s.delayed.closed.Load() || s.client.HungUp()
 	for i := range h.groups {
 		g := &h.groups[i]
-		h.errs[i] = s.checkGroup(g, h.terms, closed)
-		if h.errs[i] == nil && len(g.appends) > 0 {
-			h.errs[i] = held.Append(i, &notify)
-		}
+		held.InTurn(i, func() {
+			h.errs[i] = s.checkGroup(g, h.terms, closed)
+			if h.errs[i] == nil {
+				_, g.epoch = g.partition.LeaderEpoch()
+				h.errs[i] = held.Append(i, &notify)
+			}
+		})
 	}
 }
 
@@ -205,8 +220,31 @@ func (s *session) respondAfterHeld(pending []produceRequest) {
 			}
 		}
 		for i := range requests {
+			s.rejectTruncatable(&requests[i])
 			s.respondLate(requests[i:i+1], slots[i], times)
 		}
+	})
+}
+
+// respondBehindHeld responds to pending requests that have no held batches, but whose responses follow those of such
+// requests. They are admitted in the same way, so that they do not stall the reader.
+func (s *session) respondBehindHeld(pending []produceRequest) {
+	for i := range pending {
+		request := []produceRequest{pending[i].detach()}
+		s.respondLate(request, s.admitLate(&request[0]), s.pending.times())
+	}
+}
+
+// rejectTruncatable rejects the batches that were appended while the request waited for held ones, if another broker may have
+// led their partition since. Their offsets may now belong to other records, whose acknowledgment would count for them.
+func (s *session) rejectTruncatable(r *produceRequest) {
+	r.targets = slices.DeleteFunc(r.targets, func(t target) bool {
+		if _, epoch := t.partition.LeaderEpoch(); epoch <= t.epoch+1 {
+			return false // this broker has either remained the leader, or is none now
+		}
+		r.results[t.position] = noResult
+		s.reject(r, t.position, t.partition, replica.ErrNotLeader)
+		return true
 	})
 }
 

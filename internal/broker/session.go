@@ -357,10 +357,11 @@ func (s *session) Written() {
 	}
 }
 
-// Close implements listener.Session. It appends the held batches, and completes the waiting fetches with whatever
+// Close implements listener.Session. It waits for the held batches, and completes the waiting fetches with whatever
 // records are available.
 func (s *session) Close() {
-	s.delayed.close()
+	s.delayed.closed.Store(true)
+	s.delayed.queue.Wait()
 	if s.telemetry != nil {
 		s.telemetry.Close()
 	}

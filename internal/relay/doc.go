@@ -15,6 +15,11 @@
 // An object has the payloads of batches, without their headers, which the append changes. It consists of one section
 // for each set of followers.
 //
+// # Order
+//
+// Objects become ready in the order of their creation, and each held group takes a turn in its partition. A direct append
+// first follows the partition's held groups. Every wait is for something that the leader has read earlier, so none deadlocks.
+//
 // # Goroutines
 //
 // Run starts one goroutine for each object, which starts others for its uploads and Stage calls. Further ones probe a

@@ -24,8 +24,8 @@ const (
 	probeInterval = 10 * time.Second
 	// probePiece is the size of the part of a probe that followers download.
 	probePiece = 16 << 10
-	// shortageReport is how long a lack of memory is reported.
-	shortageReport = time.Minute
+	// eventReport is how long a lack of memory or a short request timeout is reported.
+	eventReport = time.Minute
 )
 
 // health records which paths through the store have failed.
@@ -38,6 +38,7 @@ type health struct {
 	followers map[int32]*failure
 	deletions failure
 	shortage  time.Time // when batches last did not fit into the memory
+	timeout   time.Time // when batches last stopped waiting because of their request's timeout
 }
 
 // failure is a run of consecutive failures.
@@ -83,6 +84,13 @@ func (r *Relay) holdFailed() {
 	r.health.shortage = time.Now()
 }
 
+func (r *Relay) waitFailed() {
+	r.metrics.failures.WithLabelValues(stepWait).Inc()
+	r.health.mu.Lock()
+	defer r.health.mu.Unlock()
+	r.health.timeout = time.Now()
+}
+
 func (r *Relay) uploadFailed(err error, size int64) {
 	r.metrics.failures.WithLabelValues(stepUpload).Inc()
 	r.health.mu.Lock()
@@ -109,7 +117,7 @@ func (r *Relay) uploadSucceeded() {
 	defer r.health.mu.Unlock()
 	if r.health.store != nil {
 		r.opts.Logger.Info("uploads to the zone relay work again")
-		r.health.shortage = time.Time{}
+		r.health.shortage, r.health.timeout = time.Time{}, time.Time{}
 		r.health.slowUploads.Store(0)
 	}
 	r.health.store, r.health.probeSize = nil, 0
@@ -237,9 +245,13 @@ func (r *Relay) Problems() (problems []problem.Problem) {
 			report("relayed topics are replicated directly to broker %d, which cannot download them: %v", id, f.last)
 		}
 	}
-	if h.store == nil && time.Since(h.shortage) < shortageReport { // a failing store also fills the memory
+	if h.store == nil && time.Since(h.shortage) < eventReport { // a failing store also fills the memory
 		report("some records of relayed topics are replicated directly, because the %d MiB for held records were full; raise memory.limit",
 			r.memory.limit/2>>20)
+	}
+	if h.store == nil && time.Since(h.timeout) < eventReport {
+		report("some records of relayed topics are replicated directly, because the relay needed more than half of their request's timeout; " +
+			"raise the producer's request timeout to 10 seconds, or lower zone.relay.linger.ms")
 	}
 	if h.store == nil && h.deletions.persists() {
 		report("objects of the zone relay accumulate; allow their deletion, or set zone.relay.url to a bucket without a lock: %v", h.deletions.last)

@@ -29,21 +29,23 @@ type Held struct {
 	// Groups corresponds to the argument of Hold.
 	Groups []Group
 
-	relay  *Relay
-	object *object // nil if no batch is relayed
-	places []place // parallel to Groups
-	bytes  int64
-	owners atomic.Int32 // the caller of Hold, and the object until it is uploaded
+	relay    *Relay
+	object   *object // nil if no batch is relayed
+	places   []place // parallel to Groups
+	bytes    int64
+	owners   atomic.Int32 // the caller of Hold, and the object until it is uploaded
+	turnsDue time.Time    // when InTurn stops waiting for earlier groups
 }
 
-// place is where a group's payloads start in an object. section is nil if the group is not relayed.
+// place is a group's position in an object, and in the order of its partition.
 type place struct {
-	section *section
-	offset  int64
+	section     *section // nil if the group is not relayed
+	offset      int64    // of the group's payloads in the section
+	own, before *turn    // before may be nil
 }
 
 // Hold copies batches, and adds those of relayed partitions to the open object. It returns nil if they do not fit into
-// the relay's memory. The caller must call Release.
+// the relay's memory. The caller must call Wait, InTurn for each group in order, and Release.
 func (r *Relay) Hold(groups []Group) *Held {
 	size, count := 0, 0
 	for _, g := range groups {
@@ -71,24 +73,24 @@ func (r *Relay) Hold(groups []Group) *Held {
 	return h
 }
 
-// collect adds the relayed groups to the open object.
+// collect adds the relayed groups to the open object, and gives each group its turn.
 func (r *Relay) collect(h *Held) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i, g := range h.Groups {
-		followers := r.targets(g.Partition)
-		if !r.running || len(followers) == 0 || len(g.Appends) == 0 {
-			continue
+		at, followers := &h.places[i], r.targets(g.Partition)
+		if r.running && len(followers) > 0 {
+			if r.open == nil {
+				r.openLocked()
+			}
+			if h.object == nil {
+				h.object = r.open
+				h.object.held = append(h.object.held, h)
+				h.owners.Add(1)
+			}
+			at.section, at.offset = h.object.add(followers, g.Appends)
 		}
-		if r.open == nil {
-			r.openLocked()
-		}
-		if h.object == nil {
-			h.object = r.open
-			h.object.held = append(h.object.held, h)
-			h.owners.Add(1)
-		}
-		h.places[i] = h.object.add(followers, g.Appends)
+		at.own, at.before = r.enterLocked(g.Partition, h.object)
 	}
 	if h.object != nil && h.object.size >= objectBytes {
 		r.open, r.lastDue = nil, time.Now()
@@ -101,30 +103,41 @@ func (r *Relay) collect(h *Held) {
 func (r *Relay) openLocked() {
 	linger := r.opts.Linger()
 	r.lastDue = time.Now().Add(max(linger-time.Since(r.lastDue), linger/leastLingerShare))
-	r.open = &object{due: r.lastDue, full: make(chan struct{}), ready: make(chan struct{}), previous: r.lastReady}
-	r.lastReady, r.waiting = r.open.ready, append(r.waiting, r.open)
+	r.open = &object{due: r.lastDue, full: make(chan struct{}), ready: make(chan struct{})}
+	r.unready, r.waiting = append(r.unready, r.open), append(r.waiting, r.open)
 	chans.Signal(r.opened)
 }
 
-// Wait returns when the followers have staged the batches, the relay has failed, the deadline has passed, or stop is
-// closed.
-func (h *Held) Wait(deadline time.Time, stop <-chan struct{}) {
-	if h.object == nil {
+// Wait returns when the followers have staged the batches, the relay has failed, or the deadline has passed. In the
+// last case, the earlier batches of the same partitions also stop waiting.
+func (h *Held) Wait(deadline time.Time) {
+	if !slices.ContainsFunc(h.places, func(at place) bool { return !h.relay.awaitObject(at.own.object, deadline) }) {
 		return
 	}
-	late := time.NewTimer(time.Until(deadline))
-	defer late.Stop()
-	select {
-	case <-h.object.ready:
-	case <-late.C:
-	case <-stop:
+	for _, at := range h.places {
+		if at.before != nil && !chans.Closed(at.before.ended) {
+			h.relay.abandon(at.before.object)
+		}
 	}
+}
+
+// InTurn calls f, which appends or drops one of Groups, after the earlier batches of its partition and before the later ones.
+func (h *Held) InTurn(group int, f func()) {
+	if group == 0 {
+		h.turnsDue = time.Now().Add(turnWait)
+	}
+	at := h.places[group]
+	if at.before != nil {
+		await(at.before.ended, h.turnsDue)
+	}
+	f()
+	h.relay.leave(h.Groups[group].Partition, at.own)
 }
 
 // Append is replica.Partition.AppendLeader for one of Groups. It records the tickets of the batches that are staged.
 func (h *Held) Append(group int, n *replica.Notifications) error {
 	g, at := h.Groups[group], h.places[group]
-	if at.section == nil || !chans.Closed(h.object.ready) || len(at.section.staged) == 0 {
+	if at.section == nil || !h.object.carried.Load() || len(at.section.staged) == 0 {
 		return g.Partition.AppendLeader(g.Appends, n)
 	}
 	l := h.relay.lockLedger(g.Partition)

@@ -5,6 +5,7 @@ import "github.com/prometheus/client_golang/prometheus"
 // The steps at which the relay can fail.
 const (
 	stepHold   = "hold"
+	stepWait   = "wait"
 	stepUpload = "upload"
 	stepStage  = "stage"
 	stepRedeem = "redeem"
@@ -40,8 +41,8 @@ func newMetrics(registerer prometheus.Registerer, r *Relay) *metrics {
 		requests: counter("chronik_zone_relay_requests_total",
 			"Requests of the zone relay to the object store, without retries, by operation.", "operation", "put", "get", "delete", "list"),
 		failures: counter("chronik_zone_relay_failures_total",
-			"Failures of the zone relay, by step: hold (no memory), upload, stage, redeem or delete.", "step",
-			stepHold, stepUpload, stepStage, stepRedeem, stepDelete),
+			"Failures of the zone relay, by step: hold (no memory), wait (a short request timeout), upload, stage, redeem or delete.", "step",
+			stepHold, stepWait, stepUpload, stepStage, stepRedeem, stepDelete),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"sort"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -31,7 +32,7 @@ func (k objectKey) name(cluster string) string {
 }
 
 // object is the batches of one upload. While it is open, the relay's mu guards it. It then belongs to its goroutine,
-// and is immutable once it is ready.
+// and is immutable once it is carried.
 type object struct {
 	sections []*section
 	size     int64
@@ -40,10 +41,9 @@ type object struct {
 
 	due  time.Time     // of the upload
 	full chan struct{} // closed if the object has reached objectBytes
-	// ready is closed when the batches may be appended, but not before previous, so that the batches of a client that
-	// reconnects keep their order.
-	ready    chan struct{}
-	previous <-chan struct{} // may be nil
+	// ready is closed when the batches may be appended: the object and all earlier ones are carried or abandoned.
+	ready   chan struct{}
+	carried atomic.Bool // the transfer has ended
 }
 
 // section is the part of an object that a set of followers needs.
@@ -56,21 +56,21 @@ type section struct {
 	staged    []int32 // the followers that have the section
 }
 
-// add appends the payloads of batches to the section of their followers. It keeps followers.
-func (o *object) add(followers []int32, appends []storage.Append) place {
+// add appends the payloads of batches to the section of their followers, and returns their offset in it. It keeps followers.
+func (o *object) add(followers []int32, appends []storage.Append) (s *section, offset int64) {
 	slices.Sort(followers)
 	i, found := slices.BinarySearchFunc(o.sections, followers, func(s *section, f []int32) int { return slices.Compare(s.followers, f) })
 	if !found {
 		o.sections = slices.Insert(o.sections, i, &section{followers: followers})
 	}
-	s := o.sections[i]
-	at := place{s, s.size}
+	s = o.sections[i]
+	offset = s.size
 	for i := range appends {
 		s.payloads = append(s.payloads, appends[i].Batch.Payload())
 		s.size += int64(len(appends[i].Batch.Payload()))
 	}
-	o.size += s.size - at.offset
-	return at
+	o.size += s.size - offset
+	return s, offset
 }
 
 // layOut moves the payloads out of the sections, and returns them with the ranges that each follower needs.

@@ -53,6 +53,7 @@ type Relay struct {
 	health  health
 	staging staging
 	ledgers sync.Map // *replica.Partition to *ledger
+	lines   sync.Map // *replica.Partition to *line; changed under mu
 
 	used      atomic.Bool   // a topic enables the relay
 	sweepsDue atomic.Int32  // sweeps that follow even if no topic enables it
@@ -63,9 +64,8 @@ type Relay struct {
 	running bool
 	open    *object   // collects batches; may be nil
 	waiting []*object // objects whose goroutines Run has yet to start
-	// These are the fields due and ready of the newest object.
-	lastDue   time.Time
-	lastReady <-chan struct{}
+	unready []*object // in the order of their creation
+	lastDue time.Time // of the newest object
 }
 
 // New returns a relay that holds no batches until Run is called.

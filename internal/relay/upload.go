@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	relayv1 "github.com/chronik-stream/chronik/proto/relay/v1"
 )
 
@@ -28,6 +29,7 @@ func (r *Relay) carry(ctx context.Context, o *object) {
 	select {
 	case <-linger.C:
 	case <-o.full:
+	case <-o.ready: // abandoned
 	case <-ctx.Done():
 	}
 	r.mu.Lock()
@@ -41,17 +43,14 @@ func (r *Relay) carry(ctx context.Context, o *object) {
 		h.Release()
 	}
 	o.held = nil
-	if o.previous != nil {
-		<-o.previous
-	}
-	close(o.ready)
+	r.finish(o)
 	r.discard(ctx, tried)
 }
 
 // transfer uploads an object and has its followers stage it. It returns the ids under which the object may exist.
 func (r *Relay) transfer(ctx context.Context, o *object) (tried []uint64) {
 	c, ranges := o.layOut()
-	if ctx.Err() != nil || r.health.storeFailure() != nil {
+	if ctx.Err() != nil || chans.Closed(o.ready) || r.health.storeFailure() != nil {
 		return nil
 	}
 	id, tried, err := r.upload(ctx, c, uploadAttempts)

@@ -231,11 +231,15 @@ func TestWaitingForHeldBatchesUsesNoQuota(t *testing.T) {
 func TestARequestThatTimedOutWithoutMemoryIsDropped(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		c := start(t, smallMemory, 1, relayOn)
+		c.createOther(relayOn)
 		c.store.Inject(storetest.Rule{Mode: storetest.Hang})
 		conn := c.dial()
 		held := conn.fillMemory()
+		time.Sleep(300 * time.Millisecond)
+		conn.send(toOther(produce(-1, time.Minute, c.batch(nil)))) // waits for a later object
+		time.Sleep(time.Millisecond)
 		conn.send(produce(-1, time.Second, c.largeBatch()))
-		for range held {
+		for range held + 1 {
 			conn.produced()
 		}
 		if code, end := conn.produced().ErrorCode, conn.end(); code != kerr.RequestTimedOut.Code || end != int64(held) {
