@@ -105,6 +105,7 @@ func (c *connection) groupDescribe() *cobra.Command {
 		Short: "Show the members, committed offsets and lag of consumer groups",
 		Long: "Shows the members, committed offsets and lag of consumer groups. The lag covers every partition of the topics that\n" +
 			"a group subscribes to or has committed offsets for; a partition without a committed offset counts in full.\n" +
+			"The changelogs of Quix Streams and Faust are omitted unless the group has committed offsets for them.\n" +
 			"LAG-SECONDS is the age of the next batch to consume, by its record timestamps. For groups of type consumer and\n" +
 			"streams it also shows the epochs, and the members that have not yet released revoked partitions. In a share\n" +
 			"group, START is the first record that is not settled, and LAG counts the unsettled records from there on. With\n" +

@@ -69,6 +69,33 @@ func TestStreamsTasksMapToPartitions(t *testing.T) {
 	}
 }
 
+func TestLagOmitsChangelogsWithoutACommit(t *testing.T) {
+	for _, c := range []struct {
+		topic     string
+		committed bool
+		lag       int64
+	}{
+		{"changelog__shop--orders--default", false, 0},
+		{"shop-totals-changelog", false, 0},
+		{"shop-totals-changelog", true, 6},
+		{"changelog__shop2--orders--default", false, 10},
+		{"other-totals-changelog", false, 10},
+		{"shop-changelog", false, 10},
+		{"repartition__shop--orders--user", false, 10},
+	} {
+		d := Description{Summary: Summary{Name: "shop"}}
+		d.addMember(Member{Assigned: Assignment{c.topic: {0}}})
+		committed := kadm.OffsetResponses{}
+		if c.committed {
+			committed.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: c.topic, At: 4}})
+		}
+		d.setLag(committed, kadm.ListedOffsets{c.topic: {0: {Offset: 0}}}, kadm.ListedOffsets{c.topic: {0: {Offset: 10}}})
+		if d.Lag != c.lag || d.UnknownLags != 0 {
+			t.Errorf("%+v: lag %d with %d unknown partitions", c, d.Lag, d.UnknownLags)
+		}
+	}
+}
+
 func TestEveryPositionInALog(t *testing.T) {
 	const none = -1
 	for name, c := range map[string]struct {

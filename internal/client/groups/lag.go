@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
@@ -39,7 +40,8 @@ type key struct {
 
 // AddLag fills in the lag in records, for every partition of the topics that a group subscribes to or has committed
 // offsets for. A partition without a committed offset counts in full, except in a share group, where its lag is
-// unknown. The requests are shared by all groups.
+// unknown. The group's changelogs count only if it has committed offsets for them. The requests are shared by all
+// groups.
 func (c Client) AddLag(ctx context.Context, list []Description) error {
 	var names, shareNames []string
 	for _, d := range list {
@@ -133,6 +135,9 @@ func (d *Description) setLag(committed kadm.OffsetResponses, starts, ends kadm.L
 		}
 	}
 	for _, t := range set.Sorted() {
+		if len(committed[t.Topic]) == 0 && metadata.IsChangelogOf(d.Name, t.Topic) {
+			continue
+		}
 		for _, n := range t.Partitions {
 			p := position(key{t.Topic, n}, committed, starts, ends)
 			if m := owners[key{t.Topic, n}]; m != nil {

@@ -119,6 +119,21 @@ func TestLagCoversPartitionsWithoutACommit(t *testing.T) {
 	})
 }
 
+func TestLagOmitsChangelogsWithoutACommit(t *testing.T) {
+	withLag(t, "1000", func(c *lagging) {
+		topics := []string{"changelog__g--orders--default", "g-totals-changelog", "g-input-changelog"}
+		for _, topic := range topics {
+			c.CreateTopic(topic, 1, 1)
+			c.Must(c.Kafka.ProduceSync(c.T.Context(), &kgo.Record{Topic: topic}).FirstErr())
+		}
+		var input kadm.Offsets
+		input.AddOffset("g-input-changelog", 0, 0, -1)
+		c.Must(c.Admin.CommitAllOffsets(c.T.Context(), "g", input))
+		c.subscribe(topics...)
+		c.want(lagPrefix, map[string]int{"records g g-input-changelog": 1, "minutes g g-input-changelog": 0, "unknown": 0})
+	})
+}
+
 func TestLagFollowsTheCommittedOffsets(t *testing.T) {
 	testcluster.SkipShort(t)
 	withLag(t, "1000", func(c *lagging) {

@@ -129,7 +129,7 @@ func shardUsage(img *metadata.Image, m *group.Machine, maxOffsets, maxPositions 
 		c, fits := consumer{Usage: g}, true
 		if g.Incomplete {
 			u.unknownShards = 1
-		} else if c.positions, fits = positionsOf(img, g.Offsets, m.Subscribed(g.Group), maxPositions); !fits {
+		} else if c.positions, fits = positionsOf(img, &g, m.Subscribed(g.Group), maxPositions); !fits {
 			u.withoutLag++
 		}
 		maxPositions -= len(c.positions)

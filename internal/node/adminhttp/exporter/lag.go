@@ -10,6 +10,7 @@ import (
 
 // The lag in this file is the lag of "group describe". Unlike kafka_exporter's, it covers every partition of the topics
 // that a group subscribes to or has committed offsets for. Without a committed offset the whole partition is lag.
+// The group's changelogs count only if it has committed offsets for them.
 
 // consumer is a group with its position in each such partition.
 type consumer struct {
@@ -18,7 +19,7 @@ type consumer struct {
 }
 
 // positionsOf returns the positions of a group. It reports false if there are more than limit.
-func positionsOf(img *metadata.Image, offsets []group.Committed, subscribed map[string]struct{}, limit int) ([]position, bool) {
+func positionsOf(img *metadata.Image, g *group.Usage, subscribed map[string]struct{}, limit int) ([]position, bool) {
 	var list []position
 	first := map[*metadata.Topic]int{} // the index in list of a topic's partition 0
 	add := func(t *metadata.Topic) bool {
@@ -35,12 +36,12 @@ func positionsOf(img *metadata.Image, offsets []group.Committed, subscribed map[
 		return true
 	}
 	for name := range subscribed {
-		if t := img.TopicByName(name); t != nil && !add(t) {
+		if t := img.TopicByName(name); t != nil && !metadata.IsChangelogOf(g.Group, name) && !add(t) {
 			return nil, false
 		}
 	}
-	for i := range offsets {
-		c := &offsets[i]
+	for i := range g.Offsets {
+		c := &g.Offsets[i]
 		t := img.TopicByName(c.Topic)
 		if !isCurrent(c, t) || c.Partition < 0 || int(c.Partition) >= len(t.Partitions) {
 			continue
