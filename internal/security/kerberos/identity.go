@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oiweiwei/gokrb5.fork/v9/credentials"
 	"github.com/oiweiwei/gokrb5.fork/v9/messages"
 	"github.com/oiweiwei/gokrb5.fork/v9/types"
 
@@ -105,16 +104,16 @@ func (id *identity) loadCache(o ClientOptions) error {
 	if err != nil {
 		return fmt.Errorf("cannot read the ticket cache: %w; %s", err, advice)
 	}
-	var cache credentials.CCache
-	if decode(cache.Unmarshal, content) != nil {
+	owner, entries, isWhole := parseCache(content)
+	if !isWhole {
 		return fmt.Errorf("%s is corrupt or not a ticket cache; %s", path, advice)
 	}
-	if err := id.choosePrincipal(o.Principal, cachedPrincipal(cache.DefaultPrincipal)); err != nil {
+	if err := id.choosePrincipal(o.Principal, owner); err != nil {
 		return err
 	}
-	for _, entry := range cache.GetEntries() {
-		t := &ticket{client: cachedPrincipal(entry.Client), key: entry.Key, expires: entry.EndTime}
-		if t.client.equal(id.principal) && time.Now().Before(t.expires) && decode(t.sealed.Unmarshal, entry.Ticket) == nil {
+	for _, entry := range entries {
+		t := &ticket{client: entry.client, key: entry.key, expires: entry.expires}
+		if t.client.equal(id.principal) && time.Now().Before(t.expires) && decode(t.sealed.Unmarshal, entry.sealed) == nil {
 			t.service = principal{t.sealed.SName.NameString, t.sealed.Realm}
 			id.cached = append(id.cached, t)
 		}
@@ -123,10 +122,6 @@ func (id *identity) loadCache(o ClientOptions) error {
 		return fmt.Errorf("the ticket cache %s has no unexpired ticket of %s; %s", path, id.principal, advice)
 	}
 	return nil
-}
-
-func cachedPrincipal(p credentials.Principal) principal {
-	return principal{p.PrincipalName.NameString, p.Realm}
 }
 
 // cachedTicket returns the cache's latest ticket for a service, or nil.
