@@ -103,10 +103,10 @@ func (t *translation) configs(resourceType metadata.ResourceType, resource strin
 			t.add(kafkadata.Dropped, subject, name+", which Chronik has ignored, but Kafka would apply", "")
 		case p.DecidesAdmission() && p.IsStaticInKafka():
 			t.add(kafkadata.Changed, subject, name+" is dropped, because Kafka ignores its dynamic value, and would admit other clients",
-				fmt.Sprintf("add %s=%s to server.properties", name, strings.TrimSpace(values[name])))
+				addLine(name, values[name]))
 		case threadCount.MatchString(name):
 			t.add(kafkadata.Changed, subject, name+" is dropped, because Kafka rejects all dynamic settings if a thread count is far from its static one",
-				fmt.Sprintf("add %s=%s to server.properties", name, strings.TrimSpace(values[name])))
+				addLine(name, values[name]))
 		default:
 			value := kafkaValue(kind, name, values[name])
 			if value != values[name] {

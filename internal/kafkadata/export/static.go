@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode/utf16"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
@@ -16,7 +17,13 @@ const minISR, flushMessages = "min.insync.replicas", "log.flush.interval.message
 // server.properties that keep the behavior. It masks secrets.
 func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	var r report
-	r.givenSettings(c, s.Image)
+	readByKafka := map[config.Origin]bool{}
+	for _, note := range c.Notes() {
+		readByKafka[note.Origin] = true
+	}
+	r.givenSettings(c, s.Image, readByKafka)
+	r.saslSettings(c, readByKafka)
+	r.saslSettings(withDynamic(c, s.Image), readByKafka) // Kafka applies a broker's dynamic mechanisms when it starts
 	r.replicationDefaults(c, s.Image)
 	r.staticUncleanElections(c, s.Image)
 	if tiering, _ := c.Lookup(config.TieringEnable); strings.EqualFold(strings.TrimSpace(tiering.Text), "true") && !c.Given(config.StoragePlugin) {
@@ -31,16 +38,13 @@ func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 
 // givenSettings reports the settings that Kafka will not see, because they were given in Chronik's form. It also names those
 // in Kafka's form, because the operator may write a new server.properties.
-func (r *report) givenSettings(c *config.Config, image *kraft.Image) {
-	readByKafka := map[config.Origin]bool{}
-	for _, note := range c.Notes() {
-		readByKafka[note.Origin] = true
-	}
+func (r *report) givenSettings(c *config.Config, image *kraft.Image, readByKafka map[config.Origin]bool) {
 	var own, reusable []string
 	for _, v := range c.Values() {
 		switch name := v.Property.Name; {
 		case v.Origin.Kind == config.FromDefault || name == "data.dir" || name == config.TieringEnable:
 		case name == minISR && lowersMinISR(c, image), name == flushMessages && !c.WriteCaching: // these get other lines
+		case isOfMechanism(name), strings.HasSuffix(name, config.KerberosModule) && !readByKafka[v.Origin]: // see saslSettings
 		case readByKafka[v.Origin]:
 			if !isOwn(v.Property) {
 				reusable = append(reusable, name)
@@ -100,5 +104,21 @@ func lowersMinISR(c *config.Config, image *kraft.Image) bool {
 }
 
 func (r *report) changedDefault(detail, name, value string) {
-	r.add(kafkadata.Changed, "static settings", detail, fmt.Sprintf("add %s=%s to server.properties", name, value))
+	r.add(kafkadata.Changed, "static settings", detail, addLine(name, value))
+}
+
+// addLine returns the remedy for a setting. Kafka reads the file as ISO-8859-1, and removes single backslashes.
+func addLine(name, value string) string {
+	var escaped strings.Builder
+	for _, unit := range utf16.Encode([]rune(strings.TrimSpace(value))) {
+		switch {
+		case unit == '\\':
+			escaped.WriteString(`\\`)
+		case unit < ' ' || unit > '~':
+			fmt.Fprintf(&escaped, `\u%04x`, unit)
+		default:
+			escaped.WriteByte(byte(unit))
+		}
+	}
+	return fmt.Sprintf("add %s=%s to server.properties", name, escaped.String())
 }

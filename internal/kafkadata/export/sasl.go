@@ -1,0 +1,87 @@
+package export
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/security/jaas"
+)
+
+// This file reports the SASL settings that Kafka needs in another form. It reads a mechanism's settings only after the
+// prefix of a listener, and needs a login module for each mechanism.
+
+const (
+	loginModule     = ".sasl.jaas.config"
+	kerberosService = "sasl.kerberos.service.name"
+	tokenHandler    = "oauthbearer.sasl.server.callback.handler.class"
+	tokenValidator  = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler"
+)
+
+// loginClasses has the login module of each mechanism, as the names of properties spell it.
+var loginClasses = map[string]string{
+	"gssapi": jaas.Kerberos, "plain": jaas.Plain, "scram-sha-256": jaas.Scram, "scram-sha-512": jaas.Scram, "oauthbearer": jaas.OAuthBearer,
+}
+
+// isOfMechanism reports whether a name starts with a mechanism, and therefore lacks a listener.
+func isOfMechanism(name string) bool {
+	prefix, _, _ := strings.Cut(name, ".")
+	return loginClasses[prefix] != ""
+}
+
+func listenerPrefix(listener string) string {
+	return "listener.name." + strings.ToLower(listener) + "."
+}
+
+// saslSettings reports the lines of each SASL listener.
+func (r *report) saslSettings(c *config.Config, readByKafka map[config.Origin]bool) {
+	for _, l := range c.Listeners() {
+		if !l.Protocol.SASL() {
+			continue
+		}
+		prefix := listenerPrefix(l.Name)
+		for _, v := range c.Values() {
+			name := v.Property.Name
+			if isOfMechanism(name) && name != config.KerberosModule && !c.Given(prefix+name) {
+				r.changedDefault("Kafka ignores "+name+" without a listener", prefix+name, v.Shown())
+			}
+		}
+		for _, mechanism := range config.Items(c.ForListener(l.Name, "sasl.enabled.mechanisms").Text) {
+			name := strings.ToLower(mechanism) + loginModule
+			switch module := c.ForListener(l.Name, name); {
+			case name == config.KerberosModule:
+				r.kerberos(c, l.Name, c.Given(prefix+name) && readByKafka[module.Origin])
+			case module.Text == "":
+				r.changedDefault("Kafka needs a login module for "+mechanism, prefix+name, loginClasses[strings.ToLower(mechanism)]+" required;")
+			}
+		}
+		hasHandler := c.Given(prefix+tokenHandler) || c.Given(tokenHandler)
+		if !hasHandler && c.ForTokens(l.Name, "sasl.oauthbearer.jwks.endpoint.url").Text != "" {
+			r.changedDefault("by default, Kafka accepts unsigned OAUTHBEARER tokens for any user", prefix+tokenHandler, tokenValidator)
+		}
+	}
+}
+
+// kerberos reports what Kafka needs for a GSSAPI listener. The keytab's path and the principal are no secrets.
+func (r *report) kerberos(c *config.Config, listener string, kafkaHasModule bool) {
+	prefix := listenerPrefix(listener)
+	principal, keytab := c.KerberosService(listener)
+	options := jaas.Options(c.ForListener(listener, config.KerberosModule).Text, jaas.Kerberos)
+	if !kafkaHasModule {
+		options = map[string]string{"useKeyTab": "true", "storeKey": "true", "keyTab": keytab, "principal": principal}
+		module := jaas.Module{Class: jaas.Kerberos, Options: options}
+		r.changedDefault("Kafka needs the Kerberos login module for each listener, with these options", prefix+config.KerberosModule, module.String())
+	}
+	if c.ForListener(listener, kerberosService).Text == "" && options["serviceName"] == "" {
+		service, _, _ := strings.Cut(strings.Replace(principal, "@", "/", 1), "/")
+		r.changedDefault("Kafka does not start without the Kerberos service name", prefix+kerberosService, service)
+	}
+	const subject = "Kerberos"
+	r.add(kafkadata.Changed, subject, "Kafka ignores kerberos.config.file and KRB5_CONFIG, and another default realm maps other principals to users",
+		fmt.Sprintf("check that Kafka reads %s, or name that file in KAFKA_OPTS with -Djava.security.krb5.conf", cmp.Or(c.KerberosConfigFile, "the node's krb5.conf")))
+	if c.KerberosDefaultRealm != "" {
+		r.add(kafkadata.Changed, subject, "Kafka ignores kerberos.default.realm", "check that its krb5.conf has default_realm = "+c.KerberosDefaultRealm)
+	}
+}

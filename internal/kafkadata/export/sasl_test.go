@@ -1,0 +1,67 @@
+package export_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
+	"github.com/chronik-stream/chronik/internal/kafkadata/export"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/security/jaas"
+)
+
+func TestLinesHaveKafkasForm(t *testing.T) {
+	const (
+		prefix   = "listener.name.sasl_plaintext."
+		add      = "add " + prefix
+		module   = jaas.Kerberos + ` required keyTab="/k" principal="bus/h@R"`
+		kerberos = config.KerberosModule + ": " + module + ";\n"
+		complete = config.KerberosModule + "=" + module + " useKeyTab=true storeKey=true serviceName=bus;\n"
+		scram    = "sasl.enabled.mechanisms: SCRAM-SHA-256\n"
+		oauth    = "sasl.enabled.mechanisms: OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url: file:///j\n" +
+			"sasl.oauthbearer.expected.issuer: i\noauthbearer.sasl.oauthbearer.expected.audience: a\n"
+		handler    = "oauthbearer.sasl.server.callback.handler.class"
+		reauth     = "gssapi.connections.max.reauth.ms"
+		moduleLine = add + config.KerberosModule + "=" + jaas.Kerberos + ` required "keyTab"="/k" "principal"="bus/h@R" "storeKey"="true" "useKeyTab"="true";`
+	)
+	for _, c := range []struct{ format, settings, dynamicMechanisms, want, unwanted string }{
+		{"yaml", kerberos, "", moduleLine, "add gssapi."},
+		{"yaml", prefix + kerberos, "", moduleLine, "***"},
+		{"yaml", kerberos, "", add + "sasl.kerberos.service.name=bus ", "unsigned"},
+		{"yaml", kerberos + "sasl.kerberos.service.name: bus", "", "add sasl.kerberos.service.name=bus ", add + "sasl.kerberos"},
+		{"yaml", kerberos + reauth + ": 5", "", add + reauth + "=5 ", "add gssapi."},
+		{"yaml", kerberos + reauth + ": 5\n" + prefix + reauth + ": 7", "", add + reauth + "=7 ", reauth + "=5"},
+		{"yaml", kerberos + "kerberos.config.file: /c", "", "check that Kafka reads /c", "default_realm"},
+		{"yaml", kerberos + "kerberos.default.realm: R", "", "default_realm = R", "add kerberos."},
+		{"yaml", kerberos + config.KerberosRules + `: RULE:[1:$1](\w+ü😀)`, "", `=RULE:[1:$1](\\w+\u00fc\ud83d\ude00) `, "ü"},
+		{"yaml", scram, "", add + "scram-sha-256.sasl.jaas.config=" + jaas.Scram + " required; ", "Kerberos"},
+		{"yaml", scram, "SCRAM-SHA-512", add + "scram-sha-512.sasl.jaas.config=", "Kerberos"},
+		{"yaml", kerberos, "SCRAM-SHA-512", moduleLine, "unsigned"},
+		{"yaml", scram + "plain.sasl.jaas.config: " + jaas.Plain + " required user_a=hidden;", "PLAIN", add + "plain.sasl.jaas.config=*** ", "hidden"},
+		{"yaml", oauth, "", add + handler + "=org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler ", "Kerberos"},
+		{"yaml", oauth, "", add + "oauthbearer.sasl.oauthbearer.expected.audience=a ", "add oauthbearer."},
+		{"properties", complete, "", moduleLine, "add gssapi."},
+		{"properties", prefix + complete, "", prefix + config.KerberosModule, add},
+	} {
+		file := filepath.Join(t.TempDir(), "chronik."+c.format)
+		check(t, os.WriteFile(file, []byte("listeners: SASL_PLAINTEXT://:9092\n"+c.settings), 0o600))
+		cfg, err := config.Load(config.Sources{
+			Mode: config.ByPeers, File: file, Environ: []string{"CHRONIK_NODE_ID=1"}, Translator: kafkaconf.Translator(kafkaconf.Host{FS: vfstest.NewMem()}),
+		})
+		check(t, err)
+		var records []*metadata.Record
+		if c.dynamicMechanisms != "" {
+			r := metadata.Resource{Type: metadata.ResourceBroker, Name: "1", Configs: map[string]string{"sasl.enabled.mechanisms": c.dynamicMechanisms}}
+			records = append(records, r.Record())
+		}
+		report := fmt.Sprint(export.StaticSettings(cfg, translate(t, records...)))
+		if !strings.Contains(report, c.want) || strings.Contains(report, c.unwanted) {
+			t.Errorf("with %q, the report must have %q, but not %q: %s", c.settings, c.want, c.unwanted, report)
+		}
+	}
+}
