@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,6 +40,17 @@ func TestKerberosUsersNeedNoSCRAMCredentials(t *testing.T) {
 		b.user("alice", "")
 		do[*kmsg.MetadataResponse](c, kmsg.NewPtrMetadataRequest(), 12)
 	}, withKerberos)
+}
+
+func TestKerberosIsNotAdvertisedWithoutAnAcceptor(t *testing.T) {
+	inBox(t, func(t *testing.T, b *box) {
+		resp := b.dial().handshake(sasl.GSSAPI, 1)
+		wantEqual(t, "the result", resp.ErrorCode, codeUnsupportedSASLMechanism)
+		wantEqual(t, "the mechanisms", strings.Join(resp.SupportedMechanisms, ","), sasl.Plain)
+	}, func(b *box) {
+		withLogins(b)
+		b.logins.Server.Mechanisms = func() []string { return []string{sasl.GSSAPI, sasl.Plain} }
+	})
 }
 
 func TestKerberosAllowsOneApiVersionsRequest(t *testing.T) {

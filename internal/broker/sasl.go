@@ -30,7 +30,7 @@ func (b *Broker) saslHandshake(c *call, req *kmsg.SASLHandshakeRequest) kmsg.Res
 		resp.ErrorCode = codeIllegalSASLState
 		return resp
 	}
-	resp.SupportedMechanisms = l.Server.Mechanisms()
+	resp.SupportedMechanisms = l.Server.Offered()
 	resp.ErrorCode = l.handshake(c.session, req.Mechanism, c.version)
 	return resp
 }

@@ -1,6 +1,10 @@
 package sasl
 
-import "github.com/chronik-stream/chronik/internal/security/kerberos"
+import (
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/security/kerberos"
+)
 
 // GSSAPI is the mechanism in which the client presents a Kerberos ticket (RFC 4752).
 const GSSAPI = "GSSAPI"
@@ -9,6 +13,12 @@ const GSSAPI = "GSSAPI"
 type KerberosExchange interface {
 	Step(token []byte) (reply []byte, user string, err error)
 	Client() string
+}
+
+// Offered returns the mechanisms that a client can use. A dynamic setting may still list GSSAPI after the node has
+// restarted without it.
+func (s *Server) Offered() []string {
+	return slices.DeleteFunc(slices.Clone(s.Mechanisms()), func(m string) bool { return m == GSSAPI && s.Kerberos == nil })
 }
 
 // kerberosRejected is the message for the client. The cause would reveal the content of the keytab and the rules.

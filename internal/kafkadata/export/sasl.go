@@ -3,10 +3,12 @@ package export
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/security/jaas"
 )
 
@@ -14,10 +16,11 @@ import (
 // prefix of a listener, and needs a login module for each mechanism.
 
 const (
-	loginModule     = ".sasl.jaas.config"
-	kerberosService = "sasl.kerberos.service.name"
-	tokenHandler    = "oauthbearer.sasl.server.callback.handler.class"
-	tokenValidator  = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler"
+	enabledMechanisms = "sasl.enabled.mechanisms"
+	loginModule       = ".sasl.jaas.config"
+	kerberosService   = "sasl.kerberos.service.name"
+	tokenHandler      = "oauthbearer.sasl.server.callback.handler.class"
+	tokenValidator    = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler"
 )
 
 // loginClasses has the login module of each mechanism, as the names of properties spell it.
@@ -35,8 +38,28 @@ func listenerPrefix(listener string) string {
 	return "listener.name." + strings.ToLower(listener) + "."
 }
 
+// dynamicMechanisms reports the dynamic mechanisms of a broker, which Kafka applies when it starts. They block the export
+// if they were left behind, so that the node no longer applies all of them.
+func (r *report) dynamicMechanisms(c *config.Config, image *kraft.Image) {
+	id := fmt.Sprint(c.NodeID)
+	value, isSet := image.Configs[kraft.Resource{Type: int8(config.KindBroker), Name: id}][enabledMechanisms]
+	if !isSet {
+		return
+	}
+	subject, setting := "broker "+id, "the dynamic "+enabledMechanisms+"="+value
+	next, err := c.With(config.Dynamic{Broker: map[string]string{enabledMechanisms: value}})
+	enablesKerberos := func(l config.Listener) bool { return next.EnablesKerberos(&l) && !c.EnablesKerberos(&l) }
+	if err != nil || slices.ContainsFunc(c.Listeners(), enablesKerberos) {
+		r.block(subject, setting+" has a mechanism that this node's configuration does not set up, but Kafka would enable it",
+			"start the cluster, and correct or delete the dynamic setting")
+		return
+	}
+	r.add(kafkadata.Kept, subject, setting+" overrides server.properties when Kafka starts", "")
+	r.saslSettings(next, readByKafka(c))
+}
+
 // saslSettings reports the lines of each SASL listener.
-func (r *report) saslSettings(c *config.Config, readByKafka map[config.Origin]bool) {
+func (r *report) saslSettings(c *config.Config, inKafkasForm map[config.Origin]bool) {
 	for _, l := range c.Listeners() {
 		if !l.Protocol.SASL() {
 			continue
@@ -48,11 +71,11 @@ func (r *report) saslSettings(c *config.Config, readByKafka map[config.Origin]bo
 				r.changedDefault("Kafka ignores "+name+" without a listener", prefix+name, v.Shown())
 			}
 		}
-		for _, mechanism := range config.Items(c.ForListener(l.Name, "sasl.enabled.mechanisms").Text) {
+		for _, mechanism := range config.Items(c.ForListener(l.Name, enabledMechanisms).Text) {
 			name := strings.ToLower(mechanism) + loginModule
 			switch module := c.ForListener(l.Name, name); {
 			case name == config.KerberosModule:
-				r.kerberos(c, l.Name, c.Given(prefix+name) && readByKafka[module.Origin])
+				r.kerberos(c, l.Name, c.Given(prefix+name) && inKafkasForm[module.Origin])
 			case module.Text == "":
 				r.changedDefault("Kafka needs a login module for "+mechanism, prefix+name, loginClasses[strings.ToLower(mechanism)]+" required;")
 			}

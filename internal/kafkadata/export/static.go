@@ -17,13 +17,9 @@ const minISR, flushMessages = "min.insync.replicas", "log.flush.interval.message
 // server.properties that keep the behavior. It masks secrets.
 func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	var r report
-	readByKafka := map[config.Origin]bool{}
-	for _, note := range c.Notes() {
-		readByKafka[note.Origin] = true
-	}
-	r.givenSettings(c, s.Image, readByKafka)
-	r.saslSettings(c, readByKafka)
-	r.saslSettings(withDynamic(c, s.Image), readByKafka) // Kafka applies a broker's dynamic mechanisms when it starts
+	r.givenSettings(c, s.Image)
+	r.saslSettings(c, readByKafka(c))
+	r.dynamicMechanisms(c, s.Image)
 	r.replicationDefaults(c, s.Image)
 	r.staticUncleanElections(c, s.Image)
 	if tiering, _ := c.Lookup(config.TieringEnable); strings.EqualFold(strings.TrimSpace(tiering.Text), "true") && !c.Given(config.StoragePlugin) {
@@ -36,16 +32,26 @@ func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	return r.findings()
 }
 
+// readByKafka returns the origins of the settings in a properties file or in Kafka's variables.
+func readByKafka(c *config.Config) map[config.Origin]bool {
+	origins := map[config.Origin]bool{}
+	for _, note := range c.Notes() {
+		origins[note.Origin] = true
+	}
+	return origins
+}
+
 // givenSettings reports the settings that Kafka will not see, because they were given in Chronik's form. It also names those
 // in Kafka's form, because the operator may write a new server.properties.
-func (r *report) givenSettings(c *config.Config, image *kraft.Image, readByKafka map[config.Origin]bool) {
+func (r *report) givenSettings(c *config.Config, image *kraft.Image) {
+	inKafkasForm := readByKafka(c)
 	var own, reusable []string
 	for _, v := range c.Values() {
 		switch name := v.Property.Name; {
 		case v.Origin.Kind == config.FromDefault || name == "data.dir" || name == config.TieringEnable:
 		case name == minISR && lowersMinISR(c, image), name == flushMessages && !c.WriteCaching: // these get other lines
-		case isOfMechanism(name), strings.HasSuffix(name, config.KerberosModule) && !readByKafka[v.Origin]: // see saslSettings
-		case readByKafka[v.Origin]:
+		case isOfMechanism(name), strings.HasSuffix(name, config.KerberosModule) && !inKafkasForm[v.Origin]: // see saslSettings
+		case inKafkasForm[v.Origin]:
 			if !isOwn(v.Property) {
 				reusable = append(reusable, name)
 			}
