@@ -82,6 +82,9 @@ func (p *parser) interpret() (*Config, error) {
 	defaults := map[string]string{}
 	for _, r := range p.relations {
 		section, name := r.path[0], r.path[1]
+		if section != "domain_realm" && !slices.Contains(acceptorSettings, withoutFinalMark(name)) {
+			name = withoutFinalMark(name)
+		}
 		switch {
 		case section == "libdefaults" && len(r.path) == 2:
 			if _, isSet := defaults[name]; !isSet {
@@ -89,7 +92,7 @@ func (p *parser) interpret() (*Config, error) {
 			}
 		case section == "domain_realm" && len(r.path) == 2:
 			c.domainRealms[name] = cmp.Or(c.domainRealms[name], r.value) // a name in upper case matches no host
-		case section == "realms" && len(r.path) == 3 && r.path[2] == "kdc":
+		case section == "realms" && len(r.path) == 3 && withoutFinalMark(r.path[2]) == "kdc":
 			c.KDCs[name] = append(c.KDCs[name], addresses(r.value)...)
 		}
 	}
@@ -104,6 +107,10 @@ func (p *parser) interpret() (*Config, error) {
 	c.ClockSkew, err = parseClockSkew(defaults["clockskew"])
 	return c, err
 }
+
+// withoutFinalMark removes the asterisk with which MIT Kerberos marks a name as final. Java ignores such a line, so it
+// must not apply to the settings that decide which clients a node admits.
+func withoutFinalMark(name string) string { return strings.TrimSuffix(name, "*") }
 
 // addresses returns the KDCs on a line. Java accepts several, and MIT Kerberos ignores a comment after the first.
 func addresses(value string) (list []string) {

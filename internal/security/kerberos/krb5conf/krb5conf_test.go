@@ -158,3 +158,11 @@ func TestNullDeviceIsAnEmptyFile(t *testing.T) {
 		t.Errorf("got %+v, error %v", c, err)
 	}
 }
+
+func TestFinalNamesApplyOnlyToClients(t *testing.T) {
+	const content = "[libdefaults]\ndns_lookup_kdc* = no\ndefault_realm* = R\n[domain_realm]\nh* = R\n[realms]\nR* = {\nkdc* = a\n}"
+	c, err := load(t, "main", map[string]string{"main": content})
+	if err != nil || c.DNSLookupKDC || !reflect.DeepEqual(c.KDCs["R"], []string{"a:88"}) || c.DefaultRealm != "" || c.RealmOf("h") != "" {
+		t.Errorf("got %+v, %v", c, err)
+	}
+}
