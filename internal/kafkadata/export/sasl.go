@@ -3,6 +3,7 @@ package export
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -38,23 +39,31 @@ func listenerPrefix(listener string) string {
 	return "listener.name." + strings.ToLower(listener) + "."
 }
 
-// dynamicMechanisms reports the dynamic mechanisms of a broker, which Kafka applies when it starts. They block the export
-// if they were left behind, so that the node no longer applies all of them.
-func (r *report) dynamicMechanisms(c *config.Config, image *kraft.Image) {
-	id := fmt.Sprint(c.NodeID)
-	value, isSet := image.Configs[kraft.Resource{Type: int8(config.KindBroker), Name: id}][enabledMechanisms]
-	if !isSet {
+// dynamicMechanisms reports what Kafka needs for the dynamic mechanisms of a broker and of its listeners. They block the
+// export if they were left behind, so that the node no longer applies all of them.
+func (r *report) dynamicMechanisms(c *config.Config, s *Snapshot) {
+	id, dynamic := fmt.Sprint(c.NodeID), map[string]string{}
+	subject := "broker " + id
+	for name, value := range s.Moved[id] {
+		if strings.HasSuffix(name, enabledMechanisms) {
+			dynamic[name] = value
+		}
+	}
+	general, isSet := s.Image.Configs[kraft.Resource{Type: int8(config.KindBroker), Name: id}][enabledMechanisms]
+	if isSet {
+		dynamic[enabledMechanisms] = general
+		r.add(kafkadata.Kept, subject, "the dynamic "+enabledMechanisms+"="+general+" overrides server.properties when Kafka starts", "")
+	}
+	if len(dynamic) == 0 {
 		return
 	}
-	subject, setting := "broker "+id, "the dynamic "+enabledMechanisms+"="+value
-	next, err := c.With(config.Dynamic{Broker: map[string]string{enabledMechanisms: value}})
+	next, err := c.With(config.Dynamic{Broker: dynamic})
 	enablesKerberos := func(l config.Listener) bool { return next.EnablesKerberos(&l) && !c.EnablesKerberos(&l) }
 	if err != nil || slices.ContainsFunc(c.Listeners(), enablesKerberos) {
-		r.block(subject, setting+" has a mechanism that this node's configuration does not set up, but Kafka would enable it",
-			"start the cluster, and correct or delete the dynamic setting")
+		r.block(subject, "its dynamic settings list a SASL mechanism that this node's configuration does not set up, but Kafka would enable it",
+			"start the cluster, and correct or delete "+strings.Join(slices.Sorted(maps.Keys(dynamic)), " or "))
 		return
 	}
-	r.add(kafkadata.Kept, subject, setting+" overrides server.properties when Kafka starts", "")
 	r.saslSettings(next, readByKafka(c))
 }
 

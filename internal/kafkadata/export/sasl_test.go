@@ -45,7 +45,7 @@ func TestLinesHaveKafkasForm(t *testing.T) {
 		{"yaml", scram + "plain.sasl.jaas.config: " + jaas.Plain + " required user_a=hidden;", "PLAIN", add + "plain.sasl.jaas.config=*** ", "hidden"},
 		{"yaml", scram, "PLAIN", "PLAIN overrides server.properties", "blocking"},
 		{"yaml", scram + kerberos, "GSSAPI,PLAIN", "blocking broker 1", moduleLine},
-		{"yaml", scram, "OAUTHBEARER", "blocking broker 1", "overrides"},
+		{"yaml", scram, "OAUTHBEARER", "blocking broker 1", add + "oauthbearer"},
 		{"yaml", prefix + scram, "GSSAPI", "overrides", "blocking"},
 		{"yaml", oauth, "", add + handler + "=org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler ", "Kerberos"},
 		{"yaml", oauth, "", add + "oauthbearer.sasl.oauthbearer.expected.audience=a ", "add oauthbearer."},
@@ -66,6 +66,31 @@ func TestLinesHaveKafkasForm(t *testing.T) {
 		report := fmt.Sprint(export.StaticSettings(cfg, translate(t, records...)))
 		if !strings.Contains(report, c.want) || strings.Contains(report, c.unwanted) {
 			t.Errorf("with %q, the report must have %q, but not %q: %s", c.settings, c.want, c.unwanted, report)
+		}
+	}
+}
+
+func TestADynamicLineReplacesTheStaticOne(t *testing.T) {
+	const mechanisms = "listener.name.sasl_plaintext.sasl.enabled.mechanisms"
+	cfg, err := config.Load(config.Sources{Mode: config.ByPeers, Environ: []string{
+		"CHRONIK_NODE_ID=1", "CHRONIK_LISTENERS=SASL_PLAINTEXT://:9092", "CHRONIK_NUM_IO_THREADS=3",
+		"CHRONIK_LISTENER_NAME_SASL_PLAINTEXT_SASL_ENABLED_MECHANISMS=PLAIN",
+	}})
+	check(t, err)
+	for _, c := range []struct{ broker, name, value, want, unwanted string }{
+		{"1", mechanisms, "SCRAM-SHA-256", "scram-sha-256.sasl.jaas.config=", mechanisms + "=PLAIN"},
+		{"2", mechanisms, "SCRAM-SHA-256", mechanisms + "=PLAIN", "scram-sha-256.sasl.jaas.config="},
+		{"1", mechanisms, "GSSAPI", "blocking broker 1", mechanisms + "=PLAIN"},
+		{"", "num.io.threads", "5", "add num.io.threads=5 ", "num.io.threads=3"},
+	} {
+		r := metadata.Resource{Type: metadata.ResourceBroker, Name: c.broker, Configs: map[string]string{c.name: c.value}}
+		fsys := vfstest.NewMem()
+		check(t, translate(t, r.Record()).Save(fsys, "/snapshot"))
+		s, err := export.LoadSnapshot(fsys, "/snapshot")
+		check(t, err)
+		report := fmt.Sprint(s.Findings, export.StaticSettings(cfg, s))
+		if !strings.Contains(report, c.want) || strings.Contains(report, c.unwanted) {
+			t.Errorf("%+v: %s", c, report)
 		}
 	}
 }

@@ -102,11 +102,9 @@ func (t *translation) configs(resourceType metadata.ResourceType, resource strin
 		case strings.HasSuffix(name, config.KerberosRules):
 			t.add(kafkadata.Dropped, subject, name+", which Chronik has ignored, but Kafka would apply", "")
 		case p.DecidesAdmission() && p.IsStaticInKafka():
-			t.add(kafkadata.Changed, subject, name+" is dropped, because Kafka ignores its dynamic value, and would admit other clients",
-				addLine(name, values[name]))
+			t.move(subject, resource, name, values[name], "Kafka ignores its dynamic value, and would admit other clients")
 		case threadCount.MatchString(name):
-			t.add(kafkadata.Changed, subject, name+" is dropped, because Kafka rejects all dynamic settings if a thread count is far from its static one",
-				addLine(name, values[name]))
+			t.move(subject, resource, name, values[name], "Kafka rejects all dynamic settings if a thread count is far from its static one")
 		default:
 			value := kafkaValue(kind, name, values[name])
 			if value != values[name] {
@@ -115,6 +113,18 @@ func (t *translation) configs(resourceType metadata.ResourceType, resource strin
 			t.apply(kraft.Config{ResourceType: int8(kind), ResourceName: resource, Name: name, Value: &value})
 		}
 	}
+}
+
+// move replaces a dynamic broker setting with a line for server.properties.
+func (t *translation) move(subject, broker, name, value, why string) {
+	if t.moved == nil {
+		t.moved = map[string]map[string]string{}
+	}
+	if t.moved[broker] == nil {
+		t.moved[broker] = map[string]string{}
+	}
+	t.moved[broker][name] = value
+	t.add(kafkadata.Changed, subject, name+" is dropped, because "+why, addLine(name, value)+", in place of any earlier value")
 }
 
 // cordonsSome reports whether a value of cordoned.log.dirs may leave some of a broker's directories open.

@@ -17,9 +17,9 @@ const minISR, flushMessages = "min.insync.replicas", "log.flush.interval.message
 // server.properties that keep the behavior. It masks secrets.
 func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	var r report
-	r.givenSettings(c, s.Image)
+	r.givenSettings(c, s)
 	r.saslSettings(c, readByKafka(c))
-	r.dynamicMechanisms(c, s.Image)
+	r.dynamicMechanisms(c, s)
 	r.replicationDefaults(c, s.Image)
 	r.staticUncleanElections(c, s.Image)
 	if tiering, _ := c.Lookup(config.TieringEnable); strings.EqualFold(strings.TrimSpace(tiering.Text), "true") && !c.Given(config.StoragePlugin) {
@@ -43,13 +43,18 @@ func readByKafka(c *config.Config) map[config.Origin]bool {
 
 // givenSettings reports the settings that Kafka will not see, because they were given in Chronik's form. It also names those
 // in Kafka's form, because the operator may write a new server.properties.
-func (r *report) givenSettings(c *config.Config, image *kraft.Image) {
+func (r *report) givenSettings(c *config.Config, s *Snapshot) {
 	inKafkasForm := readByKafka(c)
+	isMoved := func(name string) bool {
+		_, ofBroker := s.Moved[fmt.Sprint(c.NodeID)][name]
+		_, ofAll := s.Moved[""][name]
+		return ofBroker || ofAll
+	}
 	var own, reusable []string
 	for _, v := range c.Values() {
 		switch name := v.Property.Name; {
 		case v.Origin.Kind == config.FromDefault || name == "data.dir" || name == config.TieringEnable:
-		case name == minISR && lowersMinISR(c, image), name == flushMessages && !c.WriteCaching: // these get other lines
+		case name == minISR && lowersMinISR(c, s.Image), name == flushMessages && !c.WriteCaching, isMoved(name): // these get other lines
 		case isOfMechanism(name), strings.HasSuffix(name, config.KerberosModule) && !inKafkasForm[v.Origin]: // see saslSettings
 		case inKafkasForm[v.Origin]:
 			if !isOwn(v.Property) {

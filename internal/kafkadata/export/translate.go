@@ -55,6 +55,7 @@ type translation struct {
 	err  error
 
 	restorePause time.Duration
+	moved        map[string]map[string]string // see Snapshot
 }
 
 // Translate returns the snapshot of a metadata log. Equal logs give equal snapshots. With the name of a controller
@@ -88,7 +89,7 @@ func Translate(m *Metadata, controllerListener string) (*Snapshot, error) {
 		t.add(kafkadata.Changed, "backups", "Kafka writes no restore points, and leaves the existing ones in the store",
 			"after a later import, continue them with 'chronik-server cluster adopt-store'")
 	}
-	return &Snapshot{Source: m.position(), Millis: m.Image.NowMillis(), Findings: t.findings(), Image: t.to}, t.err
+	return &Snapshot{Source: m.position(), Millis: m.Image.NowMillis(), Findings: t.findings(), Image: t.to, Moved: t.moved}, t.err
 }
 
 func (t *translation) apply(data any) { t.err = cmp.Or(t.err, t.to.Apply(kraft.Record{Data: data})) }
