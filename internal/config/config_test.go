@@ -128,6 +128,8 @@ func TestEveryFieldHasOneProperty(t *testing.T) {
 	}
 	delete(left, &s.Tiering.Options.Versioned) // the store reports these two
 	delete(left, &s.Restore.Source.Versioned)
+	delete(left, &s.Tiering.Options.AbandonedAfter) // only the zone relay sets it, in a copy
+	delete(left, &s.Restore.Source.AbandonedAfter)
 	delete(topicLeft, &topic.LeaderThrottledSet) // these two are made of lists that have one
 	delete(topicLeft, &topic.FollowerThrottledSet)
 	for _, name := range left {

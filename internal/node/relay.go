@@ -45,6 +45,7 @@ func (n *Node) relayStore(versioned *atomic.Bool) (objectstore.Store, error) {
 		return nil, nil
 	}
 	options.Versioned = versioned
+	options.AbandonedAfter = n.cfg.Tiering.SweepInterval // the relay's sweeps may end long before a day has passed
 	store, release, err := n.openStore(options, n.env.ObjectStore)
 	if err != nil {
 		return nil, err

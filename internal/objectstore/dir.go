@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -19,7 +20,7 @@ import (
 
 const (
 	uploadPrefix   = ".upload-"     // of files that are being written; no key starts with a dot
-	abandonedAfter = 24 * time.Hour // the age at which List removes the upload of a crashed process
+	abandonedAfter = 24 * time.Hour // the default of Options.AbandonedAfter
 	maxFileCalls   = 128            // bounds the threads that a hung mount can block
 	createAttempts = 10
 	syncBytes      = 4 << 20 // between the syncs of an upload
@@ -31,20 +32,22 @@ var buffers = sync.Pool{New: func() any { return new(buffer) }}
 
 // NewDir returns a store that keeps each object in a file under root. Several processes may share the directory.
 // The store never creates root, because it would then write to the local disk while a share is not mounted.
-func NewDir(fsys vfs.FS, root string) Store { return newDir(fsys, root, false) }
+func NewDir(fsys vfs.FS, root string) Store { return newDir(fsys, root, Options{}) }
 
-func newDir(fsys vfs.FS, root string, createRoot bool) *checked {
-	d := &dir{fs: fsys, createRoot: createRoot, root: filepath.Clean(root), calls: make(chan struct{}, maxFileCalls)}
+func newDir(fsys vfs.FS, root string, o Options) *checked {
+	d := &dir{fs: fsys, createRoot: o.CreateDir, root: filepath.Clean(root), calls: make(chan struct{}, maxFileCalls)}
+	d.abandonedAfter = cmp.Or(o.AbandonedAfter, abandonedAfter)
 	d.mount = newMount(fsys, d.root)
 	return &checked{driver: d, location: "file://" + filepath.ToSlash(d.root)}
 }
 
 type dir struct {
-	fs         vfs.FS
-	root       string
-	createRoot bool
-	mount      *mount
-	calls      chan struct{} // a semaphore
+	fs             vfs.FS
+	root           string
+	createRoot     bool
+	abandonedAfter time.Duration
+	mount          *mount
+	calls          chan struct{} // a semaphore
 }
 
 func (d *dir) path(key string) string { return filepath.Join(d.root, filepath.FromSlash(key)) }
@@ -236,7 +239,7 @@ func (d *dir) walk(ctx context.Context, prefix string, yield func(Info, error) b
 	}
 	for _, e := range entries {
 		switch key := prefix + e.Name; {
-		case strings.HasPrefix(e.Name, uploadPrefix) && time.Since(e.ModTime) > abandonedAfter:
+		case strings.HasPrefix(e.Name, uploadPrefix) && time.Since(e.ModTime) > d.abandonedAfter:
 			_ = d.Delete(ctx, key) // the next List tries again
 		case e.Special || CheckKey(e.Name) != nil: // such as lost+found and .snapshot
 		case e.IsDir:

@@ -31,7 +31,7 @@ func Open(o Options, fsys vfs.FS) (Store, error) {
 		if filepath.VolumeName(root) == "" {
 			root = string(filepath.Separator) + root
 		}
-		c := newDir(fsys, root, o.CreateDir)
+		c := newDir(fsys, root, o)
 		c.driver = WithRetries(c.driver, o.Timeout)
 		return c, nil
 	}

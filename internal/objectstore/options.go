@@ -29,6 +29,9 @@ type Options struct {
 
 	Timeout time.Duration // without progress; see WithRetries
 
+	// AbandonedAfter is the age at which a listing of a file URL removes the upload of a crashed process. 0 means a day.
+	AbandonedAfter time.Duration
+
 	// Versioned, if not nil, records whether the last upload got a version, which outlives its deletion. Only S3 reports that.
 	Versioned *atomic.Bool
 
