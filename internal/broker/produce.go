@@ -103,7 +103,8 @@ type target struct {
 	partition *replica.Partition
 	offset    int64
 	position  int
-	epoch     int32 // see appendGroup
+	epoch     int32        // see appendGroup
+	commit    *commitWatch // nil unless the request waits for held batches of other partitions
 }
 
 // appendGroup holds the batches that are appended to one partition together.
@@ -422,9 +423,12 @@ func (s *session) appendGroups() {
 	if p.verify {
 		s.verifyGroups()
 	}
-	s.holdGroups()
+	done := s.holdGroups()
 	for i := range p.groups[:p.numGroups] {
 		s.appendGroup(&p.groups[i])
+	}
+	if done != nil {
+		done()
 	}
 	if p.rebuilt > 0 {
 		s.broker.opts.Memory.Give(int64(p.rebuilt))
@@ -458,7 +462,7 @@ func (s *session) recordResults(requests []produceRequest, g *appendGroup, err e
 			res := &r.results[position]
 			res.BaseOffset, res.LogAppendTime, res.LogStart = a.BaseOffset, a.LogAppendTime, a.LogStart
 			if r.body.Acks != acksNone {
-				r.targets = append(r.targets, target{g.partition, replica.NextOffset(a), position, g.epoch})
+				r.targets = append(r.targets, target{partition: g.partition, offset: replica.NextOffset(a), position: position, epoch: g.epoch})
 			}
 		}
 	}

@@ -67,11 +67,12 @@ func (p *pendingProduce) deadline() time.Time {
 	return p.start.Add(shortest / 2)
 }
 
-// holdGroups leaves the relayed groups to the queue, and empties them. The caller appends the other pending groups.
-func (s *session) holdGroups() {
+// holdGroups leaves the relayed groups to the queue, and empties them. The caller appends the other pending groups, and
+// then calls done unless it is nil.
+func (s *session) holdGroups() (done func()) {
 	p, r := s.pending, s.broker.opts.Relay
 	if r == nil {
-		return
+		return nil
 	}
 	var relayed []*appendGroup
 	for i := range p.groups[:p.numGroups] {
@@ -82,7 +83,7 @@ func (s *session) holdGroups() {
 	if len(relayed) > 0 {
 		s.hold(relayed)
 	}
-	s.followHeld(p.groups[:p.numGroups])
+	return s.followHeld(p.groups[:p.numGroups])
 }
 
 // hold moves the batches of groups to the queue, unless the relay has no memory for them.
@@ -91,7 +92,7 @@ func (s *session) hold(groups []*appendGroup) {
 	for i, g := range groups {
 		batches[i] = relay.Group{Partition: g.partition, Appends: g.appends}
 	}
-	held := s.broker.opts.Relay.Hold(batches)
+	held := s.broker.opts.Relay.Hold(&s.delayed.queue, batches)
 	if held == nil {
 		return
 	}
@@ -113,20 +114,23 @@ func (s *session) hold(groups []*appendGroup) {
 
 // followHeld prepares the direct append of groups. If their partitions have held batches, because the relay has just stopped
 // or has no more memory, the groups wait for those batches, and are then as late.
-func (s *session) followHeld(groups []appendGroup) {
+func (s *session) followHeld(groups []appendGroup) (done func()) {
 	p, r := s.pending, s.broker.opts.Relay
-	follows := func(g appendGroup) bool { return len(g.appends) > 0 && r.Holds(g.partition) }
-	if !slices.ContainsFunc(groups, follows) {
-		return
+	var partitions []*replica.Partition
+	for _, g := range groups {
+		if len(g.appends) > 0 && r.Holds(g.partition) {
+			partitions = append(partitions, g.partition)
+		}
+	}
+	if len(partitions) == 0 {
+		return nil
 	}
 	began := time.Now()
 	s.Waits()
-	for _, g := range groups {
-		if follows(g) {
-			r.Follow(g.partition, p.deadline())
-		}
+	done, overtakes := r.Follow(partitions, p.deadline())
+	if overtakes {
+		s.awaitHeld()
 	}
-	s.awaitHeld() // Follow waits only briefly for a blocked connection, which may be this one
 	s.awaitOpen(groups)
 	p.remote, s.wall = p.remote+time.Since(began), 0
 	conditions, closed := p.terms(), s.client.HungUp()
@@ -137,6 +141,7 @@ func (s *session) followHeld(groups []appendGroup) {
 			g.appends = g.appends[:0]
 		}
 	}
+	return done
 }
 
 // awaitHeld blocks the reader until the connection's held batches are appended. It reports whether there were any.
@@ -211,6 +216,7 @@ func (s *session) respondAfterHeld(pending []produceRequest) {
 	for i := range pending {
 		requests[i] = pending[i].detach()
 		slots[i] = s.admitLate(&requests[i])
+		requests[i].watchCommits()
 	}
 	times := p.times()
 	s.delayed.queue.Add(func() {
@@ -220,6 +226,7 @@ func (s *session) respondAfterHeld(pending []produceRequest) {
 			}
 		}
 		for i := range requests {
+			requests[i].dropCommitted()
 			s.rejectTruncatable(&requests[i])
 			s.respondLate(requests[i:i+1], slots[i], times)
 		}
@@ -235,12 +242,54 @@ func (s *session) respondBehindHeld(pending []produceRequest) {
 	}
 }
 
+// commitWatch records that a batch was committed while its request waited for held ones. A later leader change must not
+// fail that batch, because a producer without idempotence would write it again.
+type commitWatch struct{ committed atomic.Bool }
+
+// Reached implements replica.Waiter.
+func (w *commitWatch) Reached(p *replica.Partition, _ int64, err error) replica.Flusher {
+	w.committed.Store(err == nil && p.StillInSync())
+	return nil
+}
+
+// watchCommits watches the batches of a request that are already appended. The caller must call dropCommitted later.
+func (r *produceRequest) watchCommits() {
+	for i := range r.targets {
+		t := &r.targets[i]
+		if t.truncatable() {
+			continue
+		}
+		t.commit = new(commitWatch)
+		if t.partition.Await(t.offset, true, t.commit) {
+			t.commit.Reached(t.partition, t.offset, nil)
+		}
+	}
+}
+
+// dropCommitted ends the watches, and removes the targets for which the response no longer needs to wait.
+func (r *produceRequest) dropCommitted() {
+	r.targets = slices.DeleteFunc(r.targets, func(t target) bool {
+		if t.commit == nil {
+			return false
+		}
+		t.partition.Cancel(t.commit)
+		return t.commit.committed.Load()
+	})
+}
+
+// truncatable reports whether another broker may have led the partition between the append and a new leadership of this
+// broker. After only one new epoch, this broker has either remained the leader, or is none now.
+func (t *target) truncatable() bool {
+	_, epoch := t.partition.LeaderEpoch()
+	return epoch > t.epoch+1
+}
+
 // rejectTruncatable rejects the batches that were appended while the request waited for held ones, if another broker may have
 // led their partition since. Their offsets may now belong to other records, whose acknowledgment would count for them.
 func (s *session) rejectTruncatable(r *produceRequest) {
 	r.targets = slices.DeleteFunc(r.targets, func(t target) bool {
-		if _, epoch := t.partition.LeaderEpoch(); epoch <= t.epoch+1 {
-			return false // this broker has either remained the leader, or is none now
+		if !t.truncatable() {
+			return false
 		}
 		r.results[t.position] = noResult
 		s.reject(r, t.position, t.partition, replica.ErrNotLeader)

@@ -17,8 +17,8 @@
 //
 // # Order
 //
-// Objects become ready in the order of their creation, and each held group takes a turn in its partition. A direct append
-// first follows the partition's held groups. Every wait is for something that the leader has read earlier, so none deadlocks.
+// Objects become ready in the order of their creation, and each held group takes a turn in its partition. So does a direct
+// append while the partition has held groups. Every wait is for something that the leader has read earlier, so none deadlocks.
 //
 // # Goroutines
 //

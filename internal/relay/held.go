@@ -45,8 +45,8 @@ type place struct {
 }
 
 // Hold copies batches, and adds those of relayed partitions to the open object. It returns nil if they do not fit into
-// the relay's memory. The caller must call Wait, InTurn for each group in order, and Release.
-func (r *Relay) Hold(groups []Group) *Held {
+// the relay's memory. A step of q must call Wait, InTurn for each group in order, and Release.
+func (r *Relay) Hold(q *Queue, groups []Group) *Held {
 	size, count := 0, 0
 	for _, g := range groups {
 		for i := range g.Appends {
@@ -69,12 +69,12 @@ func (r *Relay) Hold(groups []Group) *Held {
 			h.Groups[i].Appends[j].Batch = record.Batch(copies[from:len(copies):len(copies)])
 		}
 	}
-	r.collect(h)
+	r.collect(q, h)
 	return h
 }
 
 // collect adds the relayed groups to the open object, and gives each group its turn.
-func (r *Relay) collect(h *Held) {
+func (r *Relay) collect(q *Queue, h *Held) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i, g := range h.Groups {
@@ -90,7 +90,7 @@ func (r *Relay) collect(h *Held) {
 			}
 			at.section, at.offset = h.object.add(followers, g.Appends)
 		}
-		at.own, at.before = r.enterLocked(g.Partition, h.object)
+		at.own, at.before = r.enterLocked(g.Partition, q, h.object)
 	}
 	if h.object != nil && h.object.size >= objectBytes {
 		r.open, r.lastDue = nil, time.Now()
@@ -128,9 +128,11 @@ func (h *Held) InTurn(group int, f func()) {
 	}
 	at := h.places[group]
 	if at.before != nil {
-		await(at.before.ended, h.turnsDue)
+		at.before.await(h.turnsDue)
 	}
+	at.own.queue.setAppending(time.Now())
 	f()
+	at.own.queue.setAppending(time.Time{})
 	h.relay.leave(h.Groups[group].Partition, at.own)
 }
 

@@ -1,12 +1,17 @@
 package relay
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
-// Queue runs the delayed steps of one connection in order. The zero value is empty. One goroutine calls its methods.
+// Queue runs the delayed steps of one connection in order. The zero value is empty. One goroutine calls its exported methods.
 type Queue struct {
 	mu      sync.Mutex
 	steps   []func() // the first one is running
 	running sync.WaitGroup
+
+	appending time.Time // when the running step started its current append; zero between appends
 }
 
 // Add schedules a step after all earlier ones.
@@ -43,6 +48,19 @@ func (q *Queue) Busy() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.steps) > 0
+}
+
+func (q *Queue) setAppending(since time.Time) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.appending = since
+}
+
+// blocked reports whether the current append has already lasted for turnWait.
+func (q *Queue) blocked() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return !q.appending.IsZero() && time.Since(q.appending) >= turnWait
 }
 
 // Wait returns when all steps have finished.

@@ -228,7 +228,7 @@ func TestWaitingForHeldBatchesUsesNoQuota(t *testing.T) {
 	}
 }
 
-func TestARequestThatTimedOutWithoutMemoryIsDropped(t *testing.T) {
+func TestARequestWithoutMemoryOutlastsAHangingStore(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		c := start(t, smallMemory, 1, relayOn)
 		c.createOther(relayOn)
@@ -240,6 +240,21 @@ func TestARequestThatTimedOutWithoutMemoryIsDropped(t *testing.T) {
 		time.Sleep(time.Millisecond)
 		conn.send(produce(-1, time.Second, c.largeBatch()))
 		for range held + 1 {
+			conn.produced()
+		}
+		conn.wantOffset(int64(held))
+	})
+}
+
+func TestARequestThatTimedOutWithoutMemoryIsDropped(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, smallMemory, 1, relayOn)
+		c.store.Inject(storetest.Rule{Mode: storetest.Hang})
+		conn := c.dial()
+		held := conn.fillMemory()
+		conn.send(produce(-1, time.Second, c.largeBatch()))
+		defer c.openEpochLate(orders, 1200*time.Millisecond)()
+		for range held {
 			conn.produced()
 		}
 		if code, end := conn.produced().ErrorCode, conn.end(); code != kerr.RequestTimedOut.Code || end != int64(held) {

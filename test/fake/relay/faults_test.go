@@ -153,7 +153,25 @@ func TestLeadersChangeWhileBatchesAreHeld(t *testing.T) {
 	})
 }
 
-// A reassignment that removes a follower starts a new epoch, which the leader opens after its other work on logs.
+// openEpochLate removes a follower of a topic's first partition. That starts a new epoch, which the leader of orders-0 opens only
+// after the delay, because it creates another log first. The caller must call wait.
+func (c *cluster) openEpochLate(topic string, delay time.Duration) (wait func()) {
+	c.leader(0).Disk().Inject(vfstest.Rule{Ops: vfstest.OpMkdir, Delay: delay, Times: 1})
+	admin := kadm.NewClient(c.NewClient())
+	var creating sync.WaitGroup
+	creating.Go(func() {
+		if _, err := admin.CreateTopic(c.Ctx, 1, 3, nil, "slow"); err != nil {
+			c.T.Error(err)
+		}
+	})
+	time.Sleep(100 * time.Millisecond)
+	var request kadm.AlterPartitionAssignmentsReq
+	request.Assign(topic, 0, c.Image().TopicByName(topic).Partitions[0].Replicas[:2])
+	results, err := c.Admin.AlterPartitionAssignments(c.Ctx, request)
+	c.Must(errors.Join(err, results.Error()))
+	return creating.Wait
+}
+
 func TestHeldBatchesWaitForTheLeadersNewEpoch(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		c := start(t, testcluster.Options{}, 1, relayOn)
@@ -161,20 +179,7 @@ func TestHeldBatchesWaitForTheLeadersNewEpoch(t *testing.T) {
 		conn := c.dial()
 		conn.send(produce(-1, time.Minute, c.batch(value(0, 0))))
 		c.written[0]++
-		c.leader(0).Disk().Inject(vfstest.Rule{Ops: vfstest.OpMkdir, Delay: 800 * time.Millisecond, Times: 1})
-		admin := kadm.NewClient(c.NewClient())
-		var creating sync.WaitGroup
-		defer creating.Wait()
-		creating.Go(func() {
-			if _, err := admin.CreateTopic(c.Ctx, 1, 3, nil, "other"); err != nil {
-				t.Error(err)
-			}
-		})
-		time.Sleep(100 * time.Millisecond)
-		var request kadm.AlterPartitionAssignmentsReq
-		request.Assign(orders, 0, c.Image().TopicByName(orders).Partitions[0].Replicas[:2])
-		results, err := c.Admin.AlterPartitionAssignments(c.Ctx, request)
-		c.Must(errors.Join(err, results.Error()))
+		defer c.openEpochLate(orders, 800*time.Millisecond)()
 		if got := conn.produced(); got.ErrorCode != 0 {
 			t.Fatalf("got code %d", got.ErrorCode)
 		}

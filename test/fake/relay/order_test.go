@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
@@ -120,6 +121,66 @@ func TestNoWriteOvertakesAHeldBatch(t *testing.T) {
 	}
 }
 
+func TestBatchesWithoutMemoryKeepTheirOrderAcrossConnections(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, smallMemory, 1, relayOn)
+		c.store.Inject(storetest.Rule{Ops: storetest.Put, Delay: 900 * time.Millisecond})
+		held := c.dial().fillMemory()
+		var conns []connection
+		for range 8 {
+			conns = append(conns, c.sendOnNew(produce(-1, time.Minute, c.largeBatch())))
+		}
+		for n, conn := range conns {
+			conn.wantOffset(int64(held + n))
+		}
+		if got := c.metric("chronik_zone_relay_failures_total", "hold"); got != float64(len(conns)) {
+			t.Errorf("%v batches had no memory", got)
+		}
+	})
+}
+
+func TestABatchWithoutMemoryFollowsItsBlockedConnection(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, smallMemory, 1, relayOn)
+		c.createOther(relayOn)
+		c.store.Inject(storetest.Rule{Ops: storetest.Put, Delay: 600 * time.Millisecond})
+		const blockers = 2 // each waits for the new epoch for up to a second
+		conn := c.dial()
+		for range blockers {
+			conn.send(toOther(produce(-1, time.Minute, c.batch(nil))))
+			time.Sleep(time.Millisecond)
+		}
+		held := conn.fillMemory()
+		conn.send(produce(-1, time.Minute, c.largeBatch()))
+		defer c.openEpochLate(other, 2500*time.Millisecond)()
+		for range blockers {
+			conn.produced()
+		}
+		for n := range int64(held + 1) {
+			conn.wantOffset(n)
+		}
+	})
+}
+
+// Other connections would overtake the batch while it waits.
+func TestADirectAppendDoesNotWaitForOtherPartitions(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 1, relayOn)
+		c.createOther(relayOn)
+		c.store.Inject(storetest.Rule{Ops: storetest.Put, Mode: storetest.Hang})
+		conn := c.sendOnNew(produce(-1, time.Minute, c.batch(nil)))
+		time.Sleep(300 * time.Millisecond)
+		conn.send(toOther(produce(0, time.Minute, c.batch(nil)))) // waits for a later object
+		c.Must(c.setRelay(orders, false))
+		time.Sleep(100 * time.Millisecond)
+		conn.send(produce(-1, time.Minute, c.batch(nil)))
+		time.Sleep(100 * time.Millisecond)
+		c.sendOnNew(produce(-1, time.Minute, c.batch(nil))).wantOffset(2)
+		conn.wantOffset(0)
+		conn.wantOffset(1)
+	})
+}
+
 func TestAnOrdinaryTopicDoesNotWaitForHeldBatches(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		const count = 40 // more than the requests in flight of an ordinary connection
@@ -145,13 +206,28 @@ func TestAnAppendIsNotAcknowledgedAfterAnotherLeader(t *testing.T) {
 		c := start(t, testcluster.Options{}, 1, relayOn)
 		c.createOther()
 		c.store.Inject(storetest.Rule{Ops: storetest.Put, Mode: storetest.Hang})
-		conn := c.sendOnNew(c.toBoth())
 		replicas := c.Image().TopicByName(other).Partitions[0].Replicas
+		c.Node(replicas[2]).Disk().Inject(vfstest.Rule{Ops: vfstest.OpSync, Delay: 2 * time.Second, Times: 1}) // delays the commit
+		conn := c.sendOnNew(c.toBoth())
 		c.lead(other, []int32{replicas[1], replicas[0], replicas[2]})
 		c.lead(other, replicas)
 		if got := conn.produced(); got.ErrorCode != kerr.NotLeaderForPartition.Code || got.BaseOffset != -1 {
 			t.Errorf("got code %d and offset %d", got.ErrorCode, got.BaseOffset)
 		}
+	})
+}
+
+// A producer without idempotence would write a rejected batch again.
+func TestACommittedBatchIsAcknowledgedAfterALeaderChange(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 1, relayOn)
+		c.createOther()
+		c.store.Inject(storetest.Rule{Ops: storetest.Put, Mode: storetest.Hang})
+		conn := c.sendOnNew(c.toBoth())
+		time.Sleep(500 * time.Millisecond)
+		replicas := c.Image().TopicByName(other).Partitions[0].Replicas
+		c.lead(other, []int32{replicas[1], replicas[0], replicas[2]})
+		conn.wantOffset(0)
 	})
 }
 
