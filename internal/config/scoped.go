@@ -66,9 +66,12 @@ var admissionProperties = []string{
 // startup. Kafka then applies a dynamic value if the name has no listener and the broker's metadata snapshot contains it.
 func (p *Property) DecidesAdmission() bool { return slices.Contains(admissionProperties, p.bareName()) }
 
-// IsStaticInKafka reports whether a property affects authentication on a single listener, and Kafka never applies its
-// dynamic value. Of these properties, Kafka reconfigures only the key and trust stores.
+// IsStaticInKafka reports whether a property affects access, and Kafka stores its dynamic value but never applies it. Of a
+// single listener's properties, Kafka reconfigures only the key and trust stores.
 func (p *Property) IsStaticInKafka() bool {
+	if p.Name == "super.users" || p.Name == "allow.everyone.if.no.acl.found" {
+		return true
+	}
 	return p.listener != "" && (p.DecidesAdmission() || isOfLogins(p.bareName()) || p.bareName() == "ssl.principal.mapping.rules")
 }
 

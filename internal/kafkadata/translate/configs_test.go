@@ -70,6 +70,17 @@ func TestAdviceKeepsKafkasBehaviorForSettingsThatItHasNotApplied(t *testing.T) {
 	}
 }
 
+func TestAdviceDoesNotGrantPermissionsThatKafkaHasIgnored(t *testing.T) {
+	for _, given := range []string{"super.users=User:alice", "allow.everyone.if.no.acl.found=true"} {
+		for _, broker := range []string{"1", ""} {
+			_, findings := Metadata(replayed(t, setting(config.KindBroker, broker, given)), nil)
+			if !has(findings, kafkadata.Blocking, "has not applied it") {
+				t.Errorf("%s on broker %q: %v", given, broker, findings)
+			}
+		}
+	}
+}
+
 func TestSettingThatKafkaMayReadDifferentlyIsReported(t *testing.T) {
 	translator := func(config.Inputs, []config.Foreign) ([]config.Note, config.Errors) {
 		return []config.Note{{Name: "listeners", Differs: "Kafka ignores it"}}, nil
