@@ -23,7 +23,8 @@ import (
 
 const moveRate = "replica.alter.log.dirs.io.max.bytes.per.second"
 
-var uncompressed = []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())}
+// uncompressed returns new options for each test, because kgo writes to the list of codecs.
+func uncompressed() []kgo.Opt { return []kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())} }
 
 // awaitMoved waits until a directory has exactly some partitions, and no move into it has left files.
 func (c *cluster) awaitMoved(n *testcluster.Node, path string, partitions ...int32) {
@@ -59,7 +60,7 @@ func TestMovesUnderLoad(t *testing.T) {
 
 func TestAMoveIsThrottledCanceledAndResumed(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
-		c := start(t, testcluster.Options{Properties: map[string]string{moveRate: "1000000"}, ClientOptions: uncompressed}, 1, "segment.bytes=1048576")
+		c := start(t, testcluster.Options{Properties: map[string]string{moveRate: "1000000"}, ClientOptions: uncompressed()}, 1, "segment.bytes=1048576")
 		n := c.Nodes[0]
 		c.write(16, 500_000)
 		time.Sleep(5 * time.Second)
@@ -233,7 +234,7 @@ func TestMovesRelieveAFillingDisk(t *testing.T) {
 	for _, balance := range []bool{false, true} {
 		t.Run(fmt.Sprint("balance=", balance), func(t *testing.T) {
 			testcluster.RunLong(t, func(t *testing.T) {
-				c := start(t, testcluster.Options{Capacity: 32 << 20, ClientOptions: append(uncompressed, kgo.RecordRetries(0)), Properties: map[string]string{
+				c := start(t, testcluster.Options{Capacity: 32 << 20, ClientOptions: append(uncompressed(), kgo.RecordRetries(0)), Properties: map[string]string{
 					"log.dirs": disk1 + "," + disk2, "metadata.log.dir": disk0, "cluster.balance.auto": fmt.Sprint(balance),
 				}}, 4)
 				n := c.Nodes[0]
@@ -255,7 +256,7 @@ func TestMovesRelieveAFillingDisk(t *testing.T) {
 
 func TestObsoleteMovesEndDuringALongOne(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
-		c := start(t, testcluster.Options{Properties: map[string]string{moveRate: "1000"}, ClientOptions: uncompressed}, 2)
+		c := start(t, testcluster.Options{Properties: map[string]string{moveRate: "1000"}, ClientOptions: uncompressed()}, 2)
 		n := c.Nodes[0]
 		c.Must(c.move(n, disk0, 0, 1))
 		c.awaitMoved(n, disk1)
@@ -276,7 +277,7 @@ func TestObsoleteMovesEndDuringALongOne(t *testing.T) {
 
 // longMove starts to move partition 0, with 8 MB, from disk3 to disk1 at 500 kB/s. Partitions 1 and 2 are small, and on disk2.
 func longMove(t *testing.T) (*cluster, *testcluster.Node) {
-	c := start(t, testcluster.Options{Drives: 3, Properties: map[string]string{moveRate: "500000"}, ClientOptions: uncompressed}, 3, "segment.bytes=1048576")
+	c := start(t, testcluster.Options{Drives: 3, Properties: map[string]string{moveRate: "500000"}, ClientOptions: uncompressed()}, 3, "segment.bytes=1048576")
 	n := c.Nodes[0]
 	c.Must(c.move(n, disk3, 0))
 	c.Must(c.move(n, disk2, 1, 2))
