@@ -222,7 +222,7 @@ func (s *snapshot) parse(v subjects.Entry) (*schema.Schema, error) {
 	return schema.Parse(schema.Type(v.Type), v.Text, dependencies)
 }
 
-// referenced returns the version that a reference leads to: that of the subject itself, or else that of its alias's target.
+// referenced returns the version that a reference resolves to. It looks in the subject, and then in its alias's target.
 func (s *snapshot) referenced(subject string, number int) (subjects.Entry, bool) {
 	v, ok := s.versions[key{subject, number}]
 	if !ok {

@@ -11,7 +11,7 @@ import (
 // latest is the version with which early registries have stored a reference to the newest version.
 const latest = -1
 
-// Referenced returns the version that a reference leads to, or nil: that of the subject itself, or else that of its alias's target.
+// Referenced returns the version that a reference resolves to, or nil. It looks in the subject, and then in its alias's target.
 func (l *Log) Referenced(r schema.Reference) *Version {
 	for _, subject := range []string{r.Subject, l.Alias(r.Subject)} {
 		v := l.subjects[subject][int32(r.Version)]

@@ -58,7 +58,7 @@ type Snapshot struct {
 	DueBelow int64
 	// Epochs are the latest leader epochs of the log that the snapshot describes, newest first. They are stored only
 	// while a replica is out of sync, because only such a replica can have other records at the same offsets.
-	// The last entry may be that of WithAgreed.
+	// WithAgreed may add a last entry.
 	Epochs []Epoch
 }
 
