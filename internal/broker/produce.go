@@ -103,7 +103,7 @@ type target struct {
 	partition *replica.Partition
 	offset    int64
 	position  int
-	epoch     int32        // see appendGroup
+	tenure    replica.Tenure
 	commit    *commitWatch // nil unless the request waits for held batches of other partitions
 }
 
@@ -111,8 +111,8 @@ type target struct {
 type appendGroup struct {
 	partition *replica.Partition
 	appends   []storage.Append
-	origins   []origin // parallel to appends
-	epoch     int32    // the leader epoch before the append
+	origins   []origin       // parallel to appends
+	tenure    replica.Tenure // taken before the append
 }
 
 // origin identifies the request of an append, and the partition's index in it.
@@ -440,7 +440,7 @@ func (s *session) appendGroups() {
 func (s *session) appendGroup(g *appendGroup) {
 	var err error
 	if len(g.appends) > 0 {
-		_, g.epoch = g.partition.LeaderEpoch()
+		g.tenure = g.partition.Tenure()
 		err = g.partition.AppendLeader(g.appends, &s.pending.notify)
 	}
 	s.recordResults(s.pending.requests, g, err)
@@ -462,10 +462,10 @@ func (s *session) recordResults(requests []produceRequest, g *appendGroup, err e
 			res := &r.results[position]
 			res.BaseOffset, res.LogAppendTime, res.LogStart = a.BaseOffset, a.LogAppendTime, a.LogStart
 			if r.body.Acks != acksNone {
-				r.targets = append(r.targets, target{partition: g.partition, offset: replica.NextOffset(a), position: position, epoch: g.epoch})
+				r.targets = append(r.targets, target{partition: g.partition, offset: replica.NextOffset(a), position: position, tenure: g.tenure})
 			}
 		}
 	}
 	clear(g.appends)
-	g.partition = nil
+	g.partition, g.tenure = nil, replica.Tenure{}
 }

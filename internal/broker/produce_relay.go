@@ -177,7 +177,7 @@ func (s *session) appendHeld(held *relay.Held, h *heldGroups) {
 		held.InTurn(i, func() {
 			h.errs[i] = s.checkGroup(g, h.terms, closed)
 			if h.errs[i] == nil {
-				_, g.epoch = g.partition.LeaderEpoch()
+				g.tenure = g.partition.Tenure()
 				h.errs[i] = held.Append(i, &notify)
 			}
 		})
@@ -227,7 +227,6 @@ func (s *session) respondAfterHeld(pending []produceRequest) {
 		}
 		for i := range requests {
 			requests[i].dropCommitted()
-			s.rejectTruncatable(&requests[i])
 			s.respondLate(requests[i:i+1], slots[i], times)
 		}
 	})
@@ -256,11 +255,8 @@ func (w *commitWatch) Reached(p *replica.Partition, _ int64, err error) replica.
 func (r *produceRequest) watchCommits() {
 	for i := range r.targets {
 		t := &r.targets[i]
-		if t.truncatable() {
-			continue
-		}
 		t.commit = new(commitWatch)
-		if t.partition.Await(t.offset, true, t.commit) {
+		if t.tenure.Await(t.offset, true, t.commit) {
 			t.commit.Reached(t.partition, t.offset, nil)
 		}
 	}
@@ -274,26 +270,6 @@ func (r *produceRequest) dropCommitted() {
 		}
 		t.partition.Cancel(t.commit)
 		return t.commit.committed.Load()
-	})
-}
-
-// truncatable reports whether another broker may have led the partition between the append and a new leadership of this
-// broker. After only one new epoch, this broker has either remained the leader, or is none now.
-func (t *target) truncatable() bool {
-	_, epoch := t.partition.LeaderEpoch()
-	return epoch > t.epoch+1
-}
-
-// rejectTruncatable rejects the batches that were appended while the request waited for held ones, if another broker may have
-// led their partition since. Their offsets may now belong to other records, whose acknowledgment would count for them.
-func (s *session) rejectTruncatable(r *produceRequest) {
-	r.targets = slices.DeleteFunc(r.targets, func(t target) bool {
-		if !t.truncatable() {
-			return false
-		}
-		r.results[t.position] = noResult
-		s.reject(r, t.position, t.partition, replica.ErrNotLeader)
-		return true
 	})
 }
 

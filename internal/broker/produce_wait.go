@@ -88,7 +88,7 @@ func (s *session) acknowledged(r *produceRequest) bool {
 	all := r.body.Acks == acksAll
 	for i := range r.targets {
 		t := &r.targets[i]
-		if !t.partition.Acknowledged(t.offset, all) || all && !t.partition.StillInSync() {
+		if !t.tenure.Acknowledged(t.offset, all) || all && !t.partition.StillInSync() {
 			return false
 		}
 	}
@@ -124,6 +124,7 @@ type produceWait struct {
 // waitEntry is a partition for which a response waits.
 type waitEntry struct {
 	partition *replica.Partition
+	tenure    replica.Tenure
 	offset    int64
 	decided   bool
 	code      int16
@@ -170,14 +171,14 @@ func (s *session) awaitAcks(requests []produceRequest, slot *listener.Slot, time
 		for _, t := range r.targets {
 			// Each request has separate entries, because one request may succeed while the next fails.
 			w.patches = append(w.patches, patch{len(w.entries), r.results[t.position].At, t.position, r.body.Version})
-			w.entries = append(w.entries, waitEntry{partition: t.partition, offset: t.offset})
+			w.entries = append(w.entries, waitEntry{partition: t.partition, tenure: t.tenure, offset: t.offset})
 		}
 	}
 	w.left = len(w.entries) + 1
 	for i := range w.entries {
 		e := &w.entries[i]
 		p, offset := e.partition, e.offset
-		if p.Await(offset, w.all, w) {
+		if e.tenure.Await(offset, w.all, w) {
 			w.Reached(p, offset, nil)
 		}
 	}

@@ -58,7 +58,7 @@ func TestAPartitionIsReachedAfterTheTimeout(t *testing.T) {
 		var notify replica.Notifications
 		b.must(p.AppendLeader([]storage.Append{{Batch: record.Batch(batchOf(t, nil, "x"))}}, &notify))
 		held := make(blocker)
-		if p.Await(1, true, held) {
+		if p.Tenure().Await(1, true, held) {
 			t.Fatal("acknowledged before it is flushed")
 		}
 		req := produceOf(second, acksAll, batchOf(t, nil, "x"))

@@ -109,7 +109,7 @@ func (c *Copy) Producers() []producers.Producer { return c.log.Producers() }
 // missing or lower than that of the preceding batch, Append replaces it with the preceding batch's epoch. It
 // does not wait for the flush.
 func (c *Copy) Append(batches []record.Batch) (PendingWrite, error) {
-	p := c.partition
+	p, tenure := c.partition, c.partition.Tenure()
 	if err := p.view.Load().leads(c.epoch); err != nil {
 		return PendingWrite{}, err
 	}
@@ -121,7 +121,7 @@ func (c *Copy) Append(batches []record.Batch) (PendingWrite, error) {
 	p.note(appended{end: c.log.End(), bytes: max(c.log.Size()-before, 1)}, false, &n)
 	n.Send()
 	p.manager.dirs.StartRound()
-	return PendingWrite{partition: p, epoch: c.epoch, end: c.log.End()}, appends[0].Err
+	return PendingWrite{tenure: tenure, epoch: c.epoch, end: c.log.End()}, appends[0].Err
 }
 
 // bridged adapts batches to a log whose end offset is next and whose last leader epoch is epoch. It raises their

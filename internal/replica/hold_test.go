@@ -18,13 +18,13 @@ func TestAHoldStopsTheHighWatermarkUntilItIsReleased(t *testing.T) {
 		b.m.Hold(1, holdTimeout)
 		end := b.append(p, "during")
 		b.settle()
-		if p.Acknowledged(end, true) || !p.Acknowledged(end, false) {
+		if p.Tenure().Acknowledged(end, true) || !p.Tenure().Acknowledged(end, false) {
 			t.Error("a hold must delay acks=all, and not the flush")
 		}
 		_, err := b.m.Release(2)
 		b.expectErr(err, ErrHoldEnded)
 		held, err := b.m.Release(1)
-		if err != nil || len(held) != 1 || held[0].End != committed || !p.Acknowledged(end, true) {
+		if err != nil || len(held) != 1 || held[0].End != committed || !p.Tenure().Acknowledged(end, true) {
 			t.Fatalf("released %+v, %v; the high watermark is %d", held, err, p.HighWatermark())
 		}
 	})
@@ -41,7 +41,7 @@ func TestAHoldEndsByItself(t *testing.T) {
 		b.m.Hold(2, holdTimeout)
 		time.Sleep(holdTimeout / 2)
 		b.settle()
-		if !p.Acknowledged(end, true) {
+		if !p.Tenure().Acknowledged(end, true) {
 			t.Error("the high watermark is still held")
 		}
 		for _, cut := range []uint64{1, 2} {

@@ -161,7 +161,7 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 		v.err = ErrNotLeader
 	}
 	p.showLocked(&v)
-	if v.err == ErrNotLeader {
+	if v.err == ErrNotLeader || v.access == metadata.AccessTruncating {
 		p.failWaitersLocked(n, ErrNotLeader)
 	}
 }

@@ -111,17 +111,17 @@ func TestAcksOfAMovingPartition(t *testing.T) {
 		change(&metadatav1.PartitionChange{Replicas: ids(1, 2), Isr: ids(1, 2), Adding: ids(2), Removing: ids(1)})
 		end := b.append(z, "a")
 		b.settle()
-		if z.Acknowledged(end, false) {
+		if z.Tenure().Acknowledged(end, false) {
 			t.Error("acknowledged, and the next leader has nothing")
 		}
 		change(&metadatav1.PartitionChange{Adding: ids(), Removing: ids()})
-		if !z.Acknowledged(end, false) {
+		if !z.Tenure().Acknowledged(end, false) {
 			t.Error("not acknowledged, although the partition stays")
 		}
 		change(&metadatav1.PartitionChange{Replicas: ids(1, 2, 3), Isr: ids(1), Adding: ids(3), Removing: ids(2)})
 		end = b.append(z, "b")
 		b.settle()
-		if !z.Acknowledged(end, false) {
+		if !z.Tenure().Acknowledged(end, false) {
 			t.Error("not acknowledged while the partition is moved off a dead broker")
 		}
 	})
@@ -136,11 +136,11 @@ func TestAWriteWaitsForTheInSyncSet(t *testing.T) {
 		b.settle()
 		end := b.append(p, "a")
 		b.settle()
-		if !p.Acknowledged(end, false) || !p.StillInSync() {
+		if !p.Tenure().Acknowledged(end, false) || !p.StillInSync() {
 			t.Fatal("the leader has not flushed the record, or is alone")
 		}
 		w := &waiter{}
-		if p.Await(end, true, w) || len(b.read(p, 0)) > 0 {
+		if p.Tenure().Await(end, true, w) || len(b.read(p, 0)) > 0 {
 			t.Error("the record is acknowledged or read, and the follower lacks it")
 		}
 		b.change(p, func(part *metadata.Partition) { part.ISR = []int32{1} })

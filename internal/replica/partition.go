@@ -25,6 +25,7 @@ type Partition struct {
 	manager *Manager
 	view    atomic.Pointer[view]
 	hw      atomic.Int64
+	tenure  atomic.Uint32 // see Tenure; changes under mu
 
 	stalled atomic.Bool // this follower fails to store the leader's records; see SetStalled
 
@@ -253,7 +254,7 @@ func (v *view) leads(epoch int32) error {
 }
 
 // AppendLeader appends validated batches in one write. Each batch gets its own result in its Append; the
-// returned error applies to all batches without one. Await reports when the records are acknowledged. The
+// returned error applies to all batches without one. Tenure.Await reports when the records are acknowledged. The
 // waiters and readers to notify are added to n, which the caller sends after writing its own responses. Sending
 // n also starts the flush and the replication.
 //
@@ -369,54 +370,6 @@ func sum(batches []storage.Append) (a appended) {
 		}
 	}
 	return a
-}
-
-// Acknowledged reports whether all records below target are acknowledged, in the sense of Await.
-func (p *Partition) Acknowledged(target int64, all bool) bool {
-	v := p.view.Load()
-	return v.err == nil && p.reached(v, target, all)
-}
-
-// Await reports whether all records below target are acknowledged. If they are not, it registers w, or calls
-// w.Reached with an error if this broker cannot serve the partition as leader. If all is set (acks=all), records
-// are acknowledged once they are below the high watermark. Otherwise it is enough that this replica has flushed
-// them, or with write.caching has appended them.
-//
-// During a reassignment, acks=1 also waits for the high watermark, unless the ISR is below its minimum size. A
-// partition with one replica promises the same durability for acks=1 as for acks=all, and the reassignment may
-// elect a leader that has only the records below the high watermark.
-func (p *Partition) Await(target int64, all bool, w Waiter) bool {
-	v := p.view.Load()
-	if v.err == nil && p.reached(v, target, all) {
-		return true
-	}
-	p.mu.Lock()
-	v = p.view.Load()
-	if v.err == nil && p.reached(v, target, all) {
-		p.mu.Unlock()
-		return true
-	}
-	if err := v.err; err != nil && err != ErrOpening {
-		p.mu.Unlock()
-		w.Reached(p, target, err)
-		return false
-	}
-	p.waiters = append(p.waiters, registered{w, target, all})
-	p.mu.Unlock()
-	return false
-}
-
-func (p *Partition) reached(v *view, target int64, all bool) bool {
-	return target <= p.hw.Load() || !all && !v.acksOneWaitsForISR() && (v.caching || target <= v.log.Flushed())
-}
-
-// Cancel removes the registrations of w and returns how many there were.
-func (p *Partition) Cancel(w Waiter) int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	before := len(p.waiters)
-	p.waiters = slices.DeleteFunc(p.waiters, func(r registered) bool { return r.waiter == w })
-	return before - len(p.waiters)
 }
 
 // Subscribe adds s to the partition, and sets s.Partition.
@@ -545,8 +498,9 @@ func (p *Partition) completeWaitersLocked(n *Notifications, hw, flushed int64) {
 	p.waiters = kept
 }
 
-// failWaitersLocked is endWaitsLocked for a lost leadership. It also wakes the followers' streams.
+// failWaitersLocked is endWaitsLocked for a lost leadership. It also ends the tenure, and wakes the followers' streams.
 func (p *Partition) failWaitersLocked(n *Notifications, err error) {
+	p.tenure.Add(1)
 	p.endWaitsLocked(n, err)
 	p.unannounced = nil
 	n.moved(p.tails, Everything)

@@ -372,7 +372,7 @@ func TestDeletedTopic(t *testing.T) {
 		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "t-0/*.log", Stall: true})
 		target := b.append(p, "x")
 		w := &waiter{}
-		if p.Await(target, true, w) {
+		if p.Tenure().Await(target, true, w) {
 			t.Fatal("acknowledged before the flush")
 		}
 		rd := &reader{}
@@ -569,17 +569,17 @@ func TestHighWatermarkIsTheFlushedOffset(t *testing.T) {
 		p := b.partition("t")
 		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Stall: true})
 		target := b.append(p, "a", "b")
-		if p.HighWatermark() != 0 || p.Acknowledged(target, false) || p.Acknowledged(target, true) || len(b.read(p, 0)) != 0 {
+		if p.HighWatermark() != 0 || p.Tenure().Acknowledged(target, false) || p.Tenure().Acknowledged(target, true) || len(b.read(p, 0)) != 0 {
 			t.Errorf("high watermark %d before the flush", p.HighWatermark())
 		}
 		for _, all := range []bool{false, true} {
-			if p.Await(target, all, &waiter{}) {
+			if p.Tenure().Await(target, all, &waiter{}) {
 				t.Error("acknowledged before the flush")
 			}
 		}
 		stall.Heal()
 		synctest.Wait()
-		if p.HighWatermark() != 2 || !p.Acknowledged(target, true) {
+		if p.HighWatermark() != 2 || !p.Tenure().Acknowledged(target, true) {
 			t.Errorf("high watermark %d after the flush", p.HighWatermark())
 		}
 	})
@@ -592,7 +592,7 @@ func TestHighWatermarkWithWriteCaching(t *testing.T) {
 		p := b.partition("t")
 		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Stall: true})
 		target := b.append(p, "a")
-		if p.HighWatermark() != 1 || !p.Acknowledged(target, true) || len(b.read(p, 0)) == 0 {
+		if p.HighWatermark() != 1 || !p.Tenure().Acknowledged(target, true) || len(b.read(p, 0)) == 0 {
 			t.Errorf("high watermark %d", p.HighWatermark())
 		}
 		stall.Heal()
@@ -607,8 +607,8 @@ func TestCancelAndLostLeadership(t *testing.T) {
 		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Stall: true})
 		target := b.append(p, "a")
 		gone, stays := &waiter{}, &waiter{}
-		p.Await(target, true, gone)
-		p.Await(target, true, stays)
+		p.Tenure().Await(target, true, gone)
+		p.Tenure().Await(target, true, stays)
 		if n := p.Cancel(gone); n != 1 {
 			t.Errorf("%d registrations cancelled", n)
 		}
@@ -617,7 +617,7 @@ func TestCancelAndLostLeadership(t *testing.T) {
 			t.Errorf("cancelled %v, waiting %v", gone.got, stays.got)
 		}
 		late := &waiter{}
-		if p.Await(target, true, late) || len(late.got) != 1 {
+		if p.Tenure().Await(target, true, late) || len(late.got) != 1 {
 			t.Errorf("a wait without a leadership: %v", late.got)
 		}
 		stall.Heal()
@@ -688,7 +688,7 @@ func TestNotificationOrder(t *testing.T) {
 			p.Subscribe(&Subscription{Reader: &reader{trace: &trace}})
 			target := b.append(p, "x")
 			for i, f := range []Flusher{one, two, one} {
-				p.Await(target, true, &waiter{trace: &trace, name: fmt.Sprint(name, i), flusher: f})
+				p.Tenure().Await(target, true, &waiter{trace: &trace, name: fmt.Sprint(name, i), flusher: f})
 			}
 		}
 		stall.Heal()
@@ -814,12 +814,12 @@ func TestZeroIsNotUnset(t *testing.T) {
 		stall := b.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "*.log", Stall: true})
 		p := b.partition("u")
 		target := b.append(p, "a")
-		if p.HighWatermark() != 0 || p.Acknowledged(target, false) || p.Acknowledged(target, true) {
+		if p.HighWatermark() != 0 || p.Tenure().Acknowledged(target, false) || p.Tenure().Acknowledged(target, true) {
 			t.Error("acknowledged before the flush")
 		}
 		stall.Heal()
 		b.settle()
-		if !p.Acknowledged(target, true) {
+		if !p.Tenure().Acknowledged(target, true) {
 			t.Error("not acknowledged after the flush")
 		}
 	})
@@ -852,7 +852,7 @@ func TestFailedLogTakesItsPartitionOffline(t *testing.T) {
 		var r Notifications
 		a := []storage.Append{{Batch: b.batch("x")}}
 		b.must(cmp.Or(bad.AppendLeader(a, &r), a[0].Err))
-		bad.Await(NextOffset(&a[0]), true, w)
+		bad.Tenure().Await(NextOffset(&a[0]), true, w)
 		r.Send()
 		synctest.Wait()
 		if len(w.got) != 1 || !errors.Is(w.got[0], storage.ErrStorage) {
@@ -866,7 +866,7 @@ func TestFailedLogTakesItsPartitionOffline(t *testing.T) {
 		good := b.partition("good")
 		target := b.append(good, "x")
 		synctest.Wait()
-		if !good.Acknowledged(target, true) {
+		if !good.Tenure().Acknowledged(target, true) {
 			t.Error("the other partition does not go on")
 		}
 		b.disk.Heal()

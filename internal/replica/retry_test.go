@@ -31,7 +31,7 @@ func TestALogThatCouldNotBeMadeIsMadeLater(t *testing.T) {
 			}
 			b.must(b.partition("other").CheckLeader(-1))
 			w := &waiter{}
-			if p.Await(1, true, w) || len(w.got) != 1 || !errors.Is(w.got[0], syscall.ENOSPC) && !errors.Is(w.got[0], syscall.EIO) {
+			if p.Tenure().Await(1, true, w) || len(w.got) != 1 || !errors.Is(w.got[0], syscall.ENOSPC) && !errors.Is(w.got[0], syscall.EIO) {
 				t.Errorf("the waiter is told %v", w.got)
 			}
 			time.Sleep(10 * time.Minute)
@@ -48,7 +48,7 @@ func TestALogThatCouldNotBeMadeIsMadeLater(t *testing.T) {
 			b.must(p.CheckLeader(-1))
 			target := b.append(p, "x")
 			synctest.Wait()
-			if !p.Acknowledged(target, true) {
+			if !p.Tenure().Acknowledged(target, true) {
 				t.Error("what is appended is not acknowledged")
 			}
 			if n := strings.Count(b.log.String(), "cannot create partition log"); n != 1 {

@@ -15,7 +15,7 @@ const AnyEpoch int32 = -1
 // Nothing is appended unless this broker leads the partition in epoch with at least the minimum ISR. Each batch
 // gets its own result in its Append. If the log rejects all of them, Write returns the error of the first.
 func (p *Partition) Write(epoch int32, batches []storage.Append) (PendingWrite, error) {
-	v := p.view.Load()
+	tenure, v := p.Tenure(), p.view.Load()
 	switch err := p.writable(v, epoch); {
 	case err != nil:
 		return PendingWrite{}, err
@@ -30,7 +30,7 @@ func (p *Partition) Write(epoch int32, batches []storage.Append) (PendingWrite, 
 	if err != nil {
 		return PendingWrite{}, err
 	}
-	w := PendingWrite{partition: p, epoch: v.epoch}
+	w := PendingWrite{tenure: tenure, epoch: v.epoch}
 	for i := range batches {
 		if batches[i].Err == nil {
 			w.end = max(w.end, NextOffset(&batches[i]))
@@ -45,9 +45,9 @@ func (p *Partition) Write(epoch int32, batches []storage.Append) (PendingWrite, 
 // PendingWrite is a write that was appended and may not be committed yet. If waiting for it fails, it may still
 // commit.
 type PendingWrite struct {
-	partition *Partition
-	epoch     int32
-	end       int64
+	tenure Tenure
+	epoch  int32
+	end    int64
 }
 
 // Notify calls done once: with nil when the write is committed, or else with an error. done must not block. It may
@@ -62,7 +62,7 @@ func (w PendingWrite) Wait(ctx context.Context) error {
 	case err := <-result:
 		return err
 	case <-ctx.Done():
-		if w.partition.Cancel(waiter) > 0 {
+		if w.tenure.partition.Cancel(waiter) > 0 {
 			return ErrTimedOut
 		}
 		return <-result
@@ -71,8 +71,8 @@ func (w PendingWrite) Wait(ctx context.Context) error {
 
 func (w PendingWrite) await(done func(error)) Waiter {
 	waiter := &writeWaiter{w.epoch, done}
-	if w.partition.Await(w.end, true, waiter) {
-		waiter.Reached(w.partition, w.end, nil)
+	if w.tenure.Await(w.end, true, waiter) {
+		waiter.Reached(w.tenure.partition, w.end, nil)
 	}
 	return waiter
 }

@@ -32,7 +32,7 @@ func (b *brokers) acked(topic metadata.ID, name, value string) {
 	leader := b.leaderOf(topic)
 	b.write(leader, name, value)
 	p := b.partition(leader, name)
-	for began := time.Now(); !p.Acknowledged(p.End(), true); time.Sleep(time.Millisecond) {
+	for began := time.Now(); !p.Tenure().Acknowledged(p.End(), true); time.Sleep(time.Millisecond) {
 		if time.Since(began) > time.Minute {
 			b.t.Fatalf("%q is not acknowledged: %+v", value, b.image().Partition(topic, 0))
 		}

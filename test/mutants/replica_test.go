@@ -225,16 +225,13 @@ var replicaMutants = []mutant{
 		Bug:   "acks=all is answered when the leader alone has the records",
 		Tests: tests{"internal/replica": "TestAWriteWaitsForTheInSyncSet"},
 		Edits: []edit{{
-			File: "internal/replica/partition.go",
-			Old: `
-				func (p *Partition) Await(target int64, all bool, w Waiter) bool {
-					v := p.view.Load()`,
+			File: "internal/replica/await.go",
+			Old:  `func (t Tenure) Await(target int64, all bool, w Waiter) bool {`,
 			New: `
-				func (p *Partition) Await(target int64, all bool, w Waiter) bool {
+				func (t Tenure) Await(target int64, all bool, w Waiter) bool {
 					if MUTATED {
 						all = false
-					}
-					v := p.view.Load()`,
+					}`,
 		}},
 	},
 	{

@@ -58,8 +58,8 @@ func (l *partitionLog) Load(ctx context.Context, epoch int32, apply func(coordin
 	if err := replay(ctx, p, l.deltas, start, p.HighWatermark(), end, apply); err != nil {
 		return err
 	}
-	w := make(flushed, 1)
-	if !p.Await(end, false, w) {
+	tenure, w := p.Tenure(), make(flushed, 1)
+	if !tenure.Await(end, false, w) {
 		select {
 		case err = <-w:
 		case <-ctx.Done():
@@ -73,7 +73,7 @@ func (l *partitionLog) Load(ctx context.Context, epoch int32, apply func(coordin
 	if err != nil {
 		return logError(err)
 	}
-	if p.Await(end, true, &appended{committed}) {
+	if tenure.Await(end, true, &appended{committed}) {
 		committed(nil)
 	}
 	return nil
