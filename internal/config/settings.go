@@ -57,8 +57,9 @@ type Settings struct {
 	ReplaceDisk        bool // replace.disk
 	ReplaceDiskAuto    bool // replace.disk.auto
 
-	KafkaImport    bool   // kafka.import
-	MetadataLogDir string // kafka.metadata.dir
+	KafkaImport     bool     // kafka.import
+	KafkaAcceptLoss []string // kafka.accept.loss
+	MetadataLogDir  string   // kafka.metadata.dir
 
 	Restore Restore
 

@@ -1,5 +1,11 @@
 package config
 
+// The values of kafka.accept.loss.
+const (
+	LossMisplacedState = "misplaced-state"
+	LossExpiredOffsets = "expired-offsets"
+)
+
 // importProperties declares the import of Apache Kafka's data directories.
 func importProperties() []Property {
 	return []Property{
@@ -8,6 +14,12 @@ func importProperties() []Property {
 			Doc: "Allows the node to start on a data directory of Apache Kafka, which it checks and converts in place. " +
 				"It has no effect on any other directory, so it can stay set.",
 			field: func(s *Settings) any { return &s.KafkaImport },
+		},
+		{
+			Name: "kafka.accept.loss", Type: List, Own: true, Unset: true, Limit: oneOf(LossMisplacedState, LossExpiredOffsets),
+			Doc: "The losses that do not block an import. misplaced-state is what groups and transactional IDs stored before their " +
+				"internal topic gained partitions. expired-offsets are those that Kafka has kept past offsets.retention.minutes.",
+			field: func(s *Settings) any { return &s.KafkaAcceptLoss },
 		},
 		{
 			Name: "kafka.metadata.dir", Type: String, Own: true, Unset: true,

@@ -1,13 +1,7 @@
 package kafkadata
 
 import (
-	"maps"
-	"slices"
-	"time"
-
-	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
-	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -70,44 +64,4 @@ func (g *StoredGroup) idleSince() (millis int64, found bool) {
 		millis = max(millis, g.Classic.StateMillis)
 	}
 	return millis, found
-}
-
-// CheckGroups reports the groups whose offsets Kafka has kept although Chronik would delete or ignore them. It is not a part
-// of a start, which would have to read all of __consumer_offsets during the outage.
-func (p *Plan) CheckGroups(retention, interval time.Duration) {
-	if p.options.Depth < Thorough {
-		return
-	}
-	cutoff := p.Metadata.Millis - retention.Milliseconds() - interval.Milliseconds() - time.Hour.Milliseconds()
-	var overdue, misplaced []string
-	partitions := int32(len(p.image().Topics[p.image().TopicIDs[metadata.OffsetsTopic]].Partitions))
-	for _, l := range p.logs {
-		if l.ID.Topic != metadata.OffsetsTopic {
-			continue
-		}
-		groups := StoredGroups{}
-		unreadable := func(s *segmentPlan) bool { return WalkSegment(p.fs, l.path(s, logSuffix), s.size, groups.Apply) != nil }
-		if slices.ContainsFunc(l.segments, unreadable) { // a running Kafka may have compacted it
-			p.Findings.note(Kept, l.ID.String(), "its groups could not be read, so their offsets were not checked")
-			continue
-		}
-		for _, id := range slices.Sorted(maps.Keys(groups)) {
-			if len(groups[id].Offsets) > 0 && partitions > 0 && coordinator.PartitionFor(id, partitions) != l.ID.Partition {
-				misplaced = append(misplaced, id)
-			} else if since, found := groups[id].idleSince(); found && since < cutoff {
-				overdue = append(overdue, id)
-			}
-		}
-	}
-	if len(overdue) > 0 {
-		p.Findings.note(Changed, "offsets.retention.minutes", "Kafka has kept offsets that this configuration deletes immediately, of the groups %s; "+
-			"if Kafka gets a higher value from --override or from a variable, add it", examples(overdue))
-	}
-	// Kafka reads the number of partitions only at startup. Before 4.0, it also finds a group in any partition that it leads.
-	if len(misplaced) > 0 {
-		slices.Sort(misplaced)
-		p.Findings.note(Dropped, "committed offsets", "those that the groups %s committed under an earlier partition count of %s, although "+
-			"Kafka may still serve them; after you stop the consumers, save the offsets of all groups with kafka-consumer-groups, and restore "+
-			"them after the import", examples(slices.Compact(misplaced)), metadata.OffsetsTopic)
-	}
 }
