@@ -59,7 +59,7 @@ func (p *Plan) chooseCopy(ctx context.Context, name string, copies []logCopy, f 
 		}
 		var x checkedCopy
 		var err error
-		x.logPlan, err = retryMissing(func() (*logPlan, error) { return p.checkLog(ctx, name, c, &x.findings) })
+		x.logPlan, err = retryMissing(func() (*logPlan, error) { return p.checkLog(ctx, name, c, len(copies) == 1, &x.findings) })
 		switch {
 		case err != nil:
 			return nil, err

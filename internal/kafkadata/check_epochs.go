@@ -29,11 +29,15 @@ func (p *Plan) checkEpochs() error {
 	if err != nil {
 		return err
 	}
+	remedy := foreignEpochsRemedy
+	if !p.Clean { // a broker does not flush its copy of the metadata
+		remedy = "if this machine has crashed since Kafka last ran, its metadata may be outdated, so run Kafka until this node has caught up; " + remedy
+	}
 	for _, l := range p.logs {
 		blocks := func(f Finding) bool { return f.Outcome == Blocking && f.Subject == l.ID.String() }
 		if l.aheadOf(latest.Image, p.NodeID) && !slices.ContainsFunc(p.Findings, blocks) {
 			p.Findings.block(l.ID.String(), fmt.Sprintf("it has records of leader epoch %d, but Kafka's metadata is at epoch %d",
-				l.lastEpoch(), l.partitionIn(latest.Image).LeaderEpoch), foreignEpochsRemedy)
+				l.lastEpoch(), l.partitionIn(latest.Image).LeaderEpoch), remedy)
 		}
 	}
 	return nil

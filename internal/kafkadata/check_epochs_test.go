@@ -48,3 +48,10 @@ func TestCheckDuringElections(t *testing.T) {
 	}}}
 	f.ok(must(Check(f.Context(), running, Options{Dirs: f.dirs, NodeID: 1})).Findings.Err())
 }
+
+func TestOutdatedMetadataIsNamedAsACauseAfterACrash(t *testing.T) {
+	f := newFixture(t)
+	f.segment(0, batch(0, inEpoch(9)), batch(2, inEpoch(9)))
+	f.killed(0)
+	f.wantError(f.check(Quick).Findings.Err(), "run Kafka until this node has caught up")
+}

@@ -109,8 +109,8 @@ func (p *Plan) topicConfig(topic string) map[string]string {
 	return p.image().Configs[kraft.Resource{Type: topicResource, Name: topic}]
 }
 
-// checkLog returns nil for a log that is not imported.
-func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, f *Findings) (*logPlan, error) {
+// checkLog returns nil for a log that is not imported. sole means that the node has no other copy of it.
+func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, f *Findings) (*logPlan, error) {
 	image, points := p.image(), c.home.points
 	topic, partition, _ := datadir.ParseLogName(name)
 	current, exists := image.TopicIDs[topic]
@@ -133,6 +133,10 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, f *Findings
 	case err != nil && l.bytes() > 0: // Kafka writes the file before the first record
 		f.block(name, "partition.metadata is missing or corrupt", "copy it from another partition of the topic, or move the log out of the directory")
 		return nil, nil
+	case err == nil && exists && id != current && sole && !p.Clean:
+		// A broker does not flush its copy of the metadata, so after a power loss the log may be that of a later topic.
+		f.note(Kept, name, "its topic ID %s is not the one in this node's metadata; it is used only if the controllers have that ID", kraft.UUID(id))
+		l.ID.TopicID = id
 	case err == nil && exists && id != current:
 		f.note(Dropped, name, "the log belongs to an earlier topic with this name, whose ID was %s", kraft.UUID(id))
 		return nil, nil

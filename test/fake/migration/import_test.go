@@ -375,3 +375,24 @@ func TestFinish(t *testing.T) {
 		r.expect(want)
 	})
 }
+
+// After a power loss, a broker's copy of the metadata can be older than its logs.
+func TestTopicsThatACrashedBrokerHasUnderAnotherID(t *testing.T) {
+	run(t, dedicated, func(r *rig) {
+		outdated := slices.Clone(r.log)
+		for i, name := range []string{"later", "earlier"} {
+			id := kraft.UUID{byte(i + 1)}
+			outdated = append(outdated, kraft.Topic{Name: name, TopicID: id}, kraft.Partition{TopicID: id, Replicas: []int32{r.a}, ISR: []int32{r.a}})
+		}
+		r.log = slices.Concat(r.log, topic("later", inSync(r.a)), topic("earlier", kraft.Partition{Replicas: []int32{r.b, r.a}, ISR: []int32{r.b}}))
+		r.writeMetadata(2, r.log, r.Nodes...)
+		r.writeMetadata(1, outdated, r.Node(r.a))
+		r.writeLog("later", 0, "new", r.a)
+		r.writeLog("earlier", 0, "new", r.b)
+		r.writeLog("earlier", 0, "deleted", r.a)
+		r.write(r.a, testcluster.DataDir+"/earlier-0/partition.metadata", "version: 0\ntopic_id: "+kraft.UUID{9}.String())
+		r.Must(r.Node(r.a).Files().Remove(cleanMarker))
+		r.start(1, 2, 3, 4, 5, 6)
+		r.expect(map[string][]string{"later": {"new"}, "earlier": {"new"}})
+	})
+}
