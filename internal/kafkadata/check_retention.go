@@ -2,6 +2,7 @@ package kafkadata
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -30,33 +31,60 @@ func (p *Plan) checkFutureTimestamps() {
 	}
 }
 
+// Retention has the limits that a topic would get from the broker. -1 stands for none.
+type Retention struct{ Millis, Bytes int64 }
+
 // CheckRetention blocks the import if Kafka has kept records that Chronik would delete immediately. That shows that Kafka
-// ran with other settings, for example from --override. retention returns the retention.ms that a topic would get from
-// the broker, or -1. interval is the time between Kafka's retention checks.
-func (p *Plan) CheckRetention(retention func(topic string) int64, interval time.Duration) {
+// ran with other settings, for example from --override. interval is the time between Kafka's retention checks.
+func (p *Plan) CheckRetention(retention func(topic string) Retention, interval time.Duration) {
 	margin := time.Hour.Milliseconds() + interval.Milliseconds()
-	var topics []string
+	topics := map[string][]string{} // by the setting that would delete their records
 	for _, l := range p.logs {
-		if keep := retention(l.ID.Topic); keep >= 0 && l.outlived(keep, p.Metadata.Millis, margin) {
-			topics = append(topics, l.ID.Topic)
+		keep := retention(l.ID.Topic)
+		if keep.Millis >= 0 && l.outlived(keep.Millis, p.Metadata.Millis, margin) {
+			setting := fmt.Sprint("log.retention.ms=", keep.Millis)
+			topics[setting] = append(topics[setting], l.ID.Topic)
+		}
+		if keep.Bytes >= 0 && l.outgrew(keep.Bytes, p.Metadata.Millis, margin) {
+			setting := fmt.Sprint("log.retention.bytes=", keep.Bytes)
+			topics[setting] = append(topics[setting], l.ID.Topic)
 		}
 	}
-	if len(topics) == 0 {
-		return
+	for _, setting := range slices.Sorted(maps.Keys(topics)) {
+		slices.Sort(topics[setting])
+		p.Findings.block("retention", "Kafka has kept records that this configuration deletes immediately, in "+examples(slices.Compact(topics[setting])),
+			"add the settings that Kafka gets from --override or from variables, and delete any dynamic retention that it has not applied; "+
+				"to delete the records instead, pass -o "+setting)
 	}
-	slices.Sort(topics)
-	p.Findings.block("retention", "Kafka has kept records that this configuration deletes immediately, in "+examples(slices.Compact(topics)),
-		fmt.Sprintf("add the settings that Kafka gets from --override or from variables, and delete any dynamic retention that it has not applied; "+
-			"to delete the records instead, pass -o log.retention.ms=%d", retention(topics[0])))
 }
 
-// outlived reports whether the first segment had expired at least margin before Kafka's last activity. Kafka may not have
-// checked a segment that was written around that time, and it deletes none above the high watermark.
+// outlived reports whether the first segment had expired at least margin before Kafka's last activity. Kafka deletes no
+// segment above the high watermark.
 func (l *logPlan) outlived(retention, lastActive, margin int64) bool {
 	if len(l.segments) == 0 {
 		return false
 	}
 	s := l.segments[0]
+	return s.settled(lastActive, margin) && lastActive-s.newest-margin > retention && s.end <= l.Watermark
+}
+
+// outgrew reports whether the segments after the first had reached a size at least margin before Kafka's last activity.
+func (l *logPlan) outgrew(limit, lastActive, margin int64) bool {
+	if len(l.segments) == 0 || l.segments[0].end > l.Watermark {
+		return false
+	}
+	var size int64
+	for _, s := range l.segments[1:] {
+		if s.settled(lastActive, margin) {
+			size += s.size
+		}
+	}
+	return size > limit
+}
+
+// settled reports whether a segment was complete at least margin before Kafka's last activity. Kafka may not have checked
+// one that was written around that time.
+func (s *segmentPlan) settled(lastActive, margin int64) bool {
 	sinceWrite := lastActive - s.files[logSuffix].ModTime.UnixMilli() // negative in a copy of the directory
-	return s.newest > 0 && lastActive-s.newest-margin > retention && max(sinceWrite, -sinceWrite) > margin && s.end <= l.Watermark
+	return s.newest > 0 && lastActive-s.newest > margin && max(sinceWrite, -sinceWrite) > margin
 }

@@ -183,7 +183,37 @@ func TestRecordsThatKafkaKeptPastTheRetentionBlock(t *testing.T) {
 		f.checkpoint(watermarksName, c.watermark)
 		f.ok(f.fs.SetModTime(f.path(ordersFile(0, logSuffix)), time.UnixMilli(c.written)))
 		plan := f.check(Quick)
-		plan.CheckRetention(func(string) int64 { return c.retention }, 5*time.Minute)
+		plan.CheckRetention(func(string) Retention { return Retention{Millis: c.retention, Bytes: -1} }, 5*time.Minute)
+		if err := plan.Findings.Err(); (err != nil) != c.want {
+			t.Errorf("%s: got error %v", name, err)
+		}
+	}
+}
+
+func TestRecordsThatKafkaKeptPastTheSizeLimitBlock(t *testing.T) {
+	const yesterday = firstTime - 24*60*60*1000 // Kafka was last active at firstTime
+	for name, c := range map[string]struct {
+		limit, watermark, written, timestamp int64
+		want                                 bool
+	}{
+		"kept":                     {1500, 3, yesterday, yesterday, true},
+		"within the limit":         {2500, 3, yesterday, yesterday, false},
+		"just written":             {1500, 3, firstTime, yesterday, false},
+		"just written, and copied": {1500, 3, 2*firstTime - yesterday, firstTime, false},
+		"above the high watermark": {1500, 0, yesterday, yesterday, false},
+		"no limit":                 {-1, 3, yesterday, yesterday, false},
+	} {
+		f := newFixture(t)
+		for base := range int64(3) {
+			b := record.NewBuilder()
+			b.BaseOffset, b.LeaderEpoch = base, 1
+			b.Add(c.timestamp, nil, make([]byte, 1000))
+			f.segment(base, must(b.Build()))
+			f.ok(f.fs.SetModTime(f.path(ordersFile(base, logSuffix)), time.UnixMilli(c.written)))
+		}
+		f.checkpoint(watermarksName, c.watermark)
+		plan := f.check(Quick)
+		plan.CheckRetention(func(string) Retention { return Retention{Millis: -1, Bytes: c.limit} }, 5*time.Minute)
 		if err := plan.Findings.Err(); (err != nil) != c.want {
 			t.Errorf("%s: got error %v", name, err)
 		}

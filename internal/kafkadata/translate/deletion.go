@@ -8,22 +8,29 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// InheritedRetention returns a function for kafkadata.Plan.CheckRetention. Its result is -1 unless a topic's retention time
-// comes from the broker, where Kafka may have had another: it ignores all dynamic broker settings if it rejects one. A
-// static value in Chronik's own form is the operator's choice, and also gives -1.
-func InheritedRetention(cfg *config.Config, image *metadata.Image) func(topic string) int64 {
+// InheritedRetention returns a function for kafkadata.Plan.CheckRetention. A limit is -1 unless the topic gets it from the
+// broker, where Kafka may have had another: it ignores all dynamic broker settings if it rejects one. A static value in
+// Chronik's own form is the operator's choice, and also gives -1.
+func InheritedRetention(cfg *config.Config, image *metadata.Image) func(topic string) kafkadata.Retention {
 	effective, _ := withDynamic(cfg, image) // Settings reports the error
-	v, _ := cfg.Lookup("log.retention.ms")
-	chosen := v.Origin.Kind != config.FromDefault && !slices.ContainsFunc(cfg.Notes(), func(n config.Note) bool { return n.Origin == v.Origin })
-	return func(name string) int64 {
-		topic := image.TopicByName(name)
-		if chosen || topic == nil || topic.Configs["retention.ms"] != "" {
-			return -1
+	chosen := func(name string) bool {
+		v, _ := cfg.Lookup(name)
+		return v.Origin.Kind != config.FromDefault && !slices.ContainsFunc(cfg.Notes(), func(n config.Note) bool { return n.Origin == v.Origin })
+	}
+	timeChosen, sizeChosen := chosen("log.retention.ms"), chosen("log.retention.bytes")
+	return func(name string) kafkadata.Retention {
+		limits, topic := kafkadata.Retention{Millis: -1, Bytes: -1}, image.TopicByName(name)
+		if topic == nil {
+			return limits
 		}
-		if settings := effective.Topic(topic.Configs); settings.Deleting() {
-			return settings.RetentionMillis
+		settings := effective.Topic(topic.Configs)
+		if settings.Deleting() && !timeChosen && topic.Configs["retention.ms"] == "" {
+			limits.Millis = settings.RetentionMillis
 		}
-		return -1
+		if settings.Deleting() && !sizeChosen && topic.Configs["retention.bytes"] == "" {
+			limits.Bytes = settings.RetentionBytes
+		}
+		return limits
 	}
 }
 

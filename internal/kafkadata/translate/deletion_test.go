@@ -41,7 +41,29 @@ func TestInheritedRetention(t *testing.T) {
 		"compacted":       {file: "log.cleanup.policy=compact", want: -1},
 	} {
 		image, _ := Metadata(replayed(t, c.records...), nil)
-		if got := InheritedRetention(loadProperties(t, c.file, c.environ...), image)("orders"); got != c.want {
+		if got := InheritedRetention(loadProperties(t, c.file, c.environ...), image)("orders").Millis; got != c.want {
+			t.Errorf("%s: got %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestInheritedRetentionBytes(t *testing.T) {
+	const limit = "log.retention.bytes=7"
+	for name, c := range map[string]struct {
+		file    string
+		environ []string
+		records []any
+		want    int64
+	}{
+		"default":         {want: -1},
+		"Kafka's file":    {file: limit, environ: []string{"CHRONIK_LOG_RETENTION_MS=5"}, want: 7},
+		"chosen":          {file: limit, environ: []string{"CHRONIK_LOG_RETENTION_BYTES=7"}, want: -1},
+		"cluster default": {records: []any{setting(config.KindBroker, "", limit)}, want: 7},
+		"topic":           {file: limit, records: []any{setting(config.KindTopic, "orders", "retention.bytes=5")}, want: -1},
+		"compacted":       {file: limit + "\nlog.cleanup.policy=compact", want: -1},
+	} {
+		image, _ := Metadata(replayed(t, c.records...), nil)
+		if got := InheritedRetention(loadProperties(t, c.file, c.environ...), image)("orders").Bytes; got != c.want {
 			t.Errorf("%s: got %d, want %d", name, got, c.want)
 		}
 	}
