@@ -87,7 +87,10 @@ func (p *Plan) readCoordinatorTopic(ctx context.Context, topic string, cutoff in
 		if r.err != nil { // a running Kafka may have compacted the log
 			p.Findings.note(Kept, logs[i].ID.String(), "its state could not be read, so it was not checked: %v", r.err)
 		}
-		all.misplaced, all.overdue = append(all.misplaced, r.misplaced...), append(all.overdue, r.overdue...)
+		all.misplaced = append(all.misplaced, r.misplaced...)
+		if slices.Contains(completeReplicas(logs[i].partitionIn(p.image())), p.NodeID) { // another replica may lack the recent commits
+			all.overdue = append(all.overdue, r.overdue...)
+		}
 	}
 	slices.Sort(all.misplaced)
 	slices.Sort(all.overdue)

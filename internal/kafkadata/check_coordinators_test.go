@@ -53,6 +53,9 @@ func TestOffsetsThatKafkaKeptPastTheRetentionBlock(t *testing.T) {
 	f.wantBlocking(f.checkCoordinators(7*day, config.LossMisplacedState), "of the groups idle")
 	f.wantBlocking(f.checkCoordinators(7*day, config.LossExpiredOffsets))
 	f.wantBlocking(f.checkCoordinators(10 * day))
+
+	f.metadataSegment(4, kraft.Partition{TopicID: kraft.UUID{8}, Replicas: []int32{1, 2}, ISR: []int32{2}})
+	f.wantBlocking(f.checkCoordinators(7 * day))
 }
 
 func TestStateOfAnEarlierPartitionCountBlocks(t *testing.T) {
