@@ -16,7 +16,7 @@ import (
 var errEpochOrder = errors.New("the leader epochs decrease")
 
 const foreignEpochsRemedy = "if the records are from an earlier cluster, copy the topic with MirrorMaker and delete it, or let retention remove " +
-	"those segments; move the log out of the directory only if another in-sync replica passes the check"
+	"those segments; only if another in-sync replica passes the check, " + recopyRemedy
 
 // checkEpochs blocks on the logs that would reject the leader epochs after the import as outdated.
 func (p *Plan) checkEpochs() error {

@@ -23,6 +23,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
+// recopyRemedy replaces a replica. The broker that stops last can be the only one that is known to have all records, so
+// without its log the partition would be offline.
+const recopyRemedy = "shut down this broker while other replicas are running and in sync, and move the log out of the directory"
+
 // checkpoints holds Kafka's offset checkpoints, by file and log.
 type checkpoints map[string]map[string]int64
 
@@ -166,13 +170,13 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 	case errors.Is(err, errTransactionIndex), errors.Is(err, errForgottenTransaction):
 		f.block(name, err.Error(), "stop Kafka, and delete the log's .index files; Kafka and the import then rebuild its transactions from the records")
 	case segment.IsCorrupt(err):
-		f.block(name, err.Error(), "if the partition has other replicas, move the log out of the directory; "+
+		f.block(name, err.Error(), "if the partition has other replicas, "+recopyRemedy+"; "+
 			"otherwise remove the segment's indexes, and restart Kafka so that it truncates the segment")
 	case err != nil:
 		return nil, err
 	case c.home.clean && l.End < recoveryPoint && r.replicated: // as a leader, it would truncate the complete replicas
 		f.block(name, fmt.Sprintf("the log ends at offset %d, but Kafka had flushed it up to offset %d", l.End, recoveryPoint),
-			"restore the missing segments, or move the log out of the directory so that it is copied from another replica")
+			"restore the missing segments, or "+recopyRemedy)
 	case c.home.clean && l.End < recoveryPoint:
 		f.note(Dropped, name, "the segments with offsets %d to %d are missing", l.End, recoveryPoint-1)
 	case r.tornBytes > 0:

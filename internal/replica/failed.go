@@ -154,7 +154,8 @@ func (m *Manager) noteRejections(failed []FailedLog, err error) {
 		if report {
 			m.opts.Logger.Error("partition is offline: its log failed and no other replica is known to have all records",
 				"topic", f.Topic, "partition", f.Partition,
-				"advice", "bring back a replica that has them, or restart this node to recover the log")
+				"advice", fmt.Sprintf("bring back a replica that has them, or restart this node to recover the log; to accept the loss, "+
+					"stop this node and run 'chronik-server partition elect --unclean %s:%d'", f.Topic, f.Partition))
 		}
 	}
 }
