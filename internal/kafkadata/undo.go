@@ -31,6 +31,8 @@ type Deleted Written
 type ClusterLoss struct {
 	// Changes describes the changes to topics, configurations, ACLs, quotas and users.
 	Changes []string
+	// Approximate means that the node's copy of Kafka's metadata was behind, so Changes can include Kafka's last ones.
+	Approximate bool
 	// OtherBrokers have run since the import, so they may have new records. An export of those records needs all
 	// nodes, so the first undo on any node abandons them.
 	OtherBrokers []int32

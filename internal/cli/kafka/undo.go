@@ -126,6 +126,9 @@ func describeLoss(lost kafkadata.Loss, restored bool) command.Result {
 		for _, change := range lost.Changes {
 			t.Line("since the import: %s", change)
 		}
+		if len(lost.Changes) > 0 && lost.Approximate {
+			t.Line("changes that Kafka made after it stopped on this node are listed too, but are not lost; the controller that stopped last omits them")
+		}
 		for _, id := range lost.OtherBrokers {
 			t.Line("broker %d has run since the import, and may have new records; 'kafka undo --dry-run' lists them there", id)
 		}

@@ -23,6 +23,7 @@ func Since(imported, current *metadata.Image, node int32, static kafkadata.Defau
 			loss.OtherBrokers = append(loss.OtherBrokers, b.ID)
 		}
 	}
+	loss.Approximate = metadata.CompareKafkaPositions(imported.KafkaOrigin().GetMetadataEnd(), current.KafkaOrigin().GetMetadataEnd()) < 0
 	before, after := describe(imported), describe(current)
 	for _, name := range slices.Sorted(maps.Keys(before)) {
 		if state, found := after[name]; !found {

@@ -8,6 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
@@ -91,5 +92,18 @@ func TestANewReplicationFactorIsListed(t *testing.T) {
 	}
 	if got := Since(moving, with(metadata.Partition{Replicas: []int32{1, 2, 3}}), 1, static).Changes; !slices.Equal(got, []string{"changed topic t"}) {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestOutdatedCopyOfKafkasMetadataIsReported(t *testing.T) {
+	endingAt := func(offset int64) *metadata.Image {
+		origin := &metadatav1.KafkaOrigin{MetadataEnd: &clusterv1.KafkaPosition{Epoch: 1, Offset: offset}}
+		img, _ := metadata.Empty().Apply(1, []*metadata.Record{metadata.KafkaOriginRecord(origin)})
+		return img
+	}
+	for own, want := range map[int64]bool{8: true, 9: false} {
+		if got := Since(endingAt(own), endingAt(9), 1, static).Approximate; got != want {
+			t.Errorf("a copy that ends at offset %d: got %v, want %v", own, got, want)
+		}
 	}
 }
