@@ -153,7 +153,7 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 		logPlan: l, verify: p.options.Depth == Full, flushed: recoveryPoint,
 		transactional: p.options.Depth >= Thorough && hasTransactions,
 		replicated:    len(image.Topics[current].Partitions[partition].Replicas) > 1,
-		compacted:     l.CleanPoint >= 0 || strings.Contains(p.topicConfig(topic)["cleanup.policy"], "compact"),
+		compacted:     strings.Contains(p.topicConfig(topic)["cleanup.policy"], "compact"),
 	}
 	if c.home.clean {
 		r.flushed = segment.NoEnd

@@ -47,6 +47,11 @@ var logCases = map[string]struct {
 		f.checkpoint(cleanPointsName, 12)
 		f.segment(6, batch(6))
 	}, "0 [0 2 4 6 12 14 16] 18"},
+	"lost tail above the clean point": {func(f *fixture) {
+		f.killed(6)
+		f.checkpoint(cleanPointsName, 0)
+		f.segment(6, batch(6))
+	}, "0 [0 2 4 6] 8"},
 	"torn batch": {func(f *fixture) {
 		f.killed(6)
 		f.write(ordersFile(6, logSuffix), string(batch(6))+string(batch(8)[:100]))

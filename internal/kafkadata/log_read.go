@@ -32,7 +32,7 @@ type logReader struct {
 	saved     []storage.Epoch // Kafka's leader epochs
 	adopted   int             // how many of them have been considered for Epochs
 	tornBytes int64
-	missing   int64 // offsets between segments
+	missing   int64 // offsets between segments that compaction does not explain
 }
 
 func (r *logReader) read(ctx context.Context) error {
@@ -100,7 +100,11 @@ func (r *logReader) readSegments(ctx context.Context) error {
 
 // lostTail reports whether a gap at the current end means that a power loss kept a later segment but not the end of
 // this one. The log then ends at the gap, so that it fetches the records from another replica.
-func (r *logReader) lostTail() bool { return r.End >= r.flushed && r.replicated && !r.compacted }
+func (r *logReader) lostTail() bool { return r.End >= r.flushed && r.replicated && !r.mayHaveGap() }
+
+// mayHaveGap reports whether compaction explains a gap at the current end. A clean point explains none above itself: Kafka
+// keeps it when a topic stops being compacted, and an export of release 0.4.0 wrote one for every log.
+func (r *logReader) mayHaveGap() bool { return r.compacted || r.End < r.CleanPoint }
 
 func (r *logReader) readSegment(s *segmentPlan, flushed bool) error {
 	if err := checkWritable(r.fs, r.path(s, logSuffix)); err != nil || s.size == 0 {
@@ -244,7 +248,9 @@ func (r *logReader) fill(to int64, limit int32) {
 		end := min(to, r.End+math.MaxInt32)
 		r.adoptEpochs(end, limit)
 		r.fillers = append(r.fillers, filler{base: r.End, batch: record.Empty(end-1, end-1, r.lastEpoch())})
-		r.missing += end - r.End
+		if !r.mayHaveGap() {
+			r.missing += end - r.End
+		}
 		r.End = end
 	}
 }

@@ -128,7 +128,9 @@ func (n *Node) convertLogs(ctx context.Context) error {
 
 func (n *Node) writeCheckpoints(dir string) error {
 	logs := n.logsIn(dir)
-	write := func(name string, offset func(storage.ClosedLog) int64) error {
+	// A clean point would make a later import tolerate gaps in a log that was never compacted.
+	cleaned := slices.DeleteFunc(slices.Clone(logs), func(l storage.ClosedLog) bool { return l.CleanPoint <= l.Start })
+	write := func(name string, logs []storage.ClosedLog, offset func(storage.ClosedLog) int64) error {
 		p := fmt.Appendf(nil, "0\n%d\n", len(logs))
 		for _, l := range logs {
 			p = fmt.Appendf(p, "%s %d %d\n", l.ID.Topic, l.ID.Partition, offset(l))
@@ -136,10 +138,10 @@ func (n *Node) writeCheckpoints(dir string) error {
 		return vfs.ReplaceFile(n.fs, filepath.Join(dir, name+"-offset-checkpoint"), p)
 	}
 	return cmp.Or(
-		write("log-start", func(l storage.ClosedLog) int64 { return l.Start }),
-		write("recovery-point", func(l storage.ClosedLog) int64 { return l.End }),
-		write("replication", func(l storage.ClosedLog) int64 { return l.HighWatermark }),
-		write("cleaner", func(l storage.ClosedLog) int64 { return l.CleanPoint }),
+		write("log-start", logs, func(l storage.ClosedLog) int64 { return l.Start }),
+		write("recovery-point", logs, func(l storage.ClosedLog) int64 { return l.End }),
+		write("replication", logs, func(l storage.ClosedLog) int64 { return l.HighWatermark }),
+		write("cleaner", cleaned, func(l storage.ClosedLog) int64 { return l.CleanPoint }),
 		vfs.ReplaceFileDurable(n.fs, filepath.Join(dir, ".kafka_cleanshutdown"), fmt.Appendf(nil, `{"version":0,"brokerEpoch":%d}`, n.BrokerEpoch)),
 	)
 }

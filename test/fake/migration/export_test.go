@@ -127,6 +127,7 @@ func TestFilesHaveKafkasForm(t *testing.T) {
 	for name, want := range map[string]string{
 		"/data/log-start-offset-checkpoint":      "\norders 0 1\n",
 		"/data/recovery-point-offset-checkpoint": "\norders 0 3\n",
+		"/data/cleaner-offset-checkpoint":        "0\n0\n",
 		ordersSegment + ".timeindex":             string(segment.EncodeTimeEntries([]segment.TimeEntry{{Timestamp: 30, Rel: 1}})),
 		ordersSegment + ".index":                 "",
 	} {
