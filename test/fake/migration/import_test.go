@@ -396,3 +396,14 @@ func TestTopicsThatACrashedBrokerHasUnderAnotherID(t *testing.T) {
 		r.expect(map[string][]string{"later": {"new"}, "earlier": {"new"}})
 	})
 }
+
+func TestLostLogOfTheLastInSyncReplicaNamesTheElection(t *testing.T) {
+	run(t, combined, func(r *rig) {
+		r.log = append(r.log, topic("orders", kraft.Partition{Replicas: []int32{r.a, r.b}, ISR: []int32{r.b}})...)
+		r.writeMetadata(1, r.log, r.Nodes...)
+		r.writeLog("orders", 0, "abc", r.a)
+		r.start(1, 2, 3)
+		const advice = "stop this node and run 'chronik-server partition elect --unclean orders:0'"
+		r.Await("the advice", func() bool { return strings.Contains(r.RecentLogs(), advice) })
+	})
+}
