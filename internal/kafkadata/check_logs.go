@@ -149,11 +149,13 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 	}
 	recoveryPoint := points.of(recoveryPointsName, name)
 	_, hasTransactions := image.TopicIDs[metadata.TransactionStateTopic]
+	state := l.partitionIn(image)
 	r := &logReader{
 		logPlan: l, verify: p.options.Depth == Full, flushed: recoveryPoint,
 		transactional: p.options.Depth >= Thorough && hasTransactions,
-		replicated:    len(image.Topics[current].Partitions[partition].Replicas) > 1,
-		compacted:     strings.Contains(p.topicConfig(topic)["cleanup.policy"], "compact"),
+		replicated:    len(state.Replicas) > 1,
+		replaceable:   slices.ContainsFunc(completeReplicas(state), func(id int32) bool { return id != p.NodeID }),
+		compacting:    l.CleanPoint >= 0 || strings.Contains(p.topicConfig(topic)["cleanup.policy"], "compact"),
 	}
 	if c.home.clean {
 		r.flushed = segment.NoEnd
@@ -181,7 +183,7 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 		f.note(Dropped, name, "the segments with offsets %d to %d are missing", l.End, recoveryPoint-1)
 	case r.tornBytes > 0:
 		f.note(Dropped, name, "%d incomplete or preallocated bytes; the log ends at offset %d", r.tornBytes, l.End)
-	case r.missing > 0 && !r.compacted:
+	case r.missing > 0 && !r.compacted && !r.compacting:
 		f.note(Kept, name, "%d offsets between segments have no records, although the log is not known to be compacted", r.missing)
 	}
 	return l, nil

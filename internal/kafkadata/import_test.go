@@ -45,13 +45,17 @@ var logCases = map[string]struct {
 	"gap above the recovery point": {func(f *fixture) {
 		f.killed(0)
 		f.checkpoint(cleanPointsName, 12)
-		f.segment(6, batch(6))
+		f.compactedWithGap(1, 2)
 	}, "0 [0 2 4 6 12 14 16] 18"},
 	"lost tail above the clean point": {func(f *fixture) {
 		f.killed(6)
 		f.checkpoint(cleanPointsName, 0)
+		f.metadataSegment(2, kraft.Partition{TopicID: ordersID, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, LeaderEpoch: 4})
 		f.segment(6, batch(6))
 	}, "0 [0 2 4 6] 8"},
+	"lost tail of a compacted topic":   {func(f *fixture) { f.compactedWithGap(1, 2); f.killed(6) }, "0 [0 2 4 6] 8"},
+	"gap in the last complete replica": {func(f *fixture) { f.compactedWithGap(1); f.killed(6) }, "0 [0 2 4 6 12 14 16] 18"},
+	"gap without a recovery point":     {func(f *fixture) { f.compactedWithGap(1, 2); f.remove(cleanShutdownName) }, "0 [0 2 4 6 12 14 16] 18"},
 	"torn batch": {func(f *fixture) {
 		f.killed(6)
 		f.write(ordersFile(6, logSuffix), string(batch(6))+string(batch(8)[:100]))
@@ -71,6 +75,13 @@ var logCases = map[string]struct {
 		f.write(ordersFile(0, ".index.cleaned"), "")
 		f.write(ordersFile(3, ".log.deleted"), string(batch(3)))
 	}, wholeLog},
+}
+
+// compactedWithGap makes the topic compacted, and removes the end of its second segment.
+func (f *fixture) compactedWithGap(isr ...int32) {
+	f.metadataSegment(2, kraft.Partition{TopicID: ordersID, Replicas: []int32{1, 2}, ISR: isr, LeaderEpoch: 4},
+		kraft.Config{ResourceType: 2, ResourceName: "orders", Name: "cleanup.policy", Value: new("compact")})
+	f.segment(6, batch(6))
 }
 
 func TestImportedLogs(t *testing.T) {

@@ -24,15 +24,18 @@ var errOldFormat = errors.New("message formats 0 and 1 are not supported")
 // logReader completes a logPlan with what Kafka would recover. Of a flushed segment, it reads only both ends.
 type logReader struct {
 	*logPlan
-	flushed               int64 // Kafka's recovery point
-	replicated, compacted bool
-	verify                bool // the depth is Full
-	transactional         bool // the log may have transactions
+	flushed       int64 // Kafka's recovery point
+	replicated    bool
+	replaceable   bool // another replica is known to be complete
+	compacting    bool // the topic is compacted, or the log has a clean point
+	compacted     bool // the batches that were read show a compaction
+	verify        bool // the depth is Full
+	transactional bool // the log may have transactions
 
 	saved     []storage.Epoch // Kafka's leader epochs
 	adopted   int             // how many of them have been considered for Epochs
 	tornBytes int64
-	missing   int64 // offsets between segments that compaction does not explain
+	missing   int64 // offsets between segments
 }
 
 func (r *logReader) read(ctx context.Context) error {
@@ -100,11 +103,15 @@ func (r *logReader) readSegments(ctx context.Context) error {
 
 // lostTail reports whether a gap at the current end means that a power loss kept a later segment but not the end of
 // this one. The log then ends at the gap, so that it fetches the records from another replica.
-func (r *logReader) lostTail() bool { return r.End >= r.flushed && r.replicated && !r.mayHaveGap() }
-
-// mayHaveGap reports whether compaction explains a gap at the current end. A clean point explains none above itself: Kafka
-// keeps it when a topic stops being compacted, and an export of release 0.4.0 wrote one for every log.
-func (r *logReader) mayHaveGap() bool { return r.compacted || r.End < r.CleanPoint }
+//
+// The cleaner leaves gaps only below the clean point, but a follower can copy one from its leader. A log that may be
+// compacted therefore ends only at a gap that is known to be recent, and only if another replica has all records.
+func (r *logReader) lostTail() bool {
+	if r.compacting && (r.End < r.CleanPoint || r.flushed < 0 || !r.replaceable) {
+		return false
+	}
+	return r.End >= r.flushed && r.replicated && !r.compacted
+}
 
 func (r *logReader) readSegment(s *segmentPlan, flushed bool) error {
 	if err := checkWritable(r.fs, r.path(s, logSuffix)); err != nil || s.size == 0 {
@@ -248,9 +255,7 @@ func (r *logReader) fill(to int64, limit int32) {
 		end := min(to, r.End+math.MaxInt32)
 		r.adoptEpochs(end, limit)
 		r.fillers = append(r.fillers, filler{base: r.End, batch: record.Empty(end-1, end-1, r.lastEpoch())})
-		if !r.mayHaveGap() {
-			r.missing += end - r.End
-		}
+		r.missing += end - r.End
 		r.End = end
 	}
 }
