@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
@@ -56,7 +58,7 @@ func IsMove(name string) bool {
 	return ok
 }
 
-// Move is a move of a log into a directory. Its methods must not be called concurrently.
+// Move is a move of a log into a directory. Only Destination and Copied may be called concurrently.
 type Move struct {
 	ID   MoveID
 	to   *Directory
@@ -65,6 +67,7 @@ type Move struct {
 	from   *Log                      // the log that copied describes
 	copied map[string]*copiedSegment // by file name
 	buffer []byte
+	size   atomic.Int64 // of the copy's segments
 }
 
 // BeginMove durably records that a log is to move into the directory.
@@ -86,7 +89,10 @@ func (d *Directory) Moves() (moves []*Move, err error) {
 	for _, info := range infos {
 		path := filepath.Join(d.path, info.Name)
 		if id, ok := parseMoveName(info.Name); ok {
-			moves = append(moves, &Move{ID: id, to: d, path: path})
+			m := &Move{ID: id, to: d, path: path}
+			staged, _ := d.fs.ReadDir(filepath.Join(path, stagedLogName)) // Copy creates it, and reports other errors
+			m.size.Store(segmentFileBytes(slices.Values(staged)))
+			moves = append(moves, m)
 		} else if IsMove(info.Name) {
 			err = errors.Join(err, d.fs.RemoveAll(path))
 		}
@@ -96,6 +102,9 @@ func (d *Directory) Moves() (moves []*Move, err error) {
 
 // Destination returns the directory into which the log moves.
 func (m *Move) Destination() *Directory { return m.to }
+
+// Copied returns the size of the copy's segments.
+func (m *Move) Copied() int64 { return m.size.Load() }
 
 // End durably ends a finished or canceled move, and removes the staging directory.
 func (m *Move) End() error {

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
+	"maps"
 	"path/filepath"
 	"slices"
 	"time"
@@ -91,6 +93,7 @@ func (p *movePass) run() error {
 			return err
 		}
 	}
+	p.size.Store(segmentFileBytes(maps.Values(p.staged)))
 	for _, f := range originals {
 		err := p.update(f)
 		if removed := errors.Is(err, fs.ErrNotExist) && !p.final; err != nil && !removed {
@@ -98,6 +101,15 @@ func (p *movePass) run() error {
 		}
 	}
 	return errors.Join(fsys.SyncDir(p.stagedPath("")), fsys.SyncDir(p.path))
+}
+
+func segmentFileBytes(files iter.Seq[vfs.FileInfo]) (size int64) {
+	for f := range files {
+		if filepath.Ext(f.Name) == logSuffix {
+			size += f.Size
+		}
+	}
+	return size
 }
 
 func (p *movePass) remove(name string) error {
@@ -140,6 +152,7 @@ func (p *movePass) update(f vfs.FileInfo) error {
 		from = min(before.bytes, now.bytes)
 	}
 	delete(p.copied, f.Name)
+	p.size.Add(from - staged.Size)
 	if err := p.copyRange(f, from, now.bytes, settled && (p.final || now.bytes == f.Size)); err != nil {
 		return err
 	}
@@ -167,14 +180,14 @@ func (p *movePass) copyRange(f vfs.FileInfo, from, to int64, stamp bool) error {
 	if err != nil {
 		return err
 	}
-	err = p.transfer(in, out, from, to)
+	err = p.transfer(in, out, from, to, filepath.Ext(f.Name) == logSuffix)
 	if err = errors.Join(err, out.Close()); err == nil && stamp {
 		_ = p.to.fs.SetModTime(name, f.ModTime) // some file systems reject it; the file is then copied again
 	}
 	return err
 }
 
-func (p *movePass) transfer(in, out vfs.File, from, to int64) error {
+func (p *movePass) transfer(in, out vfs.File, from, to int64, isSegment bool) error {
 	if err := out.Truncate(from); err != nil {
 		return err
 	}
@@ -193,6 +206,9 @@ func (p *movePass) transfer(in, out vfs.File, from, to int64) error {
 			return err
 		}
 		at += int64(len(part))
+		if isSegment {
+			p.size.Add(int64(len(part)))
+		}
 		if at-synced >= moveSyncBytes {
 			synced = at
 			if err := out.Datasync(); err != nil {

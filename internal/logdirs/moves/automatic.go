@@ -10,9 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// plan starts the next automatic move, if one is needed.
-func (m *Mover) plan(balance bool) {
-	p, to := m.choose(balance)
+// start requests an automatic move. It does nothing if p is nil.
+func (m *Mover) start(p *replica.Partition, to *storage.Directory) {
 	if p == nil {
 		return
 	}
@@ -52,50 +51,6 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 		}
 	}
 	return nil, nil
-}
-
-// urgent returns the moves that leave a drained directory or a crowded disk. The others wait for them.
-func (m *Mover) urgent() []*job {
-	pressed := map[*storage.Directory]bool{}
-	for _, dir := range m.o.Replicas.Directories().All() {
-		d := m.measure(dir)
-		pressed[dir] = d.drained || d.use(0) > crowded
-	}
-	return slices.DeleteFunc(m.list(), func(j *job) bool {
-		p, err := m.o.Replicas.ByID(j.move.ID.TopicID, j.move.ID.Partition)
-		if err != nil {
-			return true
-		}
-		log := p.MovableLog()
-		return log == nil || !pressed[log.Directory()]
-	})
-}
-
-// due returns the moves of the next round. It starts an urgent move even if others are unfinished.
-func (m *Mover) due() []*job {
-	if len(m.list()) == 0 {
-		return nil
-	}
-	if len(m.urgent()) == 0 {
-		m.plan(false)
-	}
-	if urgent := m.urgent(); len(urgent) > 0 {
-		return urgent
-	}
-	return m.list()
-}
-
-// mustYield reports whether a move that is copying delays an urgent one. It checks once per interval.
-func (m *Mover) mustYield(j *job) bool {
-	if time.Since(m.checkedAt) < interval {
-		return false
-	}
-	m.checkedAt = time.Now()
-	if urgent := m.urgent(); len(urgent) > 0 {
-		return !slices.Contains(urgent, j)
-	}
-	p, _ := m.choose(false)
-	return p != nil
 }
 
 // needsLogs reports whether a log may have to leave a disk. It saves listing the logs of balanced disks.

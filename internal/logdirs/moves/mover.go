@@ -30,6 +30,9 @@ const (
 	interval = time.Second
 	// caughtUp is the most that a pass may have copied for the move to finish. The replica pauses for about as much.
 	caughtUp = 2 << 20
+	// briefPass is the longest that a pass may take for a move to finish although it gets no closer. The flushes of a pass
+	// can last long enough for a busy log to grow by more than caughtUp.
+	briefPass = 2 * time.Second
 	// maxFailures is how many consecutive attempts may fail before a move is canceled.
 	maxFailures = 10
 	// cancelWait is how long a request waits for a move that is finishing, which needs the controller.
@@ -81,13 +84,14 @@ type Mover struct {
 
 // job is one move.
 type job struct {
-	move   *storage.Move
-	copied atomic.Int64
+	move *storage.Move
+	lag  atomic.Pointer[string] // a warning, while the passes get no shorter
 	// running is held while the move copies or finishes. It is locked by sending.
 	running  chan struct{}
 	ctx      context.Context // ends when the move is canceled
 	cancel   context.CancelFunc
 	failures int
+	lastPass int64 // the bytes that the previous pass copied; 0 if it was interrupted, or tried to finish
 }
 
 // New returns a mover.
@@ -203,7 +207,7 @@ func (m *Mover) Progress(log *storage.Log) (to *storage.Directory, copied int64)
 	if j == nil || j.move.Destination() == log.Directory() {
 		return nil, 0
 	}
-	return j.move.Destination(), min(j.copied.Load(), log.Size())
+	return j.move.Destination(), min(j.move.Copied(), log.Size())
 }
 
 // Run moves replicas until ctx ends. The partitions must have been reconciled with the metadata.
@@ -225,16 +229,14 @@ func (m *Mover) Run(ctx context.Context) error {
 		busy, copying := false, false
 		m.yielded = false
 		for _, j := range m.due() {
-			if ctx.Err() == nil && !m.yielded {
-				ran, again := m.step(ctx, j)
-				copying, busy = copying || ran, busy || again
-			}
+			ran, again := m.pursue(ctx, j)
+			copying, busy = copying || ran, busy || again
 		}
 		if busy && ctx.Err() == nil {
 			continue
 		}
 		if !copying && dirs.Several() {
-			m.plan(m.o.Balance())
+			m.start(m.choose(m.o.Balance()))
 		}
 		select {
 		case <-ctx.Done():
@@ -271,6 +273,18 @@ func (m *Mover) prune(ctx context.Context) {
 		maps.DeleteFunc(m.requested, func(id storage.MoveID, _ [16]byte) bool { return m.gone(id) })
 		<-m.changing
 	}
+}
+
+// pursue is step for as long as a move gains on its log. Finishing it before the next one starts frees the space of its
+// original, which the next one may need.
+func (m *Mover) pursue(ctx context.Context, j *job) (ran, again bool) {
+	for ctx.Err() == nil && !m.yielded {
+		ran, again = m.step(ctx, j)
+		if !again || j.ctx.Err() != nil || j.lag.Load() != nil {
+			break
+		}
+	}
+	return ran, again
 }
 
 // step runs one pass of a move, and finishes the move if it has caught up. It reports whether the log could be copied,
@@ -316,20 +330,33 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 	copying, cancel := context.WithCancel(j.ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
+	began, before := time.Now(), j.lastPass
+	j.lastPass = 0
 	copied, err := j.move.Copy(copying, log, func(bytes int) error {
 		if err := checkRoom(j.move.Destination(), bytes); err != nil {
 			return err
 		}
-		j.copied.Add(int64(bytes))
 		if m.mustYield(j) {
 			return errYielded
 		}
 		return m.pacer.Admit(copying, int64(bytes), m.rate)
 	})
-	if err != nil || copied > caughtUp {
+	if err != nil {
 		return false, err
 	}
-	return true, m.o.Replicas.FinishMove(ctx, p, log, j.move)
+	stalled := before > 0 && copied > before/10*9
+	if copied <= caughtUp || stalled && time.Since(began) <= briefPass {
+		j.lag.Store(nil)
+		return true, m.o.Replicas.FinishMove(ctx, p, log, j.move)
+	}
+	j.lastPass = copied
+	if stalled {
+		j.lag.Store(new(fmt.Sprintf("node %d cannot finish the move of %s from %s, because the log grows as fast as it is copied; raise "+
+			"replica.alter.log.dirs.io.max.bytes.per.second if it is set, or throttle the producers", m.o.NodeID, log, log.Directory().Path())))
+	} else if before > 0 {
+		j.lag.Store(nil)
+	}
+	return false, nil
 }
 
 // checkRoom stops a move before its destination rejects the writes of clients, which it does below 5% or 5 GiB of free space.
@@ -367,7 +394,11 @@ func (m *Mover) failed(j *job, log *storage.Log, err error) {
 
 // Problems implements problem.Source.
 func (m *Mover) Problems() (problems []problem.Problem) {
-	for _, text := range []*string{m.canceled.summary(), m.stuck.Load()} {
+	var lag *string
+	for _, j := range m.list() {
+		lag = cmp.Or(lag, j.lag.Load())
+	}
+	for _, text := range []*string{m.canceled.summary(), m.stuck.Load(), lag} {
 		if text != nil {
 			problems = append(problems, problem.Problem{Kind: problem.Reassignments, Warning: true, Message: *text})
 		}

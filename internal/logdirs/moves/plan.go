@@ -37,7 +37,7 @@ func (d *disk) use(gained int64) float64 {
 // choice has indexes into the disks, and into the logs of the disk from.
 type choice struct{ from, log, to int }
 
-// plan chooses the next move. Draining comes first, then the relief of crowded disks, and then, with balance, even
+// plan chooses the next move. The relief of crowded disks comes first, then draining, and then, with balance, even
 // use. The destination is the emptiest disk that has room, because the emptiest of all may be too small for any log.
 func plan(disks []disk, balance bool) (choice, bool) {
 	order := make([]int, len(disks))
@@ -48,15 +48,26 @@ func plan(disks []disk, balance bool) (choice, bool) {
 		return cmp.Or(cmp.Compare(disks[a].use(0), disks[b].use(0)), cmp.Compare(disks[a].count, disks[b].count))
 	})
 	targets := slices.DeleteFunc(slices.Clone(order), func(i int) bool { return !disks[i].accepts })
+	if c, ok := level(disks, order, targets, crowded, minGain); ok {
+		return c, true
+	}
 	for from := range disks {
 		if c, ok := drain(disks, from, targets); ok {
 			return c, true
 		}
 	}
+	if !balance {
+		return choice{}, false
+	}
+	return level(disks, order, targets, 0, uneven)
+}
+
+// level returns a move from a disk whose use is above minUse to one that is emptier by more than minGap.
+func level(disks []disk, order, targets []int, minUse, minGap float64) (choice, bool) {
 	for _, from := range slices.Backward(order) {
 		for _, to := range targets {
-			use, gap := disks[from].use(0), disks[from].use(0)-disks[to].use(0)
-			if disks[to].total == 0 || !(use > crowded && gap > minGain || balance && gap > uneven) {
+			use := disks[from].use(0)
+			if disks[to].total == 0 || use <= minUse || use-disks[to].use(0) <= minGap {
 				continue
 			}
 			if log := bestToMove(&disks[from], &disks[to]); log >= 0 {

@@ -32,6 +32,7 @@ func TestPlan(t *testing.T) {
 		"large logs on a crowded disk": {[]disk{used(48, 47), used(30)}, false, &choice{0, 1, 1}},
 		"cordoned destination":         {[]disk{used(46, 40), cordoned}, true, nil},
 		"drain the largest that fits":  {[]disk{drained, used(60)}, false, &choice{0, 2, 1}},
+		"relief before a drain":        {[]disk{drained, used(46, 40), used()}, false, &choice{1, 0, 2}},
 		"drain without room":           {[]disk{drained, used(89)}, false, nil},
 		"unknown sizes":                {[]disk{{logs: []int64{1}, accepts: true}, {accepts: true}}, true, nil},
 	} {

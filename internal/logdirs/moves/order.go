@@ -1,0 +1,107 @@
+package moves
+
+import (
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage"
+)
+
+// rank orders the moves. Only those with the lowest rank run, one after the other, and they interrupt the rest.
+type rank int
+
+const (
+	relieving rank = iota // the source is crowded, and may soon reject writes
+	draining
+	ordinary
+	lagging // it may never finish
+	waiting // its log is not in service
+)
+
+// pressure returns the rank of the moves that leave a directory.
+func (m *Mover) pressure(dir *storage.Directory) rank {
+	switch d := m.measure(dir); {
+	case d.use(0) > crowded:
+		return relieving
+	case d.drained:
+		return draining
+	}
+	return ordinary
+}
+
+// foremost returns the moves with the lowest rank, and that rank.
+func (m *Mover) foremost() (jobs []*job, lowest rank) {
+	pressures := map[*storage.Directory]rank{}
+	for _, dir := range m.o.Replicas.Directories().All() {
+		pressures[dir] = m.pressure(dir)
+	}
+	lowest = waiting
+	for _, j := range m.list() {
+		switch r := m.rankOf(j, pressures); {
+		case r < lowest:
+			jobs, lowest = []*job{j}, r
+		case r == lowest:
+			jobs = append(jobs, j)
+		}
+	}
+	return jobs, lowest
+}
+
+func (m *Mover) rankOf(j *job, pressures map[*storage.Directory]rank) rank {
+	p, err := m.o.Replicas.ByID(j.move.ID.TopicID, j.move.ID.Partition)
+	if err != nil {
+		return waiting
+	}
+	log := p.MovableLog()
+	if log == nil {
+		return waiting
+	}
+	if j.lag.Load() != nil {
+		return lagging
+	}
+	r, online := pressures[log.Directory()]
+	if !online {
+		return waiting
+	}
+	return r
+}
+
+// overtaking returns an automatic move that would have a lower rank than the given one, or nil.
+func (m *Mover) overtaking(lowest rank) (*replica.Partition, *storage.Directory) {
+	if lowest == relieving {
+		return nil, nil
+	}
+	p, to := m.choose(false)
+	if p == nil || m.pressure(p.LocalLog().Directory()) >= lowest {
+		return nil, nil
+	}
+	return p, to
+}
+
+// due returns the moves of the next round. It starts a more urgent move even if others are unfinished.
+func (m *Mover) due() []*job {
+	jobs, lowest := m.foremost()
+	if len(jobs) == 0 {
+		return nil
+	}
+	if p, to := m.overtaking(lowest); p != nil {
+		m.start(p, to)
+		jobs, _ = m.foremost()
+	}
+	return jobs
+}
+
+// mustYield reports whether a move that is copying delays a more urgent one. It checks once per interval.
+func (m *Mover) mustYield(j *job) bool {
+	if time.Since(m.checkedAt) < interval {
+		return false
+	}
+	m.checkedAt = time.Now()
+	jobs, lowest := m.foremost()
+	if !slices.Contains(jobs, j) {
+		return true
+	}
+	p, _ := m.overtaking(lowest)
+	return p != nil
+}

@@ -1,0 +1,127 @@
+package logdirs
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+)
+
+// flood writes 500 kB to partition 0 at an interval, until stop is called.
+func (c *cluster) flood(every time.Duration) (stop func()) {
+	ended := make(chan struct{})
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		for {
+			select {
+			case <-ended:
+				return
+			case <-time.After(every):
+			}
+			if err := c.writeNext(c.Kafka, 0, 500_000); err != nil {
+				c.T.Error(err)
+				return
+			}
+		}
+	})
+	stop = sync.OnceFunc(func() { close(ended); writer.Wait() })
+	c.T.Cleanup(stop)
+	return stop
+}
+
+func TestAMoveFinishesBeforeTheNextOneCopies(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Properties: map[string]string{moveRate: "1000000"}, ClientOptions: uncompressed()}, 2)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk0, 0, 1))
+		c.awaitMoved(n, disk1)
+		c.awaitMoved(n, disk2)
+		c.write(6, 500_000)
+		c.Must(c.move(n, disk1, 0))
+		c.Must(c.move(n, disk1, 1))
+		c.Await("the second move copies", func() bool { return c.describe(n)[disk1].Topics[orders][1].Size > 0 })
+		if moved := c.in(n, disk1, false); !slices.Equal(moved, []int32{0}) {
+			t.Errorf("the partitions %v have moved, want [0]", moved)
+		}
+	})
+}
+
+func TestReliefInterruptsADrain(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := longMove(t)
+		c.setConfig(n, "drained.log.dirs", disk3)
+		n.Drive(disk1).Faults().SetUsage(1<<30, 1<<29)
+		n.Drive(disk2).Faults().SetUsage(1<<30, 100<<20)
+		c.awaitMoved(n, disk2)
+		if moving := c.in(n, disk1, true); !slices.Contains(moving, 0) {
+			t.Errorf("the drain has ended first")
+		}
+		c.awaitMoved(n, disk3)
+		c.verify()
+	})
+}
+
+func TestAMoveThatCannotCatchUpDoesNotBlockADrain(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Properties: map[string]string{moveRate: "500000"}, ClientOptions: uncompressed()}, 2)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0, 1))
+		c.awaitMoved(n, disk1, 0, 1)
+		for range 5 {
+			c.Must(c.writeNext(c.Kafka, 0, 500_000))
+		}
+		stop := c.flood(900 * time.Millisecond)
+		c.setConfig(n, "drained.log.dirs", disk1)
+		c.awaitMoved(n, disk1, 0)
+		if text := c.problems(n, problem.Reassignments); !strings.Contains(text, "cannot finish the move of orders-0") {
+			t.Errorf("the problems are %q", text)
+		}
+		stop()
+		c.awaitMoved(n, disk1)
+		c.Await("the warning ends", func() bool { return c.problems(n, problem.Reassignments) == "" })
+		c.verify()
+	})
+}
+
+func TestABusyLogMovesToADiskWithSlowFlushes(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{ClientOptions: uncompressed()}, 1)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0))
+		c.awaitMoved(n, disk1, 0)
+		n.Drive(disk2).Faults().Inject(vfstest.Rule{Ops: vfstest.OpSync | vfstest.OpSyncDir, Delay: 200 * time.Millisecond})
+		for range 5 {
+			c.Must(c.writeNext(c.Kafka, 0, 500_000))
+		}
+		stop := c.flood(100 * time.Millisecond)
+		c.Must(c.move(n, disk2, 0))
+		c.Await("the move has finished", func() bool {
+			if c.describe(n)[disk1].Topics[orders][0].Size > 50<<20 {
+				t.Fatal("the move does not finish")
+			}
+			return len(c.in(n, disk2, false)) > 0
+		})
+		stop()
+		c.verify()
+	})
+}
+
+func TestAResumedMoveReportsWhatItHasCopied(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := longMove(t)
+		copied := func() int64 { return c.describe(n)[disk1].Topics[orders][0].Size }
+		c.Await("half is copied", func() bool { return copied() > 4_500_000 })
+		c.Must(n.Stop())
+		c.StartAll()
+		c.Reconnect()
+		c.Await("the move resumes", func() bool { return len(c.in(n, disk1, true)) > 0 })
+		if got := copied(); got < 3_000_000 {
+			t.Errorf("the copy has %d bytes", got)
+		}
+	})
+}
