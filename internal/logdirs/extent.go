@@ -85,18 +85,28 @@ func (d *disk) olderMetadata(override string) error {
 		errOlderMetadata, d.path, d.m.primary.path, datadir.ExtentPath(override, d.id))
 }
 
-// checkWhole rejects a directory that had records, but lacks its recovery points, such as an unfinished copy of its files. That
-// copy has the current sequence number, so only the recovery points reveal missing segments and deleted records.
+// checkWhole rejects a directory that had records, but lacks a file that shows their extent, such as an unfinished copy of its
+// files. That copy has the current sequence number, so only the recovery points reveal missing segments and deleted records. After
+// a crash, only the flushed offsets reveal a missing write-ahead log.
 func (d *disk) checkWhole(recorded datadir.Extent) error {
 	if len(recorded.Ends) == 0 {
 		return nil
 	}
-	points := storage.RecoveryPointPath(d.path)
-	if found, err := vfs.Exists(d.fs, points); found || err != nil {
-		return err
+	needed := []string{storage.RecoveryPointPath(d.path)}
+	if !recorded.Closed {
+		needed = append(needed, storage.FlushedOffsetsPath(d.path))
 	}
-	return fmt.Errorf("%s is missing, so the directory may be an unfinished copy; finish the copy while the node is stopped. If that file "+
-		"is lost, create it empty; the logs may then lack records or contain deleted ones", points)
+	for _, path := range needed {
+		found, err := vfs.Exists(d.fs, path)
+		if err != nil {
+			return err
+		}
+		if !found {
+			return fmt.Errorf("%s is missing, so the directory may be an unfinished copy; finish the copy while the node is stopped. If that file "+
+				"is lost, create it empty; the logs may then lack records or contain deleted ones", path)
+		}
+	}
+	return nil
 }
 
 // checkExtent marks the recovered logs that lack records as incomplete, and gives the disk a new sequence number.

@@ -19,6 +19,9 @@ import (
 // .tmp, because older releases, which would not keep it up to date, remove all .tmp files when they start.
 const flushedName = "flushed-offsets" + tmpSuffix
 
+// FlushedOffsetsPath returns the file with the flushed offsets. A directory has it before it has any log.
+func FlushedOffsetsPath(dir string) string { return filepath.Join(dir, flushedName) }
+
 // flushedEntrySize is the size of an entry: topic id, partition, flushed offset, and their CRC-32C.
 const flushedEntrySize = 16 + 4 + 8 + 4
 
