@@ -49,10 +49,7 @@ func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metada
 		return slices.ContainsFunc(req.GetKeptDirectories(), func(id []byte) bool { return bytes.Equal(id, dir[:]) })
 	}
 	if last := d.lastCopies(old.ID, kept); len(last) > 0 {
-		return nil, metadata.Errorf(metadata.CodeInvalidRegistration,
-			"the lost disk of node %d had the last complete copy of %s; restore the disk, or run 'chronik-server cluster status' on another "+
-				"node to see how to accept the data loss",
-			old.ID, someOf(last))
+		return nil, d.lostLastCopies(old.ID, last)
 	}
 	for t, p := range d.img.BrokerPartitions(old.ID, metadata.RoleReplica) {
 		if n := withoutRecords(p, old.ID); n != nil && !kept(p) && !d.change(t, p, n) {
@@ -60,6 +57,19 @@ func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metada
 		}
 	}
 	return d.ok(), nil
+}
+
+// lostLastCopies returns the rejection of a node whose lost disk had the last copies of some partitions. While the node is down,
+// cluster status cannot distinguish them from those in its other directories, so its commands would abandon both.
+func (d *decision) lostLastCopies(broker int32, lost []string) *metadata.Error {
+	remedy := "run 'chronik-server cluster status' on another node to see how to accept the data loss"
+	if all := d.lastCopies(broker, func(*metadata.Partition) bool { return false }); len(all) > len(lost) {
+		remedy = fmt.Sprintf("abandon only these partitions: run 'chronik-server partition move TOPIC:PARTITION --from %d' for those with one "+
+			"replica, and then 'chronik-server partition elect --unclean TOPIC:PARTITION' for all. Do not use the commands that "+
+			"'chronik-server cluster status' prints, because they also abandon intact partitions in the node's other directories", broker)
+	}
+	return metadata.Errorf(metadata.CodeInvalidRegistration,
+		"the lost disk of node %d had the last complete copy of %s; restore the disk, or %s", broker, someOf(lost), remedy)
 }
 
 // checkNewNode runs the checks of a join request that apply to both new and returning node ids. It returns the

@@ -152,5 +152,25 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 				"correct or remove the entry", m.node, path)
 		}
 	}
+	for _, b := range m.o.Image().Brokers() {
+		if m.awaitedWithSeveral(b) {
+			add(problem.Logs, true, "node %d has several data directories; if only some of its disks are lost, replace them and start it "+
+				"with --replace-disk before you abandon any records, because its other disks may have them", b.ID)
+		}
+	}
 	return problems
+}
+
+// awaitedWithSeveral reports whether partitions wait for another broker that is down, and that has several directories. The
+// commands that abandon its records would also delete those on its intact disks.
+func (m *Manager) awaitedWithSeveral(b *metadata.Broker) bool {
+	if b.ID == m.node || !b.Fenced || !b.HasSeveralDirectories() {
+		return false
+	}
+	for _, p := range m.o.Image().BrokerPartitions(b.ID, metadata.RoleReplica) {
+		if p.Leader == metadata.NoLeader && p.LastCopy(b.ID) {
+			return true
+		}
+	}
+	return false
 }

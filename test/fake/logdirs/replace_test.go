@@ -1,7 +1,9 @@
 package logdirs
 
 import (
+	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -109,4 +111,48 @@ func TestAnUnfinishedCopyOfADirectoryStaysOffline(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestACopyOfACrashedDirectoryNeedsItsFlushedOffsets(t *testing.T) {
+	for name, crash := range map[string]bool{"crash": true, "shutdown": false} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c, n := onDisk1(t)
+				c.Must(n.Stop()) // it records the log's end
+				if crash {
+					c.StartAll()
+					n.Kill()
+				}
+				part := n.Drive(disk1).Snapshot()
+				c.Must(part.Files().Remove(storage.FlushedOffsetsPath("/")))
+				part.Mount(disk1)
+				c.StartAll()
+				c.Reconnect()
+				if text := c.problems(n, problem.Logs); strings.Contains(text, "unfinished copy") != crash {
+					t.Errorf("the problems are %q", text)
+				}
+			})
+		})
+	}
+}
+
+func TestTheLossOfTheMetadataDirectoryAbandonsOnlyItsPartitions(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := &cluster{written: make([]int, 6), Fixture: testcluster.StartFixture(t, testcluster.Options{Nodes: 3, Drives: 1})}
+		c.CreateTopic(orders, 6, 1)
+		c.write(1, 1)
+		c.awaitHealthy()
+		n := c.Nodes[2]
+		own := slices.Concat(c.in(n, disk0, false), c.in(n, disk1, false))
+		c.Must(c.move(n, disk0, own[0]))
+		c.Must(c.move(n, disk1, own[1]))
+		c.awaitMoved(n, disk1, own[1])
+		c.Must(n.Stop())
+		c.Await("the other disks are mentioned", func() bool {
+			return strings.Contains(c.problems(c.Nodes[0], problem.Logs), "node 3 has several data directories")
+		})
+		n.LoseDisk()
+		n.Start()
+		c.awaitExit(n, fmt.Sprintf("copy of orders:%d; restore the disk, or abandon only these partitions", own[0]))
+	})
 }
