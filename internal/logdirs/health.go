@@ -152,25 +152,43 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 				"correct or remove the entry", m.node, path)
 		}
 	}
-	for _, b := range m.o.Image().Brokers() {
-		if m.awaitedWithSeveral(b) {
-			add(problem.Logs, true, "node %d has several data directories; if only some of its disks are lost, replace them and start it "+
-				"with --replace-disk before you abandon any records, because its other disks may have them", b.ID)
+	return append(problems, partialLosses(m.o.Image(), m.node)...)
+}
+
+// partialLosses warns of the brokers whose awaited records may be lost only in part. The commands that cluster status prints
+// for partitions without a leader cover a whole broker, so they would also delete the records on its intact disks.
+func partialLosses(img *metadata.Image, self int32) (problems []problem.Problem) {
+	for _, b := range img.Brokers() {
+		if !b.Fenced && b.ID != self { // a running broker reports itself, so that no node scans all partitions
+			continue
 		}
+		var format string
+		switch awaited := awaitedDirectories(img, b); {
+		case awaited > 0 && b.Fenced:
+			format = "node %d has several data directories; if only some of its disks are lost, replace them and start it with " +
+				"--replace-disk before you abandon any records, because its other disks may have them"
+		case awaited > 1:
+			format = "partitions wait for several data directories of node %d; mount those that still work before you abandon any records"
+		default:
+			continue
+		}
+		problems = append(problems, problem.Problem{Kind: problem.Logs, Warning: true, Message: fmt.Sprintf(format, b.ID)})
 	}
 	return problems
 }
 
-// awaitedWithSeveral reports whether partitions wait for another broker that is down, and that has several directories. The
-// commands that abandon its records would also delete those on its intact disks.
-func (m *Manager) awaitedWithSeveral(b *metadata.Broker) bool {
-	if b.ID == m.node || !b.Fenced || !b.HasSeveralDirectories() {
-		return false
+// awaitedDirectories returns how many directories of a broker have the last copy of a partition without a leader. It returns 0
+// for a broker with one directory.
+func awaitedDirectories(img *metadata.Image, b *metadata.Broker) int {
+	if !b.HasSeveralDirectories() {
+		return 0
 	}
-	for _, p := range m.o.Image().BrokerPartitions(b.ID, metadata.RoleReplica) {
+	awaited := map[metadata.ID]bool{}
+	for _, p := range img.BrokerPartitions(b.ID, metadata.RoleReplica) {
 		if p.Leader == metadata.NoLeader && p.LastCopy(b.ID) {
-			return true
+			dir, _ := p.Directory(b.ID)
+			awaited[dir] = true
 		}
 	}
-	return false
+	return len(awaited)
 }

@@ -156,3 +156,21 @@ func TestTheLossOfTheMetadataDirectoryAbandonsOnlyItsPartitions(t *testing.T) {
 		c.awaitExit(n, fmt.Sprintf("copy of orders:%d; restore the disk, or abandon only these partitions", own[0]))
 	})
 }
+
+func TestPartitionsThatWaitForSeveralDirectoriesAreReported(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 2)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0))
+		c.Must(c.move(n, disk2, 1))
+		c.awaitMoved(n, disk1, 0)
+		c.awaitMoved(n, disk2, 1)
+		warns := func() bool { return strings.Contains(c.problems(n, problem.Logs), "mount those that still work") }
+		drive := n.Drive(disk1)
+		drive.Unmount()
+		n.Drive(disk2).Unmount()
+		c.Await("the node warns", warns)
+		drive.Mount(disk1)
+		c.Await("the warning ends", func() bool { return !warns() })
+	})
+}
