@@ -36,17 +36,18 @@ func (c *cluster) flood(every time.Duration) (stop func()) {
 
 func TestAMoveFinishesBeforeTheNextOneCopies(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
-		c := start(t, testcluster.Options{Properties: map[string]string{moveRate: "1000000"}, ClientOptions: uncompressed()}, 2)
+		c := start(t, testcluster.Options{Properties: map[string]string{moveRate: "1000000"}, ClientOptions: uncompressed()}, 3)
 		n := c.Nodes[0]
-		c.Must(c.move(n, disk0, 0, 1))
+		c.Must(c.move(n, disk0, 0, 1, 2))
 		c.awaitMoved(n, disk1)
 		c.awaitMoved(n, disk2)
-		c.write(6, 500_000)
-		c.Must(c.move(n, disk1, 0))
-		c.Must(c.move(n, disk1, 1))
-		c.Await("the second move copies", func() bool { return c.describe(n)[disk1].Topics[orders][1].Size > 0 })
-		if moved := c.in(n, disk1, false); !slices.Equal(moved, []int32{0}) {
-			t.Errorf("the partitions %v have moved, want [0]", moved)
+		c.write(5, 500_000)
+		for p := range int32(3) { // one request has no order
+			c.Must(c.move(n, disk1, p))
+		}
+		c.Await("the last move copies", func() bool { return c.describe(n)[disk1].Topics[orders][2].Size > 0 })
+		if moved := c.in(n, disk1, false); !slices.Equal(moved, []int32{0, 1}) {
+			t.Errorf("the partitions %v have moved, want [0 1]", moved)
 		}
 	})
 }
