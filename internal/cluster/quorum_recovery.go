@@ -180,9 +180,7 @@ func (s *Survivor) Recover() error {
 	term++ // no leader known to this node has written an entry in this term
 	begin, err := metadata.Encode(&metadatav1.Envelope{
 		Term: term, NowMs: max(s.opts.Clock.NowMillis(), s.Image.NowMillis()),
-		Records: []*metadatav1.Record{{Kind: &metadatav1.Record_ClusterFormed{ClusterFormed: &metadatav1.ClusterFormed{
-			ClusterId: s.Image.ClusterID(), Founders: encodeInitialVoters(s.Image.InitialVoters()), Generation: meta.Generation,
-		}}}},
+		Records: s.recoveryRecords(meta.Generation),
 	})
 	if err != nil {
 		return err
@@ -202,6 +200,17 @@ func (s *Survivor) Recover() error {
 		return fmt.Errorf("write the metadata log: %w", err)
 	}
 	return nil
+}
+
+// recoveryRecords make the schema registry skip IDs, and start a generation. A node that was cut off from the others still
+// finds itself in the ISR, so no unclean election shows that it lacks their latest schemas.
+func (s *Survivor) recoveryRecords(generation uint64) (records []*metadatav1.Record) {
+	if skip := s.Image.SkipSchemaIDs(); skip != nil { // first, because the new generation raises the epochs further
+		records = append(records, skip)
+	}
+	return append(records, &metadatav1.Record{Kind: &metadatav1.Record_ClusterFormed{ClusterFormed: &metadatav1.ClusterFormed{
+		ClusterId: s.Image.ClusterID(), Founders: encodeInitialVoters(s.Image.InitialVoters()), Generation: generation,
+	}}})
 }
 
 // Close closes the metadata log.

@@ -29,14 +29,9 @@ func (d *decision) announceRegistry(c *clusterv1.AnnounceRegistry) (*clusterv1.A
 // skipSchemaIDs moves the registry's partition to its next range of leader epochs, after a replica has lost records.
 // That is part of the replica's registration, so it precedes any copy of the shortened log, whichever node leads.
 func (d *decision) skipSchemaIDs() {
-	t := d.img.TopicByName(metadata.SchemaRegistryTopic)
-	if t == nil || !d.img.HasRegistry() {
-		return
+	if r := d.img.SkipSchemaIDs(); r != nil {
+		d.emitAndApply(r)
 	}
-	p := t.Partitions[0]
-	n := *p
-	n.LeaderEpoch, n.PartitionEpoch = metadata.NextRegistryEpoch(p.LeaderEpoch), p.PartitionEpoch+1
-	d.emitAndApply(d.changeRecord(t.ID, p, n))
 }
 
 // The checks below protect the schema registry's topic, which has the only copy of the schemas. If the schemas

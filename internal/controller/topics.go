@@ -133,6 +133,9 @@ func (d *decision) createTopic(
 			return err
 		}
 		p.Pinned = len(t.GetAssignments()) > 0 && d.img.HasMembership()
+		if d.isRegistryTopic(t.GetName()) {
+			p.LeaderEpoch = d.img.FirstRegistryEpoch()
+		}
 		if retired != nil { // fences the delayed requests of the deleted topic
 			p.LeaderEpoch, p.PartitionEpoch = retired.LeaderEpoch+1, retired.PartitionEpoch+1
 		}

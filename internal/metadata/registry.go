@@ -1,6 +1,10 @@
 package metadata
 
-import "slices"
+import (
+	"slices"
+
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
+)
 
 // RegistryVersion is the feature for the schema registry. Level 1 adds SchemaRegistryTopic, Broker.Registry, and the
 // topic settings for schema validation.
@@ -18,9 +22,9 @@ func (i *Image) ServesRegistry() bool {
 	return slices.ContainsFunc(i.Brokers(), func(b *Broker) bool { return b.Registry })
 }
 
-// The registry's log may lose the counter of schema IDs, in an unclean election, a cluster restore or a repair, while
-// clients and records still have the IDs. These events therefore move the partition's leader epoch to a later range, and each
-// range has separate IDs.
+// The registry's log may lose the counter of schema IDs, in an unclean election, a cluster restore, a quorum recovery or a
+// repair, while clients and records still have the IDs. These events therefore move the partition's leader epoch to a later
+// range, and each range has separate IDs.
 const (
 	// RegistryEpochRange is the number of leader epochs in a range.
 	RegistryEpochRange = 100_000
@@ -39,4 +43,26 @@ func SchemaIDFloor(leaderEpoch int32) int32 {
 // NextRegistryEpoch returns the first leader epoch with a higher SchemaIDFloor, if there is one.
 func NextRegistryEpoch(leaderEpoch int32) int32 {
 	return max(leaderEpoch, min(leaderEpoch/RegistryEpochRange+1, lastRegistryRange)*RegistryEpochRange)
+}
+
+// SkipSchemaIDs returns the record that moves SchemaRegistryTopic to its next range of leader epochs, or nil if the registry
+// has no topic.
+func (i *Image) SkipSchemaIDs() *Record {
+	t := i.TopicByName(SchemaRegistryTopic)
+	if t == nil || !i.HasRegistry() {
+		return nil
+	}
+	p := t.Partitions[0]
+	return &Record{Kind: &metadatav1.Record_PartitionChange{PartitionChange: &metadatav1.PartitionChange{
+		TopicId: t.ID[:], LeaderEpoch: new(NextRegistryEpoch(p.LeaderEpoch)), PartitionEpoch: new(p.PartitionEpoch + 1),
+	}}}
+}
+
+// FirstRegistryEpoch returns the leader epoch with which SchemaRegistryTopic is created. The metadata that a cluster restore or
+// a quorum recovery has lost may include an earlier topic, whose IDs clients still use.
+func (i *Image) FirstRegistryEpoch() int32 {
+	if i.restoreOrigin != nil || i.generation > 1 {
+		return NextRegistryEpoch(0)
+	}
+	return 0
 }

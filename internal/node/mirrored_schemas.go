@@ -36,5 +36,6 @@ func (n *Node) admitSchema(ctx context.Context, current *state.State, subject st
 	if err != nil {
 		return 0, err
 	}
+	floor = max(floor, n.lostSchemaIDs())
 	return n.registry.follower.IDFloor(current, current.Floor(floor)), nil
 }

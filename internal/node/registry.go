@@ -123,8 +123,11 @@ func (n *Node) buildRegistry() {
 }
 
 // clearSchemaLoss removes the marker of lost schemas after a registration that has reported it. The marker stays if the
-// controller may run an earlier release, which ignores the report.
+// controller may run an earlier release, which ignores the report, or if the registry has no topic whose epoch it could raise.
 func (n *Node) clearSchemaLoss() {
+	if n.cluster.Image().TopicByName(state.Topic) == nil {
+		return
+	}
 	isEarlier := func(b *metadata.Broker) bool {
 		return !b.Supports(metadata.RegistryVersion, metadata.LevelUnparsedSchemas)
 	}
@@ -136,6 +139,15 @@ func (n *Node) clearSchemaLoss() {
 	if err := loss.Clear(n.dir.fs, n.dir.path); err != nil {
 		n.log.Warn("cannot remove the marker of lost schemas", "error", err, "effect", "the next start skips further schema IDs")
 	}
+}
+
+// lostSchemaIDs returns the ID up to which a topic that was lost as a whole may have assigned IDs, or 0. That is the case after
+// the restore of an offline backup from before the first schema.
+func (n *Node) lostSchemaIDs() int32 {
+	if loss.Marked(n.dir.fs, n.dir.path) {
+		return metadata.SchemaIDRange
+	}
+	return 0
 }
 
 // requireRegistryLevel implements registry.APIOptions.RequireLevel.

@@ -227,6 +227,39 @@ func TestAnUncleanElectionReusesNoSchemaID(t *testing.T) {
 	})
 }
 
+func TestAQuorumRecoveryReusesNoSchemaID(t *testing.T) {
+	for name, hasTopic := range map[string]bool{"the survivor lacks a schema": true, "the survivor lacks the topic": false} {
+		t.Run(name, func(t *testing.T) {
+			withRegistryNodes(t, 3, func(r registryNodes) {
+				survivor, lost := r.Nodes[0], r.Nodes[1:]
+				if hasTopic {
+					r.want(survivor, registerFixed("a", "1"), `"id":1,`)
+					r.recover()
+				}
+				r.cutOff(survivor)
+				wait.For(r.t, "a registration without the survivor", func() error {
+					if got := r.send(lost[0], registerFixed("b", "2")); !strings.HasPrefix(got, "200 ") {
+						return errors.New(got)
+					}
+					return nil
+				})
+				for _, n := range lost {
+					n.Kill()
+					n.LoseDisk()
+				}
+				if err := survivor.Stop(); err != nil {
+					r.t.Fatal(err)
+				}
+				survivor.RecoverCluster()
+				r.Heal()
+				r.Start()
+				awaitAll(r.t, r.Cluster, "the recovery")
+				r.want(survivor, registerFixed("c", "3"), `"id":1000001,`)
+			})
+		})
+	}
+}
+
 func TestAnAcceptedLossSkipsSchemaIDsOnce(t *testing.T) {
 	withRegistryNodes(t, 3, func(r registryNodes) {
 		r.want(r.Nodes[0], registerFixed("a", "1"), `"id":1,`)
@@ -243,6 +276,20 @@ func TestAnAcceptedLossSkipsSchemaIDsOnce(t *testing.T) {
 		r.want(leader, registerFixed("b", "2"), `"id":1000001,`)
 		leader.Kill()
 		r.want(repaired, registerFixed("c", "3"), `"id":1000002,`)
+	})
+}
+
+func TestABackupFromBeforeTheFirstSchemaReusesNoID(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		for _, n := range r.Nodes {
+			n.Kill()
+			if err := loss.Mark(n.Files(), "/data"); err != nil {
+				r.t.Fatal(err)
+			}
+		}
+		r.Start()
+		awaitAll(r.t, r.Cluster, "the restore")
+		r.want(r.Nodes[0], registerFixed("a", "1"), `"id":1000001,`)
 	})
 }
 
