@@ -8,12 +8,23 @@ import (
 
 // list returns all pages of a list. A registry does not mark a response that its limit has cut, and may ignore the offset, so
 // the list ends with the first page that has no new key.
+//
+// A deletion moves the later items to lower offsets. Each page therefore starts with the last item of the previous one, which
+// proves that none has slipped between them.
 func list[T any, K comparable](ctx context.Context, c *Client, path string, key func(T) K, query ...string) (all []T, _ error) {
-	seen, paged := map[K]bool{}, query
-	for offset := 0; ; {
+	seen := map[K]bool{}
+	for offset, overlaps := 0, false; ; {
+		paged := query
+		if offset > 0 {
+			paged = append([]string{"offset", strconv.Itoa(offset)}, query...)
+		}
 		var page []T
 		if err := c.do(ctx, http.MethodGet, path, nil, &page, paged...); err != nil {
 			return nil, err
+		}
+		if overlaps && offset > 0 && (len(page) == 0 || !seen[key(page[0])]) {
+			offset--
+			continue
 		}
 		known := len(all)
 		for _, item := range page {
@@ -24,8 +35,8 @@ func list[T any, K comparable](ctx context.Context, c *Client, path string, key 
 		if len(all) == known {
 			return all, nil
 		}
-		offset += len(page)
-		paged = append([]string{"offset", strconv.Itoa(offset)}, query...)
+		overlaps = len(page) > 1 // with a limit of one item, an overlap would prevent any progress
+		offset += max(len(page)-1, 1)
 	}
 }
 

@@ -61,6 +61,27 @@ func TestListsContinueBeyondTheRegistrysLimit(t *testing.T) {
 	}
 }
 
+func TestADeletionBetweenPagesSkipsNoItem(t *testing.T) {
+	for total := 3; total <= 6; total++ {
+		for deleted := 1; deleted <= 2; deleted++ {
+			var requests atomic.Int32
+			c := newClient(t, startNode(t, paged(true, func(*http.Request) (all []any) {
+				for n := 1; n <= total; n++ {
+					all = append(all, n)
+				}
+				if requests.Add(1) > 1 {
+					return all[deleted:]
+				}
+				return all
+			})).url)
+			numbers, err := c.Versions(t.Context(), "s", false)
+			if err != nil || len(numbers) != total {
+				t.Errorf("after the deletion of %d of %d versions: %v, %v", deleted, total, numbers, err)
+			}
+		}
+	}
+}
+
 func TestAVersionThatIsRegisteredMeanwhileIsNotDeleted(t *testing.T) {
 	var versions atomic.Int32
 	c := newClient(t, startNode(t, func(w http.ResponseWriter, r *http.Request) {
@@ -68,7 +89,7 @@ func TestAVersionThatIsRegisteredMeanwhileIsNotDeleted(t *testing.T) {
 		case !strings.HasSuffix(r.URL.Path, "/versions"):
 			fmt.Fprint(w, "{}")
 		case r.URL.Query().Has("offset"):
-			fmt.Fprint(w, "[]")
+			fmt.Fprint(w, "[1]")
 		default:
 			_ = json.NewEncoder(w).Encode([]int{1, 2}[:versions.Add(1)])
 		}
