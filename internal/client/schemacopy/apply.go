@@ -208,6 +208,25 @@ func (p *Plan) writeSettings(ctx context.Context, destination *subjects.Client, 
 	if err := p.configure(ctx, destination, name, source.config); err != nil {
 		return err
 	}
+	return p.writeMode(ctx, destination, name)
+}
+
+// writeMode ends the mode IMPORT of a subject. Like configure, it drops a mode that the destination rejects.
+func (p *Plan) writeMode(ctx context.Context, destination *subjects.Client, name string) error {
+	mode := p.finalMode(name)
+	err := destination.SetMode(ctx, name, mode, true)
+	if !isRejection(err) || mode == "" {
+		return err
+	}
+	p.Warnings = append(p.Warnings, fmt.Sprintf("not copying the mode %s of %s: %v", mode, describe(name), err))
+	source := p.from.subjects[name]
+	source.mode = ""
+	p.from.subjects[name] = source
+	for i, s := range p.Settings {
+		if s.Subject == name {
+			p.Settings[i].Mode = ""
+		}
+	}
 	return destination.SetMode(ctx, name, p.finalMode(name), true)
 }
 

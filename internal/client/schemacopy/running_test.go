@@ -70,6 +70,17 @@ func TestACopyFindsAReferencedSubjectThatWasAddedMeanwhile(t *testing.T) {
 	}
 }
 
+func TestASourceThatListsExactlyItsLimitCausesAWarning(t *testing.T) {
+	var names []string
+	for i := range unpagedLimit {
+		names = append(names, fmt.Sprint("s", i))
+	}
+	plan, _ := planned(t, fixedRegistry(t, map[string]any{"/subjects": names}))
+	if len(plan.Warnings) != 1 || !strings.Contains(plan.Warnings[0], "exactly 1000 subjects") {
+		t.Errorf("warnings %q", plan.Warnings)
+	}
+}
+
 func TestAReferenceMayNameTheDefaultContext(t *testing.T) {
 	registry := func(used string) *subjects.Client {
 		return fixedRegistry(t, map[string]any{"/subjects": []string{"list", "m"}},
