@@ -7,9 +7,11 @@ import (
 	"encoding/hex"
 	"hash"
 	"io"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf16"
 
 	"github.com/chronik-stream/chronik/internal/schema"
 )
@@ -91,9 +93,17 @@ func (h hasher) flag(set bool) bool {
 	return set
 }
 
+// sorted orders the keys of a map. A GUID needs Java's order of UTF-16 code units, which differs for characters such as emoji.
+func (h hasher) sorted(keys iter.Seq[string]) []string {
+	if h.delimited {
+		return slices.Sorted(keys)
+	}
+	return slices.SortedFunc(keys, func(a, b string) int { return slices.Compare(utf16.Encode([]rune(a)), utf16.Encode([]rune(b))) })
+}
+
 func (h hasher) pairs(m map[string]string) {
 	h.length(len(m))
-	for _, key := range slices.Sorted(maps.Keys(m)) {
+	for _, key := range h.sorted(maps.Keys(m)) {
 		h.text(key, m[key])
 	}
 }
@@ -107,7 +117,7 @@ func (h hasher) content(c *Content) {
 	}
 	if m := c.Metadata; h.flag(m != nil) {
 		h.length(len(m.Tags))
-		for _, path := range slices.Sorted(maps.Keys(m.Tags)) {
+		for _, path := range h.sorted(maps.Keys(m.Tags)) {
 			h.text(path)
 			h.list(m.Tags[path])
 		}
