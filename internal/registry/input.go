@@ -16,9 +16,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/schema/input"
 )
 
-// maxValues bounds the elements and members of a body. Decoded, each can take 50 times its size.
-const maxValues = 20_000
-
 // decode reads the body, a JSON object, into each target. It ignores unknown fields.
 func (c *call) decode(targets ...any) error {
 	if err := c.takeTurn(); err != nil {
@@ -30,8 +27,8 @@ func (c *call) decode(targets ...any) error {
 		return state.Errorf(http.StatusUnprocessableEntity, "The request has no body; send a JSON object.")
 	case !utf8.Valid(body):
 		return state.Errorf(http.StatusBadRequest, "The request body is not valid UTF-8.")
-	case countValues(body) > maxValues:
-		return state.Errorf(state.CodeTooLarge, "The request body has more than %d JSON values outside of the schema.", maxValues)
+	case state.CountValues(body) > state.MaxRequestValues:
+		return state.Errorf(state.CodeTooLarge, "The request body has more than %d JSON values outside of the schema.", state.MaxRequestValues)
 	}
 	for _, target := range targets {
 		err := unmarshal(body, target)
@@ -50,22 +47,6 @@ func (c *call) decode(targets ...any) error {
 		}
 	}
 	return nil
-}
-
-// countValues returns an upper bound of the values in the arrays and objects of a JSON text.
-func countValues(body []byte) (n int) {
-	inString := false
-	for i := 0; i < len(body); i++ {
-		switch b := body[i]; {
-		case b == '"':
-			inString = !inString
-		case inString && b == '\\':
-			i++
-		case !inString && (b == ',' || b == '[' || b == '{'):
-			n++
-		}
-	}
-	return n
 }
 
 // flag returns a boolean parameter. As in Java, anything but "true" in any case is false.

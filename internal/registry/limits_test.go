@@ -47,7 +47,7 @@ func TestBadInputIsRejected(t *testing.T) {
 		post + strings.Repeat("[", 15_000):    400,
 		"GET /subjects?a=%zz":                 400,
 
-		register("a", `"int"`, `"references":[`+strings.Repeat("{},", maxValues)+`{}]`):            42209,
+		register("a", `"int"`, `"references":[`+strings.Repeat("{},", state.MaxRequestValues)+`{}]`):            42209,
 		register("a", `"int"`, `"references":[`+strings.Repeat("{},", schema.MaxReferences)+`{}]`): 42201,
 		register("a", `"int"`+strings.Repeat(" ", schema.MaxSize)):                                 42209,
 		register(strings.Repeat("a", 513), `"int"`):                                                42208,

@@ -70,7 +70,7 @@ func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 	}
 	for _, v := range absent {
 		isAlias := current.Target(v.Subject) != v.Subject // which accepts no import
-		skipped[keyOf(v)] = conflicting[v.Subject] || isAlias || g.omitsAlias(current, v.Subject) || len(v.Text) > state.MaxRequestBytes
+		skipped[keyOf(v)] = conflicting[v.Subject] || isAlias || g.omitsAlias(current, v.Subject) || !g.fits(v.Schema)
 	}
 	g.skipDependents(current, versions, skipped)
 	for _, v := range absent {

@@ -57,6 +57,7 @@ type Guard struct {
 	replay      *replay
 	findings    *findings // nil until the topic was read to its end
 	matches     map[match]bool
+	fitting     map[*schemalog.Schema]bool // the results of state.FitsRequest
 	recheckedAt time.Time
 }
 
@@ -121,7 +122,7 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 		g.findings = nil
 	}
 	if !g.replay.continues(t) || g.isStale(ctx, t) {
-		g.replay, g.matches = newReplay(t), map[match]bool{}
+		g.replay, g.matches, g.fitting = newReplay(t), map[match]bool{}, map[*schemalog.Schema]bool{}
 	}
 	grown, err := g.replay.catchUp(ctx, g.o.Source, t, g.o.MaxBytes)
 	if g.findings != nil && grown {
@@ -162,6 +163,15 @@ func (g *Guard) same(state *state.State, ours *state.Schema, theirs *schemalog.S
 		g.matches[pair] = same
 	}
 	return same
+}
+
+func (g *Guard) fits(theirs *schemalog.Schema) bool {
+	fits, known := g.fitting[theirs]
+	if !known {
+		fits = state.FitsRequest(theirs)
+		g.fitting[theirs] = fits
+	}
+	return fits
 }
 
 // report publishes a problem, or none for "". It is a warning, because it must not block a rolling restart.
@@ -225,7 +235,7 @@ func (g *Guard) poll(ctx context.Context, t *metadata.Topic) {
 	if state := g.o.Served(); t != nil && state != nil {
 		_, _ = g.compare(ctx, t, state) // an unavailable partition is reported elsewhere
 	} else if g.turn.Acquire(ctx, 1) == nil {
-		g.replay, g.findings, g.matches = nil, nil, nil
+		g.replay, g.findings, g.matches, g.fitting = nil, nil, nil, nil
 		g.latest.Store(nil)
 		g.report("")
 		g.turn.Release(1)

@@ -1,6 +1,7 @@
 package external
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -20,6 +21,7 @@ type leader struct {
 	subjects []string
 	corrupt  map[int64]bool
 	paused   bool
+	content  string // replaces the members of each value besides its ID
 }
 
 func (l *leader) HighWatermark(ctx context.Context, _ *metadata.Topic, _ *metadata.Partition) (int64, error) {
@@ -36,7 +38,7 @@ func (l *leader) Read(_ context.Context, _ *metadata.Topic, _ *metadata.Partitio
 	b := record.NewBuilder()
 	b.BaseOffset = from
 	key := fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1}`, l.subjects[from])
-	b.Add(0, key, fmt.Appendf(nil, `{"id":%d,"schema":"\"int\""}`, from+1))
+	b.Add(0, key, fmt.Appendf(nil, `{"id":%d,%s}`, from+1, cmp.Or(l.content, `"schema":"\"int\""`)))
 	batch, err := b.Build()
 	return []record.Batch{batch}, from + 1, err
 }
@@ -72,6 +74,24 @@ func TestRepairedRecordsAreReplayed(t *testing.T) {
 				t.Errorf("after the repair of offset %d, the problems are %v, want %q", offset, got, want)
 			}
 		})
+	}
+}
+
+func TestASubjectDoesNotWaitForAnImportThatExceedsARequest(t *testing.T) {
+	tags := func(n int) string {
+		return `"schema":"\"int\"","metadata":{"tags":{"f":[` + strings.Repeat(`"a",`, n) + `"a"]}}`
+	}
+	text := func(n int) string { return `"schema":"` + strings.Repeat("<", n) + `"` } // each takes 6 bytes in a request
+	for content, waits := range map[string]bool{
+		tags(state.MaxRequestValues - 100): true, tags(state.MaxRequestValues): false,
+		text(1000): true, text(state.MaxRequestBytes / 6): false,
+	} {
+		current := state.Empty("")
+		g, _ := watch(t, &leader{subjects: []string{"a"}, content: content}, current)
+		_, err := g.Admit(t.Context(), current, "a")
+		if (err != nil) != waits || len(g.Problems()) != 1 {
+			t.Errorf("%.40s with %d bytes: %v, problems %v", content, len(content), err, g.Problems())
+		}
 	}
 }
 

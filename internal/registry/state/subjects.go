@@ -14,9 +14,6 @@ const (
 	// Latest stands for the highest version that is not deleted.
 	Latest int32 = -1
 
-	// MaxRequestBytes bounds the body of a request, and therefore also a schema that is imported as text.
-	MaxRequestBytes = 4 << 20
-
 	maxSubjectBytes = 512
 	maxVersions     = 10_000 // of a subject, so that one batch can delete them
 )
