@@ -47,19 +47,19 @@ func TestBadInputIsRejected(t *testing.T) {
 		post + strings.Repeat("[", 15_000):    400,
 		"GET /subjects?a=%zz":                 400,
 
-		register("a", `"int"`, `"references":[`+strings.Repeat("{},", state.MaxRequestValues)+`{}]`):            42209,
-		register("a", `"int"`, `"references":[`+strings.Repeat("{},", schema.MaxReferences)+`{}]`): 42201,
-		register("a", `"int"`+strings.Repeat(" ", schema.MaxSize)):                                 42209,
-		register(strings.Repeat("a", 513), `"int"`):                                                42208,
-		register("r", holder, holderRef):                                                           42201, // references itself
-		register("a", nested(`{"type":"array","items":`, `"int"`, "}")):                            42201,
-		register("a", nested(`{"not":`, `{}`, "}"), isJSON):                                        42201,
-		register("a", nested(`message M {`, ``, "}"), isProtobuf):                                  42201,
-		register("a", `{"$ref":"#"}`, isJSON):                                                      42201,
-		register("a", `{"$ref":"`+web.URL+`"}`, isJSON):                                            42201,
-		register("a", `{"$ref":"file://`+filepath.ToSlash(dir)+`/a.json"}`, isJSON):                42201,
-		register("a", `{"$ref":"a.json"}`, isJSON):                                                 42201,
-		register("a", `syntax = "proto3"; import "a.proto"; message M { A a = 1; }`, isProtobuf):   42201,
+		register("a", `"int"`, `"references":[`+strings.Repeat("{},", state.MaxRequestValues)+`{}]`): 42209,
+		register("a", `"int"`, `"references":[`+strings.Repeat("{},", schema.MaxReferences)+`{}]`):   42201,
+		register("a", `"int"`+strings.Repeat(" ", schema.MaxSize)):                                   42209,
+		register(strings.Repeat("a", 513), `"int"`):                                                  42208,
+		register("r", holder, holderRef):                                                             42201, // references itself
+		register("a", nested(`{"type":"array","items":`, `"int"`, "}")):                              42201,
+		register("a", nested(`{"not":`, `{}`, "}"), isJSON):                                          42201,
+		register("a", nested(`message M {`, ``, "}"), isProtobuf):                                    42201,
+		register("a", `{"$ref":"#"}`, isJSON):                                                        42201,
+		register("a", `{"$ref":"`+web.URL+`"}`, isJSON):                                              42201,
+		register("a", `{"$ref":"file://`+filepath.ToSlash(dir)+`/a.json"}`, isJSON):                  42201,
+		register("a", `{"$ref":"a.json"}`, isJSON):                                                   42201,
+		register("a", `syntax = "proto3"; import "a.proto"; message M { A a = 1; }`, isProtobuf):     42201,
 	} {
 		r.want(request, code)
 	}

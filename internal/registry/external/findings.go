@@ -171,7 +171,7 @@ func (g *Guard) describe(f *findings) string {
 	}
 	if len(f.stranded) > 0 {
 		problems = append(problems, fmt.Sprintf("the schema registry cannot import %s of topic %s; "+
-			"'chronik-server schema copy --from-topic %[2]s --dry-run' lists the causes", describeIDs(f.stranded), g.o.Topic))
+			"'chronik-server schema copy --from-topic %[2]s' lists the causes", describeIDs(f.stranded), g.o.Topic))
 	}
 	if len(f.missing) > 0 {
 		problems = append(problems, fmt.Sprintf("the schema registry lacks %s of topic %s, whose subjects accept no new versions; %s",
