@@ -48,11 +48,15 @@ type terms struct {
 	expires time.Time
 }
 
+// served returns when the timeouts of the requests start. As in Kafka, that excludes their time in the read buffer, where a
+// quota can keep them for longer than any timeout.
+func (t produceTimes) served() time.Time { return t.start.Add(t.queue) }
+
 // terms returns the terms of each pending request.
 func (p *pendingProduce) terms() []terms {
 	all := make([]terms, p.numRequests)
 	for i := range all {
-		all[i] = terms{p.requests[i].body.Acks, p.start.Add(p.requests[i].timeout())}
+		all[i] = terms{p.requests[i].body.Acks, p.times().served().Add(p.requests[i].timeout())}
 	}
 	return all
 }
@@ -64,7 +68,7 @@ func (p *pendingProduce) deadline() time.Time {
 	for i := range p.requests[:p.numRequests] {
 		shortest = min(shortest, p.requests[i].timeout())
 	}
-	return p.start.Add(shortest / 2)
+	return p.times().served().Add(shortest / 2)
 }
 
 // holdGroups leaves the relayed groups to the queue, and empties them. The caller appends the other pending groups, and
@@ -307,7 +311,7 @@ func (s *session) respondLate(request []produceRequest, slot *listener.Slot, tim
 		}
 		return
 	}
-	if c := s.awaitAcks(request, slot, times, r.timeout()-time.Since(times.start)); c != nil {
+	if c := s.awaitAcks(request, slot, times, r.timeout()-time.Since(times.served())); c != nil {
 		c.Flush()
 	}
 }

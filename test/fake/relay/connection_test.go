@@ -228,6 +228,39 @@ func TestWaitingForHeldBatchesUsesNoQuota(t *testing.T) {
 	}
 }
 
+// A quota mutes the connection for longer than the timeout, while further requests wait in the read buffer.
+func TestThrottlingDoesNotUseUpARequestsTimeout(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 1, relayOn)
+		c.createOther()
+		_, err := c.Admin.AlterClientQuotas(c.Ctx, []kadm.AlterClientQuotaEntry{{
+			Entity: kadm.ClientQuotaEntity{{Type: "user"}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 10}},
+		}})
+		c.Must(err)
+		time.Sleep(100 * time.Millisecond)
+		const timeout = 2 * time.Second
+		var pipelined []byte
+		for _, req := range []kmsg.Request{
+			produce(-1, timeout, c.batch(make([]byte, 50))),
+			&kmsg.ApiVersionsRequest{}, // the broker charges the first request before it
+			produce(-1, timeout, c.batch(nil)),
+			toOther(produce(-1, timeout, c.batch(nil))),
+		} {
+			pipelined = append(pipelined, new(kmsg.RequestFormatter).AppendRequest(nil, req, 1)...)
+		}
+		conn, began := c.dial(), time.Now()
+		_, err = conn.Write(pipelined)
+		c.Must(err)
+		conn.wantOffset(0)
+		conn.receive(&kmsg.ApiVersionsResponse{})
+		conn.wantOffset(1)
+		conn.wantOffset(0)
+		if took, problems := time.Since(began), c.problems(c.leader(0)); took < 2*timeout || problems != "" {
+			t.Errorf("the requests took %v, with the problems %q", took, problems)
+		}
+	})
+}
+
 func TestARequestWithoutMemoryOutlastsAHangingStore(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		c := start(t, smallMemory, 1, relayOn)
