@@ -4,7 +4,7 @@
 //	leader                                        follower in another zone
 //	Hold: copies the batches into the open object
 //	uploads the object
-//	Stage                                    ->   downloads its ranges, verifies them, and keeps them in memory
+//	Stage                                    ->   downloads its range, verifies it, and keeps it in memory
 //	Append, and deletes the object
 //	Tickets: batch headers and positions     ->   Redeem: rebuilds the batches, which are appended as usual
 //
@@ -12,8 +12,8 @@
 // append, so the store delays no replication stream and no high watermark. Any failure only makes the bytes travel on
 // the replication stream: a leader sends each ticket once, and answers a repeated fetch with the batch itself.
 //
-// An object has the payloads of batches, without their headers, which the append changes. It consists of one section
-// for each set of followers.
+// An object has the payloads of batches, without their headers, which the append changes. It has one range for each
+// follower, which followers with the same batches share.
 //
 // # Order
 //

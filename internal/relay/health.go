@@ -24,6 +24,8 @@ const (
 	probeInterval = 10 * time.Second
 	// probePiece is the size of the part of a probe that followers download.
 	probePiece = 16 << 10
+	// maxProbe bounds the size of a probe. It covers a full object with a copy for each of two followers.
+	maxProbe = 2 * objectBytes
 	// eventReport is how long a lack of memory or a short request timeout is reported.
 	eventReport = time.Minute
 )
@@ -98,7 +100,7 @@ func (r *Relay) uploadFailed(err error, size int64) {
 	if r.health.store == nil {
 		r.opts.Logger.Warn("cannot upload to the zone relay; replicating directly", "error", err)
 	}
-	r.health.store, r.health.probeSize = err, min(size, objectBytes)
+	r.health.store, r.health.probeSize = err, min(size, maxProbe)
 }
 
 // recordSpeed records whether a successful upload was slow. A store that is always slow counts as failed, because it
@@ -187,9 +189,9 @@ func (r *Relay) probe(ctx context.Context) {
 		return
 	}
 	r.uploadSucceeded()
-	ranges := map[int32][]*relayv1.StageRequest_Range{}
+	ranges := map[int32]*relayv1.StageRequest_Range{}
 	for _, follower := range followers {
-		ranges[follower] = []*relayv1.StageRequest_Range{{Size: probePiece, Crc: crc32.Checksum(zeros, castagnoli)}}
+		ranges[follower] = &relayv1.StageRequest_Range{Size: probePiece, Crc: crc32.Checksum(zeros, castagnoli)}
 	}
 	for follower, err := range r.stage(ctx, id, ranges, true) {
 		r.recordStaging(follower, err)

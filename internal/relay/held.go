@@ -139,20 +139,20 @@ func (h *Held) InTurn(group int, f func()) {
 // Append is replica.Partition.AppendLeader for one of Groups. It records the tickets of the batches that are staged.
 func (h *Held) Append(group int, n *replica.Notifications) error {
 	g, at := h.Groups[group], h.places[group]
-	if at.section == nil || !h.object.carried.Load() || len(at.section.staged) == 0 {
+	if at.section == nil || !h.object.carried.Load() || len(at.section.copies) == 0 {
 		return g.Partition.AppendLeader(g.Appends, n)
 	}
 	l := h.relay.lockLedger(g.Partition)
 	defer l.unlock()
 	err := g.Partition.AppendLeader(g.Appends, n)
 	l.dropBelow(g.Partition.HighWatermark())
-	position := at.section.position + at.offset
+	offset := at.offset
 	for i := range g.Appends {
 		a := &g.Appends[i]
 		if err == nil && a.Err == nil && !a.Duplicate {
-			l.add(a.Batch, h.object.id, position, at.section.staged)
+			l.add(a.Batch, h.object.id, offset, at.section.copies)
 		}
-		position += int64(len(a.Batch.Payload()))
+		offset += int64(len(a.Batch.Payload()))
 	}
 	chans.Signal(h.relay.expiring)
 	return err

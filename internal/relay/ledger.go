@@ -30,11 +30,11 @@ type ledger struct {
 
 // entry is the ticket of one batch.
 type entry struct {
-	id       batchID
-	object   uint64
-	position int64
+	id     batchID
+	object uint64
+	offset int64 // of the payload in its section
 	// unsent has the followers that have staged the batch, and have not received its ticket. Entries share its array.
-	unsent []int32
+	unsent []sectionCopy
 	since  time.Time
 }
 
@@ -92,28 +92,29 @@ func (l *ledger) search(offset int64) int {
 }
 
 // add records the ticket of a batch that was just appended. Entries at or above its offset predate a truncation.
-func (l *ledger) add(b record.Batch, object uint64, position int64, staged []int32) {
+func (l *ledger) add(b record.Batch, object uint64, offset int64, staged []sectionCopy) {
 	l.entries = l.entries[:l.search(b.BaseOffset())]
 	if len(l.entries) < maxEntries {
-		l.entries = append(l.entries, entry{idOf(b), object, position, staged, time.Now()})
+		l.entries = append(l.entries, entry{idOf(b), object, offset, staged, time.Now()})
 	}
 }
 
 func (l *ledger) dropBelow(offset int64) { l.entries = l.entries[l.search(offset):] }
 
-// take returns the entry of a batch for a follower, but only once. A follower that fetches the batch again has lost it.
-func (l *ledger) take(header record.Batch, follower int32) (entry, bool) {
+// take returns the location of a batch for a follower, but only once. A follower that fetches the batch again has lost it.
+func (l *ledger) take(header record.Batch, follower int32) (object uint64, position int64, ok bool) {
 	i := l.search(header.BaseOffset())
 	if i == len(l.entries) || l.entries[i].id != idOf(header) {
-		return entry{}, false
+		return 0, 0, false
 	}
 	e := &l.entries[i]
-	at := slices.Index(e.unsent, follower)
+	at := slices.IndexFunc(e.unsent, func(c sectionCopy) bool { return c.follower == follower })
 	if at < 0 {
-		return entry{}, false
+		return 0, 0, false
 	}
+	position = e.unsent[at].position + e.offset
 	e.unsent = slices.Concat(e.unsent[:at], e.unsent[at+1:])
-	return *e, true
+	return e.object, position, true
 }
 
 // Tickets returns the tickets for those batches in records that a follower has staged, in log order.
@@ -127,10 +128,10 @@ func (r *Relay) Tickets(p *replica.Partition, follower int32, records storage.Sl
 		if !l.lockBriefly() {
 			break
 		}
-		e, ok := l.take(header, follower)
+		object, position, ok := l.take(header, follower)
 		l.unlock()
 		if ok {
-			tickets = append(tickets, &replicav1.Ticket{At: uint32(at), Header: slices.Clone(header), Object: e.object, Position: e.position})
+			tickets = append(tickets, &replicav1.Ticket{At: uint32(at), Header: slices.Clone(header), Object: object, Position: position})
 		}
 	}
 	return tickets

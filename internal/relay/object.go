@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"maps"
 	"slices"
 	"sort"
 	"sync/atomic"
@@ -35,7 +36,7 @@ func (k objectKey) name(cluster string) string {
 // and is immutable once it is carried.
 type object struct {
 	sections []*section
-	size     int64
+	size     int64 // of the sections, each counted once
 	held     []*Held
 	id       uint64 // of the upload that has succeeded
 
@@ -46,14 +47,18 @@ type object struct {
 	carried atomic.Bool // the transfer has ended
 }
 
-// section is the part of an object that a set of followers needs.
+// section is the payloads that a set of followers needs.
 type section struct {
 	followers []int32 // in ascending order
 	payloads  [][]byte
 	size      int64
-	position  int64
-	crc       uint32
-	staged    []int32 // the followers that have the section
+	copies    []sectionCopy // one for each follower; after the transfer, only for those that have staged it
+}
+
+// sectionCopy is the position of a section in a follower's range of the object.
+type sectionCopy struct {
+	follower int32
+	position int64
 }
 
 // add appends the payloads of batches to the section of their followers, and returns their offset in it. It keeps followers.
@@ -73,21 +78,41 @@ func (o *object) add(followers []int32, appends []storage.Append) (s *section, o
 	return s, offset
 }
 
-// layOut moves the payloads out of the sections, and returns them with the ranges that each follower needs.
-func (o *object) layOut() (*content, map[int32][]*relayv1.StageRequest_Range) {
-	c, ranges := &content{}, map[int32][]*relayv1.StageRequest_Range{}
+// layOut moves the payloads out of the sections, and returns them with each follower's range. Only followers that need
+// the same sections share a range. With one copy of each section, a follower of a large cluster would need either many
+// requests, which stores charge for, or most of the object.
+func (o *object) layOut() (*content, map[int32]*relayv1.StageRequest_Range) {
+	needs := map[int32][]*section{}
 	for _, s := range o.sections {
-		s.position = c.size
-		for _, p := range s.payloads {
-			s.crc = crc32.Update(s.crc, castagnoli, p)
-			c.add(p)
-		}
-		s.payloads = nil
 		for _, id := range s.followers {
-			ranges[id] = append(ranges[id], &relayv1.StageRequest_Range{Position: s.position, Size: s.size, Crc: s.crc})
+			needs[id] = append(needs[id], s)
 		}
 	}
+	c, ranges, followers := &content{}, map[int32]*relayv1.StageRequest_Range{}, slices.Sorted(maps.Keys(needs))
+	for _, id := range followers {
+		first := followers[slices.IndexFunc(followers, func(other int32) bool { return slices.Equal(needs[other], needs[id]) })]
+		if first == id {
+			ranges[id] = c.addSections(needs[id])
+		} else {
+			ranges[id] = ranges[first]
+		}
+		position := ranges[id].GetPosition()
+		for _, s := range needs[id] {
+			s.copies = append(s.copies, sectionCopy{id, position})
+			position += s.size
+		}
+	}
+	for _, s := range o.sections {
+		s.payloads = nil
+	}
 	return c, ranges
+}
+
+// keepStaged forgets the copies of the followers that have not staged their range.
+func (o *object) keepStaged(staged map[int32]bool) {
+	for _, s := range o.sections {
+		s.copies = slices.DeleteFunc(s.copies, func(c sectionCopy) bool { return !staged[c.follower] })
+	}
 }
 
 // content is the concatenation of slices.
@@ -100,6 +125,19 @@ type content struct {
 func (c *content) add(p []byte) {
 	c.size += int64(len(p))
 	c.pieces, c.ends = append(c.pieces, p), append(c.ends, c.size)
+}
+
+// addSections adds the payloads of sections, and returns their range.
+func (c *content) addSections(sections []*section) *relayv1.StageRequest_Range {
+	added := &relayv1.StageRequest_Range{Position: c.size}
+	for _, s := range sections {
+		for _, p := range s.payloads {
+			added.Crc = crc32.Update(added.Crc, castagnoli, p)
+			c.add(p)
+		}
+		added.Size += s.size
+	}
+	return added
 }
 
 // ReadAt implements io.ReaderAt.

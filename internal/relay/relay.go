@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// objectBytes is the size at which an object is uploaded before its linger time has passed.
+	// objectBytes is the size of the records at which an object is uploaded before its linger time has passed.
 	objectBytes = 8 << 20
 	// requestTimeout is how long a leader waits for the followers' downloads, and for an upload before it repeats it.
 	requestTimeout = time.Second

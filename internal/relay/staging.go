@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"sort"
 	"sync"
 	"time"
 
@@ -21,7 +20,7 @@ import (
 var (
 	errNoStore  = errors.New("it has no object store")
 	errNoMemory = errors.New("its memory for relayed records is full; raise memory.limit")
-	errRanges   = errors.New("the leader sent invalid ranges")
+	errRange    = errors.New("the leader sent an invalid range")
 )
 
 // Tickets never claim the batches that the leader rejects, or recognizes as duplicates, but those occupy the memory of
@@ -40,18 +39,13 @@ type staging struct {
 	objects map[objectKey]*staged
 }
 
-// staged is the ranges of one object.
+// staged is this broker's range of one object.
 type staged struct {
-	ranges []stagedRange // in ascending order
-	bytes  int64
-	left   int64 // bytes that no ticket has claimed yet
-	since  time.Time
-	stale  time.Time // from when the object can be evicted
-}
-
-type stagedRange struct {
 	position int64
 	data     []byte
+	left     int64 // bytes that no ticket has claimed yet
+	since    time.Time
+	stale    time.Time // from when the object can be evicted
 }
 
 // Register serves the Stage calls of other brokers.
@@ -68,16 +62,16 @@ func (s server) Stage(ctx context.Context, q *relayv1.StageRequest) (*relayv1.St
 	if r.opts.Store == nil {
 		return nil, errNoStore
 	}
-	size, err := rangeBytes(q.GetRanges())
-	if err != nil {
-		return nil, err
+	position, size := q.GetRange().GetPosition(), q.GetRange().GetSize()
+	if position < 0 || size <= 0 {
+		return nil, errRange
 	}
 	if !r.take(size) {
 		return nil, errNoMemory
 	}
 	caller, _ := rpc.CallerFrom(ctx)
 	key := objectKey{caller.NodeID, q.GetObject()}
-	ranges, err := r.download(ctx, key.name(r.opts.Image().ClusterID()), q.GetRanges())
+	data, err := r.download(ctx, key.name(r.opts.Image().ClusterID()), q.GetRange())
 	if err != nil || q.GetProbe() {
 		r.memory.give(size)
 		return &relayv1.StageResponse{}, err
@@ -85,52 +79,29 @@ func (s server) Stage(ctx context.Context, q *relayv1.StageRequest) (*relayv1.St
 	r.staging.mu.Lock()
 	defer r.staging.mu.Unlock()
 	r.unstageLocked(key)
-	r.staging.objects[key] = &staged{ranges: ranges, bytes: size, left: size, since: time.Now(), stale: time.Now().Add(firstClaimWait)}
+	r.staging.objects[key] = &staged{position: position, data: data, left: size, since: time.Now(), stale: time.Now().Add(firstClaimWait)}
 	chans.Signal(r.expiring)
 	return &relayv1.StageResponse{}, nil
 }
 
-// rangeBytes validates the ranges of a request, and returns their total size.
-func rangeBytes(ranges []*relayv1.StageRequest_Range) (size int64, err error) {
-	var end int64
-	for _, r := range ranges {
-		if r.GetPosition() < end || r.GetPosition()+r.GetSize() < r.GetPosition() {
-			return 0, errRanges
-		}
-		end, size = r.GetPosition()+r.GetSize(), size+r.GetSize()
-	}
-	if len(ranges) == 0 {
-		return 0, errRanges
-	}
-	return size, nil
-}
-
-// download reads ranges with one request, because stores charge for requests, but not for the bytes between the ranges.
-func (r *Relay) download(ctx context.Context, name string, wanted []*relayv1.StageRequest_Range) ([]stagedRange, error) {
-	at, last := wanted[0].GetPosition(), wanted[len(wanted)-1]
+// download reads and verifies a range of an object.
+func (r *Relay) download(ctx context.Context, name string, wanted *relayv1.StageRequest_Range) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, downloadTimeout)
 	defer cancel()
 	r.metrics.requests.WithLabelValues("get").Inc()
-	body, err := r.opts.Store.Get(ctx, name, at, last.GetPosition()+last.GetSize()-at)
+	body, err := r.opts.Store.Get(ctx, name, wanted.GetPosition(), wanted.GetSize())
 	if err != nil {
 		return nil, err
 	}
 	defer body.Close()
-	ranges := make([]stagedRange, len(wanted))
-	for i, w := range wanted {
-		if _, err := io.CopyN(io.Discard, body, w.GetPosition()-at); err != nil {
-			return nil, err
-		}
-		data := make([]byte, w.GetSize())
-		if _, err := io.ReadFull(body, data); err != nil {
-			return nil, err
-		}
-		if crc32.Checksum(data, castagnoli) != w.GetCrc() {
-			return nil, fmt.Errorf("the store returned corrupt data for %s", name)
-		}
-		ranges[i], at = stagedRange{w.GetPosition(), data}, w.GetPosition()+w.GetSize()
+	data := make([]byte, wanted.GetSize())
+	if _, err := io.ReadFull(body, data); err != nil {
+		return nil, err
 	}
-	return ranges, nil
+	if crc32.Checksum(data, castagnoli) != wanted.GetCrc() {
+		return nil, fmt.Errorf("the store returned corrupt data for %s", name)
+	}
+	return data, nil
 }
 
 // Redeem fills payload with the bytes that a leader's ticket names. It reports false if they are not staged.
@@ -152,25 +123,21 @@ func (r *Relay) claim(key objectKey, position, size int64) []byte {
 	if s == nil {
 		return nil
 	}
-	i := sort.Search(len(s.ranges), func(i int) bool { return s.ranges[i].position > position }) - 1
-	if i < 0 {
-		return nil
-	}
-	data, from := s.ranges[i].data, position-s.ranges[i].position
-	if from > int64(len(data))-size {
+	from := position - s.position
+	if position < s.position || from > int64(len(s.data))-size {
 		return nil
 	}
 	s.left, s.stale = s.left-size, time.Now().Add(nextClaimWait)
 	if s.left <= 0 {
 		r.unstageLocked(key)
 	}
-	return data[from : from+size]
+	return s.data[from : from+size]
 }
 
 func (r *Relay) unstageLocked(key objectKey) {
 	if s := r.staging.objects[key]; s != nil {
 		delete(r.staging.objects, key)
-		r.memory.give(s.bytes)
+		r.memory.give(int64(len(s.data)))
 	}
 }
 

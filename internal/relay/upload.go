@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -50,6 +49,8 @@ func (r *Relay) carry(ctx context.Context, o *object) {
 // transfer uploads an object and has its followers stage it. It returns the ids under which the object may exist.
 func (r *Relay) transfer(ctx context.Context, o *object) (tried []uint64) {
 	c, ranges := o.layOut()
+	staged := map[int32]bool{}
+	defer o.keepStaged(staged)
 	if ctx.Err() != nil || chans.Closed(o.ready) || r.health.storeFailure() != nil {
 		return nil
 	}
@@ -67,11 +68,7 @@ func (r *Relay) transfer(ctx context.Context, o *object) (tried []uint64) {
 		if ctx.Err() == nil {
 			r.recordStaging(follower, err)
 		}
-		for _, s := range o.sections {
-			if err == nil && slices.Contains(s.followers, follower) {
-				s.staged = append(s.staged, follower)
-			}
-		}
+		staged[follower] = err == nil
 	}
 	return tried
 }
@@ -111,7 +108,7 @@ func (r *Relay) upload(ctx context.Context, c *content, attempts int) (id uint64
 }
 
 // stage returns the result of each follower's download.
-func (r *Relay) stage(ctx context.Context, id uint64, ranges map[int32][]*relayv1.StageRequest_Range, probe bool) map[int32]error {
+func (r *Relay) stage(ctx context.Context, id uint64, ranges map[int32]*relayv1.StageRequest_Range, probe bool) map[int32]error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -119,7 +116,7 @@ func (r *Relay) stage(ctx context.Context, id uint64, ranges map[int32][]*relayv
 	var running sync.WaitGroup
 	for follower, needed := range ranges {
 		running.Go(func() {
-			_, err := relayv1.NewRelayClient(r.opts.Conn(follower)).Stage(ctx, &relayv1.StageRequest{Object: id, Ranges: needed, Probe: probe})
+			_, err := relayv1.NewRelayClient(r.opts.Conn(follower)).Stage(ctx, &relayv1.StageRequest{Object: id, Range: needed, Probe: probe})
 			switch {
 			case err != nil && ctx.Err() != nil:
 				err = fmt.Errorf("its download did not succeed within %s", requestTimeout)

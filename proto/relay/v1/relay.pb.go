@@ -29,9 +29,8 @@ const (
 type StageRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Object uint64                 `protobuf:"fixed64,1,opt,name=object,proto3" json:"object,omitempty"`
-	// In ascending order, without overlaps.
-	Ranges []*StageRequest_Range `protobuf:"bytes,2,rep,name=ranges,proto3" json:"ranges,omitempty"`
-	// The follower verifies the ranges, but does not keep them.
+	Range  *StageRequest_Range    `protobuf:"bytes,4,opt,name=range,proto3" json:"range,omitempty"`
+	// The follower verifies the range, but does not keep it.
 	Probe         bool `protobuf:"varint,3,opt,name=probe,proto3" json:"probe,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -74,9 +73,9 @@ func (x *StageRequest) GetObject() uint64 {
 	return 0
 }
 
-func (x *StageRequest) GetRanges() []*StageRequest_Range {
+func (x *StageRequest) GetRange() *StageRequest_Range {
 	if x != nil {
-		return x.Ranges
+		return x.Range
 	}
 	return nil
 }
@@ -189,15 +188,15 @@ var File_chronik_relay_v1_relay_proto protoreflect.FileDescriptor
 
 const file_chronik_relay_v1_relay_proto_rawDesc = "" +
 	"\n" +
-	"\x1cchronik/relay/v1/relay.proto\x12\x10chronik.relay.v1\"\xc5\x01\n" +
+	"\x1cchronik/relay/v1/relay.proto\x12\x10chronik.relay.v1\"\xc9\x01\n" +
 	"\fStageRequest\x12\x16\n" +
-	"\x06object\x18\x01 \x01(\x06R\x06object\x12<\n" +
-	"\x06ranges\x18\x02 \x03(\v2$.chronik.relay.v1.StageRequest.RangeR\x06ranges\x12\x14\n" +
+	"\x06object\x18\x01 \x01(\x06R\x06object\x12:\n" +
+	"\x05range\x18\x04 \x01(\v2$.chronik.relay.v1.StageRequest.RangeR\x05range\x12\x14\n" +
 	"\x05probe\x18\x03 \x01(\bR\x05probe\x1aI\n" +
 	"\x05Range\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\x03R\bposition\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x10\n" +
-	"\x03crc\x18\x03 \x01(\aR\x03crc\"\x0f\n" +
+	"\x03crc\x18\x03 \x01(\aR\x03crcJ\x04\b\x02\x10\x03\"\x0f\n" +
 	"\rStageResponse2Q\n" +
 	"\x05Relay\x12H\n" +
 	"\x05Stage\x12\x1e.chronik.relay.v1.StageRequest\x1a\x1f.chronik.relay.v1.StageResponseB:Z8github.com/chronik-stream/chronik/proto/relay/v1;relayv1b\x06proto3"
@@ -221,7 +220,7 @@ var file_chronik_relay_v1_relay_proto_goTypes = []any{
 	(*StageRequest_Range)(nil), // 2: chronik.relay.v1.StageRequest.Range
 }
 var file_chronik_relay_v1_relay_proto_depIdxs = []int32{
-	2, // 0: chronik.relay.v1.StageRequest.ranges:type_name -> chronik.relay.v1.StageRequest.Range
+	2, // 0: chronik.relay.v1.StageRequest.range:type_name -> chronik.relay.v1.StageRequest.Range
 	0, // 1: chronik.relay.v1.Relay.Stage:input_type -> chronik.relay.v1.StageRequest
 	1, // 2: chronik.relay.v1.Relay.Stage:output_type -> chronik.relay.v1.StageResponse
 	2, // [2:3] is the sub-list for method output_type

@@ -31,8 +31,8 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type RelayClient interface {
-	// Stage makes a follower download parts of the caller's object, and hold them in memory. It fails unless the follower
-	// has all of them intact.
+	// Stage makes a follower download a range of the caller's object, and hold it in memory. It fails unless the follower
+	// has the range intact.
 	Stage(ctx context.Context, in *StageRequest, opts ...grpc.CallOption) (*StageResponse, error)
 }
 
@@ -58,8 +58,8 @@ func (c *relayClient) Stage(ctx context.Context, in *StageRequest, opts ...grpc.
 // All implementations must embed UnimplementedRelayServer
 // for forward compatibility.
 type RelayServer interface {
-	// Stage makes a follower download parts of the caller's object, and hold them in memory. It fails unless the follower
-	// has all of them intact.
+	// Stage makes a follower download a range of the caller's object, and hold it in memory. It fails unless the follower
+	// has the range intact.
 	Stage(context.Context, *StageRequest) (*StageResponse, error)
 	mustEmbedUnimplementedRelayServer()
 }

@@ -46,13 +46,15 @@ type cluster struct {
 	written []int                       // the number of acknowledged records of each partition
 }
 
-// bucket is a store that can corrupt the data that it returns.
+// bucket is a store that counts the data that it returns, and can corrupt it.
 type bucket struct {
 	objectstore.Store
-	corrupts atomic.Bool
+	corrupts   atomic.Bool
+	downloaded atomic.Int64 // bytes
 }
 
 func (b *bucket) Get(ctx context.Context, key string, off, length int64) (io.ReadCloser, error) {
+	b.downloaded.Add(length)
 	body, err := b.Store.Get(ctx, key, off, length)
 	if err != nil || !b.corrupts.Load() {
 		return body, err

@@ -53,12 +53,15 @@ func TestAFollowerInTheLeadersZoneGetsTheBytesDirectly(t *testing.T) {
 	})
 }
 
-func TestAFollowerDownloadsItsSectionsWithOneRequest(t *testing.T) {
+func TestAFollowerDownloadsOnlyItsRecordsWithOneRequest(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		c := start(t, testcluster.Options{Nodes: 6, InitialVoters: 3, Racks: []string{"a", "b", "c", "a", "b", "c"}}, 24, relayOn)
 		c.wantRelayed()
 		if puts, gets := c.store.Count(storetest.Put), c.store.Count(storetest.Get); puts != 6 || gets > 4*puts {
 			t.Errorf("got %d PUTs and %d GETs, want 6 and at most one for each follower in another zone", puts, gets)
+		}
+		if got, want := c.bucket.downloaded.Load(), int64(c.metric("chronik_zone_replicated_bytes_total", "store")); got != want {
+			t.Errorf("the followers downloaded %d bytes, and needed %d", got, want)
 		}
 		c.check()
 		c.awaitClean()
