@@ -17,10 +17,6 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// clusterPrefix is the prefix of a cluster's objects. Its dot keeps it apart from the prefixes of tiered storage and
-// backups, so that their sweeps and checks never see these objects.
-func clusterPrefix(cluster string) string { return "zone.relay/" + manifest.ClusterPrefix(cluster) }
-
 // objectKey names an object. Each upload has a new random id, so no object is ever replaced.
 type objectKey struct {
 	leader int32
@@ -29,7 +25,7 @@ type objectKey struct {
 
 // name returns the key in the store. It starts with the id, because stores scale with the diversity of the prefixes.
 func (k objectKey) name(cluster string) string {
-	return fmt.Sprintf("%s%016x-%d", clusterPrefix(cluster), k.id, k.leader)
+	return fmt.Sprintf("%s%016x-%d", manifest.RelayPrefix(cluster), k.id, k.leader)
 }
 
 // object is the batches of one upload. While it is open, the relay's mu guards it. It then belongs to its goroutine,

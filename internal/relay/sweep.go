@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
 
 // finalSweeps is the number of sweeps after the last topic has disabled the relay. An upload that was in progress
@@ -47,7 +48,7 @@ const maxSightings = 100_000
 func (r *Relay) sweep(ctx context.Context, previous map[string]bool) (found map[string]bool, err error) {
 	found = map[string]bool{}
 	r.metrics.requests.WithLabelValues("list").Inc()
-	for info, err := range r.opts.Store.List(ctx, clusterPrefix(r.opts.Image().ClusterID())) {
+	for info, err := range r.opts.Store.List(ctx, manifest.RelayPrefix(r.opts.Image().ClusterID())) {
 		switch {
 		case err != nil:
 			return nil, err

@@ -42,7 +42,7 @@ type Usage struct{ Objects, Bytes int64 }
 
 // Plan describes the objects of a cluster.
 type Plan struct {
-	// Backup includes the owner objects.
+	// Backup includes the owner objects, and the objects that the zone relay has left.
 	Backup, Tiered Usage
 	Points, Kept   int
 	// LastWrite is the time of the newest point or owner object, or 0 if it is unknown.
@@ -92,7 +92,8 @@ func (p *Plan) add(info objectstore.Info) {
 		return
 	}
 	name, isBelow := strings.CutPrefix(key, manifest.ClusterPrefix(cluster))
-	if !isIdentity && !isBelow {
+	relayed, isRelayed := strings.CutPrefix(key, manifest.RelayPrefix(cluster))
+	if !isIdentity && !isBelow && !isRelayed {
 		return
 	}
 	root, isRoot := point.ParseRootKey(cluster, key)
@@ -104,7 +105,7 @@ func (p *Plan) add(info objectstore.Info) {
 		p.roots, p.points = append(p.roots, key), append(p.points, root)
 	case isTiered:
 		p.contents, usage, p.partitions[id] = append(p.contents, key), &p.Tiered, true
-	case strings.HasPrefix(name, "backup/"), strings.HasPrefix(name, "brokers/"):
+	case strings.HasPrefix(name, "backup/"), strings.HasPrefix(name, "brokers/"), isRelayed && !strings.Contains(relayed, "/"):
 		p.contents = append(p.contents, key)
 	default:
 		return

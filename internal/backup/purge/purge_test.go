@@ -54,6 +54,17 @@ func plan(t *testing.T, store objectstore.Store, o Options) *Plan {
 	return p
 }
 
+func keysOf(t *testing.T, store objectstore.Store) (keys []string) {
+	t.Helper()
+	for info, err := range store.List(t.Context(), "") {
+		if err != nil {
+			t.Fatal(err)
+		}
+		keys = append(keys, info.Key)
+	}
+	return slices.Sorted(slices.Values(keys))
+}
+
 func TestObstacles(t *testing.T) {
 	recent := deadPoint
 	recent.ID, recent.Time = 2, now-hour
@@ -93,19 +104,10 @@ func TestAnInterruptedDeletionContinues(t *testing.T) {
 	others := []string{point.ClusterKey("dead2"), "dead/" + ownerKey("nested", 1), ownerKey("dead2", 1)}
 	corrupt := manifest.Partition{}.Key(metadata.ObjectName{Cluster: "dead"}, manifest.KindData) + ".corrupt"
 	store := storeWith(t, map[string]string{others[0]: "", others[1]: "", others[2]: "{}", corrupt: "", "dead/brokers/1": ""})
-	keys := func() (keys []string) {
-		for info, err := range store.List(t.Context(), "") {
-			if err != nil {
-				t.Fatal(err)
-			}
-			keys = append(keys, info.Key)
-		}
-		return slices.Sorted(slices.Values(keys))
-	}
-	before := keys()
+	before := keysOf(t, store)
 	heal := store.Inject(storetest.Rule{Ops: storetest.Delete, Key: "/points/", Mode: storetest.Fail})
-	if err := plan(t, store, Options{}).Execute(t.Context()); err == nil || !slices.Equal(keys(), before) {
-		t.Fatalf("with a locked root, the error is %v, and %q remain", err, keys())
+	if err := plan(t, store, Options{}).Execute(t.Context()); err == nil || !slices.Equal(keysOf(t, store), before) {
+		t.Fatalf("with a locked root, the error is %v, and %q remain", err, keysOf(t, store))
 	}
 	heal()
 	heal = store.Inject(storetest.Rule{Ops: storetest.Delete, Key: ".data", Mode: storetest.Fail})
@@ -117,8 +119,20 @@ func TestAnInterruptedDeletionContinues(t *testing.T) {
 	if p.Obstacles != nil || p.Tiered != (Usage{2, int64(len("records"))}) {
 		t.Errorf("the second plan is %+v", p)
 	}
-	if err := p.Execute(t.Context()); err != nil || !slices.Equal(keys(), others) {
-		t.Errorf("the error is %v, and %q remain; want %q", err, keys(), others)
+	if err := p.Execute(t.Context()); err != nil || !slices.Equal(keysOf(t, store), others) {
+		t.Errorf("the error is %v, and %q remain; want %q", err, keysOf(t, store), others)
+	}
+}
+
+// They contain records, and only the cluster's own brokers sweep them.
+func TestTheObjectsOfTheZoneRelayAreDeleted(t *testing.T) {
+	others := []string{"zone.relay/dead/" + ownerKey("nested", 1), "zone.relay/dead2/00000000000000ff-1"}
+	store := storeWith(t, map[string]string{"zone.relay/dead/00000000000000ff-1": "records", others[0]: "", others[1]: ""})
+	if err := plan(t, store, Options{}).Execute(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got := keysOf(t, store); !slices.Equal(got, others) {
+		t.Errorf("%q remain, want %q", got, others)
 	}
 }
 

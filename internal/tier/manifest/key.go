@@ -58,6 +58,10 @@ func ClusterPrefix(cluster string) string {
 	return string(append(prefix, '/'))
 }
 
+// RelayPrefix returns the prefix of a cluster's objects of the zone relay. Its dot keeps it apart from every ClusterPrefix, so
+// that the sweeps and checks of tiered storage and backups never see these objects.
+func RelayPrefix(cluster string) string { return "zone.relay/" + ClusterPrefix(cluster) }
+
 // ParseClusterPrefix is the inverse of ClusterPrefix. It returns false for all other strings.
 func ParseClusterPrefix(prefix string) (cluster string, ok bool) {
 	cluster, err := url.PathUnescape(strings.ReplaceAll(strings.TrimSuffix(prefix, "/"), "=", "%"))
