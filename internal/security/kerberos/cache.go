@@ -16,9 +16,12 @@ type cacheEntry struct {
 	key     types.EncryptionKey
 	expires time.Time
 	sealed  []byte
+	// userToUser marks a ticket that the keytab of its service cannot decrypt.
+	userToUser bool
 }
 
-// parseCache reads the format versions 1 to 4.
+// parseCache reads the format versions 1 to 4. Like MIT Kerberos, it returns the entries before an incomplete one, which
+// another program may be appending, or may have left on a full disk.
 func parseCache(content []byte) (owner principal, entries []cacheEntry, isWhole bool) {
 	if len(content) < 2 || content[0] != 5 || content[1] < 1 || content[1] > 4 {
 		return owner, nil, false
@@ -32,7 +35,9 @@ func parseCache(content []byte) (owner principal, entries []cacheEntry, isWhole 
 	}
 	owner = r.principal()
 	for len(r.rest) > 0 {
-		entries = append(entries, r.entry())
+		if e := r.entry(); !r.truncated {
+			entries = append(entries, e)
+		}
 	}
 	return owner, entries, !r.truncated
 }
@@ -80,7 +85,9 @@ func (r *cacheReader) entry() (e cacheEntry) {
 	e.key.KeyValue = r.data()
 	r.take(4 + 4) // the times of the authentication and of the start
 	e.expires = time.Unix(int64(r.uint32()), 0)
-	r.take(4 + 1 + 4) // the limit of renewals, the user-to-user flag and the ticket's flags
+	r.take(4) // the limit of renewals
+	e.userToUser = r.take(1)[0] != 0
+	r.take(4)         // the ticket's flags
 	r.skipTypedList() // addresses
 	r.skipTypedList() // authorization data
 	e.sealed = r.data()

@@ -3,6 +3,7 @@ package kerberos
 import (
 	"bytes"
 	"os"
+	"slices"
 	"testing"
 )
 
@@ -16,7 +17,7 @@ func TestCorruptTicketCache(t *testing.T) {
 		t.Fatalf("got %s with %d entries; whole: %t", owner, len(entries), isWhole)
 	}
 	for size := range content {
-		if _, entries, isWhole := parseCache(content[:size]); isWhole && len(entries) > 0 {
+		if _, entries, _ := parseCache(content[:size]); len(entries) > 0 {
 			t.Errorf("the first %d bytes pass for an entry", size)
 		}
 	}
@@ -30,4 +31,35 @@ func TestCorruptTicketCache(t *testing.T) {
 		_, err := NewClient(o)
 		wantError(t, err, "corrupt or not a ticket cache")
 	}
+}
+
+func TestUnusableEntriesDoNotHideATicket(t *testing.T) {
+	f, o := newFixture(t, newEntry(broker, 1, aes256)), clientOptions(t)
+	check(t, os.WriteFile(o.ConfigFiles, []byte("[libdefaults]\ndns_lookup_kdc = false\ndns_lookup_realm = false\npermitted_enctypes = aes256-cts"), 0o600))
+	cacheWith := func(a *attempt) []byte {
+		f.writeCache(o.TicketCache, a)
+		content, err := os.ReadFile(o.TicketCache)
+		check(t, err)
+		return content
+	}
+	connect := func(content []byte) error {
+		check(t, os.WriteFile(o.TicketCache, content, 0o600))
+		c, err := NewClient(o)
+		check(t, err)
+		return f.connect(c)
+	}
+	usable := cacheWith(f.attempt(alice))
+	a := f.attempt(alice)
+	a.ticket.Key = newKey(aes128)
+	excluded := cacheWith(a)
+	f.entry = newEntry(broker, 0, aes256) // in place of the session key of the other user
+	userToUser := cacheWith(f.attempt(alice))
+	_, entries, _ := parseCache(userToUser)
+	userToUser[len(userToUser)-4-len(entries[0].sealed)-4-4-4-4-1] = 1 // before the flags, two counts and the ticket
+	entryAt := 4 + 4 + 4 + 4 + len(alice.realm) + 4 + len(alice.components[0])
+
+	check(t, connect(slices.Concat(usable, excluded[entryAt:])))
+	check(t, connect(slices.Concat(usable, userToUser[entryAt:])))
+	check(t, connect(slices.Concat(usable, usable[entryAt:len(usable)-1])))
+	wantError(t, connect(excluded), "no unexpired ticket-granting ticket") // with one, the client would request another ticket
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -105,7 +106,7 @@ func (id *identity) loadCache(o ClientOptions) error {
 		return fmt.Errorf("cannot read the ticket cache: %w; %s", err, advice)
 	}
 	owner, entries, isWhole := parseCache(content)
-	if !isWhole {
+	if !isWhole && len(entries) == 0 {
 		return fmt.Errorf("%s is corrupt or not a ticket cache; %s", path, advice)
 	}
 	if err := id.choosePrincipal(o.Principal, owner); err != nil {
@@ -113,7 +114,7 @@ func (id *identity) loadCache(o ClientOptions) error {
 	}
 	for _, entry := range entries {
 		t := &ticket{client: entry.client, key: entry.key, expires: entry.expires}
-		if t.client.equal(id.principal) && time.Now().Before(t.expires) && decode(t.sealed.Unmarshal, entry.sealed) == nil {
+		if t.client.equal(id.principal) && !entry.userToUser && time.Now().Before(t.expires) && decode(t.sealed.Unmarshal, entry.sealed) == nil {
 			t.service = principal{t.sealed.SName.NameString, t.sealed.Realm}
 			id.cached = append(id.cached, t)
 		}
@@ -124,12 +125,17 @@ func (id *identity) loadCache(o ClientOptions) error {
 	return nil
 }
 
-// cachedTicket returns the cache's latest ticket for a service, or nil.
+// cachedTicket returns the cache's latest ticket for a service, or nil. It prefers a session key of a permitted type.
 func (id *identity) cachedTicket(service principal) (latest *ticket) {
 	for _, t := range id.cached {
-		if t.service.equal(service) {
+		if t.service.equal(service) && (id.permits(t) || !id.permits(latest)) {
 			latest = t
 		}
 	}
 	return latest
+}
+
+// permits reports whether there is a ticket, and its session key has a permitted type.
+func (id *identity) permits(t *ticket) bool {
+	return t != nil && slices.Contains(id.permitted, t.key.KeyType)
 }

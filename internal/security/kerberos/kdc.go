@@ -32,7 +32,7 @@ func (id *identity) realmsOf(host string) []string {
 // findTicket returns a ticket from the first realm that knows a service.
 func (id *identity) findTicket(service, realms []string) (t *ticket, err error) {
 	for _, realm := range realms {
-		if t := id.cachedTicket(principal{service, realm}); t != nil {
+		if t := id.cachedTicket(principal{service, realm}); id.permits(t) { // other programs may permit other types
 			return t, nil
 		}
 	}
