@@ -101,6 +101,7 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 	if err != nil {
 		return err
 	}
+	cfg.NodeID = node.ID // selects the dynamic settings; the command does not require node.id
 	node.EncodeSchemas = func(records []coordinator.Record, leaderEpoch int32) ([]byte, []string, error) {
 		level, _ := schema.ParseLevel(cfg.RegistryCompatibility) // the configuration has checked it
 		return confluent.Encode(records, leaderEpoch, level)

@@ -112,6 +112,21 @@ func (s *Set) warnAboutProtocols() {
 	}
 }
 
+// noteLeniency marks every setting that Kafka reads differently, so that an export can print it in Kafka's spelling.
+func (s *Set) noteLeniency() {
+	names := s.names()
+	for _, l := range append(s.Listeners(listeners), config.Listener{}) { // a node may have no named listener
+		for _, name := range names {
+			property := strings.TrimPrefix(name, Scoped(l.Name, ""))
+			in, _ := s.effective(l.Name, property)
+			origin, d := s.difference(l.Name, property)
+			if i, hasNote := s.noteAt[in.Origin]; hasNote && d.Why != "" {
+				s.notes[i].Lenient = origin.Place + ": " + d.Why
+			}
+		}
+	}
+}
+
 func (s *Set) accessPropertiesOf(listener string) []string {
 	auth, _ := s.prefixed(listener, clientAuth) // the general value does not apply to SASL
 	switch {

@@ -61,6 +61,7 @@ func (s *Set) Translate() ([]config.Note, config.Errors) {
 		s.dropAbsentListeners()
 		s.translateKerberos()
 		s.warnAboutProtocols()
+		s.noteLeniency()
 	}
 	s.checkZooKeeper()
 	s.translateTiering()

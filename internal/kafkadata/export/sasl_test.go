@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
+	"github.com/chronik-stream/chronik/internal/config/kafkaenv"
 	"github.com/chronik-stream/chronik/internal/kafkadata/export"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
@@ -39,6 +40,9 @@ func TestLinesHaveKafkasForm(t *testing.T) {
 		{"yaml", kerberos + "kerberos.config.file: /c", "", "check that Kafka reads /c", "default_realm"},
 		{"yaml", kerberos + "kerberos.default.realm: R", "", "default_realm = R", "add kerberos."},
 		{"yaml", kerberos + config.KerberosRules + `: RULE:[1:$1](\w+ü😀)`, "", `=RULE:[1:$1](\\w+\u00fc\ud83d\ude00) `, "ü"},
+		{"yaml", kerberos + config.KerberosRules + ": |\n RULE:[1:$1]\n DEFAULT\n", "", "=RULE:[1:$1],DEFAULT ", `\u000a`},
+		{"yaml", kerberos + "super.users: |\n User:a\n User:b\n", "", "add super.users=User:a;User:b ", `\u000a`},
+		{"yaml", "sasl.enabled.mechanisms: |\n PLAIN\n SCRAM-SHA-256\n", "", "add sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256 ", `\u000a`},
 		{"yaml", scram, "", add + "scram-sha-256.sasl.jaas.config=" + jaas.Scram + " required; ", "Kerberos"},
 		{"yaml", scram, "SCRAM-SHA-512", add + "scram-sha-512.sasl.jaas.config=", "Kerberos"},
 		{"yaml", kerberos, "SCRAM-SHA-512", moduleLine, "unsigned"},
@@ -89,6 +93,34 @@ func TestADynamicLineReplacesTheStaticOne(t *testing.T) {
 		s, err := export.LoadSnapshot(fsys, "/snapshot")
 		check(t, err)
 		report := fmt.Sprint(s.Findings, export.StaticSettings(cfg, s))
+		if !strings.Contains(report, c.want) || strings.Contains(report, c.unwanted) {
+			t.Errorf("%+v: %s", c, report)
+		}
+	}
+}
+
+func TestLenientSpellingsGetLines(t *testing.T) {
+	const (
+		required   = "ssl.client.auth=required\n"
+		line       = "remove that spelling, and add listener.name.mutual_tls.ssl.client.auth=required "
+		authorizer = "authorizer.class.name=" + config.StandardAuthorizer
+	)
+	for _, c := range []struct{ settings, variable, want, unwanted string }{
+		{"listener.name.MUTUAL_TLS." + required, "", line, ", listener.name.mutual_tls."},
+		{"", "KAFKA_LISTENER_NAME_MUTUAL_TLS_SSL_CLIENT_AUTH=required", line, ", listener.name.mutual_tls."},
+		{required, "KAFKA_LISTENER_NAME_MUTUAL__TLS_SSL_CLIENT_AUTH=", "Kafka applies an empty variable", ", ssl.client.auth"},
+		{authorizer, "KAFKA_AUTHORIZER_CLASS_NAME=", "add " + authorizer, ", authorizer.class.name"},
+		{"super.users=User:jürgen", "", `add super.users=User:j\u00fcrgen `, ", super.users"},
+		{"", `KAFKA_LISTENERS="MUTUAL_TLS://:9093"`, "include MUTUAL_TLS://:9093 in the value of listeners", "add listeners"},
+		{"listener.name.mutual_tls." + required, "KAFKA_SUPER_USERS=User:a", ", listener.name.mutual_tls.ssl.client.auth", "spelling"},
+	} {
+		const base = "node.id=1\nlog.dirs=/d\nlisteners=MUTUAL_TLS://:9093\nlistener.security.protocol.map=MUTUAL_TLS:SSL\n" +
+			"ssl.keystore.location=/k\nssl.truststore.location=/t\n"
+		host := kafkaconf.Host{FS: vfstest.NewMem(), File: filepath.Join(t.TempDir(), "server.properties"), Environ: []string{c.variable}}
+		check(t, os.WriteFile(host.File, []byte(base+c.settings), 0o600))
+		cfg, err := config.Load(config.Sources{Mode: config.ByPeers, File: host.File, Translator: kafkaenv.Translator(host)})
+		check(t, err)
+		report := fmt.Sprint(export.StaticSettings(cfg, translate(t)))
 		if !strings.Contains(report, c.want) || strings.Contains(report, c.unwanted) {
 			t.Errorf("%+v: %s", c, report)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 const minISR, flushMessages = "min.insync.replicas", "log.flush.interval.messages"
@@ -32,6 +33,15 @@ func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	return r.findings()
 }
 
+// misreadByKafka returns, by origin, where and why Kafka would read a setting in its own form differently.
+func misreadByKafka(c *config.Config) map[config.Origin]string {
+	reasons := map[config.Origin]string{}
+	for _, note := range c.Notes() {
+		reasons[note.Origin] = note.Lenient
+	}
+	return reasons
+}
+
 // readByKafka returns the origins of the settings in a properties file or in Kafka's variables.
 func readByKafka(c *config.Config) map[config.Origin]bool {
 	origins := map[config.Origin]bool{}
@@ -44,7 +54,7 @@ func readByKafka(c *config.Config) map[config.Origin]bool {
 // givenSettings reports the settings that Kafka will not see, because they were given in Chronik's form. It also names those
 // in Kafka's form, because the operator may write a new server.properties.
 func (r *report) givenSettings(c *config.Config, s *Snapshot) {
-	inKafkasForm := readByKafka(c)
+	inKafkasForm, misread := readByKafka(c), misreadByKafka(c)
 	isMoved := func(name string) bool {
 		_, ofBroker := s.Moved[fmt.Sprint(c.NodeID)][name]
 		_, ofAll := s.Moved[""][name]
@@ -56,6 +66,8 @@ func (r *report) givenSettings(c *config.Config, s *Snapshot) {
 		case v.Origin.Kind == config.FromDefault || name == "data.dir" || name == config.TieringEnable:
 		case name == minISR && lowersMinISR(c, s.Image), name == flushMessages && !c.WriteCaching, isMoved(name): // these get other lines
 		case isOfMechanism(name), strings.HasSuffix(name, config.KerberosModule) && !inKafkasForm[v.Origin]: // see saslSettings
+		case misread[v.Origin] != "" && !isOwn(v.Property):
+			r.add(kafkadata.Changed, name, "Kafka may get another value from "+misread[v.Origin], "if so, remove that spelling, and "+setInKafka(v))
 		case inKafkasForm[v.Origin]:
 			if !isOwn(v.Property) {
 				reusable = append(reusable, name)
@@ -64,9 +76,9 @@ func (r *report) givenSettings(c *config.Config, s *Snapshot) {
 			own = append(own, name)
 		case unusable[name] == onlyTiering: // Kafka would compare it with each dynamic retention
 			r.add(kafkadata.Dropped, "static settings", name+", "+onlyTiering, "")
-		case name == "listeners" || name == "listener.security.protocol.map": // the line would replace the controller listener
+		case hasControllerListener(name):
 			r.add(kafkadata.Changed, "static settings", "Kafka also needs a controller listener, and inter.broker.listener.name unless a listener is named PLAINTEXT",
-				fmt.Sprintf("include %s in the value of %s", v.Shown(), name))
+				setInKafka(v))
 		default:
 			r.changedDefault("Kafka uses its defaults for "+name, name, v.Shown())
 		}
@@ -78,6 +90,20 @@ func (r *report) givenSettings(c *config.Config, s *Snapshot) {
 	if len(own) > 0 {
 		r.add(kafkadata.Dropped, "static settings", "Kafka does not have "+strings.Join(own, ", "), "")
 	}
+}
+
+// hasControllerListener reports whether Kafka's value of a property must also have the controller listener.
+func hasControllerListener(name string) bool {
+	return name == "listeners" || name == "listener.security.protocol.map"
+}
+
+// setInKafka returns the remedy that gives Kafka a value.
+func setInKafka(v config.Value) string {
+	name := v.Property.Name
+	if hasControllerListener(name) {
+		return fmt.Sprintf("include %s in the value of %s", onOneLine(name, v.Shown()), name)
+	}
+	return addLine(name, v.Shown())
 }
 
 // replicationDefaults reports the defaults that Chronik derives from the number of brokers.
@@ -118,10 +144,19 @@ func (r *report) changedDefault(detail, name, value string) {
 	r.add(kafkadata.Changed, "static settings", detail, addLine(name, value))
 }
 
+// onOneLine separates the items of a value as Kafka requires. Chronik also accepts line breaks.
+func onOneLine(name, value string) string {
+	users, err := acl.SuperUsers(value)
+	if name == "super.users" && err == nil {
+		return strings.Join(users, ";")
+	}
+	return strings.TrimSpace(config.KindBroker.Portable(name, value))
+}
+
 // addLine returns the remedy for a setting. Kafka reads the file as ISO-8859-1, and removes single backslashes.
 func addLine(name, value string) string {
 	var escaped strings.Builder
-	for _, unit := range utf16.Encode([]rune(strings.TrimSpace(value))) {
+	for _, unit := range utf16.Encode([]rune(onOneLine(name, value))) {
 		switch {
 		case unit == '\\':
 			escaped.WriteString(`\\`)

@@ -16,7 +16,11 @@ func TestKafkaExportCommand(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs the binary")
 	}
-	n := proctest.Run(t, proctest.Config{Nodes: 1}).Nodes[0]
+	n := proctest.Run(t, proctest.Config{Nodes: 1, Args: []string{"--node-id", "7"}}).Nodes[0]
+	set := exec.Command(n.Args()[0], "config", "set", "--broker", "7", "log.flush.interval.messages=5", "-b", n.Addr())
+	if out, err := set.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
 	file := filepath.Join(t.TempDir(), "cluster.snapshot")
 	export := func(code int, want string, args ...string) {
 		t.Helper()
@@ -33,6 +37,7 @@ func TestKafkaExportCommand(t *testing.T) {
 	export(1, "was not overwritten", "--write-snapshot", n.LogFile)
 	export(1, "not an intact snapshot", "--snapshot", n.LogFile)
 	export(0, "its defaults for log.retention.ms", "--write-snapshot", file, "--dry-run", "-o", "log.retention.ms=-1")
+	export(0, "dynamic configuration overrides log.flush.interval.messages", "--snapshot", file, "--dry-run") // without node.id
 	if _, err := os.Stat(filepath.Join(n.DataDir, "clean-shutdown")); err != nil {
 		t.Fatalf("after a dry run: %v", err)
 	}
