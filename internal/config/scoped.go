@@ -75,6 +75,11 @@ func (p *Property) IsStaticInKafka() bool {
 	return p.listener != "" && (p.DecidesAdmission() || isOfLogins(p.bareName()) || p.bareName() == "ssl.principal.mapping.rules")
 }
 
+// IgnoresDynamicValue reports whether a node stores the dynamic value of a SASL property, but never applies it.
+func (p *Property) IgnoresDynamicValue() bool {
+	return strings.HasPrefix(p.bareName(), "sasl.") && p.bareName() != "sasl.enabled.mechanisms"
+}
+
 // WouldChange reports whether text differs from the value that a property has or inherits. It is false for the property
 // of a listener that the node does not have.
 func (c *Config) WouldChange(p *Property, text string) bool {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
-	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/security/jaas"
 )
 
@@ -48,11 +47,6 @@ func (r *report) dynamicMechanisms(c *config.Config, s *Snapshot) {
 		if strings.HasSuffix(name, enabledMechanisms) {
 			dynamic[name] = value
 		}
-	}
-	general, isSet := s.Image.Configs[kraft.Resource{Type: int8(config.KindBroker), Name: id}][enabledMechanisms]
-	if isSet {
-		dynamic[enabledMechanisms] = general
-		r.add(kafkadata.Kept, subject, "the dynamic "+enabledMechanisms+"="+general+" overrides server.properties when Kafka starts", "")
 	}
 	if len(dynamic) == 0 {
 		return
@@ -106,9 +100,11 @@ func (r *report) kerberos(c *config.Config, listener string, kafkaHasModule bool
 		module := jaas.Module{Class: jaas.Kerberos, Options: options}
 		r.changedDefault("Kafka needs the Kerberos login module for each listener, with these options", prefix+config.KerberosModule, module.String())
 	}
-	if c.ForListener(listener, kerberosService).Text == "" && options["serviceName"] == "" {
+	// On a Kerberos listener, Kafka looks for the name in the login module of every mechanism.
+	modulesHaveName := options["serviceName"] != "" && len(config.Items(c.ForListener(listener, enabledMechanisms).Text)) == 1
+	if c.ForListener(listener, kerberosService).Text == "" && !modulesHaveName {
 		service, _, _ := strings.Cut(strings.Replace(principal, "@", "/", 1), "/")
-		r.changedDefault("Kafka does not start without the Kerberos service name", prefix+kerberosService, service)
+		r.changedDefault("Kafka does not start without the Kerberos service name", prefix+kerberosService, cmp.Or(options["serviceName"], service))
 	}
 	const subject = "Kerberos"
 	r.add(kafkadata.Changed, subject, "Kafka ignores kerberos.config.file and KRB5_CONFIG, and another default realm maps other principals to users",

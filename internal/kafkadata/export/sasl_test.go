@@ -47,12 +47,13 @@ func TestLinesHaveKafkasForm(t *testing.T) {
 		{"yaml", scram, "SCRAM-SHA-512", add + "scram-sha-512.sasl.jaas.config=", "Kerberos"},
 		{"yaml", kerberos, "SCRAM-SHA-512", moduleLine, "unsigned"},
 		{"yaml", scram + "plain.sasl.jaas.config: " + jaas.Plain + " required user_a=hidden;", "PLAIN", add + "plain.sasl.jaas.config=*** ", "hidden"},
-		{"yaml", scram, "PLAIN", "PLAIN overrides server.properties", "blocking"},
+		{"yaml", scram, "PLAIN", "add sasl.enabled.mechanisms=PLAIN ", "mechanisms=SCRAM"},
 		{"yaml", scram + kerberos, "GSSAPI,PLAIN", "blocking broker 1", moduleLine},
 		{"yaml", scram, "OAUTHBEARER", "blocking broker 1", add + "oauthbearer"},
-		{"yaml", prefix + scram, "GSSAPI", "overrides", "blocking"},
+		{"yaml", prefix + scram, "GSSAPI", add + "sasl.enabled.mechanisms=SCRAM-SHA-256 ", "blocking"},
 		{"yaml", oauth, "", add + handler + "=org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler ", "Kerberos"},
 		{"yaml", oauth, "", add + "oauthbearer.sasl.oauthbearer.expected.audience=a ", "add oauthbearer."},
+		{"properties", prefix + complete + "sasl.enabled.mechanisms=GSSAPI,SCRAM-SHA-256", "", add + "sasl.kerberos.service.name=bus ", moduleLine},
 		{"properties", complete, "", moduleLine, "add gssapi."},
 		{"properties", prefix + complete, "", prefix + config.KerberosModule, add},
 	} {
@@ -67,7 +68,8 @@ func TestLinesHaveKafkasForm(t *testing.T) {
 			r := metadata.Resource{Type: metadata.ResourceBroker, Name: "1", Configs: map[string]string{"sasl.enabled.mechanisms": c.dynamicMechanisms}}
 			records = append(records, r.Record())
 		}
-		report := fmt.Sprint(export.StaticSettings(cfg, translate(t, records...)))
+		s := translate(t, records...)
+		report := fmt.Sprint(s.Findings, export.StaticSettings(cfg, s))
 		if !strings.Contains(report, c.want) || strings.Contains(report, c.unwanted) {
 			t.Errorf("with %q, the report must have %q, but not %q: %s", c.settings, c.want, c.unwanted, report)
 		}
@@ -123,6 +125,19 @@ func TestLenientSpellingsGetLines(t *testing.T) {
 		report := fmt.Sprint(export.StaticSettings(cfg, translate(t)))
 		if !strings.Contains(report, c.want) || strings.Contains(report, c.unwanted) {
 			t.Errorf("%+v: %s", c, report)
+		}
+	}
+}
+
+func TestKafkaGetsNoDynamicSASLSettings(t *testing.T) {
+	for name, isKept := range map[string]bool{
+		"sasl.enabled.mechanisms": false, "sasl.mechanism.inter.broker.protocol": false, "sasl.kerberos.service.name": false,
+		"listener.name.in.sasl.kerberos.service.name": false, "listener.name.sasl.ssl.keystore.location": true,
+	} {
+		r := metadata.Resource{Type: metadata.ResourceBroker, Name: "1", Configs: map[string]string{name: "PLAIN"}}
+		s := translate(t, r.Record())
+		if strings.Contains(fmt.Sprint(s.Image.Configs), name) != isKept || strings.Contains(fmt.Sprint(s.Findings), name) == isKept {
+			t.Errorf("%s: Kafka gets %v; findings %v", name, s.Image.Configs, s.Findings)
 		}
 	}
 }

@@ -99,10 +99,12 @@ func (t *translation) configs(resourceType metadata.ResourceType, resource strin
 			t.add(kafkadata.Dropped, subject, name+", which Kafka does not have", "")
 		case unusable[name] != "":
 			t.add(kafkadata.Dropped, subject, fmt.Sprintf("%s=%s, %s", name, values[name], unusable[name]), "")
-		case strings.HasSuffix(name, config.KerberosRules):
+		case p.IgnoresDynamicValue(): // with it, Kafka may not start, or may reject the other dynamic settings
 			t.add(kafkadata.Dropped, subject, name+", which Chronik has ignored, but Kafka would apply", "")
 		case p.DecidesAdmission() && p.IsStaticInKafka():
 			t.move(subject, resource, name, values[name], "Kafka ignores its dynamic value, and would admit other clients")
+		case name == enabledMechanisms:
+			t.move(subject, resource, name, values[name], "Kafka rejects all dynamic settings if it lacks the mechanism between brokers")
 		case threadCount.MatchString(name):
 			t.move(subject, resource, name, values[name], "Kafka rejects all dynamic settings if a thread count is far from its static one")
 		default:
