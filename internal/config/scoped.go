@@ -80,6 +80,11 @@ func (p *Property) IgnoresDynamicValue() bool {
 	return strings.HasPrefix(p.bareName(), "sasl.") && p.bareName() != "sasl.enabled.mechanisms"
 }
 
+// IsOfListenerTLS reports whether a property configures the TLS of a single listener.
+func (p *Property) IsOfListenerTLS() bool {
+	return p.listener != "" && strings.HasPrefix(p.bareName(), "ssl.")
+}
+
 // WouldChange reports whether text differs from the value that a property has or inherits. It is false for the property
 // of a listener that the node does not have.
 func (c *Config) WouldChange(p *Property, text string) bool {

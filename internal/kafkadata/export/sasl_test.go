@@ -129,12 +129,13 @@ func TestLenientSpellingsGetLines(t *testing.T) {
 	}
 }
 
-func TestKafkaGetsNoDynamicSASLSettings(t *testing.T) {
+func TestKafkaGetsNoDynamicSecuritySettings(t *testing.T) {
 	for name, isKept := range map[string]bool{
 		"sasl.enabled.mechanisms": false, "sasl.mechanism.inter.broker.protocol": false, "sasl.kerberos.service.name": false,
-		"listener.name.in.sasl.kerberos.service.name": false, "listener.name.sasl.ssl.keystore.location": true,
+		"listener.name.in.sasl.kerberos.service.name": false, "listener.name.in.ssl.truststore.type": false,
+		"listener.name.in.ssl.truststore.location": false, "listener.name.sasl.max.connections": true, "listener.name.ssl.max.connections": true,
 	} {
-		r := metadata.Resource{Type: metadata.ResourceBroker, Name: "1", Configs: map[string]string{name: "PLAIN"}}
+		r := metadata.Resource{Type: metadata.ResourceBroker, Name: "1", Configs: map[string]string{name: "1"}}
 		s := translate(t, r.Record())
 		if strings.Contains(fmt.Sprint(s.Image.Configs), name) != isKept || strings.Contains(fmt.Sprint(s.Findings), name) == isKept {
 			t.Errorf("%s: Kafka gets %v; findings %v", name, s.Image.Configs, s.Findings)

@@ -105,6 +105,8 @@ func (t *translation) configs(resourceType metadata.ResourceType, resource strin
 			t.move(subject, resource, name, values[name], "Kafka ignores its dynamic value, and would admit other clients")
 		case name == enabledMechanisms:
 			t.move(subject, resource, name, values[name], "Kafka rejects all dynamic settings if it lacks the mechanism between brokers")
+		case p.IsOfListenerTLS(): // Chronik detects the type of a store, so it may differ from the configured one
+			t.move(subject, resource, name, values[name], "Kafka rejects all dynamic settings if it cannot load a listener's stores")
 		case threadCount.MatchString(name):
 			t.move(subject, resource, name, values[name], "Kafka rejects all dynamic settings if a thread count is far from its static one")
 		default:
