@@ -2,6 +2,7 @@ package kerberos
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -211,5 +212,14 @@ func TestUnusableClientFiles(t *testing.T) {
 		change(&o)
 		_, err := NewClient(o)
 		wantError(t, err, want)
+	}
+}
+
+func TestLibraryErrorsGetARemedy(t *testing.T) {
+	for text, want := range map[string]string{
+		"AS_REP is not valid or client password/keytab incorrect < KRBMessage_Handling_Error: clock skew with KDC too large": "synchronize them",
+		"Encrypting_Error: error getting etype to encrypt authenticator: unknown or unsupported EType: 26":                   "enable AES",
+	} {
+		wantError(t, explainKDCError(errors.New(text)), want)
 	}
 }

@@ -83,7 +83,10 @@ func issuedTicket(reply *messages.KDCRepFields) *ticket {
 	}
 }
 
-const unknownService = "KDC_ERR_S_PRINCIPAL_UNKNOWN"
+const (
+	unknownService = "KDC_ERR_S_PRINCIPAL_UNKNOWN"
+	clocksDiffer   = "the clocks of the client and the KDC differ; synchronize them"
+)
 
 // explainKDCError adds a remedy. The library reports its errors only as text, with the root cause at the end.
 func explainKDCError(err error) error {
@@ -93,7 +96,9 @@ func explainKDCError(err error) error {
 		{"KDC_ERR_C_PRINCIPAL_UNKNOWN", "the KDC does not know the client's principal; check its name and realm"},
 		{"KDC_ERR_PREAUTH_FAILED", "the KDC rejects the client's key; export the keytab again, to a new file"},
 		{"Decrypting_Error", "the client and the KDC have different keys; export the keytab again, to a new file"},
-		{"KRB_AP_ERR_SKEW", "the clocks of the client and the KDC differ; synchronize them"},
+		{"KRB_AP_ERR_SKEW", clocksDiffer},
+		{"clock skew with KDC", clocksDiffer}, // without preauthentication, only the client notices
+		{"unsupported EType", "the KDC has selected an unsupported encryption type; enable AES in the KDC and in krb5.conf, and get a new ticket"},
 	} {
 		if strings.Contains(text, known.marker) {
 			return errors.New(known.explanation)
