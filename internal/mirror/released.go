@@ -64,6 +64,20 @@ func ReleasedEntries(img *metadata.Image, m *clusterv1.Mirror) (entries []metada
 	return entries
 }
 
+// OriginalEntries returns the entries of this cluster that none of the mirrors keeps up to date.
+func OriginalEntries(img *metadata.Image, mirrors []*clusterv1.Mirror) []metadata.MirrorEntry {
+	copies := map[metadata.MirrorEntry]bool{}
+	for _, m := range mirrors {
+		for e := range img.MirrorEntries(m.GetName()) {
+			copies[e] = img.EntryOwner(e) == m.GetName()
+		}
+		for _, e := range ReleasedEntries(img, m) {
+			delete(copies, e)
+		}
+	}
+	return slices.DeleteFunc(localEntries(img), func(e metadata.MirrorEntry) bool { return copies[e] })
+}
+
 // Reversed reports whether a failback has given the mirror one of its topics.
 func Reversed(img *metadata.Image, mirror string) bool {
 	for t := range img.MirrorTopics(mirror) {

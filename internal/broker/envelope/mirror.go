@@ -23,7 +23,7 @@ type Mirrors interface {
 	PlanResync(ctx context.Context, req *adminv1.ResyncMirrorRequest) (*clusterv1.Command, error)
 	Describe(ctx context.Context, name string) ([]*adminv1.MirrorDescription, error)
 	Origins(name string) ([]*adminv1.MirrorDescription, error)
-	Cutovers(ctx context.Context, sourceID string) (*adminv1.DescribeCutoversResponse, error)
+	Cutovers(ctx context.Context, req *adminv1.DescribeCutoversRequest) (*adminv1.DescribeCutoversResponse, error)
 	Inspect(ctx context.Context, req *adminv1.InspectSourceRequest) (*adminv1.InspectSourceResponse, error)
 	Read(ctx context.Context, req *adminv1.ReadSourceRequest) (*adminv1.ReadSourceResponse, error)
 }
@@ -225,12 +225,15 @@ func hideSubjects(findings [][]byte) [][]byte {
 }
 
 func (s *Server) describeCutovers(c *call, req *adminv1.Request) (*adminv1.Response, error) {
-	result, err := s.Mirrors.Cutovers(c.ctx, req.GetDescribeCutovers().GetSourceClusterId())
+	result, err := s.Mirrors.Cutovers(c.ctx, req.GetDescribeCutovers())
 	if err != nil {
 		return nil, err
 	}
 	result.Topics = slices.DeleteFunc(result.Topics, func(t *adminv1.MirroredTopic) bool { return c.hidesTopic(t.GetName()) })
 	result.Entries, result.DeletedEntries = slices.DeleteFunc(result.Entries, c.hidesEntry), slices.DeleteFunc(result.DeletedEntries, c.hidesEntry)
+	if o := result.GetOriginals(); o != nil {
+		o.Entries = slices.DeleteFunc(o.Entries, c.hidesEntry)
+	}
 	return &adminv1.Response{Result: &adminv1.Response_DescribeCutovers{DescribeCutovers: result}}, nil
 }
 

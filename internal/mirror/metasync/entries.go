@@ -135,6 +135,9 @@ func quotaEntity(parts []kmsg.DescribeClientQuotasResponseEntryEntity) (e metada
 
 // storeEntries notes the findings of a comparison. It submits the changes in their order, and stops at the first failure.
 func (p *pass) storeEntries(ctx context.Context, kind string, compared mirror.Comparison) error {
+	if err := p.dropCopiedEntries(ctx, &compared); err != nil {
+		return err
+	}
 	for _, o := range compared.Overrides {
 		p.notes.add(note{kind: kindNotCopied, group: o.Entry.Group, message: fmt.Sprintf(
 			"the %v keeps its local value %s; the source has %s", o.Entry, o.Local, o.Source)})

@@ -28,7 +28,11 @@ func (p *pass) syncTopics(ctx context.Context) error {
 	}
 	p.listed = listed
 	failed := p.updateTopics(ctx, existing, listed, configs)
-	missing := p.missingTopics(listed)
+	unmirrored, err := p.dropCopiedTopics(ctx, p.unmirroredTopics(listed))
+	if err != nil {
+		return err
+	}
+	missing := p.missingTopics(listed, unmirrored)
 	if configs, err = readConfigs(ctx, p.client, missing); err != nil {
 		return err
 	}
@@ -67,20 +71,28 @@ func (p *pass) dueConfigs(topics []*metadata.Topic) []*metadata.Topic {
 	return due
 }
 
-// missingTopics returns the selected topics that do not exist here, and notes the conflicts.
-func (p *pass) missingTopics(listed map[string]*sourceTopic) (missing []string) {
+// unmirroredTopics returns the sorted names of the selected topics that lack a copy.
+func (p *pass) unmirroredTopics(listed map[string]*sourceTopic) []string {
 	img := p.img.Load()
-	for _, name := range slices.Sorted(maps.Keys(listed)) {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(listed)), func(name string) bool {
+		s, t := listed[name], img.TopicByName(name)
+		return s.internal || !p.selection.Topic(name) || img.DeletedAfterCutover(p.name, name, s.id[:]) ||
+			t != nil && t.Mirror.GetMirror() == p.name && t.Mirror.GetSourceClusterId() == p.clusterID
+	})
+}
+
+// missingTopics returns the unmirrored topics that can be created, and notes the others.
+func (p *pass) missingTopics(listed map[string]*sourceTopic, unmirrored []string) (missing []string) {
+	img := p.img.Load()
+	for _, name := range unmirrored {
 		switch s, t := listed[name], img.TopicByName(name); {
-		case s.internal || !p.selection.Topic(name):
-		case img.DeletedAfterCutover(p.name, name, s.id[:]):
 		case t == nil && p.mirror.GetClosed():
 			p.notes.add(note{kind: kindNotCopied, topic: name, message: "the topic is not mirrored, because the cutover of all topics has begun"})
 		case t == nil && s.err == nil:
 			missing = append(missing, name)
 		case t == nil && !kerr.IsRetriable(s.err):
 			p.notes.add(note{kind: kindError, topic: name, message: fmt.Sprintf("cannot describe the source's topic: %v", s.err)})
-		case t != nil && (t.Mirror.GetMirror() != p.name || t.Mirror.GetSourceClusterId() != p.clusterID):
+		case t != nil:
 			p.notes.add(note{kind: kindConflict, topic: name, message: "a topic of this name already exists here; exclude it from the mirror, or delete it if you do not need its records"})
 		}
 	}

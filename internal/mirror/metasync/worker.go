@@ -50,6 +50,7 @@ type worker struct {
 	lateTopics  map[string]int64 // the offsets of the source's topics that had no copy in the failover
 	users       sourceUsers
 	denials     groupDenials
+	loop        loopCheck
 	held        *checkpoint           // the oldest one that the topics have not reached, or nil
 	waits       []obstacle            // that held back the offsets when they were last read
 	unstored    map[metadata.ID]ahead // replaces the image's field below metadata.LevelStandby

@@ -43,7 +43,7 @@ func (s *Service) PlanCreate(ctx context.Context, req *adminv1.CreateMirrorReque
 		return nil, nil, errOldProducers
 	}
 	result.NoSourceAuthorizer = m.GetAcls() && lacksAuthorizer(ctx, client)
-	names, err := selectedTopics(ctx, client, selection)
+	names, err := copiableTopics(ctx, client, selection, img.ClusterID())
 	if err != nil {
 		return nil, nil, sourceError(name, err)
 	}
@@ -84,6 +84,16 @@ func selectedTopics(ctx context.Context, client *source.Client, selection mirror
 	}
 	slices.Sort(names)
 	return names, nil
+}
+
+// copiableTopics is selectedTopics without the source's read-only copies of this cluster's topics.
+func copiableTopics(ctx context.Context, client *source.Client, selection mirror.Selection, ownID string) ([]string, error) {
+	names, err := selectedTopics(ctx, client, selection)
+	if err != nil {
+		return nil, err
+	}
+	copies, _ := metasync.ReadCopies(ctx, client, ownID) // most sources cannot respond, and the list is only shown
+	return slices.DeleteFunc(names, func(name string) bool { return copies.Topics[name] }), nil
 }
 
 // PlanResync returns the command that replaces a stopped topic. The copy may be the last one, so the source must

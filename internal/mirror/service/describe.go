@@ -127,10 +127,14 @@ func age(p *clusterv1.MirrorProgress, now int64) int64 {
 }
 
 // Cutovers returns the topics that were mirrored from a cluster.
-func (s *Service) Cutovers(ctx context.Context, sourceID string) (*adminv1.DescribeCutoversResponse, error) {
+func (s *Service) Cutovers(ctx context.Context, req *adminv1.DescribeCutoversRequest) (*adminv1.DescribeCutoversResponse, error) {
 	img, err := s.image(ctx)
 	if err != nil {
 		return nil, err
+	}
+	sourceID := req.GetSourceClusterId()
+	if req.GetOnlyCopies() {
+		return describeCopies(img, sourceID), nil
 	}
 	result := &adminv1.DescribeCutoversResponse{ClusterId: img.ClusterID()}
 	for t := range img.Topics() {
@@ -146,4 +150,25 @@ func (s *Service) Cutovers(ctx context.Context, sourceID string) (*adminv1.Descr
 		}
 	}
 	return result, nil
+}
+
+// describeCopies returns what still follows a cluster.
+func describeCopies(img *metadata.Image, sourceID string) *adminv1.DescribeCutoversResponse {
+	result := &adminv1.DescribeCutoversResponse{ClusterId: img.ClusterID()}
+	running := slices.DeleteFunc(slices.Clone(img.Mirrors()), func(m *clusterv1.Mirror) bool {
+		return m.GetSourceClusterId() != sourceID || img.MirrorIsComplete(m)
+	})
+	if len(running) == 0 {
+		return result
+	}
+	for t := range img.Topics() {
+		if t.Mirroring() && t.Mirror.GetSourceClusterId() == sourceID {
+			result.Topics = append(result.Topics, &adminv1.MirroredTopic{Name: t.Name, Origin: t.Mirror})
+		}
+	}
+	result.Originals = &adminv1.DescribeCutoversResponse_Originals{}
+	for _, e := range mirror.OriginalEntries(img, running) {
+		result.Originals.Entries = append(result.Originals.Entries, e.Message())
+	}
+	return result
 }

@@ -54,7 +54,7 @@ func (s *Service) Inspect(ctx context.Context, req *adminv1.InspectSourceRequest
 	}
 	result := &adminv1.InspectSourceResponse{}
 	if len(req.GetTopics()) == 0 && len(groups) == 0 {
-		result, err = listSource(ctx, client, selection)
+		result, err = listSource(ctx, client, selection, img.ClusterID())
 	} else if result.Topics, err = inspectTopics(ctx, client, req.GetTopics()); err == nil {
 		result.Groups, err = inspectGroups(ctx, client, groups, func(topic string) bool {
 			_, err := findTopic(img, m, topic)
@@ -67,9 +67,9 @@ func (s *Service) Inspect(ctx context.Context, req *adminv1.InspectSourceRequest
 	return result, nil
 }
 
-func listSource(ctx context.Context, client *source.Client, selection mirror.Selection) (*adminv1.InspectSourceResponse, error) {
+func listSource(ctx context.Context, client *source.Client, selection mirror.Selection, ownID string) (*adminv1.InspectSourceResponse, error) {
 	result := &adminv1.InspectSourceResponse{}
-	names, err := selectedTopics(ctx, client, selection)
+	names, err := copiableTopics(ctx, client, selection, ownID)
 	if err != nil {
 		return nil, err
 	}

@@ -964,8 +964,11 @@ func (x *MirroredPartition) GetLagMs() int64 {
 type DescribeCutoversRequest struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	SourceClusterId string                 `protobuf:"bytes,1,opt,name=source_cluster_id,json=sourceClusterId,proto3" json:"source_cluster_id,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Requests only what still follows that cluster, so that its own mirror does not copy it back: the topics before their
+	// cutover, without partitions, and originals. Release 0.4.0 ignores this field.
+	OnlyCopies    bool `protobuf:"varint,2,opt,name=only_copies,json=onlyCopies,proto3" json:"only_copies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeCutoversRequest) Reset() {
@@ -1005,6 +1008,13 @@ func (x *DescribeCutoversRequest) GetSourceClusterId() string {
 	return ""
 }
 
+func (x *DescribeCutoversRequest) GetOnlyCopies() bool {
+	if x != nil {
+		return x.OnlyCopies
+	}
+	return false
+}
+
 type DescribeCutoversResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
@@ -1015,8 +1025,10 @@ type DescribeCutoversResponse struct {
 	// The entries of that cluster that these mirrors have seen: those that exist here, and those that were deleted here.
 	Entries        []*v1.MirrorEntry `protobuf:"bytes,30,rep,name=entries,proto3" json:"entries,omitempty"`
 	DeletedEntries []*v1.MirrorEntry `protobuf:"bytes,31,rep,name=deleted_entries,json=deletedEntries,proto3" json:"deleted_entries,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Present with only_copies, unless all of these mirrors are complete.
+	Originals     *DescribeCutoversResponse_Originals `protobuf:"bytes,32,opt,name=originals,proto3" json:"originals,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeCutoversResponse) Reset() {
@@ -1080,6 +1092,13 @@ func (x *DescribeCutoversResponse) GetEntries() []*v1.MirrorEntry {
 func (x *DescribeCutoversResponse) GetDeletedEntries() []*v1.MirrorEntry {
 	if x != nil {
 		return x.DeletedEntries
+	}
+	return nil
+}
+
+func (x *DescribeCutoversResponse) GetOriginals() *DescribeCutoversResponse_Originals {
+	if x != nil {
+		return x.Originals
 	}
 	return nil
 }
@@ -1727,6 +1746,51 @@ func (x *ReadSourceResponse) GetAborted() []*ReadSourceResponse_Aborted {
 	return nil
 }
 
+type DescribeCutoversResponse_Originals struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The entries of this cluster that do not follow that cluster.
+	Entries       []*v1.MirrorEntry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeCutoversResponse_Originals) Reset() {
+	*x = DescribeCutoversResponse_Originals{}
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeCutoversResponse_Originals) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeCutoversResponse_Originals) ProtoMessage() {}
+
+func (x *DescribeCutoversResponse_Originals) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeCutoversResponse_Originals.ProtoReflect.Descriptor instead.
+func (*DescribeCutoversResponse_Originals) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{15, 0}
+}
+
+func (x *DescribeCutoversResponse_Originals) GetEntries() []*v1.MirrorEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
 type ReverseMirrorResponse_Topic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1748,7 +1812,7 @@ type ReverseMirrorResponse_Topic struct {
 
 func (x *ReverseMirrorResponse_Topic) Reset() {
 	*x = ReverseMirrorResponse_Topic{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1760,7 +1824,7 @@ func (x *ReverseMirrorResponse_Topic) String() string {
 func (*ReverseMirrorResponse_Topic) ProtoMessage() {}
 
 func (x *ReverseMirrorResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1839,7 +1903,7 @@ type InspectSourceResponse_Topic struct {
 
 func (x *InspectSourceResponse_Topic) Reset() {
 	*x = InspectSourceResponse_Topic{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[27]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1851,7 +1915,7 @@ func (x *InspectSourceResponse_Topic) String() string {
 func (*InspectSourceResponse_Topic) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[27]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1907,7 +1971,7 @@ type InspectSourceResponse_Offset struct {
 
 func (x *InspectSourceResponse_Offset) Reset() {
 	*x = InspectSourceResponse_Offset{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1919,7 +1983,7 @@ func (x *InspectSourceResponse_Offset) String() string {
 func (*InspectSourceResponse_Offset) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1976,7 +2040,7 @@ type InspectSourceResponse_Group struct {
 
 func (x *InspectSourceResponse_Group) Reset() {
 	*x = InspectSourceResponse_Group{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1988,7 +2052,7 @@ func (x *InspectSourceResponse_Group) String() string {
 func (*InspectSourceResponse_Group) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2035,7 +2099,7 @@ type ReadSourceResponse_Aborted struct {
 
 func (x *ReadSourceResponse_Aborted) Reset() {
 	*x = ReadSourceResponse_Aborted{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2047,7 +2111,7 @@ func (x *ReadSourceResponse_Aborted) String() string {
 func (*ReadSourceResponse_Aborted) ProtoMessage() {}
 
 func (x *ReadSourceResponse_Aborted) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2165,16 +2229,21 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06status\x18\x03 \x01(\v2\".chronik.mirror.v1.PartitionStatusR\x06status\x12\x1f\n" +
 	"\vlag_records\x18\x04 \x01(\x12R\n" +
 	"lagRecords\x12\x15\n" +
-	"\x06lag_ms\x18\x05 \x01(\x12R\x05lagMs\"E\n" +
+	"\x06lag_ms\x18\x05 \x01(\x12R\x05lagMs\"f\n" +
 	"\x17DescribeCutoversRequest\x12*\n" +
-	"\x11source_cluster_id\x18\x01 \x01(\tR\x0fsourceClusterId\"\xad\x02\n" +
+	"\x11source_cluster_id\x18\x01 \x01(\tR\x0fsourceClusterId\x12\x1f\n" +
+	"\vonly_copies\x18\x02 \x01(\bR\n" +
+	"onlyCopies\"\xc9\x03\n" +
 	"\x18DescribeCutoversResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x127\n" +
 	"\x06topics\x18\x02 \x03(\v2\x1f.chronik.admin.v1.MirroredTopicR\x06topics\x124\n" +
 	"\amirrors\x18\x03 \x03(\v2\x1a.chronik.cluster.v1.MirrorR\amirrors\x129\n" +
 	"\aentries\x18\x1e \x03(\v2\x1f.chronik.cluster.v1.MirrorEntryR\aentries\x12H\n" +
-	"\x0fdeleted_entries\x18\x1f \x03(\v2\x1f.chronik.cluster.v1.MirrorEntryR\x0edeletedEntries\"\x99\x01\n" +
+	"\x0fdeleted_entries\x18\x1f \x03(\v2\x1f.chronik.cluster.v1.MirrorEntryR\x0edeletedEntries\x12R\n" +
+	"\toriginals\x18  \x01(\v24.chronik.admin.v1.DescribeCutoversResponse.OriginalsR\toriginals\x1aF\n" +
+	"\tOriginals\x129\n" +
+	"\aentries\x18\x01 \x03(\v2\x1f.chronik.cluster.v1.MirrorEntryR\aentries\"\x99\x01\n" +
 	"\x14ReverseMirrorRequest\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
@@ -2276,88 +2345,91 @@ func file_chronik_admin_v1_mirror_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_mirror_proto_rawDescData
 }
 
-var file_chronik_admin_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_chronik_admin_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_chronik_admin_v1_mirror_proto_goTypes = []any{
-	(*ProbeSourceRequest)(nil),           // 0: chronik.admin.v1.ProbeSourceRequest
-	(*ProbeSourceResponse)(nil),          // 1: chronik.admin.v1.ProbeSourceResponse
-	(*CreateMirrorRequest)(nil),          // 2: chronik.admin.v1.CreateMirrorRequest
-	(*CreateMirrorResponse)(nil),         // 3: chronik.admin.v1.CreateMirrorResponse
-	(*MirrorSpace)(nil),                  // 4: chronik.admin.v1.MirrorSpace
-	(*MirrorRisk)(nil),                   // 5: chronik.admin.v1.MirrorRisk
-	(*AlterMirrorRequest)(nil),           // 6: chronik.admin.v1.AlterMirrorRequest
-	(*DeleteMirrorRequest)(nil),          // 7: chronik.admin.v1.DeleteMirrorRequest
-	(*ChangeMirrorRequest)(nil),          // 8: chronik.admin.v1.ChangeMirrorRequest
-	(*DescribeMirrorsRequest)(nil),       // 9: chronik.admin.v1.DescribeMirrorsRequest
-	(*DescribeMirrorsResponse)(nil),      // 10: chronik.admin.v1.DescribeMirrorsResponse
-	(*MirrorDescription)(nil),            // 11: chronik.admin.v1.MirrorDescription
-	(*MirroredTopic)(nil),                // 12: chronik.admin.v1.MirroredTopic
-	(*MirroredPartition)(nil),            // 13: chronik.admin.v1.MirroredPartition
-	(*DescribeCutoversRequest)(nil),      // 14: chronik.admin.v1.DescribeCutoversRequest
-	(*DescribeCutoversResponse)(nil),     // 15: chronik.admin.v1.DescribeCutoversResponse
-	(*ReverseMirrorRequest)(nil),         // 16: chronik.admin.v1.ReverseMirrorRequest
-	(*ReverseMirrorResponse)(nil),        // 17: chronik.admin.v1.ReverseMirrorResponse
-	(*UndoCutoverRequest)(nil),           // 18: chronik.admin.v1.UndoCutoverRequest
-	(*ResyncMirrorRequest)(nil),          // 19: chronik.admin.v1.ResyncMirrorRequest
-	(*InspectSourceRequest)(nil),         // 20: chronik.admin.v1.InspectSourceRequest
-	(*InspectSourceResponse)(nil),        // 21: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceRequest)(nil),            // 22: chronik.admin.v1.ReadSourceRequest
-	(*ReadSourceResponse)(nil),           // 23: chronik.admin.v1.ReadSourceResponse
-	nil,                                  // 24: chronik.admin.v1.MirrorSpace.TopicBytesEntry
-	(*ReverseMirrorResponse_Topic)(nil),  // 25: chronik.admin.v1.ReverseMirrorResponse.Topic
-	nil,                                  // 26: chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	(*InspectSourceResponse_Topic)(nil),  // 27: chronik.admin.v1.InspectSourceResponse.Topic
-	(*InspectSourceResponse_Offset)(nil), // 28: chronik.admin.v1.InspectSourceResponse.Offset
-	(*InspectSourceResponse_Group)(nil),  // 29: chronik.admin.v1.InspectSourceResponse.Group
-	(*ReadSourceResponse_Aborted)(nil),   // 30: chronik.admin.v1.ReadSourceResponse.Aborted
-	(*v1.Mirror)(nil),                    // 31: chronik.cluster.v1.Mirror
-	(v1.ChangeMirror_Action)(0),          // 32: chronik.cluster.v1.ChangeMirror.Action
-	(*v11.SyncStatus)(nil),               // 33: chronik.mirror.v1.SyncStatus
-	(*v11.SchemaStatus)(nil),             // 34: chronik.mirror.v1.SchemaStatus
-	(*v1.MirrorTopic)(nil),               // 35: chronik.cluster.v1.MirrorTopic
-	(*v1.MirrorPartition)(nil),           // 36: chronik.cluster.v1.MirrorPartition
-	(*v11.PartitionStatus)(nil),          // 37: chronik.mirror.v1.PartitionStatus
-	(*v1.MirrorEntry)(nil),               // 38: chronik.cluster.v1.MirrorEntry
-	(*v1.MirrorPoint)(nil),               // 39: chronik.cluster.v1.MirrorPoint
-	(*v1.MirrorSourceTopic)(nil),         // 40: chronik.cluster.v1.MirrorSourceTopic
+	(*ProbeSourceRequest)(nil),                 // 0: chronik.admin.v1.ProbeSourceRequest
+	(*ProbeSourceResponse)(nil),                // 1: chronik.admin.v1.ProbeSourceResponse
+	(*CreateMirrorRequest)(nil),                // 2: chronik.admin.v1.CreateMirrorRequest
+	(*CreateMirrorResponse)(nil),               // 3: chronik.admin.v1.CreateMirrorResponse
+	(*MirrorSpace)(nil),                        // 4: chronik.admin.v1.MirrorSpace
+	(*MirrorRisk)(nil),                         // 5: chronik.admin.v1.MirrorRisk
+	(*AlterMirrorRequest)(nil),                 // 6: chronik.admin.v1.AlterMirrorRequest
+	(*DeleteMirrorRequest)(nil),                // 7: chronik.admin.v1.DeleteMirrorRequest
+	(*ChangeMirrorRequest)(nil),                // 8: chronik.admin.v1.ChangeMirrorRequest
+	(*DescribeMirrorsRequest)(nil),             // 9: chronik.admin.v1.DescribeMirrorsRequest
+	(*DescribeMirrorsResponse)(nil),            // 10: chronik.admin.v1.DescribeMirrorsResponse
+	(*MirrorDescription)(nil),                  // 11: chronik.admin.v1.MirrorDescription
+	(*MirroredTopic)(nil),                      // 12: chronik.admin.v1.MirroredTopic
+	(*MirroredPartition)(nil),                  // 13: chronik.admin.v1.MirroredPartition
+	(*DescribeCutoversRequest)(nil),            // 14: chronik.admin.v1.DescribeCutoversRequest
+	(*DescribeCutoversResponse)(nil),           // 15: chronik.admin.v1.DescribeCutoversResponse
+	(*ReverseMirrorRequest)(nil),               // 16: chronik.admin.v1.ReverseMirrorRequest
+	(*ReverseMirrorResponse)(nil),              // 17: chronik.admin.v1.ReverseMirrorResponse
+	(*UndoCutoverRequest)(nil),                 // 18: chronik.admin.v1.UndoCutoverRequest
+	(*ResyncMirrorRequest)(nil),                // 19: chronik.admin.v1.ResyncMirrorRequest
+	(*InspectSourceRequest)(nil),               // 20: chronik.admin.v1.InspectSourceRequest
+	(*InspectSourceResponse)(nil),              // 21: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceRequest)(nil),                  // 22: chronik.admin.v1.ReadSourceRequest
+	(*ReadSourceResponse)(nil),                 // 23: chronik.admin.v1.ReadSourceResponse
+	nil,                                        // 24: chronik.admin.v1.MirrorSpace.TopicBytesEntry
+	(*DescribeCutoversResponse_Originals)(nil), // 25: chronik.admin.v1.DescribeCutoversResponse.Originals
+	(*ReverseMirrorResponse_Topic)(nil),        // 26: chronik.admin.v1.ReverseMirrorResponse.Topic
+	nil,                                        // 27: chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	(*InspectSourceResponse_Topic)(nil),        // 28: chronik.admin.v1.InspectSourceResponse.Topic
+	(*InspectSourceResponse_Offset)(nil),       // 29: chronik.admin.v1.InspectSourceResponse.Offset
+	(*InspectSourceResponse_Group)(nil),        // 30: chronik.admin.v1.InspectSourceResponse.Group
+	(*ReadSourceResponse_Aborted)(nil),         // 31: chronik.admin.v1.ReadSourceResponse.Aborted
+	(*v1.Mirror)(nil),                          // 32: chronik.cluster.v1.Mirror
+	(v1.ChangeMirror_Action)(0),                // 33: chronik.cluster.v1.ChangeMirror.Action
+	(*v11.SyncStatus)(nil),                     // 34: chronik.mirror.v1.SyncStatus
+	(*v11.SchemaStatus)(nil),                   // 35: chronik.mirror.v1.SchemaStatus
+	(*v1.MirrorTopic)(nil),                     // 36: chronik.cluster.v1.MirrorTopic
+	(*v1.MirrorPartition)(nil),                 // 37: chronik.cluster.v1.MirrorPartition
+	(*v11.PartitionStatus)(nil),                // 38: chronik.mirror.v1.PartitionStatus
+	(*v1.MirrorEntry)(nil),                     // 39: chronik.cluster.v1.MirrorEntry
+	(*v1.MirrorPoint)(nil),                     // 40: chronik.cluster.v1.MirrorPoint
+	(*v1.MirrorSourceTopic)(nil),               // 41: chronik.cluster.v1.MirrorSourceTopic
 }
 var file_chronik_admin_v1_mirror_proto_depIdxs = []int32{
-	31, // 0: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	32, // 0: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
 	4,  // 1: chronik.admin.v1.CreateMirrorResponse.space:type_name -> chronik.admin.v1.MirrorSpace
 	5,  // 2: chronik.admin.v1.CreateMirrorResponse.risks:type_name -> chronik.admin.v1.MirrorRisk
 	24, // 3: chronik.admin.v1.MirrorSpace.topic_bytes:type_name -> chronik.admin.v1.MirrorSpace.TopicBytesEntry
-	31, // 4: chronik.admin.v1.AlterMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	32, // 5: chronik.admin.v1.ChangeMirrorRequest.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
+	32, // 4: chronik.admin.v1.AlterMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	33, // 5: chronik.admin.v1.ChangeMirrorRequest.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
 	11, // 6: chronik.admin.v1.DescribeMirrorsResponse.mirrors:type_name -> chronik.admin.v1.MirrorDescription
-	31, // 7: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
+	32, // 7: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
 	12, // 8: chronik.admin.v1.MirrorDescription.topics:type_name -> chronik.admin.v1.MirroredTopic
-	33, // 9: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
-	34, // 10: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
-	35, // 11: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
+	34, // 9: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
+	35, // 10: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
+	36, // 11: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
 	13, // 12: chronik.admin.v1.MirroredTopic.partitions:type_name -> chronik.admin.v1.MirroredPartition
-	36, // 13: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
-	37, // 14: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
+	37, // 13: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	38, // 14: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
 	12, // 15: chronik.admin.v1.DescribeCutoversResponse.topics:type_name -> chronik.admin.v1.MirroredTopic
-	31, // 16: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
-	38, // 17: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	38, // 18: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
-	31, // 19: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	31, // 20: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
-	25, // 21: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	26, // 22: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	25, // 23: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	27, // 24: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
-	29, // 25: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
-	30, // 26: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
-	39, // 27: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	40, // 28: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	28, // 29: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
-	0,  // 30: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
-	1,  // 31: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
-	31, // [31:32] is the sub-list for method output_type
-	30, // [30:31] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	32, // 16: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
+	39, // 17: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	39, // 18: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
+	25, // 19: chronik.admin.v1.DescribeCutoversResponse.originals:type_name -> chronik.admin.v1.DescribeCutoversResponse.Originals
+	32, // 20: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	32, // 21: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
+	26, // 22: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	27, // 23: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	26, // 24: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	28, // 25: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
+	30, // 26: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
+	31, // 27: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
+	39, // 28: chronik.admin.v1.DescribeCutoversResponse.Originals.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	40, // 29: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	41, // 30: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	29, // 31: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
+	0,  // 32: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
+	1,  // 33: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
+	33, // [33:34] is the sub-list for method output_type
+	32, // [32:33] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_mirror_proto_init() }
@@ -2373,7 +2445,7 @@ func file_chronik_admin_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_mirror_proto_rawDesc), len(file_chronik_admin_v1_mirror_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   31,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,67 @@
+package mirror_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+func TestOppositeMirrorsDoNotUndoDeletions(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		secured := testcluster.Options{Properties: map[string]string{
+			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
+		}}
+		a, b := startPair(t, secured, secured)
+		grant := func(c *cluster, user string) {
+			_, err := c.Admin.CreateACLs(c.Ctx, readerOfOrders(user))
+			c.Must(err)
+		}
+		awaitACLs := func(c *cluster, want int) {
+			c.AwaitImage("the ACLs", func(img *metadata.Image) bool { return img.ACLs().Len() == want })
+		}
+		a.CreateTopic("orders", 1, -1)
+		a.CreateTopic("moved", 1, -1)
+		grant(a, "contractor")
+		m := everything()
+		m.Acls = true
+		b.Must(b.tryCreate(m))
+		awaitACLs(b, 1)
+		awaitCopied(a, b, "orders", "moved")
+		b.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "moved")
+		b.awaitWritable("moved")
+		_, err := mirrors.Reverse(a.Ctx, a.Kafka, &adminv1.ReverseMirrorRequest{Mirror: m, Topics: []string{"moved"}, Accept: true})
+		a.Must(err)
+
+		// What either cluster creates is copied, and is no conflict.
+		grant(b, "employee")
+		b.CreateTopic("new", 1, -1)
+		awaitACLs(a, 2)
+		awaitCopied(b, a, "moved", "new")
+		time.Sleep(time.Minute)
+		a.awaitSyncNote("CONFLICT", false)
+		b.awaitSyncNote("CONFLICT", false)
+		listing, err := mirrors.Inspect(a.Ctx, a.Kafka, &adminv1.InspectSourceRequest{Mirror: mirrorName})
+		a.Must(err)
+		if len(listing.GetTopics()) != 2 {
+			t.Errorf("a verification expects the topics %v", listing.GetTopics())
+		}
+
+		b.change(clusterv1.ChangeMirror_ACTION_PAUSE) // so that the other mirror is the first to notice
+		_, err = a.Admin.DeleteACLs(a.Ctx, readerOfOrders("contractor"))
+		a.Must(err)
+		_, err = a.Admin.DeleteTopic(a.Ctx, "orders")
+		a.Must(err)
+		a.awaitSyncNote("DELETED orders: it was deleted here", true)
+		time.Sleep(time.Minute)
+		if img := a.Image(); img.ACLs().Len() != 1 || img.TopicByName("orders") != nil {
+			t.Fatalf("a deletion is undone: %d ACLs, and the topic %v", img.ACLs().Len(), img.TopicByName("orders"))
+		}
+		b.change(clusterv1.ChangeMirror_ACTION_RESUME)
+		awaitACLs(b, 1)
+	})
+}
