@@ -102,6 +102,7 @@ func TestMirrorFailoverAndFailback(t *testing.T) {
 	b.expectMirrorMetrics()
 
 	b.expect(0, "^mirror dr has nothing to resume; nothing was changed\n$", "mirror resume dr")
+	b.expect(0, "no read-only topic left.*mirror failover dr' without topics", "mirror failover dr orders --yes")
 	b.expect(0, `orders +failed-over +1 `, "mirror failover dr --yes")
 	b.expect(0, "", "produce orders drill")
 	b.expect(3, "^chronik-server: nothing to resume: .*mirror undo dr", "mirror resume dr")

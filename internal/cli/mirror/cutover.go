@@ -194,6 +194,9 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		for _, note := range omitted {
 			c.Warn(text.Printable(note.String()))
 		}
+		if len(topics) > 0 {
+			c.warnOfOpenMirror(ctx, name, action)
+		}
 		if left := inStates(m, mirrors.Truncating); len(left) > 0 {
 			return command.NotFoundf("still being truncated: %s; repeat the command when 'chronik-server mirror describe' shows that this has ended",
 				client.Some(left))
@@ -211,6 +214,20 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		}
 		return nil
 	})
+}
+
+// warnOfOpenMirror follows a cutover of named topics, which does not close the mirror even if they were its last.
+func (c *connection) warnOfOpenMirror(ctx context.Context, name string, action clusterv1.ChangeMirror_Action) {
+	m, err := c.state(ctx, name, nil)
+	if err != nil || m.State == "closed" || m.ReadOnlyTopics > 0 || m.HiddenReadOnlyTopics > 0 {
+		return // the cutover has succeeded, so a failure only costs the warning
+	}
+	verb := "promote"
+	if action == clusterv1.ChangeMirror_ACTION_FAILOVER {
+		verb = "failover"
+	}
+	c.Warn(fmt.Sprintf("mirror %s has no read-only topic left, but still copies new topics, and the selected ACLs, quotas and group configurations; "+
+		"to end that, run 'chronik-server mirror %s %s' without topics", name, verb, name))
 }
 
 // await returns the state of a mirror once none of the topics is in a transient state. It outlasts broker failures.
