@@ -133,8 +133,8 @@ func uncopied(end int64, s *mirrorv1.PartitionStatus, stalled bool) string {
 }
 
 // LateWrites returns how many offsets the source has beyond the cutover points of t. If the source has recreated the
-// topic, all of its offsets count.
-func LateWrites(t *metadata.Topic, ends Ends, recreated bool) (offsets int64) {
+// topic, all of its offsets count. kept has the end of the mirrored records in the partitions where the source has lost some.
+func LateWrites(t *metadata.Topic, ends Ends, recreated bool, kept map[int32]int64) (offsets int64) {
 	if FailedBack(t, ends) {
 		return 0
 	}
@@ -145,7 +145,11 @@ func LateWrites(t *metadata.Topic, ends Ends, recreated bool) (offsets int64) {
 		case t.Partitions[i].Mirror() == nil: // added here since, and at the source either separately or by a failback
 			offsets += ends[i : i+1].Original()
 		default:
-			offsets += max(end.GetOffset()-t.Partitions[i].Mirror().GetPoint().GetOffset(), 0)
+			shared, shortened := kept[int32(i)]
+			if !shortened {
+				shared = t.Partitions[i].Mirror().GetPoint().GetOffset()
+			}
+			offsets += max(end.GetOffset()-shared, 0)
 		}
 	}
 	return offsets

@@ -1,10 +1,13 @@
 package metasync
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -38,13 +41,18 @@ func (p *pass) findLateWrites(ctx context.Context) {
 		return
 	}
 	ends, late := p.readEnds(ctx, topics, listed), map[metadata.ID]lateWrites{}
+	kept, keptErr := p.readKept(ctx, topics, ends)
 	failedOver, failedBack := false, false
 	for _, t := range topics {
 		failedOver = failedOver || t.Mirror.GetState() == stateFailedOver
 		switch e := ends[t.Name]; {
 		case e.err == nil:
 			recreated := listed[t.Name].recreated(t)
-			late[t.ID] = lateWrites{mirror.LateWrites(t, e.Ends, recreated), recreated, mirror.FailedBack(t, e.Ends)}
+			l := lateWrites{mirror.LateWrites(t, e.Ends, recreated, kept[t.Name]), recreated, mirror.FailedBack(t, e.Ends)}
+			if keptErr != nil && !l.failedBack {
+				l.offsets = max(l.offsets, p.lateWrites[t.ID].offsets)
+			}
+			late[t.ID] = l
 		case listed[t.Name] != nil:
 			late[t.ID] = p.lateWrites[t.ID]
 		}
@@ -59,6 +67,42 @@ func (p *pass) findLateWrites(ctx context.Context) {
 	} else {
 		p.lateTopics = nil
 	}
+}
+
+// readKept returns where the source's logs stop having the mirrored records, if that is below their failover points. The
+// disaster may have cost it the ends of its logs, and later writes then reuse those offsets.
+func (p *pass) readKept(ctx context.Context, topics []*metadata.Topic, ends map[string]*sourceEnds) (map[string]map[int32]int64, error) {
+	var req kadm.OffsetForLeaderEpochRequest
+	for _, t := range topics {
+		e := ends[t.Name]
+		if t.Mirror.GetState() != stateFailedOver || e.err != nil || mirror.FailedBack(t, e.Ends) {
+			continue
+		}
+		for i, end := range e.Ends[:min(len(e.Ends), len(t.Partitions))] {
+			point := t.Partitions[i].Mirror().GetPoint()
+			if point != nil && point.GetLeaderEpoch() >= 0 && point.GetLeaderEpoch() < end.GetLeaderEpoch() {
+				req.Add(t.Name, int32(i), point.GetLeaderEpoch())
+			}
+		}
+	}
+	if len(req) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	epochEnds, err := kadm.NewClient(p.client.Client).OffsetForLeaderEpoch(ctx, req)
+	kept := map[string]map[int32]int64{}
+	for _, t := range topics {
+		kept[t.Name] = map[int32]int64{}
+		for i := range req[t.Name] {
+			e, found := epochEnds[t.Name][i]
+			err = cmp.Or(err, e.Err)
+			if found && e.Err == nil && e.EndOffset >= 0 && e.EndOffset < t.Partitions[i].Mirror().GetPoint().GetOffset() {
+				kept[t.Name][i] = e.EndOffset
+			}
+		}
+	}
+	return kept, err
 }
 
 // findLateTopics finds the records of the selected topics that were created too late to be copied before the failover.
@@ -107,7 +151,7 @@ func (p *pass) noteLateWrites() {
 			message = fmt.Sprintf("the source has recreated the topic, and this cluster lacks its %s; in the cluster whose topic is obsolete, "+
 				"save the records with 'chronik-server mirror reverse --save', and delete the topic", client.Plural(n, "offset"))
 		default:
-			message = fmt.Sprintf("the source has %s after the failover point, which this cluster lacks; stop its producers and run "+
+			message = fmt.Sprintf("the source has %s that this cluster lacks since the failover; stop its producers and run "+
 				"'chronik-server mirror reverse --save' there, or end a drill with 'mirror undo'", client.Plural(n, "offset"))
 		}
 		p.notes.add(note{kind: kindLateWrites, topic: t.Name, message: message})

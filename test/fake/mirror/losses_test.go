@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
@@ -213,5 +214,30 @@ func TestUnusualLogsAreMirrored(t *testing.T) {
 
 		src.edit(func() { inside.start = far + 4 })
 		dst.awaitLog("inside", far+4)
+	})
+}
+
+func TestLateWritesIncludeOffsetsThatTheSourceUsesAgain(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{Nodes: 3, Properties: map[string]string{
+			"default.replication.factor": "2", "min.insync.replicas": "1", "unclean.leader.election.enable": "true",
+		}}, testcluster.Options{})
+		a.CreateTopic("t", 1, -1)
+		a.Produce("t", 0, "shared")
+		p := a.Image().TopicByName("t").Partitions[0]
+		leader, stale := a.Node(p.Leader), a.Node(p.Replicas[1-slices.Index(p.Replicas, p.Leader)])
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		stale.Kill()
+		a.AwaitImage("the smaller ISR", func(img *metadata.Image) bool { return len(img.TopicByName("t").Partitions[0].ISR) == 1 })
+		a.Produce("t", 0, "only", "copied", "records")
+		awaitCopied(a, b, "t")
+		leader.Kill()
+		b.failOver("t")
+		stale.Start()
+		a.AwaitImage("the unclean election", func(img *metadata.Image) bool { return img.TopicByName("t").Partitions[0].Leader == stale.ID })
+		a.StartAll()
+		a.ProduceWith(a.NewClient(), "t", 0, "late", "writes")
+		b.awaitSyncNote("LATE_WRITES t: the source has 2 offsets", true)
 	})
 }

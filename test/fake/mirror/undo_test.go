@@ -96,7 +96,7 @@ func TestAFailbackShowsEveryLoss(t *testing.T) {
 		testcluster.Must(t, b.deleteBefore("trimmed-there", 1))
 		b.Produce("expired", 0, "missed", "kept")
 		testcluster.Must(t, b.deleteBefore("expired", 3))
-		b.awaitSyncNote("LATE_WRITES paid: the source has 2 offsets after the failover point", true)
+		b.awaitSyncNote("LATE_WRITES paid: the source has 2 offsets that this cluster lacks", true)
 
 		plan, err := a.reverse(false)
 		testcluster.Must(t, err)
