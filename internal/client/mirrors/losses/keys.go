@@ -1,6 +1,7 @@
 package losses
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -22,21 +23,23 @@ type Keys struct {
 }
 
 // ReadKeys compares a compacted log with the other cluster's, and passes the removed values to save in offset order.
-// It omits the keys that have a record after the cut, and the effects that Read has found.
+// It omits the keys that have a record after the cut, and the effects that Read has found. It adds to read the other
+// cluster's open transactions of which compaction has left nothing here.
 func (p *Partition) ReadKeys(ctx context.Context, read *Records, save func(*kgo.Record) error) (*Keys, error) {
 	keys := &Keys{}
 	from := max(p.Start, p.SourceStart)
 	if from >= p.Cut {
 		return keys, nil
 	}
-	there, err := p.scanOther(ctx, from)
+	there, err := p.scanOther(ctx, from, read)
 	if err != nil {
 		return nil, fmt.Errorf("in the other cluster: %w", err)
 	}
-	here, err := p.scanCommitted(ctx, from, read)
+	all, err := p.transactions(ctx, from, p.End)
 	if err != nil {
 		return nil, err
 	}
+	here := p.scanCommitted(from, all, read)
 	var removed []int64
 	err = live.Compare(ctx, here, there, p.Cut, live.MaxKeys, func(here, there live.Version) {
 		if here.Exists() && here.Offset >= there.Offset {
@@ -60,16 +63,20 @@ func (p *Partition) ReadKeys(ctx context.Context, read *Records, save func(*kgo.
 
 // scanOther returns a scan of what a copy of the other cluster's log contains. The markers decide that. A read_committed
 // fetch ends at the first open transaction, and may still apply a marker that the log has lost.
-func (p *Partition) scanOther(ctx context.Context, from int64) (live.Scan, error) {
+func (p *Partition) scanOther(ctx context.Context, from int64, read *Records) (live.Scan, error) {
 	there, err := p.ReadOther(ctx, from, true)
 	if err != nil {
 		return nil, err
 	}
 	other := &Partition{Local: p.other(), Discard: mirrors.Discard{End: there.GetHighWatermark()}}
-	scan, err := other.scanCommitted(ctx, from, &Records{})
-	stable := there.GetLastStable()
-	if err != nil || stable < p.Cut { // an open transaction also stops compaction
-		return scan, err
+	all, err := other.transactions(ctx, from, other.End)
+	if err != nil {
+		return nil, err
+	}
+	read.addOpen(all, p.Cut)
+	scan, stable := other.scanCommitted(from, all, &Records{}), there.GetLastStable()
+	if stable < p.Cut { // an open transaction also stops compaction
+		return scan, nil
 	}
 	// That cluster keeps writing and compacting. The first read repeats a record, because one at the end of the log waits.
 	follow := live.Committed(p.ReadOther, stable-1, stable)
@@ -87,11 +94,7 @@ func (p *Partition) scanOther(ctx context.Context, from int64) (live.Scan, error
 
 // scanCommitted returns a scan of the local log. Below the cut, a transaction that spans it has the other cluster's
 // outcome, because Read reports that difference.
-func (p *Partition) scanCommitted(ctx context.Context, from int64, read *Records) (live.Scan, error) {
-	all, err := p.transactions(ctx, from, p.End)
-	if err != nil {
-		return nil, err
-	}
+func (p *Partition) scanCommitted(from int64, all transactions, read *Records) live.Scan {
 	committed := func(b record.Batch) bool {
 		if t := read.all.of(b); t != nil && t.spans(p.Cut) && b.BaseOffset() < p.Cut {
 			return t.There == Committed
@@ -106,5 +109,17 @@ func (p *Partition) scanCommitted(ctx context.Context, from int64, read *Records
 			}
 			return nil
 		})
-	}, nil
+	}
+}
+
+// addOpen adds the other cluster's transactions that are open since before the cut, unless they are already listed.
+func (r *Records) addOpen(there transactions, cut int64) {
+	for producer, list := range there {
+		last := list[len(list)-1]
+		listed := slices.ContainsFunc(r.all[producer], func(t *Transaction) bool { return t.spans(cut) })
+		if last.Here == Open && last.FirstOffset < cut && !listed {
+			r.Transactions = append(r.Transactions, &Transaction{ProducerID: producer, FirstOffset: last.FirstOffset, Here: Aborted, There: Open})
+		}
+	}
+	slices.SortFunc(r.Transactions, func(a, b *Transaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 }

@@ -323,6 +323,22 @@ func TestKeysAreComparedWithALogThatOutgrowsTheReads(t *testing.T) {
 	}
 }
 
+func TestAnOpenTransactionIsListedOnceWhateverCompactionHasLeft(t *testing.T) {
+	for _, here := range []string{"a=1 1a=2 1!", "a=1 _ 1!", "a=1 _ _"} {
+		p := &Partition{
+			Discard: mirrors.Discard{Cut: 2, End: 4, Recopied: true}, CommitLimit: 3, Undecided: Open,
+			Local: logOf(t, here+" b=1"), ReadOther: readerOf(t, "a=1 1a=2 2c=1"),
+		}
+		read, err := p.Read(t.Context(), collect(new(string)))
+		if err == nil {
+			_, err = p.ReadKeys(t.Context(), read, collect(new(string)))
+		}
+		if err != nil || len(read.Transactions) != 1 || read.Transactions[0].FirstOffset != 1 || read.Transactions[0].There != Open {
+			t.Errorf("%s: got %+v, %v", here, read, err)
+		}
+	}
+}
+
 func TestEachDeletedRecordIsSavedOnce(t *testing.T) {
 	p := partitionOf(t, "gone a 1b 2c 3d 1! e 2+", "3+ f", "3!")
 	p.Start, p.SourceStart, p.Deleted = 1, 5, 4
