@@ -132,7 +132,7 @@ func (d *decision) checkMirroredProperties(c *metadatav1.Config) *metadata.Error
 }
 
 // rememberCompaction precedes a client's change of properties. If that ends the compaction of a topic after its
-// cutover, an undo must still know that the log may lack records of the source.
+// cutover, an undo or a failback must still know that either log may lack records.
 func (d *decision) rememberCompaction(c *metadatav1.Config) {
 	t := d.img.TopicByName(c.GetName())
 	if c.GetType() != metadatav1.ConfigType_CONFIG_TYPE_TOPIC || t == nil || t.Mirror == nil ||

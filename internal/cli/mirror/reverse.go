@@ -24,7 +24,7 @@ func (c *connection) reverse() *cobra.Command {
 		Short: "Make the former source a copy of the cluster that took over",
 		Long: "Starts a failback between two Chronik clusters. Run it against the former source, whose nodes need the properties\n" +
 			"file NAME for the other cluster. It makes the topics read-only, discards their records after the other cluster's\n" +
-			"cutover point, and mirrors from there. Without topics, it reverses all that were cut over.\n\n" +
+			"cutover point, and mirrors from there. Without topics, it reverses the selected ones that were cut over.\n\n" +
 			"Without --accept, it only shows the records that would be lost or revived, also those of topics that it skips.\n" +
 			"With it, the command waits until every replica has truncated its log. It can be repeated after an interruption.\n\n" +
 			saveHelp + "\n\n" +

@@ -107,7 +107,11 @@ func (m Mirror) String() string {
 		line += fmt.Sprintf(", %d cut over", m.CutOverTopics)
 	}
 	if m.ReadOnlyTopics > 0 {
-		line += fmt.Sprintf("; lag in records: %s, in time: %s", m.RecordsText(), m.TimeText())
+		records := m.RecordsText()
+		if m.Records != nil && *m.Records == 0 && (m.Seconds == nil || *m.Seconds > 0) {
+			records += " at the last contact"
+		}
+		line += fmt.Sprintf("; lag in records: %s, in time: %s", records, m.TimeText())
 	}
 	return line
 }

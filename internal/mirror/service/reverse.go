@@ -66,7 +66,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err != nil {
 		return nil, nil, sourceError(name, err)
 	}
-	commands, result, err := planReverse(img, req, other, topics, shortened, s.o.Clock.NowMillis())
+	commands, result, err := s.planReverse(img, req, other, topics, shortened)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -97,7 +97,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 func (s *Service) checkCompaction(ctx context.Context, client *source.Client, img *metadata.Image, name string, topics []*adminv1.ReverseMirrorResponse_Topic) error {
 	var kept []string
 	for _, t := range topics {
-		if c := s.o.Resolve(img.TopicByName(t.GetName()).Configs); !c.Compacted() {
+		if !s.compacted(img.TopicByName(t.GetName())) {
 			kept = append(kept, t.GetName())
 		}
 	}
@@ -112,6 +112,11 @@ func (s *Service) checkCompaction(ctx context.Context, client *source.Client, im
 		return invalidf("topic %s is compacted only on the other cluster; set the same cleanup.policy here, so that it is copied from the start", kept[i])
 	}
 	return nil
+}
+
+func (s *Service) compacted(t *metadata.Topic) bool {
+	c := s.o.Resolve(t.Configs)
+	return c.Compacted()
 }
 
 func describeCutovers(ctx context.Context, cl *source.Client, ownID string) (*adminv1.DescribeCutoversResponse, error) {
@@ -138,11 +143,19 @@ func requestCutovers(ctx context.Context, cl *source.Client, name, ownID string)
 	return cutovers, nil
 }
 
-func planReverse(img *metadata.Image, req *adminv1.ReverseMirrorRequest, other *adminv1.DescribeCutoversResponse,
-	topics []*adminv1.MirroredTopic, shortened map[string]shortenedTopic, now int64,
-) (_ []*clusterv1.Command, _ *adminv1.ReverseMirrorResponse, err error) {
+func (s *Service) planReverse(img *metadata.Image, req *adminv1.ReverseMirrorRequest, other *adminv1.DescribeCutoversResponse,
+	topics []*adminv1.MirroredTopic, shortened map[string]shortenedTopic,
+) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
 	name, otherID := req.GetMirror().GetName(), other.GetClusterId()
 	result := &adminv1.ReverseMirrorResponse{SourceClusterId: otherID, Skipped: map[string]string{}}
+	requested, err := reverseMirror(req.GetMirror(), other)
+	if err != nil {
+		return nil, nil, err
+	}
+	selection, err := mirror.NewSelection(requested)
+	if err != nil {
+		return nil, nil, err
+	}
 	var reversals []*clusterv1.Command
 	for _, remote := range topics {
 		local := img.TopicByName(remote.GetName())
@@ -151,7 +164,17 @@ func planReverse(img *metadata.Image, req *adminv1.ReverseMirrorRequest, other *
 			continue
 		}
 		short := shortened[remote.GetName()]
-		if reason := cmp.Or(obstacle(img, local, remote, otherID), short.reason); reason != "" {
+		reason := cmp.Or(obstacle(img, local, remote, otherID), short.reason)
+		switch {
+		case reason != "":
+		case len(req.GetTopics()) == 0 && !selection.Topic(local.Name):
+			reason = "the patterns do not select it; to reverse it anyway, name it"
+		case remote.GetOrigin().GetWasCompacted() && !s.compacted(local):
+			// The replicas would keep a log in which discarded records may have replaced earlier ones.
+			reason = "its compaction was disabled after the cutover, and may have removed records below the cut; " +
+				"save its records with --save, and delete it here to copy it from the start"
+		}
+		if reason != "" {
 			if len(req.GetTopics()) > 0 {
 				return nil, nil, invalidf("topic %s cannot be reversed: %s", remote.GetName(), reason)
 			}
@@ -162,15 +185,13 @@ func planReverse(img *metadata.Image, req *adminv1.ReverseMirrorRequest, other *
 			continue
 		}
 		shown := divergence(local, remote.GetPartitions(), remote.GetTopicId())
-		reversals = append(reversals, reverseCommand(name, local, shown, now))
+		reversals = append(reversals, reverseCommand(name, local, shown, s.o.Clock.NowMillis()))
 		result.Topics = append(result.Topics, shown)
 	}
 	if result.Mirror = img.Mirror(name); result.Mirror != nil || len(reversals) == 0 {
 		return reversals, result, nil
 	}
-	if result.Mirror, err = reverseMirror(req.GetMirror(), other); err != nil {
-		return nil, nil, err
-	}
+	result.Mirror = requested
 	return append([]*clusterv1.Command{createCommand(result.Mirror)}, reversals...), result, nil
 }
 

@@ -88,7 +88,7 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 
 // compactionObstacle covers a drill that has disabled compaction again, because the replicas empty only a compacted log.
 func (s *Service) compactionObstacle(t *metadata.Topic) string {
-	if c := s.o.Resolve(t.Configs); c.Compacted() || !t.Mirror.GetWasCompacted() {
+	if s.compacted(t) || !t.Mirror.GetWasCompacted() {
 		return ""
 	}
 	return "compaction may have removed records since its cutover; set cleanup.policy=compact here, so that it is copied from the start"

@@ -96,7 +96,7 @@ func TestLagAndHealthWhileTheSourceIsDown(t *testing.T) {
 		s, err := health.CheckOver(dst.Ctx, dst.Net.Host("client"), dst.Kafka, dst.Kafka.SeedBrokers(), 2*time.Second)
 		testcluster.Must(t, err)
 		wantText(t, s.Problems, `1 partition of mirror dr cannot be copied .*orders-0 \(lag 0 records, 1m1\ds\)`)
-		wantText(t, s.Mirrors, `lag in records: 0, in time: 1m1\ds`)
+		wantText(t, s.Mirrors, `lag in records: 0 at the last contact, in time: 1m1\ds`)
 		if s.TolerateRemote(); !s.Healthy {
 			t.Errorf("a rolling restart is blocked by %q", s.Problems)
 		}
@@ -292,5 +292,48 @@ func TestReverseOfATopicThatIsCompactedSinceTheCutover(t *testing.T) {
 		}
 		wantText(t, compactAndReverse(to), "orders is compacted only on the other cluster")
 		testcluster.Must(t, compactAndReverse(from))
+	})
+}
+
+func TestReverseSkipsATopicWhoseCompactionWasDisabled(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		from, to := startPair(t, testcluster.Options{}, testcluster.Options{})
+		from.CreateTopic("orders", 1, -1, "cleanup.policy=compact")
+		to.mirrorAll()
+		awaitCopied(from, to, "orders")
+		to.failOver("orders")
+		disableAndPlan := func(c *cluster) *adminv1.ReverseMirrorResponse {
+			_, err := c.Admin.AlterTopicConfigs(c.Ctx, []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("delete")}}, "orders")
+			c.Must(err)
+			plan, err := from.reverse(false)
+			c.Must(err)
+			return plan
+		}
+		wantText(t, disableAndPlan(to).GetTopics(), "orders") // the local log is copied from the start
+		plan := disableAndPlan(from)
+		wantText(t, plan.GetSkipped(), "orders:its compaction was disabled")
+		wantText(t, plan.GetStranded(), "orders")
+	})
+}
+
+func TestReverseKeepsTheTopicsThatItsPatternsOmit(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		from, to := startPair(t, testcluster.Options{}, testcluster.Options{})
+		from.CreateTopic("orders", 1, -1)
+		from.CreateTopic("kept", 1, -1)
+		to.mirrorAll()
+		awaitCopied(from, to, "orders", "kept")
+		to.failOver("orders", "kept")
+		from.Produce("kept", 0, "late")
+		req := &adminv1.ReverseMirrorRequest{Mirror: &clusterv1.Mirror{Name: mirrorName, ExcludeTopics: []string{"kept"}}, Accept: true}
+		plan, err := mirrors.Reverse(from.Ctx, from.Kafka, req)
+		from.Must(err)
+		wantText(t, plan.GetSkipped(), `^map\[kept:the patterns do not select it`)
+		from.expectCommitted("kept", "late")
+
+		req.Topics = []string{"kept"}
+		_, err = mirrors.Reverse(from.Ctx, from.Kafka, req)
+		from.Must(err)
+		awaitCopied(to, from, "orders", "kept")
 	})
 }
