@@ -49,6 +49,10 @@ func (w *worker) fetch(connects uint64) error {
 				return err
 			}
 		}
+		asked, err = w.checkCompaction(asked, resp, sent)
+		if err != nil {
+			return err
+		}
 		if w.client.Connects(w.broker) != connects {
 			return nil // the next pass compares the logs
 		}

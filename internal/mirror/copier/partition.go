@@ -55,6 +55,8 @@ type partition struct {
 	verified    bool
 	connects    uint64 // source.Client.Connects when the logs were compared
 	window      window
+	// compactionChecked is the time of a fetch after which the source compacted at least as much as the copy.
+	compactionChecked int64
 
 	rewound bool // no group has an offset beyond the point of the truncation; the reporter's alone
 
