@@ -323,8 +323,14 @@ func TestAFailbackShowsTheRecordsOfDroppedObjectsThatTheOtherClusterLacks(t *tes
 		awaitSameOffsets(a, b, "t")
 		b.failOver("t")
 
-		// Compaction leaves the same gaps as 'repair-log'.
-		b.setTopic("t", "cleanup.policy", "compact")
+		// Compaction leaves the same gaps as 'repair-log'. A failback would skip a topic whose own policy has changed.
+		setDefault := func(policy string) {
+			_, err := b.Admin.AlterBrokerConfigs(b.Ctx, []kadm.AlterConfig{{Name: "log.cleanup.policy", Value: &policy}})
+			b.Must(err)
+		}
+		_, err := b.Admin.AlterTopicConfigs(b.Ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "cleanup.policy"}}, "t")
+		b.Must(err)
+		setDefault("compact")
 		b.setTopic("t", "min.cleanable.dirty.ratio", "0")
 		b.setTopic("t", "max.compaction.lag.ms", "1")
 		b.Produce("t", 0, "kept", "dropped")
@@ -332,7 +338,7 @@ func TestAFailbackShowsTheRecordsOfDroppedObjectsThatTheOtherClusterLacks(t *tes
 			l, err := readLog(b.Node(1), "t", 0)
 			return err == nil && !slices.ContainsFunc(l.batches, func(b record.Batch) bool { return b.BaseOffset() < 2 && b.Count() > 0 })
 		})
-		b.setTopic("t", "cleanup.policy", "delete")
+		setDefault("delete")
 
 		want := func(lost string) {
 			t.Helper()
@@ -348,7 +354,7 @@ func TestAFailbackShowsTheRecordsOfDroppedObjectsThatTheOtherClusterLacks(t *tes
 		a.awaitEvicted("t", 4)
 		want("[late dropped]")
 
-		_, err := a.reverse(true)
+		_, err = a.reverse(true)
 		a.Must(err)
 		awaitSameOffsets(b, a, "t")
 		a.wantCommittedKeys("t", "kept", "shared", "kept", "dropped")
