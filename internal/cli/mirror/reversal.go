@@ -95,6 +95,11 @@ func (r *reverser) execute(cmd *cobra.Command, name string, topics []string) err
 		if err := r.request(ctx, func(ctx context.Context) error { return r.checkReplicas(ctx, result.Topics) }); err != nil {
 			return err
 		}
+		if r.undo {
+			if err := r.checkReopening(ctx, name, result.Topics, r.accept); err != nil {
+				return err
+			}
+		}
 		if r.accept && len(result.Topics) > 0 {
 			if err := r.apply(ctx, result); err != nil {
 				return err

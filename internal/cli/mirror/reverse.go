@@ -90,6 +90,9 @@ func (c *connection) resyncTopics(ctx context.Context, name string, topics []str
 			return err
 		}
 	}
+	if err := c.checkReopening(ctx, name, names, accept); err != nil {
+		return err
+	}
 	for i := 0; accept && i < len(names); i++ {
 		if err := resync(names[i], true); err != nil {
 			if i > 0 {

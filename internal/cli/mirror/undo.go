@@ -3,10 +3,13 @@ package mirror
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/text"
@@ -67,4 +70,33 @@ func (r *reverser) awaitGroups(ctx context.Context, cmd *cobra.Command, topics [
 			r.Notef("chronik-server: waiting: %s", reason)
 		}
 	}
+}
+
+// checkReopening precedes a step that makes some topics copies again. After the cutover of all topics, that also
+// restarts the copy of the ACLs and quotas, on which the other topics depend. Only a drill should continue with that.
+func (c *connection) checkReopening(ctx context.Context, name string, topics []string, accept bool) error {
+	m, err := c.state(ctx, name, nil)
+	if err != nil {
+		return err
+	}
+	problem, promoted := reopening(m, topics)
+	if promoted && accept {
+		return errors.New("nothing was changed: " + problem)
+	}
+	if problem != "" {
+		c.Warn(problem)
+	}
+	return nil
+}
+
+// reopening returns the problem of checkReopening or "", and whether it concerns a promoted topic.
+func reopening(m mirrors.Mirror, topics []string) (problem string, promoted bool) {
+	m.Topics = slices.DeleteFunc(slices.Clone(m.Topics), func(t mirrors.Topic) bool { return slices.Contains(topics, t.Name) })
+	complete := m.State != "active" && m.ReadOnlyTopics == 0 && m.HiddenReadOnlyTopics == 0
+	if !complete || len(topics) == 0 || len(m.Topics) == 0 || !m.Settings.ACLs && !m.Settings.Quotas {
+		return "", false
+	}
+	return fmt.Sprintf("the mirror would copy ACLs and quotas again, also for the topics that stay writable (%s): those that you have deleted here return, "+
+		"and those that the source has deleted are removed; to keep them as they are, first run 'chronik-server mirror alter %s --acls=false --quotas=false'",
+		client.Some(topicNames(m.Topics)), m.Name), len(inStates(m, mirrors.Promoted)) > 0
 }

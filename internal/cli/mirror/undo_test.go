@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -47,5 +48,29 @@ func TestAnUndoWaitsForSessionsToExpire(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestReopeningAMirrorConcernsItsOtherTopics(t *testing.T) {
+	for _, tt := range []struct {
+		state, other          string
+		acls, warns, promoted bool
+	}{
+		{"closed", mirrors.Promoted, true, true, true},
+		{"paused", mirrors.Promoted, true, true, true},
+		{"closed", mirrors.FailedOver, true, true, false},
+		{"closed", mirrors.Promoted, false, false, false},
+		{"active", mirrors.Promoted, true, false, false},
+	} {
+		m := mirrors.Mirror{Settings: mirrors.Settings{ACLs: tt.acls}}
+		m.State, m.Topics = tt.state, []mirrors.Topic{{Name: "a", State: mirrors.Promoted}, {Name: "b", State: tt.other}}
+		problem, promoted := reopening(m, []string{"a"})
+		if (problem != "") != tt.warns || promoted != tt.promoted {
+			t.Errorf("%+v: got %q, %t", tt, problem, promoted)
+		}
+		problem, _ = reopening(m, []string{"a", "b"})
+		if problem != "" {
+			t.Errorf("%+v: with all topics, got %q", tt, problem)
+		}
 	}
 }
