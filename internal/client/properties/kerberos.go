@@ -31,11 +31,13 @@ func (p *Properties) kerberosOptions(a *credentials) kerberos.ClientOptions {
 		ConfigFiles: cmp.Or(p.get(kerberosConfig), p.getenv(krb5conf.Variable)),
 		FS:          vfs.OS{},
 	}
-	if o.Keytab == "" && strings.EqualFold(a.options["useKeyTab"], "true") {
+	usesCache := strings.EqualFold(a.options["useTicketCache"], "true")
+	switch {
+	case o.Keytab != "" || !strings.EqualFold(a.options["useKeyTab"], "true"):
+	case !usesCache:
+		o.Keytab = cmp.Or(a.options["keyTab"], "/etc/krb5.keytab")
+	case o.Principal != "" || p.get(kerberosPrincipal) != "": // otherwise Java authenticates as the cache's owner
 		o.Keytab = a.options["keyTab"]
-		if o.Keytab == "" && !strings.EqualFold(a.options["useTicketCache"], "true") {
-			o.Keytab = "/etc/krb5.keytab"
-		}
 	}
 	if o.Keytab != "" { // librdkafka uses its principal only to get a ticket with the keytab
 		o.Principal = cmp.Or(p.get(kerberosPrincipal), o.Principal)

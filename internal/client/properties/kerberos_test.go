@@ -15,6 +15,8 @@ func TestKerberosOptions(t *testing.T) {
 		module + `useKeyTab=true keyTab="/k" principal="a@R" serviceName="s";`:            "s,a@R,/k,/env/cache,/env/conf",
 		module + `useTicketCache=true ticketCache="/c" keyTab="/unused" principal="a@R";`: "kafka,a@R,,/c,/env/conf",
 		module + `useTicketCache=true useKeyTab=true;`:                                    "kafka,,,/env/cache,/env/conf",
+		module + `useTicketCache=true useKeyTab=true keyTab="/k";`:                        "kafka,,,/env/cache,/env/conf",
+		module + `useTicketCache=true useKeyTab=true keyTab="/k" principal=a;`:            "kafka,a,/k,/env/cache,/env/conf",
 		module + `useKeyTab=true;`:                                                        "kafka,,/etc/krb5.keytab,/env/cache,/env/conf",
 		"sasl.kerberos.keytab=/k\nsasl.kerberos.principal=a\nkerberos.config.file=/conf":  "kafka,a,/k,/env/cache,/conf",
 		"sasl.kerberos.service.name=s\nsasl.kerberos.principal=kafkaclient":               "s,,,/env/cache,/env/conf",
