@@ -101,6 +101,9 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 	if err != nil {
 		return err
 	}
+	if cfg.Given("node.id") && cfg.NodeID != node.ID { // the report would have another node's addresses, stores and principals
+		return fmt.Errorf("%s belongs to node %d, but the configuration has node.id=%d; pass the configuration of node %[2]d", dirs.Data, node.ID, cfg.NodeID)
+	}
 	cfg.NodeID = node.ID // selects the dynamic settings; the command does not require node.id
 	node.EncodeSchemas = func(records []coordinator.Record, leaderEpoch int32) ([]byte, []string, error) {
 		level, _ := schema.ParseLevel(cfg.RegistryCompatibility) // the configuration has checked it

@@ -36,6 +36,7 @@ func TestKafkaExportCommand(t *testing.T) {
 	}
 	export(1, "was not overwritten", "--write-snapshot", n.LogFile)
 	export(1, "not an intact snapshot", "--snapshot", n.LogFile)
+	export(1, "belongs to node 7", "--write-snapshot", file, "--node-id", "1")
 	export(0, "its defaults for log.retention.ms", "--write-snapshot", file, "--dry-run", "-o", "log.retention.ms=-1")
 	export(0, "dynamic configuration overrides log.flush.interval.messages", "--snapshot", file, "--dry-run") // without node.id
 	if _, err := os.Stat(filepath.Join(n.DataDir, "clean-shutdown")); err != nil {
