@@ -96,7 +96,11 @@ func (r *report) kerberos(c *config.Config, listener string, kafkaHasModule bool
 	principal, keytab := c.KerberosService(listener)
 	options := jaas.Options(c.ForListener(listener, config.KerberosModule).Text, jaas.Kerberos)
 	if !kafkaHasModule {
+		isAcceptorOnly := strings.EqualFold(options["isInitiator"], "false")
 		options = map[string]string{"useKeyTab": "true", "storeKey": "true", "keyTab": keytab, "principal": principal}
+		if isAcceptorOnly { // Kafka would request a ticket, which a principal that is only an SPN cannot get
+			options["isInitiator"] = "false"
+		}
 		module := jaas.Module{Class: jaas.Kerberos, Options: options}
 		r.changedDefault("Kafka needs the Kerberos login module for each listener, with these options", prefix+config.KerberosModule, module.String())
 	}

@@ -33,6 +33,7 @@ func TestLinesHaveKafkasForm(t *testing.T) {
 	for _, c := range []struct{ format, settings, dynamicMechanisms, want, unwanted string }{
 		{"yaml", kerberos, "", moduleLine, "add gssapi."},
 		{"yaml", prefix + kerberos, "", moduleLine, "***"},
+		{"yaml", config.KerberosModule + ": " + module + " isInitiator=false;", "", `required "isInitiator"="false" "keyTab"=`, moduleLine},
 		{"yaml", kerberos, "", add + "sasl.kerberos.service.name=bus ", "unsigned"},
 		{"yaml", kerberos + "sasl.kerberos.service.name: bus", "", "add sasl.kerberos.service.name=bus ", add + "sasl.kerberos"},
 		{"yaml", kerberos + reauth + ": 5", "", add + reauth + "=5 ", "add gssapi."},
