@@ -40,10 +40,9 @@ func listenerPrefix(listener string) string {
 
 // dynamicMechanisms reports what Kafka needs for the dynamic mechanisms of a broker and of its listeners. They block the
 // export if they were left behind, so that the node no longer applies all of them.
-func (r *report) dynamicMechanisms(c *config.Config, s *Snapshot) {
-	id, dynamic := fmt.Sprint(c.NodeID), map[string]string{}
-	subject := "broker " + id
-	for name, value := range s.Moved[id] {
+func (r *report) dynamicMechanisms(c *config.Config, moved map[string]string) {
+	subject, dynamic := fmt.Sprint("broker ", c.NodeID), map[string]string{}
+	for name, value := range moved {
 		if strings.HasSuffix(name, enabledMechanisms) {
 			dynamic[name] = value
 		}

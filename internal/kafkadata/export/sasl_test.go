@@ -87,6 +87,7 @@ func TestADynamicLineReplacesTheStaticOne(t *testing.T) {
 	for _, c := range []struct{ broker, name, value, want, unwanted string }{
 		{"1", mechanisms, "SCRAM-SHA-256", "scram-sha-256.sasl.jaas.config=", mechanisms + "=PLAIN"},
 		{"2", mechanisms, "SCRAM-SHA-256", mechanisms + "=PLAIN", "scram-sha-256.sasl.jaas.config="},
+		{"2", mechanisms, "SCRAM-SHA-256", "broker 2 " + mechanisms + " is dropped", "=SCRAM-SHA-256"},
 		{"1", mechanisms, "GSSAPI", "blocking broker 1", mechanisms + "=PLAIN"},
 		{"", "num.io.threads", "5", "add num.io.threads=5 ", "num.io.threads=3"},
 	} {
@@ -98,6 +99,24 @@ func TestADynamicLineReplacesTheStaticOne(t *testing.T) {
 		report := fmt.Sprint(s.Findings, export.StaticSettings(cfg, s))
 		if !strings.Contains(report, c.want) || strings.Contains(report, c.unwanted) {
 			t.Errorf("%+v: %s", c, report)
+		}
+	}
+}
+
+func TestANodeGetsOneLineForADynamicSetting(t *testing.T) {
+	const name = "num.io.threads"
+	var records []*metadata.Record
+	for broker, value := range map[string]string{"": "5", "1": "6", "2": "7"} {
+		r := metadata.Resource{Type: metadata.ResourceBroker, Name: broker, Configs: map[string]string{name: value}}
+		records = append(records, r.Record())
+	}
+	s := translate(t, records...)
+	for node, want := range map[string]string{"1": "6", "2": "7", "3": "5"} {
+		cfg, err := config.Load(config.Sources{Environ: []string{"CHRONIK_NODE_ID=" + node}})
+		check(t, err)
+		report := fmt.Sprint(s.Findings, export.StaticSettings(cfg, s))
+		if strings.Count(report, "add "+name) != 1 || !strings.Contains(report, "add "+name+"="+want) {
+			t.Errorf("node %s must get only the value %s: %s", node, want, report)
 		}
 	}
 }

@@ -119,7 +119,8 @@ func (t *translation) configs(resourceType metadata.ResourceType, resource strin
 	}
 }
 
-// move replaces a dynamic broker setting with a line for server.properties.
+// move replaces a dynamic broker setting with a line for server.properties. Every node prints the snapshot's findings, so
+// the line is left to movedSettings.
 func (t *translation) move(subject, broker, name, value, why string) {
 	if t.moved == nil {
 		t.moved = map[string]map[string]string{}
@@ -128,7 +129,7 @@ func (t *translation) move(subject, broker, name, value, why string) {
 		t.moved[broker] = map[string]string{}
 	}
 	t.moved[broker][name] = value
-	t.add(kafkadata.Changed, subject, name+" is dropped, because "+why, addLine(name, value)+", in place of any earlier value")
+	t.add(kafkadata.Changed, subject, name+" is dropped, because "+why, "the export of each affected broker prints its line")
 }
 
 // cordonsSome reports whether a value of cordoned.log.dirs may leave some of a broker's directories open.

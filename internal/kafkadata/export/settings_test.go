@@ -264,7 +264,7 @@ func TestDynamicListenerSettingsThatKafkaIgnoresAreReported(t *testing.T) {
 	const name = "listener.name.in.ssl.client.auth"
 	r := metadata.Resource{Type: metadata.ResourceBroker, Name: "1", Configs: map[string]string{name: "required"}}
 	s := translate(t, r.Record())
-	if configs := fmt.Sprint(s.Image.Configs); strings.Contains(configs, name) || !strings.Contains(fmt.Sprint(s.Findings), "add "+name+"=required") {
+	if configs := fmt.Sprint(s.Image.Configs); strings.Contains(configs, name) || !slices.Contains(lines(t, s), name+"=required") {
 		t.Errorf("Kafka gets %s; findings %v", configs, s.Findings)
 	}
 }

@@ -2,6 +2,8 @@ package export
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -18,9 +20,11 @@ const minISR, flushMessages = "min.insync.replicas", "log.flush.interval.message
 // server.properties that keep the behavior. It masks secrets.
 func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	var r report
-	r.givenSettings(c, s)
+	moved := s.movedOn(c.NodeID)
+	r.givenSettings(c, s.Image, moved)
+	r.movedSettings(moved)
 	r.saslSettings(c, readByKafka(c))
-	r.dynamicMechanisms(c, s)
+	r.dynamicMechanisms(c, moved)
 	r.replicationDefaults(c, s.Image)
 	r.staticUncleanElections(c, s.Image)
 	if tiering, _ := c.Lookup(config.TieringEnable); strings.EqualFold(strings.TrimSpace(tiering.Text), "true") && !c.Given(config.StoragePlugin) {
@@ -31,6 +35,20 @@ func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	r.defaultRetention(c, s.Image)
 	r.controllerSettings(c, s.Image)
 	return r.findings()
+}
+
+// movedOn returns the dynamic settings that become lines of a node. Its own values override the cluster-wide defaults.
+func (s *Snapshot) movedOn(node int32) map[string]string {
+	moved := map[string]string{}
+	maps.Copy(moved, s.Moved[""])
+	maps.Copy(moved, s.Moved[fmt.Sprint(node)])
+	return moved
+}
+
+func (r *report) movedSettings(moved map[string]string) {
+	for _, name := range slices.Sorted(maps.Keys(moved)) {
+		r.add(kafkadata.Changed, "static settings", "Kafka does not get this node's dynamic "+name, addLine(name, moved[name])+", in place of any earlier value")
+	}
 }
 
 // misreadByKafka returns, by origin, where and why Kafka would read a setting in its own form differently.
@@ -53,18 +71,14 @@ func readByKafka(c *config.Config) map[config.Origin]bool {
 
 // givenSettings reports the settings that Kafka will not see, because they were given in Chronik's form. It also names those
 // in Kafka's form, because the operator may write a new server.properties.
-func (r *report) givenSettings(c *config.Config, s *Snapshot) {
+func (r *report) givenSettings(c *config.Config, image *kraft.Image, moved map[string]string) {
 	inKafkasForm, misread := readByKafka(c), misreadByKafka(c)
-	isMoved := func(name string) bool {
-		_, ofBroker := s.Moved[fmt.Sprint(c.NodeID)][name]
-		_, ofAll := s.Moved[""][name]
-		return ofBroker || ofAll
-	}
 	var own, reusable []string
 	for _, v := range c.Values() {
+		_, isMoved := moved[v.Property.Name]
 		switch name := v.Property.Name; {
 		case v.Origin.Kind == config.FromDefault || name == "data.dir" || name == config.TieringEnable:
-		case name == minISR && lowersMinISR(c, s.Image), name == flushMessages && !c.WriteCaching, isMoved(name): // these get other lines
+		case name == minISR && lowersMinISR(c, image), name == flushMessages && !c.WriteCaching, isMoved: // these get other lines
 		case isOfMechanism(name), strings.HasSuffix(name, config.KerberosModule) && !inKafkasForm[v.Origin]: // see saslSettings
 		case misread[v.Origin] != "" && !isOwn(v.Property):
 			r.add(kafkadata.Changed, name, "Kafka may get another value from "+misread[v.Origin], "if so, remove that spelling, and "+setInKafka(v))
