@@ -8,10 +8,10 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/record"
 )
 
 // A coordinator finds a key only in the partition that its hash selects. Kafka reads the number of partitions only at
@@ -41,6 +41,12 @@ type coordinatorLog struct {
 	err       error
 }
 
+// offsetsCheck is a retention check that Kafka has certainly run.
+type offsetsCheck struct {
+	millis    int64
+	retention time.Duration
+}
+
 // CheckCoordinators blocks the import if Kafka has kept state that Chronik would ignore or delete, unless accepted, the
 // value of kafka.accept.loss, permits that. retention is the longest time that Chronik keeps the offsets of an idle group.
 // It reads the internal topics at every depth, as the coordinators do before they serve clients.
@@ -52,9 +58,9 @@ func (p *Plan) CheckCoordinators(ctx context.Context, retention time.Duration, a
 			p.Findings.block(subject, detail, fmt.Sprintf("%s; to accept the loss, add %s to kafka.accept.loss on all brokers", remedy, loss))
 		}
 	}
-	cutoff := p.Metadata.Millis - retention.Milliseconds() - time.Hour.Milliseconds()
+	check := offsetsCheck{millis: p.Metadata.Millis - time.Hour.Milliseconds(), retention: retention}
 	for _, topic := range coordinatorTopics {
-		all, err := p.readCoordinatorTopic(ctx, topic.name, cutoff)
+		all, err := p.readCoordinatorTopic(ctx, topic.name, check)
 		if err != nil {
 			return err
 		}
@@ -64,20 +70,20 @@ func (p *Plan) CheckCoordinators(ctx context.Context, retention time.Duration, a
 		}
 		if len(all.overdue) > 0 {
 			detail := "Kafka has kept offsets that this configuration deletes immediately, of the groups " + examples(all.overdue)
-			report(config.LossExpiredOffsets, "offsets.retention.minutes", detail, "if Kafka gets a higher value from --override or from a variable, add it")
+			report(config.LossExpiredOffsets, "offsets.retention.minutes", detail, "raise the value; Kafka may get a higher one from --override or from a variable")
 		}
 	}
 	return nil
 }
 
 // readCoordinatorTopic merges the results of this node's logs of a topic.
-func (p *Plan) readCoordinatorTopic(ctx context.Context, topic string, cutoff int64) (all coordinatorLog, err error) {
+func (p *Plan) readCoordinatorTopic(ctx context.Context, topic string, check offsetsCheck) (all coordinatorLog, err error) {
 	partitions := int32(len(p.image().Topics[p.image().TopicIDs[topic]].Partitions))
 	logs := slices.DeleteFunc(slices.Clone(p.logs), func(l *logPlan) bool { return l.ID.Topic != topic || partitions == 0 })
 	results := make([]coordinatorLog, len(logs))
 	err = p.parallel(ctx, "checking Kafka's coordinator state", len(logs), func(i int) error {
 		if topic == metadata.OffsetsTopic {
-			results[i] = logs[i].readGroups(ctx, partitions, cutoff)
+			results[i] = logs[i].readGroups(ctx, partitions, check)
 		} else {
 			results[i] = logs[i].readKeys(ctx, partitions)
 		}
@@ -98,20 +104,20 @@ func (p *Plan) readCoordinatorTopic(ctx context.Context, topic string, cutoff in
 	return all, err
 }
 
-// readGroups reads a partition of __consumer_offsets. Offsets are overdue if their group has been idle since before cutoff.
-func (l *logPlan) readGroups(ctx context.Context, partitions int32, cutoff int64) (result coordinatorLog) {
-	groups := StoredGroups{}
-	if err := l.walkRecords(ctx, groups.Apply); err != nil {
+// readGroups loads a partition of __consumer_offsets as the coordinator does, so that both apply the same rules.
+func (l *logPlan) readGroups(ctx context.Context, partitions int32, check offsetsCheck) (result coordinatorLog) {
+	groups := group.New(group.Options{Retention: check.retention})
+	err := l.walkRecords(ctx, groups.Apply)
+	if err != nil {
 		return coordinatorLog{err: err}
 	}
-	for id, g := range groups {
-		since, idle := g.idleSince()
+	for _, g := range groups.Inspect(coordinator.Now{Millis: check.millis}) {
 		switch {
-		case len(g.Offsets)+len(g.Modern) == 0: // a share group has no offsets, but lists the partitions that have state
-		case coordinator.PartitionFor(id, partitions) != l.ID.Partition:
-			result.misplaced = append(result.misplaced, id)
-		case idle && since < cutoff:
-			result.overdue = append(result.overdue, id)
+		case len(g.Offsets) == 0 && !g.Modern: // a share group has no offsets, but lists the partitions that have state
+		case coordinator.PartitionFor(g.ID, partitions) != l.ID.Partition:
+			result.misplaced = append(result.misplaced, g.ID)
+		case g.Expiring:
+			result.overdue = append(result.overdue, g.ID)
 		}
 	}
 	return result
@@ -120,7 +126,7 @@ func (l *logPlan) readGroups(ctx context.Context, partitions int32, cutoff int64
 // readKeys reads a partition of __transaction_state or __share_group_state.
 func (l *logPlan) readKeys(ctx context.Context, partitions int32) (result coordinatorLog) {
 	owners := map[string]string{} // by misplaced key
-	err := l.walkRecords(ctx, func(r record.Record) error {
+	err := l.walkRecords(ctx, func(r coordinator.Record) error {
 		key, owner, known, err := parseCoordinatorKey(l.ID.Topic, r.Key)
 		switch {
 		case !known || coordinator.PartitionFor(key, partitions) == l.ID.Partition:
@@ -152,7 +158,7 @@ func parseCoordinatorKey(topic string, b []byte) (key, owner string, known bool,
 }
 
 // walkRecords visits the records of all segments.
-func (l *logPlan) walkRecords(ctx context.Context, visit func(record.Record) error) error {
+func (l *logPlan) walkRecords(ctx context.Context, visit func(coordinator.Record) error) error {
 	for _, s := range l.segments {
 		if err := ctx.Err(); err != nil {
 			return err

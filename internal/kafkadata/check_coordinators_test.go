@@ -26,13 +26,22 @@ func (f *fixture) coordinatorTopic(name string, partitions int32, records ...coo
 		all = append(all, kraft.Partition{TopicID: id, PartitionID: i, Replicas: []int32{i + 1}})
 	}
 	f.metadataSegment(2, all...)
-	b := record.NewBuilder()
-	b.LeaderEpoch = 1
-	for _, r := range records {
-		b.Add(firstTime, r.Key, r.Value)
+	var content []byte
+	for i, r := range records {
+		content = append(content, coordinatorBatch(int64(i), r)...)
 	}
-	f.write(name+"-0/"+offsetName(0, logSuffix), string(must(b.Build())))
+	f.write(name+"-0/"+offsetName(0, logSuffix), string(content))
 	f.write(name+"-0/partition.metadata", "version: 0\ntopic_id: "+id.String())
+}
+
+func coordinatorBatch(offset int64, r coordinator.Record) record.Batch {
+	b := record.NewBuilder()
+	b.BaseOffset, b.LeaderEpoch = offset, 1
+	if t := r.Transaction; t != nil {
+		b.Transactional, b.Control, b.ProducerID, b.ProducerEpoch = true, t.Marker != nil, t.ProducerID, t.ProducerEpoch
+	}
+	b.Add(firstTime, r.Key, r.Value)
+	return must(b.Build())
 }
 
 // checkCoordinators does what a starting node does.
@@ -48,14 +57,51 @@ func committed(id string, age time.Duration) coordinator.Record {
 
 func TestOffsetsThatKafkaKeptPastTheRetentionBlock(t *testing.T) {
 	f := newFixture(t)
-	f.coordinatorTopic(metadata.OffsetsTopic, 1, committed("idle", 10*day), committed("recent", day), committed("modern", 10*day),
-		coordinator.Record{Key: []byte("\x00\x03\x00\x06modern"), Value: []byte{0}})
+	f.coordinatorTopic(metadata.OffsetsTopic, 1, committed("idle", 10*day), committed("recent", day))
 	f.wantBlocking(f.checkCoordinators(7*day, config.LossMisplacedState), "of the groups idle")
 	f.wantBlocking(f.checkCoordinators(7*day, config.LossExpiredOffsets))
 	f.wantBlocking(f.checkCoordinators(10 * day))
 
 	f.metadataSegment(4, kraft.Partition{TopicID: kraft.UUID{8}, Replicas: []int32{1, 2}, ISR: []int32{2}})
 	f.wantBlocking(f.checkCoordinators(7 * day))
+}
+
+func TestTheCheckExpiresOffsetsAsTheCoordinatorDoes(t *testing.T) {
+	old, recent := committed("g", 10*day), committed("g", day)
+	modern := coordinator.Record{Key: []byte("\x00\x03\x00\x01g"), Value: []byte{0, 0, 0, 0, 0, 1, 0}} // epoch 1
+	inTransaction := func(r coordinator.Record) coordinator.Record {
+		r.Transaction = &coordinator.Transaction{ProducerID: 7}
+		return r
+	}
+	marker := func(kind byte) coordinator.Record {
+		t := &coordinator.Transaction{ProducerID: 7, Marker: &record.Marker{}}
+		return coordinator.Record{Key: []byte{0, 0, 0, kind}, Value: make([]byte, 6), Transaction: t}
+	}
+	abort, commit := marker(0), marker(1)
+	for name, c := range map[string]struct {
+		records []coordinator.Record
+		blocks  bool
+	}{
+		"idle modern group":          {[]coordinator.Record{modern, old}, true},
+		"recent modern group":        {[]coordinator.Record{modern, recent}, false},
+		"only an aborted commit":     {[]coordinator.Record{inTransaction(old), abort}, false},
+		"recent commit was aborted":  {[]coordinator.Record{old, inTransaction(recent), abort}, true},
+		"recent commit was complete": {[]coordinator.Record{old, inTransaction(recent), commit}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.coordinatorTopic(metadata.OffsetsTopic, 1, c.records...)
+			plan := f.checkCoordinators(7 * day)
+			if c.blocks {
+				f.wantBlocking(plan, "of the groups g")
+			} else {
+				f.wantBlocking(plan)
+			}
+			if strings.Contains(fmt.Sprint(plan.Findings), "could not be read") {
+				t.Errorf("findings %v", plan.Findings)
+			}
+		})
+	}
 }
 
 func TestStateOfAnEarlierPartitionCountBlocks(t *testing.T) {
@@ -65,7 +111,8 @@ func TestStateOfAnEarlierPartitionCountBlocks(t *testing.T) {
 	}{
 		{metadata.OffsetsTopic, func(id string) coordinator.Record { return committed(id, 0) }},
 		{metadata.OffsetsTopic, func(id string) coordinator.Record { // the partitions of a share group
-			return coordinator.Record{Key: []byte("\x00\x0f\x00\x01" + id), Value: []byte{0}}
+			initialized := "\x02" + string(ordersID[:]) + "\x07orders\x02\x00\x00\x00\x00\x00"
+			return coordinator.Record{Key: []byte("\x00\x0f\x00\x01" + id), Value: []byte("\x00\x00\x01" + initialized + "\x01\x00")}
 		}},
 		{metadata.TransactionStateTopic, new(txn.Metadata).Record},
 		{metadata.ShareGroupStateTopic, func(id string) coordinator.Record {

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"regexp"
 
+	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/record"
 )
 
 // registryKey matches the keys of Chronik's schema registry, also of the kinds that a later release adds.
@@ -32,7 +32,7 @@ func (p *Plan) checkRegistryLog() {
 	}
 }
 
-func checkRegistryKey(r record.Record) error {
+func checkRegistryKey(r coordinator.Record) error {
 	if !registryKey.Match(r.Key) {
 		return errForeignKey
 	}

@@ -4,14 +4,15 @@ import (
 	"errors"
 	"io"
 
+	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// WalkSegment visits the records in the first size bytes of a segment file, without control records. It verifies the
+// WalkSegment visits the records in the first size bytes of a segment file, as a coordinator loads them. It verifies the
 // checksums. A record is valid only during its visit.
-func WalkSegment(fsys vfs.FS, name string, size int64, visit func(record.Record) error) error {
+func WalkSegment(fsys vfs.FS, name string, size int64, visit func(coordinator.Record) error) error {
 	f, err := fsys.Open(name)
 	if err != nil {
 		return err
@@ -28,8 +29,8 @@ func WalkSegment(fsys vfs.FS, name string, size int64, visit func(record.Record)
 		if err == nil {
 			b, err = s.Whole(&next)
 		}
-		if err == nil && !b.IsControl() {
-			err = b.Walk(record.MaxDecompressed, visit)
+		if err == nil {
+			err = coordinator.ReplayBatch(b, 0, func(_ int64, r coordinator.Record) error { return visit(r) })
 		}
 		if err != nil {
 			return err

@@ -30,8 +30,6 @@ type partitionLog struct {
 const (
 	// loadBytes is how much of the log is read at a time when a shard loads.
 	loadBytes = 1 << 20
-	// loadLimit bounds what a compressed batch of the log may decompress to.
-	loadLimit = 64 << 20
 )
 
 // Load implements coordinator.Log.
@@ -181,40 +179,12 @@ func replayBatches(p []byte, next, start int64, add func(offset int64, r coordin
 		if err != nil {
 			return next, fmt.Errorf("reading the coordinator log at offset %d: %w", next, err)
 		}
-		if err := replayBatch(b, start, add); err != nil {
+		if err := coordinator.ReplayBatch(b, start, add); err != nil {
 			return next, err
 		}
 		next, p = b.LastOffset()+1, rest
 	}
 	return next, nil
-}
-
-func replayBatch(b record.Batch, start int64, add func(offset int64, r coordinator.Record) error) error {
-	base := b.BaseOffset()
-	var txn *coordinator.Transaction
-	if b.IsTransactional() {
-		txn = &coordinator.Transaction{ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch()}
-	}
-	switch marker, ok, err := b.Marker(); {
-	case err != nil:
-		return fmt.Errorf("reading the coordinator log at offset %d: %w", base, err)
-	case ok && txn != nil:
-		txn.Marker = &marker
-		return add(base, coordinator.Record{Transaction: txn})
-	case b.IsControl():
-		return nil // compaction empties a marker only after all records of its transaction are gone
-	}
-	var refused error
-	err := b.Walk(loadLimit, func(r record.Record) error {
-		if offset := base + int64(r.OffsetDelta); offset >= start {
-			refused = add(offset, coordinator.Record{Key: r.Key, Value: r.Value, Transaction: txn})
-		}
-		return refused
-	})
-	if refused == nil && err != nil {
-		err = fmt.Errorf("reading the coordinator log at offset %d: %w", base, err)
-	}
-	return err
 }
 
 // Append implements coordinator.Log.

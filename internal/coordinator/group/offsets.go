@@ -304,10 +304,7 @@ func (m *Machine) fitting(records []coordinator.Record) []coordinator.Record {
 	for i := range records {
 		size += coordinator.Size(records[i : i+1])
 		if m.full(size) {
-			return slices.DeleteFunc(records[:i], func(r coordinator.Record) bool {
-				key, _ := ParseKey(r.Key)
-				return key.Kind != KeyOffset
-			})
+			return slices.DeleteFunc(records[:i], func(r coordinator.Record) bool { return !isOffset(r) })
 		}
 	}
 	return records

@@ -12,10 +12,10 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
-	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -191,7 +191,7 @@ func (n *Node) checkLogs(r *report, image *kraft.Image) {
 }
 
 // walkLed visits the records of a partition, if this node has the replica that Kafka will elect.
-func (n *Node) walkLed(topic string, p kraft.Partition, visit func(record.Record) error) (led bool, err error) {
+func (n *Node) walkLed(topic string, p kraft.Partition, visit func(coordinator.Record) error) (led bool, err error) {
 	if !slices.Contains(p.ISR, n.ID) {
 		return false, nil
 	}
@@ -199,7 +199,7 @@ func (n *Node) walkLed(topic string, p kraft.Partition, visit func(record.Record
 }
 
 // walk visits the records of this node's replica of a partition, if it has one.
-func (n *Node) walk(topic string, p kraft.Partition, visit func(record.Record) error) (found bool, err error) {
+func (n *Node) walk(topic string, p kraft.Partition, visit func(coordinator.Record) error) (found bool, err error) {
 	id := storage.LogID{Topic: topic, Partition: p.PartitionID, TopicID: p.TopicID}
 	if !slices.ContainsFunc(n.Logs, func(l storage.ClosedLog) bool { return l.ID == id }) {
 		return false, nil

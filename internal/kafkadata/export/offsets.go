@@ -1,12 +1,12 @@
 package export
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -15,7 +15,7 @@ import (
 // earlierStart returns the earliest time from which Kafka counts the retention of an offset that Chronik would keep longer.
 // Chronik counts from the commit or from the time at which the group became empty, whichever is later. Kafka uses only the
 // latter for a classic group, and only the commit for the other types.
-func earlierStart(g *kafkadata.StoredGroup) (millis int64, found bool) {
+func earlierStart(g group.Stored) (millis int64, found bool) {
 	var commits []int64
 	for _, c := range g.Offsets {
 		if c.ExpireMillis < 0 { // otherwise both brokers use that time
@@ -25,7 +25,7 @@ func earlierStart(g *kafkadata.StoredGroup) (millis int64, found bool) {
 	switch {
 	case len(commits) == 0:
 		return 0, false
-	case len(g.Modern) > 0:
+	case g.Modern:
 		return slices.Min(commits), true
 	case g.Classic == nil || len(g.Classic.Members) > 0 || g.Classic.ProtocolType == "" || g.Classic.StateMillis < 0:
 		return 0, false
@@ -48,15 +48,14 @@ func (n *Node) checkOffsets(r *report, s *Snapshot, retention time.Duration) {
 	oldest, cutoff := s.Millis, s.Millis-(retention-min(retention/2, 24*time.Hour)).Milliseconds()
 	partitions := s.Image.Topics[s.Image.TopicIDs[metadata.OffsetsTopic]].Partitions
 	for _, index := range slices.Sorted(maps.Keys(partitions)) {
-		groups := kafkadata.StoredGroups{}
+		groups := group.New(group.Options{})
 		if _, err := n.walkLed(metadata.OffsetsTopic, partitions[index], groups.Apply); err != nil {
 			r.block(metadata.OffsetsTopic, "Kafka could not load it: "+err.Error(), repairRemedy)
 		}
-		for _, id := range slices.Sorted(maps.Keys(groups)) {
-			g := groups[id]
-			n.checkFailover(r, id, g)
+		for _, g := range groups.Inspect(coordinator.Now{Millis: s.Millis}) {
+			n.checkFailover(r, g)
 			if start, found := earlierStart(g); found && start < cutoff {
-				expiring, oldest = append(expiring, id), min(oldest, start)
+				expiring, oldest = append(expiring, g.ID), min(oldest, start)
 			}
 		}
 	}
@@ -68,16 +67,14 @@ func (n *Node) checkOffsets(r *report, s *Snapshot, retention time.Duration) {
 }
 
 // checkFailover blocks on the offsets that Chronik lowers to the point of a failover whenever it returns them.
-func (n *Node) checkFailover(r *report, id string, g *kafkadata.StoredGroup) {
+func (n *Node) checkFailover(r *report, g group.Stored) {
 	if n.Metadata == nil { // an earlier run has checked them
 		return
 	}
-	byPartition := func(a, b group.TopicPartition) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	}
-	for _, at := range slices.SortedFunc(maps.Keys(g.Offsets), byPartition) {
-		if point, found := group.FindFailoverPoint(n.Metadata.Image, at); found && point.Limits(new(g.Offsets[at])) {
-			r.blockSkipping(id, at.Topic, at.Partition, point.Offset)
+	for _, c := range g.Offsets {
+		point, found := group.FindFailoverPoint(n.Metadata.Image, c.TopicPartition)
+		if found && point.Limits(&c) {
+			r.blockSkipping(g.ID, c.Topic, c.Partition, point.Offset)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func TestOffsetsThatKafkaExpiresEarlierAreReported(t *testing.T) {
 		}
 		return coordinator.Record{Key: key.AppendTo(nil), Value: value.AppendTo(nil)}
 	}
-	modern := coordinator.Record{Key: []byte{0, 3, 0, 1, 'g'}, Value: []byte{0}}
+	modern := coordinator.Record{Key: []byte{0, 3, 0, 1, 'g'}, Value: []byte{0, 0, 0, 0, 0, 1, 0}} // epoch 1
 	for name, c := range map[string]struct {
 		records []coordinator.Record
 		minutes int // in the remedy

@@ -8,7 +8,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/record"
 )
 
 // schemasName is the file with the schemas for Confluent's registry. Kafka ignores it.
@@ -51,7 +50,7 @@ func (n *Node) writeSchemas(image *kraft.Image) error {
 func (n *Node) schemas(image *kraft.Image) (content []byte, unnormalized []string, err error) {
 	p := registryPartition(image)
 	var records []coordinator.Record
-	led, err := n.walkLed(metadata.SchemaRegistryTopic, p, func(r record.Record) error {
+	led, err := n.walkLed(metadata.SchemaRegistryTopic, p, func(r coordinator.Record) error {
 		records = append(records, coordinator.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)})
 		return nil
 	})

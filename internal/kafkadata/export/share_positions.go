@@ -6,20 +6,20 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
-	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
 // shareStates is the state of a partition of __share_group_state.
 type shareStates map[sharestate.Key]delivery.Snapshot
 
-func (all shareStates) apply(r record.Record) error {
+func (all shareStates) apply(r coordinator.Record) error {
 	key, isSnapshot, err := sharestate.ParseKey(r.Key)
 	switch {
 	case err != nil:
