@@ -161,8 +161,8 @@ const (
 	NotTruncated Truncation = iota
 	// Truncated means that the log ends where the logs of the other in-sync replicas do.
 	Truncated
-	// Emptied means that the log restarts at offset 0, because it had deleted all records before the cut. Each
-	// replica deletes at its own pace, so another one may have kept some.
+	// Emptied means that the log restarts at offset 0, because it had deleted all records before the cut, or
+	// had compacted some. Each replica does that at its own pace, so another one may have kept its log.
 	Emptied
 )
 
@@ -235,13 +235,20 @@ func (m *Manager) failbackCut(log *storage.Log, w *want) (storage.Truncation, Tr
 	if point.GetOffset() == 0 || w.topic.Compacted() || w.state.Mirror().TierLimit != nil {
 		return reset, Truncated
 	}
-	// The source may still have the records that were deleted here. A replica that has confirmed its truncation in an
-	// earlier leader epoch keeps its end, because it would not report the change.
+	// The source may still have the records that were deleted here, by retention or while the topic was compacted. A
+	// replica that has confirmed its truncation in an earlier leader epoch keeps its end, because it would not report
+	// the change.
 	confirmed := offset == log.End() && !slices.Contains(w.state.Mirror().GetUnconfirmed(), m.opts.NodeID)
-	if offset <= log.Start() && !confirmed {
+	if (offset <= log.Start() || wasCompacted(log)) && !confirmed {
 		return reset, Emptied
 	}
 	return storage.Truncation{Log: log, Offset: offset, LeaderEpoch: w.epoch}, Truncated
+}
+
+// wasCompacted reports whether compaction may have removed records that a log would otherwise have. A tiered log does
+// not count, because a reset does not replace its uploaded records.
+func wasCompacted(log *storage.Log) bool {
+	return !log.Options().Tiered && max(log.CleanPoint(), log.CompactionReach()) > log.Start()
 }
 
 // outdatesLog reports whether a new replica of a mirrored partition must not use a log that it finds. After the
