@@ -225,6 +225,12 @@ const (
 )
 
 func (p *pass) readOffsets(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic, timestamp int64) map[string]*sourceEnds {
+	return p.readOffsetsAt(ctx, topics, listed, func(*metadata.Topic, int) int64 { return timestamp })
+}
+
+func (p *pass) readOffsetsAt(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic,
+	timestamp func(t *metadata.Topic, partition int) int64,
+) map[string]*sourceEnds {
 	ends, req := map[string]*sourceEnds{}, kmsg.NewPtrListOffsetsRequest()
 	for _, t := range topics {
 		switch s := listed[t.Name]; {
@@ -237,7 +243,7 @@ func (p *pass) readOffsets(ctx context.Context, topics []*metadata.Topic, listed
 			rt := kmsg.ListOffsetsRequestTopic{Topic: t.Name}
 			for i := range s.epochs {
 				rp := kmsg.NewListOffsetsRequestTopicPartition()
-				rp.Partition, rp.Timestamp = int32(i), timestamp
+				rp.Partition, rp.Timestamp = int32(i), timestamp(t, i)
 				rt.Partitions = append(rt.Partitions, rp)
 			}
 			req.Topics = append(req.Topics, rt)

@@ -241,3 +241,25 @@ func TestLateWritesIncludeOffsetsThatTheSourceUsesAgain(t *testing.T) {
 		b.awaitSyncNote("LATE_WRITES t: the source has 2 offsets", true)
 	})
 }
+
+func TestLateWritesOfASourceThatReturnsFromASnapshot(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		a.CreateTopic("t", 1, -1)
+		a.Produce("t", 0, "shared")
+		n := a.Nodes[0]
+		a.Must(n.Stop())
+		revert := n.Backup()
+		a.StartAll()
+		a.ProduceWith(a.NewClient(), "t", 0, "only", "copied", "records")
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		a.Must(n.Stop())
+		b.failOver("t")
+		revert()
+		time.Sleep(time.Second) // the new records need later timestamps
+		a.StartAll()
+		a.ProduceWith(a.NewClient(), "t", 0, "late", "writes")
+		b.awaitSyncNote("LATE_WRITES t: the source has 2 offsets", true)
+	})
+}
