@@ -56,18 +56,19 @@ func (g *Groups) readProgress(ctx context.Context, groupID string, t *metadata.T
 	return list, reads.Wait()
 }
 
-// advanced reports whether the group's state differs from the one that it had before this cluster used it.
-func (p shareProgress) advanced() bool {
-	return p.Replaced.Since(p.partition.Mirror().GetTruncatedEpoch()) && (p.StartOffset != p.Replaced.StartOffset || p.Completed > 0)
-}
+// used reports whether this cluster has served or reset the group since the partition last became a copy.
+func (p shareProgress) used() bool { return p.Replaced.Since(p.partition.Mirror().GetTruncatedEpoch()) }
 
 // moved reports whether the group's progress in this cluster has replaced a copied start offset.
-func (p shareProgress) moved() bool { return p.advanced() && p.Replaced.StartOffset >= 0 }
+func (p shareProgress) moved() bool {
+	return p.used() && p.Replaced.StartOffset >= 0 && (p.StartOffset != p.Replaced.StartOffset || p.Completed > 0)
+}
 
-// drilled reports whether an undo reverts the progress. A group that the source lacks keeps it, unless it has started
-// after the cutover.
+// drilled reports whether an undo reverts the state. It does so even if no delivery is complete, because the summary omits
+// delivery counts and pending dead letters. A group that the source lacks keeps its state, unless it has started after the
+// cutover.
 func (p shareProgress) drilled() bool {
-	return p.moved() || p.advanced() && p.Replaced.LeaderEpoch >= p.partition.Mirror().GetOwnEpoch()
+	return p.used() && (p.Replaced.StartOffset >= 0 || p.Replaced.LeaderEpoch >= p.partition.Mirror().GetOwnEpoch())
 }
 
 // addShareState adds the copied start offsets of a share group with their topics, and marks it if it has moved here.

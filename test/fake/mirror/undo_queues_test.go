@@ -82,6 +82,30 @@ func TestTheSourcesRecordsInheritNoFailuresFromADrill(t *testing.T) {
 	})
 }
 
+// Like a pending dead letter, a failed delivery changes neither the start offset nor the lag.
+func TestAnUndoForgetsTheFailedDeliveriesOfADrill(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.CreateTopic("jobs", 1, -1)
+		src.setOffsetReset("workers", "earliest")
+		src.setGroupConfig("workers", config.ShareBackoff, "3600000")
+		src.Produce("jobs", 0, "done")
+		src.receiveJob("done", kgo.AckAccept)
+		src.Produce("jobs", 0, "open")
+		dst.mirrorAll()
+		dst.awaitShareStart(1)
+		awaitCopied(src, dst, "jobs")
+		dst.failOver("jobs")
+		dst.receiveJob("open", kgo.AckRelease)
+
+		_, err := dst.undo(true)
+		testcluster.Must(t, err)
+		src.Produce("jobs", 0, "next")
+		awaitCopied(src, dst, "jobs")
+		dst.receiveJob("open", kgo.AckAccept)
+	})
+}
+
 func TestTheSourcesRecordsInheritNoServedDelayFromADrill(t *testing.T) {
 	const delay = 20 * time.Second
 	for name, verdict := range map[string]kgo.AckStatus{
