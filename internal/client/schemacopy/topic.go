@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
-// ReadTopic replays the topic of Confluent Schema Registry or Karapace up to its current end.
+// ReadTopic replays the topic of Confluent Schema Registry, Karapace or Redpanda up to its current end.
 func ReadTopic(ctx context.Context, cl *kgo.Client, topic string) (*schemalog.Log, error) {
 	reader, err := messages.NewReader(ctx, cl, topic, true)
 	if err != nil {
@@ -60,6 +60,10 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, destination *subjec
 	if log.Trimmed > 0 {
 		from.omitted = append(from.omitted, errors.New("any schemas that retention or a deletion has removed: the topic does not "+
 			`start at offset 0; keep the old registry running, and follow "Trimmed topic" in docs/migration/schemas.md`))
+	}
+	if log.Misplaced() > 0 {
+		from.omitted = append(from.omitted, errors.New("the last writes of Redpanda's registry, which Redpanda ignores at these offsets; "+
+			"if this topic is a copy with other offsets, use the original topic, or copy from the running registry with --from"))
 	}
 	for _, v := range log.WithoutID() {
 		from.omitted = append(from.omitted, fmt.Errorf("%v: its ID 0 is invalid; register its schema again, "+

@@ -1,6 +1,6 @@
-// Package schemalog replays the topic in which Confluent Schema Registry and Karapace store their state, usually _schemas.
+// Package schemalog replays the topic in which Confluent Schema Registry, Karapace and Redpanda store their state, usually _schemas.
 //
-// Keys and values are JSON objects. The member "keytype" of a key selects the kind of record. Like both registries, a Log
+// Keys and values are JSON objects. The member "keytype" of a key selects the kind of record. Like these registries, a Log
 // skips a record that it cannot read.
 package schemalog
 
@@ -56,6 +56,7 @@ type Log struct {
 	hasGlobalConfig bool
 	duplicates      []*Version      // in the order of their records
 	karapaceConfigs map[string]bool // the subjects whose settings Karapace has written
+	sequence        sequence
 	bytes           int64
 	warnings        []string
 	omitted         int // warnings beyond maxWarnings
@@ -104,6 +105,9 @@ func (l *Log) Warnings() []string {
 			omitted++
 		}
 	}
+	if n := l.Misplaced(); n > 0 {
+		all = append(all, fmt.Sprintf("skipped the last %d of Redpanda's writes, whose offsets exceed the seq in their keys", n))
+	}
 	if omitted > 0 {
 		all = append(all, fmt.Sprintf("%d more records were skipped or are incomplete", omitted))
 	}
@@ -138,9 +142,17 @@ func (l *Log) Apply(r Record) {
 }
 
 func (l *Log) apply(r Record) error {
-	var key recordKey
-	if json.Unmarshal(r.Key, &key) != nil || key.Type == "" {
+	var sequenced struct {
+		recordKey
+		Seq *int64 `json:"seq"`
+	}
+	if json.Unmarshal(r.Key, &sequenced) != nil || sequenced.Type == "" {
 		return errors.New("its key is not that of a schema registry")
+	}
+	key := sequenced.recordKey
+	if sequenced.Seq != nil && len(r.Value) > 0 && !l.sequence.admits(*sequenced.Seq, r.Offset) {
+		l.reserveID(r.Value)
+		return nil
 	}
 	key.Subject = unqualified(key.Subject)
 	if key.Subject == allContexts && key.Type != "CONFIG" {
@@ -165,6 +177,14 @@ func (l *Log) apply(r Record) error {
 		}
 	}
 	return nil // the other kinds, such as NOOP and CONTEXT, do not affect the default context
+}
+
+// reserveID raises MaxID to the ID in a skipped value, which records have if the write was skipped by mistake.
+func (l *Log) reserveID(value []byte) {
+	var skipped struct{ ID int32 }
+	if json.Unmarshal(value, &skipped) == nil {
+		l.MaxID = max(l.MaxID, skipped.ID)
+	}
 }
 
 // WithoutID returns the versions to which a faulty registry has assigned ID 0, ordered by subject and number. They have no
@@ -252,12 +272,12 @@ func (l *Log) remove(subject string, number int32) {
 	}
 }
 
-// deleteSubject soft-deletes the versions up to the one in the value.
+// deleteSubject soft-deletes the versions up to the one in the value. Redpanda names none, and deletes all.
 func (l *Log) deleteSubject(subject string, value []byte) error {
 	if len(value) == 0 {
 		return nil
 	}
-	var upTo struct{ Version int32 }
+	upTo := struct{ Version int32 }{math.MaxInt32}
 	if err := json.Unmarshal(value, &upTo); err != nil {
 		return err
 	}

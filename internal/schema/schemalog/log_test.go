@@ -169,3 +169,44 @@ func TestAVersionWithID0IsListedUntilItIsReplaced(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+func TestRedpandaIgnoresAWriteThatHasLostItsRace(t *testing.T) {
+	write := func(seq, number, id int, text string) string {
+		return strings.Replace(version("a", number, id, text), `"magic":1`, fmt.Sprintf(`"magic":1,"seq":%d,"node":0`, seq), 1)
+	}
+	const (
+		gap      = `{"keytype":"NOOP"}` // takes an offset, like a compacted record or a transaction marker
+		deletion = `{"keytype":"DELETE_SUBJECT","subject":"a","magic":0,"seq":1,"node":0} {"subject":"a"}`
+		purge    = `{"keytype":"SCHEMA","subject":"a","version":1,"magic":1,"seq":0,"node":0}`
+	)
+	for name, c := range map[string]struct {
+		records   []string
+		want      string
+		misplaced int
+	}{
+		"a race":                {[]string{write(0, 1, 1, "x"), write(0, 1, 1, "y"), write(2, 2, 2, "y")}, "1=x 2=y", 0},
+		"a race at the end":     {[]string{write(0, 1, 1, "x"), write(0, 1, 1, "y")}, "1=x", 0},
+		"a slow writer":         {[]string{write(0, 1, 1, "x"), write(1, 2, 2, "y"), write(0, 1, 1, "z")}, "1=x 2=y", 0},
+		"a compacted winner":    {[]string{gap, write(0, 1, 1, "x"), write(2, 1, 1, "y")}, "1=y", 0},
+		"lower offsets":         {[]string{write(1, 1, 1, "x"), write(1, 1, 1, "y"), write(7, 2, 2, "y")}, "1=x 2=y", 0},
+		"higher offsets":        {[]string{write(0, 1, 1, "x"), gap, write(1, 2, 2, "y"), write(2, 3, 3, "z")}, "1=x", 2},
+		"a subject's deletion":  {[]string{write(0, 1, 1, "x"), deletion, write(2, 2, 2, "y")}, "1=x(deleted) 2=y", 0},
+		"a tombstone's old seq": {[]string{write(0, 1, 1, "x"), write(1, 2, 2, "y"), purge}, "2=y", 0},
+	} {
+		l := replay(c.records...)
+		var got []string
+		for _, v := range l.Versions() {
+			line := fmt.Sprintf("%d=%s", v.ID, v.Text)
+			if v.Deleted {
+				line += "(deleted)"
+			}
+			got = append(got, line)
+		}
+		if strings.Join(got, " ") != c.want || l.Misplaced() != c.misplaced || len(l.Warnings()) != min(c.misplaced, 1) {
+			t.Errorf("%s: got %q, %d misplaced writes, warnings %q", name, got, l.Misplaced(), l.Warnings())
+		}
+	}
+	if got := replay(gap, write(0, 1, 7, "x")).MaxID; got != 7 {
+		t.Errorf("the highest ID is %d, but records may have the skipped ID 7", got)
+	}
+}

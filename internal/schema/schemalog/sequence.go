@@ -1,0 +1,31 @@
+package schemalog
+
+// Redpanda's registry has no leader. A writer puts the offset that it expects into the key, as "seq". If another record gets
+// that offset, all readers ignore the write, and the writer repeats it.
+//
+// A copy of the topic, as by MirrorMaker, can have other offsets. It usually has lower ones, because it closes the gaps that
+// compaction has left, so a record below its expected offset applies unless an earlier record has won that offset.
+
+// sequence decides which writes of Redpanda's registry have taken effect.
+type sequence struct {
+	next int64 // above the seq of the last write that took effect
+	// doubtful counts the ignored writes since that one for which the topic shows no winner.
+	doubtful int
+}
+
+// admits reports whether a write has won its race. Tombstones always apply.
+func (s *sequence) admits(seq, offset int64) bool {
+	switch {
+	case seq == s.next-1 || seq < s.next && seq != offset:
+		return false
+	case seq < offset:
+		s.doubtful++
+		return false
+	}
+	s.next, s.doubtful = seq+1, 0
+	return true
+}
+
+// Misplaced returns how many of the last writes of Redpanda's registry were skipped only because of their offsets. They have
+// either lost a race, or a copy of the topic has raised their offsets.
+func (l *Log) Misplaced() int { return l.sequence.doubtful }
