@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client/schemacopy"
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/platform/text"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
@@ -95,7 +96,7 @@ func (c connection) planCopy(cmd *cobra.Command, from copySource, destination *s
 		if err != nil {
 			return nil, err
 		}
-		plan, err := schemacopy.PrepareFromLog(cmd.Context(), log, destination)
+		plan, err := schemacopy.PrepareFromLog(cmd.Context(), log, state.ExplicitGUID, destination)
 		return plan, c.ExplainRegistry(err)
 	}
 	source, err := c.RegistryWith(cmd, from.registry, sourceProperties)

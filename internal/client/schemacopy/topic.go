@@ -52,8 +52,8 @@ func ReadTopic(ctx context.Context, cl *kgo.Client, topic string) (*schemalog.Lo
 }
 
 // PrepareFromLog is Prepare for the topic of a registry. The destination may be in use, so the plan keeps its changes, and omits
-// only the subjects that have conflicts.
-func PrepareFromLog(ctx context.Context, log *schemalog.Log, destination *subjects.Client) (*Plan, error) {
+// only the subjects that have conflicts. guid returns a schema's GUID, or "" if the destination derives it.
+func PrepareFromLog(ctx context.Context, log *schemalog.Log, guid func(*schemalog.Schema) string, destination *subjects.Client) (*Plan, error) {
 	from := newSnapshot()
 	from.fromTopic = true
 	from.maxID, from.skipped, from.warnings = int(log.HighestID()), slices.Sorted(maps.Keys(log.Foreign)), log.Warnings()
@@ -78,7 +78,7 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, destination *subjec
 	versions, sorted := map[string][]subjects.Entry{}, map[int]bool{}
 	for _, v := range log.Versions() {
 		entry := entryOf(v)
-		entry.References = v.Spelled
+		entry.References, entry.GUID = v.Spelled, guid(v.Schema)
 		versions[v.Subject] = append(versions[v.Subject], entry)
 		sorted[entry.ID] = v.Sorted
 	}

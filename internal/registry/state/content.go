@@ -81,6 +81,9 @@ func (h hasher) text(texts ...string) {
 
 func (h hasher) list(texts []string) {
 	h.length(len(texts))
+	if !h.delimited { // each list is a set
+		texts = h.sorted(slices.Values(texts))
+	}
 	h.text(texts...)
 }
 
@@ -93,7 +96,7 @@ func (h hasher) flag(set bool) bool {
 	return set
 }
 
-// sorted orders the keys of a map. A GUID needs Java's order of UTF-16 code units, which differs for characters such as emoji.
+// sorted orders a set, or the keys of a map. A GUID needs Java's order of UTF-16 code units, which differs for characters such as emoji.
 func (h hasher) sorted(keys iter.Seq[string]) []string {
 	if h.delimited {
 		return slices.Sorted(keys)

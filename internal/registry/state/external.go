@@ -18,17 +18,36 @@ func (s *State) Assigned(id int32) *Schema {
 	return stored
 }
 
-// Matches reports whether another registry's schema is the assigned one, although each registry may format it in its own way.
-func (s *State) Matches(stored *Schema, theirs *schemalog.Schema) bool {
+// contentOf converts another registry's schema, with one spelling of its references.
+func contentOf(theirs *schemalog.Schema, references []schema.Reference) Content {
 	content := Content{Type: theirs.Type, Text: theirs.Text}
-	for _, r := range theirs.References {
+	for _, r := range references {
 		content.References = append(content.References, Reference{Name: r.Name, Subject: r.Subject, Version: int32(r.Version)})
 	}
+	// Both are optional, and records decode without them. An invalid one stays incomplete.
+	_ = json.Unmarshal(theirs.Metadata, &content.Metadata)
+	_ = json.Unmarshal(theirs.RuleSet, &content.RuleSet)
+	return content
+}
+
+// ExplicitGUID returns the GUID of another registry's schema, or "" if an import derives the same one from the content.
+func ExplicitGUID(theirs *schemalog.Schema) string {
+	isLatest := func(r schema.Reference) bool { return r.Version == int(Latest) } // an import has a number instead
+	if theirs.GUID != "" || theirs.Hashed == nil && !slices.ContainsFunc(theirs.References, isLatest) {
+		return theirs.GUID
+	}
+	content := contentOf(theirs, theirs.Spelled)
+	if theirs.Hashed != nil {
+		content = contentOf(theirs.Hashed, theirs.Hashed.References)
+	}
+	return content.guid()
+}
+
+// Matches reports whether another registry's schema is the assigned one, although each registry may format it in its own way.
+func (s *State) Matches(stored *Schema, theirs *schemalog.Schema) bool {
+	content := contentOf(theirs, theirs.References)
 	if stored.Retired != "" {
-		// Both are optional. An invalid one stays incomplete, and then matches nothing.
-		_ = json.Unmarshal(theirs.Metadata, &content.Metadata)
-		_ = json.Unmarshal(theirs.RuleSet, &content.RuleSet)
-		return s.IsRetired(&Submission{Content: content, ID: stored.ID, GUID: theirs.GUID, Normalize: theirs.Sorted, Copied: true})
+		return s.IsRetired(&Submission{Content: content, ID: stored.ID, GUID: ExplicitGUID(theirs), Normalize: theirs.Sorted, Copied: true})
 	}
 	sameReferences := slices.EqualFunc(sortedByName(stored.References), sortedByName(content.References), func(a, b Reference) bool {
 		return a.Name == b.Name && a.Subject == b.Subject && (a.Version == b.Version || b.Version == Latest) // a copy pins Latest

@@ -110,14 +110,8 @@ func (t *Translation) translate(v *schemalog.Version) (*Schema, error) {
 	if ours := t.local.Schema(v.ID); ours != nil && t.local.Matches(ours, v.Schema) {
 		return ours, nil
 	}
-	sub := &Submission{Subject: v.Subject, ID: v.ID, Normalize: v.Sorted, Copied: true, Content: Content{Type: v.Type, Text: v.Text}}
-	for _, r := range v.Spelled {
-		sub.References = append(sub.References, Reference{Name: r.Name, Subject: r.Subject, Version: int32(r.Version)})
-	}
-	// Both are optional, and records decode without them.
-	_ = json.Unmarshal(v.Metadata, &sub.Metadata)
-	_ = json.Unmarshal(v.RuleSet, &sub.RuleSet)
-	guid := cmp.Or(v.GUID, sub.guid()) // Confluent derives it from its own format of the text
+	sub := &Submission{Subject: v.Subject, ID: v.ID, Normalize: v.Sorted, Copied: true, Content: contentOf(v.Schema, v.Spelled)}
+	guid := cmp.Or(ExplicitGUID(v.Schema), sub.guid()) // Confluent derives it from its own format of the text
 	for i, r := range v.References {
 		if r.Version == int(Latest) { // like a copy, so that no later version changes the meaning of the ID
 			sub.References[i].Version = cmp.Or(t.log.Referenced(r), &schemalog.Version{Number: 1}).Number

@@ -23,6 +23,8 @@ type Schema struct {
 	Spelled []schema.Reference `json:"-"`
 	// GUID is empty if it follows from the fields above. Confluent stores it only beside encrypted metadata.
 	GUID string `json:"-"`
+	// Hashed is the schema from which Confluent derives the GUID, if that differs because a text has half a surrogate pair.
+	Hashed *Schema `json:"-"`
 	// Sorted means that Karapace has sorted the members of an Avro or JSON schema, so that producers send another order.
 	Sorted bool `json:"-"`
 
@@ -59,6 +61,10 @@ func decodeSchema(data []byte) (*schemaValue, error) {
 		v.References[i].Subject = unqualified(r.Subject)
 	}
 	v.Sorted = sortedByKarapace(v.Type, v.Text, data)
+	if replaced := replaceLoneSurrogates(data); replaced != nil {
+		v.Hashed, v.size = new(Schema), 2*v.size
+		return v, json.Unmarshal(replaced, v.Hashed)
+	}
 	return v, nil
 }
 
