@@ -7,8 +7,8 @@ var registryMutants = []mutant{
 		Tests: tests{"internal/registry": "TestIDsAreNeverReused"},
 		Edits: []edit{{
 			File: "internal/registry/state/register.go",
-			Old:  `wanted.ID, wanted.GUID = lastID+1, s.unambiguousGUID(&wanted)`,
-			New:  `wanted.ID, wanted.GUID = lastID+1, s.unambiguousGUID(&wanted); if MUTATED { wanted.ID = int32(s.digests.len()) + 1 }`,
+			Old:  `wanted.ID, wanted.GUID = lastID+1, s.newGUID(&wanted, lastID+1)`,
+			New:  `wanted.ID, wanted.GUID = lastID+1, s.newGUID(&wanted, lastID+1); if MUTATED { wanted.ID = int32(s.digests.len()) + 1 }`,
 		}},
 	},
 	{

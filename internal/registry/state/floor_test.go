@@ -53,3 +53,30 @@ func TestLostIDsBesideAnotherRegistryAreSkipped(t *testing.T) {
 		t.Errorf("the floor is %d, want 6000000", got)
 	}
 }
+
+func TestALostGUIDReturnsOnlyWithTheSameReferencedSchemas(t *testing.T) {
+	// guid registers a fixed type of some size, and an array of it, after some losses of the whole log.
+	guid := func(losses int32, size int) string {
+		s := &State{idFloor: losses * metadata.SchemaIDRange}
+		s, err := s.Apply(registration(t, s, "f", fmt.Sprintf(`{"type":"fixed","name":"F","size":%d}`, size))...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		array := Content{Text: `{"type":"array","items":"F"}`, References: []Reference{{Name: "F", Subject: "f", Version: 1}}}
+		r, err := s.Prepare(t.Context(), &Submission{Subject: "array", Content: array})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, stored, _, err := r.Commit(s, 5)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return stored.GUID
+	}
+	if guid(0, 1) == guid(1, 2) || guid(1, 1) == guid(2, 2) {
+		t.Error("a lost GUID has another meaning")
+	}
+	if guid(1, 1) != guid(2, 1) {
+		t.Error("one meaning has two GUIDs")
+	}
+}

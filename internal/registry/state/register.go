@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
 // Registration is a submission that has passed all slow checks against one State.
@@ -192,7 +193,7 @@ func (s *State) identify(wanted Schema, floor int32) (*Schema, []coordinator.Rec
 		if lastID == math.MaxInt32 {
 			return nil, nil, Errorf(CodeNotPermitted, "All schema IDs up to %d are assigned; only imports with unused IDs are possible.", lastID)
 		}
-		wanted.ID, wanted.GUID = lastID+1, s.unambiguousGUID(&wanted)
+		wanted.ID, wanted.GUID = lastID+1, s.newGUID(&wanted, lastID+1)
 		skip = s.recordSkip()
 	}
 	if s.guidTaken(wanted.GUID, &wanted) {
@@ -203,6 +204,15 @@ func (s *State) identify(wanted Schema, floor int32) (*Schema, []coordinator.Rec
 		records = append(records, Key{Kind: KindCounter}.record(counterValue{LastID: wanted.ID}))
 	}
 	return &wanted, append(records, skip...), nil
+}
+
+// newGUID returns the GUID for a schema with a new ID. Every loss of records moves the IDs beyond their first range. A lost
+// schema may then have had the same content, while the lost versions that it referenced had other schemas.
+func (s *State) newGUID(wanted *Schema, id int32) string {
+	if id > metadata.SchemaIDRange && len(wanted.References) > 0 {
+		return s.digestGUID(wanted)
+	}
+	return s.unambiguousGUID(wanted)
 }
 
 // unambiguousGUID returns the schema's GUID or, if another content has that, the start of a digest.
