@@ -129,9 +129,7 @@ func newPlan(from, to *snapshot) *Plan {
 	for _, name := range append([]string{subjects.Global}, from.names...) {
 		p.compareSettings(name)
 	}
-	for name := range p.conflicting {
-		p.omit(name)
-	}
+	p.omitConflicting()
 	p.Imports = slices.DeleteFunc(p.Imports, p.omitDependent)
 	for _, v := range p.Imports {
 		if _, err := from.parse(v); err != nil {
@@ -143,6 +141,18 @@ func newPlan(from, to *snapshot) *Plan {
 		p.Conflicts = append(p.Conflicts, "the destination is in the mode "+mode)
 	}
 	return p
+}
+
+// omitConflicting leaves the subjects with conflicts as they are. If an interrupted copy has left one in the mode IMPORT, that mode
+// shows a later copy that the subject lacks its settings, so only the operator ends it.
+func (p *Plan) omitConflicting() {
+	for _, name := range slices.Sorted(maps.Keys(p.conflicting)) {
+		p.omit(name)
+		if p.to.subjects[name].mode == subjects.Import {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("%s stays in the mode IMPORT, and rejects registrations until a copy includes it; "+
+				"to accept them earlier, run 'chronik-server schema config SUBJECT --mode READWRITE'", describe(name)))
+		}
+	}
 }
 
 // reserve sets ReservedID, unless the destination gets a higher ID anyway. It leaves the source room, because nothing proves
