@@ -59,7 +59,8 @@ func (d *decision) checkRegistryRetention(topic string, configs map[string]strin
 func (d *decision) checkRegistryDeletion(topic string) *metadata.Error {
 	if d.isRegistryTopic(topic) && d.img.ServesRegistry() {
 		return metadata.Errorf(metadata.CodePolicyViolation,
-			"%s holds all schemas; to discard them, first restart all nodes without registry.listeners", topic)
+			"%s holds all schemas, and without it their IDs go to other schemas, with which existing records can decode; "+
+				"to discard them anyway, first restart all nodes without registry.listeners", topic)
 	}
 	return nil
 }

@@ -130,9 +130,13 @@ func (m *Manager) lost(p *Partition, w *want) error {
 		if w.directory == metadata.ImportedDirectory { // Kafka keeps the log start outside the log's directory
 			recovery = "if you have Kafka's log, undo the import and repeat it with that log, because copying it now would bring back deleted records"
 		}
+		alone := "delete the topic"
+		if p.Topic == metadata.SchemaRegistryTopic { // a new topic would assign the lost IDs again
+			alone = `follow "Recover lost schemas" in docs/applications/schemas.md`
+		}
 		advice := fmt.Sprintf("%s; the log is not recreated, because an empty log would hide the loss. "+
 			"To accept the loss, stop this node and run 'chronik-server partition move %s --from %d', then "+
-			"'chronik-server partition elect --unclean %s' on another node. If there is no other node, delete the topic", recovery, name, m.opts.NodeID, name)
+			"'chronik-server partition elect --unclean %s' on another node. If there is no other node, %s", recovery, name, m.opts.NodeID, name, alone)
 		if m.dirs.Several() && m.dirs.Online(w.directory) == nil {
 			remedy := "mount its old disk at a path in log.dirs"
 			if w.directory == metadata.ImportedDirectory {

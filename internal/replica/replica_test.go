@@ -207,7 +207,7 @@ func (b *bed) assign(created []Created) {
 func (b *bed) topic(name string, configs ...string) metadata.ID {
 	b.t.Helper()
 	t := &clusterv1.CreateTopics_Topic{
-		Name: name, NumPartitions: -1, ReplicationFactor: -1,
+		Name: name, NumPartitions: -1, ReplicationFactor: -1, Internal: name == metadata.SchemaRegistryTopic,
 		Assignments: []*clusterv1.ReplicaAssignment{{Partition: 0, BrokerIds: []int32{1}}},
 	}
 	for _, c := range configs {
@@ -344,6 +344,20 @@ func TestAssignedAndMissingIsLost(t *testing.T) {
 			t.Errorf("the log does not say so:\n%s", b.log)
 		}
 		b.must(b.partition("other").CheckLeader(-1))
+	})
+}
+
+// Deleting the registry's topic without further steps would give its IDs to other schemas.
+func TestTheLostLogOfTheRegistryHasSeparateAdvice(t *testing.T) {
+	inBed(t, func(t *testing.T, b *bed) {
+		b.topic(metadata.SchemaRegistryTopic, "cleanup.policy=compact")
+		b.settle()
+		b.stop()
+		b.must(b.fs.RemoveAll("/data/" + metadata.SchemaRegistryTopic + "-0"))
+		b.start()
+		if log := b.log.String(); !strings.Contains(log, "Recover lost schemas") || strings.Contains(log, "delete the topic") {
+			t.Errorf("wrong advice:\n%s", log)
+		}
 	})
 }
 
