@@ -148,7 +148,7 @@ func (s *Service) planReverse(img *metadata.Image, req *adminv1.ReverseMirrorReq
 ) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
 	name, otherID := req.GetMirror().GetName(), other.GetClusterId()
 	result := &adminv1.ReverseMirrorResponse{SourceClusterId: otherID, Skipped: map[string]string{}}
-	requested, err := reverseMirror(req.GetMirror(), other)
+	requested, err := reverseMirror(img, req.GetMirror(), other)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -322,10 +322,11 @@ func cutoverPoints(t *adminv1.MirroredTopic) (points []*clusterv1.MirrorPoint) {
 	return points
 }
 
-// reverseMirror returns the new mirror of a failback.
-func reverseMirror(requested *clusterv1.Mirror, other *adminv1.DescribeCutoversResponse) (*clusterv1.Mirror, error) {
+// reverseMirror returns the mirror that a failback requests. Omitted patterns are those of the existing mirror, or else of
+// the other cluster's.
+func reverseMirror(img *metadata.Image, requested *clusterv1.Mirror, other *adminv1.DescribeCutoversResponse) (*clusterv1.Mirror, error) {
 	m := newMirror(requested, other.GetClusterId())
-	model := selectionOf(other)
+	model := cmp.Or(img.Mirror(m.GetName()), selectionOf(other))
 	if len(m.Topics) == 0 {
 		m.Topics, m.ExcludeTopics = model.GetTopics(), slices.Concat(model.GetExcludeTopics(), m.ExcludeTopics)
 	}

@@ -39,7 +39,7 @@ func addUnrelated(
 ) (err error) {
 	m := result.GetMirror()
 	if m == nil {
-		m, err = reverseMirror(requested, other)
+		m, err = reverseMirror(img, requested, other)
 		if err != nil {
 			return err
 		}

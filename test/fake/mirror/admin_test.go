@@ -331,6 +331,10 @@ func TestReverseKeepsTheTopicsThatItsPatternsOmit(t *testing.T) {
 		wantText(t, plan.GetSkipped(), `^map\[kept:the patterns do not select it`)
 		from.expectCommitted("kept", "late")
 
+		plan, err = from.reverse(true) // the mirror has kept the exclusion
+		from.Must(err)
+		wantText(t, plan.GetSkipped(), `^map\[kept:the patterns do not select it`)
+
 		req.Topics = []string{"kept"}
 		_, err = mirrors.Reverse(from.Ctx, from.Kafka, req)
 		from.Must(err)
