@@ -159,3 +159,18 @@ func TestATopicWithoutACopyIsNotedWithoutTheSource(t *testing.T) {
 		r.want(r.pass(), "")
 	}, kfake.SeedTopics(1, "taken"))
 }
+
+// The source's topic may be a copy of one that was deleted here.
+func TestNoTopicIsCreatedWhileTheSourceCannotListItsCopies(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		on(r, func(req *kmsg.DescribeClusterRequest) kmsg.Response {
+			return &kmsg.DescribeClusterResponse{Version: req.Version, ErrorCode: kerr.RequestTimedOut.Code}
+		})
+		r.wantNote(r.pass(), "cannot determine what the source has copied")
+		r.want(names(r.w.topics(stateMirroring)), "[]")
+
+		on[*kmsg.DescribeClusterRequest](r, nil)
+		r.pass()
+		r.want(names(r.w.topics(stateMirroring)), "[orders]")
+	}, kfake.SeedTopics(1, "orders"))
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
@@ -59,7 +60,8 @@ type loopCheck struct {
 }
 
 // readCopies returns what the source has copied from this cluster. It must follow the listing that it qualifies.
-// Most sources cannot respond, and each rejects the request in its own way, so errors count only in a known loop.
+// Most sources cannot respond, and each rejects the request in its own way, so only an outage counts as an error unless a
+// loop is known.
 func (p *pass) readCopies(ctx context.Context) (Copies, error) {
 	if time.Now().Before(p.loop.notBefore) {
 		return Copies{}, nil
@@ -71,10 +73,17 @@ func (p *pass) readCopies(ctx context.Context) (Copies, error) {
 		return copies, nil
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		p.loop = loopCheck{notBefore: time.Now().Add(deniedRetry)}
-	case p.loop.found:
+	case p.loop.found, isOutage(err):
 		return Copies{}, fmt.Errorf("cannot determine what the source has copied from this cluster: %w", err)
 	}
 	return Copies{}, nil
+}
+
+// isOutage reports whether a request has failed because a broker is down, or lacks its metadata quorum. Unlike
+// source.Unreachable, it excludes a closed connection, which may be a rejection.
+func isOutage(err error) bool {
+	op, found := errors.AsType[*net.OpError](err)
+	return found && op.Op == "dial" || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kerr.RequestTimedOut)
 }
 
 // dropCopiedTopics removes the source's read-only copies of this cluster's topics from a list of its topics.
