@@ -35,8 +35,8 @@ type copiedSegment struct {
 }
 
 // Copy copies what has changed in a log since the last call, and returns how many bytes of records that were. It
-// calls pace after each part. A complete file of the copy gets the modification time of its original, so a move
-// that resumes after a crash skips it.
+// calls pace after each part. If pace fails or ctx ends, the next call continues at that position. A complete file of the
+// copy gets the modification time of its original, so a move that resumes after a crash skips it.
 func (m *Move) Copy(ctx context.Context, l *Log, pace func(bytes int) error) (int64, error) {
 	if err := l.Err(); err != nil {
 		return 0, err
@@ -52,6 +52,7 @@ type movePass struct {
 	pace    func(bytes int) error
 	staged  map[string]vfs.FileInfo
 	records int64
+	paused  error // why the pass must end early, although all copied bytes are durable
 }
 
 func (m *Move) copyFiles(ctx context.Context, l *Log, final bool, pace func(int) error) (int64, error) {
@@ -61,8 +62,11 @@ func (m *Move) copyFiles(ctx context.Context, l *Log, final bool, pace func(int)
 	m.buffer = make([]byte, moveChunk)
 	defer func() { m.buffer = nil }() // thousands of moves may be waiting
 	p := &movePass{Move: m, ctx: ctx, final: final, pace: pace, staged: map[string]vfs.FileInfo{}}
-	if err := p.run(); err != nil {
+	err := p.run()
+	if err != nil {
 		m.from = nil // a failed write or sync may have lost bytes that count as copied
+	}
+	if err = cmp.Or(err, p.paused); err != nil {
 		return p.records, fmt.Errorf("copy log %s to %s: %w", l.id, m.to.path, err)
 	}
 	return p.records, nil
@@ -99,6 +103,9 @@ func (p *movePass) run() error {
 		if removed := errors.Is(err, fs.ErrNotExist) && !p.final; err != nil && !removed {
 			return err
 		}
+		if p.paused != nil {
+			break
+		}
 	}
 	return errors.Join(fsys.SyncDir(p.stagedPath("")), fsys.SyncDir(p.path))
 }
@@ -131,7 +138,8 @@ func (p *movePass) update(f vfs.FileInfo) error {
 		if stamped || !settled {
 			return nil
 		}
-		return p.copyRange(f, 0, f.Size, true)
+		_, err := p.copyRange(f, 0, f.Size, true)
+		return err
 	}
 	now := &copiedSegment{truncations: p.from.tail.truncations.Load()}
 	segments := *p.from.segments.Load()
@@ -153,57 +161,59 @@ func (p *movePass) update(f vfs.FileInfo) error {
 	}
 	delete(p.copied, f.Name)
 	p.size.Add(from - staged.Size)
-	if err := p.copyRange(f, from, now.bytes, settled && (p.final || now.bytes == f.Size)); err != nil {
+	end, err := p.copyRange(f, from, now.bytes, settled && (p.final || now.bytes == f.Size))
+	if err != nil {
 		return err
 	}
-	p.copied[f.Name] = now
+	now.bytes, p.copied[f.Name] = end, now
 	p.records += now.bytes - from
 	return nil
 }
 
 // copyRange durably makes the copy of a file end at the position to, and copies the bytes from the position from on.
-// With stamp, it then sets the modification time.
-func (p *movePass) copyRange(f vfs.FileInfo, from, to int64, stamp bool) error {
+// With stamp, it then sets the modification time. It returns the end of the copy, which is earlier if the pass has paused.
+func (p *movePass) copyRange(f vfs.FileInfo, from, to int64, stamp bool) (end int64, err error) {
 	in, err := p.from.dir.fs.Open(p.from.file(f.Name))
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer in.Close()
 	name, open := p.stagedPath(f.Name), p.to.fs.OpenReadWrite
 	if from == 0 {
 		if err := p.remove(f.Name); err != nil { // a crash must not leave new bytes under the old modification time
-			return err
+			return 0, err
 		}
 		open = p.to.fs.Create
 	}
 	out, err := open(name)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	err = p.transfer(in, out, from, to, filepath.Ext(f.Name) == logSuffix)
-	if err = errors.Join(err, out.Close()); err == nil && stamp {
+	end, err = p.transfer(in, out, from, to, filepath.Ext(f.Name) == logSuffix)
+	if err = errors.Join(err, out.Close()); err == nil && stamp && end == to {
 		_ = p.to.fs.SetModTime(name, f.ModTime) // some file systems reject it; the file is then copied again
 	}
-	return err
+	return end, err
 }
 
-func (p *movePass) transfer(in, out vfs.File, from, to int64, isSegment bool) error {
+func (p *movePass) transfer(in, out vfs.File, from, to int64, isSegment bool) (end int64, err error) {
 	if err := out.Truncate(from); err != nil {
-		return err
+		return 0, err
 	}
-	for at, synced := from, from; at < to; {
+	at := from
+	for synced := from; at < to && p.paused == nil; {
 		part := p.buffer[:min(moveChunk, to-at)]
 		if n, err := in.ReadAt(part, at); n < len(part) {
-			return err
+			return 0, err
 		}
 		if err := p.from.Err(); err != nil && !p.final { // for example, its topic was deleted
-			return err
+			return 0, err
 		}
 		if p.to.lack.Load() != nil || p.to.reserve.Full() {
-			return errDiskFull
+			return 0, errDiskFull
 		}
 		if _, err := out.WriteAt(part, at); err != nil {
-			return err
+			return 0, err
 		}
 		at += int64(len(part))
 		if isSegment {
@@ -212,12 +222,10 @@ func (p *movePass) transfer(in, out vfs.File, from, to int64, isSegment bool) er
 		if at-synced >= moveSyncBytes {
 			synced = at
 			if err := out.Datasync(); err != nil {
-				return err
+				return 0, err
 			}
 		}
-		if err := cmp.Or(p.ctx.Err(), p.pace(len(part))); err != nil {
-			return err
-		}
+		p.paused = cmp.Or(p.ctx.Err(), p.pace(len(part)))
 	}
-	return out.Datasync()
+	return at, out.Datasync()
 }

@@ -39,3 +39,27 @@ func TestAMoveStopsCopyingADeletedLog(t *testing.T) {
 		t.Errorf("the copy ended with %v", err)
 	}
 }
+
+func TestAnInterruptedMoveContinuesWithinASegment(t *testing.T) {
+	l := createLog(t, memDirectory(t, vfstest.NewMem()), "orders", LogOptions{SegmentBytes: 1 << 30})
+	for range 4 {
+		mustAppend(t, l, 0, simpleBatch(1, moveChunk))
+	}
+	move, err := memDirectory(t, vfstest.NewMem()).BeginMove(l.ID())
+	noError(t, err)
+	yield := errors.New("yield")
+	for parts := range int64(3) {
+		if _, err := move.Copy(t.Context(), l, func(int) error { return yield }); !errors.Is(err, yield) {
+			t.Fatalf("the copy ended with %v", err)
+		}
+		if got, want := move.Copied(), (parts+1)*moveChunk; got != want {
+			t.Fatalf("the copy has %d bytes, want %d", got, want)
+		}
+	}
+	end, size := l.End(), l.Size()
+	moved, err := move.Finish(t.Context(), l)
+	noError(t, err)
+	if moved.End() != end || moved.Size() != size {
+		t.Errorf("the moved log ends at %d with %d bytes, want %d and %d", moved.End(), moved.Size(), end, size)
+	}
+}
