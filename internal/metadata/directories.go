@@ -31,6 +31,13 @@ func (b *Broker) Offline(dir ID) bool {
 	return b.HasSeveralDirectories() && dir != LostDirectory && !b.Online(dir)
 }
 
+// Live reports whether a broker is registered and unfenced, and a directory of it is not offline. The replicas in an offline
+// directory are as unreachable as those of a fenced broker, so nothing should wait for them.
+func (i *Image) Live(broker int32, dir ID) bool {
+	b := i.Broker(broker)
+	return b != nil && !b.Fenced && !b.Offline(dir)
+}
+
 // storageAt returns the state of the disk of one directory, apart from Broker.Storage.
 func (b *Broker) storageAt(dir ID) clusterv1.Storage {
 	if i := slices.IndexFunc(b.Impaired, func(s DirectoryState) bool { return s.ID == dir }); i >= 0 {

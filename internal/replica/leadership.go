@@ -376,14 +376,13 @@ func (l *leadership) belongs(f *follower, hw int64, m *moment, keep bool) bool {
 	return f.end >= 0 && claim >= hw && claim >= l.epochStart && begins && l.keepsUp(f, m) && l.eligible(f, m)
 }
 
-// lowWatermark returns the lowest log start offset of the live replicas. A fenced replica counts too if it
+// lowWatermark returns the lowest log start offset of the live replicas. A fenced or offline replica counts too if it
 // could be elected on its return, because the deleted records would then reappear. start is the leader's log
 // start offset.
 func (l *leadership) lowWatermark(start int64, img *metadata.Image) int64 {
 	for i := range l.followers {
 		f := &l.followers[i]
-		b := img.Broker(f.id)
-		if b != nil && !b.Fenced || slices.Contains(l.isr, f.id) || slices.Contains(l.proposed, f.id) || slices.Contains(l.elr, f.id) {
+		if img.Live(f.id, f.directory) || slices.Contains(l.isr, f.id) || slices.Contains(l.proposed, f.id) || slices.Contains(l.elr, f.id) {
 			start = min(start, f.start)
 		}
 	}

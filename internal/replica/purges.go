@@ -72,13 +72,13 @@ func (l *leadership) exempt(f *follower) bool {
 	return f.copier != 0 || slices.Contains(l.isr, f.id) || slices.Contains(l.elr, f.id)
 }
 
-// purgeLimit returns the lowest flushed offset of the followers that are live or copying. A fenced follower is
-// ignored unless it is copying, so a dead broker does not stop the removal of tombstones.
+// purgeLimit returns the lowest flushed offset of the followers that are live or copying. A fenced or offline
+// follower is ignored unless it is copying, so a dead broker or disk does not stop the removal of tombstones.
 func (l *leadership) purgeLimit(img *metadata.Image) int64 {
 	limit := int64(math.MaxInt64)
 	for i := range l.followers {
 		f := &l.followers[i]
-		if b := img.Broker(f.id); f.copier != 0 || b != nil && !b.Fenced {
+		if f.copier != 0 || img.Live(f.id, f.directory) {
 			limit = min(limit, f.synced)
 		}
 	}

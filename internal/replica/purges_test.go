@@ -103,3 +103,22 @@ func TestFollowingALeaderThatReportsNoPurges(t *testing.T) {
 		}
 	})
 }
+
+func TestDeletionsDoNotWaitForAnOfflineDirectory(t *testing.T) {
+	l, m := ledPartition(t, 1, 2)
+	trimmed := at(2, 100, 90)
+	trimmed.Start = 40
+	if err := errors.Join(l.note(trimmed, m), l.note(at(3, 40, 30), m)); err != nil {
+		t.Fatal(err)
+	}
+	b := *m.img.Broker(3)
+	b.MetadataDirectory, l.find(3).directory = b.Directories[0], metadata.ID{1}
+	m.img, _ = m.img.Apply(m.img.Index()+1, []*metadata.Record{metadata.BrokerRecord(&b)})
+	if limit, low := l.purgeLimit(m.img), l.lowWatermark(40, m.img); limit != 90 || low != 40 {
+		t.Errorf("the purge limit is %d and the low watermark %d, want 90 and 40", limit, low)
+	}
+	l.elr = []int32{3}
+	if low := l.lowWatermark(40, m.img); low != 0 {
+		t.Errorf("the low watermark is %d, although the offline replica can be elected", low)
+	}
+}

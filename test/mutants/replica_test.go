@@ -99,8 +99,8 @@ var replicaMutants = []mutant{
 		Tests: tests{"internal/replica": "TestReplicationModel"},
 		Edits: []edit{{
 			File: "internal/replica/leadership.go",
-			Old:  `if b != nil && !b.Fenced || slices.Contains(l.isr, f.id) || slices.Contains(l.proposed, f.id) || slices.Contains(l.elr, f.id) {`,
-			New:  `if b != nil && !b.Fenced || !MUTATED && (slices.Contains(l.isr, f.id) || slices.Contains(l.proposed, f.id) || slices.Contains(l.elr, f.id)) {`,
+			Old:  `if img.Live(f.id, f.directory) || slices.Contains(l.isr, f.id) || slices.Contains(l.proposed, f.id) || slices.Contains(l.elr, f.id) {`,
+			New:  `if img.Live(f.id, f.directory) || !MUTATED && (slices.Contains(l.isr, f.id) || slices.Contains(l.proposed, f.id) || slices.Contains(l.elr, f.id)) {`,
 		}},
 	},
 	{
