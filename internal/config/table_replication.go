@@ -73,7 +73,7 @@ func replicationProperties() []Property {
 		{
 			Name: "cordoned.log.dirs", Type: List, Unset: true, Empty: true, Change: PerBroker,
 			Doc: "The data directories that receive no new replicas, or * for all. If that leaves none, the node is cordoned, " +
-				"as by 'node cordon'. Any value cordons a node with one directory.",
+				"as by 'node cordon'. Any value cordons a node that has never had several directories.",
 			field: func(s *Settings) any { return &s.CordonedLogDirs },
 		},
 		{

@@ -101,7 +101,9 @@ func New(o Options) (*Manager, error) {
 		return nil, err
 	}
 	m.set.Add(m.primary.logs)
-	if len(m.slots) > 0 || m.members.several() {
+	// A node that is left with one directory keeps the rules for several. Otherwise, the entry of a removed disk in
+	// cordoned.log.dirs would cordon the whole node at some later restart.
+	if len(m.slots) > 0 || len(m.members.all()) > 0 {
 		m.set.SetAwaited(m.members.awaited())
 	}
 	o.Registerer.MustRegister(newCollector(m))

@@ -174,3 +174,23 @@ func TestPartitionsThatWaitForSeveralDirectoriesAreReported(t *testing.T) {
 		c.Await("the warning ends", func() bool { return !warns() })
 	})
 }
+
+func TestTheCordonOfARemovedDirectoryDoesNotCordonItsNode(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Drives: 1}, 1)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk0, 0))
+		c.awaitMoved(n, disk1)
+		c.setConfig(n, "cordoned.log.dirs", disk1)
+		n.Properties = map[string]string{"log.dirs": disk0}
+		for range 2 { // the first start forgets the directory
+			c.Must(n.Stop())
+			c.StartAll()
+			c.Reconnect()
+			c.Await("the directory is forgotten", func() bool { return len(c.describe(n)) == 1 })
+		}
+		if c.Image().CordonedByConfig(n.ID) {
+			t.Error("the node is cordoned")
+		}
+	})
+}
