@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // RecoverClusterCommand makes the command that lets one node go on alone after the loss of a majority.
@@ -34,7 +35,7 @@ func RecoverClusterCommand(g *command.Globals) *cobra.Command {
 			"If several nodes survive, stop them all and compare them with --dry-run. Recover the node with the newest\n" +
 			"metadata: the highest lastTerm, and then the highest lastIndex. inSync counts the partitions for which the node\n" +
 			"has every record acknowledged with acks=all, behind those for which it may lack some, and absent those for which\n" +
-			"it has no replica.",
+			"it has no replica, or has it in a data directory that is missing.",
 		Example: "  chronik-server recover-cluster chronik-data/node-1 --dry-run\n" +
 			"  chronik-server recover-cluster chronik-data/node-1",
 		Args:              command.RangeArgs(1, 1, "a data directory"),
@@ -78,8 +79,12 @@ func recoverCluster(
 		return "", err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	c := copiesOf(s)
-	if err := d.show(item{kind: "node", name: fmt.Sprint(s.Node), fields: []field{
+	missing, err := missingDirectories(fsys, dir)
+	if err != nil {
+		return "", err
+	}
+	c := copiesOf(s, missing)
+	fields := []field{
 		{"id", s.Node},
 		{"cluster", s.Image.ClusterID()},
 		{"generation", s.Image.Generation()},
@@ -90,7 +95,11 @@ func recoverCluster(
 		{"inSync", c.inSync},
 		{"behind", c.behind},
 		{"absent", c.absent},
-	}}); err != nil || dryRun {
+	}
+	if len(c.missing) > 0 {
+		fields = append(fields, field{"missingDirectories", c.missing})
+	}
+	if err := d.show(item{kind: "node", name: fmt.Sprint(s.Node), fields: fields}); err != nil || dryRun {
 		return "", err
 	}
 	if s.Alone() {
@@ -171,12 +180,35 @@ type copies struct {
 	inSync int // every committed record
 	behind int // some may be missing
 	absent int // nothing
+
+	missing []string // the paths of the directories that were not found; their replicas are absent
 }
 
-func copiesOf(s *cluster.Survivor) (c copies) {
+// missingDirectories returns the data directories of a node that are at none of its recorded paths. The metadata may not
+// know of their failure, because the quorum was lost at the same time.
+func missingDirectories(fsys vfs.FS, dir string) ([]datadir.Member, error) {
+	members, err := datadir.LoadMembers(fsys, dir)
+	paths := []string{dir}
+	for _, m := range members {
+		paths = append(paths, m.Path)
+	}
+	for _, path := range paths {
+		if meta, err := datadir.LoadMeta(fsys, path); err == nil { // an unreadable directory is missing
+			members = slices.DeleteFunc(members, func(m datadir.Member) bool { return m.ID == meta.DirectoryID })
+		}
+	}
+	return members, err
+}
+
+func copiesOf(s *cluster.Survivor, missing []datadir.Member) (c copies) {
+	for _, m := range missing {
+		c.missing = append(c.missing, m.Path)
+	}
 	for t := range s.Image.Topics() {
 		for _, p := range t.Partitions {
-			switch {
+			switch dir, _ := p.Directory(s.Node); {
+			case slices.ContainsFunc(missing, func(m datadir.Member) bool { return m.ID == dir }):
+				c.absent++
 			case slices.Contains(p.ISR, s.Node), slices.Contains(p.ELR, s.Node):
 				c.inSync++
 			case slices.Contains(p.Replicas, s.Node):
@@ -199,6 +231,9 @@ func question(s *cluster.Survivor, c copies) string {
 		fmt.Fprintf(&b, ", as will records of %s for which this node has an outdated replica or none", client.Plural(n, "partition"))
 	}
 	fmt.Fprintf(&b, ".\nNever restart these nodes with their old disks: %s. They must rejoin with empty disks and --replace-disk.\n", list(s.Others))
+	if len(c.missing) > 0 {
+		fmt.Fprintf(&b, "These data directories are missing: %s. If their disks still work, mount them first.\n", strings.Join(c.missing, ", "))
+	}
 	b.WriteString("If another surviving node has a higher lastTerm, or the same lastTerm and a higher lastIndex, recover that node instead.\n")
 	fmt.Fprintf(&b, "Recover the cluster on node %d?", s.Node)
 	return b.String()

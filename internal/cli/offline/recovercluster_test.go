@@ -24,6 +24,9 @@ import (
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
+// secondDirectory has the first replica of each partition in leftNode.
+var secondDirectory = [16]byte{9}
+
 // leftNode makes the working directory that of node 1 of three. It has one partition in sync, an older copy of another one, and none of a third. The others are
 // known by these addresses.
 func leftNode(t *testing.T, addresses ...string) {
@@ -43,6 +46,7 @@ func leftNode(t *testing.T, addresses ...string) {
 	}
 	for i, p := range []*metadatav1.Partition{{Replicas: []int32{1, 2}, Isr: []int32{2, 1}}, {Replicas: []int32{1, 2}, Isr: []int32{2}}, {Replicas: []int32{2, 3}, Isr: []int32{2, 3}}} {
 		p.TopicId, p.Index, p.Leader = topic, int32(i), metadata.NoLeader
+		p.Directories = [][]byte{secondDirectory[:], make([]byte, 16)}
 		records = append(records, &metadatav1.Record{Kind: &metadatav1.Record_Partition{Partition: p}})
 	}
 	for i, address := range addresses {
@@ -69,6 +73,23 @@ func leftNode(t *testing.T, addresses ...string) {
 	)
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestRecoverClusterCountsAMissingDirectoryAsAbsent(t *testing.T) {
+	leftNode(t)
+	second := t.TempDir()
+	if err := datadir.SaveMembers(vfs.OS{}, ".", []datadir.Member{{ID: [16]byte{1}, Path: "/remounted"}, {ID: secondDirectory, Path: second}}); err != nil {
+		t.Fatal(err)
+	}
+	if _, out, _ := run("recover-cluster", ".", "--dry-run"); !strings.Contains(out, "inSync=0 behind=0 absent=3 missingDirectories=") {
+		t.Errorf("without the disk: %s", out)
+	}
+	if err := datadir.SaveMeta(vfs.OS{}, second, &datadir.Meta{NodeID: 1, ClusterID: "abc", DirectoryID: secondDirectory, Owner: [16]byte{1}}); err != nil {
+		t.Fatal(err)
+	}
+	if _, out, _ := run("recover-cluster", ".", "--dry-run"); !strings.HasSuffix(out, "inSync=1 behind=1 absent=1\n") {
+		t.Errorf("with the disk: %s", out)
 	}
 }
 
