@@ -155,8 +155,12 @@ func TestReplaceADisk(t *testing.T) {
 	}
 	d.serve(1, func() {
 		d.expect("cluster disk", false, "offline")
+		if _, output := d.command("cluster disk"); !strings.Contains(strings.Join(strings.Fields(output), " "), d.expand("@c - - - - offline")) {
+			t.Errorf("the offline directory looks empty:\n%s", output)
+		}
 		d.await("cluster status", "repair or mount the offline data directory of node 0", 1)
 		d.await("topic describe orders", "repair or mount the offline data directory of node 0", 1)
+		d.expect("partition elect --unclean orders --dry-run", true, "MAY LOSE RECORDS ON")
 		d.expect("node replace-disk 0 @c --dry-run", true, "stay offline: orders:0 orders:1", "nothing was changed")
 		d.expect("cluster disk", false, "offline")
 		d.expect("node replace-disk 0 @c --format json", true, "last complete copy of orders:0 orders:1", `"replicas": 2`, `"dryRun": false`)

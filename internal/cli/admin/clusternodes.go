@@ -303,7 +303,11 @@ func diskResult(dirs []logDir, partitions bool) command.Result {
 			case d.Cordoned && several[d.Node] > 1:
 				state = "cordoned"
 			}
-			t.Row(d.Node, d.Dir, d.count(), text.FormatBytes(d.Size), volume(d.Usable), volume(d.Total), state)
+			count, size := d.count(), text.FormatBytes(d.Size)
+			if d.Offline { // the node does not list its replicas, so it would look drained
+				count, size = "-", "-"
+			}
+			t.Row(d.Node, d.Dir, count, size, volume(d.Usable), volume(d.Total), state)
 		}
 		if !partitions {
 			return

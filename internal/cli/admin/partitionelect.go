@@ -24,7 +24,7 @@ type election struct {
 	Partition int32   `json:"partition"`
 	Leader    int32   `json:"leader"`     // before; -1: none
 	Replicas  []int32 `json:"candidates"` // of which one is to lead
-	MayLose   []int32 `json:"givesUp"`    // nodes that are down and may have records that the candidates lack; these are lost
+	MayLose   []int32 `json:"givesUp"`    // nodes whose replicas are offline, and may have records that the candidates lack; these are lost
 }
 
 func (c *connection) partitionElect() *cobra.Command {
@@ -35,7 +35,7 @@ func (c *connection) partitionElect() *cobra.Command {
 		Long: "Makes the preferred (first) replica of each partition its leader.\n\n" +
 			"With --unclean, elects the live replica with the most records for each leaderless partition, even if it lacks\n" +
 			"acknowledged records. Those records are then lost, even if the node that has them returns. Try to start that\n" +
-			"node first.",
+			"node, or to repair its disk, first.",
 		Example:           "  chronik-server partition elect --all\n  chronik-server partition elect orders:2 --unclean --dry-run",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: c.CompleteArgs(command.TopicNames),
@@ -105,7 +105,7 @@ func (m *replicaMap) elections(partitions []kadm.PartitionDetail, unclean bool) 
 		switch {
 		case len(p.Replicas) == 0:
 		case unclean && p.Leader < 0:
-			list = append(list, election{p.Topic, p.Partition, p.Leader, client.Without(p.Replicas, m.Down(p.Replicas)), []int32{}})
+			list = append(list, election{p.Topic, p.Partition, p.Leader, client.Without(p.Replicas, m.Unavailable(p)), []int32{}})
 		case !unclean && p.Leader != p.Replicas[0]:
 			list = append(list, election{p.Topic, p.Partition, p.Leader, p.Replicas[:1], []int32{}})
 		}
@@ -128,7 +128,7 @@ func (c *connection) findLosses(ctx context.Context, m *replicaMap, list []elect
 	for i := range list {
 		e := &list[i]
 		p := m.Topics[e.Topic].Partitions[e.Partition]
-		e.MayLose = client.NonNil(health.NewLeaderless(e.Topic, e.Partition, p.Replicas, p.ISR, m.Down(p.Replicas), leaders[e.Topic][e.Partition]).WaitsFor)
+		e.MayLose = client.NonNil(health.NewLeaderless(e.Topic, e.Partition, p.Replicas, p.ISR, m.Unavailable(p), leaders[e.Topic][e.Partition]).WaitsFor)
 	}
 }
 
@@ -138,7 +138,7 @@ func (c *connection) reportFailedLogs(ctx context.Context, m *replicaMap, partit
 	byLeader := m.FailedLogs(ctx, c.Kafka, partitions, c.patience())
 	for _, node := range slices.Sorted(maps.Keys(byLeader)) {
 		failed = c.Failf("%s: the leader, node %d, cannot use the log files; see its log, and try a restart. To abandon the records that only this node has, "+
-			"stop it and run the command that 'chronik-server cluster status' then shows", health.ScopeOf(byLeader[node]), node)
+			"stop it and run the command that 'chronik-server cluster status' then shows", health.ScopeOf(byLeader[node], nil), node)
 	}
 	return failed
 }

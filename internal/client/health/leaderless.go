@@ -43,7 +43,7 @@ func Advice(list []Leaderless, running ...int32) (lines []string) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(byNodes)) {
 		waiting := byNodes[key]
-		scope, nodes := ScopeOf(waiting), strings.ReplaceAll(client.IDs(slices.Sorted(slices.Values(waiting[0].WaitsFor))), ",", " or ")
+		scope, nodes := ScopeOf(waiting, list), strings.ReplaceAll(client.IDs(slices.Sorted(slices.Values(waiting[0].WaitsFor))), ",", " or ")
 		remedy := "start node " + nodes
 		dirOffline := len(client.Without(waiting[0].WaitsFor, running)) == 0
 		if dirOffline {
@@ -72,15 +72,20 @@ func Advice(list []Leaderless, running ...int32) (lines []string) {
 const RegistryLossWarning = "if " + metadata.SchemaRegistryTopic + " loses records, consumers cannot decode the records of the lost schemas; " +
 	`after an unclean election, follow "Recover lost schemas" in docs/applications/schemas.md`
 
-// ScopeOf writes partitions as commands take them. Where there are many, it names their topics alone.
-func ScopeOf(list []Leaderless) string {
+// ScopeOf writes partitions as commands take them. Where there are many, it names their topic alone, unless that would
+// include more of all, which has every partition that the command could affect.
+func ScopeOf(list, all []Leaderless) string {
+	affected := map[string]int{}
+	for _, l := range all {
+		affected[l.Topic]++
+	}
 	byTopic := map[string][]int32{}
 	for _, l := range list {
 		byTopic[l.Topic] = append(byTopic[l.Topic], l.Partition)
 	}
 	var scopes []string
 	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
-		if partitions := byTopic[topic]; len(partitions) <= 5 {
+		if partitions := byTopic[topic]; len(partitions) <= 5 || len(partitions) < affected[topic] {
 			topic += ":" + client.IDs(partitions)
 		}
 		scopes = append(scopes, topic)

@@ -2,6 +2,7 @@ package health
 
 import (
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -28,6 +29,18 @@ func TestAdviceWarnsOfLosingSchemas(t *testing.T) {
 		got := Advice([]Leaderless{NewLeaderless("__schema_registry", 0, replicas, []int32{3}, []int32{3}, Eligible{})})
 		if len(got) != 2 || got[1] != RegistryLossWarning {
 			t.Errorf("replicas %v: %q", replicas, got)
+		}
+	}
+}
+
+func TestAdviceDoesNotAbandonTheRecordsOfAnotherNode(t *testing.T) {
+	var list []Leaderless
+	for p, node := range []int32{2, 2, 2, 2, 2, 2, 3} {
+		list = append(list, NewLeaderless("orders", int32(p), []int32{node, 1}, []int32{node}, []int32{node}, Eligible{}))
+	}
+	for want, partitions := range map[string][]Leaderless{"--unclean orders'": list[:6], "--unclean orders:0,1,2,3,4,5'": list} {
+		if got := Advice(partitions)[0]; !strings.HasSuffix(got, want) {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -52,14 +52,20 @@ func DescribePlacement(ctx context.Context, cl *kgo.Client, brokers []*kgo.Broke
 	return m, nil
 }
 
-// Down lists the nodes of a list that do not serve.
-func (m *Placement) Down(ids []int32) (list []int32) {
+// down lists the nodes of a list that do not serve.
+func (m *Placement) down(ids []int32) (list []int32) {
 	for _, id := range ids {
 		if !slices.ContainsFunc(m.Nodes, func(n Node) bool { return n.ID == id && !n.Fenced }) {
 			list = append(list, id)
 		}
 	}
 	return list
+}
+
+// Unavailable lists the replicas of a partition that are on a node that is down, or in an offline data directory.
+func (m *Placement) Unavailable(p kadm.PartitionDetail) []int32 {
+	down := m.down(p.Replicas)
+	return append(down, client.Without(p.OfflineReplicas, down)...)
 }
 
 // Move is a partition that is being reassigned.
@@ -110,13 +116,18 @@ func (m *Placement) waitsFor(p kadm.PartitionDetail, moving kmsg.ListPartitionRe
 		missing = client.Without(client.Without(moving.Replicas, moving.RemovingReplicas), p.ISR)
 		what = "catching up on node"
 	}
-	down := m.Down(missing)
+	down := m.down(missing)
 	var reasons []string
 	if len(down) > 0 {
 		reasons = append(reasons, fmt.Sprintf("node %s, which is down", client.IDs(down)))
 	}
-	if up := client.Without(missing, down); len(up) > 0 {
-		reasons = append(reasons, fmt.Sprintf("%s %s", what, client.IDs(up)))
+	up := client.Without(missing, down)
+	online := client.Without(up, p.OfflineReplicas)
+	if offline := client.Without(up, online); len(offline) > 0 {
+		reasons = append(reasons, fmt.Sprintf("node %s, whose replica is offline", client.IDs(offline)))
+	}
+	if len(online) > 0 {
+		reasons = append(reasons, fmt.Sprintf("%s %s", what, client.IDs(online)))
 	}
 	return strings.Join(reasons, "; ")
 }

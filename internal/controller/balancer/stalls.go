@@ -27,7 +27,7 @@ func (s stalls) addQueued(img *metadata.Image, p partition, m planner.Move, room
 		return
 	}
 	for _, node := range m.Added() {
-		if why, found := nodeStall(img, node, cordon(node)); found {
+		if why, found := nodeStall(img, p, node, cordon(node)); found {
 			s.add(p, why)
 		} else if !room.fits(node, m.Size) {
 			s.add(p, stall{fmt.Sprintf("node %d has too little free disk space", node), "add space, delete data, or " + cordon(node)})
@@ -47,7 +47,7 @@ func (s stalls) addRunning(img *metadata.Image, p partition, lagging map[int32]b
 		if !p.Balancing { // cordoning does not cancel an operator's move
 			avoid = "cancel the moves with 'chronik-server partition cancel'"
 		}
-		if why, found := nodeStall(img, node, avoid); found {
+		if why, found := nodeStall(img, p, node, avoid); found {
 			s.add(p, why)
 		} else if lagging[node] {
 			s.add(p, stall{
@@ -61,7 +61,7 @@ func (s stalls) addRunning(img *metadata.Image, p partition, lagging map[int32]b
 		return
 	}
 	for _, node := range p.outOfSync(p.Target()) { // the min ISR needs one of the replicas that stay
-		why, found := nodeStall(img, node, fmt.Sprintf("replace its replicas with 'chronik-server node drain %d'", node))
+		why, found := nodeStall(img, p, node, fmt.Sprintf("replace its replicas with 'chronik-server node drain %d'", node))
 		if !found {
 			why = stall{fmt.Sprintf("node %d is not in sync", node), seeStatus}
 		}
@@ -73,11 +73,14 @@ func (p partition) outOfSync(nodes []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(nodes), func(node int32) bool { return slices.Contains(p.ISR, node) })
 }
 
-// nodeStall returns why a node cannot replicate. avoid is how to continue without the node.
-func nodeStall(img *metadata.Image, node int32, avoid string) (why stall, found bool) {
+// nodeStall returns why a node cannot replicate a partition. avoid is how to continue without the node.
+func nodeStall(img *metadata.Image, p partition, node int32, avoid string) (why stall, found bool) {
+	dir, _ := p.Directory(node)
 	switch b := img.Broker(node); {
 	case b == nil || !b.Active():
 		return stall{fmt.Sprintf("node %d is down", node), "start the node, or " + avoid}, true
+	case b.Offline(dir):
+		return stall{fmt.Sprintf("a data directory of node %d is offline", node), seeStatus}, true
 	case b.DiskProblem() != "":
 		return stall{fmt.Sprintf("the disk of node %d is %s", node, b.DiskProblem()), "fix the disk, or " + avoid}, true
 	}

@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -40,6 +41,15 @@ func TestAStalledDrainNamesItsCause(t *testing.T) {
 		{"none", func(*cluster) {}, nil},
 		{"a dead destination", func(c *cluster) { c.stop(2) }, []string{"paused while node 2 is down", "orders-0; start the node, or run 'chronik-server node cordon 2'"}},
 		{"a slow destination", func(c *cluster) { c.setStorage(2, clusterv1.Storage_STORAGE_SUSPECT) }, []string{"the disk of node 2 is slow"}},
+		{"an offline directory", func(c *cluster) {
+			b := *c.img.Broker(2)
+			b.MetadataDirectory = directory(2)
+			c.apply(metadata.BrokerRecord(&b))
+			c.change(0, func(p *metadata.Partition) {
+				p.Directories = slices.Clone(p.Directories)
+				p.Directories[slices.Index(p.Replicas, 2)] = directory(9)
+			})
+		}, []string{"a data directory of node 2 is offline"}},
 		{"no leader", func(c *cluster) { c.stop(1) }, []string{"there is no leader"}},
 		{"an operator's move", func(c *cluster) {
 			c.reassign(byOperator, 0, 3)

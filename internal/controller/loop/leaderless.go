@@ -59,14 +59,14 @@ func (l *Loop) watchLeaderless(ctx context.Context) {
 	}
 }
 
-// awaited returns the nodes that are down, one of which must return for p to get a leader.
+// awaited returns the nodes that are down or whose directories are offline, one of which must return for p to get a leader.
 func awaited(img *metadata.Image, p *metadata.Partition) []int32 {
 	complete := slices.Concat(p.ISR, p.ELR)
 	if len(complete) == 0 {
 		complete = p.LastKnownELR
 	}
 	return slices.DeleteFunc(slices.Clone(complete), func(id int32) bool {
-		b := img.Broker(id)
-		return b != nil && b.Active()
+		dir, _ := p.Directory(id)
+		return img.Live(id, dir) && img.Broker(id).Active()
 	})
 }
