@@ -28,7 +28,8 @@ import (
 const (
 	// interval is the pause between two plans, and before a move is retried.
 	interval = time.Second
-	// caughtUp is the most that a pass may have copied for the move to finish. The replica pauses for about as much.
+	// caughtUp is the most that a pass may have copied, and that the log may have grown meanwhile, for the move to finish. The
+	// replica pauses while the rest is copied, without the throttle.
 	caughtUp = 2 << 20
 	// briefPass is the longest that a pass may take for a move to finish although it gets no closer. The flushes of a pass
 	// can last long enough for a busy log to grow by more than caughtUp.
@@ -330,7 +331,7 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 	copying, cancel := context.WithCancel(j.ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	began, before := time.Now(), j.lastPass
+	began, before, size := time.Now(), j.lastPass, log.Size()
 	j.lastPass = 0
 	copied, err := j.move.Copy(copying, log, func(bytes int) error {
 		if err := checkRoom(j.move.Destination(), bytes); err != nil {
@@ -345,7 +346,7 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 		return false, err
 	}
 	stalled := before > 0 && copied > before/10*9
-	if copied <= caughtUp || stalled && time.Since(began) <= briefPass {
+	if max(copied, log.Size()-size) <= caughtUp || stalled && time.Since(began) <= briefPass {
 		j.lag.Store(nil)
 		return true, m.o.Replicas.FinishMove(ctx, p, log, j.move)
 	}

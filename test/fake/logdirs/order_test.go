@@ -126,3 +126,22 @@ func TestAResumedMoveReportsWhatItHasCopied(t *testing.T) {
 		}
 	})
 }
+
+func TestABurstDuringAShortPassIsCopiedUnderTheThrottle(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Properties: map[string]string{moveRate: "200000"}, ClientOptions: uncompressed()}, 1)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0))
+		c.awaitMoved(n, disk1, 0)
+		c.write(3, 500_000)
+		began := time.Now()
+		c.Must(c.move(n, disk2, 0))
+		c.Await("the move copies", func() bool { return c.describe(n)[disk2].Topics[orders][0].Size > 0 })
+		c.write(7, 500_000)
+		c.awaitMoved(n, disk2, 0)
+		if took := time.Since(began); took < 20*time.Second {
+			t.Errorf("5 MB were moved in %v at 200 kB/s", took)
+		}
+		c.verify()
+	})
+}
