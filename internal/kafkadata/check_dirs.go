@@ -37,12 +37,15 @@ func (p *Plan) logsIn(d *dirPlan) []*logPlan {
 	return slices.DeleteFunc(slices.Clone(p.logs), func(l *logPlan) bool { return l.home != d })
 }
 
+// OfflineRemedy is the remedy for a directory that an import cannot read.
+const OfflineRemedy = "if Kafka had marked the directory offline, remove it from log.dirs"
+
 // offlineRemedy continues the remedy for a directory that cannot be read.
 func (d Dirs) offlineRemedy(dir string) string {
 	if !slices.Contains(d.Others, dir) {
 		return ""
 	}
-	return "; if Kafka had marked the directory offline, remove it from log.dirs"
+	return "; " + OfflineRemedy
 }
 
 // identify records Kafka's ID of a directory.

@@ -137,6 +137,11 @@ func ownerRemedy(dir string) string {
 // Lock excludes Kafka and Chronik from those of the directories that exist. If a directory is Kafka's at Close, no
 // trace of the lock remains.
 func Lock(fsys vfs.FS, d Dirs) (io.Closer, error) {
+	return LockOnline(fsys, d, "repair or mount its disk")
+}
+
+// LockOnline is Lock with the remedy for a failed disk among d.Others.
+func LockOnline(fsys vfs.FS, d Dirs, remedy string) (io.Closer, error) {
 	l := &locks{fs: fsys, held: map[string]io.Closer{}}
 	for _, dir := range d.All() {
 		name := filepath.Join(dir, lockName)
@@ -151,6 +156,8 @@ func Lock(fsys vfs.FS, d Dirs) (io.Closer, error) {
 			err = fmt.Errorf("%w; %s", err, ownerRemedy(dir))
 		case errors.Is(err, syscall.EROFS):
 			err = fmt.Errorf("%w; under systemd, add %s to ReadWritePaths= with 'systemctl edit chronik'; otherwise mount it writable", err, dir)
+		case err != nil && slices.Contains(d.Others, dir):
+			err = fmt.Errorf("the data directory %s is offline: %w; %s", dir, err, remedy)
 		}
 		if err != nil {
 			return nil, errors.Join(err, l.Close())

@@ -23,7 +23,7 @@ func (n *Node) convertKafka(ctx context.Context) error {
 	if state, err := kafkadata.Detect(n.env.FS, dirs); err != nil || state != kafkadata.Kafka && state != kafkadata.Importing {
 		return err
 	}
-	lock, err := kafkadata.Lock(n.env.FS, dirs)
+	lock, err := kafkadata.LockOnline(n.env.FS, dirs, kafkadata.OfflineRemedy)
 	if err != nil {
 		return err
 	}

@@ -92,7 +92,7 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 		return err
 	}
 	dirs = seed.DirsAt(cfg, export.Home(e.fs, dirs))
-	lock, err := kafkadata.Lock(e.fs, dirs)
+	lock, err := kafkadata.LockOnline(e.fs, dirs, export.OfflineRemedy)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
-const offlineRemedy = "mount its disk, or give it up with 'chronik-server node replace-disk' or 'node drain --dir' and remove it from log.dirs; then " + restartRemedy
+// OfflineRemedy is the remedy for a directory that an export cannot read.
+const OfflineRemedy = "mount its disk, or give it up with 'chronik-server node replace-disk' or 'node drain --dir' and remove it from log.dirs; then " + restartRemedy
 
 // Secondary is a directory other than the metadata directory. It keeps its ID in Kafka, so a repeated export finds it
 // at any path.
@@ -56,7 +57,7 @@ func (n *Node) readOthers() error {
 	for _, dir := range n.dirs.Others {
 		meta, err := datadir.LoadMeta(n.fs, dir)
 		if err != nil {
-			return fmt.Errorf("the data directory %s is offline: %w; %s", dir, err, offlineRemedy)
+			return fmt.Errorf("the data directory %s is offline: %w; %s", dir, err, OfflineRemedy)
 		}
 		if meta.Owner != n.Directory {
 			return fmt.Errorf("%s does not belong to this node; mount the right disk, or remove the path from log.dirs", dir)
@@ -119,7 +120,7 @@ func (n *Node) checkDirectories(r *report, image *kraft.Image) {
 	members, _ := datadir.LoadMembers(n.fs, n.dirs.Data) // only the first run has the file
 	for _, m := range members {
 		if paths[m.ID] == "" && n.usesDirectory(image, m.ID) {
-			r.block(m.Path, "the directory has replicas of this node, but is not in log.dirs", "list it; if it is offline, "+offlineRemedy)
+			r.block(m.Path, "the directory has replicas of this node, but is not in log.dirs", "list it; if it is offline, "+OfflineRemedy)
 		}
 	}
 	if n.dirs.MetadataOnly && len(n.logsIn(n.dirs.Data)) > 0 {
