@@ -116,6 +116,9 @@ func (m *Manager) Set() *storage.Directories { return m.set }
 // Metadata returns the metadata directory.
 func (m *Manager) Metadata() *storage.Directory { return m.primary.logs }
 
+// HasMetadata reports whether a path names the metadata directory.
+func (m *Manager) HasMetadata(path string) bool { return datadir.SamePath(path, m.primary.path) }
+
 // disks returns the open directories, the metadata directory first. Some may just have failed.
 func (m *Manager) disks() []*disk {
 	disks := []*disk{m.primary}

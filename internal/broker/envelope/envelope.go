@@ -50,6 +50,8 @@ type Server struct {
 	ReplaceDisk func(context.Context, *adminv1.ReplaceDiskRequest) (*adminv1.ReplaceDiskResponse, error)
 	// NeededLogs is logdirs.Manager.NeededLogs.
 	NeededLogs func(path string) []string
+	// HasMetadata is logdirs.Manager.HasMetadata.
+	HasMetadata func(path string) bool
 	// Problems returns the health problems that this node detects.
 	Problems func() []problem.Problem
 	// ProblemsOf returns the health problems that any node detects.

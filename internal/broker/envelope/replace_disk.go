@@ -23,6 +23,7 @@ func (s *Server) replaceDisk(c *call, req *adminv1.Request) (*adminv1.Response, 
 }
 
 func (s *Server) listNeededLogs(_ *call, req *adminv1.Request) (*adminv1.Response, error) {
-	result := &adminv1.ListNeededLogsResponse{Partitions: s.NeededLogs(req.GetListNeededLogs().GetPath())}
+	path := req.GetListNeededLogs().GetPath()
+	result := &adminv1.ListNeededLogsResponse{Partitions: s.NeededLogs(path), MetadataDirectory: s.HasMetadata(path)}
 	return &adminv1.Response{Result: &adminv1.Response_ListNeededLogs{ListNeededLogs: result}}, nil
 }

@@ -25,7 +25,8 @@ type dirDrain struct {
 	nodeDir
 	DryRun   bool  `json:"dryRun"`
 	Finished bool  `json:"finished"`
-	Offline  bool  `json:"offline"` // the replicas are copied from other nodes
+	Offline  bool  `json:"offline"`           // the replicas are copied from other nodes
+	Metadata bool  `json:"metadataDirectory"` // the node still needs the disk afterward
 	Replicas int32 `json:"replicas"`
 	Bytes    int64 `json:"bytes"` // 0 for an offline directory
 }
@@ -36,6 +37,9 @@ func (p dirDrain) result() command.Result {
 			t.Line("%s is offline: %s to copy from other nodes", p.nodeDir, replicas)
 		} else {
 			t.Line("%s: %s to move to the node's other directories (%s)", p.nodeDir, replicas, text.FormatBytes(p.Bytes))
+		}
+		if p.Metadata {
+			t.Line("do not remove this disk: it also has the node's metadata, which a drain does not move")
 		}
 		if p.DryRun {
 			t.Line("dry run: nothing was changed")
@@ -108,8 +112,14 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 	if err != nil {
 		return dirDrain{}, err
 	}
+	needed, err := c.listNeededLogs(ctx, d)
+	if err != nil {
+		return dirDrain{}, err
+	}
 	work := dirWork(d, dirs, topics)
-	return dirDrain{nodeDir: d, Offline: dirs[d.Path].Err != nil, Replicas: work.GetPartitions(), Bytes: work.GetBytes()}, nil
+	return dirDrain{
+		nodeDir: d, Offline: dirs[d.Path].Err != nil, Metadata: needed.GetMetadataDirectory(), Replicas: work.GetPartitions(), Bytes: work.GetBytes(),
+	}, nil
 }
 
 // dirWork returns what a drain still has to do. A node lists no logs of an offline directory, so that drain
@@ -194,7 +204,8 @@ func (c *connection) pollDirDrain(ctx context.Context, d nodeDir) (*clusterv1.Ba
 
 // neededLogs returns the work that remains in a directory without replicas.
 func (c *connection) neededLogs(ctx context.Context, d nodeDir) (*clusterv1.BalanceStatus_Work, error) {
-	needed, err := c.listNeededLogs(ctx, d)
+	resp, err := c.listNeededLogs(ctx, d)
+	needed := resp.GetPartitions()
 	work := &clusterv1.BalanceStatus_Work{Partitions: int32(len(needed))}
 	if len(needed) > 0 {
 		work.Waiting = []string{"offline or former replicas in the directory may have the last copy of records, so keep its disk until " +
@@ -203,11 +214,11 @@ func (c *connection) neededLogs(ctx context.Context, d nodeDir) (*clusterv1.Bala
 	return work, err
 }
 
-func (c *connection) listNeededLogs(ctx context.Context, d nodeDir) ([]string, error) {
+func (c *connection) listNeededLogs(ctx context.Context, d nodeDir) (*adminv1.ListNeededLogsResponse, error) {
 	resp, err := client.Call(ctx, c.Kafka.Broker(int(d.Node)), &adminv1.Request{Operation: &adminv1.Request_ListNeededLogs{
 		ListNeededLogs: &adminv1.ListNeededLogsRequest{Path: d.Path},
 	}})
-	return resp.GetListNeededLogs().GetPartitions(), err
+	return resp.GetListNeededLogs(), err
 }
 
 // awaitDirDrain shows the progress until the directory is empty. It outlasts a restart of the node.

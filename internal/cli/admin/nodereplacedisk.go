@@ -109,9 +109,11 @@ func (c *connection) replaceDisk(ctx context.Context, d nodeDir, acceptLoss, dry
 	drained, _ := c.dirList(ctx, d.Node, drainedLogDirs) // only for a note
 	var unverified []string
 	if dirs[d.Path].Err != nil {
-		if unverified, err = c.listNeededLogs(ctx, d); err != nil {
+		needed, err := c.listNeededLogs(ctx, d)
+		if err != nil {
 			return replacedDisk{}, err
 		}
+		unverified = needed.GetPartitions()
 	}
 	resp, err := client.Call(ctx, c.Kafka.Broker(int(d.Node)), &adminv1.Request{Operation: &adminv1.Request_ReplaceDisk{
 		ReplaceDisk: &adminv1.ReplaceDiskRequest{Path: d.Path, ValidateOnly: dryRun, AcceptLoss: acceptLoss},

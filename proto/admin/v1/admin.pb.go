@@ -1410,9 +1410,11 @@ func (x *ListNeededLogsRequest) GetPath() string {
 type ListNeededLogsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Their partitions, as topic:index. The list is empty if the directory is offline or unknown.
-	Partitions    []string `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Partitions []string `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// The directory has the node's metadata, which no drain moves.
+	MetadataDirectory bool `protobuf:"varint,2,opt,name=metadata_directory,json=metadataDirectory,proto3" json:"metadata_directory,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ListNeededLogsResponse) Reset() {
@@ -1450,6 +1452,13 @@ func (x *ListNeededLogsResponse) GetPartitions() []string {
 		return x.Partitions
 	}
 	return nil
+}
+
+func (x *ListNeededLogsResponse) GetMetadataDirectory() bool {
+	if x != nil {
+		return x.MetadataDirectory
+	}
+	return false
 }
 
 // ReplaceDiskRequest gives up an offline data directory of the receiving node. Its replicas are copied from other
@@ -1690,11 +1699,12 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x12AdoptStoreResponse\x12\x18\n" +
 	"\aadopted\x18\x01 \x01(\bR\aadopted\"+\n" +
 	"\x15ListNeededLogsRequest\x12\x12\n" +
-	"\x04path\x18\x01 \x01(\tR\x04path\"8\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\"g\n" +
 	"\x16ListNeededLogsResponse\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\tR\n" +
-	"partitions\"n\n" +
+	"partitions\x12-\n" +
+	"\x12metadata_directory\x18\x02 \x01(\bR\x11metadataDirectory\"n\n" +
 	"\x12ReplaceDiskRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\x1f\n" +
