@@ -141,6 +141,10 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 		// A broker does not flush its copy of the metadata, so after a power loss the log may be that of a later topic.
 		f.note(Kept, name, "its topic ID %s is not the one in this node's metadata; it is used only if the controllers have that ID", kraft.UUID(id))
 		l.ID.TopicID = id
+	case err == nil && exists && id != current && sole && slices.Equal(completeReplicas(l.partitionIn(image)), []int32{p.NodeID}):
+		f.note(Dropped, name, "the log has the topic ID %s of an earlier topic, and no other replica is known to be complete, so the partition "+
+			"will be offline; if partition.metadata is corrupt, first set its topic_id to %s", kraft.UUID(id), current)
+		return nil, nil
 	case err == nil && exists && id != current:
 		f.note(Dropped, name, "the log belongs to an earlier topic with this name, whose ID was %s", kraft.UUID(id))
 		return nil, nil

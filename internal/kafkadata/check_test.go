@@ -1,12 +1,14 @@
 package kafkadata
 
 import (
+	"fmt"
 	"io/fs"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -60,6 +62,30 @@ func TestCheckDuringACompaction(t *testing.T) {
 			f.segment(0, batches(bases[0], bases[1])...)
 		}}}
 		f.ok(must(Check(f.Context(), running, Options{Dirs: f.dirs, NodeID: 1})).Findings.Err())
+	}
+}
+
+func TestCorruptMarkerIsNotBlamedOnTheIndex(t *testing.T) {
+	const producerAt, recordLengthAt, typeAt = 50, 61, 69
+	for _, pos := range []int64{producerAt, recordLengthAt, typeAt} {
+		f := newFixture(t)
+		first := batch(0, inTransaction(10))
+		f.segment(0, first, abortMarker(2, 10), batch(3), batch(5))
+		f.segment(7, batch(7))
+		f.corrupt(ordersFile(0, logSuffix), int64(len(first))+pos)
+		f.wantBlocking(f.check(Quick), "CRC")
+	}
+}
+
+func TestAnotherTopicIDInTheLastCompleteReplicaIsReported(t *testing.T) {
+	for holder, want := range map[int32]bool{1: true, 2: false} {
+		f := newFixture(t)
+		f.threeSegments()
+		f.metadataSegment(2, kraft.Partition{TopicID: ordersID, Replicas: []int32{1, 2}, ISR: []int32{holder}, LeaderEpoch: 4})
+		f.write("orders-0/partition.metadata", "version: 0\ntopic_id: "+kraft.UUID{9}.String())
+		if found := fmt.Sprint(f.check(Quick).Findings); strings.Contains(found, "will be offline") != want {
+			t.Errorf("with node %d in the ISR: %s", holder, found)
+		}
 	}
 }
 

@@ -47,7 +47,7 @@ func (r *logReader) filesSuggestTransactions() bool {
 // records without a marker.
 func (r *logReader) verifySegments(ctx context.Context) (hasOpen bool, err error) {
 	txns := transactions{open: map[int64]int64{}, ended: map[int64]int64{}}
-	for _, s := range r.segments {
+	for i, s := range r.segments {
 		switch {
 		case r.verify || s.indexed && s.end > r.replayFrom:
 			err = r.verifySegment(s, segment.Checksums, txns)
@@ -56,11 +56,24 @@ func (r *logReader) verifySegments(ctx context.Context) (hasOpen bool, err error
 		default:
 			clear(txns.open) // the segment may have their markers
 		}
+		if errors.Is(err, errTransactionIndex) || errors.Is(err, record.ErrInvalidRecord) {
+			// A corrupt batch has the same symptoms. If Kafka rebuilt the indexes, it would truncate the segment there.
+			err = cmp.Or(r.verifyChecksums(ctx, r.segments[:i+1]), err)
+		}
 		if err := cmp.Or(ctx.Err(), err); err != nil {
 			return false, err
 		}
 	}
 	return len(txns.open) > 0, nil
+}
+
+func (r *logReader) verifyChecksums(ctx context.Context, segments []*segmentPlan) error {
+	for _, s := range segments {
+		if err := r.walk(s, segment.Checksums, func(record.Batch, int64) error { return ctx.Err() }); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // verifySegment reads a segment, and checks that its transaction index hides exactly the aborted records.
