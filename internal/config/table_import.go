@@ -4,6 +4,7 @@ package config
 const (
 	LossMisplacedState = "misplaced-state"
 	LossExpiredOffsets = "expired-offsets"
+	LossCorruptState   = "corrupt-state"
 )
 
 // importProperties declares the import of Apache Kafka's data directories.
@@ -16,9 +17,10 @@ func importProperties() []Property {
 			field: func(s *Settings) any { return &s.KafkaImport },
 		},
 		{
-			Name: "kafka.accept.loss", Type: List, Own: true, Unset: true, Limit: oneOf(LossMisplacedState, LossExpiredOffsets),
+			Name: "kafka.accept.loss", Type: List, Own: true, Unset: true, Limit: oneOf(LossMisplacedState, LossExpiredOffsets, LossCorruptState),
 			Doc: "The losses that do not block an import. misplaced-state is what groups and transactional IDs stored before their " +
-				"internal topic gained partitions. expired-offsets are those that Kafka has kept past offsets.retention.minutes.",
+				"internal topic gained partitions. expired-offsets are those that Kafka has kept past offsets.retention.minutes. " +
+				"corrupt-state is a log of an internal topic that its coordinator cannot load until it is repaired.",
 			field: func(s *Settings) any { return &s.KafkaAcceptLoss },
 		},
 		{

@@ -2,7 +2,10 @@ package kafkadata
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 // A coordinator finds a key only in the partition that its hash selects. Kafka reads the number of partitions only at
@@ -41,15 +45,25 @@ type coordinatorLog struct {
 	err       error
 }
 
+// topicLoss is what this node's partitions of an internal topic would lose.
+type topicLoss struct {
+	misplaced, overdue []string
+	unreadable         map[string]error // by the name of the log
+}
+
+// unreadableRemedy leads to repair-log, which keeps all intact records. Kafka can only truncate the segment.
+const unreadableRemedy = "Chronik repairs corrupt records if another replica passes the check; otherwise save the offsets of the groups while " +
+	"Kafka runs, and run 'chronik-server repair-log' after the import"
+
 // offsetsCheck is a retention check that Kafka has certainly run.
 type offsetsCheck struct {
 	millis    int64
 	retention time.Duration
 }
 
-// CheckCoordinators blocks the import if Kafka has kept state that Chronik would ignore or delete, unless accepted, the
-// value of kafka.accept.loss, permits that. retention is the longest time that Chronik keeps the offsets of an idle group.
-// It reads the internal topics at every depth, as the coordinators do before they serve clients.
+// CheckCoordinators blocks the import if Kafka has kept state that Chronik would ignore, delete or fail to load,
+// unless accepted, the value of kafka.accept.loss, permits that. retention is the longest time that Chronik keeps the
+// offsets of an idle group. It reads the internal topics at every depth, as the coordinators do before they serve.
 func (p *Plan) CheckCoordinators(ctx context.Context, retention time.Duration, accepted []string) error {
 	report := func(loss, subject, detail, remedy string) {
 		if slices.Contains(accepted, loss) {
@@ -64,6 +78,10 @@ func (p *Plan) CheckCoordinators(ctx context.Context, retention time.Duration, a
 		if err != nil {
 			return err
 		}
+		for _, name := range slices.Sorted(maps.Keys(all.unreadable)) {
+			detail := fmt.Sprintf("its %s would be unavailable, because the coordinator cannot load it: %v", topic.owners, all.unreadable[name])
+			report(config.LossCorruptState, name, detail, unreadableRemedy)
+		}
 		if len(all.misplaced) > 0 {
 			detail := fmt.Sprintf("the %s %s have state from before it gained partitions, so %s", topic.owners, examples(all.misplaced), topic.effect)
 			report(config.LossMisplacedState, topic.name, detail, topic.remedy)
@@ -77,7 +95,7 @@ func (p *Plan) CheckCoordinators(ctx context.Context, retention time.Duration, a
 }
 
 // readCoordinatorTopic merges the results of this node's logs of a topic.
-func (p *Plan) readCoordinatorTopic(ctx context.Context, topic string, check offsetsCheck) (all coordinatorLog, err error) {
+func (p *Plan) readCoordinatorTopic(ctx context.Context, topic string, check offsetsCheck) (all topicLoss, err error) {
 	partitions := int32(len(p.image().Topics[p.image().TopicIDs[topic]].Partitions))
 	logs := slices.DeleteFunc(slices.Clone(p.logs), func(l *logPlan) bool { return l.ID.Topic != topic || partitions == 0 })
 	results := make([]coordinatorLog, len(logs))
@@ -89,9 +107,14 @@ func (p *Plan) readCoordinatorTopic(ctx context.Context, topic string, check off
 		}
 		return ctx.Err()
 	})
+	all.unreadable = map[string]error{}
 	for i, r := range results {
-		if r.err != nil { // a running Kafka may have compacted the log
-			p.Findings.note(Kept, logs[i].ID.String(), "its state could not be read, so it was not checked: %v", r.err)
+		switch name := logs[i].ID.String(); {
+		case r.err == nil, p.Findings.blocks(name):
+		case errors.Is(r.err, fs.ErrNotExist):
+			p.Findings.note(Kept, name, "Kafka replaced a segment during the check, so its state was not checked; repeat the check")
+		default: // Kafka does not verify checksums when it loads the state
+			all.unreadable[name] = r.err
 		}
 		all.misplaced = append(all.misplaced, r.misplaced...)
 		if slices.Contains(completeReplicas(logs[i].partitionIn(p.image())), p.NodeID) { // another replica may lack the recent commits
@@ -157,15 +180,30 @@ func parseCoordinatorKey(topic string, b []byte) (key, owner string, known bool,
 	return share.String(), share.Group, known, err
 }
 
-// walkRecords visits the records of all segments.
+// walkRecords visits the records of all segments. It returns fs.ErrNotExist if a running Kafka has replaced one.
 func (l *logPlan) walkRecords(ctx context.Context, visit func(coordinator.Record) error) error {
 	for _, s := range l.segments {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := WalkSegment(l.fs, l.path(s, logSuffix), s.size, visit); err != nil {
-			return err
+		err := WalkSegment(l.fs, l.path(s, logSuffix), s.size, visit)
+		if err != nil && l.outdated(s, err) {
+			return fs.ErrNotExist
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", s.files[logSuffix].Name, err)
 		}
 	}
 	return nil
+}
+
+// outdated reports whether a compaction since the listing explains an error in a segment. In a longer file, the listed
+// size can only end inside a batch.
+func (l *logPlan) outdated(s *segmentPlan, readErr error) bool {
+	now, err := l.fs.Stat(l.path(s, logSuffix))
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	listed := s.files[logSuffix].Size
+	return now.Size < listed || now.Size > listed && errors.Is(readErr, segment.ErrTorn)
 }

@@ -97,8 +97,38 @@ func TestTheCheckExpiresOffsetsAsTheCoordinatorDoes(t *testing.T) {
 			} else {
 				f.wantBlocking(plan)
 			}
-			if strings.Contains(fmt.Sprint(plan.Findings), "could not be read") {
-				t.Errorf("findings %v", plan.Findings)
+		})
+	}
+}
+
+func TestStateThatCannotBeLoadedBlocks(t *testing.T) {
+	for topic, r := range map[string]coordinator.Record{
+		metadata.OffsetsTopic:          committed("g", 0),
+		metadata.TransactionStateTopic: new(txn.Metadata).Record("g"),
+		metadata.ShareGroupStateTopic:  new(sharestate.State).Record(sharestate.Key{Group: "g"}),
+	} {
+		t.Run(topic, func(t *testing.T) {
+			f := newFixture(t)
+			f.coordinatorTopic(topic, 1, r, r, r)
+			plan, name := f.check(Quick), topic+"-0/"+offsetName(0, logSuffix)
+			size := int64(len(coordinatorBatch(0, r)))
+			f.corrupt(name, 2*size-2)
+			for accepted, want := range map[string][]string{config.LossCorruptState: nil, config.LossMisplacedState: {"cannot load it"}} {
+				plan.Findings = nil
+				f.ok(plan.CheckCoordinators(f.Context(), day, []string{accepted}))
+				f.wantBlocking(plan, want...)
+			}
+
+			large := coordinator.Record{Key: r.Key, Value: make([]byte, 4*size)}
+			for _, compact := range []func(){ // by a running Kafka
+				func() { f.write(name, string(coordinatorBatch(2, r))) },
+				func() { f.write(name, string(coordinatorBatch(9, large))) },
+				func() { f.remove(name) },
+			} {
+				compact()
+				plan.Findings = nil
+				f.ok(plan.CheckCoordinators(f.Context(), day, nil))
+				f.wantBlocking(plan)
 			}
 		})
 	}

@@ -34,8 +34,7 @@ func (p *Plan) checkEpochs() error {
 		remedy = "if this machine has crashed since Kafka last ran, its metadata may be outdated, so run Kafka until this node has caught up; " + remedy
 	}
 	for _, l := range p.logs {
-		blocks := func(f Finding) bool { return f.Outcome == Blocking && f.Subject == l.ID.String() }
-		if l.aheadOf(latest.Image, p.NodeID) && !slices.ContainsFunc(p.Findings, blocks) {
+		if l.aheadOf(latest.Image, p.NodeID) && !p.Findings.blocks(l.ID.String()) {
 			p.Findings.block(l.ID.String(), fmt.Sprintf("it has records of leader epoch %d, but Kafka's metadata is at epoch %d",
 				l.lastEpoch(), l.partitionIn(latest.Image).LeaderEpoch), remedy)
 		}

@@ -2,6 +2,7 @@ package kafkadata
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -34,6 +35,10 @@ func (f *Findings) note(outcome Outcome, subject, format string, args ...any) {
 
 func (f *Findings) block(subject, detail, remedy string) {
 	*f = append(*f, Finding{Outcome: Blocking, Subject: subject, Detail: detail, Remedy: remedy})
+}
+
+func (f Findings) blocks(subject string) bool {
+	return slices.ContainsFunc(f, func(x Finding) bool { return x.Outcome == Blocking && x.Subject == subject })
 }
 
 // Err describes the first few blocking findings, or returns nil if there are none.
