@@ -65,7 +65,7 @@ func (l *logPlan) outlived(retention, lastActive, margin int64) bool {
 		return false
 	}
 	s := l.segments[0]
-	return s.settled(lastActive, margin) && lastActive-s.newest-margin > retention && s.end <= l.Watermark
+	return l.settled(s, lastActive, margin) && lastActive-s.newest-margin > retention && s.end <= l.Watermark
 }
 
 // outgrew reports whether the segments after the first had reached a size at least margin before Kafka's last activity.
@@ -75,7 +75,7 @@ func (l *logPlan) outgrew(limit, lastActive, margin int64) bool {
 	}
 	var size int64
 	for _, s := range l.segments[1:] {
-		if s.settled(lastActive, margin) {
+		if l.settled(s, lastActive, margin) {
 			size += s.size
 		}
 	}
@@ -83,8 +83,9 @@ func (l *logPlan) outgrew(limit, lastActive, margin int64) bool {
 }
 
 // settled reports whether a segment was complete at least margin before Kafka's last activity. Kafka may not have checked
-// one that was written around that time.
-func (s *segmentPlan) settled(lastActive, margin int64) bool {
-	sinceWrite := lastActive - s.files[logSuffix].ModTime.UnixMilli() // negative in a copy of the directory
-	return s.newest > 0 && lastActive-s.newest > margin && max(sinceWrite, -sinceWrite) > margin
+// one that was written around that time. In a copy that has not preserved the file times, only the timestamps count.
+func (l *logPlan) settled(s *segmentPlan, lastActive, margin int64) bool {
+	sinceWrite := lastActive - s.files[logSuffix].ModTime.UnixMilli()
+	copied := l.created > lastActive || -sinceWrite > margin
+	return s.newest > 0 && lastActive-s.newest > margin && (copied || sinceWrite > margin)
 }

@@ -168,20 +168,23 @@ func TestRecordsThatKafkaKeptPastTheRetentionBlock(t *testing.T) {
 	b.Add(firstTime-10*day, nil, nil) // Kafka was last active at firstTime
 	old := must(b.Build())
 	for name, c := range map[string]struct {
-		retention, watermark, written int64
-		want                          bool
+		retention, watermark, created, written int64
+		want                                   bool
 	}{
-		"overdue":             {7 * day, 1, firstTime - 10*day, true},
-		"copied":              {7 * day, 1, firstTime + day, true},
-		"just written":        {7 * day, 1, firstTime - 1000, false},
-		"just expired":        {10*day - 1000, 1, firstTime - 10*day, false},
-		"above the watermark": {7 * day, 0, firstTime - 10*day, false},
-		"not inherited":       {-1, 1, firstTime - 10*day, false},
+		"overdue":                         {7 * day, 1, 0, firstTime - 10*day, true},
+		"copied":                          {7 * day, 1, 0, firstTime + day, true},
+		"copied right after the shutdown": {7 * day, 1, firstTime + 9000, firstTime + 9000, true},
+		"written during the shutdown":     {7 * day, 1, 0, firstTime + 9000, false},
+		"just written":                    {7 * day, 1, 0, firstTime - 1000, false},
+		"just expired":                    {10*day - 1000, 1, 0, firstTime - 10*day, false},
+		"above the watermark":             {7 * day, 0, 0, firstTime - 10*day, false},
+		"not inherited":                   {-1, 1, 0, firstTime - 10*day, false},
 	} {
 		f := newFixture(t)
 		f.segment(0, old)
 		f.checkpoint(watermarksName, c.watermark)
 		f.ok(f.fs.SetModTime(f.path(ordersFile(0, logSuffix)), time.UnixMilli(c.written)))
+		f.ok(f.fs.SetModTime(f.path("orders-0/partition.metadata"), time.UnixMilli(c.created)))
 		plan := f.check(Quick)
 		plan.CheckRetention(func(string) Retention { return Retention{Millis: c.retention, Bytes: -1} }, 5*time.Minute)
 		if err := plan.Findings.Err(); (err != nil) != c.want {
@@ -211,6 +214,7 @@ func TestRecordsThatKafkaKeptPastTheSizeLimitBlock(t *testing.T) {
 			f.segment(base, must(b.Build()))
 			f.ok(f.fs.SetModTime(f.path(ordersFile(base, logSuffix)), time.UnixMilli(c.written)))
 		}
+		f.ok(f.fs.SetModTime(f.path("orders-0/partition.metadata"), time.UnixMilli(yesterday)))
 		f.checkpoint(watermarksName, c.watermark)
 		plan := f.check(Quick)
 		plan.CheckRetention(func(string) Retention { return Retention{Millis: -1, Bytes: c.limit} }, 5*time.Minute)

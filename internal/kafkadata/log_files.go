@@ -42,6 +42,7 @@ type logPlan struct {
 	moveTo      *dirPlan // the destination of a move that Kafka has not completed, or nil
 	unconfirmed bool     // it is a future log whose source is lost, so it may lack the last records
 
+	created    int64 // the modification time of partition.metadata, which Kafka writes once
 	segments   []*segmentPlan
 	fillers    []filler
 	snapshots  []int64 // the offsets of the producer snapshots to keep, ascending
@@ -77,6 +78,9 @@ func (l *logPlan) list() error {
 	infos, err := l.fs.ReadDir(l.dir)
 	byOffset, incomplete := map[int64]map[string]vfs.FileInfo{}, int64(math.MaxInt64)
 	for _, info := range infos {
+		if info.Name == "partition.metadata" {
+			l.created = info.ModTime.UnixMilli()
+		}
 		digits, _, _ := strings.Cut(info.Name, ".")
 		offset, err := strconv.ParseInt(digits, 10, 64)
 		if err != nil || offset < 0 || len(digits) != offsetDigits {
