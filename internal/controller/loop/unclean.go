@@ -64,7 +64,7 @@ func (q *inquiry) possibleLoss(p *metadata.Partition) string {
 		text += "; broker " + strings.Join(silent, ", ") + " may have them and has not reported"
 	}
 	if len(others) > 0 {
-		text += "; broker " + strings.Join(others, ", ") + " has fewer records"
+		text += "; broker " + strings.Join(others, ", ") + " has no later records"
 	}
 	return text
 }
