@@ -56,6 +56,12 @@ var logCases = map[string]struct {
 	"lost tail of a compacted topic":   {func(f *fixture) { f.compactedWithGap(1, 2); f.killed(6) }, "0 [0 2 4 6] 8"},
 	"gap in the last complete replica": {func(f *fixture) { f.compactedWithGap(1); f.killed(6) }, "0 [0 2 4 6 12 14 16] 18"},
 	"gap without a recovery point":     {func(f *fixture) { f.compactedWithGap(1, 2); f.remove(cleanShutdownName) }, "0 [0 2 4 6 12 14 16] 18"},
+	"gap without any checkpoint":       {func(f *fixture) { f.segment(6, batch(6)); f.remove(cleanShutdownName) }, "0 [0 2 4 6 12 14 16] 18"},
+	"lost tail of a new log": {func(f *fixture) {
+		f.killed(0)
+		f.write(recoveryPointsName, "0\n1\nother 0 0\n")
+		f.segment(6, batch(6))
+	}, "0 [0 2 4 6] 8"},
 	"torn batch": {func(f *fixture) {
 		f.killed(6)
 		f.write(ordersFile(6, logSuffix), string(batch(6))+string(batch(8)[:100]))

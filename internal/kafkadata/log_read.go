@@ -25,6 +25,7 @@ var errOldFormat = errors.New("message formats 0 and 1 are not supported")
 type logReader struct {
 	*logPlan
 	flushed       int64 // Kafka's recovery point
+	checkpointed  bool  // the directory has recovery points, so a log without one is new
 	replicated    bool
 	replaceable   bool // another replica is known to be complete
 	compacting    bool // the topic is compacted, or the log has a clean point
@@ -106,11 +107,12 @@ func (r *logReader) readSegments(ctx context.Context) error {
 //
 // The cleaner leaves gaps only below the clean point, but a follower can copy one from its leader. A log that may be
 // compacted therefore ends only at a gap that is known to be recent, and only if another replica has all records.
+// Without Kafka's checkpoints, any gap may be an old one that all replicas have.
 func (r *logReader) lostTail() bool {
 	if r.compacting && (r.End < r.CleanPoint || r.flushed < 0 || !r.replaceable) {
 		return false
 	}
-	return r.End >= r.flushed && r.replicated && !r.compacted
+	return r.checkpointed && r.End >= r.flushed && r.replicated && !r.compacted
 }
 
 func (r *logReader) readSegment(s *segmentPlan, flushed bool) error {
