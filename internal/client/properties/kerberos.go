@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/security/jaas"
 	"github.com/chronik-stream/chronik/internal/security/kerberos"
 	"github.com/chronik-stream/chronik/internal/security/kerberos/krb5conf"
 )
@@ -26,23 +27,33 @@ func (p *Properties) kerberosOptions(a *credentials) kerberos.ClientOptions {
 	o := kerberos.ClientOptions{
 		Service:     cmp.Or(p.get(kerberosService), a.options["serviceName"], "kafka"),
 		Principal:   a.options["principal"],
-		Keytab:      p.get(kerberosKeytab),
+		Keytab:      p.overModule(a, kerberosKeytab),
 		TicketCache: cmp.Or(a.options["ticketCache"], p.getenv("KRB5CCNAME")),
 		ConfigFiles: cmp.Or(p.get(kerberosConfig), p.getenv(krb5conf.Variable)),
 		FS:          vfs.OS{},
 	}
+	principal := cmp.Or(p.overModule(a, kerberosPrincipal), o.Principal)
 	usesCache := strings.EqualFold(a.options["useTicketCache"], "true")
 	switch {
 	case o.Keytab != "" || !strings.EqualFold(a.options["useKeyTab"], "true"):
 	case !usesCache:
 		o.Keytab = cmp.Or(a.options["keyTab"], "/etc/krb5.keytab")
-	case o.Principal != "" || p.get(kerberosPrincipal) != "": // otherwise Java authenticates as the cache's owner
+	case principal != "": // otherwise Java authenticates as the cache's owner
 		o.Keytab = a.options["keyTab"]
 	}
 	if o.Keytab != "" { // librdkafka uses its principal only to get a ticket with the keytab
-		o.Principal = cmp.Or(p.get(kerberosPrincipal), o.Principal)
+		o.Principal = principal
 	}
 	return o
+}
+
+// overModule returns a property of librdkafka, unless a login module in the same or a later source replaces it. Java
+// ignores these properties, and librdkafka rejects a file with a login module.
+func (p *Properties) overModule(a *credentials, name string) string {
+	if a.class == jaas.Kerberos && !p.isLater(name, "sasl.jaas.config") {
+		return ""
+	}
+	return p.get(name)
 }
 
 func (p *Properties) getenv(name string) string {
@@ -56,6 +67,9 @@ func (p *Properties) getenv(name string) string {
 
 // addKerberos completes s for GSSAPI.
 func (p *Properties) addKerberos(s *Security, a *credentials) error {
+	if p.has("sasl.username") && p.isLater("sasl.username", "sasl.mechanism") { // it has also replaced any login module
+		return p.wrong("sasl.username", "does not select the principal for GSSAPI", "remove it, or also set another sasl.mechanism")
+	}
 	client, err := kerberos.NewClient(p.kerberosOptions(a))
 	if err != nil {
 		return p.wrong("sasl.mechanism", err.Error(), "")

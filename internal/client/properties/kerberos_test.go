@@ -2,6 +2,7 @@ package properties
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -33,6 +34,55 @@ func TestKerberosOptions(t *testing.T) {
 		got := strings.Join([]string{o.Service, o.Principal, o.Keytab, o.TicketCache, o.ConfigFiles}, ",")
 		if got != want || a.mechanisms[0] != ByKerberos {
 			t.Errorf("%q: %s with %v, want %s", content, got, a.mechanisms, want)
+		}
+	}
+}
+
+func TestTheLastSourceSelectsThePrincipal(t *testing.T) {
+	const module = "sasl.jaas.config=" + jaas.Kerberos + " required "
+	java := []string{module + `useKeyTab=true keyTab="/j" principal=java;`}
+	librdkafka := []string{"sasl.kerberos.keytab=/c", "sasl.kerberos.principal=c"}
+	for _, c := range []struct {
+		earlier, later []string
+		want           string
+	}{
+		{java, librdkafka, "c,/c"},
+		{java, librdkafka[1:], "c,/j"},
+		{librdkafka, java, "java,/j"},
+		{nil, slices.Concat(java, librdkafka), "java,/j"},
+		{librdkafka, []string{module + "useTicketCache=true;"}, ","},
+	} {
+		p := options(t, c.earlier, c.later)
+		a, err := p.account()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if o := p.kerberosOptions(a); o.Principal+","+o.Keytab != c.want {
+			t.Errorf("%+v: got %s with keytab %s", c, o.Principal, o.Keytab)
+		}
+	}
+}
+
+// options returns the properties of several sources, in rising precedence.
+func options(t *testing.T, sources ...[]string) *Properties {
+	p := &Properties{}
+	for _, source := range sources {
+		if err := p.Options("-X", source); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return p
+}
+
+func TestAUserNameDoesNotSelectTheTicketCache(t *testing.T) {
+	mechanism, user := []string{"sasl.mechanism=GSSAPI", "kerberos.config.file=/missing"}, []string{"sasl.username=carol"}
+	for p, want := range map[*Properties]string{
+		options(t, mechanism, user):                "does not select the principal",
+		options(t, user, mechanism):                "cannot read the Kerberos configuration",
+		options(t, slices.Concat(mechanism, user)): "cannot read the Kerberos configuration",
+	} {
+		if _, err := p.Security(noTerminal); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 }

@@ -245,6 +245,11 @@ func (p *Properties) has(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return p.get(name) != "" })
 }
 
+// isLater reports whether a property comes from a source that overrides the source of another.
+func (p *Properties) isLater(name, other string) bool {
+	return p.values[find(name)].source > p.values[find(other)].source
+}
+
 // Servers returns the addresses to begin with, what has named them, and whether that was on the command line.
 func (p *Properties) Servers() (text, from string, typed bool) {
 	v := p.values[find("bootstrap.servers")]

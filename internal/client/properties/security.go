@@ -132,6 +132,7 @@ type credentials struct {
 	user, password string
 	extensions     map[string]string // of a token
 	scope          string
+	class          string            // of the login module
 	options        map[string]string // of the login module
 	mechanisms     []string          // those that fit, at least one; a choice of the client's is the only one
 }
@@ -143,7 +144,6 @@ func (a *credentials) usesPassword() bool {
 // account gathers what sasl.jaas.config and the properties beside it say.
 func (p *Properties) account() (*credentials, error) {
 	a := &credentials{user: p.get("sasl.username"), password: p.get("sasl.password"), scope: p.get("sasl.oauthbearer.scope"), extensions: map[string]string{}}
-	class := ""
 	if text := p.get("sasl.jaas.config"); text != "" {
 		modules, err := jaas.Parse(text)
 		if err == nil && len(modules) != 1 {
@@ -153,7 +153,7 @@ func (p *Properties) account() (*credentials, error) {
 			return nil, p.wrong("sasl.jaas.config", err.Error(), `use the form org.apache.kafka.common.security.scram.ScramLoginModule required username="alice" password="...";`)
 		}
 		o := modules[0].Options
-		class, a.options = modules[0].Class, o
+		a.class, a.options = modules[0].Class, o
 		if strings.EqualFold(o["tokenauth"], "true") {
 			return nil, p.wrong("sasl.jaas.config", "delegation tokens are not supported", "authenticate with a password")
 		}
@@ -174,11 +174,11 @@ func (p *Properties) account() (*credentials, error) {
 		a.mechanisms = []string{m}
 	case m != "":
 		return nil, p.wrong("sasl.mechanism", "is not supported", "use SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, OAUTHBEARER or GSSAPI")
-	case strings.HasSuffix(class, ".PlainLoginModule"):
+	case strings.HasSuffix(a.class, ".PlainLoginModule"):
 		a.mechanisms = []string{byPlain}
-	case strings.HasSuffix(class, ".OAuthBearerLoginModule"), p.has("sasl.oauthbearer.token.endpoint.url", "sasl.oauthbearer.client.credentials.client.id"):
+	case strings.HasSuffix(a.class, ".OAuthBearerLoginModule"), p.has("sasl.oauthbearer.token.endpoint.url", "sasl.oauthbearer.client.credentials.client.id"):
 		a.mechanisms = []string{byToken}
-	case a.user == "" && (class == jaas.Kerberos || p.has(kerberosService, kerberosKeytab)): // the default of Java and librdkafka
+	case a.user == "" && (a.class == jaas.Kerberos || p.has(kerberosService, kerberosKeytab)): // the default of Java and librdkafka
 		a.mechanisms = []string{ByKerberos}
 	default:
 		a.mechanisms = []string{byScram256, byScram512, byPlain}
