@@ -39,7 +39,7 @@ func (p *Properties) kerberosOptions(a *credentials) kerberos.ClientOptions {
 	case !usesCache:
 		o.Keytab = cmp.Or(a.options["keyTab"], "/etc/krb5.keytab")
 	case principal != "": // otherwise Java authenticates as the cache's owner
-		o.Keytab = a.options["keyTab"]
+		o.Keytab, o.MayUseCache = a.options["keyTab"], true
 	}
 	if o.Keytab != "" { // librdkafka uses its principal only to get a ticket with the keytab
 		o.Principal = principal

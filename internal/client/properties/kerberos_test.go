@@ -35,6 +35,9 @@ func TestKerberosOptions(t *testing.T) {
 		if got != want || a.mechanisms[0] != ByKerberos {
 			t.Errorf("%q: %s with %v, want %s", content, got, a.mechanisms, want)
 		}
+		if hasBoth := o.Keytab != "" && strings.Contains(content, "useTicketCache"); o.MayUseCache != hasBoth {
+			t.Errorf("%q: may use the cache: %t", content, o.MayUseCache)
+		}
 	}
 }
 

@@ -140,6 +140,24 @@ func TestDefaultTicketCache(t *testing.T) {
 	}
 }
 
+func TestTicketCacheReplacesAnUnusableKeytab(t *testing.T) {
+	f, o := newFixture(t, newEntry(broker, 1, aes256)), clientOptions(t)
+	f.writeCache(o.TicketCache, f.attempt(alice))
+	o.Keytab, o.Principal = o.TicketCache+".missing", alice.String()
+	_, err := NewClient(o)
+	wantError(t, err, "cannot read the keytab")
+
+	o.MayUseCache = true
+	c, err := NewClient(o)
+	check(t, err)
+	check(t, f.connect(c))
+
+	o.Principal = "bob"
+	_, err = NewClient(o)
+	wantError(t, err, "cannot read the keytab")
+	wantError(t, err, "no unexpired ticket of bob")
+}
+
 func TestServiceInTheDefaultRealm(t *testing.T) {
 	remote := principal{broker.components, "OTHER.COM"}
 	want := &ticket{service: remote, key: newKey(aes256)}

@@ -40,10 +40,17 @@ func loadIdentity(o ClientOptions, kdcs *failover) (*identity, error) {
 		return nil, fmt.Errorf("cannot read the Kerberos configuration: %w", err)
 	}
 	id := &identity{config: config, failover: kdcs, permitted: permittedEnctypes(config.PermittedEnctypes)}
-	if o.Keytab != "" {
-		return id, id.loadKeytab(o)
+	if o.Keytab == "" {
+		return id, id.loadCache(o)
 	}
-	return id, id.loadCache(o)
+	keytabErr := id.loadKeytab(o)
+	if keytabErr == nil || !o.MayUseCache {
+		return id, keytabErr
+	}
+	if err := id.loadCache(o); err != nil {
+		return nil, fmt.Errorf("%w, and %w", keytabErr, err)
+	}
+	return id, nil
 }
 
 // choosePrincipal selects the configured principal, or else the first one in a file.
