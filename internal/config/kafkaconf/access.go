@@ -44,7 +44,7 @@ var (
 	brokenList = Difference{"Kafka does not separate items at line breaks", "separate rules and mechanisms with commas, and users with semicolons"}
 	unresolved = Difference{
 		"Kafka resolves a reference only if config.providers lists its provider, and the provider allows it",
-		"replace the reference with its value, or declare the provider without restrictions, spaces, quotes or overriding variables",
+		"replace the reference with its value, or declare the provider so that it allows the path and all names, without spaces, quotes or overriding variables",
 	}
 	bareSlash  = Difference{"in Krb5LoginModule, Java takes a slash outside quotes for the start of a comment", "put values in quotes, and start comments with a space and //"}
 	otherValue = Difference{

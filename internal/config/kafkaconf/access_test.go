@@ -1,6 +1,7 @@
 package kafkaconf
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -124,6 +125,38 @@ config.providers.s.param.mount.path=DIR
 		}
 		if _, err := load(t, properties+"\nsasl.enabled.mechanisms=PLAIN"); err != nil {
 			t.Errorf("%s with %q, without Kerberos: %v", tt.setting, tt.content, err)
+		}
+	}
+}
+
+func TestProvidersWithAllowedPaths(t *testing.T) {
+	const settings = `config.providers=d
+config.providers.d.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
+config.providers.d.param.allowed.paths=DIR/other,DIR/in
+`
+	dir := t.TempDir()
+	for _, name := range []string{"in/v", "in/below/v", "inner/v", "other/v"} {
+		writeFile(t, filepath.Join(dir, name), "User:a")
+	}
+	if err := errors.Join(os.Symlink("../inner", filepath.Join(dir, "in/out")), os.Symlink("in", filepath.Join(dir, "link"))); err != nil {
+		t.Skip(err)
+	}
+	for path, isAllowed := range map[string]bool{"in": true, "in/below": true, "inner": false, "in/../inner": false, "in/out": false, "link": false} {
+		_, err := load(t, strings.ReplaceAll(kerberized+settings+"super.users=${d:DIR/"+path+":v}", "DIR", filepath.ToSlash(dir)))
+		if (err == nil) != isAllowed || err != nil && !strings.Contains(err.Error(), unresolved.Why) {
+			t.Errorf("%s: got %v", path, err)
+		}
+	}
+}
+
+func TestAPatternOfTrustedCertificatesIsNoLeniency(t *testing.T) {
+	s := salvage(t, kerberized+mountSecrets(t)+`config.providers=k8s
+config.providers.k8s.class=io.strimzi.kafka.KubernetesSecretConfigProvider
+listener.name.sasl_plaintext.ssl.truststore.certificates=${k8s:prod/trust:*.crt}`)
+	wantValues(t, s, nil)
+	for _, note := range s.Config.Notes() {
+		if note.Lenient != "" {
+			t.Errorf("%s: %s", note.Name, note.Lenient)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func (s *Set) referenceDifference(property string, value resolution) (d Differen
 		provider, path, key := parts[1], parts[2], parts[3]
 		provided, exists := s.provided(provider, path, key)
 		switch {
-		case !s.kafkaUses(provider):
+		case !s.kafkaUses(provider) || !s.allowsPath(provider, path):
 			d = unresolved
 		case s.providers[provider] == "env" && !text.IsASCII(provided):
 			d = byLocale
@@ -42,20 +42,41 @@ func (s *Set) referenceDifference(property string, value resolution) (d Differen
 	})
 	items := func(value string) []string { return kafkaItems(property, strings.ReplaceAll(value, "\r\n", "\n")) }
 	// Kafka skips the text between certificates.
-	if d.Why == "" && property != trustedCertificates && !slices.Equal(items(inKafka), items(value.resolved)) {
+	if d.Why == "" && !strings.HasSuffix(property, trustedCertificates) && !slices.Equal(items(inKafka), items(value.resolved)) {
 		return otherValue
 	}
 	return d
 }
 
-// kafkaUses reports whether Kafka is certain to load a provider, and to apply it to every reference. Kafka keeps other
+// kafkaUses reports whether Kafka is certain to load a provider, and to apply it to every name. Kafka keeps other
 // references as text.
 func (s *Set) kafkaUses(provider string) bool {
 	prefix := providerList + "." + provider
-	class, paths, pattern := prefix+".class", prefix+".param.allowed.paths", prefix+".param.allowlist.pattern"
+	class, pattern := prefix+".class", prefix+".param.allowlist.pattern"
 	isListed := slices.Contains(strings.Split(s.Text(providerList), ","), provider) // Kafka does not trim these names
-	allowsAll := !s.Has(paths) && (!s.Has(pattern) || s.Text(pattern) == ".*")
+	allowsAll := !s.Has(pattern) || s.Text(pattern) == ".*"
 	return isListed && s.Has(class) && allowsAll && !slices.ContainsFunc([]string{providerList, class, pattern}, s.isReadLeniently)
+}
+
+// allowsPath reports whether a provider is certain to read a path. Only some versions of Kafka follow links for this check.
+func (s *Set) allowsPath(provider, path string) bool {
+	property := providerList + "." + provider + ".param.allowed.paths"
+	if !s.Has(property) {
+		return true
+	}
+	target, err := filepath.EvalSymlinks(path)
+	if err != nil || s.isReadLeniently(property) {
+		return false
+	}
+	return slices.ContainsFunc(strings.Split(s.Text(property), ","), func(allowed string) bool {
+		allowedTarget, err := filepath.EvalSymlinks(allowed)
+		return err == nil && filepath.IsAbs(allowed) && isWithin(allowed, path) && isWithin(allowedTarget, target)
+	})
+}
+
+func isWithin(dir, path string) bool {
+	relative, err := filepath.Rel(dir, path)
+	return err == nil && filepath.IsLocal(relative)
 }
 
 // isReadLeniently reports whether Kafka may have another value of a property than the node.
