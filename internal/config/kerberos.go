@@ -66,11 +66,12 @@ func (c *Config) checkKerberos(l *Listener, mechanisms Value) *Error {
 	if principal, keytab := c.KerberosService(l.Name); principal != "" && keytab != "" {
 		return nil
 	}
-	return &Error{
-		Name: mechanisms.Property.Name, Value: gssapi, Why: "listener " + l.Name + " has no Kerberos keytab and principal",
-		Hint: "set keyTab and principal of Krb5LoginModule in " + KerberosModule + ", or use one or more of " +
-			strings.Join(mechanismsWithoutKerberos, ", "),
+	hint := "set keyTab and principal of Krb5LoginModule in " + KerberosModule + ", or use one or more of " +
+		strings.Join(mechanismsWithoutKerberos, ", ")
+	if hasKafkasSettings := slices.ContainsFunc(c.notes, func(n Note) bool { return n.Outcome != Overridden }); hasKafkasSettings {
+		hint = "if Kafka has a JAAS file, pass its KAFKA_OPTS, which may also name its krb5.conf; otherwise " + hint
 	}
+	return &Error{Name: mechanisms.Property.Name, Value: gssapi, Why: "listener " + l.Name + " has no Kerberos keytab and principal", Hint: hint}
 }
 
 // isOfKerberos reports whether a property affects only GSSAPI listeners.

@@ -37,6 +37,7 @@ func TestKerberosIsNotEnabledInUpperCase(t *testing.T) {
 func TestSettingsWithWhichKafkaRejectsKerberosClients(t *testing.T) {
 	const handler = "listener.name.sasl_plaintext.gssapi.sasl.server.callback.handler.class=org.apache.kafka.common.security."
 	for properties, want := range map[string]string{
+		strings.Replace(kerberized, "listener.name.", "#", 1):               "pass its KAFKA_OPTS",
 		strings.Replace(kerberized, "storeKey=true", "", 1):                 "lacks storeKey=true",
 		strings.Replace(kerberized, "useKeyTab=true", "", 1):                "lacks useKeyTab=true",
 		strings.Replace(kerberized, ";", " renewTGT=true;", 1):              "lacks useTicketCache=true",
