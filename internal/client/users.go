@@ -8,10 +8,34 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/sasl"
 )
+
+// AllUsersRequest returns the request for all SCRAM users. Its list is empty instead of null, because Kafka never responds to
+// a null list that it denies, and later requests on that connection wait behind it.
+func AllUsersRequest() *kmsg.DescribeUserSCRAMCredentialsRequest {
+	return &kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{}}
+}
+
+// AllUsers returns all SCRAM users. Unlike kadm, it sends AllUsersRequest.
+func AllUsers(ctx context.Context, to kmsg.Requestor) (kadm.DescribedUserSCRAMs, error) {
+	resp, err := AllUsersRequest().RequestWith(ctx, to)
+	if err != nil {
+		return nil, err
+	}
+	users := kadm.DescribedUserSCRAMs{}
+	for _, result := range resp.Results {
+		u := kadm.DescribedUserSCRAM{User: result.User, Err: kerr.ErrorForCode(result.ErrorCode)}
+		for _, c := range result.CredentialInfos {
+			u.CredInfos = append(u.CredInfos, kadm.CredInfo{Mechanism: kadm.ScramMechanism(c.Mechanism), Iterations: c.Iterations})
+		}
+		users[u.User] = u
+	}
+	return users, kerr.ErrorForCode(resp.ErrorCode)
+}
 
 // Mechanisms returns the mechanisms that a user has a password for; none if there is no such user.
 func Mechanisms(ctx context.Context, adm *kadm.Client, user string) ([]metadata.ScramMechanism, error) {

@@ -11,7 +11,7 @@ import (
 )
 
 func (r *request) users() (any, error) {
-	users, err := r.admin.DescribeUserSCRAMs(r.ctx)
+	users, err := client.AllUsers(r.ctx, r.kafka)
 	return filter(r, users.Sorted(), func(u kadm.DescribedUserSCRAM) string { return u.User }), err
 }
 

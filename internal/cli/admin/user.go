@@ -64,7 +64,7 @@ func (c *connection) userList() *cobra.Command {
 		Use: "list", Short: "List users and their SCRAM mechanisms", Args: command.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.Run(cmd, false, func(ctx context.Context) error {
-				users, err := c.Admin.DescribeUserSCRAMs(ctx)
+				users, err := client.AllUsers(ctx, c.Kafka)
 				if err != nil {
 					return err
 				}

@@ -119,7 +119,7 @@ func (t *configs) describeClients(ctx context.Context) error {
 }
 
 func (t *configs) describeCredentials(ctx context.Context) error {
-	users, err := t.Admin.DescribeUserSCRAMs(ctx)
+	users, err := client.AllUsers(ctx, t.Kafka)
 	if err = cmp.Or(err, users.Error()); err != nil {
 		return err
 	}

@@ -217,6 +217,18 @@ func TestAFailedListingRemovesNothing(t *testing.T) {
 	})
 }
 
+func TestKafkaCanDenyTheListingOfUsers(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{Acls: true}, func(r *rig) {
+		on(r, func(req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
+			if req.Users == nil {
+				t.Error("the list is null, so Kafka would not respond")
+			}
+			return &kmsg.DescribeUserSCRAMCredentialsResponse{Version: req.Version, ErrorCode: kerr.ClusterAuthorizationFailed.Code}
+		})
+		r.wantNote(r.pass(), "cannot list the source's SCRAM users: the source denies the listing")
+	})
+}
+
 func TestRequestsAreBatched(t *testing.T) {
 	if testing.Short() {
 		t.Skip("creates thousands of topics")

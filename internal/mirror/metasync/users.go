@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
@@ -37,7 +38,7 @@ func (p *pass) listMissingUsers(ctx context.Context) {
 }
 
 func (p *pass) noteMissingUsers(ctx context.Context) error {
-	resp, err := call[*kmsg.DescribeUserSCRAMCredentialsResponse](ctx, p.client, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
+	resp, err := call[*kmsg.DescribeUserSCRAMCredentialsResponse](ctx, p.client, client.AllUsersRequest())
 	if err != nil {
 		return err
 	}
