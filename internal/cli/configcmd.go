@@ -122,6 +122,9 @@ func (g *globals) configValidate() *cobra.Command {
 			var all config.Errors
 			if err == nil {
 				all = node.CheckTLS(cfg)
+				if err := node.CheckKerberos(cfg); err != nil {
+					all = append(all, err)
+				}
 				if err := checkStores(cfg); err != nil {
 					all = append(all, err)
 				}

@@ -14,16 +14,37 @@ func kerberosRules(cfg *config.Config, listener string) config.Value {
 	return cfg.ForListener(listener, config.KerberosRules)
 }
 
+func parseKerberosRules(cfg *config.Config, listener string) (kerberos.Rules, error) {
+	setting := kerberosRules(cfg, listener)
+	rules, err := kerberos.ParseRules(config.Items(setting.Text))
+	if err != nil {
+		return nil, &config.Error{Place: setting.Origin.Place, Name: setting.Property.Name, Why: err.Error()}
+	}
+	return rules, nil
+}
+
+// CheckKerberos returns an error if a GSSAPI listener has an invalid rule. It reads no files.
+func CheckKerberos(cfg *config.Config) error {
+	for _, l := range cfg.Listeners() {
+		if !cfg.EnablesKerberos(&l) {
+			continue
+		}
+		if _, err := parseKerberosRules(cfg, l.Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // newAcceptor reads the Kerberos files of a listener. It returns nil if the listener does not enable GSSAPI.
 func (n *Node) newAcceptor(l *config.Listener) (*kerberos.Acceptor, error) {
 	cfg := n.cfg // without dynamic settings
 	if !cfg.EnablesKerberos(l) {
 		return nil, nil
 	}
-	setting := kerberosRules(cfg, l.Name)
-	rules, err := kerberos.ParseRules(config.Items(setting.Text))
+	rules, err := parseKerberosRules(cfg, l.Name)
 	if err != nil {
-		return nil, &config.Error{Place: setting.Origin.Place, Name: setting.Property.Name, Why: err.Error()}
+		return nil, err
 	}
 	krb5, err := krb5conf.Load(n.env.FS, cmp.Or(cfg.KerberosConfigFile, os.Getenv(krb5conf.Variable)))
 	if err != nil {
