@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -27,6 +28,18 @@ func (n *Node) checkAdministrators() error {
 	return nil
 }
 
+// checkLockout rejects a change of the dynamic settings after which no client could revert it.
+func checkLockout(now, next *config.Config, img *metadata.Image) error {
+	hasAdministrator := func(cfg *config.Config) bool {
+		return whoComes(cfg, img).has(acl.Everyone) && lacksAdministrator(cfg, img) == nil
+	}
+	if hasAdministrator(now) && !hasAdministrator(next) {
+		return errors.New("no administrator could authenticate on this node after the change; " +
+			"first give one a password for the new SASL mechanisms, or keep the current way to authenticate")
+	}
+	return nil
+}
+
 // lacksAdministrator returns an error if no client of a node could change ACLs.
 func lacksAdministrator(cfg *config.Config, img *metadata.Image) *config.Error {
 	clients, rights := whoComes(cfg, img), cfg.Rights()
@@ -45,6 +58,10 @@ func lacksAdministrator(cfg *config.Config, img *metadata.Image) *config.Error {
 		e.Why = "no user could change ACLs: none of these users has a password"
 		e.Hint = "enable the PLAIN mechanism and set a password on this node: " +
 			"plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_" + user + "=\"...\";"
+		if clients.dynamic != "" {
+			e.Hint = "the dynamic " + clients.dynamic + " overrides the configuration, so add a SASL listener with its own " +
+				"listener.name.<name>.sasl.enabled.mechanisms; there, " + e.Hint
+		}
 	}
 	return e
 }
@@ -55,6 +72,7 @@ type clients struct {
 	named     bool     // some have to
 	any       bool     // certificates, tokens or Kerberos tickets can name any user
 	users     []string // who have passwords
+	dynamic   string   // a dynamic property that selects the mechanisms of a listener, if there is one
 }
 
 func (c *clients) has(principal string) bool {
@@ -80,7 +98,11 @@ func whoComes(cfg *config.Config, img *metadata.Image) *clients {
 			continue
 		}
 		c.named = true
-		mechanisms := config.Items(setting("sasl.enabled.mechanisms"))
+		enabled := cfg.ForListener(l.Name, "sasl.enabled.mechanisms")
+		if enabled.Origin.Kind == config.FromBroker {
+			c.dynamic = enabled.Property.Name
+		}
+		mechanisms := config.Items(enabled.Text)
 		c.any = c.any || slices.Contains(mechanisms, sasl.OAuthBearer) || slices.Contains(mechanisms, sasl.GSSAPI)
 		plain := slices.Contains(mechanisms, "PLAIN")
 		if plain {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/security/jaas"
 )
 
 // A node on which no user could change ACLs does not serve clients, and says what to add.
@@ -132,5 +133,30 @@ func TestAdministratorsLogInByWhatIsInForce(t *testing.T) {
 		"authorizer.class.name", config.StandardAuthorizer, "super.users", "User:admin")
 	if err := runUntilReady(t, cfg, nil); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestADynamicSettingCannotLockOutTheAdministrators(t *testing.T) {
+	const mechanisms = "sasl.enabled.mechanisms"
+	static := []string{
+		"kafka.port", "", "listeners", "SASL_PLAINTEXT://127.0.0.1:0", mechanisms, "PLAIN,SCRAM-SHA-256",
+		"authorizer.class.name", config.StandardAuthorizer, "super.users", "User:admin",
+	}
+	cfg := settings(t, append(static, "plain.sasl.jaas.config", jaas.Plain+` required user_admin="x";`)...)
+	if err := runUntilReady(t, cfg, func(n *Node) {
+		adm := kadm.NewClient(n.client(t, 0, byPlain("admin", "x")))
+		for _, c := range []struct{ value, want string }{{"SCRAM-SHA-256", "no administrator could authenticate"}, {"PLAIN", ""}} {
+			set, err := adm.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: mechanisms, Value: &c.value}}, 1)
+			if err != nil || (set[0].Err == nil) != (c.want == "") || !strings.Contains(set[0].ErrMessage, c.want) {
+				t.Errorf("%s: got %v, %v", c.value, set, err)
+			}
+		}
+	}); err != nil {
+		t.Fatal(err)
+	}
+
+	err := runUntilReady(t, settings(t, append(static, "data.dir", cfg.DataDir)...), nil)
+	if err == nil || !strings.Contains(err.Error(), "the dynamic "+mechanisms+" overrides the configuration") {
+		t.Errorf("without the password: %v", err)
 	}
 }

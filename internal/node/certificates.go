@@ -219,6 +219,9 @@ func (c liveConfigs) CheckBroker(d config.Dynamic) error {
 	if err := c.n.checkKerberosChange(c.Config(), next); err != nil {
 		return err
 	}
+	if err := checkLockout(c.Config(), next, c.n.cluster.Image()); err != nil {
+		return err
+	}
 	for _, p := range c.n.net.secured {
 		s := tlsSettings(next, &p.Listener)
 		if fmt.Sprint(s) == fmt.Sprint(tlsSettings(c.Config(), &p.Listener)) {
