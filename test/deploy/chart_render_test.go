@@ -165,6 +165,16 @@ func TestChartLargeNumbers(t *testing.T) {
 	helm.fails(t, "put it in quotes", "template", chart, imageValues, values("9007199254740993"))
 }
 
+func TestChartNumericNamespace(t *testing.T) {
+	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
+	rendered := helm.with("template", "chronik", chart, imageValues).run(t, "--namespace=123", "--set=external.enabled=true,"+
+		"console.enabled=true,console.allowAnonymous=true,monitoring.serviceMonitor=true,monitoring.alerts=true,scaleDownCheck=always")
+	contains(t, rendered, `namespace: "123"`)
+	if strings.Contains(rendered, "namespace: 123") {
+		t.Errorf("a namespace is rendered as a number:\n%s", rendered)
+	}
+}
+
 func TestChartBackupValues(t *testing.T) {
 	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
 	for point, want := range map[string]string{"12345678": `"12345678"`, "2026-03-01T12:00:00Z": `"2026-03-01T12:00:00Z"`} {

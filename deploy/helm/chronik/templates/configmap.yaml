@@ -2,7 +2,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "chronik.name" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "chronik.labels" . | nindent 4 }}
   annotations:
     chronik/protocol: {{ include "chronik.protocol" . }}

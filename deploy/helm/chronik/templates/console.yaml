@@ -5,7 +5,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "chronik.labels" . | nindent 4 }}
 spec:
   # Sessions are kept in memory.
@@ -58,7 +58,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "chronik.labels" . | nindent 4 }}
 spec:
   selector: {{ toJson $selector }}

@@ -7,7 +7,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}-scale-down
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "chronik.labels" . | nindent 4 }}
   annotations:
     helm.sh/hook: pre-upgrade

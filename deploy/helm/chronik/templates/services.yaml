@@ -4,7 +4,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "chronik.labels" . | nindent 4 }}
 spec:
   selector: {{- include "chronik.selector" . | nindent 4 }}
@@ -19,7 +19,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-nodes
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- include "chronik.labels" . | nindent 4 }}
     app.kubernetes.io/component: nodes
 spec:
@@ -38,7 +38,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-{{ $id }}-external
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "chronik.labels" $ | nindent 4 }}
   annotations: {{ toJson .annotations | replace "{id}" (toString $id) }}
 spec:
