@@ -76,8 +76,9 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations: {summary: "An overdue transaction blocks read_committed consumers on {{ $value }} partitions led by {{ $labels.instance }}"}
+      # Every node reports the disks of all nodes.
       - alert: ChronikDiskProblem
-        expr: chronik_cluster_disk_problem == 1
+        expr: max by (job, namespace, cluster, node) (chronik_cluster_disk_problem) == 1
         for: 5m
         labels: {severity: page}
         annotations: {summary: "The disk of node {{ $labels.node }} is slow or nearly full; other nodes take over its leadership where they can"}

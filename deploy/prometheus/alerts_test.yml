@@ -108,6 +108,7 @@ tests:
       - {series: 'chronik_tier_lost_offsets{job="chronik", instance="a1"}', values: 1000x30}
       - {series: 'chronik_tier_read_errors_total{job="chronik", instance="a1"}', values: 0+5x30}
       - {series: 'chronik_cluster_disk_problem{job="chronik", instance="a1", node="1"}', values: 1x30}
+      - {series: 'chronik_cluster_disk_problem{job="chronik", instance="a2", node="1"}', values: 1x30}
       - {series: 'chronik_log_fsync_seconds_sum{job="chronik", instance="a1"}', values: 0+20x30}
       - {series: 'chronik_log_fsync_seconds_count{job="chronik", instance="a1"}', values: 0+100x30}
       - {series: 'chronik_log_volume_sync_seconds_sum{job="chronik", instance="a1"}', values: 0x30}
@@ -122,6 +123,9 @@ tests:
       - {series: 'process_max_fds{job="chronik", instance="a1"}', values: 100x30}
       - {series: 'chronik_kafka_exporter_left_out{job="chronik", instance="a1", what="lags"}', values: 1x30}
     promql_expr_test:
+      - expr: count by (node) (ALERTS{alertstate="firing", alertname="ChronikDiskProblem"})
+        eval_time: 20m
+        exp_samples: [{labels: '{node="1"}', value: 1}]
       - expr: count by (alertname) (ALERTS{alertstate="firing", instance="a1"})
         eval_time: 20m
         exp_samples:
@@ -132,7 +136,6 @@ tests:
           - {labels: '{alertname="ChronikGroupsWithoutCoordinator"}', value: 1}
           - {labels: '{alertname="ChronikCompactionFailed"}', value: 1}
           - {labels: '{alertname="ChronikTransactionOverdue"}', value: 1}
-          - {labels: '{alertname="ChronikDiskProblem"}', value: 1}
           - {labels: '{alertname="ChronikObjectStoreFailing"}', value: 1}
           - {labels: '{alertname="ChronikTieredRecordsLost"}', value: 1}
           - {labels: '{alertname="ChronikZoneRelayFailing"}', value: 1}
