@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -104,9 +105,7 @@ func (d *disk) open(metadataOnly bool) (err error) {
 
 func (d *disk) startWatching() {
 	d.watching.start(d.space.run)
-	if d.m.set.Several() {
-		d.watching.start(d.runProbes)
-	}
+	d.watching.start(d.runProbes)
 }
 
 func (d *disk) startServing() {
@@ -120,12 +119,9 @@ func (d *disk) startServing() {
 // first, so that the replica is not copied to another one. A node with one directory continues until all logs have
 // failed and none can be copied again.
 func (d *disk) logFailed(l *storage.Log, err error) {
-	several := d.m.set.Several()
-	if several {
-		d.check(true)
-	}
+	d.probe(true)
 	d.m.o.Replicas.OnFail(l, err)
-	if several {
+	if d.m.set.Several() {
 		return
 	}
 	for _, other := range d.logs.Logs() {
@@ -145,8 +141,22 @@ func (d *disk) runProbes(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			d.check(checks%writeProbeChecks == 0)
+			d.probe(checks%writeProbeChecks == 0)
 		}
+	}
+}
+
+// probe checks a directory in service. The node's only directory outlasts disk errors, because its readable logs are
+// still of use. It must not outlast an unmount or a deletion: open files continue to accept writes that the next start
+// does not find, and new files go to the empty mount point.
+func (d *disk) probe(write bool) {
+	if d.m.set.Several() {
+		d.check(write)
+		return
+	}
+	name := datadir.MetaPath(d.path)
+	if _, err := d.fs.Stat(name); errors.Is(err, fs.ErrNotExist) {
+		d.m.o.Fail(fmt.Errorf("%s has disappeared, so the data directory was unmounted, moved or deleted; restore it before you start the node", name))
 	}
 }
 

@@ -379,6 +379,25 @@ func TestTheNodeNeedsItsMetadataDirectory(t *testing.T) {
 	})
 }
 
+func TestANodeExitsWhenItsOnlyDirectoryIsUnmounted(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := &cluster{written: make([]int, 3), Fixture: testcluster.StartFixture(t, testcluster.Options{
+			Nodes: 3, Drives: 1, Properties: map[string]string{"log.dirs": disk1, "data.dir": disk1},
+		})}
+		c.CreateTopic(orders, 3, 3)
+		c.write(1, 1)
+		n := c.Nodes[2]
+		drive := n.Drive(disk1)
+		drive.Unmount()
+		c.awaitExit(n, "the data directory was unmounted")
+		c.write(1, 1)
+		drive.Mount(disk1)
+		c.StartAll()
+		c.awaitHealthy()
+		c.verify()
+	})
+}
+
 // Each node takes a turn, so that a follower forwards the request to join in some of them.
 func TestTheOnlyReplicaOutlastsTheMetadataDirectory(t *testing.T) {
 	for i := range 3 {
