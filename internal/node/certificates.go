@@ -268,8 +268,8 @@ type certificateMetrics struct {
 func newCertificateMetrics(ports []securedPort) *certificateMetrics {
 	return &certificateMetrics{
 		ports,
-		prometheus.NewDesc("chronik_tls_certificate_expiry_timestamp_seconds", "Expiry time of the listener's certificate, in seconds since "+
-			"the Unix epoch.", []string{"listener"}, nil),
+		prometheus.NewDesc("chronik_tls_certificate_expiry_timestamp_seconds", "Earliest expiry time of the listener's certificate and "+
+			"its intermediate certificates, in seconds since the Unix epoch.", []string{"listener"}, nil),
 		prometheus.NewDesc("chronik_tls_trusted_expiry_timestamp_seconds", "Earliest expiry time of the certificates in the listener's trust "+
 			"store, in seconds since the Unix epoch.", []string{"listener"}, nil),
 		prometheus.NewDesc("chronik_tls_renewal_failed", "1 while the listener's configured keys or certificates are unusable and it "+

@@ -3,8 +3,10 @@ package node
 import (
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	"github.com/chronik-stream/chronik/internal/security/certs"
 	"github.com/chronik-stream/chronik/internal/security/certs/authority"
@@ -31,6 +33,21 @@ func (n *Node) secureRaft() error {
 	}
 	n.net.raft = &rpc.Security{TLS: keeper.Server, Optional: n.cfg.RaftTLSOptional, ChecksHost: keeper.ChecksHost}
 	return nil
+}
+
+// raftPortProblems reports a certificate with which this node can open no more connections to other nodes.
+func (n *Node) raftPortProblems() []problem.Problem {
+	at := slices.IndexFunc(n.net.secured, func(p securedPort) bool { return p.Name == config.RaftListener })
+	if at < 0 || n.cfg.RaftTLSOptional {
+		return nil
+	}
+	err := n.net.secured[at].Rejected()
+	if err == nil {
+		return nil
+	}
+	return []problem.Problem{{Kind: problem.Links, Message: fmt.Sprintf(
+		"node %d cannot open new connections to other nodes, because the certificate of its Raft port is invalid (%v); "+
+			"correct its key store or trust store before you restart any node", n.cfg.NodeID, err)}}
 }
 
 // logRaftPort says what an operator has to know about the security of the Raft port.

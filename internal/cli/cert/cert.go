@@ -103,6 +103,9 @@ func (m *maker) createCA() error {
 			return fmt.Errorf("%s already exists, and replacing it would invalidate the certificates that it has signed; use another --dir for a new CA", m.path(name))
 		}
 	}
+	if err := os.MkdirAll(filepath.Clean(m.dir), 0o755); err != nil {
+		return err
+	}
 	if err := create(m.path(caKeyFile), key, 0o600); err != nil {
 		return err
 	}

@@ -18,6 +18,18 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 )
 
+func TestANewCACreatesItsDirectory(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "new")
+	cmd := Command(&command.Globals{Env: &command.Env{Out: io.Discard}})
+	cmd.SetArgs([]string{"ca", "--dir", dir})
+	if err := cmd.Execute(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(filepath.Join(dir, caFile)); err != nil {
+		t.Error(err)
+	}
+}
+
 // An authority below another one, as a company has it for each department, signs certificates that who trusts the upper one accepts.
 func TestAnAuthorityBelowAnother(t *testing.T) {
 	root := certstest.New(t, "root")

@@ -45,6 +45,9 @@ type Keeper struct {
 	early  [sha256.Size]byte // the digest of what is not valid yet, and is told
 	warned time.Time         // when the last warning was logged that a certificate ends
 	broken atomic.Bool       // wrong is not ""
+
+	selfTrusted bool                  // the trust store has accepted the node's own certificate at some time
+	rejected    atomic.Pointer[error] // the result of Rejected
 }
 
 // New reads the key and trust stores. The error is an *Error if a property is to blame.
@@ -55,6 +58,7 @@ func New(o Options) (*Keeper, error) {
 		return nil, err
 	}
 	k.now.Store(next)
+	k.verifyOwn()
 	return k, nil
 }
 
@@ -80,16 +84,8 @@ func (k *Keeper) Client(host string) *tls.Config {
 // ChecksHost reports whether host name verification is enabled.
 func (k *Keeper) ChecksHost() bool { return k.o.Settings().CheckHost }
 
-// Expires returns when the first of the certificates ends.
-func (k *Keeper) Expires() time.Time {
-	var first time.Time
-	for _, pair := range k.now.Load().pairs {
-		if first.IsZero() || pair.Leaf.NotAfter.Before(first) {
-			first = pair.Leaf.NotAfter
-		}
-	}
-	return first
-}
+// Expires returns when the first of the listener's certificates or their intermediate certificates expires.
+func (k *Keeper) Expires() time.Time { return k.now.Load().firstToExpire().NotAfter }
 
 // TrustExpires returns when the first of the certificates ends by which clients are known; it is zero if there are none.
 func (k *Keeper) TrustExpires() time.Time {
@@ -119,6 +115,7 @@ func (k *Keeper) Check() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	defer k.warn() // also of a certificate whose successor cannot be used
+	defer k.verifyOwn()
 	s, now := k.o.Settings(), k.now.Load()
 	from, err := s.fetch(k.o.ReadFile)
 	if err == nil && from.digest != now.digest {
@@ -199,8 +196,9 @@ func (k *Keeper) warn() {
 		}
 		k.o.Logger.Warn(what, append([]any{"listener", k.o.Listener, "expires", ends.UTC().Format(time.DateTime)}, about...)...)
 	}
-	log(k.Expires(), "listener certificate expires soon", "listener certificate has expired",
-		"advice", "replace the key store file; the node reloads it automatically")
+	first := k.now.Load().firstToExpire()
+	log(first.NotAfter, "listener certificate expires soon", "listener certificate has expired",
+		"subject", first.Subject.String(), "advice", "replace the key store file; the node reloads it automatically")
 	for _, c := range k.now.Load().admitting() {
 		subject, _ := Subject(c)
 		log(c.NotAfter, "trusted CA certificate expires soon",
@@ -253,6 +251,12 @@ func (s *Settings) continues(before, after *state, at time.Time) error {
 			if !s.NewAlternatives && !slices.Contains(names, name) {
 				return &Error{property, "the new certificate lacks the subject alternative name " + name, "reissue it with that name, or set ssl.allow.san.changes=true"}
 			}
+		}
+	}
+	if s.Nodes && before.verify(at) == nil && isUnknownCA(after.verify(at)) {
+		return &Error{
+			property, "the trust store lacks the certificate's CA, so nodes would reject each other's new connections",
+			"trust both the old and the new CA on all nodes before you change certificates, and include any intermediate certificates in the key store",
 		}
 	}
 	return nil

@@ -45,10 +45,10 @@ func formatOf(store []byte) format {
 }
 
 // within matches a marker of PEM that does not begin its line.
-var within = regexp.MustCompile(`[ \t]-----(?:BEGIN|END) `)
+var within = regexp.MustCompile(`(?:[ \t]|-----)-----(?:BEGIN|END) `)
 
 // asWritten returns a store as its tool has written it: an editor may have saved PEM with a byte order mark, or in UTF-16, and a script may have indented its
-// lines or joined them by spaces.
+// lines, joined them by spaces, or concatenated files that lack a final newline.
 func asWritten(store []byte) []byte {
 	if formatOf(store) == formatPEM || formatOf(store) == formatUnknown {
 		if store = text.Decode(store); within.Match(store) {

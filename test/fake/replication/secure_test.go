@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
@@ -209,6 +210,20 @@ func TestRaftPortsRenewTheirCertificates(t *testing.T) {
 			s.StartNodes(s.Nodes[1])
 		})
 		s.checkAll()
+	})
+}
+
+// Open connections outlive a trust store that lacks the nodes' CA, so only this problem warns before the next restart.
+func TestAnUntrustedRaftCertificateIsReported(t *testing.T) {
+	inSecureShop(t, testcluster.Options{Nodes: 3, Properties: maps.Clone(withTLS)}, func(s *shop, ca *certstest.Authority, _ *lines) {
+		reported := func() bool {
+			status, err := health.CheckOver(s.Ctx, s.Net.Host("client"), s.Kafka, s.Kafka.SeedBrokers(), time.Second)
+			return err == nil && strings.Contains(strings.Join(status.Problems, "\n"), "node 1 cannot open new connections")
+		}
+		s.Nodes[0].WriteFile("/keys/ca.pem", certstest.New(s.T, "other").PEM)
+		s.Await("the problem", reported)
+		s.Nodes[0].WriteFile("/keys/ca.pem", ca.PEM)
+		s.Await("the end of the problem", func() bool { return !reported() })
 	})
 }
 
