@@ -31,6 +31,8 @@ func (d *decision) announceRegistry(c *clusterv1.AnnounceRegistry) (*clusterv1.A
 func (d *decision) skipSchemaIDs() {
 	if r := d.img.SkipSchemaIDs(); r != nil {
 		d.emitAndApply(r)
+	} else if d.img.RemembersRegistry() {
+		d.emitAndApply(d.img.RetireRegistry(d.newTopicID()))
 	}
 }
 
@@ -59,7 +61,7 @@ func (d *decision) checkRegistryRetention(topic string, configs map[string]strin
 func (d *decision) checkRegistryDeletion(topic string) *metadata.Error {
 	if d.isRegistryTopic(topic) && d.img.ServesRegistry() {
 		return metadata.Errorf(metadata.CodePolicyViolation,
-			"%s holds all schemas, and without it their IDs go to other schemas, with which existing records can decode; "+
+			"%s holds all schemas, without which existing records do not decode; "+
 				"to discard them anyway, first restart all nodes without registry.listeners", topic)
 	}
 	return nil

@@ -58,11 +58,27 @@ func (i *Image) SkipSchemaIDs() *Record {
 	}}}
 }
 
-// FirstRegistryEpoch returns the leader epoch with which SchemaRegistryTopic is created. The metadata that a cluster restore or
-// a quorum recovery has lost may include an earlier topic, whose IDs clients still use.
+// RemembersRegistry reports whether the image keeps the leader epoch of a SchemaRegistryTopic that no longer exists.
+func (i *Image) RemembersRegistry() bool { return i.FeatureLevel(MirrorVersion) >= LevelStandby }
+
+// RetireRegistry returns the record of a SchemaRegistryTopic that is newer than the metadata, as after the restore of an offline
+// backup from before the first schema. Its ID is unknown, so any unused one serves. It requires RemembersRegistry.
+func (i *Image) RetireRegistry(id ID) *Record {
+	lost := RetiredTopic{ID: id, Name: SchemaRegistryTopic, Partitions: 1, LeaderEpoch: i.FirstRegistryEpoch()}
+	return lost.Record()
+}
+
+// FirstRegistryEpoch returns the leader epoch with which SchemaRegistryTopic is created. Clients still use the IDs of an earlier
+// topic, which was deleted, or was in the metadata that a cluster restore or a quorum recovery has lost.
 func (i *Image) FirstRegistryEpoch() int32 {
-	if i.restoreOrigin != nil || i.generation > 1 {
-		return NextRegistryEpoch(0)
+	var epoch int32
+	for _, r := range i.retired {
+		if r.Name == SchemaRegistryTopic {
+			epoch = NextRegistryEpoch(r.LeaderEpoch)
+		}
 	}
-	return 0
+	if i.restoreOrigin != nil || i.generation > 1 {
+		return NextRegistryEpoch(epoch)
+	}
+	return epoch
 }

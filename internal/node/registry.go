@@ -123,9 +123,9 @@ func (n *Node) buildRegistry() {
 }
 
 // clearSchemaLoss removes the marker of lost schemas after a registration that has reported it. The marker stays if the
-// controller may run an earlier release, which ignores the report, or if the registry has no topic whose epoch it could raise.
+// controller may run an earlier release, which ignores the report, or if the metadata cannot record the loss yet.
 func (n *Node) clearSchemaLoss() {
-	if n.cluster.Image().TopicByName(state.Topic) == nil {
+	if img := n.cluster.Image(); img.TopicByName(state.Topic) == nil && !img.RemembersRegistry() {
 		return
 	}
 	isEarlier := func(b *metadata.Broker) bool {
@@ -141,8 +141,8 @@ func (n *Node) clearSchemaLoss() {
 	}
 }
 
-// lostSchemaIDs returns the ID up to which a topic that was lost as a whole may have assigned IDs, or 0. That is the case after
-// the restore of an offline backup from before the first schema.
+// lostSchemaIDs returns the ID up to which a topic that was lost as a whole may have assigned IDs, or 0. It covers the time
+// in which the marker stays, because the metadata cannot record that loss.
 func (n *Node) lostSchemaIDs() int32 {
 	if loss.Marked(n.dir.fs, n.dir.path) {
 		return metadata.SchemaIDRange

@@ -131,7 +131,7 @@ func (m *Manager) lost(p *Partition, w *want) error {
 			recovery = "if you have Kafka's log, undo the import and repeat it with that log, because copying it now would bring back deleted records"
 		}
 		alone := "delete the topic"
-		if p.Topic == metadata.SchemaRegistryTopic { // a new topic would assign the lost IDs again
+		if p.Topic == metadata.SchemaRegistryTopic { // records do not decode without the lost schemas
 			alone = `follow "Recover lost schemas" in docs/applications/schemas.md`
 		}
 		advice := fmt.Sprintf("%s; the log is not recreated, because an empty log would hide the loss. "+

@@ -347,7 +347,6 @@ func TestAssignedAndMissingIsLost(t *testing.T) {
 	})
 }
 
-// Deleting the registry's topic without further steps would give its IDs to other schemas.
 func TestTheLostLogOfTheRegistryHasSeparateAdvice(t *testing.T) {
 	inBed(t, func(t *testing.T, b *bed) {
 		b.topic(metadata.SchemaRegistryTopic, "cleanup.policy=compact")

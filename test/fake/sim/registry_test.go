@@ -93,6 +93,25 @@ func (r registryNodes) recover() {
 	})
 }
 
+// deleteTopic deletes the registry's topic, which requires that no node has a listener.
+func (r registryNodes) deleteTopic() {
+	restart := func(properties map[string]string) {
+		for _, n := range r.Nodes {
+			n.Kill()
+			n.Properties = properties
+		}
+		r.Start()
+		awaitAll(r.t, r.Cluster, "the restart")
+	}
+	restart(nil)
+	k := r.Client("client")
+	defer k.Close()
+	if _, err := kadm.NewClient(k).DeleteTopic(r.t.Context(), metadata.SchemaRegistryTopic); err != nil {
+		r.t.Fatal(err)
+	}
+	restart(map[string]string{"registry.listeners": testcluster.RegistryListener})
+}
+
 // cutOff separates a node from the others, but not from its clients.
 func (r registryNodes) cutOff(n *testcluster.Node) {
 	for _, other := range r.Nodes {
@@ -283,13 +302,25 @@ func TestABackupFromBeforeTheFirstSchemaReusesNoID(t *testing.T) {
 	withRegistryNodes(t, 3, func(r registryNodes) {
 		for _, n := range r.Nodes {
 			n.Kill()
-			if err := loss.Mark(n.Files(), "/data"); err != nil {
-				r.t.Fatal(err)
-			}
+		}
+		if err := loss.Mark(r.Nodes[0].Files(), "/data"); err != nil {
+			r.t.Fatal(err)
 		}
 		r.Start()
 		awaitAll(r.t, r.Cluster, "the restore")
 		r.want(r.Nodes[0], registerFixed("a", "1"), `"id":1000001,`)
+		r.deleteTopic() // the next loss must not lead to the same IDs
+		r.want(r.Nodes[0], registerFixed("a", "2"), `"id":2000001,`)
+	})
+}
+
+func TestADeletedRegistryTopicReusesNoSchemaID(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		r.want(r.Nodes[0], registerFixed("a", "1"), `"id":1,`)
+		r.deleteTopic()
+		r.want(r.Nodes[0], registerFixed("a", "2"), `"id":1000001,`)
+		r.deleteTopic()
+		r.want(r.Nodes[0], registerFixed("a", "3"), `"id":2000001,`)
 	})
 }
 
