@@ -38,6 +38,12 @@ func (s *State) afterLosses(highest int32) int32 {
 	return max(highest, int32(skipped))
 }
 
+// mayFollowUnknownIDs reports whether an ID is where a registry continues after a loss, or beside the source of a mirror. Unlike
+// the mirror, the ID remains after a cutover.
+func mayFollowUnknownIDs(id int32) bool {
+	return id > metadata.SchemaIDRange || id%idCycle > lowerRangeStart
+}
+
 // recordSkip returns the record that accompanies the first new ID after a loss, if any.
 func (s *State) recordSkip() []coordinator.Record {
 	if s.idFloor <= s.skippedFloor {

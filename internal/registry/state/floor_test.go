@@ -55,9 +55,9 @@ func TestLostIDsBesideAnotherRegistryAreSkipped(t *testing.T) {
 }
 
 func TestALostGUIDReturnsOnlyWithTheSameReferencedSchemas(t *testing.T) {
-	// guid registers a fixed type of some size, and an array of it, after some losses of the whole log.
-	guid := func(losses int32, size int) string {
-		s := &State{idFloor: losses * metadata.SchemaIDRange}
+	// guid registers a fixed type of some size, and an array of it, in an empty registry whose IDs start above a floor.
+	guid := func(floor int32, size int) string {
+		s := &State{lastID: floor}
 		s, err := s.Apply(registration(t, s, "f", fmt.Sprintf(`{"type":"fixed","name":"F","size":%d}`, size))...)
 		if err != nil {
 			t.Fatal(err)
@@ -73,10 +73,16 @@ func TestALostGUIDReturnsOnlyWithTheSameReferencedSchemas(t *testing.T) {
 		}
 		return stored.GUID
 	}
-	if guid(0, 1) == guid(1, 2) || guid(1, 1) == guid(2, 2) {
-		t.Error("a lost GUID has another meaning")
+	const afterALoss = metadata.SchemaIDRange
+	for _, floor := range []int32{2 * afterALoss, lowerRangeStart, upperRangeStart, idCycle + lowerRangeStart} {
+		if guid(floor, 2) == guid(0, 1) || guid(floor, 2) == guid(afterALoss, 1) {
+			t.Errorf("above ID %d, a lost GUID has another meaning", floor)
+		}
+		if guid(floor, 1) != guid(afterALoss, 1) {
+			t.Errorf("above ID %d, one meaning has two GUIDs", floor)
+		}
 	}
-	if guid(1, 1) != guid(2, 1) {
-		t.Error("one meaning has two GUIDs")
+	if guid(idCycle, 1) != guid(0, 1) {
+		t.Error("after a copy, the GUID is not Confluent's")
 	}
 }

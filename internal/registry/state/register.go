@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
 // Registration is a submission that has passed all slow checks against one State.
@@ -206,10 +205,10 @@ func (s *State) identify(wanted Schema, floor int32) (*Schema, []coordinator.Rec
 	return &wanted, append(records, skip...), nil
 }
 
-// newGUID returns the GUID for a schema with a new ID. Every loss of records moves the IDs beyond their first range. A lost
-// schema may then have had the same content, while the lost versions that it referenced had other schemas.
+// newGUID returns the GUID for a schema with a new ID. A schema that this registry has lost, or has not received from
+// a mirror's source, may have had the same content, while the versions that it referenced had other schemas.
 func (s *State) newGUID(wanted *Schema, id int32) string {
-	if id > metadata.SchemaIDRange && len(wanted.References) > 0 {
+	if mayFollowUnknownIDs(id) && len(wanted.References) > 0 {
 		return s.digestGUID(wanted)
 	}
 	return s.unambiguousGUID(wanted)
