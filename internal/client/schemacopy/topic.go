@@ -62,7 +62,7 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, guid func(*schemalo
 			`start at offset 0; keep the old registry running, and follow "Trimmed topic" in docs/migration/schemas.md`))
 	}
 	if log.Misplaced() > 0 {
-		from.omitted = append(from.omitted, errors.New("the last writes of Redpanda's registry, which Redpanda ignores at these offsets; "+
+		from.omitted = append(from.omitted, errors.New("some writes of Redpanda's registry, which Redpanda ignores at these offsets; "+
 			"if this topic is a copy with other offsets, use the original topic, or copy from the running registry with --from"))
 	}
 	for _, v := range log.WithoutID() {

@@ -24,6 +24,7 @@ type findings struct {
 
 	maxID      int32
 	trimmed    bool               // the topic has lost its first records
+	misplaced  bool               // see schemalog.Log.Misplaced
 	shadowed   map[int32][]string // the IDs that have another schema in a named context, with the names of its subjects
 	conflicts  []int32            // the IDs with two meanings
 	contested  []versionKey       // the versions with two IDs
@@ -43,6 +44,7 @@ func keyOf(v *schemalog.Version) versionKey { return versionKey{v.Subject, v.Num
 func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 	f := &findings{topic: topic, state: current, maxID: g.replay.log.HighestID(), incomplete: map[string]bool{}}
 	f.trimmed, f.shadowed = g.replay.log.Trimmed > 0, g.findShadowed(current)
+	f.misplaced = g.replay.log.Misplaced() > 0
 	if g.findings != nil { // records keep the IDs that the topic has lost
 		f.maxID = max(f.maxID, g.findings.maxID)
 	}
@@ -152,6 +154,10 @@ func (g *Guard) describe(f *findings) string {
 	if f.trimmed {
 		problems = append(problems, fmt.Sprintf("topic %s does not start at offset 0, so it may have lost schemas; "+
 			`keep its registry running, and follow "Trimmed topic" in %s`, g.o.Topic, manualPage))
+	}
+	if f.misplaced {
+		problems = append(problems, fmt.Sprintf("topic %s has writes of Redpanda's registry at other offsets than it expects, so a copy skips "+
+			"them; copy from the original topic or the running registry, and then set registry.external.topic= on all brokers", g.o.Topic))
 	}
 	if len(f.shadowed) > 0 {
 		problems = append(problems, fmt.Sprintf("the schema registry and a named context in topic %s have different schemas for %s; "+

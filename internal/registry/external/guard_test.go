@@ -22,6 +22,7 @@ type leader struct {
 	corrupt  map[int64]bool
 	paused   bool
 	content  string // replaces the members of each value besides its ID
+	keyTail  string // further members of each key
 }
 
 func (l *leader) HighWatermark(ctx context.Context, _ *metadata.Topic, _ *metadata.Partition) (int64, error) {
@@ -37,7 +38,7 @@ func (l *leader) Read(_ context.Context, _ *metadata.Topic, _ *metadata.Partitio
 	}
 	b := record.NewBuilder()
 	b.BaseOffset = from
-	key := fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1}`, l.subjects[from])
+	key := fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1%s}`, l.subjects[from], l.keyTail)
 	b.Add(0, key, fmt.Appendf(nil, `{"id":%d,%s}`, from+1, cmp.Or(l.content, `"schema":"\"int\""`)))
 	batch, err := b.Build()
 	return []record.Batch{batch}, from + 1, err
@@ -74,6 +75,13 @@ func TestRepairedRecordsAreReplayed(t *testing.T) {
 				t.Errorf("after the repair of offset %d, the problems are %v, want %q", offset, got, want)
 			}
 		})
+	}
+}
+
+func TestMisplacedWritesAreReported(t *testing.T) {
+	g, _ := watch(t, &leader{subjects: []string{"corrupt", "a"}, corrupt: map[int64]bool{0: true}, keyTail: `,"seq":0`}, state.Empty(""))
+	if got := g.Problems(); len(got) != 1 || !strings.Contains(got[0].Message, "at other offsets") {
+		t.Errorf("the problems are %v", got)
 	}
 }
 

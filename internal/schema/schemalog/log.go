@@ -106,7 +106,7 @@ func (l *Log) Warnings() []string {
 		}
 	}
 	if n := l.Misplaced(); n > 0 {
-		all = append(all, fmt.Sprintf("skipped the last %d of Redpanda's writes, whose offsets exceed the seq in their keys", n))
+		all = append(all, fmt.Sprintf("skipped %d of Redpanda's writes, whose offsets exceed the seq in their keys", n))
 	}
 	if omitted > 0 {
 		all = append(all, fmt.Sprintf("%d more records were skipped or are incomplete", omitted))

@@ -190,6 +190,7 @@ func TestRedpandaIgnoresAWriteThatHasLostItsRace(t *testing.T) {
 		"a compacted winner":    {[]string{gap, write(0, 1, 1, "x"), write(2, 1, 1, "y")}, "1=y", 0},
 		"lower offsets":         {[]string{write(1, 1, 1, "x"), write(1, 1, 1, "y"), write(7, 2, 2, "y")}, "1=x 2=y", 0},
 		"higher offsets":        {[]string{write(0, 1, 1, "x"), gap, write(1, 2, 2, "y"), write(2, 3, 3, "z")}, "1=x", 2},
+		"higher, then lower":    {[]string{gap, write(0, 1, 1, "x"), write(2, 2, 2, "y"), write(9, 3, 3, "z")}, "2=y 3=z", 1},
 		"a subject's deletion":  {[]string{write(0, 1, 1, "x"), deletion, write(2, 2, 2, "y")}, "1=x(deleted) 2=y", 0},
 		"a tombstone's old seq": {[]string{write(0, 1, 1, "x"), write(1, 2, 2, "y"), purge}, "2=y", 0},
 	} {

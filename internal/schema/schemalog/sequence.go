@@ -9,8 +9,10 @@ package schemalog
 // sequence decides which writes of Redpanda's registry have taken effect.
 type sequence struct {
 	next int64 // above the seq of the last write that took effect
-	// doubtful counts the ignored writes since that one for which the topic shows no winner.
-	doubtful int
+	// doubtful counts the ignored writes for which the topic shows no winner, and recent counts those since the last write that
+	// took effect.
+	doubtful, recent int
+	copied           bool // a write is below its expected offset
 }
 
 // admits reports whether a write has won its race. Tombstones always apply.
@@ -20,12 +22,19 @@ func (s *sequence) admits(seq, offset int64) bool {
 		return false
 	case seq < offset:
 		s.doubtful++
+		s.recent++
 		return false
 	}
-	s.next, s.doubtful = seq+1, 0
+	s.next, s.recent = seq+1, 0
+	s.copied = s.copied || seq > offset
 	return true
 }
 
-// Misplaced returns how many of the last writes of Redpanda's registry were skipped only because of their offsets. They have
-// either lost a race, or a copy of the topic has raised their offsets.
-func (l *Log) Misplaced() int { return l.sequence.doubtful }
+// Misplaced returns how many writes of Redpanda's registry were skipped only because of their offsets. They have either lost a
+// race, or a copy of the topic has raised their offsets. A later write at its expected offset proves the race, except in a copy.
+func (l *Log) Misplaced() int {
+	if l.sequence.copied {
+		return l.sequence.doubtful
+	}
+	return l.sequence.recent
+}
