@@ -14,6 +14,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
 // Content is what identifies a schema: equal contents share an ID. The JSON form is both the API's and the stored one.
@@ -44,8 +45,10 @@ func (c *Content) digest() string {
 
 // guid returns the GUID that Confluent's registry derives from the same content. It is an MD5 of the fields without
 // delimiters, so different contents can have the same.
-func (c *Content) guid() string {
-	h := hasher{Hash: md5.New()}
+func (c *Content) guid() string { return hasher{}.guid(c) }
+
+func (h hasher) guid(c *Content) string {
+	h.Hash = md5.New()
 	h.content(c)
 	return schema.GUID(h.Sum(nil)).String()
 }
@@ -62,6 +65,7 @@ func ParseGUID(text string) (string, bool) {
 type hasher struct {
 	hash.Hash
 	delimited bool // whether texts and lists start with their length
+	standIns  bool // whether the texts are those of schemalog.Schema.Hashed
 }
 
 func (h hasher) int32(n int32) { h.Write(binary.BigEndian.AppendUint32(nil, uint32(n))) }
@@ -74,9 +78,20 @@ func (h hasher) length(n int) {
 
 func (h hasher) text(texts ...string) {
 	for _, s := range texts {
+		if h.standIns {
+			s = strings.Map(encodedByJava, s)
+		}
 		h.length(len(s))
 		_, _ = io.WriteString(h, s) // a hash never fails
 	}
+}
+
+// encodedByJava returns a question mark for half a surrogate pair, like Java's encoder for UTF-8.
+func encodedByJava(r rune) rune {
+	if _, isHalf := schemalog.Surrogate(r); isHalf {
+		return '?'
+	}
+	return r
 }
 
 func (h hasher) list(texts []string) {
@@ -101,7 +116,18 @@ func (h hasher) sorted(keys iter.Seq[string]) []string {
 	if h.delimited {
 		return slices.Sorted(keys)
 	}
-	return slices.SortedFunc(keys, func(a, b string) int { return slices.Compare(utf16.Encode([]rune(a)), utf16.Encode([]rune(b))) })
+	return slices.SortedFunc(keys, func(a, b string) int { return slices.Compare(h.codeUnits(a), h.codeUnits(b)) })
+}
+
+func (h hasher) codeUnits(s string) (units []uint16) {
+	for _, r := range s {
+		if half, isHalf := schemalog.Surrogate(r); isHalf && h.standIns {
+			units = append(units, half)
+		} else {
+			units = utf16.AppendRune(units, r)
+		}
+	}
+	return units
 }
 
 func (h hasher) pairs(m map[string]string) {

@@ -48,3 +48,15 @@ func TestAGUIDHasAQuestionMarkForHalfASurrogatePair(t *testing.T) {
 		}
 	}
 }
+
+func TestAGUIDOrdersHalvesOfSurrogatePairsLikeJava(t *testing.T) {
+	log := schemalog.New()
+	log.Apply(schemalog.Record{
+		Key:   []byte(`{"keytype":"SCHEMA","subject":"a","version":1}`),
+		Value: []byte(`{"id":1,"schema":"\"int\"","metadata":{"properties":{"z":"1","\uD83D":"2","\uDE00":"3","\uFF21":"4"}}}`),
+	})
+	want := schema.GUID(md5.Sum([]byte(`"int"` + "\x01z1?2?3\uFF214"))).String()
+	if got := ExplicitGUID(log.Versions()[0].Schema); got != want {
+		t.Errorf("GUID %s, want %s", got, want)
+	}
+}

@@ -40,7 +40,7 @@ func ExplicitGUID(theirs *schemalog.Schema) string {
 	if theirs.Hashed != nil {
 		content = contentOf(theirs.Hashed, theirs.Hashed.References)
 	}
-	return content.guid()
+	return hasher{standIns: theirs.Hashed != nil}.guid(&content)
 }
 
 // Matches reports whether another registry's schema is the assigned one, although each registry may format it in its own way.

@@ -23,7 +23,7 @@ type Schema struct {
 	Spelled []schema.Reference `json:"-"`
 	// GUID is empty if it follows from the fields above. Confluent stores it only beside encrypted metadata.
 	GUID string `json:"-"`
-	// Hashed is the schema from which Confluent derives the GUID, if that differs because a text has half a surrogate pair.
+	// Hashed is the schema from which Confluent derives the GUID, if a text has half a surrogate pair. See Surrogate.
 	Hashed *Schema `json:"-"`
 	// Sorted means that Karapace has sorted the members of an Avro or JSON schema, so that producers send another order.
 	Sorted bool `json:"-"`
