@@ -250,7 +250,8 @@ func sameJSON(a, b json.RawMessage) bool {
 	return sameValue(valueA, valueB)
 }
 
-// sameValue compares JSON values. Registries differ in whether they omit null, false and empty members.
+// sameValue compares JSON values. Registries differ in whether they omit null, false and empty members, and in the order of
+// texts in a list, such as tags, which is always a set.
 func sameValue(a, b any) bool { return reflect.DeepEqual(pruned(a), pruned(b)) }
 
 func pruned(value any) any {
@@ -265,11 +266,16 @@ func pruned(value any) any {
 		}
 	case []any:
 		var elements []any
+		texts := map[string]bool{}
 		for _, element := range v {
-			elements = append(elements, pruned(element))
+			if text, isText := element.(string); isText {
+				texts[text] = true
+			} else {
+				elements = append(elements, pruned(element))
+			}
 		}
-		if elements != nil {
-			return elements
+		if len(v) > 0 {
+			return []any{texts, elements}
 		}
 	default:
 		if value != false {
