@@ -110,7 +110,7 @@ func (e *avroEncoder) value(of *avro.Type, v *input.Value, depth int) error {
 		return e.float(of, v)
 	case of.Kind == avro.String && kind == input.String:
 		if of.Logical == "uuid" && !e.inDefault && !isUUIDText(v.Text()) {
-			return expected(of)
+			return violation{expected(of)}
 		}
 		e.counted([]byte(v.Text()))
 	case of.Kind == avro.Bytes || of.Kind == avro.Fixed:

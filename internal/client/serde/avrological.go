@@ -15,6 +15,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/schema/input"
 )
 
+// violation reports a value that breaks only the rules of its logical type. Other producers write such values, and the decoder
+// prints them.
+type violation struct{ error }
+
+func isViolation(err error) bool {
+	_, ok := errors.AsType[violation](err)
+	return ok
+}
+
 // parseAvroTime is the inverse of avroTime. A timestamp may have any offset from UTC.
 func parseAvroTime(logical, text string) (int64, error) {
 	const day = 24 * 60 * 60
@@ -102,7 +111,7 @@ func decimalBytes(of *avro.Type, literal string) ([]byte, error) {
 		return nil, fmt.Errorf("the number has more than %d decimal places", of.Scale)
 	}
 	if len(new(big.Int).Abs(unscaled).String()) > of.Digits {
-		return nil, fmt.Errorf("the number exceeds the precision of %d digits", of.Digits)
+		return nil, violation{fmt.Errorf("the number exceeds the precision of %d digits", of.Digits)}
 	}
 	data := twosComplement(unscaled)
 	sign := byte(int8(data[0]) >> 7)

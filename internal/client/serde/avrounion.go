@@ -29,7 +29,10 @@ type selection struct {
 }
 
 // ambiguity reports a value that is valid, but fits several branches of a union.
-type ambiguity struct{ branches []*avro.Type }
+type ambiguity struct {
+	branches []*avro.Type
+	violated error // if not nil, why the value does not fit a further branch, which it seems to name
+}
 
 func (a *ambiguity) Error() string {
 	names := make([]string, len(a.branches))
@@ -39,6 +42,9 @@ func (a *ambiguity) Error() string {
 	remedy := fmt.Sprintf(`as in {%.200q: VALUE}`, names[0])
 	if acceptsTypeMember(a.branches[0]) {
 		remedy = fmt.Sprintf(`for example with the member %q: %.200q`, typeMember, names[0])
+	}
+	if a.violated != nil {
+		return fmt.Sprintf("%v; if the value belongs to the branch %.200s instead, name that branch, %s", a.violated, names[0], remedy)
 	}
 	return fmt.Sprintf("the value is ambiguous, because it fits the branches %.400s of a union; name its branch, %s",
 		strings.Join(names, " and "), remedy)
@@ -88,15 +94,20 @@ func (e *avroEncoder) selectBranch(of *avro.Type, v *input.Value, depth int) sel
 		if err == nil || isAmbiguous(err) {
 			return selection{index, content, err}, true
 		}
-		if _, otherKind := err.(mismatch); err == errTooComplex || !otherKind && problem == expected(of) {
+		_, otherKind := err.(mismatch)
+		if err == errTooComplex || !otherKind && problem == expected(of) || isViolation(err) && problem != errTooComplex {
 			problem = err
 		}
 		e.out = e.out[:start]
 		return selection{}, false
 	}
+	var violated error // of the named branch, whose invalid value must not become a map or another record
 	if index, content := namedBranch(of, v); index >= 0 && !e.inDefault {
 		if selected, fits := try(index, content); fits {
 			return selected
+		}
+		if isViolation(problem) {
+			violated = problem
 		}
 	}
 	for _, rounding := range []bool{false, true} {
@@ -116,10 +127,10 @@ func (e *avroEncoder) selectBranch(of *avro.Type, v *input.Value, depth int) sel
 		switch {
 		case problem == errTooComplex:
 			return selection{index: -1, err: problem}
-		case len(fitting) == 1:
+		case len(fitting) == 1 && violated == nil:
 			return first
-		case len(fitting) > 1:
-			return selection{index: -1, err: &ambiguity{fitting}}
+		case len(fitting) > 0:
+			return selection{index: -1, err: &ambiguity{fitting, violated}}
 		}
 	}
 	return selection{index: -1, err: problem}

@@ -29,6 +29,8 @@ func field(of string) string {
 	return `{"type":"record","name":"R","fields":[{"name":"f","type":` + of + `}]}`
 }
 
+const uuidAvro = `{"type":"string","logicalType":"uuid"}`
+
 func TestAvroEncoding(t *testing.T) {
 	for _, c := range []struct{ schema, document, want, problem string }{
 		{schema: cityAvro, document: `{"name":"Lima"}`, want: "\x02\x08Lima"},
@@ -53,6 +55,10 @@ func TestAvroEncoding(t *testing.T) {
 		{schema: nestedAmbiguity, document: `{"a":1,"b":1}`, problem: "branches R and map"},
 		{schema: nestedAmbiguity, document: `{"@type":"R","a":1,"b":1}`, problem: `field "a": the value is ambiguous`},
 		{schema: nestedAmbiguity, document: `{"a":1,"b":2147483648}`, want: "\x02\x04\x02a\x02\x02b\x80\x80\x80\x80\x10\x00"},
+		{schema: `["null",` + uuidAvro + `]`, document: `""`, problem: "expected string (uuid)"},
+		{schema: `[` + uuidAvro + `,{"type":"map","values":"string"}]`, document: `{"string":"x"}`, problem: "(uuid); if the value belongs to the branch map"},
+		{schema: `[` + priceAvro + `,{"type":"map","values":"long"}]`, document: `{"bytes":100}`, problem: "precision of 4"},
+		{schema: `[` + field(`["null",`+uuidAvro+`]`) + `,{"type":"map","values":"string"}]`, document: `{"@type":"R","f":""}`, problem: "(uuid); if"},
 		{schema: `"string"`, document: `"\ud83d\ude00\\ud83d\ufffd"`, want: "\x1a😀\\ud83d\ufffd"},
 		{schema: `"string"`, document: `"a\ud83d"`, problem: `\ud83d is half of a surrogate pair`},
 		{schema: `{"type":"map","values":"int"}`, document: `{"\ude00":1,"\ude01":2}`, problem: "surrogate"},

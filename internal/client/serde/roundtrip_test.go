@@ -196,6 +196,7 @@ func TestOnlyAmbiguousValuesNameTheirType(t *testing.T) {
 		{events, "\x02\x021\x02x", `{"id":"1","reason":"x"}`},
 		{`["null","string"]`, "\x00", `null`},
 		{`["string","null"]`, "\x00\x08null", `"null"`},
+		{`[` + uuidAvro + `,{"type":"map","values":"string"}]`, "\x02\x02\x0cstring\x02x\x00", `{"map":{"string":"x"}}`},
 		{`["string","bytes"]`, "\x02\x02a", `{"bytes":"a"}`},
 		{`["string","bytes"]`, "\x00\x06€", `"€"`},
 		{`["null","string","long","double"]`, "\x02\x02a", `"a"`},
