@@ -2,7 +2,6 @@ package copier
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -10,35 +9,34 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/record"
 )
 
 // A copy is compacted by its local settings, which follow the source's with a delay. After an outage, an undo or a failback,
 // the copy can fetch a long history within that delay, and compaction would remove records that the source keeps.
 
-const (
-	minCompactionLag = "min.compaction.lag.ms"
-	// compactionCheckMillis bounds the time of the writes that a copy appends under outdated settings.
-	compactionCheckMillis = 5000
-)
+const minCompactionLag = "min.compaction.lag.ms"
 
 // checkCompaction returns the partitions of a fetch that may append its records. The others wait for the source's settings.
-func (w *worker) checkCompaction(asked []*partition, resp *fetchResponse, sent int64) ([]*partition, error) {
-	due := func(p *partition) bool {
-		r := resp.partitions[p.atSource()]
-		return r != nil && len(r.RecordBatches) > 0 && p.replica.Config().Compacted() && sent-p.compactionChecked >= compactionCheckMillis
-	}
-	if !slices.ContainsFunc(asked, due) {
-		return asked, nil
-	}
-	// All compacted topics are checked together, or many sparse ones would delay every fetch.
+// One check covers all records that the source had before it, so a copy that catches up needs few.
+func (w *worker) checkCompaction(asked []*partition, resp *fetchResponse) ([]*partition, error) {
+	due := map[*partition]bool{}
 	req, settings := kmsg.NewPtrDescribeConfigsRequest(), map[string]map[string]mirror.Setting{}
 	for _, p := range asked {
-		if settings[p.name] == nil && p.replica.Config().Compacted() {
+		r := resp.partitions[p.atSource()]
+		if r == nil || !p.replica.Config().Compacted() || !reaches(r.RecordBatches, p.compactionChecked) {
+			continue
+		}
+		due[p] = true
+		if settings[p.name] == nil {
 			settings[p.name] = map[string]mirror.Setting{}
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
 				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: p.name, ConfigNames: []string{cleanupPolicy, minCompactionLag},
 			})
 		}
+	}
+	if len(due) == 0 {
+		return asked, nil
 	}
 	described, err := request[*kmsg.DescribeConfigsResponse](&w.peer, req)
 	if err != nil {
@@ -52,17 +50,30 @@ func (w *worker) checkCompaction(asked []*partition, resp *fetchResponse, sent i
 		}
 	}
 	return w.keep(asked, func(p *partition) error {
-		if settings[p.name] == nil {
+		if !due[p] {
 			return nil
 		}
-		switch name := outdatedSetting(p.replica.Config(), settings[p.name]); {
-		case name == "":
-			p.compactionChecked = sent
-		case due(p):
+		name := outdatedSetting(p.replica.Config(), settings[p.name])
+		if name != "" {
 			return fmt.Errorf("waiting until the source's %s is copied, because compaction here would remove records that the source keeps", name)
 		}
+		p.compactionChecked = resp.partitions[p.atSource()].HighWatermark
 		return nil
 	}), nil
+}
+
+// reaches reports whether the complete batches of a response have a record at or above an offset.
+func reaches(batches []byte, offset int64) bool {
+	for {
+		b, rest, err := record.Next(batches)
+		if err != nil {
+			return false
+		}
+		if b.LastOffset() >= offset {
+			return true
+		}
+		batches = rest
+	}
 }
 
 // outdatedSetting returns a setting by which a compacted copy removes more than its source, or "". It ignores the values

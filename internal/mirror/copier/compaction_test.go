@@ -15,7 +15,7 @@ func TestACompactedCopyWaitsForTheSettingsOfItsSource(t *testing.T) {
 			onBroker(t, func(t *testing.T, b *broker) {
 				b.source.produce(0, 3)
 				b.mirrorTopic("cleanup.policy=compact", "min.compaction.lag.ms=1000")
-				pass(compactionCheckMillis * time.Millisecond)
+				pass(time.Second)
 				name, value, _ := strings.Cut(setting, "=")
 				b.source.change(func(s *sourceState) { s.configs[name] = value })
 				b.source.produce(0, 3)

@@ -49,7 +49,7 @@ func (w *worker) fetch(connects uint64) error {
 				return err
 			}
 		}
-		asked, err = w.checkCompaction(asked, resp, sent)
+		asked, err = w.checkCompaction(asked, resp)
 		if err != nil {
 			return err
 		}

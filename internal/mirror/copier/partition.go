@@ -55,7 +55,7 @@ type partition struct {
 	verified    bool
 	connects    uint64 // source.Client.Connects when the logs were compared
 	window      window
-	// compactionChecked is the time of a fetch after which the source compacted at least as much as the copy.
+	// compactionChecked is an end of the source's log, after which the source compacted at least as much as the copy.
 	compactionChecked int64
 
 	rewound bool // no group has an offset beyond the point of the truncation; the reporter's alone
