@@ -20,7 +20,9 @@ func raftKeeper(t *testing.T, keys, trust []byte) (*Keeper, *files, *lines) {
 	t.Helper()
 	f, log := &files{files: map[string][]byte{"keys": keys, "trust": trust}}, &lines{}
 	k, err := New(Options{
-		Settings: func() Settings { return Settings{KeyStore: "keys", TrustStore: "trust", ClientAuth: "required", Nodes: true} },
+		Settings: func() Settings {
+			return Settings{KeyStore: "keys", TrustStore: "trust", ClientAuth: "required", Nodes: true}
+		},
 		ReadFile: f.read, Clock: clock.Wall{}, Logger: slog.New(slog.NewTextHandler(log, nil)),
 	})
 	if err != nil {
