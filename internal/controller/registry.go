@@ -31,8 +31,6 @@ func (d *decision) announceRegistry(c *clusterv1.AnnounceRegistry) (*clusterv1.A
 func (d *decision) skipSchemaIDs() {
 	if r := d.img.SkipSchemaIDs(); r != nil {
 		d.emitAndApply(r)
-	} else if d.img.RemembersRegistry() {
-		d.emitAndApply(d.img.RetireRegistry(d.newTopicID()))
 	}
 }
 

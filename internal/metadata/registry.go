@@ -45,12 +45,12 @@ func NextRegistryEpoch(leaderEpoch int32) int32 {
 	return max(leaderEpoch, min(leaderEpoch/RegistryEpochRange+1, lastRegistryRange)*RegistryEpochRange)
 }
 
-// SkipSchemaIDs returns the record that moves SchemaRegistryTopic to its next range of leader epochs, or nil if the registry
-// has no topic.
+// SkipSchemaIDs returns the record that moves SchemaRegistryTopic to its next range of leader epochs. If the topic does not
+// exist, lost metadata may have had it, so the result is that of RetireRegistry.
 func (i *Image) SkipSchemaIDs() *Record {
 	t := i.TopicByName(SchemaRegistryTopic)
 	if t == nil || !i.HasRegistry() {
-		return nil
+		return i.RetireRegistry()
 	}
 	p := t.Partitions[0]
 	return &Record{Kind: &metadatav1.Record_PartitionChange{PartitionChange: &metadatav1.PartitionChange{
@@ -61,10 +61,19 @@ func (i *Image) SkipSchemaIDs() *Record {
 // RemembersRegistry reports whether the image keeps the leader epoch of a SchemaRegistryTopic that no longer exists.
 func (i *Image) RemembersRegistry() bool { return i.FeatureLevel(MirrorVersion) >= LevelStandby }
 
-// RetireRegistry returns the record of a SchemaRegistryTopic that is newer than the metadata, as after the restore of an offline
-// backup from before the first schema. Its ID is unknown, so any unused one serves. It requires RemembersRegistry.
-func (i *Image) RetireRegistry(id ID) *Record {
-	lost := RetiredTopic{ID: id, Name: SchemaRegistryTopic, Partitions: 1, LeaderEpoch: i.FirstRegistryEpoch()}
+// lostRegistryID replaces the unknown ID of a lost SchemaRegistryTopic.
+var lostRegistryID = ID([]byte("lost-schema-ids."))
+
+// RetireRegistry returns the record of a lost SchemaRegistryTopic: the current topic, or else the topic that would be created
+// next. It returns nil unless RemembersRegistry.
+func (i *Image) RetireRegistry() *Record {
+	if !i.RemembersRegistry() {
+		return nil
+	}
+	lost := RetiredTopic{ID: lostRegistryID, Name: SchemaRegistryTopic, Partitions: 1, LeaderEpoch: i.FirstRegistryEpoch()}
+	if t := i.TopicByName(SchemaRegistryTopic); t != nil {
+		lost.LeaderEpoch = t.Partitions[0].LeaderEpoch
+	}
 	return lost.Record()
 }
 
@@ -72,13 +81,13 @@ func (i *Image) RetireRegistry(id ID) *Record {
 // topic, which was deleted, or was in the metadata that a cluster restore or a quorum recovery has lost.
 func (i *Image) FirstRegistryEpoch() int32 {
 	var epoch int32
+	if i.restoreOrigin != nil || i.generation > 1 { // below LevelStandby, these events leave no other trace
+		epoch = NextRegistryEpoch(0)
+	}
 	for _, r := range i.retired {
 		if r.Name == SchemaRegistryTopic {
-			epoch = NextRegistryEpoch(r.LeaderEpoch)
+			epoch = max(epoch, NextRegistryEpoch(r.LeaderEpoch))
 		}
-	}
-	if i.restoreOrigin != nil || i.generation > 1 {
-		return NextRegistryEpoch(epoch)
 	}
 	return epoch
 }

@@ -24,3 +24,18 @@ func TestARegistryThatMayHaveExistedBeforeSkipsItsIDs(t *testing.T) {
 		}
 	}
 }
+
+func TestTheRegistrysDeletedTopicOutlastsOtherDeletedTopics(t *testing.T) {
+	other := (&RetiredTopic{ID: ID{2}, Name: "t"}).Record()
+	records := []*Record{other, (&RetiredTopic{ID: ID{1}, Name: SchemaRegistryTopic}).Record()}
+	for range MaxRetired + 1 {
+		records = append(records, other)
+	}
+	img, _ := Empty().Apply(1, records)
+	if got := SchemaIDFloor(img.FirstRegistryEpoch()); got != SchemaIDRange || len(img.retired) != MaxRetired {
+		t.Errorf("with %d deleted topics, IDs start above %d, want %d", len(img.retired), got, SchemaIDRange)
+	}
+	if direct, _ := Empty().Apply(1, records[1:MaxRetired+1]); img.Digest() != direct.Digest() {
+		t.Error("a forgotten topic remains in the digest")
+	}
+}

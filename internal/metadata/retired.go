@@ -68,7 +68,10 @@ func (d *Draft) addRetired(r *RetiredTopic) {
 	d.img.retired = append(d.img.retired, r)
 	d.img.retiredDigest += r.hash()
 	if len(d.img.retired) > MaxRetired {
-		d.img.retiredDigest -= d.img.retired[0].hash()
+		// The registry's topics are forgotten last, because FirstRegistryEpoch depends on them.
+		oldest := max(slices.IndexFunc(d.img.retired, func(r *RetiredTopic) bool { return r.Name != SchemaRegistryTopic }), 0)
+		d.img.retiredDigest -= d.img.retired[oldest].hash()
+		copy(d.img.retired[1:], d.img.retired[:oldest])
 		d.img.retired = d.img.retired[1:]
 	}
 }

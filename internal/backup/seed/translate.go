@@ -51,6 +51,9 @@ func (p *Point) Seed(brokers []*clusterv1.RestoreOffer_Broker) (*metadata.Image,
 			return nil, fmt.Errorf("topic %s: %w", topic.Name, err)
 		}
 	}
+	if p.image.TopicByName(metadata.SchemaRegistryTopic) == nil || slices.Contains(t.origin.Dropped, metadata.SchemaRegistryTopic) {
+		t.emit(p.image.RetireRegistry()) // the source may have assigned schema IDs that the point lacks
+	}
 	t.emit(metadata.RestoreOriginRecord(t.origin))
 	if err := metadata.CheckRecords(t.records); err != nil {
 		return nil, err

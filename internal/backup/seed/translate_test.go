@@ -99,3 +99,25 @@ func TestAnImportedSourceKeepsTrustingFutureTimestamps(t *testing.T) {
 		}
 	}
 }
+
+func TestARegistryThatThePointLacksSkipsItsIDs(t *testing.T) {
+	level := metadata.FeatureRecord(metadata.MirrorVersion, metadata.LevelStandby)
+	restored := metadata.RestoreOriginRecord(&metadatav1.RestoreOrigin{ClusterId: "first"})
+	deleted := (&metadata.RetiredTopic{ID: topicID, Name: metadata.SchemaRegistryTopic, LeaderEpoch: metadata.RegistryEpochRange}).Record()
+	unfinished := metadata.PartitionRecord(topicID, &metadata.Partition{
+		Leader: metadata.NoLeader, LeaderEpoch: 3 * metadata.RegistryEpochRange, Replicas: []int32{1}, ISR: []int32{1}, Restoring: true,
+	})
+	for name, c := range map[string]struct {
+		records []*metadata.Record
+		million int32
+	}{
+		"a new source":                     {[]*metadata.Record{level}, 1},
+		"a restored source":                {[]*metadata.Record{level, restored}, 2},
+		"a restored source and a deletion": {[]*metadata.Record{level, restored, deleted}, 3},
+		"an unfinished restore":            {[]*metadata.Record{level, metadata.TopicRecord(topicID, metadata.SchemaRegistryTopic), unfinished}, 4},
+	} {
+		if got, want := metadata.SchemaIDFloor(seedWith(t, c.records).FirstRegistryEpoch()), c.million*metadata.SchemaIDRange; got != want {
+			t.Errorf("after %s, IDs start above %d, want %d", name, got, want)
+		}
+	}
+}

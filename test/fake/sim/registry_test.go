@@ -246,37 +246,62 @@ func TestAnUncleanElectionReusesNoSchemaID(t *testing.T) {
 	})
 }
 
+// loseQuorum recovers the cluster from its first node, which has missed a request.
+func (r registryNodes) loseQuorum(request string) {
+	survivor, lost := r.Nodes[0], r.Nodes[1:]
+	r.cutOff(survivor)
+	wait.For(r.t, "a registration without the survivor", func() error {
+		if got := r.send(lost[0], request); !strings.HasPrefix(got, "200 ") {
+			return errors.New(got)
+		}
+		return nil
+	})
+	for _, n := range lost {
+		n.Kill()
+		n.LoseDisk()
+	}
+	if err := survivor.Stop(); err != nil {
+		r.t.Fatal(err)
+	}
+	survivor.RecoverCluster()
+	r.Heal()
+	r.Start()
+	awaitAll(r.t, r.Cluster, "the recovery")
+}
+
 func TestAQuorumRecoveryReusesNoSchemaID(t *testing.T) {
 	for name, hasTopic := range map[string]bool{"the survivor lacks a schema": true, "the survivor lacks the topic": false} {
 		t.Run(name, func(t *testing.T) {
 			withRegistryNodes(t, 3, func(r registryNodes) {
-				survivor, lost := r.Nodes[0], r.Nodes[1:]
+				survivor := r.Nodes[0]
 				if hasTopic {
 					r.want(survivor, registerFixed("a", "1"), `"id":1,`)
 					r.recover()
 				}
-				r.cutOff(survivor)
-				wait.For(r.t, "a registration without the survivor", func() error {
-					if got := r.send(lost[0], registerFixed("b", "2")); !strings.HasPrefix(got, "200 ") {
-						return errors.New(got)
-					}
-					return nil
-				})
-				for _, n := range lost {
-					n.Kill()
-					n.LoseDisk()
-				}
-				if err := survivor.Stop(); err != nil {
-					r.t.Fatal(err)
-				}
-				survivor.RecoverCluster()
-				r.Heal()
-				r.Start()
-				awaitAll(r.t, r.Cluster, "the recovery")
+				r.loseQuorum(registerFixed("b", "2"))
 				r.want(survivor, registerFixed("c", "3"), `"id":1000001,`)
 			})
 		})
 	}
+}
+
+func TestRepeatedQuorumRecoveriesReuseNoSchemaID(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		r.loseQuorum(registerFixed("a", "1"))
+		if err := r.Nodes[0].Stop(); err != nil {
+			r.t.Fatal(err)
+		}
+		r.Nodes[0].RecoverCluster() // the other nodes may have assigned 1000001
+		for _, n := range r.Nodes[1:] {
+			n.Kill()
+			n.LoseDisk()
+		}
+		r.Start()
+		awaitAll(r.t, r.Cluster, "the second recovery")
+		r.want(r.Nodes[0], registerFixed("a", "2"), `"id":2000001,`)
+		r.deleteTopic()
+		r.want(r.Nodes[0], registerFixed("a", "3"), `"id":3000001,`)
+	})
 }
 
 func TestAnAcceptedLossSkipsSchemaIDsOnce(t *testing.T) {
