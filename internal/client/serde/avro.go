@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/schema"
@@ -181,13 +180,7 @@ func (t *avroTranscoder) blocks(prefix func(), element *avro.Type, depth int) {
 	}
 }
 
-func (t *avroTranscoder) mapKey() {
-	key := t.take(t.long())
-	if !utf8.Valid(key) {
-		t.mark("a map key is not valid UTF-8")
-	}
-	t.dataKey(string(key))
-}
+func (t *avroTranscoder) mapKey() { t.dataKey(string(t.take(t.long()))) }
 
 func (t *avroTranscoder) integer(of *avro.Type, n int64) {
 	if of.Kind == avro.Int && n != int64(int32(n)) {

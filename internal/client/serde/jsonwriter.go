@@ -44,6 +44,9 @@ func (w *jsonWriter) key(name string) {
 
 // dataKey writes the key of a map. It escapes one that would look like a marker.
 func (w *jsonWriter) dataKey(name string) {
+	if !utf8.ValidString(name) {
+		w.mark("a map key is not valid UTF-8")
+	}
 	if name != undecodedMember {
 		w.key(name)
 		return

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -28,7 +27,7 @@ func (s *Schema) compileProtobuf(message string, readImport func(string) (string
 	if chosen == nil {
 		return fmt.Errorf("the schema has no message %s", cmp.Or(message, "type"))
 	}
-	d := protoDecoder{protoReader: protoReader{file, linker.ResolverFromFile(file.Result)}, recordTypes: file.RecordTypes()}
+	d := protoDecoder{protoReader: newProtoReader(file), recordTypes: file.RecordTypes()}
 	d.ambiguous = slices.ContainsFunc(d.recordTypes, protobuf.AmbiguousIndexes)
 	s.Format = Protobuf
 	s.decode = func(payload []byte, framed bool) (Payload, error) {

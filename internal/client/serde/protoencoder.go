@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -24,7 +23,7 @@ func protobufEncoding(text string, used []schema.Dependency, message string) (ap
 	if descriptor == nil || descriptor.IsMapEntry() {
 		return nil, client.Invalidf("the schema has no message %s", cmp.Or(message, "type"))
 	}
-	reader := protoReader{file, linker.ResolverFromFile(file.Result)}
+	reader := newProtoReader(file)
 	contested := map[string]bool{}
 	addContestedNames(contested, map[protoreflect.FullName]bool{}, file.RecordTypes()...)
 	return func(to, document []byte) ([]byte, error) {
@@ -43,7 +42,12 @@ func protobufEncoding(text string, used []schema.Dependency, message string) (ap
 				`follow "Replace an ambiguous version" in docs/applications/protobuf.md`, m.Descriptor().FullName())
 		}
 		// Equal keys must have equal bytes, or they would go to different partitions.
-		return proto.MarshalOptions{Deterministic: true}.MarshalAppend(file.AppendIndexes(to, m.Descriptor()), m)
+		data, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
+		if err != nil {
+			return nil, err
+		}
+		reader.matchJava(data, m.Descriptor())
+		return append(file.AppendIndexes(to, m.Descriptor()), data...), nil
 	}, nil
 }
 

@@ -5,23 +5,43 @@ import (
 	"encoding/base64"
 	"fmt"
 	"math/big"
+	"strings"
 
 	"github.com/bufbuild/protocompile/linker"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/chronik-stream/chronik/internal/schema/input"
 	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 )
 
-// confluentDecimal is the message that appears in JSON as a number.
-const confluentDecimal = "confluent.type.Decimal"
+const (
+	// confluentDecimal is the message that appears in JSON as a number.
+	confluentDecimal = "confluent.type.Decimal"
+	anyMessage       = "google.protobuf.Any"
+)
 
 // protoReader reads what protoWriter writes: Protobuf's JSON mapping, with numbers for decimals and an optional typeMember.
 type protoReader struct {
 	file  *protobuf.File
 	types linker.Resolver
+}
+
+func newProtoReader(file *protobuf.File) protoReader {
+	return protoReader{file, withWellKnown{linker.ResolverFromFile(file.Result)}}
+}
+
+// withWellKnown also resolves the well-known types that a schema does not import, because an Any can hold them anyway.
+type withWellKnown struct{ linker.Resolver }
+
+func (r withWellKnown) FindMessageByURL(url string) (protoreflect.MessageType, error) {
+	kind, err := r.Resolver.FindMessageByURL(url)
+	if err != nil && strings.Contains(url, "/google.protobuf.") {
+		return protoregistry.GlobalTypes.FindMessageByURL(url)
+	}
+	return kind, err
 }
 
 // read returns the message that a document names, or else a message of the usual type.
@@ -65,7 +85,7 @@ func (w *protoRewriter) message(v *input.Value, of protoreflect.MessageDescripto
 	if of != nil && of.FullName() == confluentDecimal && v.Kind() == input.Number && w.decimalMessage(v.Literal()) {
 		return
 	}
-	if of != nil && of.FullName() == "google.protobuf.Any" {
+	if of != nil && of.FullName() == anyMessage {
 		if packed, err := w.types.FindMessageByURL(v.Get(typeMember).Text()); err == nil {
 			of = packed.Descriptor()
 		}

@@ -7,13 +7,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math/big"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
 // protoWriter writes Protobuf's JSON mapping, with the schema's field names and with default values. Unlike protojson,
@@ -32,7 +32,7 @@ func (w *protoWriter) message(m protoreflect.Message) {
 	case w.plain || len(m.GetUnknown()) > 0:
 	case name == confluentDecimal:
 		unscaled, hasValue := fieldOf[[]byte](m, "value")
-		if scale, hasScale := fieldOf[int32](m, "scale"); hasValue && hasScale {
+		if scale, hasScale := fieldOf[int32](m, "scale"); hasValue && hasScale && !exceedsPrecision(m, unscaled) {
 			w.decimal(unscaled, int64(scale))
 			return
 		}
@@ -49,6 +49,13 @@ func (w *protoWriter) message(m protoreflect.Message) {
 	}
 	w.fields(m)
 	w.raw("}")
+}
+
+// exceedsPrecision reports whether a decimal has more digits than its precision. Java rounds such a value and other clients do
+// not, so no number represents it.
+func exceedsPrecision(decimal protoreflect.Message, unscaled []byte) bool {
+	precision, _ := fieldOf[uint32](decimal, "precision")
+	return precision > 0 && len(unscaled) <= maxDecimalSize && int64(len(new(big.Int).Abs(signedInteger(unscaled)).String())) > int64(precision)
 }
 
 func fieldOf[T any](m protoreflect.Message, name protoreflect.Name) (value T, ok bool) {
@@ -73,9 +80,10 @@ func (w *protoWriter) wellKnown(m protoreflect.Message) error {
 	if err != nil {
 		return fmt.Errorf("invalid %s", m.Descriptor().FullName())
 	}
-	compact := bytes.NewBuffer(w.out) // protojson varies its white space
-	err = json.Compact(compact, spaced)
-	w.out = compact.Bytes()
+	var compact bytes.Buffer // protojson varies its white space
+	err = json.Compact(&compact, spaced)
+	escapeKey := func(key []byte) []byte { return bytes.Replace(key, []byte("@"), []byte(`\u0040`), 1) } // as dataKey does
+	w.out = append(w.out, undecodedPattern.ReplaceAllFunc(compact.Bytes(), escapeKey)...)
 	return err
 }
 
@@ -88,9 +96,6 @@ func (w *protoWriter) unpack(packed protoreflect.Message) error {
 		return nil
 	}
 	kind, err := w.types.FindMessageByURL(url)
-	if err != nil && strings.Contains(url, "/google.protobuf.") {
-		kind, err = protoregistry.GlobalTypes.FindMessageByURL(url)
-	}
 	if err != nil {
 		return fmt.Errorf("the schema has no type %.200s", url)
 	}

@@ -1,0 +1,74 @@
+package serde
+
+import (
+	"encoding/hex"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/schema/protobuf"
+)
+
+const (
+	proto2     = `syntax = "proto2"; `
+	proto3     = `syntax = "proto3"; `
+	withAny    = proto3 + `import "google/protobuf/any.proto"; message K { google.protobuf.Any a = 1; } `
+	oneofFirst = `message In { oneof id { string a = 1; } string tenant = 2; }`
+	withPrice  = proto3 + `import "confluent/type/decimal.proto"; message K { confluent.type.Decimal d = 1; }`
+)
+
+// decodeProtobuf decodes the first message of a schema.
+func decodeProtobuf(t *testing.T, source, hexPayload string) Payload {
+	t.Helper()
+	s := &Schema{Name: "schema", Source: source}
+	if err := s.compileProtobuf("K", protobuf.Imports(nil)); err != nil {
+		t.Fatal(err)
+	}
+	payload, _ := hex.DecodeString(hexPayload)
+	return s.apply(payload, payload, false)
+}
+
+func TestProtobufKeepsTheBytesThatJavaWrites(t *testing.T) {
+	hexOf := func(s string) string { return hex.EncodeToString([]byte(s)) }
+	for name, c := range map[string]struct{ schema, payload, document string }{
+		"oneof": {proto3 + `message K { oneof id { string a = 1; } repeated string b = 2; }`, "0a0178120179120178", `{"a":"x","b":["y","x"]}`},
+		"nested oneof": {
+			proto3 + `message K { map<int32, In> m = 1; } ` + oneofFirst, "0a0a080112060a0178120174", `{"m":{"1":{"a":"x","tenant":"t"}}}`,
+		},
+		"oneof in a group": {
+			proto2 + `message K { optional group G = 1 { oneof id { int32 a = 1; } optional int32 b = 2; } }`, "0b080110020c", `{"G":{"a":1,"b":2}}`,
+		},
+		"oneof in an Any": {withAny + oneofFirst, "0a0e0a04" + hexOf("t/In") + "12060a0178120174", `{"a":{"@type":"t/In","a":"x","tenant":"t"}}`},
+		"extension": {
+			proto2 + `message K { optional int32 a = 1; extensions 2; } extend K { optional double x = 2; }`,
+			"080111000000000000f87f", `{"a":1,"[x]":"NaN"}`,
+		},
+		"NaN": {proto3 + `message K { repeated double d = 1; }`, "0a10000000000000f03f000000000000f87f", `{"d":[1,"NaN"]}`},
+		"an Any of a type that is not imported": {
+			withAny, "0a200a1a" + hexOf("t/google.protobuf.Duration") + "12020801", `{"a":{"@type":"t/google.protobuf.Duration","value":"1s"}}`,
+		},
+		"a Struct with the marker as a key": {
+			proto3 + `import "google/protobuf/struct.proto"; message K { google.protobuf.Struct s = 1; }`,
+			"0a120a100a0a" + hexOf("@undecoded") + "12022001", `{"s":{"\u0040undecoded":true}}`,
+		},
+		"decimal":                    {withPrice, "0a080a02303910051802", `{"d":123.45}`},
+		"a decimal that Java rounds": {withPrice, "0a080a02303910031802", `{"d":{"value":"MDk=","precision":3,"scale":2}}`},
+	} {
+		if p := decodeProtobuf(t, c.schema, c.payload); string(p.Data) != c.document || p.Warning != nil {
+			t.Errorf("%s: decoded %s, %v; want %s", name, p.Data, p.Warning, c.document)
+		}
+		encode, err := protobufEncoding(c.schema, nil, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := encode(nil, []byte(c.document)); hex.EncodeToString(got) != "00"+c.payload {
+			t.Errorf("%s: encoded %x, %v; want 00%s", name, got, err, c.payload)
+		}
+	}
+}
+
+func TestAProtobufMapKeyThatIsNoTextIsMarked(t *testing.T) {
+	p := decodeProtobuf(t, proto2+`message K { map<string, int32> m = 1; }`, "0a050a01ff1001")
+	if p.Warning == nil || !strings.Contains(string(p.Data), undecodedMember) {
+		t.Errorf("got %s, %v; want a marker and a warning", p.Data, p.Warning)
+	}
+}
