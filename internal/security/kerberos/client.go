@@ -31,6 +31,7 @@ type Client struct {
 	options  ClientOptions
 	requests singleflight.Group // by host
 	kdcs     failover
+	logins   logins
 
 	mu      sync.Mutex
 	tickets map[string]*heldTicket // by host
@@ -53,7 +54,7 @@ const (
 // NewClient checks the files, but does not contact the KDC.
 func NewClient(o ClientOptions) (*Client, error) {
 	c := &Client{options: o, tickets: map[string]*heldTicket{}}
-	if _, err := loadIdentity(o, &c.kdcs); err != nil {
+	if _, err := loadIdentity(o, &c.kdcs, &c.logins); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -92,7 +93,7 @@ func (c *Client) ticketFor(host string) (*heldTicket, error) {
 		return held, nil
 	}
 	var fresh *ticket
-	identity, err := loadIdentity(c.options, &c.kdcs)
+	identity, err := loadIdentity(c.options, &c.kdcs, &c.logins)
 	if err == nil {
 		fresh, err = identity.serviceTicket(c.options.Service, host)
 	}

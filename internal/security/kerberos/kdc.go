@@ -63,6 +63,11 @@ func (id *identity) grantingTicket() (*ticket, error) {
 		}
 		return nil, errors.New("the ticket cache has no unexpired ticket-granting ticket; run kinit")
 	}
+	return id.logins.login(id.keys, id.requestGrantingTicket)
+}
+
+func (id *identity) requestGrantingTicket() (*ticket, error) {
+	home := id.principal.realm
 	return id.callKDC(home, func(kdc *client.Client) (*ticket, error) {
 		request, err := messages.NewASReqForTGT(home, kdc.Config, id.principal.name())
 		if err != nil {
@@ -85,6 +90,7 @@ func issuedTicket(reply *messages.KDCRepFields) *ticket {
 
 const (
 	unknownService = "KDC_ERR_S_PRINCIPAL_UNKNOWN"
+	wrongKey       = "KDC_ERR_PREAUTH_FAILED"
 	clocksDiffer   = "the clocks of the client and the KDC differ; synchronize them"
 )
 
@@ -94,7 +100,8 @@ func explainKDCError(err error) error {
 	for _, known := range []struct{ marker, explanation string }{
 		{unknownService, "the KDC does not know this service; check sasl.kerberos.service.name and [domain_realm] in krb5.conf, and connect with the host name in the broker's principal"},
 		{"KDC_ERR_C_PRINCIPAL_UNKNOWN", "the KDC does not know the client's principal; check its name and realm"},
-		{"KDC_ERR_PREAUTH_FAILED", "the KDC rejects the client's key; export the keytab again, to a new file"},
+		{wrongKey, "the KDC rejects the client's key; export the keytab again, to a new file"},
+		{"KDC_ERR_CLIENT_REVOKED", "the KDC has locked or disabled the client's principal; replace any outdated keytabs, and then unlock the principal"},
 		{"Decrypting_Error", "the client and the KDC have different keys; export the keytab again, to a new file"},
 		{"KRB_AP_ERR_SKEW", clocksDiffer},
 		{"clock skew with KDC", clocksDiffer}, // without preauthentication, only the client notices
