@@ -115,9 +115,9 @@ func (a *Acceptor) openTicket(ticket *messages.Ticket) (*messages.EncTicketPart,
 		if entry.Key.KeyType != sealed.EType || hasVersion && version != 0 && entry.KVNO != version {
 			continue
 		}
-		var content messages.EncTicketPart
-		if decrypt(sealed, entry.Key, keyusage.KDC_REP_TICKET, ticketContentLayout.before(content.Unmarshal)) == nil {
-			return &content, nil
+		var plaintext []byte
+		if decrypt(sealed, entry.Key, keyusage.KDC_REP_TICKET, func(p []byte) error { plaintext = p; return nil }) == nil {
+			return parseTicket(plaintext)
 		}
 		hasKey = hasKey || entry.KVNO == version || entry.KVNO == 0
 	}
@@ -129,6 +129,14 @@ func (a *Acceptor) openTicket(ticket *messages.Ticket) (*messages.EncTicketPart,
 		return nil, retriable{missing}
 	}
 	return nil, missing
+}
+
+func parseTicket(plaintext []byte) (*messages.EncTicketPart, error) {
+	var content messages.EncTicketPart
+	if decode(ticketContentLayout.before(content.Unmarshal), plaintext) != nil {
+		return nil, errors.New("the content of the ticket is malformed; check that the client's principal has no empty component")
+	}
+	return &content, nil
 }
 
 // authenticate verifies that a ticket is valid now, and that the client has just used its session key.

@@ -102,7 +102,8 @@ func TestRejections(t *testing.T) {
 		{"authenticator cannot be decrypted", false, tamper(func(r *messages.APReq) { r.EncryptedAuthenticator.EType = aes128 })},
 		{"must use Kerberos 5", false, func(a *attempt) { a.proof.Cusec = 1_000_000 }},
 		{"must use Kerberos 5", false, tamper(func(r *messages.APReq) { r.APOptions.Bytes, r.APOptions.BitLength = make([]byte, 5), 40 })},
-		{"ticket cannot be decrypted", false, func(a *attempt) { a.ticket.Flags.Bytes, a.ticket.Flags.BitLength = make([]byte, 5), 40 }},
+		{"content of the ticket is malformed", false, func(a *attempt) { a.ticket.CName.NameString = []string{"alice", ""} }},
+		{"content of the ticket is malformed", false, func(a *attempt) { a.ticket.Flags.Bytes, a.ticket.Flags.BitLength = make([]byte, 5), 40 }},
 		{"must use Kerberos 5", false, func(a *attempt) {
 			a.proof.SubKey = types.EncryptionKey{KeyType: etypeID.AES128_CTS_HMAC_SHA256_128, KeyValue: []byte{}}
 		}},
