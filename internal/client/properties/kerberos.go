@@ -21,8 +21,7 @@ const (
 	kerberosConfig    = "kerberos.config.file"
 )
 
-// kerberosOptions combines librdkafka's properties with the options of Java's login module. A keytab takes precedence
-// over the ticket cache, because it outlasts every ticket.
+// kerberosOptions combines librdkafka's properties with the options of Java's login module.
 func (p *Properties) kerberosOptions(a *credentials) kerberos.ClientOptions {
 	o := kerberos.ClientOptions{
 		Service:     cmp.Or(p.get(kerberosService), a.options["serviceName"], "kafka"),

@@ -21,7 +21,7 @@ type ClientOptions struct {
 	Principal   string // of the client; the default is the first one in the keytab or the cache
 	Keytab      string // its path; if empty, TicketCache applies
 	TicketCache string // its path; if empty, the user's default cache
-	MayUseCache bool   // TicketCache also applies while the keytab is unusable; it requires Principal
+	MayUseCache bool   // the keytab applies only if TicketCache has no ticket-granting ticket; it requires Principal
 	ConfigFiles string // as for krb5conf.Load
 	FS          vfs.FS
 }

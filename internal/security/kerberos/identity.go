@@ -44,12 +44,21 @@ func loadIdentity(o ClientOptions, kdcs *failover, logins *logins) (*identity, e
 	if o.Keytab == "" {
 		return id, id.loadCache(o)
 	}
-	keytabErr := id.loadKeytab(o)
-	if keytabErr == nil || !o.MayUseCache {
-		return id, keytabErr
+	if !o.MayUseCache {
+		return id, id.loadKeytab(o)
 	}
-	if err := id.loadCache(o); err != nil {
-		return nil, fmt.Errorf("%w, and %w", keytabErr, err)
+	fromCache := *id
+	switch keytabErr, cacheErr := id.loadKeytab(o), fromCache.loadCache(o); {
+	case keytabErr != nil && cacheErr != nil:
+		return nil, fmt.Errorf("%w, and %w", keytabErr, cacheErr)
+	case keytabErr != nil:
+		return &fromCache, nil
+	}
+	// As in Java, the keytab is needed only without this ticket, so it may be outdated.
+	home := id.principal.realm
+	if granting := fromCache.cachedTicket(grantingService(home, home)); id.permits(granting) {
+		fromCache.cached = []*ticket{granting} // a broker may have lost the key of a cached service ticket
+		return &fromCache, nil
 	}
 	return id, nil
 }

@@ -104,3 +104,24 @@ func TestRejectedKeysAreRetriedLessAndLess(t *testing.T) {
 		}
 	})
 }
+
+func TestTicketCacheComesBeforeAnOutdatedKeytab(t *testing.T) {
+	f, o := newFixture(t, newEntry(broker, 1, aes256)), clientOptions(t)
+	o.Keytab, o.Principal, o.MayUseCache = o.TicketCache+".keytab", alice.String(), true
+	attempts := rejectingKDC(t, o)
+	check(t, os.WriteFile(o.Keytab, marshalKeytab(t, newEntry(alice, 1, aes256)), 0o600))
+	grantingTicket := func(cached principal) (*ticket, error) {
+		a := f.attempt(alice)
+		a.entry, a.ticket.EndTime = newEntry(cached, 1, aes256), time.Now().Add(time.Hour)
+		f.writeCache(o.TicketCache, a)
+		id, err := loadIdentity(o, &failover{}, &logins{})
+		check(t, err)
+		return id.grantingTicket()
+	}
+	got, err := grantingTicket(grantingService(realm, realm))
+	if err != nil || !got.client.equal(alice) || attempts.Load() > 0 {
+		t.Errorf("got %v and %v after %d attempts with the keytab", got, err, attempts.Load())
+	}
+	_, err = grantingTicket(broker)
+	wantError(t, err, wrongKey)
+}
