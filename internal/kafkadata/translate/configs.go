@@ -85,6 +85,9 @@ func (t *translator) accepts(subject string, of kraft.Resource, name, value stri
 		t.block(subject, invalid.Error(), "move its users to a built-in class, and "+deleteSetting)
 	case p.NoEffect != "" && (static || invalid != nil):
 		t.add(kafkadata.Dropped, subject, "%s has no effect in Chronik", name)
+	case mayBeOfAddedListener(p, t.from.Configs[of]):
+		t.block(subject, name+" is set dynamically, and Kafka has applied it if the listener was added dynamically too",
+			"if so, add it to the broker's configuration together with the listener; then "+deleteSetting)
 	case p.DecidesAdmission() && of.Name != "": // see Admission
 		t.add(kafkadata.Dropped, subject, "%s is set dynamically; the value in that broker's configuration applies", name)
 	case static && p.IsStaticInKafka():
@@ -102,6 +105,12 @@ func (t *translator) accepts(subject string, of kraft.Resource, name, value stri
 	return false
 }
 
+// mayBeOfAddedListener reports whether Kafka may have read a listener's access setting when it opened that listener at
+// run time. settings are the dynamic settings of the broker.
+func mayBeOfAddedListener(p *config.Property, settings map[string]string) bool {
+	return settings["listeners"] != "" && strings.HasPrefix(p.Name, "listener.name.") && p.IsStaticInKafka()
+}
+
 // Admission blocks the import of a node if one of its dynamic settings would admit other clients than its configuration.
 // The import drops these settings, because the metadata does not show which of them Kafka has applied.
 func Admission(cfg *config.Config, log *kraft.Log) kafkadata.Findings {
@@ -112,6 +121,7 @@ func Admission(cfg *config.Config, log *kraft.Log) kafkadata.Findings {
 		p, setting := config.Lookup(name), name+"="+settings[name]
 		switch {
 		case p == nil || p.Name != name || !p.DecidesAdmission() || !cfg.WouldChange(p, settings[name]):
+		case mayBeOfAddedListener(p, settings): // accepts has blocked it
 		case p.IsStaticInKafka():
 			r.block(subject, setting+" is set dynamically and differs from this node's configuration; Kafka has not applied it",
 				"to keep Kafka's behavior, "+deleteSetting+"; to apply it, add it to this node's configuration")

@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -92,5 +93,22 @@ func TestSettingThatKafkaMayReadDifferentlyIsReported(t *testing.T) {
 	image, _ := Metadata(replayed(t), nil)
 	if findings := Settings(cfg, image); !has(findings, kafkadata.Changed, "Kafka ignores it") {
 		t.Errorf("got %v", findings)
+	}
+}
+
+func TestAdviceKeepsTheSettingsOfAListenerThatKafkaHasAddedDynamically(t *testing.T) {
+	const listener = "listener.name.plaintext." // the node may already have it, because the operator has followed the advice
+	cfg, err := config.Load(config.Sources{Mode: config.ByPeers})
+	if err != nil {
+		t.Fatal(err)
+	}
+	node := fmt.Sprint(cfg.NodeID)
+	for _, given := range []string{config.KerberosRules + "=RULE:[1:$1](bob)", "ssl.client.auth=required", config.KerberosModule + "=secret"} {
+		log := replayed(t, setting(config.KindBroker, node, "listeners=PLAINTEXT://:9092"), setting(config.KindBroker, node, listener+given))
+		_, findings := Metadata(log, nil)
+		findings = append(findings, Admission(cfg, log)...)
+		if !has(findings, kafkadata.Blocking, "has applied it if") || has(findings, kafkadata.Blocking, "has not applied it") {
+			t.Errorf("%s: %v", given, findings)
+		}
 	}
 }
