@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,7 +45,7 @@ func avroEncoding(text string, used []schema.Dependency) (appendFunc, error) {
 type avroEncoder struct {
 	out        []byte
 	steps      int  // that remain: nested unions and defaults can demand exponential work
-	inDefault  bool // defaults ignore logical types
+	inDefault  bool // defaults ignore logical types and unknown fields
 	selections map[unionValue]selection
 }
 
@@ -166,7 +167,7 @@ func (e *avroEncoder) block(count int, element func(int) error) error {
 
 func (e *avroEncoder) record(of *avro.Type, v *input.Value, depth int) error {
 	known := 0
-	if name := v.Get(typeMember); name != nil && acceptsTypeMember(of) {
+	if name := v.Get(typeMember); name != nil && acceptsTypeMember(of) && !e.inDefault {
 		known++
 		if name.Text() != of.Name {
 			return expected(of)
@@ -178,7 +179,7 @@ func (e *avroEncoder) record(of *avro.Type, v *input.Value, depth int) error {
 		}
 	}
 	e.steps -= len(of.Fields)
-	if known < len(v.Members()) {
+	if known < len(v.Members()) && !e.inDefault {
 		for _, m := range v.Members() {
 			if m.Name != typeMember && !of.HasField(m.Name) {
 				return fmt.Errorf("%s has no field %.100q", of.Name, m.Name)
@@ -207,9 +208,12 @@ func (e *avroEncoder) field(field avro.Field, v *input.Value, depth int) error {
 	return err
 }
 
+var quotedNumber = regexp.MustCompile(`^[-+]?\d+(\.\d*)?([eE][-+]?\d+)?$`)
+
 func (e *avroEncoder) float(of *avro.Type, v *input.Value) error {
 	text, bits := v.Literal(), floatBits(of)
-	if slices.Contains([]string{"NaN", "Infinity", "-Infinity"}, v.Text()) {
+	isQuotedDefault := e.inDefault && quotedNumber.MatchString(v.Text()) // Java reads it as a number
+	if isQuotedDefault || slices.Contains([]string{"NaN", "Infinity", "-Infinity"}, v.Text()) {
 		text = v.Text()
 	} else if v.Kind() != input.Number {
 		return expected(of)
@@ -242,7 +246,7 @@ func floatBits(of *avro.Type) int {
 func (e *avroEncoder) integer(of *avro.Type, v *input.Value) error {
 	n, err := strconv.ParseInt(v.Literal(), 10, 64)
 	switch {
-	case v.Kind() == input.String && of.Logical != "":
+	case v.Kind() == input.String && of.Logical != "" && !e.inDefault:
 		if n, err = parseAvroTime(of.Logical, v.Text()); err != nil {
 			return err
 		}

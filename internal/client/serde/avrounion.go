@@ -110,11 +110,11 @@ func (e *avroEncoder) selectBranch(of *avro.Type, v *input.Value, depth int) sel
 			violated = problem
 		}
 	}
-	for _, rounding := range []bool{false, true} {
+	for _, lastChoice := range []bool{false, true} {
 		var first selection
 		var fitting []*avro.Type
 		for i, branch := range of.Branches {
-			if !admits(branch, v.Kind()) || (!e.inDefault && rounds(branch, v)) != rounding {
+			if !admits(branch, v.Kind()) || e.isLastChoice(branch, v) != lastChoice {
 				continue
 			}
 			if len(fitting) > 0 && (e.inDefault || isInteger(fitting[0]) && !isInteger(branch) && v.Kind() == input.Number) {
@@ -134,6 +134,14 @@ func (e *avroEncoder) selectBranch(of *avro.Type, v *input.Value, depth int) sel
 		}
 	}
 	return selection{index: -1, err: problem}
+}
+
+// isLastChoice reports whether a branch applies only to a value that fits no other.
+func (e *avroEncoder) isLastChoice(branch *avro.Type, v *input.Value) bool {
+	if e.inDefault {
+		return isFloat(branch) && v.Kind() == input.String
+	}
+	return rounds(branch, v)
 }
 
 // namedBranch returns the branch that an object names, or -1. The object is a wrapper as in Avro's JSON encoding, or a
