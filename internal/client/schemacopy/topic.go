@@ -17,9 +17,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
-// ReadTopic replays the topic of Confluent Schema Registry, Karapace or Redpanda up to its current end.
+// ReadTopic replays the topic of Confluent Schema Registry, Karapace or Redpanda up to its current end. Like Confluent's
+// registry and the guard of the built-in one, it includes open and aborted transactions, which an exactly-once mirror leaves.
 func ReadTopic(ctx context.Context, cl *kgo.Client, topic string) (*schemalog.Log, error) {
-	reader, err := messages.NewReader(ctx, cl, topic, true)
+	reader, err := messages.NewReader(ctx, cl, topic, false)
 	if err != nil {
 		return nil, err
 	}
