@@ -24,8 +24,8 @@ func avroEncoding(text string, used []schema.Dependency) (appendFunc, error) {
 		if err != nil {
 			return nil, err
 		}
-		if half := loneSurrogate(document); half != nil { // the parser has replaced it with U+FFFD
-			return nil, fmt.Errorf("the escape %s is half of a surrogate pair, which UTF-8 cannot represent; complete or remove it", half)
+		if err := rejectLoneSurrogate(document); err != nil {
+			return nil, err
 		}
 		// Defaults add work that the document does not pay for.
 		e := avroEncoder{out: to, steps: input.PayloadSteps(len(document)+len(text)) + 1<<20}

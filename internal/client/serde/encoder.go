@@ -92,6 +92,14 @@ func compileEncoding(s subjects.Schema, used []schema.Dependency, message string
 	}, err
 }
 
+// rejectLoneSurrogate returns an error for an escape that the JSON parser would replace with U+FFFD.
+func rejectLoneSurrogate(document []byte) error {
+	if half := loneSurrogate(document); half != nil {
+		return fmt.Errorf("the escape %s is half of a surrogate pair, which UTF-8 cannot represent; complete or remove it", half)
+	}
+	return nil
+}
+
 // Encode replaces the key and the value of a record by their encodings. Null stays null.
 func (e *Encoder) Encode(r *kgo.Record) error {
 	if err := e.key.replace(&r.Key, r, schema.KeyHeader); err != nil {

@@ -72,3 +72,22 @@ func TestAProtobufMapKeyThatIsNoTextIsMarked(t *testing.T) {
 		t.Errorf("got %s, %v; want a marker and a warning", p.Data, p.Warning)
 	}
 }
+
+func TestProtobufEncodingRejectsValuesThatReadersWouldNotGet(t *testing.T) {
+	const closed = proto2 + `message K { optional E e = 1; repeated E packed = 2 [packed = true]; map<int32, K> m = 3; enum E { A = 1; N = -1; } }`
+	for _, c := range []struct{ schema, document, problem string }{
+		{closed, `{"e":-1,"packed":[1,"N"]}`, ""},
+		{closed, `{"e":7}`, "K.E has no value 7"},
+		{closed, `{"m":{"1":{"packed":[1,-2]}}}`, "K.E has no value -2"},
+		{proto3 + `message K { E e = 1; enum E { A = 0; } }`, `{"e":7}`, ""},
+		{proto3 + `message K { string s = 1; }`, `{"@type":"K","s":"\ud83d"}`, "half of a surrogate pair"},
+	} {
+		encode, err := protobufEncoding(c.schema, nil, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := encode(nil, []byte(c.document)); (err != nil) != (c.problem != "") || err != nil && !strings.Contains(err.Error(), c.problem) {
+			t.Errorf("%s: got %v, want %q", c.document, err, c.problem)
+		}
+	}
+}

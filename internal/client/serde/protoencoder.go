@@ -27,6 +27,9 @@ func protobufEncoding(text string, used []schema.Dependency, message string) (ap
 	contested := map[string]bool{}
 	addContestedNames(contested, map[protoreflect.FullName]bool{}, file.RecordTypes()...)
 	return func(to, document []byte) ([]byte, error) {
+		if err := rejectLoneSurrogate(document); err != nil {
+			return nil, err
+		}
 		m, err := reader.read(document, descriptor)
 		if err != nil {
 			return nil, reader.suggestMessage(document, err)
@@ -43,10 +46,12 @@ func protobufEncoding(text string, used []schema.Dependency, message string) (ap
 		}
 		// Equal keys must have equal bytes, or they would go to different partitions.
 		data, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
+		if err == nil {
+			err = reader.matchJava(data, m.Descriptor())
+		}
 		if err != nil {
 			return nil, err
 		}
-		reader.matchJava(data, m.Descriptor())
 		return append(file.AppendIndexes(to, m.Descriptor()), data...), nil
 	}, nil
 }

@@ -3,6 +3,7 @@ package serde
 import (
 	"cmp"
 	"encoding/binary"
+	"fmt"
 	"math"
 	"slices"
 
@@ -12,7 +13,8 @@ import (
 
 // matchJava rewrites a valid encoding in place to the bytes that Java, Python and C++ write, because partitioning and compaction
 // compare the bytes of keys. Go writes extensions first and oneofs last instead of by number, and its NaN has other bits.
-func (r protoReader) matchJava(data []byte, of protoreflect.MessageDescriptor) {
+// It rejects the enum values that only Go accepts.
+func (r protoReader) matchJava(data []byte, of protoreflect.MessageDescriptor) (err error) {
 	fields, _ := splitFields(data) // the encoder has written them
 	var packed protoreflect.MessageDescriptor
 	for _, f := range fields {
@@ -20,20 +22,31 @@ func (r protoReader) matchJava(data []byte, of protoreflect.MessageDescriptor) {
 		case field == nil:
 		case field.Message() != nil && f.kind == protowire.StartGroupType:
 			content, _ := protowire.ConsumeGroup(f.number, f.value)
-			r.matchJava(content, field.Message())
+			err = r.matchJava(content, field.Message())
 		case field.Message() != nil:
-			r.matchJava(f.value, field.Message())
+			err = r.matchJava(f.value, field.Message())
 		case field.Kind() == protoreflect.DoubleKind:
 			replaceNaNs(f.value)
+		case field.Enum() != nil && field.Enum().IsClosed():
+			err = checkClosedEnum(f.value, field.Enum())
 		case of.FullName() != anyMessage:
 		case field.Name() == "type_url":
 			if kind, err := r.types.FindMessageByURL(string(f.value)); err == nil {
 				packed = kind.Descriptor()
 			}
 		case packed != nil:
-			r.matchJava(f.value, packed)
+			err = r.matchJava(f.value, packed)
+		}
+		if err != nil {
+			return err
 		}
 	}
+	sortFields(data, fields)
+	return nil
+}
+
+// sortFields orders the fields of an encoding by number, in place.
+func sortFields(data []byte, fields []wireField) {
 	byNumber := func(a, b wireField) int { return cmp.Compare(a.number, b.number) }
 	if slices.IsSortedFunc(fields, byNumber) {
 		return
@@ -63,4 +76,15 @@ func replaceNaNs(doubles []byte) {
 			binary.LittleEndian.PutUint64(doubles, javaNaN)
 		}
 	}
+}
+
+// checkClosedEnum rejects an undeclared number, in place of which readers would get the field's default.
+func checkClosedEnum(varints []byte, enum protoreflect.EnumDescriptor) error {
+	for n, size := protowire.ConsumeVarint(varints); size > 0; n, size = protowire.ConsumeVarint(varints) {
+		if number := protoreflect.EnumNumber(n); enum.Values().ByNumber(number) == nil {
+			return fmt.Errorf("enum %s has no value %d", enum.FullName(), number)
+		}
+		varints = varints[size:]
+	}
+	return nil
 }
