@@ -81,6 +81,7 @@ func TestProtobufEncodingRejectsValuesThatReadersWouldNotGet(t *testing.T) {
 		{closed, `{"m":{"1":{"packed":[1,-2]}}}`, "K.E has no value -2"},
 		{proto3 + `message K { E e = 1; enum E { A = 0; } }`, `{"e":7}`, ""},
 		{proto3 + `message K { string s = 1; }`, `{"@type":"K","s":"\ud83d"}`, "half of a surrogate pair"},
+		{proto3 + `message K { string s = 1; }`, `{"s":"\`, "EOF"},
 	} {
 		encode, err := protobufEncoding(c.schema, nil, "")
 		if err != nil {

@@ -31,7 +31,7 @@ func Unescape(data []byte) []byte {
 	return append(out, data[copied:]...)
 }
 
-// loneSurrogate returns the first escape in valid JSON that is half of a surrogate pair without the other, or nil.
+// loneSurrogate returns the first escape in JSON that is half of a surrogate pair without the other, or nil.
 func loneSurrogate(data []byte) []byte {
 	for {
 		at := bytes.IndexByte(data, '\\')
@@ -42,7 +42,7 @@ func loneSurrogate(data []byte) []byte {
 		if utf16.IsSurrogate(r) {
 			return data[at : at+size]
 		}
-		data = data[at+size:]
+		data = data[min(at+size, len(data)):] // invalid JSON may end with the backslash
 	}
 }
 
