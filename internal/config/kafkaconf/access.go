@@ -46,7 +46,7 @@ var (
 		"Kafka resolves a reference only if config.providers lists its provider, and the provider allows it",
 		"replace the reference with its value, or declare the provider so that it allows the path and all names, without spaces, quotes or overriding variables",
 	}
-	bareSlash  = Difference{"in Krb5LoginModule, Java takes a slash outside quotes for the start of a comment", "put values in quotes, and start comments with a space and //"}
+	bareSlash  = Difference{"in a login module, Java takes a slash outside quotes for the start of a comment", "put values in quotes, and start comments with a space and //"}
 	otherValue = Difference{
 		"Kafka resolves a reference in the value differently",
 		"save the file as UTF-8 without a byte order mark, a final line break or trailing spaces, under a path without colons; " +
@@ -156,7 +156,7 @@ func (s *Set) difference(listener, property string) (config.Origin, Difference) 
 		return in.Origin, beyondASCII
 	case differs:
 		return in.Origin, d
-	case property == config.KerberosModule && hasBareSlash(in.Text):
+	case property == config.KerberosModule && jaas.HasBareSlash(in.Text):
 		return in.Origin, bareSlash
 	case isList && strings.ContainsAny(strings.Join(kafkaItems(property, in.Text), ""), "\r\n"):
 		return in.Origin, brokenList
@@ -175,11 +175,6 @@ func kafkaItems(property, value string) []string {
 		items[i] = strings.TrimFunc(item, func(r rune) bool { return r <= ' ' })
 	}
 	return items
-}
-
-func hasBareSlash(text string) bool {
-	modules, _ := jaas.Parse(text) // package config reports a mistake
-	return jaas.CutsKerberos(modules)
 }
 
 func isUnicodeSpace(r rune) bool { return r > unicode.MaxASCII && unicode.IsSpace(r) }

@@ -125,10 +125,10 @@ func (s *Set) checkKerberosSection(path string, file jaas.File, listener string)
 	case !slices.ContainsFunc(modules, func(m jaas.Module) bool { return m.Class == jaas.Kerberos }):
 	case jaas.SkipsKerberos(modules):
 		return fmt.Errorf("%s has a sufficient module before Krb5LoginModule, so Kafka never uses the keytab; change it to required", path)
-	case jaas.CutsKerberos(modules):
-		return fmt.Errorf("%s: %s; %s", path, bareSlash.Why, bareSlash.Hint)
 	case file.HidesSection():
 		return fmt.Errorf("%s has a comment directly after the name of a section; put a space before the comment", path)
+	case jaas.HasBareSlash(content):
+		return fmt.Errorf("%s: %s; %s", path, bareSlash.Why, bareSlash.Hint)
 	case jaas.HasInvisibleLetters(content):
 		return fmt.Errorf("%s has a byte order mark or a no-break space, so Kafka ignores the section or option next to it; "+
 			"remove the character, and check that you want what Kafka ignored", path)

@@ -195,11 +195,14 @@ func TestJAASFilesThatJavaReadsDifferently(t *testing.T) {
 	properties, module, _ := strings.Cut(kerberized, "listener.name.sasl_plaintext.gssapi.sasl.jaas.config=")
 	general := "KafkaServer { " + module + "};\n"
 	const invisible = "Kafka ignores the section or option"
+	const cutPlain = "org.apache.kafka.common.security.plain.PlainLoginModule required user_a=b/c; "
 	for content, want := range map[string]string{
 		"\ufeffsasl_plaintext." + general + general:                                         invisible,
 		general + "\u00a0sasl_plaintext." + general:                                         invisible,
 		strings.Replace(general, " storeKey", " \u00a0storeKey", 1):                         invisible,
 		strings.Replace(general, "required storeKey=true", "required// storeKey=true\n", 1): "slash outside quotes",
+		strings.Replace(general, "{", "{ "+cutPlain, 1):                                     "slash outside quotes",
+		"Client { " + cutPlain + "}; " + general:                                            "slash outside quotes",
 		general + "sasl_plaintext.KafkaServer/*external*/ { " + module + "};":               "comment directly after",
 		general + "sasl_plaintext.KafkaServer /*external*/ { " + module + "};":              "<nil>",
 		"// a\u00a0comment\n" + general + "Client { a required b=\"\u00a0\"; };":            "<nil>",

@@ -22,7 +22,6 @@ type Module struct {
 	Options map[string]string
 
 	sufficient bool // its success ends the login
-	bareSlash  bool // it has a slash outside quotes
 }
 
 // String returns the module in the syntax that Parse reads, including its secrets.
@@ -62,14 +61,12 @@ func parseModules(words []token) ([]Module, error) {
 		if len(words) < 2 || words[0].mark || words[1].mark {
 			return nil, errors.New("a login module consists of a class name, a flag such as required, options, and a semicolon")
 		}
-		m.bareSlash = words[1].hasBare("/")
 		m.sufficient, words = strings.EqualFold(words[1].text, "sufficient"), words[2:]
 		for len(words) > 0 && !words[0].is(";") {
 			if len(words) < 3 || words[0].mark || !words[1].is("=") || words[2].mark {
 				return nil, fmt.Errorf("option %d of login module %d is not of the form name=\"value\", or the semicolon before it is missing", len(m.Options)+1, len(modules)+1)
 			}
 			m.Options[words[0].text] = words[2].text
-			m.bareSlash = m.bareSlash || words[0].hasBare("/") || words[2].hasBare("/")
 			words = words[3:]
 		}
 		if len(words) == 0 {
@@ -199,9 +196,11 @@ func SkipsKerberos(modules []Module) bool {
 	return i > 0 && slices.ContainsFunc(modules[:i], func(m Module) bool { return m.sufficient })
 }
 
-// CutsKerberos reports whether Java would take a part of the Kerberos module for a comment, which a single slash starts.
-func CutsKerberos(modules []Module) bool {
-	return slices.ContainsFunc(modules, func(m Module) bool { return m.Class == Kerberos && m.bareSlash })
+// HasBareSlash reports whether a configuration or a file has a slash outside quotes and comments. Java skips the rest of
+// that line, including any other module or section that starts there.
+func HasBareSlash(text string) bool {
+	words, _ := tokenize(text, fileMarks)
+	return slices.ContainsFunc(words, func(w token) bool { return w.hasBare("/") })
 }
 
 // Options returns the options of the first login module of a class; nil if a valid configuration has none.
