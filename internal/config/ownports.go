@@ -13,6 +13,10 @@ const (
 	AdminListener = "ADMIN"
 )
 
+// LocalListener is the client listener of a dedicated controller with Kafka's settings. Every node needs one, but Kafka's
+// controllers have none.
+const LocalListener = "LOCAL"
+
 // ownPorts are the ports that no client of Kafka uses, by their names. They can have TLS like a listener, and are none.
 var ownPorts = []string{RaftListener, AdminListener}
 

@@ -53,6 +53,7 @@ type Settings struct {
 	NewNodeList     []string // raft.new.nodes; Config.NewNodes reads it
 
 	JoinAwaitAll       bool
+	OnlyOwnCertificate bool // local.listener.only.own.certificate
 	RaftAdvertisedHost string
 	ReplaceDisk        bool // replace.disk
 	ReplaceDiskAuto    bool // replace.disk.auto

@@ -115,6 +115,12 @@ func membershipProperties() []Property {
 			field: func(s *Settings) any { return &s.JoinAwaitAll },
 		},
 		{
+			Name: "local.listener.only.own.certificate", Type: Boolean, Own: true, Default: "false",
+			Doc: "Whether the SSL listener " + LocalListener + " accepts only clients that present its own certificate. Kafka's settings " +
+				"give a dedicated controller this listener, and enable the restriction if the controller listener uses SASL_SSL with GSSAPI.",
+			field: func(s *Settings) any { return &s.OnlyOwnCertificate },
+		},
+		{
 			Name: "replace.disk", Type: Boolean, Own: true, Default: "false", Flag: "raft-cluster",
 			Doc: "Allows this node to start with an empty data directory in place of a lost one, and to restore its data from " +
 				"the other nodes. Set it for one start only: an empty directory can also be an unmounted volume.",

@@ -91,8 +91,21 @@ func (n *Node) secureEndpoint(l config.Listener, endpoint *listener.Endpoint) er
 	if err != nil {
 		return err
 	}
-	endpoint.User = func(s *tls.ConnectionState) (string, error) { return userOf(rules, s) }
+	onlyOwn := n.cfg.OnlyOwnCertificate && l.Name == config.LocalListener
+	endpoint.User = func(s *tls.ConnectionState) (string, error) {
+		if onlyOwn && !presentsOneOf(s, keeper.Server().Certificates) {
+			return "", errNotOwn
+		}
+		return userOf(rules, s)
+	}
 	return nil
+}
+
+var errNotOwn = errors.New("the listener accepts only the node's own certificate (local.listener.only.own.certificate); use that, or connect to a broker")
+
+// presentsOneOf reports whether a client has authenticated with one of the certificates.
+func presentsOneOf(s *tls.ConnectionState, pairs []tls.Certificate) bool {
+	return len(s.PeerCertificates) > 0 && slices.ContainsFunc(pairs, func(pair tls.Certificate) bool { return pair.Leaf.Equal(s.PeerCertificates[0]) })
 }
 
 // CheckTLS returns the mistakes in the settings of ports with TLS that show without key and trust stores, which may be on another machine.

@@ -2,10 +2,14 @@ package node
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 )
 
 func TestKerberosUsersDoNotChangeAtRunTime(t *testing.T) {
@@ -43,5 +47,30 @@ func TestKerberosUsersDoNotChangeAtRunTime(t *testing.T) {
 		if err := (&Node{cfg: started}).checkKerberosChange(with(tt.before), with(tt.after)); !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("%+v: got %v", tt, err)
 		}
+	}
+}
+
+func TestCertificateDoesNotReplaceATicketOnAController(t *testing.T) {
+	ca, dir := certstest.New(t, "ca"), t.TempDir()
+	own := ca.Server("node-1")
+	cfg := settings(
+		t, "kafka.port", "", "listeners", "LOCAL://127.0.0.1:0", "listener.security.protocol.map", "LOCAL:SSL", "inter.broker.listener.name", "LOCAL",
+		"ssl.keystore.location", write(t, filepath.Join(dir, "node.pem"), own.Key, own.Cert),
+		"ssl.truststore.location", write(t, filepath.Join(dir, "ca.pem"), ca.PEM),
+		"ssl.client.auth", "required", "local.listener.only.own.certificate", "true",
+	)
+	if err := runUntilReady(t, cfg, func(n *Node) {
+		for name, certificate := range map[string]certstest.Issued{"own": own, "client": ca.Client("ada"), "server": ca.Server("web")} {
+			cl, err := kgo.NewClient(kgo.SeedBrokers(n.net.ports[0].bound.Addr().String()), kgo.DialTLSConfig(ca.Trust(certificate)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := cl.Ping(t.Context()); (err == nil) != (name == "own") {
+				t.Errorf("%s certificate: got %v", name, err)
+			}
+			cl.Close()
+		}
+	}); err != nil {
+		t.Fatal(err)
 	}
 }

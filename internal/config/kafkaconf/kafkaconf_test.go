@@ -74,6 +74,11 @@ func TestTranslations(t *testing.T) {
 			"TLS controller listener", controller + trusted + mapping + "CTL:SSL\nlistener.name.ctl.ssl.keystore.location=k", "",
 			mapping + "RAFT:SSL,LOCAL:SSL listener.name.raft.ssl.keystore.location=k listener.name.local.ssl.client.auth=required",
 		},
+		{
+			"Kerberized controller", controller + trusted + mapping + "CTL:SASL_SSL\nlistener.name.ctl.sasl.enabled.mechanisms=GSSAPI", "",
+			"local.listener.only.own.certificate=true",
+		},
+		{"controller with passwords", controller + trusted + mapping + "CTL:SASL_SSL", "", "local.listener.only.own.certificate=false"},
 		{"TLS replication", threeVoters + trusted + mapping + "IN:SSL,CTL:PLAINTEXT", "", mapping + "IN:SSL,RAFT:SSL"},
 		{"secured single node", oneVoter + mapping + "IN:SASL_PLAINTEXT,CTL:SASL_PLAINTEXT", "", "raft.addr= peers="},
 		{"explicit plaintext", threeVoters + mapping + "IN:PLAINTEXT,CTL:SASL_PLAINTEXT,RAFT:PLAINTEXT", "", "raft.addr=:9093"},

@@ -19,9 +19,6 @@ const (
 	// raftOffset is the distance from the inter-broker port to the Raft port of a node without a controller listener.
 	// Unlike a fixed port, it lets several brokers share a machine.
 	raftOffset = 1000
-
-	// localListener is the client listener of a dedicated controller. Every node needs one, but Kafka's controllers have none.
-	localListener = "LOCAL"
 )
 
 // translateQuorum turns the controller quorum into peers or join, and the controller listener into the Raft port.
@@ -175,12 +172,15 @@ func (s *Set) addLocalListener(controller config.Listener) {
 	for _, name := range []string{advertisedListeners, "inter.broker.listener.name", "security.inter.broker.protocol"} {
 		s.Ignore(name, "A dedicated controller is not advertised to clients")
 	}
-	s.Default(listeners, localListener+"://127.0.0.1:0")
+	s.Default(listeners, config.LocalListener+"://127.0.0.1:0")
 	s.Default("admin.addr", fmt.Sprintf("127.0.0.1:%d", nearbyPort(controller.Port, config.AdminOffset)))
 	protocol := s.protocol(config.RaftListener)
-	s.mapProtocol(localListener, protocol)
+	s.mapProtocol(config.LocalListener, protocol)
 	if protocol.TLS() {
-		s.copyTLS(config.RaftListener, localListener)
-		s.Default(Scoped(localListener, "ssl.client.auth"), "required")
+		s.copyTLS(config.RaftListener, config.LocalListener)
+		s.Default(Scoped(config.LocalListener, "ssl.client.auth"), "required")
+		if controller.Protocol == config.SASLSSL && s.enablesKerberos(controller.Name) { // in Kafka, no certificate replaces a ticket
+			s.Default("local.listener.only.own.certificate", "true")
+		}
 	}
 }
