@@ -272,10 +272,11 @@ func (p *Plan) requireSpace(d *dirPlan, links bool) error {
 	files, bytes := uint64(filesPerLog*(len(logs)+4)), uint64(nodeBytes)
 	for _, l := range logs {
 		for _, s := range l.segments {
-			if s.torn || !links {
+			copied := s.torn || !links || s.files[logSuffix].Symlink
+			if copied {
 				bytes += uint64(s.size)
 			}
-			if s.torn || !links || !s.indexed {
+			if copied || !s.indexed {
 				files, bytes = files+3, bytes+uint64(s.size/200) // 20 bytes of indexes per 4 KiB
 			}
 		}

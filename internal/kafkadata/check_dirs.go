@@ -100,9 +100,6 @@ func (p *Plan) listDir(d *dirPlan) error {
 		}
 		for _, e := range entries {
 			d.paths[e.Name] = filepath.Join(dir, e.Name)
-			if e.Symlink {
-				p.Findings.block(p.subject(d, e.Name), "it is a symbolic link", "replace the link with its target")
-			}
 		}
 	}
 	d.clean = d.paths[cleanShutdownName] != ""

@@ -38,6 +38,9 @@ func checkKafka(ctx context.Context, cfg *config.Config, env Env, depth kafkadat
 	if err != nil {
 		return nil, err
 	}
+	if err := plan.CheckLinks(env.unwatchedFS); err != nil {
+		return nil, err
+	}
 	env.Registry, env.Logger = nil, nil // the rehearsal must not add to the metrics and the log of the real start
 	env.setDefaults()
 	errs := newNode(cfg, env).rehearse(ctx)

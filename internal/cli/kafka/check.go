@@ -83,6 +83,9 @@ func check(g *command.Globals, cmd *cobra.Command, depth kafkadata.Depth) (kafka
 	if err != nil {
 		return nil, err
 	}
+	if err := plan.CheckLinks(vfs.OS{}); err != nil {
+		return nil, err
+	}
 	plan.ProbePermissions()
 	// A property that is missing from the salvaged configuration would be mistaken for a default.
 	ofData := slices.DeleteFunc(plan.Findings, func(f kafkadata.Finding) bool { return f.Outcome == kafkadata.Changed })

@@ -15,3 +15,10 @@ func (OS) ProbeDir(name string) error {
 	}
 	return nil
 }
+
+// isMountPoint also recognizes a bind mount, which can have the device of its parent.
+func isMountPoint(name string) bool {
+	var info unix.Statx_t
+	err := unix.Statx(unix.AT_FDCWD, name, unix.AT_SYMLINK_NOFOLLOW|unix.AT_NO_AUTOMOUNT, 0, &info)
+	return err == nil && info.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
+}
