@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
@@ -54,6 +55,7 @@ func (n *Node) checkOffsets(r *report, s *Snapshot, retention time.Duration) {
 		}
 		for _, g := range groups.Inspect(coordinator.Now{Millis: s.Millis}) {
 			n.checkFailover(r, g)
+			n.checkDeletedTopics(r, g, s.Image)
 			if start, found := earlierStart(g); found && start < cutoff {
 				expiring, oldest = append(expiring, g.ID), min(oldest, start)
 			}
@@ -75,6 +77,20 @@ func (n *Node) checkFailover(r *report, g group.Stored) {
 		point, found := group.FindFailoverPoint(n.Metadata.Image, c.TopicPartition)
 		if found && point.Limits(&c) {
 			r.blockSkipping(g.ID, c.Topic, c.Partition, point.Offset)
+		}
+	}
+}
+
+// checkDeletedTopics blocks on the offsets of deleted topics, which can remain until the next retention check. Chronik
+// tells them from those of a later topic by the topic ID, but Kafka returns them by name.
+func (n *Node) checkDeletedTopics(r *report, g group.Stored, image *kraft.Image) {
+	if n.Metadata == nil { // an earlier run has checked them
+		return
+	}
+	for _, c := range g.Offsets {
+		if _, exists := image.Topics[c.TopicID]; !exists && c.TopicID != (kraft.UUID{}) {
+			r.block("group "+g.ID, "it has offsets of the deleted topic "+c.Topic+", so in Kafka it would skip records of a new topic with that name",
+				"start Chronik with -o offsets.retention.check.interval.ms=1000, and let it run for a minute after 'chronik-server cluster status' is healthy")
 		}
 	}
 }

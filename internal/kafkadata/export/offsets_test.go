@@ -85,6 +85,18 @@ func TestOffsetsThatKafkaExpiresEarlierAreReported(t *testing.T) {
 	}
 }
 
+func TestAnOffsetOfADeletedTopicBlocks(t *testing.T) {
+	for id, want := range map[kraft.UUID]bool{{}: false, {2}: false, {3}: true} {
+		committed := group.Committed{TopicPartition: group.TopicPartition{Topic: "t"}, TopicID: id, Offset: 7, ExpireMillis: -1}
+		n, image := leaderOf(t, metadata.OffsetsTopic, group.OffsetRecord("g", committed))
+		n.Metadata = &Metadata{Image: metadata.Empty()}
+		addLog(t, n, image, storage.ClosedLog{ID: storage.LogID{Topic: "t", TopicID: kraft.UUID{2}}}, 1, "0.log", "")
+		if err := Blocked(n.CheckGroups(&Snapshot{Image: image}, time.Hour)); strings.Contains(fmt.Sprint(err), "deleted topic t") != want {
+			t.Errorf("with the topic ID %s: %v", id, err)
+		}
+	}
+}
+
 func TestAnOffsetBeyondAFailoverBlocks(t *testing.T) {
 	id := metadata.ID{2}
 	img, _ := metadata.Empty().Apply(1, []*metadata.Record{
