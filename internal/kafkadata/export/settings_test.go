@@ -208,6 +208,16 @@ func TestHostsOfACLsHaveJavasForm(t *testing.T) {
 	}
 }
 
+func TestAQuotaThatKafkaMayNotResolveIsReported(t *testing.T) {
+	for ip, want := range map[string]bool{"": false, "10.0.0.1": false, "::1": false, "fe80::1%eth7": true, "app.example.com": true} {
+		entity := metadata.QuotaEntity{IP: metadata.QuotaName{Set: true, Name: ip}}
+		s := translate(t, metadata.ClientQuotaRecord(entity, map[string]*float64{"connection_creation_rate": new(5.0)}))
+		if strings.Contains(fmt.Sprint(s.Findings), "skips other quotas") != want || len(s.Image.Quotas) != 1 {
+			t.Errorf("%q: quotas %v, findings %v", ip, s.Image.Quotas, s.Findings)
+		}
+	}
+}
+
 func TestSafeguardsThatKafkaWouldLackAreReported(t *testing.T) {
 	const authorizer = "CHRONIK_AUTHORIZER_CLASS_NAME=" + config.StandardAuthorizer
 	id := metadata.ID{1}

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -196,6 +197,10 @@ func (t *translation) access() {
 		}
 	}
 	for _, q := range t.from.ClientQuotas() {
+		if address, err := netip.ParseAddr(q.Entity.IP.Name); q.Entity.IP.Name != "" && (err != nil || address.Zone() != "") {
+			t.add(kafkadata.Changed, "quota of ip "+q.Entity.IP.Name, "a Kafka broker that cannot resolve this host or zone also skips other quotas",
+				"make sure that all brokers resolve it, or delete the quota")
+		}
 		var entity []kraft.QuotaEntity
 		for kind, part := range map[string]metadata.QuotaName{"user": q.Entity.User, "client-id": q.Entity.ClientID, "ip": q.Entity.IP} {
 			if part.Set {
