@@ -151,8 +151,8 @@ func (s *Survivor) takeMembers(members raft.Configuration) error {
 	address := raftrpc.Address(s.Node, s.meta.DirectoryID)
 	i := slices.IndexFunc(members.Servers, func(m raft.Server) bool { return m.Address == address })
 	if i < 0 || s.Image.ClusterID() == "" {
-		return fmt.Errorf("the metadata log %s ends before node %d became a member with this data directory, so the cluster cannot be "+
-			"recovered from this node", s.opts.Path, s.Node)
+		return fmt.Errorf("the metadata log %s ends before node %d became a member with this data directory, or after its removal, "+
+			"so the cluster cannot be recovered from this node", s.opts.Path, s.Node)
 	}
 	s.self = members.Servers[i]
 	s.self.Suffrage = raft.Voter

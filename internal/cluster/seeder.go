@@ -42,7 +42,8 @@ func (o *Options) importsKafka() bool {
 	return own.GetKafka() != nil
 }
 
-const undoAdvice = "stop all nodes, and run 'chronik-server kafka undo --dry-run' on each to see what a return to Kafka discards"
+const undoAdvice = "stop all nodes, and run 'chronik-server kafka undo --dry-run' on each to see what a return to Kafka discards; " +
+	"if some nodes were exported instead, undo the import only on those, and export the others"
 
 // importedAgain reports whether this node offers Kafka's data to a cluster that it has bootstrapped with an earlier import.
 func (o *Options) importedAgain(member *clusterv1.Hello) bool {

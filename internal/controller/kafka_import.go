@@ -15,17 +15,22 @@ import (
 // logs as strays. data is nil for a node without Kafka's data.
 func CheckKafkaData(img *metadata.Image, node int32, data *clusterv1.KafkaData) *metadata.Error {
 	own, imported := data.GetMetadataEnd(), img.KafkaOrigin().GetMetadataEnd()
+	newer, member := imported == nil || metadata.CompareKafkaPositions(own, imported) > 0, img.Broker(node)
 	switch {
-	case data == nil:
+	case data == nil || !newer:
+		return nil
+	case member != nil && !member.Awaited() && (imported != nil || img.TopicCount() > 0): // the cluster may have the only copy of records
+		return metadata.Errorf(metadata.CodeInvalidRegistration, "node %d has already run in this cluster, but now has newer data in Kafka's format; "+
+			"if it was exported, run 'chronik-server kafka undo' only on the exported nodes, and export the others too, because an undo would "+
+			"discard their records; if you have returned to Kafka with an undo instead, run that command on all nodes", node)
 	case imported == nil:
 		return metadata.Errorf(metadata.CodeInvalidRegistration, "node %d has Kafka's data, but the cluster was bootstrapped without Kafka's "+
 			"metadata; stop the controllers, and start them on Kafka's volumes with kafka.import=true", node)
-	case metadata.CompareKafkaPositions(own, imported) > 0:
+	default:
 		return metadata.Errorf(metadata.CodeInvalidRegistration, "node %d has newer Kafka metadata (epoch %d, offset %d) than the controllers "+
 			"(epoch %d, offset %d); run 'chronik-server kafka undo' on all converted nodes, check that the controllers have their current volumes, "+
 			"run Kafka until its quorum has a leader, and import again", node, own.GetEpoch(), own.GetOffset(), imported.GetEpoch(), imported.GetOffset())
 	}
-	return nil
 }
 
 // ImportedAgain rejects a member that returns with a new import of Kafka's data.

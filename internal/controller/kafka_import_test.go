@@ -1,10 +1,12 @@
 package controller
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
 // Broker 2 has the longer log, but is slow to report it.
@@ -37,6 +39,28 @@ func TestAnUncleanElectionWaitsForAnImportedReplica(t *testing.T) {
 			if got := img.Partition(topic, 0).Leader; got != want {
 				t.Errorf("%s: after broker %d has joined, the leader is %d, want %d", name, i+1, got, want)
 			}
+		}
+	}
+}
+
+func TestAnExportedMemberIsNotAdvisedToUndoTheCluster(t *testing.T) {
+	origin := metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{MetadataEnd: &clusterv1.KafkaPosition{Epoch: 3, Offset: 100}})
+	orders := metadata.TopicRecord(metadata.ID{1}, "orders")
+	awaited := metadata.BrokerRecord(&metadata.Broker{ID: 1, Fenced: true})
+	member := metadata.BrokerRecord(&metadata.Broker{ID: 1, Fenced: true, Incarnation: metadata.ID{1}, Directories: []metadata.ID{{1, 1}}})
+	for name, c := range map[string]struct {
+		records []*metadata.Record
+		want    string
+	}{
+		"member of an imported cluster": {[]*metadata.Record{origin, member}, "export the others too"},
+		"member of another cluster":     {[]*metadata.Record{orders, member}, "export the others too"},
+		"member of an empty cluster":    {[]*metadata.Record{member}, "bootstrapped without Kafka's metadata"},
+		"awaited broker":                {[]*metadata.Record{origin, awaited}, "has newer Kafka metadata"},
+	} {
+		img, _ := metadata.Empty().Apply(1, append([]*metadata.Record{metadata.FeatureRecord(metadata.MetadataVersion, metadata.LevelReplication)}, c.records...))
+		err := CheckKafkaData(img, 1, &clusterv1.KafkaData{MetadataEnd: &clusterv1.KafkaPosition{Epoch: 5, Offset: 130}})
+		if err == nil || !strings.Contains(err.Message, c.want) {
+			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
 	}
 }

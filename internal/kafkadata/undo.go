@@ -36,6 +36,9 @@ type ClusterLoss struct {
 	// OtherBrokers have run since the import, so they may have new records. An export of those records needs all
 	// nodes, so the first undo on any node abandons them.
 	OtherBrokers []int32
+	// RemovedBrokers have left the cluster since the import. Kafka still expects their replicas on them, so an undo
+	// discards the copies that have moved to the remaining nodes.
+	RemovedBrokers []int32
 }
 
 // Loss is what an undo discards.
@@ -52,7 +55,7 @@ type Loss struct {
 
 // NeedsAccept reports whether the undo may lose anything.
 func (l Loss) NeedsAccept() bool {
-	return len(l.Written)+len(l.Deleted)+len(l.Changes)+len(l.OtherBrokers) > 0 || l.Unlisted != nil
+	return len(l.Written)+len(l.Deleted)+len(l.Changes)+len(l.OtherBrokers)+len(l.RemovedBrokers) > 0 || l.Unlisted != nil
 }
 
 // UndoOptions configure Undo.

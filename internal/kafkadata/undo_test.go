@@ -78,6 +78,7 @@ func TestUndoWithoutLocalRecords(t *testing.T) {
 	}{
 		"nothing has changed": {},
 		"new topic":           {loss: ClusterLoss{Changes: []string{"created topic fresh"}}, needsAccept: true},
+		"removed brokers":     {loss: ClusterLoss{RemovedBrokers: []int32{2}}, needsAccept: true},
 		"other brokers":       {loss: ClusterLoss{OtherBrokers: []int32{2}}, needsAccept: true},
 		"unreadable metadata": {err: syscall.EIO, needsAccept: true},
 	} {

@@ -22,6 +22,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -399,9 +400,11 @@ func (n *Node) stop(clean bool) error {
 		err, clean = nil, false // the start was cancelled before it had changed anything
 	}
 	errs = append(errs, err, n.life.parts.stopAbove("admin"))
-	if clean && n.life.epoch > 0 && errors.Join(errs...) == nil {
-		n.dirs.MarkClean(n.life.epoch)
-		errs = append(errs, n.reserve.Room(func() error { return datadir.WriteCleanShutdown(n.dir.fs, n.dir.path, n.life.epoch) }))
+	// A process that has not registered restores the marker that it removed. An export needs it, and once a majority is
+	// exported, the node can never register again.
+	if epoch := cmp.Or(n.life.epoch, n.dir.previousEpoch); clean && epoch > 0 && errors.Join(errs...) == nil {
+		n.dirs.MarkClean(epoch)
+		errs = append(errs, n.reserve.Room(func() error { return datadir.WriteCleanShutdown(n.dir.fs, n.dir.path, epoch) }))
 	}
 	n.dirs.Release()
 	errs = append(errs, n.life.parts.stopAbove(""), n.dir.lock.Close())

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/drift"
+	"github.com/chronik-stream/chronik/internal/kafkadata/export"
 	"github.com/chronik-stream/chronik/internal/kafkadata/seed"
 	"github.com/chronik-stream/chronik/internal/kafkadata/translate"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -20,12 +21,13 @@ import (
 )
 
 type undoResult struct {
-	Restored     bool                `json:"restored"`
-	NeedsAccept  bool                `json:"needsAccept"`
-	Written      []kafkadata.Written `json:"written"`
-	Deleted      []kafkadata.Deleted `json:"deleted"`
-	Changes      []string            `json:"changes"`
-	OtherBrokers []int32             `json:"otherBrokers"`
+	Restored       bool                `json:"restored"`
+	NeedsAccept    bool                `json:"needsAccept"`
+	Written        []kafkadata.Written `json:"written"`
+	Deleted        []kafkadata.Deleted `json:"deleted"`
+	Changes        []string            `json:"changes"`
+	OtherBrokers   []int32             `json:"otherBrokers"`
+	RemovedBrokers []int32             `json:"removedBrokers"`
 }
 
 func undoCommand(g *command.Globals) *cobra.Command {
@@ -92,6 +94,8 @@ func undo(g *command.Globals, dirs kafkadata.Dirs, options kafkadata.UndoOptions
 		outcome = "can be restored with --accept; check all other nodes before you undo the first"
 	case options.DryRun:
 		outcome = "can be restored without a loss"
+	case export.IsPending(vfs.OS{}, dirs):
+		outcome = "is as the export left it; before you start Kafka, repeat the undo on the other exported nodes, and export the rest"
 	}
 	_, err = fmt.Fprintln(g.Err, dirs.Data, outcome)
 	return err
@@ -108,7 +112,7 @@ func describeLoss(lost kafkadata.Loss, restored bool) command.Result {
 	r := command.Result{Value: undoResult{
 		Restored: restored, NeedsAccept: lost.NeedsAccept(), Written: append([]kafkadata.Written{}, lost.Written...),
 		Deleted: append([]kafkadata.Deleted{}, lost.Deleted...), Changes: append([]string{}, lost.Changes...),
-		OtherBrokers: append([]int32{}, lost.OtherBrokers...),
+		OtherBrokers: append([]int32{}, lost.OtherBrokers...), RemovedBrokers: append([]int32{}, lost.RemovedBrokers...),
 	}}
 	for _, w := range lost.Written {
 		r.Names = append(r.Names, w.Log)
@@ -131,6 +135,10 @@ func describeLoss(lost kafkadata.Loss, restored bool) command.Result {
 		}
 		for _, id := range lost.OtherBrokers {
 			t.Line("broker %d has run since the import, and may have new records; 'kafka undo --dry-run' lists them there", id)
+		}
+		for _, id := range lost.RemovedBrokers {
+			t.Line("broker %d was removed since the import, but Kafka needs its directories, which may have the only originals of some "+
+				"partitions; undo the import there too or, if they no longer exist, use 'kafka export' instead", id)
 		}
 	}
 	return r

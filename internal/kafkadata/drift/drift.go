@@ -23,6 +23,11 @@ func Since(imported, current *metadata.Image, node int32, static kafkadata.Defau
 			loss.OtherBrokers = append(loss.OtherBrokers, b.ID)
 		}
 	}
+	for _, b := range imported.Brokers() {
+		if b.ID != node && current.Broker(b.ID) == nil && imported.BrokerPartitionCount(b.ID, metadata.RoleReplica) > 0 {
+			loss.RemovedBrokers = append(loss.RemovedBrokers, b.ID)
+		}
+	}
 	loss.Approximate = metadata.CompareKafkaPositions(imported.KafkaOrigin().GetMetadataEnd(), current.KafkaOrigin().GetMetadataEnd()) < 0
 	before, after := describe(imported), describe(current)
 	for _, name := range slices.Sorted(maps.Keys(before)) {

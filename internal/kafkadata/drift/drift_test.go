@@ -107,3 +107,24 @@ func TestOutdatedCopyOfKafkasMetadataIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestARemovedBrokerWithReplicasIsListed(t *testing.T) {
+	with := func(replica int32, brokers ...int32) *metadata.Image {
+		records := []*metadata.Record{
+			metadata.FeatureRecord(metadata.MetadataVersion, metadata.LevelUsers), metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{}),
+		}
+		for _, id := range brokers {
+			records = append(records, metadata.BrokerRecord(&metadata.Broker{ID: id, Fenced: true}))
+		}
+		p := metadata.Partition{Leader: metadata.NoLeader, Replicas: []int32{replica}, ISR: []int32{replica}, Directories: make([]metadata.ID, 1)}
+		img, _ := metadata.Empty().Apply(1, append(records, metadata.TopicRecord(metadata.ID{1}, "t"), metadata.PartitionRecord(metadata.ID{1}, &p)))
+		return img
+	}
+	imported := with(2, 1, 2, 3)
+	if got := Since(imported, with(1, 1, 2, 3), 1, static).RemovedBrokers; got != nil {
+		t.Errorf("after a move, got %v", got)
+	}
+	if got := Since(imported, with(1, 1), 1, static).RemovedBrokers; !slices.Equal(got, []int32{2}) {
+		t.Errorf("got %v, want only the broker that had a replica", got)
+	}
+}

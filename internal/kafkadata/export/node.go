@@ -73,9 +73,10 @@ func Open(fsys vfs.FS, dirs kafkadata.Dirs, readMetadata func() (*Metadata, erro
 		return n, n.locateOthers()
 	}
 	if datadir.IsKafka(fsys, dirs.Data) {
-		// Kafka adds a segment to the snapshot when it starts.
-		if files, _ := fsys.ReadDir(n.metadataLog()); len(files) != 1 || n.loadManifest() != nil {
-			return nil, fmt.Errorf("%s already belongs to Apache Kafka, so there is nothing to export", dirs.Data)
+		if !n.loadPending() {
+			return nil, fmt.Errorf("%s already belongs to Apache Kafka, so it cannot be exported; unless an export has converted it, it lacks "+
+				"the records that Chronik has written, and Kafka would truncate the exported replicas to match it; "+
+				"see 'Recover from a partial export' in docs/migration/export.md", dirs.Data)
 		}
 		return n, n.locateOthers()
 	}
@@ -90,7 +91,8 @@ func Open(fsys vfs.FS, dirs kafkadata.Dirs, readMetadata func() (*Metadata, erro
 	}
 	epoch, clean, err := datadir.LoadCleanShutdown(fsys, dirs.Data)
 	if err != nil || !clean {
-		return nil, cmp.Or(err, fmt.Errorf("node %d was not shut down cleanly; %s", meta.NodeID, restartRemedy))
+		return nil, cmp.Or(err, fmt.Errorf("node %d was not shut down cleanly; %s; if other nodes are already exported, start and stop only this one",
+			meta.NodeID, restartRemedy))
 	}
 	if n.Logs, err = storage.ReadClosedLogs(fsys, dirs.Data); err == nil {
 		n.Metadata, err = readMetadata()
@@ -103,6 +105,18 @@ func Open(fsys vfs.FS, dirs kafkadata.Dirs, readMetadata func() (*Metadata, erro
 	}
 	n.ID, n.Directory, n.BrokerEpoch, n.Position = meta.NodeID, meta.DirectoryID, epoch, n.Metadata.position()
 	return n, n.readOthers()
+}
+
+// IsPending reports whether Kafka's directories are from an export, and Kafka has not started on them.
+func IsPending(fsys vfs.FS, dirs kafkadata.Dirs) bool {
+	dirs.Metadata = cmp.Or(dirs.Metadata, dirs.Data)
+	return (&Node{fs: fsys, dirs: dirs}).loadPending()
+}
+
+// loadPending loads the manifest of a complete export, unless Kafka has started and added a segment to the snapshot.
+func (n *Node) loadPending() bool {
+	files, _ := n.fs.ReadDir(n.metadataLog())
+	return len(files) == 1 && n.loadManifest() == nil
 }
 
 func (n *Node) path(name string) string { return filepath.Join(n.dirs.Data, name) }

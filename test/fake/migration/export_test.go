@@ -248,8 +248,36 @@ func TestAStaleSnapshotIsRejectedAndReplaced(t *testing.T) {
 	}
 	first.wantRejected(first.snapshot, "the snapshot is stale")
 
+	pending := export.IsPending(first.disk, first.dirs)
 	testcluster.Must(t, vfs.ReplaceFile(first.disk, "/data/__cluster_metadata-0/quorum-state", nil))
-	first.wantRejected(newest, "already belongs to Apache Kafka")
+	if started := export.IsPending(first.disk, first.dirs); !pending || started {
+		t.Errorf("the export is pending before Kafka starts: %t, and afterward: %t", pending, started)
+	}
+	first.wantRejected(newest, "Kafka would truncate the exported replicas")
+}
+
+func TestANodeThatHasStartedWithoutAQuorumCanBeExported(t *testing.T) {
+	t.Parallel()
+	s := stopped{T: t, dirs: kafkadata.Dirs{Data: "/data"}}
+	testcluster.Bubble(t, func(inner *testing.T) {
+		c := testcluster.StartFixture(inner, testcluster.Options{Nodes: 3})
+		c.CreateTopic("orders", 3, 3)
+		c.Kafka.Close()
+		for _, n := range c.Nodes {
+			c.Must(n.Stop())
+		}
+		n := c.Nodes[2]
+		n.Start()
+		c.Await("the attempt to register", func() bool { return strings.Contains(c.RecentLogs(), "waiting to register as broker") })
+		c.Must(n.Stop())
+		s.disk = n.Snapshot()
+		var err error
+		s.metadata, err = n.ReadMetadata()
+		c.Must(err)
+	})
+	snapshot, err := export.Translate(s.metadata, "")
+	testcluster.Must(t, err)
+	testcluster.Must(t, s.export(s.disk, snapshot))
 }
 
 func TestAnExportIsNewerThanTheImportedMetadataLog(t *testing.T) {
