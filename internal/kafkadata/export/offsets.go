@@ -34,12 +34,13 @@ func earlierStart(g group.Stored) (millis int64, found bool) {
 	return g.Classic.StateMillis, slices.Max(commits) > g.Classic.StateMillis
 }
 
-// CheckGroups reports the groups whose positions Kafka would change. It reads this node's replicas of the
-// coordinators' topics. retention is offsets.retention.minutes.
+// CheckGroups reports the groups whose positions Kafka would change, and the transactions that it may leave open. It
+// reads this node's replicas of the coordinators' topics. retention is offsets.retention.minutes.
 func (n *Node) CheckGroups(s *Snapshot, retention time.Duration) kafkadata.Findings {
 	var r report
 	n.checkOffsets(&r, s, retention)
 	n.checkShareState(&r, s.Image)
+	n.checkTransactions(&r, s.Image)
 	return r.findings()
 }
 

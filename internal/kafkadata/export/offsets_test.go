@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
+	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -93,6 +94,31 @@ func TestAnOffsetOfADeletedTopicBlocks(t *testing.T) {
 		addLog(t, n, image, storage.ClosedLog{ID: storage.LogID{Topic: "t", TopicID: kraft.UUID{2}}}, 1, "0.log", "")
 		if err := Blocked(n.CheckGroups(&Snapshot{Image: image}, time.Hour)); strings.Contains(fmt.Sprint(err), "deleted topic t") != want {
 			t.Errorf("with the topic ID %s: %v", id, err)
+		}
+	}
+}
+
+func TestTransactionsThatKafkaMayLeaveOpenAreReported(t *testing.T) {
+	for _, c := range []struct {
+		state  txn.State
+		leader int32
+		want   kafkadata.Outcome
+	}{
+		{txn.Ongoing, 2, kafkadata.Changed},
+		{txn.PrepareAbort, 2, kafkadata.Changed},
+		{txn.PrepareCommit, 2, kafkadata.Blocking},
+		{txn.CompleteCommit, 2, ""},
+		{txn.Ongoing, 1, ""},
+		{txn.PrepareCommit, 1, ""},
+	} {
+		md := txn.Metadata{State: c.state, NextID: txn.NoProducerID, Partitions: txn.Partitions{{Topic: "t"}}}
+		n, image := leaderOf(t, metadata.TransactionStateTopic, md.Record("expired"), txn.Tombstone("expired"), md.Record("billing"))
+		n.Metadata = &Metadata{Image: metadata.Empty()}
+		addLog(t, n, image, storage.ClosedLog{ID: storage.LogID{Topic: "t", TopicID: kraft.UUID{2}}}, c.leader, "0.log", "")
+		findings := n.CheckGroups(&Snapshot{Image: image}, time.Hour)
+		reported := len(findings) == 1 && findings[0].Outcome == c.want && findings[0].Subject == "transactional ID billing"
+		if c.want == "" && findings != nil || c.want != "" && !reported {
+			t.Errorf("%+v: findings %v", c, findings)
 		}
 	}
 }
