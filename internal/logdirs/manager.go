@@ -30,8 +30,10 @@ type Primary struct {
 	Reserve *datadir.Reserve
 	Clean   bool // the last shutdown was clean
 	Fresh   bool // the node has not joined a cluster yet
-	// Owns returns an error unless a secondary directory with this identity belongs to the node.
-	Owns func(*datadir.Meta) error
+	// Owns returns an error unless the secondary directory with this path and identity belongs to the node.
+	Owns func(path string, meta *datadir.Meta) error
+	// InitialVoters returns the initial voters in its meta.properties.
+	InitialVoters func() []datadir.InitialVoter
 }
 
 // Options configure a Manager. All fields are required.

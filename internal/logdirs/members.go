@@ -90,6 +90,17 @@ func (k *members) found(id metadata.ID, path, mountPoint string) error {
 	})
 }
 
+// setCluster durably records the cluster ID in the meta.properties of a listed directory.
+func (k *members) setCluster(id metadata.ID, clusterID string) error {
+	return k.change(func(list []datadir.Member) []datadir.Member {
+		list = slices.Clone(list)
+		if at := indexOf(list, id); at >= 0 {
+			list[at].ClusterID = clusterID
+		}
+		return list
+	})
+}
+
 // giveUp durably forgets the missing directories of a path. Their replicas are then copied again.
 func (k *members) giveUp(path string) error {
 	return k.change(func(list []datadir.Member) []datadir.Member {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -79,7 +80,7 @@ func (s *slot) serves() bool {
 func (s *slot) start(ctx context.Context) {
 	switch d := s.disk.Load(); {
 	case d != nil:
-		if err := s.writeMeta(d); err != nil && !vfs.OutOfSpace(err) {
+		if err := s.adopt(d); err != nil {
 			d.guard.Detach(err)
 		}
 	case errors.Is(s.cause(), errNoLevel), errors.Is(s.cause(), errEmpty):
@@ -260,7 +261,7 @@ func (s *slot) claim(d *disk, format bool) error {
 	case err != nil:
 		return err
 	}
-	if err := errors.Join(datadir.CheckNotKafka(d.fs, s.path), m.o.Primary.Owns(meta)); err != nil {
+	if err := errors.Join(datadir.CheckNotKafka(d.fs, s.path), m.o.Primary.Owns(s.path, meta)); err != nil {
 		return fmt.Errorf("%w: %w", errForeign, err)
 	}
 	d.id = meta.DirectoryID
@@ -363,11 +364,25 @@ func (s *slot) writeMeta(d *disk) error {
 	m := s.m
 	img := m.o.Image()
 	want := &datadir.Meta{NodeID: m.node, ClusterID: img.ClusterID(), Generation: img.Generation(), DirectoryID: d.id, Owner: m.primary.id}
+	want.InitialVoters = m.o.Primary.InitialVoters()
 	if meta, err := d.loadMeta(); err == nil && meta.ClusterID == want.ClusterID && meta.Owner == want.Owner &&
-		max(meta.Generation, 1) == max(want.Generation, 1) {
+		max(meta.Generation, 1) == max(want.Generation, 1) && slices.Equal(meta.InitialVoters, want.InitialVoters) {
 		return nil
 	}
 	return datadir.SaveMeta(d.fs, s.path, want)
+}
+
+// adopt completes the identity of a directory after the registration, and then records its cluster in the list of members. A
+// fork then rejects the directory of its original, which has the same ID. On a full disk, the next start repeats both steps.
+func (s *slot) adopt(d *disk) error {
+	err := s.writeMeta(d)
+	if err == nil {
+		err = s.m.members.setCluster(d.id, s.m.o.Image().ClusterID())
+	}
+	if vfs.OutOfSpace(err) {
+		return nil
+	}
+	return err
 }
 
 // mountPoint returns where the file system of the path, or of its closest existing parent, is mounted.
@@ -421,9 +436,7 @@ func (s *slot) recover(ctx context.Context, d *disk) error {
 	if err == nil && epoch > 0 {
 		d.noteEpoch(epoch)
 		d.logs.SetCordoned(m.cordoned(s.path))
-		if err = s.writeMeta(d); vfs.OutOfSpace(err) {
-			err = nil
-		}
+		err = s.adopt(d)
 	}
 	if failure := d.guard.Err(); failure != nil {
 		err = failure

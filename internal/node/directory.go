@@ -153,6 +153,12 @@ func (d *dataDirectory) identity() cluster.Identity {
 	return id
 }
 
+func (d *dataDirectory) initialVoters() []datadir.InitialVoter {
+	d.saving <- struct{}{}
+	defer func() { <-d.saving }()
+	return d.meta.InitialVoters
+}
+
 // saveIdentity makes the membership of a cluster durable. It is called while the
 // cluster is formed, by one goroutine.
 func (d *dataDirectory) saveIdentity(id cluster.Identity) error {

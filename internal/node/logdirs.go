@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	decisions "github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/logdirs"
 	"github.com/chronik-stream/chronik/internal/logdirs/moves"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -22,15 +24,15 @@ func (n *Node) claimDirectories() (err error) {
 	path, secondaries := n.layout.Metadata, n.layout.Secondaries()
 	if n.layout.Found[path] == nil && len(secondaries) > 0 && !n.cfg.ReplaceDisk && !n.cfg.ReplaceDiskAuto {
 		if _, err := datadir.LoadMeta(n.env.FS, path); err != nil { // an import may have written it since
-			return mistake{fmt.Errorf("%s has logs of this node, but its metadata directory is missing (%w); mount that disk or, if it is "+
-				"permanently lost, start the node with --replace-disk", secondaries[0], err)}
+			return mistake{fmt.Errorf("%s has logs of this node, but its metadata directory is missing (%w); mount that disk. If it is "+
+				"permanently lost and the cluster has other nodes, start the node with --replace-disk; otherwise restore a backup", secondaries[0], err)}
 		}
 	}
 	if n.dir, err = claimDirectory(n.env.FS, path, n.cfg.NodeID); err != nil {
 		return err
 	}
 	for _, path := range secondaries {
-		if err := n.ownsDirectory(n.layout.Found[path]); err != nil {
+		if err := n.ownsDirectory(path, n.layout.Found[path]); err != nil {
 			return mistake{fmt.Errorf("cannot use the data directory %s: %w; mount the right disk, or remove the path from log.dirs", path, err)}
 		}
 	}
@@ -39,25 +41,37 @@ func (n *Node) claimDirectories() (err error) {
 
 // ownsDirectory returns an error unless a secondary directory belongs to this node. After the loss of the metadata
 // directory, the cluster is unknown until the node has joined it; saveIdentity checks it then.
-func (n *Node) ownsDirectory(meta *datadir.Meta) error {
+func (n *Node) ownsDirectory(path string, meta *datadir.Meta) error {
 	own := n.dir.identity()
 	switch {
 	case !meta.Secondary():
 		return fmt.Errorf("it is the metadata directory of node %d", meta.NodeID)
 	case meta.NodeID != n.cfg.NodeID:
 		return fmt.Errorf("it belongs to node %d, but this is node %d", meta.NodeID, n.cfg.NodeID)
-	case meta.Owner == n.dir.id, own.ClusterID == "":
+	case own.ClusterID == "":
 		return nil
 	}
-	return sameCluster(meta, own)
+	return n.sameCluster(path, meta, own)
 }
 
-func sameCluster(meta *datadir.Meta, own cluster.Identity) error {
-	if meta.ClusterID != "" && meta.ClusterID != own.ClusterID && !slices.Contains(own.ForkedFrom, meta.ClusterID) {
-		return fmt.Errorf("it belongs to cluster %s, but this is cluster %s", meta.ClusterID, own.ClusterID)
+// sameCluster returns an error if a secondary directory has the logs of another cluster. Equal IDs do not rule that out: a
+// copy of a node keeps its directory IDs, and cluster.id can give a new cluster the ID of a lost one.
+func (n *Node) sameCluster(path string, meta *datadir.Meta, own cluster.Identity) error {
+	sameVoter := func(a datadir.InitialVoter, b metadata.InitialVoter) bool {
+		return a.NodeID == b.Node && a.DirectoryID == b.Directory
 	}
-	if meta.ClusterID != "" && max(meta.Generation, 1) != max(own.Generation, 1) { // a recovered cluster may have reused the leader epochs of its logs
+	switch generation := cmp.Compare(max(meta.Generation, 1), max(own.Generation, 1)); {
+	case meta.ClusterID == "":
+	case meta.ClusterID != own.ClusterID && !slices.Contains(own.ForkedFrom, meta.ClusterID):
+		return fmt.Errorf("it belongs to cluster %s, but this is cluster %s", meta.ClusterID, own.ClusterID)
+	case len(meta.InitialVoters) > 0 && !slices.EqualFunc(meta.InitialVoters, own.InitialVoters, sameVoter):
+		return fmt.Errorf("it belongs to an earlier cluster with the same ID %s, whose metadata this cluster does not have", meta.ClusterID)
+	case generation > 0:
+		return errors.New("it was used after a recovery from quorum loss, in which this node's metadata directory had no part")
+	case generation < 0 && meta.Owner != n.dir.id: // a recovered cluster may have reused the leader epochs of its logs
 		return errors.New("its logs predate a recovery of the cluster from quorum loss")
+	case meta.ClusterID != own.ClusterID:
+		return datadir.CheckForked(n.env.FS, n.dir.path, path, meta)
 	}
 	return nil
 }
@@ -67,7 +81,7 @@ func sameCluster(meta *datadir.Meta, own cluster.Identity) error {
 func (n *Node) saveIdentity(id cluster.Identity) error {
 	for _, path := range n.layout.Secondaries() {
 		if meta := n.layout.Found[path]; meta.Owner != n.dir.id {
-			if err := sameCluster(meta, id); err != nil {
+			if err := n.sameCluster(path, meta, id); err != nil {
 				return fmt.Errorf("cannot use the data directory %s: %w; mount the node's metadata directory, or empty this one", path, err)
 			}
 		}
@@ -94,7 +108,8 @@ func (n *Node) buildDirectories(options storage.DirectoryOptions) (err error) {
 	n.dirs, err = logdirs.New(logdirs.Options{
 		FS: n.env.unwatchedFS, Layout: n.layout, Config: n.live.Config, Storage: options, Replicas: n.replicas,
 		Primary: logdirs.Primary{
-			Path: n.dir.path, ID: n.dir.id, Watch: n.watch, Reserve: n.reserve, Clean: n.dir.clean, Fresh: n.dir.fresh, Owns: n.ownsDirectory,
+			Path: n.dir.path, ID: n.dir.id, Watch: n.watch, Reserve: n.reserve, Clean: n.dir.clean, Fresh: n.dir.fresh,
+			Owns: n.ownsDirectory, InitialVoters: n.dir.initialVoters,
 		},
 		NoCopyRoom: func(reserve int64) error { return mirror.NoRoomError{Node: n.cfg.NodeID, Reserve: reserve} },
 		Image:      n.cluster.Image, Submit: n.submit, Fail: n.storageFailed,

@@ -55,9 +55,31 @@ func TestSurvey(t *testing.T) {
 	})
 }
 
+// An operator has copied and forked only the metadata directory, and has left the other path in log.dirs.
+func TestAForkNeedsACopyOfEachDirectory(t *testing.T) {
+	mem := vfstest.NewMem()
+	owner, secondary := [16]byte{1}, &Meta{NodeID: 1, ClusterID: "original", DirectoryID: [16]byte{2}, Owner: [16]byte{1}}
+	members := []Member{{ID: owner, Path: "/original"}, {ID: secondary.DirectoryID, Path: "/disk", ClusterID: "original"}}
+	for _, cluster := range []string{"original", "fork"} {
+		dir, meta := "/"+cluster, &Meta{NodeID: 1, ClusterID: cluster, DirectoryID: owner}
+		if err := errors.Join(mem.MkdirAll(dir), SaveMeta(mem, dir, meta), SaveMembers(mem, dir, members)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := CheckForked(mem, "/fork", "/disk", secondary); err == nil || !strings.Contains(err.Error(), "the node in /original") {
+		t.Errorf("the original's directory returned %v", err)
+	}
+	if err := CheckForked(mem, "/fork", "/copy", secondary); err != nil {
+		t.Errorf("a copy returned %v", err)
+	}
+	if err := errors.Join(mem.RemoveAll("/original"), CheckForked(mem, "/fork", "/disk", secondary)); err != nil {
+		t.Errorf("a copy on another machine returned %v", err)
+	}
+}
+
 func TestMembers(t *testing.T) {
 	mem := vfstest.NewMem()
-	want := []Member{{ID: [16]byte{1}, Path: "/data"}, {ID: [16]byte{2}, Path: "/mnt/a \"b\"\ncrc32c=/c", MountPoint: "/mnt"}}
+	want := []Member{{ID: [16]byte{1}, Path: "/data"}, {ID: [16]byte{2}, Path: "/mnt/a \"b\"\ncrc32c=/c", MountPoint: "/mnt", ClusterID: "a b"}}
 	if err := SaveMembers(mem, ".", want); err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -17,7 +18,7 @@ const MembersName = "log-directories"
 
 const (
 	membersTitle = "version=1\n"
-	memberFormat = "%s %q %q\n"
+	memberFormat = "%s %q %q"
 )
 
 // Member is a directory that a node has used.
@@ -26,6 +27,8 @@ type Member struct {
 	Path string // absolute; where the directory was seen last
 	// MountPoint is where the file system of Path was mounted.
 	MountPoint string
+	// ClusterID is the last one that the node has written to a secondary directory, or empty if that is unknown.
+	ClusterID string
 }
 
 // LoadMembers reads the list of a node's directories, which is empty if the node has never had several.
@@ -49,7 +52,7 @@ func LoadMembers(fsys vfs.FS, metadataDir string) (members []Member, err error) 
 	for line := range strings.Lines(body) {
 		var m Member
 		var id string
-		if _, err := fmt.Sscanf(line, memberFormat, &id, &m.Path, &m.MountPoint); err != nil {
+		if n, _ := fmt.Sscanf(line, memberFormat+" %q", &id, &m.Path, &m.MountPoint, &m.ClusterID); n < 3 { // the last field is optional
 			return nil, corrupt
 		}
 		if m.ID, err = decodeID(id); err != nil {
@@ -65,6 +68,10 @@ func SaveMembers(fsys vfs.FS, metadataDir string, members []Member) error {
 	p := []byte(membersTitle)
 	for _, m := range members {
 		p = fmt.Appendf(p, memberFormat, encodeID(m.ID), m.Path, m.MountPoint)
+		if m.ClusterID != "" {
+			p = fmt.Appendf(p, " %q", m.ClusterID)
+		}
+		p = append(p, '\n')
 	}
 	if err := vfs.ReplaceFileDurable(fsys, filepath.Join(metadataDir, MembersName), append(p, checksumLine(p)...)); err != nil {
 		return fmt.Errorf("write the list of data directories: %w", err)
@@ -74,4 +81,32 @@ func SaveMembers(fsys vfs.FS, metadataDir string, members []Member) error {
 
 func checksumLine(body []byte) string {
 	return fmt.Sprintf("crc32c=%08x\n", crc32.Checksum(body, castagnoli))
+}
+
+// CheckForked returns an error if a secondary directory of a forked node is the original's, and not a copy of it. meta is the
+// identity of the directory at path, and has a cluster ID from before the fork.
+func CheckForked(fsys vfs.FS, metadataDir, path string, meta *Meta) error {
+	members, err := LoadMembers(fsys, metadataDir)
+	if err != nil {
+		return err
+	}
+	for _, m := range members {
+		switch {
+		case m.ID == meta.DirectoryID && m.ClusterID != "" && m.ClusterID != meta.ClusterID:
+			return fmt.Errorf("it belongs to cluster %s, from which this cluster was forked, and this node has since used a copy of it", meta.ClusterID)
+		case m.ID == meta.Owner && uses(fsys, m.Path, path, meta):
+			return fmt.Errorf("it belongs to the node in %s, from which this cluster was forked, so this node needs a copy at another path", m.Path)
+		}
+	}
+	return nil
+}
+
+// uses reports whether a metadata directory has the cluster of a secondary directory, and lists that directory at a path.
+func uses(fsys vfs.FS, metadataDir, path string, secondary *Meta) bool {
+	owner, err := LoadMeta(fsys, metadataDir)
+	if err != nil || owner.DirectoryID != secondary.Owner || owner.ClusterID != secondary.ClusterID {
+		return false
+	}
+	members, _ := LoadMembers(fsys, metadataDir) // an unreadable list proves nothing
+	return slices.ContainsFunc(members, func(m Member) bool { return m.ID == secondary.DirectoryID && SamePath(m.Path, path) })
 }

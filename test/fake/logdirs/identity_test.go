@@ -1,0 +1,68 @@
+package logdirs
+
+import (
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+)
+
+// The ID of a new cluster does not distinguish it from the lost one if cluster.id is set.
+func TestANewClusterWithTheSameIDDoesNotTakeTheLogsOfALostOne(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		properties := map[string]string{"replace.disk.auto": "true", "cluster.id": metadata.FormatID(metadata.ID{7})}
+		c := start(t, testcluster.Options{Properties: properties}, 3)
+		n := c.Nodes[0]
+		c.write(2, 1)
+		c.Must(n.Stop())
+		swap := n.LoseDisk()
+		n.Start()
+		c.awaitExit(n, "an earlier cluster with the same ID")
+		swap()
+		c.StartAll()
+		c.verify()
+	})
+}
+
+// A copy of a node has the directory IDs of its original, and can reach the same sequence numbers.
+func TestANodeAndItsCopyRejectEachOthersDisks(t *testing.T) {
+	fork := func(n *testcluster.Node) { n.Fork(metadata.FormatID(metadata.ID{7})) }
+	for name, tc := range map[string]struct {
+		separate func(*testcluster.Node)
+		inCopy   bool
+		want     string
+	}{
+		"the disk of a fork":           {fork, false, "it belongs to cluster"},
+		"the disk of a fork's origin":  {fork, true, "from which this cluster was forked"},
+		"the disk of a recovered copy": {(*testcluster.Node).RecoverCluster, false, "recovery from quorum loss"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c, n := onDisk1(t)
+				c.Must(n.Stop())
+				n.Drive(disk2).Unmount()
+				original, revert := n.Drive(disk1), n.Backup()
+				copied := original.Snapshot()
+				copied.Mount(disk1)
+				tc.separate(n)
+				c.StartAll()
+				c.Must(n.Stop())
+				if tc.inCopy {
+					original.Mount(disk1)
+				} else {
+					revert()
+				}
+				n.Start()
+				c.awaitExit(n, tc.want)
+				if tc.inCopy {
+					copied.Mount(disk1)
+				} else {
+					original.Mount(disk1)
+				}
+				c.StartAll()
+				c.Reconnect()
+				c.verify()
+			})
+		})
+	}
+}
