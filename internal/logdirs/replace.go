@@ -51,7 +51,7 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 			}
 			discards.Assignments = append(discards.Assignments,
 				&clusterv1.AssignDirectories_Assignment{TopicId: r.topic.ID[:], Partition: r.state.Index, Discard: true})
-		case r.state.LastCopy(m.node):
+		case r.state.LastAvailableCopy(m.o.Image(), m.node):
 			result.LastCopies = append(result.LastCopies, name)
 		case mayReturn:
 			result.Replicas-- // it is not copied while another directory may have it

@@ -67,3 +67,13 @@ func (p *Partition) LastCopy(broker int32) bool {
 	}
 	return !slices.ContainsFunc(complete, func(b int32) bool { return b != broker })
 }
+
+// LastAvailableCopy reports whether a broker may have the only copy of some committed records. Unlike LastCopy, it also
+// does if the broker has them all, and the other complete replicas are on fenced brokers or in offline directories.
+func (p *Partition) LastAvailableCopy(img *Image, broker int32) bool {
+	complete := slices.Concat(p.ISR, p.ELR)
+	return p.LastCopy(broker) || slices.Contains(complete, broker) && !slices.ContainsFunc(complete, func(b int32) bool {
+		dir, _ := p.Directory(b)
+		return b != broker && img.Live(b, dir)
+	})
+}

@@ -29,6 +29,8 @@ type dirDrain struct {
 	Metadata bool  `json:"metadataDirectory"` // the node still needs the disk afterward
 	Replicas int32 `json:"replicas"`
 	Bytes    int64 `json:"bytes"` // 0 for an offline directory
+	// Waiting explains why some of the replicas cannot be copied.
+	Waiting []string `json:"waiting"`
 }
 
 func (p dirDrain) result() command.Result {
@@ -37,6 +39,9 @@ func (p dirDrain) result() command.Result {
 			t.Line("%s is offline: %s to copy from other nodes", p.nodeDir, replicas)
 		} else {
 			t.Line("%s: %s to move to the node's other directories (%s)", p.nodeDir, replicas, text.FormatBytes(p.Bytes))
+		}
+		for _, reason := range p.Waiting {
+			t.Line("the drain cannot finish yet: %s", reason)
 		}
 		if p.Metadata {
 			t.Line("do not remove this disk: it also has the node's metadata, which a drain does not move")
@@ -119,6 +124,7 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 	work := dirWork(d, dirs, topics)
 	return dirDrain{
 		nodeDir: d, Offline: dirs[d.Path].Err != nil, Metadata: needed.GetMetadataDirectory(), Replicas: work.GetPartitions(), Bytes: work.GetBytes(),
+		Waiting: client.NonNil(work.GetWaiting()),
 	}, nil
 }
 

@@ -81,7 +81,7 @@ func (c *connection) nodeReplaceDisk() *cobra.Command {
 func (c *connection) confirmReplacement(ctx context.Context, f consent, r replacedDisk) error {
 	var risks []string
 	if len(r.LastCopies) > 0 {
-		risks = append(risks, fmt.Sprintf("the old disk has the last complete copy of %s; keep it, and recover it if you can", strings.Join(r.LastCopies, " ")))
+		risks = append(risks, fmt.Sprintf("the old disk may have the last complete copy of %s; keep it, and recover it if you can", strings.Join(r.LastCopies, " ")))
 	}
 	if len(r.Unverified) > 0 {
 		risks = append(risks, r.unverifiedRisk())
@@ -205,8 +205,8 @@ func (r replacedDisk) table(t *command.Table) {
 		r.adviseCoordinators(t)
 	}
 	if len(r.LastCopies) > 0 {
-		t.Line("no other node has all records of these partitions, so they stay offline: %s", strings.Join(r.LastCopies, " "))
-		t.Line("add the old disk to log.dirs, or abandon the records: with --accept-loss if a partition has one replica, " +
+		t.Line("no available replica has all records of these partitions, so they stay offline: %s", strings.Join(r.LastCopies, " "))
+		t.Line("add the old disk to log.dirs, bring back another complete replica, or abandon the records: with --accept-loss if a partition has one replica, " +
 			"and otherwise with 'chronik-server partition elect --unclean TOPIC:PARTITION'")
 	}
 	if found := strings.Join(r.Found, " "); found != "" && r.acceptLoss {

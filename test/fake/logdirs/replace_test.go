@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
@@ -191,6 +192,29 @@ func TestTheCordonOfARemovedDirectoryDoesNotCordonItsNode(t *testing.T) {
 		}
 		if c.Image().CordonedByConfig(n.ID) {
 			t.Error("the node is cordoned")
+		}
+	})
+}
+
+// The other complete replica may never return, so the operator must keep the old disk.
+func TestReplaceNamesAPartitionWhoseOtherCopyIsOffline(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Nodes: 2}, 1, "min.insync.replicas=2")
+		for _, n := range c.Nodes {
+			c.Must(c.move(n, disk1, 0))
+			c.awaitMoved(n, disk1, 0)
+		}
+		c.awaitHealthy()
+		c.write(2, 1)
+		for _, n := range c.Nodes {
+			n.NewDrive().Mount(disk1)
+			c.AwaitImage("the controller knows", func(img *metadata.Image) bool { return len(img.Broker(n.ID).Directories) == 2 })
+		}
+		time.Sleep(time.Second)
+		for _, n := range c.Nodes {
+			if result, err := c.replaceDisk(n, disk1); err != nil || !slices.Equal(result.GetLastCopies(), []string{"orders:0"}) {
+				t.Errorf("replace-disk on %s returned %v, %v", n.Name, result, err)
+			}
 		}
 	})
 }
