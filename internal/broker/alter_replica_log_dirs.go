@@ -15,7 +15,8 @@ import (
 )
 
 // AlterReplicaLogDirs (key 34), versions 1 and 2, at any broker, for its own replicas. It responds when the moves
-// have durably started; DescribeLogDirs shows their progress. A request for the current directory cancels a move.
+// have durably started; DescribeLogDirs shows their progress. A request for the current directory cancels a move. A request
+// for a replica that the broker does not have yet fails, but selects the directory in which that replica is created.
 //   - 1: throttling after the response (KIP-219).
 //   - 2: flexible.
 func (b *Broker) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
@@ -49,10 +50,14 @@ func (b *Broker) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsReque
 // moveReplica starts a move, and returns its error code.
 func (b *Broker) moveReplica(topic string, index int32, to logdirs.Status) int16 {
 	p, missing := b.opts.Replicas.ByName([]byte(topic), index)
+	future := missing != nil || p.LocalLog() == nil && !p.Offline()
+	if future && to.Logs != nil && validTopicName(topic) {
+		b.opts.Replicas.Directories().Prefer(topic, index, to.Logs)
+	}
 	switch {
 	case errors.Is(missing, replica.ErrUnknownPartition):
 		return code(missing)
-	case missing != nil || p.LocalLog() == nil && !p.Offline():
+	case future:
 		return codeReplicaNotAvailable // clients retry, since a reassignment may be adding the replica
 	case to.Logs == nil || p.Offline():
 		return codeKafkaStorageError

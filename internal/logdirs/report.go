@@ -119,6 +119,7 @@ func (m *Manager) states() (states []metadata.DirectoryState) {
 		if d.slow() && anyQuick { // the controller compares a node whose disks are all slow with the other nodes
 			d.slowAt.Store(new(time.Now()))
 		}
+		d.logs.SetSlow(d.suspect())
 		state := d.space.storage()
 		if state == clusterv1.Storage_STORAGE_OK {
 			state = clusterv1.Storage_STORAGE_UNSPECIFIED

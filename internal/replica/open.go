@@ -66,7 +66,7 @@ func (m *Manager) open(p *Partition, w *want, renew, restored bool) (log *storag
 // create creates a log in the directory with the most room, among those that the controller knows.
 func (m *Manager) create(id storage.LogID, w *want) (*storage.Log, error) {
 	self := m.img.Load().Broker(m.opts.NodeID)
-	dir, err := m.dirs.Place(func(d *storage.Directory) bool { return self != nil && self.Online(d.ID()) })
+	dir, err := m.dirs.Place(id, func(d *storage.Directory) bool { return self != nil && self.Online(d.ID()) })
 	if err != nil {
 		return nil, fmt.Errorf("%w: create log %s: %w", storage.ErrStorage, id, err)
 	}

@@ -35,6 +35,7 @@ type Directory struct {
 	blocked      func() bool
 	metadataOnly bool
 	cordoned     atomic.Bool
+	slow         atomic.Bool
 	clock        clock.Clock
 	logger       *slog.Logger
 	metrics      *metrics

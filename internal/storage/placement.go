@@ -21,12 +21,17 @@ const (
 // roomAge is how long placement uses a measurement, so that placing thousands of logs takes linear time.
 const roomAge = time.Second
 
+// maxPreferences limits the memory of requests for logs that are never created.
+const maxPreferences = 100_000
+
 // placement chooses the directories of new logs.
 type placement struct {
 	mu       ioMutex
 	measured time.Time
 	expected int64                // the expected size of a log
 	rooms    map[*Directory]int64 // the free space of each directory that its logs are not expected to take
+
+	preferred map[LogID][16]byte // the requested directories of future logs, without topic IDs
 }
 
 // SetCordoned sets whether new logs avoid the directory.
@@ -34,6 +39,12 @@ func (d *Directory) SetCordoned(cordoned bool) { d.cordoned.Store(cordoned) }
 
 // Cordoned reports whether new logs avoid the directory.
 func (d *Directory) Cordoned() bool { return d.cordoned.Load() }
+
+// SetSlow sets whether the disk has recently been slow while another one was not.
+func (d *Directory) SetSlow(slow bool) { d.slow.Store(slow) }
+
+// Slow returns the last value of SetSlow.
+func (d *Directory) Slow() bool { return d.slow.Load() }
 
 // MetadataOnly reports whether the directory gets no new logs, because it is not one of log.dirs.
 func (d *Directory) MetadataOnly() bool { return d.metadataOnly }
@@ -43,10 +54,22 @@ func (d *Directory) LacksSpace() bool {
 	return d.lack.Load() != nil || d.reserve.Full() || d.reserve.LacksInodes()
 }
 
-// Place returns the directory for a new log: the one with the most room among those that usable accepts. It avoids nearly
-// full directories, but prefers them to cordoned ones, whose disks the operator may be about to remove. A blocked directory is
-// the last choice, because creating a log there would delay the partitions of all disks.
-func (s *Directories) Place(usable func(*Directory) bool) (*Directory, error) {
+// Prefer requests a directory for the next log of a partition, whose topic need not exist yet. A restart forgets the request.
+func (s *Directories) Prefer(topic string, partition int32, d *Directory) {
+	p := &s.placement
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.preferred == nil || len(p.preferred) >= maxPreferences {
+		p.preferred = map[LogID][16]byte{}
+	}
+	p.preferred[LogID{Topic: topic, Partition: partition}] = d.id
+}
+
+// Place returns the directory for a new log among those that usable accepts: the preferred one if it is healthy and not cordoned,
+// or else the one with the most room. It avoids slow and nearly full directories, but prefers them to cordoned ones, whose
+// disks the operator may be about to remove. A blocked directory is the last choice, because creating a log there would delay
+// the partitions of all disks.
+func (s *Directories) Place(id LogID, usable func(*Directory) bool) (*Directory, error) {
 	if !s.Several() {
 		return s.All()[0], nil
 	}
@@ -60,6 +83,9 @@ func (s *Directories) Place(usable func(*Directory) bool) (*Directory, error) {
 	if time.Since(p.measured) >= roomAge {
 		p.measured, p.expected, p.rooms = time.Now(), expectedLogSize(dirs), map[*Directory]int64{}
 	}
+	name := LogID{Topic: id.Topic, Partition: id.Partition}
+	preferred, requested := p.preferred[name]
+	delete(p.preferred, name)
 	rank := map[*Directory]int{}
 	for _, d := range dirs {
 		if _, measured := p.rooms[d]; !measured {
@@ -67,11 +93,15 @@ func (s *Directories) Place(usable func(*Directory) bool) (*Directory, error) {
 		}
 		switch {
 		case d.Blocked():
-			rank[d] = 3
+			rank[d] = 4
 		case d.Cordoned():
-			rank[d] = 2
+			rank[d] = 3
 		case d.LacksSpace():
+			rank[d] = 2
+		case d.Slow():
 			rank[d] = 1
+		case requested && d.id == preferred:
+			rank[d] = -1
 		}
 	}
 	best := slices.MinFunc(dirs, func(a, b *Directory) int {

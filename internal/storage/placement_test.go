@@ -15,7 +15,7 @@ func TestASmallDiskDoesNotAttractLogs(t *testing.T) {
 	}
 	small := 0
 	for range 2000 {
-		d, err := set.Place(func(*Directory) bool { return true })
+		d, err := set.Place(LogID{}, func(*Directory) bool { return true })
 		noError(t, err)
 		if d == set.All()[0] {
 			small++

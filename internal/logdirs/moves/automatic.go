@@ -71,7 +71,7 @@ func (m *Mover) measure(dir *storage.Directory) disk {
 	}
 	return disk{
 		total: int64(min(total, math.MaxInt64)), free: int64(min(free, math.MaxInt64)), count: len(dir.Logs()),
-		drained: m.o.Drained(dir.Path()),
+		drained: m.o.Drained(dir.Path()), slow: dir.Slow(),
 		accepts: !dir.MetadataOnly() && !dir.Cordoned() && !dir.LacksSpace(),
 	}
 }

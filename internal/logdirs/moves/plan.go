@@ -24,6 +24,7 @@ type disk struct {
 	logs        []int64 // the size of each log that can move now
 	drained     bool    // all logs must leave
 	accepts     bool    // logs may move here
+	slow        bool    // its flushes would lengthen the pause of a move, and all later writes
 }
 
 // use returns the used share of the disk after it has gained some bytes, or 0 if its size is unknown.
@@ -38,7 +39,8 @@ func (d *disk) use(gained int64) float64 {
 type choice struct{ from, log, to int }
 
 // plan chooses the next move. The relief of crowded disks comes first, then draining, and then, with balance, even
-// use. The destination is the emptiest disk that has room, because the emptiest of all may be too small for any log.
+// use. The destination is the emptiest disk that has room, because the emptiest of all may be too small for any log. A slow
+// disk is the last choice, and gets no logs for the sake of even use.
 func plan(disks []disk, balance bool) (choice, bool) {
 	order := make([]int, len(disks))
 	for i := range order {
@@ -47,7 +49,9 @@ func plan(disks []disk, balance bool) (choice, bool) {
 	slices.SortStableFunc(order, func(a, b int) int {
 		return cmp.Or(cmp.Compare(disks[a].use(0), disks[b].use(0)), cmp.Compare(disks[a].count, disks[b].count))
 	})
-	targets := slices.DeleteFunc(slices.Clone(order), func(i int) bool { return !disks[i].accepts })
+	quick := slices.DeleteFunc(slices.Clone(order), func(i int) bool { return !disks[i].accepts || disks[i].slow })
+	slow := slices.DeleteFunc(slices.Clone(order), func(i int) bool { return !disks[i].accepts || !disks[i].slow })
+	targets := slices.Concat(quick, slow)
 	if c, ok := level(disks, order, targets, crowded, minGain); ok {
 		return c, true
 	}
@@ -59,7 +63,7 @@ func plan(disks []disk, balance bool) (choice, bool) {
 	if !balance {
 		return choice{}, false
 	}
-	return level(disks, order, targets, 0, uneven)
+	return level(disks, order, quick, 0, uneven)
 }
 
 // level returns a move from a disk whose use is above minUse to one that is emptier by more than minGap.

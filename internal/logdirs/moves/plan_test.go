@@ -18,6 +18,8 @@ func used(logs ...int64) disk {
 func TestPlan(t *testing.T) {
 	drained, cordoned := used(5, 50, 20), used()
 	drained.drained, drained.accepts, cordoned.accepts = true, false, false
+	slow := used()
+	slow.slow = true
 	for name, c := range map[string]struct {
 		disks   []disk
 		balance bool
@@ -33,6 +35,9 @@ func TestPlan(t *testing.T) {
 		"cordoned destination":         {[]disk{used(46, 40), cordoned}, true, nil},
 		"drain the largest that fits":  {[]disk{drained, used(60)}, false, &choice{0, 2, 1}},
 		"relief before a drain":        {[]disk{drained, used(46, 40), used()}, false, &choice{1, 0, 2}},
+		"no balancing to a slow disk":  {[]disk{used(5, 20, 35), slow}, true, nil},
+		"relief avoids a slow disk":    {[]disk{used(46, 40), slow, used(30)}, false, &choice{0, 1, 2}},
+		"only a slow disk has room":    {[]disk{drained, slow, used(89)}, false, &choice{0, 1, 1}},
 		"drain without room":           {[]disk{drained, used(89)}, false, nil},
 		"unknown sizes":                {[]disk{{logs: []int64{1}, accepts: true}, {accepts: true}}, true, nil},
 	} {

@@ -1,0 +1,73 @@
+package logdirs
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+)
+
+// Kafka's Admin.alterReplicaLogDirs documents this, although the request fails.
+func TestAReplicaIsCreatedInTheDirectoryThatWasRequestedForIt(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 1)
+		n := c.Nodes[0]
+		request := func(topic, path string) {
+			results, err := c.Admin.AlterBrokerReplicaLogDirs(c.Ctx, n.ID, kadm.AlterReplicaLogDirsReq{path: {topic: {0: {}, 1: {}, 2: {}}}})
+			if err != nil || !errors.Is(results[topic][0].Err, kerr.UnknownTopicOrPartition) {
+				t.Fatalf("the request returned %v, %v", results, err)
+			}
+		}
+		placed := func(topic, path string) int {
+			c.CreateTopic(topic, 3, 1)
+			c.Produce(topic, 2, "x")
+			return len(c.describe(n)[path].Topics[topic])
+		}
+		request("requested", disk1)
+		request("requested", disk2)
+		if got := placed("requested", disk2); got != 3 {
+			t.Errorf("the requested directory has %d of 3 replicas", got)
+		}
+		request("cordoned", disk2)
+		c.setConfig(n, "cordoned.log.dirs", disk2)
+		time.Sleep(2 * time.Second)
+		if got := placed("cordoned", disk2); got != 0 {
+			t.Errorf("a directory that was cordoned later has %d replicas", got)
+		}
+	})
+}
+
+func TestNewReplicasAndAutomaticMovesAvoidASlowDisk(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 2)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0, 1))
+		c.Await("the moves have finished", func() bool { return len(c.in(n, disk1, false)) == 2 })
+		n.Drive(disk2).Faults().Inject(vfstest.Rule{Ops: vfstest.OpSync | vfstest.OpSyncDir, Delay: 2 * time.Second})
+		c.Await("the disk is reported", func() bool { return strings.Contains(c.problems(n, problem.Logs), "is slow") })
+		c.setConfig(n, "drained.log.dirs", disk1)
+		var longest time.Duration
+		c.Await("the drain has finished", func() bool {
+			began := time.Now()
+			c.write(1, 1)
+			longest = max(longest, time.Since(began))
+			return len(c.in(n, disk1, false)) == 0
+		})
+		if got := c.in(n, disk0, false); !slices.Equal(got, []int32{0, 1}) {
+			t.Errorf("the healthy disk has the partitions %v, and a write took %v", got, longest)
+		}
+		c.CreateTopic("later", 4, 1)
+		c.Produce("later", 3, "x")
+		if got := c.describe(n)[disk2].Topics["later"]; len(got) > 0 {
+			t.Errorf("the slow disk has %v", got)
+		}
+	})
+}
