@@ -54,6 +54,12 @@ func (d *Directory) LacksSpace() bool {
 	return d.lack.Load() != nil || d.reserve.Full() || d.reserve.LacksInodes()
 }
 
+// Inodes returns the total and the free inodes of the disk; zeros if they are unknown or unlimited.
+func (d *Directory) Inodes() (total, free uint64) { return d.reserve.Inodes() }
+
+// MaxFiles estimates the inodes that a copy of the log needs. A segment may also have a producer snapshot.
+func (l *Log) MaxFiles() int { return (l.Segments() + 1) * (len(segmentSuffixes) + 1) }
+
 // Prefer requests a directory for the next log of a partition, whose topic need not exist yet. A restart forgets the request.
 func (s *Directories) Prefer(topic string, partition int32, d *Directory) {
 	p := &s.placement

@@ -37,7 +37,11 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 			return nil, nil
 		}
 		if needsLogs(disks, i, balance) {
-			partitions[i], disks[i].logs = m.movable(dir, disks[i].drained)
+			partitions[i] = m.movable(dir, disks[i].drained)
+		}
+		for _, p := range partitions[i] {
+			log := p.LocalLog()
+			disks[i].logs, disks[i].inodes.logs = append(disks[i].logs, log.Size()), append(disks[i].inodes.logs, int64(log.MaxFiles()))
 		}
 	}
 	m.stuck.Store(nil)
@@ -61,7 +65,7 @@ func needsLogs(disks []disk, from int, balance bool) bool {
 			return true
 		}
 	}
-	return disks[from].drained || use > crowded
+	return disks[from].drained || use > crowded || disks[from].inodes.crowded(0)
 }
 
 func (m *Mover) measure(dir *storage.Directory) disk {
@@ -69,17 +73,19 @@ func (m *Mover) measure(dir *storage.Directory) disk {
 	if err != nil {
 		return disk{}
 	}
+	totalInodes, freeInodes := dir.Inodes()
 	return disk{
-		total: int64(min(total, math.MaxInt64)), free: int64(min(free, math.MaxInt64)), count: len(dir.Logs()),
+		inodes: inodes{total: int64(min(totalInodes, math.MaxInt64)), free: int64(min(freeInodes, math.MaxInt64))},
+		total:  int64(min(total, math.MaxInt64)), free: int64(min(free, math.MaxInt64)), count: len(dir.Logs()),
 		drained: m.o.Drained(dir.Path()), slow: dir.Slow(),
 		accepts: !dir.MetadataOnly() && !dir.Cordoned() && !dir.LacksSpace(),
 	}
 }
 
-// movable returns the replicas in a directory that can start to move, with the sizes of their logs. It omits those whose
-// moves have failed, unless no other one is left. Except in a drain, it also omits the logs whose space Kafka's original
-// files would mostly keep, because such moves only fill the destination.
-func (m *Mover) movable(dir *storage.Directory, drained bool) (partitions []*replica.Partition, sizes []int64) {
+// movable returns the replicas in a directory that can start to move. It omits those whose moves have failed, unless no other
+// one is left. Except in a drain, it also omits the logs whose space Kafka's original files would mostly keep, because such moves
+// only fill the destination.
+func (m *Mover) movable(dir *storage.Directory, drained bool) (partitions []*replica.Partition) {
 	held := !drained && dir.KeepsOriginals()
 	for _, log := range dir.Logs() {
 		if held && log.ImportedSize() > log.Size()/2 {
@@ -94,8 +100,5 @@ func (m *Mover) movable(dir *storage.Directory, drained bool) (partitions []*rep
 	if others := slices.DeleteFunc(slices.Clone(partitions), failed); len(others) > 0 {
 		partitions = others
 	}
-	for _, p := range partitions {
-		sizes = append(sizes, p.LocalLog().Size())
-	}
-	return partitions, sizes
+	return partitions
 }

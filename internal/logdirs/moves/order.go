@@ -22,7 +22,7 @@ const (
 // pressure returns the rank of the moves that leave a directory.
 func (m *Mover) pressure(dir *storage.Directory) rank {
 	switch d := m.measure(dir); {
-	case d.use(0) > crowded:
+	case d.use(0) > crowded, d.inodes.crowded(0):
 		return relieving
 	case d.drained:
 		return draining

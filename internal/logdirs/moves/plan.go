@@ -22,9 +22,26 @@ type disk struct {
 	total, free int64   // zeros if unknown
 	count       int     // of all its logs
 	logs        []int64 // the size of each log that can move now
-	drained     bool    // all logs must leave
-	accepts     bool    // logs may move here
-	slow        bool    // its flushes would lengthen the pause of a move, and all later writes
+	inodes      inodes
+	drained     bool // all logs must leave
+	accepts     bool // logs may move here
+	slow        bool // its flushes would lengthen the pause of a move, and all later writes
+}
+
+// inodes has the inodes of a disk. The zero value means that they are unlimited.
+type inodes struct {
+	total, free int64
+	logs        []int64 // how many each of disk.logs needs
+}
+
+// crowded reports whether the disk is running out of inodes, or would be after it has gained some files.
+func (n *inodes) crowded(gained int64) bool {
+	return n.total > 0 && float64(n.total-n.free+gained) > crowded*float64(n.total)
+}
+
+// hasInodes reports whether the disk can take the files of another disk's log without needing relief itself.
+func (d *disk) hasInodes(from *disk, log int) bool {
+	return d.inodes.total == 0 || !d.inodes.crowded(from.inodes.logs[log])
 }
 
 // use returns the used share of the disk after it has gained some bytes, or 0 if its size is unknown.
@@ -56,6 +73,11 @@ func plan(disks []disk, balance bool) (choice, bool) {
 		return c, true
 	}
 	for from := range disks {
+		if c, ok := freeInodes(disks, from, targets); ok {
+			return c, true
+		}
+	}
+	for from := range disks {
 		if c, ok := drain(disks, from, targets); ok {
 			return c, true
 		}
@@ -82,6 +104,21 @@ func level(disks []disk, order, targets []int, minUse, minGap float64) (choice, 
 	return choice{}, false
 }
 
+// freeInodes returns a move of the log with the most files that crowds no other disk, if a disk is running out of inodes.
+func freeInodes(disks []disk, from int, targets []int) (best choice, found bool) {
+	d := &disks[from]
+	if !d.inodes.crowded(0) {
+		return best, false
+	}
+	for log, files := range d.inodes.logs {
+		at := slices.IndexFunc(targets, func(to int) bool { return disks[to].use(d.logs[log]) <= crowded && disks[to].hasInodes(d, log) })
+		if at >= 0 && (!found || files > d.inodes.logs[best.log]) {
+			best, found = choice{from, log, targets[at]}, true
+		}
+	}
+	return best, found
+}
+
 // drain returns a move of the largest log that fits elsewhere, if a disk is drained.
 func drain(disks []disk, from int, targets []int) (best choice, found bool) {
 	if !disks[from].drained {
@@ -89,7 +126,7 @@ func drain(disks []disk, from int, targets []int) (best choice, found bool) {
 	}
 	logs := disks[from].logs
 	for log, size := range logs {
-		at := slices.IndexFunc(targets, func(to int) bool { return disks[to].use(size) <= ceiling })
+		at := slices.IndexFunc(targets, func(to int) bool { return disks[to].use(size) <= ceiling && disks[to].hasInodes(&disks[from], log) })
 		if at >= 0 && (!found || size > logs[best.log]) {
 			best, found = choice{from, log, targets[at]}, true
 		}
@@ -105,7 +142,7 @@ func bestToMove(from, to *disk) int {
 	for log, size := range from.logs {
 		after := max(from.use(-size), to.use(size))
 		relieves := from.use(0) > crowded && after <= crowded
-		if size > 0 && (after <= from.use(-size/2) || relieves) && to.use(size) <= ceiling && after < least {
+		if size > 0 && (after <= from.use(-size/2) || relieves) && to.use(size) <= ceiling && to.hasInodes(from, log) && after < least {
 			best, least = log, after
 		}
 	}

@@ -15,6 +15,12 @@ func used(logs ...int64) disk {
 	return d
 }
 
+// withFiles gives a disk 100 inodes, of which its logs take some.
+func withFiles(d disk, logs ...int64) disk {
+	d.inodes = inodes{total: 100, free: used(logs...).free, logs: logs}
+	return d
+}
+
 func TestPlan(t *testing.T) {
 	drained, cordoned := used(5, 50, 20), used()
 	drained.drained, drained.accepts, cordoned.accepts = true, false, false
@@ -38,6 +44,9 @@ func TestPlan(t *testing.T) {
 		"no balancing to a slow disk":  {[]disk{used(5, 20, 35), slow}, true, nil},
 		"relief avoids a slow disk":    {[]disk{used(46, 40), slow, used(30)}, false, &choice{0, 1, 2}},
 		"only a slow disk has room":    {[]disk{drained, slow, used(89)}, false, &choice{0, 1, 1}},
+		"few inodes left":              {[]disk{withFiles(used(2, 1), 30, 60), withFiles(used())}, false, &choice{0, 1, 1}},
+		"the files would crowd it":     {[]disk{withFiles(used(2, 1), 30, 60), withFiles(used(1), 40)}, false, &choice{0, 0, 1}},
+		"balancing spares inodes":      {[]disk{withFiles(used(30, 30), 30, 30), withFiles(used(1), 60)}, true, nil},
 		"drain without room":           {[]disk{drained, used(89)}, false, nil},
 		"unknown sizes":                {[]disk{{logs: []int64{1}, accepts: true}, {accepts: true}}, true, nil},
 	} {

@@ -33,3 +33,15 @@ func (r *Reserve) LacksInodes() bool {
 	r.inodesUnknown.Store(err == nil && free == 0)
 	return free > 0
 }
+
+// Inodes returns the total and the free inodes of the disk; zeros if they are unknown or unlimited.
+func (r *Reserve) Inodes() (total, free uint64) {
+	if r == nil {
+		return 0, 0
+	}
+	total, free, err := r.fs.Inodes(r.dir)
+	if err != nil || free == 0 && !r.LacksInodes() {
+		return 0, 0
+	}
+	return total, free
+}

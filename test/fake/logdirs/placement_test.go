@@ -71,3 +71,24 @@ func TestNewReplicasAndAutomaticMovesAvoidASlowDisk(t *testing.T) {
 		}
 	})
 }
+
+func TestMovesRelieveADiskThatRunsOutOfInodes(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Capacity: 1 << 30}, 3, "segment.ms=100")
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0, 1, 2))
+		c.awaitMoved(n, disk1, 0, 1, 2)
+		n.Drive(disk1).Files().SetCapacity(1<<30, 300)
+		for range 40 {
+			c.write(1, 1)
+			time.Sleep(time.Second)
+			if text := c.problems(n, problem.DiskSpace); text != "" {
+				t.Fatal(text)
+			}
+		}
+		if got := c.in(n, disk1, false); len(got) == 3 {
+			t.Errorf("the disk still has the partitions %v", got)
+		}
+		c.verify()
+	})
+}
