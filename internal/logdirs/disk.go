@@ -42,6 +42,7 @@ type disk struct {
 	extent     extent
 
 	joining  atomic.Bool               // it was opened while the node runs, and its replicas are not ready yet
+	unowned  atomic.Bool               // it names an earlier metadata directory, and the node has not registered yet
 	probing  chan struct{}             // a mutex, locked by sending, because it is held across I/O
 	slowAt   atomic.Pointer[time.Time] // when the disk was last slow while another one was not
 	stalls   group                     // detects stalls until release

@@ -2,6 +2,7 @@ package logdirs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -63,6 +64,21 @@ func (d *disk) loadExtents() (recorded, own datadir.Extent, err error) {
 		err = d.olderMetadata(p.path)
 	}
 	return recorded, own, err
+}
+
+// checkMetadataAge rejects an older copy of the metadata directory before any directory gets a new sequence number. An idle
+// disk does not reveal the copy, and its new number would make the current metadata directory look older too.
+func (m *Manager) checkMetadataAge() error {
+	for _, path := range m.o.Layout.Secondaries() {
+		d := newSecondary(m, path)
+		d.id = m.o.Layout.Found[path].DirectoryID
+		_, _, err := d.loadExtents()
+		d.release()
+		if errors.Is(err, errOlderMetadata) { // the directory's slot reports other errors
+			return err
+		}
+	}
+	return nil
 }
 
 // checkRemembered rejects a copy of the metadata directory from before this directory was added. Only the list of members
@@ -252,6 +268,9 @@ func (d *disk) mayHold(e datadir.LogEnd) bool {
 // saveExtent writes the next sequence number to the disk, then the extent to the metadata directory, and then confirms that
 // on the disk. Without the confirmation, a copy of the metadata directory from before the last save would pass as current.
 func (d *disk) saveExtent(ends []datadir.LogEnd, closed bool) {
+	if d.unowned.Load() { // if the cluster rejects this metadata directory, the earlier one must not look like an older copy
+		return
+	}
 	x, p := &d.extent, d.m.primary
 	x.issued++
 	stamp := func() error {

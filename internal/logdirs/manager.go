@@ -139,6 +139,9 @@ func (m *Manager) logDisks() []*disk {
 
 // Recover opens the logs of all directories concurrently. A secondary directory that cannot be opened is offline.
 func (m *Manager) Recover(ctx context.Context) error {
+	if err := m.checkMetadataAge(); err != nil {
+		return err
+	}
 	m.primary.startWatching()
 	errs := make([]error, len(m.slots)+1)
 	var opening sync.WaitGroup

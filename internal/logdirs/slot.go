@@ -265,6 +265,7 @@ func (s *slot) claim(d *disk, format bool) error {
 		return fmt.Errorf("%w: %w", errForeign, err)
 	}
 	d.id = meta.DirectoryID
+	d.unowned.Store(meta.Owner != m.primary.id && m.epoch.Load() == 0)
 	if err := m.checkReturn(d.id); err != nil {
 		return err
 	}
@@ -375,6 +376,7 @@ func (s *slot) writeMeta(d *disk) error {
 // adopt completes the identity of a directory after the registration, and then records its cluster in the list of members. A
 // fork then rejects the directory of its original, which has the same ID. On a full disk, the next start repeats both steps.
 func (s *slot) adopt(d *disk) error {
+	d.unowned.Store(false)
 	err := s.writeMeta(d)
 	if err == nil {
 		err = s.m.members.setCluster(d.id, s.m.o.Image().ClusterID())

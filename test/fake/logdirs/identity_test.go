@@ -2,6 +2,7 @@ package logdirs
 
 import (
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
@@ -65,4 +66,42 @@ func TestANodeAndItsCopyRejectEachOthersDisks(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A node recovers its logs before it knows whether the cluster accepts its new metadata directory.
+func TestTheMetadataDirectoryReturnsAfterAnUnfinishedReplacement(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Nodes: 3}, 3)
+		n := c.Nodes[0]
+		c.write(2, 1)
+		c.Kill()
+		swap := n.LoseDisk()
+		n.Start()
+		time.Sleep(30 * time.Second)
+		n.Kill()
+		swap()
+		c.StartAll()
+		c.Reconnect()
+		c.verify()
+	})
+}
+
+// An idle disk does not reveal the older copy, and must not be changed because of it.
+func TestTheMetadataDirectoryReturnsAfterAnOlderCopyWasRejected(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		time.Sleep(time.Minute)
+		older := n.Backup()
+		c.write(2, 1)
+		time.Sleep(time.Minute)
+		n.Kill()
+		current := n.Backup()
+		older()
+		n.Start()
+		c.awaitExit(n, "older copy")
+		current()
+		c.StartAll()
+		c.Reconnect()
+		c.verify()
+	})
 }
