@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/oiweiwei/gokrb5.fork/v9/iana/etypeID"
+	"github.com/oiweiwei/gokrb5.fork/v9/keytab"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/security/kerberos/krb5conf"
@@ -193,4 +194,18 @@ func TestOnlyOnePrefixIsRemovedFromAPath(t *testing.T) {
 			t.Errorf("%s is the path %s, want %s", name, got, want)
 		}
 	}
+}
+
+func TestKeytabPrefixesOfJava(t *testing.T) {
+	for name, want := range map[string]string{"File:/k": "/k", "any:FILE:/k": "/k", "FILE:file:/k": "file:/k", "fil": "fil"} {
+		if got := filePath(name); got != want {
+			t.Errorf("%s: got %s, want %s", name, got, want)
+		}
+	}
+}
+
+func TestErrorNamesThePrincipalThatDiffersInCase(t *testing.T) {
+	configured := principal{[]string{"Kafka", "b1"}, realm}
+	_, err := keysOf(configured, "k", []keytab.Entry{newEntry(broker, 1, aes256), newEntry(alice, 1, aes256)}, allEnctypes())
+	wantError(t, err, "but has keys for "+broker.String())
 }

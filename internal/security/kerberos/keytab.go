@@ -20,10 +20,12 @@ const maxFileSize = 2 << 20
 
 // filePath removes the prefix with which Java and MIT Kerberos may name a keytab or a ticket cache.
 func filePath(name string) string {
-	if path, found := strings.CutPrefix(name, "FILE:"); found {
-		return path
+	for _, prefix := range []string{"FILE:", "ANY:FILE:"} {
+		if len(name) >= len(prefix) && strings.EqualFold(name[:len(prefix)], prefix) {
+			return name[len(prefix):]
+		}
 	}
-	return strings.TrimPrefix(name, "file:")
+	return name
 }
 
 func readKeytab(fsys vfs.FS, path string) ([]byte, error) {
@@ -81,8 +83,13 @@ func ownerOf(e keytab.Entry) principal { return principal{e.Principal.Components
 func keysOf(p principal, path string, entries []keytab.Entry, permitted enctypes) ([]keytab.Entry, error) {
 	keys := slices.DeleteFunc(withoutReplaced(p, entries), func(e keytab.Entry) bool { return !ownerOf(e).equal(p) })
 	if len(keys) == 0 {
-		last := ownerOf(entries[len(entries)-1])
-		return nil, fmt.Errorf("the keytab %s has no key for %s, but has keys for %s; correct the principal or the keytab", path, p, last)
+		other := ownerOf(entries[len(entries)-1])
+		for _, e := range entries {
+			if strings.EqualFold(ownerOf(e).String(), p.String()) { // Java would have used this key
+				other = ownerOf(e)
+			}
+		}
+		return nil, fmt.Errorf("the keytab %s has no key for %s, but has keys for %s; correct the principal or the keytab", path, p, other)
 	}
 	unusable := permitted.check("key", keys[0].Key.KeyType)
 	keys = slices.DeleteFunc(keys, func(e keytab.Entry) bool { return !slices.Contains(permitted, e.Key.KeyType) })
