@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -36,7 +37,7 @@ type copiedSegment struct {
 
 // Copy copies what has changed in a log since the last call, and returns how many bytes of records that were. It
 // calls pace after each part. If pace fails or ctx ends, the next call continues at that position. A complete file of the
-// copy gets the modification time of its original, so a move that resumes after a crash skips it.
+// copy gets the modification time of its original, so a move that resumes after a crash only compares the two.
 func (m *Move) Copy(ctx context.Context, l *Log, pace func(bytes int) error) (int64, error) {
 	if err := l.Err(); err != nil {
 		return 0, err
@@ -135,7 +136,12 @@ func (p *movePass) update(f vfs.FileInfo) error {
 	settled := p.final || time.Since(f.ModTime) >= settledAge
 	base, isSegment := parseOffsetName(f.Name, logSuffix)
 	if !isSegment {
-		if stamped || !settled {
+		current := stamped && (p.copied[f.Name] != nil || p.equal(f))
+		if p.paused != nil || !current && !settled {
+			return nil
+		}
+		p.copied[f.Name] = &copiedSegment{} // it needs no further comparison
+		if current {
 			return nil
 		}
 		_, err := p.copyRange(f, 0, f.Size, true)
@@ -153,8 +159,10 @@ func (p *movePass) update(f vfs.FileInfo) error {
 	before := p.copied[f.Name]
 	same := before != nil && before.segment == now.segment && before.repairs == now.repairs
 	switch {
-	case stamped && (same || before == nil && now.repairs == 0): // a repair keeps the modification time
+	case stamped && (same || before == nil && p.equal(f)):
 		p.copied[f.Name] = now
+		return nil
+	case p.paused != nil:
 		return nil
 	case exists && same && before.truncations == now.truncations:
 		from = min(before.bytes, now.bytes)
@@ -168,6 +176,34 @@ func (p *movePass) update(f vfs.FileInfo) error {
 	now.bytes, p.copied[f.Name] = end, now
 	p.records += now.bytes - from
 	return nil
+}
+
+// equal reports whether the copy of a file has the same content. The size and the modification time do not show that after a
+// restart, because a repair and a restore from a backup keep both. It returns false if the pass has paused, or if a file cannot
+// be read; copying it then reports the error.
+func (p *movePass) equal(f vfs.FileInfo) bool {
+	original, err := p.from.dir.fs.Open(p.from.file(f.Name))
+	if err != nil {
+		return false
+	}
+	defer original.Close()
+	staged, err := p.to.fs.Open(p.stagedPath(f.Name))
+	if err != nil {
+		return false
+	}
+	defer staged.Close()
+	const half = moveChunk / 2
+	for at := int64(0); at < f.Size; at += half {
+		size := min(half, f.Size-at)
+		a, b := p.buffer[:size], p.buffer[half:half+size]
+		n, _ := original.ReadAt(a, at)
+		m, _ := staged.ReadAt(b, at)
+		p.paused = cmp.Or(p.ctx.Err(), p.pace(0))
+		if p.paused != nil || int64(min(n, m)) < size || !bytes.Equal(a, b) {
+			return false
+		}
+	}
+	return true
 }
 
 // copyRange durably makes the copy of a file end at the position to, and copies the bytes from the position from on.

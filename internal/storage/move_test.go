@@ -63,3 +63,34 @@ func TestAnInterruptedMoveContinuesWithinASegment(t *testing.T) {
 		t.Errorf("the moved log ends at %d with %d bytes, want %d and %d", moved.End(), moved.Size(), end, size)
 	}
 }
+
+func TestAResumedMoveKeepsASegmentThatWasRestored(t *testing.T) {
+	healthy, size := twelveBatches(t)
+	mem, _ := twelveBatches(t)
+	name, written := at(8, logSuffix), time.Now().Add(-time.Hour)
+	flip := func() {
+		noError(t, overwrite(mem, name, func(p []byte) { p[size-1] ^= 1 }))
+		noError(t, mem.SetModTime(name, written))
+	}
+	flip()
+	noError(t, mem.SetModTime(at(0, logSuffix), written)) // a recently written file is copied again anyway
+	l, to := reopened(t, mem), memDirectory(t, vfstest.NewMem())
+	move, err := to.BeginMove(l.ID())
+	noError(t, err)
+	_, err = move.Copy(t.Context(), l, func(int) error { return nil })
+	noError(t, err)
+
+	flip()
+	resumed, err := to.Moves()
+	noError(t, err)
+	copied, err := resumed[0].Copy(t.Context(), l, func(int) error { return nil })
+	noError(t, err)
+	if copied >= l.Size() {
+		t.Errorf("the move copied all %d bytes again", copied)
+	}
+	moved, err := resumed[0].Finish(t.Context(), l)
+	noError(t, err)
+	if lost := unreadableOffsets(t, moved, reopened(t, healthy)); lost != nil {
+		t.Errorf("the moved log has corrupt offsets %v", lost)
+	}
+}
