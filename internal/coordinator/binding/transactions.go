@@ -63,6 +63,7 @@ func NewTransactions(o Options, s TransactionSettings, groups *Groups, peers Pee
 		Usage:           txn.NewUsage(s.Bytes, o.Registerer),
 		Logger:          o.Logger,
 		WriteMarkers:    t.startMarkers,
+		Reversed:        t.reversed,
 	}
 	t.Coordinator = New(o, txn.Topic, func(int32) *txn.Machine { return txn.New(machine) })
 	return t
@@ -83,6 +84,9 @@ func (t *Transactions) OnImage(img *metadata.Image, d *metadata.Delta) {
 	}
 	t.Coordinator.OnImage(img, d)
 	t.peers.Retain(activeIn(img))
+	if truncates(img, d) {
+		t.abortReversed()
+	}
 }
 
 // NewTopic returns the request that creates __transaction_state.

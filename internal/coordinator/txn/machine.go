@@ -29,6 +29,8 @@ type Options struct {
 	// WriteMarkers starts writing markers and must not block. It retries until it has delivered
 	// Machine.MarkersWritten, or until cancel is called.
 	WriteMarkers func(*Markers) (cancel func())
+	// Reversed reports whether a failback or an undo has made a partition a copy of another cluster's.
+	Reversed func(Partition) bool
 }
 
 // Markers are the markers of a transaction whose decision has committed. They are immutable.
@@ -251,6 +253,7 @@ func (m *Machine) Loaded(now coordinator.Now) coordinator.Result {
 			m.awaitCommit(e.id, loadedAt)
 		}
 	}
+	res.Then = append(res.Then, m.AbortReversed)
 	m.imports.resend(now.Epoch, m.o.WriteMarkers)
 	m.Committed(m.committed)
 	m.o.Usage.join(&m.share)
@@ -348,6 +351,31 @@ func (m *Machine) abortRestored(now coordinator.Now, id string) coordinator.Resu
 	c := m.change(now, id)
 	m.o.Logger.Info("aborting transaction that was ongoing at the restore point", "transactional_id", id, "producer_id", c.md.Producer.ID)
 	c.set(abort(*c.md, BumpFinal))
+	return c.result()
+}
+
+// AbortReversed aborts the ongoing transactions that include a reversed partition. Their producers must not commit them,
+// because the records in that partition are discarded or aborted.
+func (m *Machine) AbortReversed(coordinator.Now) (res coordinator.Result) {
+	for place := m.open.Front(); place != nil; place = place.Next() {
+		e := place.Value.(*entry)
+		if m.includesReversed(&e.md) {
+			res.Then = append(res.Then, func(now coordinator.Now) coordinator.Result { return m.abortIfReversed(now, e.id) })
+		}
+	}
+	return res
+}
+
+func (m *Machine) includesReversed(md *Metadata) bool {
+	return md != nil && md.State == Ongoing && slices.ContainsFunc(md.Partitions, m.o.Reversed)
+}
+
+func (m *Machine) abortIfReversed(now coordinator.Now, id string) coordinator.Result {
+	c := m.change(now, id)
+	if m.includesReversed(c.md) { // an earlier event may have ended it
+		m.o.Logger.Info("aborting transaction in a topic that has become a mirror", "transactional_id", id, "producer_id", c.md.Producer.ID)
+		c.set(abort(*c.md, BumpRecoverable))
+	}
 	return c.result()
 }
 

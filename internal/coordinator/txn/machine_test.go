@@ -458,3 +458,14 @@ func TestTimeoutSurvivesTakeover(t *testing.T) {
 		})
 	}
 }
+
+func TestANewCoordinatorAbortsTransactionsInReversedPartitions(t *testing.T) {
+	r := newRig(t)
+	reversed, other := r.init("reversed"), r.init("other")
+	r.ok(r.add("reversed", reversed, v2, p0, p1))
+	r.ok(r.add("other", other, v2, p1))
+	r.o.Reversed = func(p Partition) bool { return p == p0 }
+	r.takeOver()
+	r.fails(r.end("reversed", reversed, v2, commit), ErrFenced)
+	r.ok(r.end("other", other, v2, commit))
+}

@@ -40,6 +40,7 @@ func newRig(t testing.TB, change ...func(*Options)) *rig {
 	r.o = Options{
 		MaxTimeout: 15 * time.Minute, Expiration: 7 * 24 * time.Hour, ExpirationCheck: time.Hour, MaxEventBytes: 1 << 20,
 		Started: r.now, Usage: NewUsage(1<<30, nil), Logger: slog.New(slog.DiscardHandler),
+		Reversed: func(Partition) bool { return false },
 		WriteMarkers: func(m *Markers) func() {
 			r.markers = append(r.markers, m)
 			return func() { r.markers = slices.DeleteFunc(r.markers, func(o *Markers) bool { return o == m }) }
@@ -109,6 +110,9 @@ func (r *rig) run(res coordinator.Result) {
 		} else {
 			r.replies = append(r.replies, reply)
 		}
+	}
+	for _, step := range res.Then {
+		r.run(step(r.now))
 	}
 	if !r.holdCommits {
 		r.commit()
