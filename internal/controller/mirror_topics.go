@@ -231,7 +231,12 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 			stable = min(stable, max(c.GetStableOffsets()[i], 0))
 		}
 		d.limitTier(id, p, state, stable)
-		d.emit(d.phaseRecords(id, p, state, 0)...)
+		// A failover may precede the first fetch, and its epoch must still exceed the source's.
+		minEpoch := int32(0)
+		if i < len(c.GetSourceEpochs()) {
+			minEpoch = min(c.GetSourceEpochs()[i], maxSourceEpoch) + metadata.MirrorHeadroom
+		}
+		d.emit(d.phaseRecords(id, p, state, minEpoch)...)
 	}
 	return d.ok(), nil
 }

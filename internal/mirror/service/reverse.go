@@ -185,7 +185,7 @@ func (s *Service) planReverse(img *metadata.Image, req *adminv1.ReverseMirrorReq
 			continue
 		}
 		shown := divergence(local, remote.GetPartitions(), remote.GetTopicId())
-		reversals = append(reversals, reverseCommand(name, local, shown, s.o.Clock.NowMillis()))
+		reversals = append(reversals, reverseCommand(name, local, shown, cutoverEpochs(remote), s.o.Clock.NowMillis()))
 		result.Topics = append(result.Topics, shown)
 	}
 	if result.Mirror = img.Mirror(name); result.Mirror != nil || len(reversals) == 0 {
@@ -218,11 +218,19 @@ func divergence(local *metadata.Topic, cutover []*adminv1.MirroredPartition, oth
 	return t
 }
 
-func reverseCommand(mirror string, local *metadata.Topic, shown *adminv1.ReverseMirrorResponse_Topic, now int64) *clusterv1.Command {
+func reverseCommand(mirror string, local *metadata.Topic, shown *adminv1.ReverseMirrorResponse_Topic, epochs []int32, now int64) *clusterv1.Command {
 	return &clusterv1.Command{Kind: &clusterv1.Command_ReverseMirrorTopic{ReverseMirrorTopic: &clusterv1.ReverseMirrorTopic{
 		Mirror: mirror, TopicId: local.ID[:], SourceTopicId: shown.GetSourceTopicId(), Points: shown.GetPoints(), NowMs: now,
-		StableOffsets: shown.GetTransactionStarts(),
+		StableOffsets: shown.GetTransactionStarts(), SourceEpochs: epochs,
 	}}}
+}
+
+// cutoverEpochs has 0 for the partitions that were added after the cutover.
+func cutoverEpochs(t *adminv1.MirroredTopic) (epochs []int32) {
+	for _, p := range t.GetPartitions() {
+		epochs = append(epochs, p.GetState().GetOwnEpoch())
+	}
+	return epochs
 }
 
 func requestedCutovers(other *adminv1.DescribeCutoversResponse, names []string) ([]*adminv1.MirroredTopic, error) {

@@ -69,7 +69,7 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 			shown.CommitLimits[i] = origins.ends[t.Name][int32(i)].Offset
 		}
 		result.Topics = append(result.Topics, shown)
-		commands = append(commands, reverseCommand(m.GetName(), t, shown, s.o.Clock.NowMillis()))
+		commands = append(commands, reverseCommand(m.GetName(), t, shown, nil, s.o.Clock.NowMillis()))
 	}
 	if err := addSourceStarts(ctx, client, result.Topics); err != nil {
 		return nil, nil, sourceError(m.GetName(), err)

@@ -1316,6 +1316,8 @@ type ReverseMirrorTopic struct {
 	NowMs  int64          `protobuf:"varint,5,opt,name=now_ms,json=nowMs,proto3" json:"now_ms,omitempty"`
 	// By partition: the first offset of the transactions that were open at the point, or else the point's offset.
 	StableOffsets []int64 `protobuf:"varint,150,rep,packed,name=stable_offsets,json=stableOffsets,proto3" json:"stable_offsets,omitempty"`
+	// By partition: the leader epoch of the source's cutover. Empty in an undo.
+	SourceEpochs  []int32 `protobuf:"varint,151,rep,packed,name=source_epochs,json=sourceEpochs,proto3" json:"source_epochs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1388,6 +1390,13 @@ func (x *ReverseMirrorTopic) GetNowMs() int64 {
 func (x *ReverseMirrorTopic) GetStableOffsets() []int64 {
 	if x != nil {
 		return x.StableOffsets
+	}
+	return nil
+}
+
+func (x *ReverseMirrorTopic) GetSourceEpochs() []int32 {
+	if x != nil {
+		return x.SourceEpochs
 	}
 	return nil
 }
@@ -1902,14 +1911,15 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x05Topic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12K\n" +
-	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\xe7\x01\n" +
+	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\x8d\x02\n" +
 	"\x12ReverseMirrorTopic\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12&\n" +
 	"\x0fsource_topic_id\x18\x03 \x01(\fR\rsourceTopicId\x127\n" +
 	"\x06points\x18\x04 \x03(\v2\x1f.chronik.cluster.v1.MirrorPointR\x06points\x12\x15\n" +
 	"\x06now_ms\x18\x05 \x01(\x03R\x05nowMs\x12&\n" +
-	"\x0estable_offsets\x18\x96\x01 \x03(\x03R\rstableOffsets\"\x9f\x05\n" +
+	"\x0estable_offsets\x18\x96\x01 \x03(\x03R\rstableOffsets\x12$\n" +
+	"\rsource_epochs\x18\x97\x01 \x03(\x05R\fsourceEpochs\"\x9f\x05\n" +
 	"\fReportMirror\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12J\n" +
 	"\n" +

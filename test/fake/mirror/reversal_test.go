@@ -5,8 +5,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 func TestAReversalAbortsTheTransactionsOfItsTopics(t *testing.T) {
@@ -40,4 +42,34 @@ func TestAReversalAbortsTheTransactionsOfItsTopics(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAFailoverBeforeTheFirstFetchOfAFailbackExceedsTheOtherEpochs(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		a.CreateTopic("orders", 1, -1)
+		a.Produce("orders", 0, "shared")
+		b.mirrorAll()
+		awaitCopied(a, b, "orders")
+		b.failOver("orders")
+		b.Produce("orders", 0, "uncopied")
+
+		a.mirrorAll()
+		a.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		_, err := a.reverse(true)
+		testcluster.Must(t, err)
+		a.AwaitImage("the truncation", func(img *metadata.Image) bool {
+			return img.TopicByName("orders").Partitions[0].Mirror().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_COPYING
+		})
+		a.failOver("orders")
+		here, there := a.Image().TopicByName("orders").Partitions[0].LeaderEpoch, b.Image().TopicByName("orders").Partitions[0].LeaderEpoch
+		if here <= there {
+			t.Fatalf("the leader epoch is %d, but clients have seen %d in the other cluster", here, there)
+		}
+		a.change(clusterv1.ChangeMirror_ACTION_RESUME)
+		a.awaitSyncNote("LATE_WRITES orders: the source has 1 offset that this cluster lacks", true)
+		_, err = a.undo(true, "orders")
+		testcluster.Must(t, err)
+		a.expectCommitted("orders", "shared", "uncopied")
+	})
 }
