@@ -174,3 +174,32 @@ func TestNoTopicIsCreatedWhileTheSourceCannotListItsCopies(t *testing.T) {
 		r.want(names(r.w.topics(stateMirroring)), "[orders]")
 	}, kfake.SeedTopics(1, "orders"))
 }
+
+func TestAPromotionWaitsForEntriesThatCannotBeCopied(t *testing.T) {
+	denied := kerr.ClusterAuthorizationFailed.Code
+	for want, respond := range map[string]func(kmsg.Request) kmsg.Response{
+		"the source's ACLs": func(req kmsg.Request) kmsg.Response {
+			if req.Key() != int16(kmsg.DescribeACLs) {
+				return nil
+			}
+			return &kmsg.DescribeACLsResponse{Version: req.GetVersion(), ErrorCode: denied}
+		},
+		"the source's quotas": func(req kmsg.Request) kmsg.Response {
+			if req.Key() != int16(kmsg.DescribeClientQuotas) {
+				return nil
+			}
+			return &kmsg.DescribeClientQuotasResponse{Version: req.GetVersion(), ErrorCode: denied}
+		},
+	} {
+		onRig(t, &clusterv1.Mirror{Acls: true, Quotas: true}, func(r *rig) {
+			r.pass()
+			on(r, respond)
+			r.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+			r.wantNote(r.passes(), "PROMOTION_BLOCKED a: cannot copy "+want)
+			r.want(r.state("a"), statePromoting.String())
+			on[kmsg.Request](r, nil)
+			r.pass()
+			r.want(r.state("a"), statePromoted.String())
+		}, kfake.SeedTopics(1, "a"))
+	}
+}

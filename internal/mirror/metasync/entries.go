@@ -28,14 +28,20 @@ func (p *pass) syncEntries(ctx context.Context) {
 		if err := p.syncACLs(ctx); errors.Is(err, kerr.SecurityDisabled) {
 			p.notCopied("ACLs are not copied, because the source has no authorizer")
 		} else if err != nil {
-			p.notes.fail(fmt.Errorf("cannot copy the source's ACLs: %w", err))
+			p.failEntries(fmt.Errorf("cannot copy the source's ACLs: %w", err), "; to promote without them, run 'chronik-server mirror alter --acls=false'")
 		}
 	}
 	if p.mirror.GetQuotas() {
 		if err := p.syncQuotas(ctx); err != nil {
-			p.notes.fail(fmt.Errorf("cannot copy the source's quotas: %w", err))
+			p.failEntries(fmt.Errorf("cannot copy the source's quotas: %w", err), "; to promote without them, run 'chronik-server mirror alter --quotas=false'")
 		}
 	}
+}
+
+// failEntries also blocks the promotions of this pass, because they end the copy of the entries.
+func (p *pass) failEntries(err error, remedy string) {
+	p.notes.fail(err)
+	p.entryFailures = append(p.entryFailures, err.Error()+remedy)
 }
 
 func (p *pass) notCopied(messages ...string) {

@@ -84,7 +84,7 @@ func (p *pass) copyFinal(ctx context.Context, r *reading, configs map[string]sou
 	for _, f := range p.copyOffsets(ctx, r) {
 		err := fmt.Errorf("the offsets of group %q are not copied: %w", f.group, f.err)
 		if f.skipped {
-			err = fmt.Errorf("%w; stop or delete that group, or exclude it from the mirror", err)
+			err = fmt.Errorf("%w; stop or delete that group, abort its transaction with 'chronik-server txn abort', or exclude it from the mirror", err)
 		}
 		for _, id := range f.topics {
 			uncopied[id] = err
@@ -117,6 +117,7 @@ func (p *pass) unblocked(ctx context.Context, r *reading, topics []*metadata.Top
 		}
 		usage := mirror.Usage{Ends: ends[t.Name].Ends, Offsets: digests[t.Name], Active: active[t.Name]}
 		blockers := p.promotions[keyOf(t)].Observe(time.Now(), usage, r.local[t.ID])
+		blockers = append(blockers, p.entryFailures...)
 		for _, why := range blockers {
 			p.block(t, why)
 		}

@@ -145,6 +145,8 @@ type pass struct {
 	lagging   []obstacle              // to the offsets that this pass has read
 	compared  bool                    // the offsets of all groups were compared with the source's
 	notes     notes
+
+	entryFailures []string // why ACLs, quotas or group configurations are outdated
 }
 
 func (p *pass) run(ctx context.Context) {
@@ -237,7 +239,7 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 	}
 	// A group's configuration precedes its offsets, because it decides which records the group receives.
 	if err := p.syncGroupConfigs(ctx, r.groups); err != nil {
-		p.notes.fail(fmt.Errorf("cannot copy the configurations of the source's groups: %w", err))
+		p.failEntries(fmt.Errorf("cannot copy the configurations of the source's groups: %w", err), "")
 	}
 	for _, f := range p.copyReachedOffsets(ctx, r) {
 		p.notes.add(f.note())
