@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
 // restoredNotice is how long a note reports that the mirror has undone a local deletion.
@@ -64,17 +66,76 @@ func (p *pass) noteDeletedOffsets(ctx context.Context, r *reading) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	for _, local := range p.o.Nodes.ListGroups(ctx, p.img.Load(), p.name) {
+	for _, local := range p.o.Nodes.ListGroups(ctx, p.img.Load(), p.name, r.uncommittedPartitions()...) {
 		id := string(local.GetId())
 		g := r.groups.byID[id]
-		deleted := slices.DeleteFunc(local.GetTopics(), func(name string) bool {
-			t := r.groups.topics[name]
-			return t == nil || !r.listed[name].feeds(t) || r.groups.topicErrs[name] != nil || g != nil && len(g.offsets[name]) > 0
-		})
+		deleted := slices.DeleteFunc(local.GetTopics(), func(name string) bool { return !r.hasOffsetsOf(name) || g != nil && len(g.offsets[name]) > 0 })
 		if len(deleted) > 0 && p.selection.Group(id) {
 			p.notes.add(note{kind: kindDeleted, group: id, message: fmt.Sprintf(
 				"the source has no offsets of the group in %s, but they stay here; delete them unless the group needs them",
 				client.Plural(len(deleted), "topic"))})
 		}
+		if n := p.countDeletedPartitions(r, g, local.GetExpired()); n > 0 {
+			p.notes.add(note{kind: kindDeleted, group: id, message: fmt.Sprintf(
+				"the source has no offsets of the group in %s of its topics, but they stay here; delete them unless the group needs them",
+				client.Plural(n, "partition"))})
+		}
 	}
+}
+
+// hasOffsetsOf reports whether the reading has all offsets in a topic.
+func (r *reading) hasOffsetsOf(name string) bool {
+	t := r.groups.topics[name]
+	return t != nil && r.listed[name].feeds(t) && r.groups.topicErrs[name] == nil
+}
+
+// uncommittedPartitions returns the partitions in which a group of the source lacks an offset, although it has others in
+// their topic. As log start offsets, they make the coordinators list every copied offset in those partitions.
+func (r *reading) uncommittedPartitions() (starts []*mirrorv1.Offset) {
+	uncommitted := map[string]map[int32]bool{}
+	for _, g := range r.groups.byID {
+		for name, offsets := range g.offsets {
+			count := len(r.groups.topics[name].Partitions)
+			if len(offsets) >= count {
+				continue
+			}
+			if uncommitted[name] == nil {
+				uncommitted[name] = map[int32]bool{}
+			}
+			committed := partitionsOf(offsets)
+			for i := range int32(count) {
+				if !committed[i] && !uncommitted[name][i] {
+					uncommitted[name][i] = true
+					starts = append(starts, &mirrorv1.Offset{TopicId: r.groups.topics[name].ID[:], Partition: i, Offset: math.MaxInt64})
+				}
+			}
+		}
+	}
+	return starts
+}
+
+func partitionsOf(offsets []sourceOffset) map[int32]bool {
+	partitions := make(map[int32]bool, len(offsets))
+	for _, o := range offsets {
+		partitions[o.partition] = true
+	}
+	return partitions
+}
+
+// countDeletedPartitions counts the copied offsets that g lacks in topics where it has others. g may be nil.
+func (p *pass) countDeletedPartitions(r *reading, g *sourceGroup, copied []*mirrorv1.Offset) (n int) {
+	img, committed := p.img.Load(), map[string]map[int32]bool{}
+	for _, o := range copied {
+		t := img.TopicByID(metadata.ID(o.GetTopicId()))
+		if g == nil || t == nil || len(g.offsets[t.Name]) == 0 || !r.hasOffsetsOf(t.Name) {
+			continue
+		}
+		if committed[t.Name] == nil {
+			committed[t.Name] = partitionsOf(g.offsets[t.Name])
+		}
+		if !committed[t.Name][o.GetPartition()] {
+			n++
+		}
+	}
+	return n
 }

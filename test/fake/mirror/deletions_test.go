@@ -245,3 +245,31 @@ func (c *cluster) awaitShareStart(want int64) {
 		return nil
 	})
 }
+
+func TestTheDeletedOffsetOfOnePartitionIsNoted(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		a.CreateTopic("orders", 3, -1)
+		a.Produce("orders", 1, "consumed")
+		offsets := kadm.Offsets{}
+		offsets.AddOffset("orders", 0, 0, -1)
+		offsets.AddOffset("orders", 1, 1, -1)
+		a.Must(a.Admin.CommitAllOffsets(a.Ctx, "billing", offsets))
+		b.mirrorAll()
+		wait.For(t, "the copied offset", func() error {
+			copied, err := b.Admin.FetchOffsets(b.Ctx, "billing")
+			if _, found := copied.Lookup("orders", 1); !found {
+				return fmt.Errorf("it is missing; error: %w", err)
+			}
+			return nil
+		})
+		b.awaitSyncNote("DELETED", false)
+
+		_, err := a.Admin.DeleteOffsets(a.Ctx, "billing", kadm.TopicsSet{"orders": {1: {}}})
+		a.Must(err)
+		b.awaitSyncNote("the source has no offsets of the group in 1 partition of its topics", true)
+		_, err = b.Admin.DeleteOffsets(b.Ctx, "billing", kadm.TopicsSet{"orders": {1: {}}})
+		b.Must(err)
+		b.awaitSyncNote("DELETED", false)
+	})
+}
