@@ -25,6 +25,8 @@ const (
 	// reasonInterval limits the lines of reasons that contain changing numbers.
 	reasonInterval = 5 * time.Second
 	maxReasons     = 10
+	// metadataTolerance covers the interval between two copies of the metadata, and the offset between clocks.
+	metadataTolerance = time.Minute
 )
 
 func (c *connection) promote() *cobra.Command {
@@ -100,7 +102,7 @@ func lagTable(t *command.Table, m mirrors.Mirror) {
 	for _, note := range slices.Concat(m.Unmirrored(), m.OffsetsAhead()) {
 		t.Line("%s", note.String())
 	}
-	for _, line := range slices.Concat(unaudited(m.Topics), neverComplete(m.Topics), earlierFailovers(m, m), unknownNotes(m), connectOffsets(m)) {
+	for _, line := range slices.Concat(unaudited(m.Topics), neverComplete(m.Topics), earlierFailovers(m, m), unknownNotes(m), outdatedMetadata(m, time.Now()), connectOffsets(m)) {
 		t.Line("%s", line)
 	}
 }
@@ -117,6 +119,23 @@ func unknownNotes(m mirrors.Mirror) []string {
 	}
 	return []string{"the current controller has not read all metadata of the source, so it may not know of topics without a copy, " +
 		"or of offsets that are ahead of the records; check the mirror's alerts from before the outage"}
+}
+
+// outdatedMetadata returns a line if the copy of the metadata had failed while records still arrived. The outage has
+// replaced the notes of those failures with its own.
+func outdatedMetadata(m mirrors.Mirror, now time.Time) []string {
+	if m.MetadataCopied == nil {
+		return nil
+	}
+	age := now.Sub(*m.MetadataCopied) - metadataTolerance
+	newerRecords := func(t mirrors.Topic) bool {
+		return !t.Writable() && t.Seconds != nil && time.Duration(*t.Seconds)*time.Second < age
+	}
+	if !slices.ContainsFunc(m.Topics, newerRecords) {
+		return nil
+	}
+	return []string{fmt.Sprintf("the metadata was last copied without errors at %s, which is before the lag time; "+
+		"later changes of ACLs, quotas, configurations and group offsets may be missing", formatTime(*m.MetadataCopied))}
 }
 
 // connectOffsetsTopic matches the usual values of offset.storage.topic. Nothing else identifies such a topic.
@@ -153,7 +172,7 @@ func (c *connection) warnOfFailover(ctx context.Context, before mirrors.Mirror, 
 	if named {
 		all, _ = c.state(ctx, before.Name, nil) // the wait for the failover reports a cluster that does not respond
 	}
-	for _, line := range slices.Concat(earlierFailovers(before, all), unknownNotes(before), connectOffsets(before)) {
+	for _, line := range slices.Concat(earlierFailovers(before, all), unknownNotes(before), outdatedMetadata(before, time.Now()), connectOffsets(before)) {
 		c.Warn(line)
 	}
 }

@@ -82,3 +82,17 @@ func TestADescriptionDoesNotOverstateTheAgeOfOffsets(t *testing.T) {
 	m.Notes = []mirrors.Note{{Kind: "offsets-held"}}
 	check(false)
 }
+
+func TestAFailoverWarnsOfMetadataThatIsOlderThanTheRecords(t *testing.T) {
+	for lag, want := range map[time.Duration]bool{20 * time.Second: true, 2 * time.Hour: false} {
+		var out strings.Builder
+		m := mirrors.Mirror{MetadataCopied: new(time.Now().Add(-time.Hour)), Topics: []mirrors.Topic{
+			{Name: "t", State: mirrors.Mirroring, MirrorLag: health.MirrorLag{Seconds: new(int64(lag.Seconds()))}},
+			{Name: "drilled", State: mirrors.FailedOver, MirrorLag: health.MirrorLag{Seconds: new(int64(0))}},
+		}}
+		err := command.Result{Table: func(t *command.Table) { lagTable(t, m) }}.Print(&out, "table")
+		if err != nil || strings.Contains(out.String(), "last copied without errors") != want {
+			t.Errorf("the report is\n%s, with the error %v; want a warning: %t", out.String(), err, want)
+		}
+	}
+}
