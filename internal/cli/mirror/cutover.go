@@ -102,7 +102,7 @@ func lagTable(t *command.Table, m mirrors.Mirror) {
 	for _, note := range slices.Concat(m.Unmirrored(), m.OffsetsAhead()) {
 		t.Line("%s", note.String())
 	}
-	for _, line := range slices.Concat(unaudited(m.Topics), neverComplete(m.Topics), earlierFailovers(m, m), unknownNotes(m), outdatedMetadata(m, time.Now()), connectOffsets(m)) {
+	for _, line := range slices.Concat(unaudited(m.Topics), neverComplete(m.Topics), alreadyFailedOver(m), failoverRisks(m, m)) {
 		t.Line("%s", line)
 	}
 }
@@ -163,6 +163,24 @@ func earlierFailovers(selected, all mirrors.Mirror) []string {
 		"an application that has written there at the source can skip input", client.Some(earlier))}
 }
 
+// failoverRisks returns what the lag of the selected topics does not show.
+func failoverRisks(selected, all mirrors.Mirror) []string {
+	return slices.Concat(earlierFailovers(selected, all), unknownNotes(selected), outdatedMetadata(selected, time.Now()), connectOffsets(selected))
+}
+
+// alreadyFailedOver returns a line about the topics that a cutover leaves as they are. Its report would otherwise
+// present the lag of a forgotten drill as the current one.
+func alreadyFailedOver(m mirrors.Mirror) []string {
+	topics := slices.DeleteFunc(slices.Clone(m.Topics), func(t mirrors.Topic) bool { return t.State != mirrors.FailedOver })
+	if len(topics) == 0 {
+		return nil
+	}
+	first := slices.MinFunc(topics, func(a, b mirrors.Topic) int { return a.Since.Compare(b.Since) })
+	return []string{fmt.Sprintf("already failed over, first at %s: %s; the source's records since then are missing, and the lag does not include them; "+
+		"if that was a drill, its records are still here, and 'chronik-server mirror undo' ends it while the source is intact",
+		formatTime(first.Since), client.Some(topicNames(topics)))}
+}
+
 // warnOfFailover repeats the notes that end with a failover. before is the earlier state of its topics.
 func (c *connection) warnOfFailover(ctx context.Context, before mirrors.Mirror, named bool) {
 	for _, note := range slices.Concat(before.Unmirrored(), before.OffsetsAhead()) {
@@ -172,7 +190,7 @@ func (c *connection) warnOfFailover(ctx context.Context, before mirrors.Mirror, 
 	if named {
 		all, _ = c.state(ctx, before.Name, nil) // the wait for the failover reports a cluster that does not respond
 	}
-	for _, line := range slices.Concat(earlierFailovers(before, all), unknownNotes(before), outdatedMetadata(before, time.Now()), connectOffsets(before)) {
+	for _, line := range failoverRisks(before, all) {
 		c.Warn(line)
 	}
 }
@@ -192,6 +210,9 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		before, err := c.start(ctx, name, action, topics)
 		if err != nil {
 			return err
+		}
+		for _, line := range alreadyFailedOver(before) {
+			c.Warn(line)
 		}
 		if action == clusterv1.ChangeMirror_ACTION_FAILOVER {
 			c.warnOfFailover(ctx, before, len(topics) > 0)

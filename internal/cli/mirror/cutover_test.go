@@ -96,3 +96,17 @@ func TestAFailoverWarnsOfMetadataThatIsOlderThanTheRecords(t *testing.T) {
 		}
 	}
 }
+
+func TestACutoverNamesTheTopicsOfAForgottenDrill(t *testing.T) {
+	var out strings.Builder
+	m := mirrors.Mirror{Topics: []mirrors.Topic{
+		{Name: "copy", State: mirrors.Mirroring},
+		{Name: "later", State: mirrors.FailedOver, Since: time.Unix(7200, 0).UTC()},
+		{Name: "moved", State: mirrors.Promoted},
+		{Name: "oldest", State: mirrors.FailedOver, Since: time.Unix(3600, 0).UTC()},
+	}}
+	err := command.Result{Table: func(t *command.Table) { lagTable(t, m) }}.Print(&out, "table")
+	if err != nil || !strings.Contains(out.String(), "already failed over, first at 1970-01-01T01:00:00Z: later, oldest;") {
+		t.Errorf("the report is\n%s, with the error %v", out.String(), err)
+	}
+}
