@@ -110,7 +110,8 @@ func checkSourceID(m *clusterv1.Mirror, id string) error {
 	if id == m.GetSourceClusterId() {
 		return nil
 	}
-	return invalidf("mirror %s copies cluster %s, but its source is now cluster %s; correct its properties file",
+	return invalidf("mirror %s copies cluster %s, but its source is now cluster %s; correct its properties file, "+
+		"or run 'chronik-server mirror delete' if that cluster has replaced the former source",
 		m.GetName(), m.GetSourceClusterId(), id)
 }
 

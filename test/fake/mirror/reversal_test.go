@@ -1,12 +1,16 @@
 package mirror_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -71,5 +75,39 @@ func TestAFailoverBeforeTheFirstFetchOfAFailbackExceedsTheOtherEpochs(t *testing
 		_, err = a.undo(true, "orders")
 		testcluster.Must(t, err)
 		a.expectCommitted("orders", "shared", "uncopied")
+	})
+}
+
+func TestANewClusterReplacesALostPrimary(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		a.CreateTopic("orders", 1, -1)
+		a.Produce("orders", 0, "old")
+		b.mirrorAll()
+		awaitCopied(a, b, "orders")
+		b.failOver("orders")
+
+		c := newCluster(t, testcluster.Options{Prefix: "new", Beside: a.Cluster})
+		c.setSource(mirrorName, b)
+		c.Start()
+		c.StartAll()
+		c.mirrorAll()
+		awaitCopied(b, c, "orders")
+		c.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		c.awaitWritable("orders")
+		c.Produce("orders", 0, "new")
+
+		b.setSource(mirrorName, c)
+		wait.For(t, "the remedy", func() error {
+			_, err := b.reverse(false)
+			if err == nil || !strings.Contains(err.Error(), "run 'chronik-server mirror delete'") {
+				return fmt.Errorf("the error is %w", err)
+			}
+			return nil
+		})
+		b.Must(mirrors.Delete(b.Ctx, b.Kafka, mirrorName))
+		_, err := b.reverse(true)
+		testcluster.Must(t, err)
+		b.expectCommitted("orders", "old", "new")
 	})
 }
