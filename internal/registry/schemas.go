@@ -210,7 +210,7 @@ func (c *call) getIDFloor() (any, error) {
 		return nil, err
 	}
 	floor, err := c.o.Admit(c.ctx, c.state, state.Global)
-	return map[string]int32{"idFloor": c.state.Floor(floor)}, err
+	return map[string]int32{"idFloor": max(floor, c.state.Floor(0))}, err
 }
 
 func (c *call) listRetiredIDs() (any, error) {

@@ -242,6 +242,7 @@ func TestAnUncleanElectionReusesNoSchemaID(t *testing.T) {
 			}
 			return nil
 		})
+		r.want(behind, "GET /chronik/id-floor", `"idFloor":1000000}`)
 		r.want(behind, registerFixed("c", "3"), `"id":1000001,`)
 	})
 }
