@@ -36,6 +36,10 @@ func (n *Node) admitSchema(ctx context.Context, current *state.State, subject st
 	if err != nil {
 		return 0, err
 	}
-	floor = max(floor, n.lostSchemaIDs())
-	return n.registry.follower.IDFloor(current, current.Floor(floor)), nil
+	floor = current.Floor(max(floor, n.lostSchemaIDs()))
+	beside := func(floor int32) int32 { return n.registry.follower.IDFloor(current, floor) }
+	if img := n.cluster.Image(); img.RestoreOrigin() != nil {
+		return state.FloorAfterRestore(img.ClusterID(), floor, beside), nil
+	}
+	return beside(floor), nil
 }

@@ -1,6 +1,9 @@
 package state
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
+
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
@@ -36,6 +39,19 @@ func (s *State) afterLosses(highest int32) int32 {
 	rangeStart := (int64(highest) + lossRoom) / metadata.SchemaIDRange * metadata.SchemaIDRange
 	skipped := min(rangeStart+int64(s.idFloor-s.skippedFloor), metadata.MaxSchemaIDFloor)
 	return max(highest, int32(skipped))
+}
+
+// FloorAfterRestore is the floor of a restored cluster. Nothing in a backup shows which ranges its source, or an earlier restore
+// of it, has used since. The cluster therefore enters a range at one of 70,000 positions, which its ID selects. beside raises a
+// floor as FloorBeside does, if the cluster has a source.
+func FloorAfterRestore(cluster string, floor int32, beside func(floor int32) int32) int32 {
+	if floor == 0 || floor%metadata.SchemaIDRange != 0 {
+		return beside(floor)
+	}
+	const cycles = (metadata.SchemaIDRange - lossRoom) / idCycle // so that the next skip reaches the next range
+	sum := sha256.Sum256([]byte(cluster))
+	position := int32(binary.BigEndian.Uint32(sum[:]) % (cycles * idRoom))
+	return beside(floor+position/idRoom*idCycle) + position%idRoom
 }
 
 // mayFollowUnknownIDs reports whether an ID is where a registry continues after a loss, or beside the source of a mirror. Unlike

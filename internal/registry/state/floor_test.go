@@ -54,6 +54,28 @@ func TestLostIDsBesideAnotherRegistryAreSkipped(t *testing.T) {
 	}
 }
 
+func TestRestoresOfOneBackupStartAtDifferentIDs(t *testing.T) {
+	s := &State{idFloor: metadata.SchemaIDRange}
+	pair := Pair{Cluster: "b", Source: "a"}
+	for name, beside := range map[string]func(int32) int32{
+		"alone":         func(floor int32) int32 { return floor },
+		"with a source": func(floor int32) int32 { return s.FloorBeside(pair, floor) },
+	} {
+		starts := map[int32]bool{}
+		for i := range 50 {
+			cluster := fmt.Sprint("cluster", i)
+			floor := FloorAfterRestore(cluster, s.Floor(0), beside)
+			if starts[floor] || floor < s.Floor(0) || floor+lossRoom >= 2*metadata.SchemaIDRange || beside(floor) != floor {
+				t.Errorf("%s, %s starts at %d", name, cluster, floor)
+			}
+			if next := FloorAfterRestore(cluster, floor+1, beside); next != floor+1 {
+				t.Errorf("%s, %s skips from %d to %d", name, cluster, floor+1, next)
+			}
+			starts[floor] = true
+		}
+	}
+}
+
 func TestALostGUIDReturnsOnlyWithTheSameReferencedSchemas(t *testing.T) {
 	// guid registers a fixed type of some size, and an array of it, in an empty registry whose IDs start above a floor.
 	guid := func(floor int32, size int) string {

@@ -23,6 +23,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
@@ -196,7 +197,10 @@ func (lost *lostCluster) checkRestore(t *testing.T, s setup) {
 	lost.checkMetadata(c)
 	checkGroups(c)
 	c.wantSchemaID("second", 2)
-	c.wantSchemaID("third", 1_000_001) // the source may have assigned 3
+	// The source may have assigned 3, and another restore the first IDs of the next range.
+	floor := state.FloorAfterRestore(c.Image().ClusterID(), 1_000_000, func(floor int32) int32 { return floor })
+	c.wantSchemaID("third", int(floor)+1)
+	c.wantSchemaID("fourth", int(floor)+2)
 
 	for partition := range int32(orderPartitions) {
 		records := c.read("orders", partition)
