@@ -35,6 +35,7 @@ func (n *Node) Convert(ctx context.Context, s *Snapshot) error {
 		n.guardMetadataDir,
 		func() error { return n.eachDir(n.removeOwnFiles) },
 		func() error { return n.convertLogs(ctx) },
+		func() error { return n.createRegistryLog(s.Image) },
 		func() error { return n.writeSchemas(s.Image) },
 		func() error { return n.eachDir(n.writeCheckpoints) },
 		func() error { return n.writeMetadataLog(s) },

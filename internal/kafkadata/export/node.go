@@ -205,11 +205,12 @@ func (n *Node) checkLogs(r *report, image *kraft.Image) {
 }
 
 // walkLed visits the records of a partition, if this node has the replica that Kafka will elect.
-func (n *Node) walkLed(topic string, p kraft.Partition, visit func(coordinator.Record) error) (led bool, err error) {
+func (n *Node) walkLed(topic string, p kraft.Partition, visit func(coordinator.Record) error) error {
 	if !slices.Contains(p.ISR, n.ID) {
-		return false, nil
+		return nil
 	}
-	return n.walk(topic, p, visit)
+	_, err := n.walk(topic, p, visit)
+	return err
 }
 
 // walk visits the records of this node's replica of a partition, if it has one.
@@ -240,7 +241,7 @@ func (n *Node) checkDataDir(r *report, dir string) error {
 	for _, e := range entries {
 		switch path := filepath.Join(dir, e.Name); {
 		case !e.IsDir || logs[e.Name] || ownFile.MatchString(e.Name) || strayLog.MatchString(e.Name):
-		case n.Metadata == nil && e.Name == metadataTopic+"-0": // of the earlier export
+		case n.Metadata == nil && (e.Name == metadataTopic+"-0" || e.Name == registryLog): // of the earlier export
 		case storage.IsMove(e.Name):
 			r.add(kafkadata.Dropped, path, "an unfinished move into this directory; the log stays where it is", "")
 		case e.Name == datadir.OriginalName:

@@ -51,7 +51,7 @@ func (n *Node) checkOffsets(r *report, s *Snapshot, retention time.Duration) {
 	partitions := s.Image.Topics[s.Image.TopicIDs[metadata.OffsetsTopic]].Partitions
 	for _, index := range slices.Sorted(maps.Keys(partitions)) {
 		groups := group.New(group.Options{})
-		if _, err := n.walkLed(metadata.OffsetsTopic, partitions[index], groups.Apply); err != nil {
+		if err := n.walkLed(metadata.OffsetsTopic, partitions[index], groups.Apply); err != nil {
 			r.block(metadata.OffsetsTopic, "Kafka could not load it: "+err.Error(), repairRemedy)
 		}
 		for _, g := range groups.Inspect(coordinator.Now{Millis: s.Millis}) {

@@ -2,16 +2,24 @@ package export
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage"
 )
 
 // schemasName is the file with the schemas for Confluent's registry. Kafka ignores it.
 const schemasName = "confluent-schemas.tsv"
+
+const registryLog = metadata.SchemaRegistryTopic + "-0"
 
 // SchemaEncoder converts all records of the registry's topic, whose partition is in a leader epoch. It also returns the
 // subjects in which Confluent's lookups miss a version, because they normalize and its text is not normalized.
@@ -20,6 +28,45 @@ type SchemaEncoder func(records []coordinator.Record, leaderEpoch int32) (conten
 // registryPartition returns the zero value, whose ISR is empty, if the registry was never used.
 func registryPartition(image *kraft.Image) kraft.Partition {
 	return image.Topics[image.TopicIDs[metadata.SchemaRegistryTopic]].Partitions[0]
+}
+
+// lostRegistry replaces a registry's topic that was deleted or lost by an empty one. Kafka's metadata has no deleted topics, so
+// only the leader epoch of that topic can keep the used IDs from a later import, and from Confluent's registry.
+func (t *translation) lostRegistry() {
+	const maxReplicas = 3
+	epoch, brokers := t.from.FirstRegistryEpoch(), t.from.DataBrokers()
+	if epoch == 0 || len(brokers) == 0 || !t.from.HasRegistry() || t.from.TopicByName(metadata.SchemaRegistryTopic) != nil {
+		return
+	}
+	sum := sha256.Sum256(fmt.Append(nil, t.from.ClusterID(), metadata.SchemaRegistryTopic, epoch))
+	p := kraft.Partition{TopicID: kraft.UUID(sum[:]), Leader: metadata.NoLeader, LeaderEpoch: epoch}
+	for _, b := range brokers[:min(len(brokers), maxReplicas)] {
+		p.Replicas, p.Directories = append(p.Replicas, b.ID), append(p.Directories, kraft.UUID{})
+	}
+	p.ISR = p.Replicas // all of them are empty
+	t.apply(kraft.Topic{Name: metadata.SchemaRegistryTopic, TopicID: p.TopicID})
+	t.apply(p)
+	t.configs(metadata.ResourceTopic, metadata.SchemaRegistryTopic, map[string]string{"cleanup.policy": "compact"})
+	t.add(kafkadata.Translated, "topic "+metadata.SchemaRegistryTopic, "it is created empty, so that no ID of a lost schema is assigned again", "")
+}
+
+// createRegistryLog creates the log of a topic from lostRegistry. Kafka would create it too, but an import before its first start
+// would take the log for lost.
+func (n *Node) createRegistryLog(image *kraft.Image) error {
+	p := registryPartition(image)
+	if !slices.Contains(p.ISR, n.ID) || slices.ContainsFunc(n.Logs, func(l storage.ClosedLog) bool { return l.ID.String() == registryLog }) {
+		return nil
+	}
+	if err := vfs.MkdirAllDurable(n.fs, n.path(registryLog)); err != nil {
+		return err
+	}
+	files := (&storage.ImportedLog{ID: storage.LogID{TopicID: p.TopicID}}).Files()
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if err := vfs.ReplaceFileDurable(n.fs, filepath.Join(n.path(registryLog), name), files[name]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (n *Node) checkSchemas(r *report, image *kraft.Image) {
@@ -49,12 +96,16 @@ func (n *Node) writeSchemas(image *kraft.Image) error {
 // schemas returns nil unless this node has the replica of the registry's topic that is sure to be complete.
 func (n *Node) schemas(image *kraft.Image) (content []byte, unnormalized []string, err error) {
 	p := registryPartition(image)
+	if !slices.Contains(p.ISR, n.ID) {
+		return nil, nil, nil
+	}
 	var records []coordinator.Record
-	led, err := n.walkLed(metadata.SchemaRegistryTopic, p, func(r coordinator.Record) error {
+	// A topic from lostRegistry has no log yet. checkLogs rejects a log that is missing.
+	_, err = n.walk(metadata.SchemaRegistryTopic, p, func(r coordinator.Record) error {
 		records = append(records, coordinator.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)})
 		return nil
 	})
-	if !led || err != nil {
+	if err != nil {
 		return nil, nil, err
 	}
 	return n.EncodeSchemas(records, p.LeaderEpoch)

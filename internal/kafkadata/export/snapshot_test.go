@@ -54,6 +54,22 @@ func TestOnlyCompleteReplicasAreInTheISR(t *testing.T) {
 	}
 }
 
+func TestALostRegistryKeepsItsRangeOfSchemaIDs(t *testing.T) {
+	image, _ := threeBrokers().Apply(2, []*metadata.Record{
+		metadata.FeatureRecord(metadata.RegistryVersion, 1), metadata.FeatureRecord(metadata.MirrorVersion, metadata.LevelStandby),
+	})
+	for losses := range int32(3) {
+		s, err := export.Translate(&export.Metadata{Image: image}, "")
+		check(t, err)
+		id, exists := s.Image.TopicIDs[metadata.SchemaRegistryTopic]
+		floor := metadata.SchemaIDFloor(s.Image.Topics[id].Partitions[0].LeaderEpoch)
+		if exists != (losses > 0) || floor != losses*metadata.SchemaIDRange {
+			t.Errorf("after %d losses, the topic exists: %v, and new IDs start above %d", losses, exists, floor)
+		}
+		image, _ = image.Apply(3, []*metadata.Record{image.RetireRegistry()})
+	}
+}
+
 func TestALargeSnapshotSurvivesItsFile(t *testing.T) {
 	records := []*metadata.Record{metadata.TopicRecord(metadata.ID{1}, "t")}
 	for i := range int32(20_000) { // more than one batch

@@ -37,7 +37,7 @@ func (n *Node) checkTransactions(r *report, image *kraft.Image) {
 	partitions := image.Topics[image.TopicIDs[metadata.TransactionStateTopic]].Partitions
 	for _, index := range slices.Sorted(maps.Keys(partitions)) {
 		all := transactions{}
-		if _, err := n.walkLed(metadata.TransactionStateTopic, partitions[index], all.apply); err != nil {
+		if err := n.walkLed(metadata.TransactionStateTopic, partitions[index], all.apply); err != nil {
 			r.block(metadata.TransactionStateTopic, "Kafka could not load it: "+err.Error(), repairRemedy)
 		}
 		for _, id := range slices.Sorted(maps.Keys(all)) {

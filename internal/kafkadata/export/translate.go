@@ -78,6 +78,7 @@ func Translate(m *Metadata, controllerListener string) (*Snapshot, error) {
 	for _, topic := range slices.SortedFunc(m.Image.Topics(), func(a, b *metadata.Topic) int { return cmp.Compare(a.Name, b.Name) }) {
 		t.topic(topic)
 	}
+	t.lostRegistry()
 	for _, r := range m.Image.Resources() {
 		t.configs(r.Type, r.Name, r.Configs)
 	}

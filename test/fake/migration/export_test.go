@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/export"
@@ -88,6 +89,9 @@ func (s stopped) export(fsys vfs.FS, snapshot *export.Snapshot) error {
 	if err != nil {
 		return err
 	}
+	n.EncodeSchemas = func(records []coordinator.Record, leaderEpoch int32) ([]byte, []string, error) {
+		return fmt.Appendf(nil, "%d records, IDs above %d", len(records), metadata.SchemaIDFloor(leaderEpoch)), nil, nil
+	}
 	return n.Convert(s.Context(), snapshot)
 }
 
@@ -156,6 +160,24 @@ func TestFilesHaveKafkasForm(t *testing.T) {
 	plan, err := kafkadata.Check(t.Context(), s.disk, kafkadata.Options{Dirs: s.dirs, NodeID: 1})
 	testcluster.Must(t, err)
 	testcluster.Must(t, plan.Findings.Err())
+}
+
+func TestALostRegistryGetsAnEmptyLog(t *testing.T) {
+	t.Parallel()
+	s := stopCluster(t, 1)[0]
+	s.metadata.Image, _ = s.metadata.Image.Apply(s.metadata.Index+1, []*metadata.Record{s.metadata.Image.RetireRegistry()})
+	snapshot, err := export.Translate(s.metadata, "")
+	testcluster.Must(t, err)
+	for range 2 { // the repetition finds the log of the first export
+		testcluster.Must(t, s.export(s.disk, snapshot))
+		files := s.files("/data")
+		if got := files["/data/confluent-schemas.tsv"]; got != "0 records, IDs above 1000000" {
+			t.Errorf("the schemas are %q", got)
+		}
+		if _, found := files["/data/__schema_registry-0/partition.metadata"]; !found {
+			t.Error("the log is missing")
+		}
+	}
 }
 
 func TestAFullDiskUsesTheReserve(t *testing.T) {
