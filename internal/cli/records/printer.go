@@ -24,6 +24,7 @@ func (s *consuming) printer(cmd *cobra.Command, c *connection) (func(*kgo.Record
 		write, err := messages.NewExporter(s.out, s.export)
 		return func(r *kgo.Record) error { return write(messages.Record{Record: r}, &s.selection.decoded) }, err
 	}
+	s.selection.reproducible = c.Format == "json"
 	form, err := s.form(cmd)
 	show := recordPrinter(s.out, c.Format, form)
 	if c.Format != "json" || s.committed || s.share.enabled {

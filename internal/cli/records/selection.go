@@ -3,6 +3,7 @@ package records
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,6 +21,7 @@ type selection struct {
 	criteria                  messages.Criteria
 	schemas                   command.SchemaFlags
 	keyAs, valueAs, headersAs string
+	reproducible              bool // the output is an input of produce --json
 
 	query   messages.Query
 	tally   messages.Tally
@@ -63,6 +65,10 @@ func (s *selection) accept(ctx context.Context, r *kgo.Record) bool {
 	if s.tally.Undecoded == 1 && s.decoded.Problem() != nil {
 		s.warn("chronik-server: warning: using the raw bytes of records and fields that cannot be decoded, first %s-%d@%d: %s",
 			r.Topic, r.Partition, r.Offset, text.Printable(s.tally.DecodeErr.Error()))
+	}
+	if s.reproducible { // with such a header, a deserializer would read the decoded text as Avro or Protobuf
+		stale := s.decoded.StaleHeaders(r)
+		s.decoded.Headers = slices.DeleteFunc(s.decoded.Headers, func(h kgo.RecordHeader) bool { return slices.Contains(stale, h.Key) })
 	}
 	r.Key, r.Value, r.Headers = s.decoded.Key.Data, s.decoded.Value.Data, s.decoded.Headers
 	return matches

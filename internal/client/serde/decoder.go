@@ -1,6 +1,7 @@
 package serde
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -38,6 +39,17 @@ type Decoded struct {
 // Problem returns why the key or the value is not fully decoded, or nil.
 func (d *Decoded) Problem() error {
 	return cmp.Or(d.Value.Err, d.Key.Err, d.Value.Warning, d.Key.Warning)
+}
+
+// StaleHeaders returns the names of the headers that would select a schema for a part of r that decoding has changed.
+func (d *Decoded) StaleHeaders(r *kgo.Record) (names []string) {
+	if !bytes.Equal(d.Key.Data, r.Key) {
+		names = append(names, schema.KeyHeader)
+	}
+	if !bytes.Equal(d.Value.Data, r.Value) {
+		names = append(names, schema.ValueHeader)
+	}
+	return names
 }
 
 // Decode decodes all parts of a record. Headers differ in type, so those that the choice does not fit stay as they are.
