@@ -188,6 +188,23 @@ func TestALookupFindsWhatKarapaceHasKept(t *testing.T) {
 	)
 }
 
+func TestALookupFindsTheOptionsThatKarapaceHasQuoted(t *testing.T) {
+	for _, declared := range []string{"", `import "google/protobuf/descriptor.proto"; enum Kind { A = 0; B = 1; }
+		message Text { optional int32 min = 1; optional double max = 2; repeated Kind in = 3; optional string prefix = 4; }
+		message Rules { optional bool required = 1; optional Text text = 2; }
+		extend google.protobuf.FieldOptions { optional Rules rules = 50000; }`} {
+		file := func(rules string) string {
+			return declared + `message M { optional string a = 1 [(rules).required = true, (rules).text = {` + rules + `}]; }`
+		}
+		script(t,
+			register("a", file(`prefix: "p", max: "1.50", min: "1", in: ["A", "B"]`), typeProtobuf), `{"id":1}`,
+			lookUpProtobuf("a", file(`prefix: "p", max: 1.50, min: 1, in: [A, B]`)), `{"id":1}`,
+			lookUpProtobuf("a", file(`prefix: "p", max: 1.50, min: 2, in: [A, B]`)), 40403,
+			lookUpProtobuf("a", file(`prefix: "q", max: 1.50, min: 1, in: [A, B]`)), 40403,
+		)
+	}
+}
+
 // printedByJava returns what Java's client sends for a file or a stored text of Order, wherever that has its map.
 func printedByJava(placeholders string) string {
 	return "syntax = \"proto3\";\npackage shop;\n\nmessage Order {\n" + labelsField + "\n" + placeholders + printedEvents + "}\n"

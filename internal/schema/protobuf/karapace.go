@@ -2,7 +2,12 @@ package protobuf
 
 import (
 	"bytes"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
@@ -12,12 +17,12 @@ func (w *Writer) MayBeReduced() bool {
 	eachPart(w.schema.file.FileDescriptorProto(), func(e *descriptorpb.EnumDescriptorProto) {
 		reserves = reserves || len(e.ReservedRange)+len(e.ReservedName) > 0
 	})
-	return w.form == descriptorForm || reserves && !w.HidesOrder()
+	return w.form == descriptorForm || (reserves || strings.Contains(w.schema.text, aggregateStart)) && !w.HidesOrder()
 }
 
 // ReducedTo reports whether a stored schema is what Karapace keeps of the writer's. It has the same fields and message indexes,
 // but its enums reserve nothing. Of a descriptor, Karapace also drops the services and most options, so that map entries
-// become ordinary messages.
+// become ordinary messages. In a text, it puts quotes around all values within an aggregate option, which makes that invalid.
 func (w *Writer) ReducedTo(stored *Schema) bool {
 	indexes := stored.numbering(true)
 	for name, index := range w.indexes {
@@ -34,6 +39,63 @@ func (w *Writer) ReducedTo(stored *Schema) bool {
 		eachPart(file, func(e *descriptorpb.EnumDescriptorProto) { e.Options = nil })
 		eachPart(file, func(f *descriptorpb.FieldDescriptorProto) { f.Options, f.JsonName = nil, nil })
 		eachPart(theirs, func(f *descriptorpb.FieldDescriptorProto) { f.JsonName = nil })
+	} else if hasInvalidAggregate(theirs) && slices.Equal(aggregateValues(w.schema.text), aggregateValues(stored.text)) {
+		dropAggregates(file)
+		dropAggregates(theirs)
 	}
 	return bytes.Equal(declarations(file), declarations(theirs))
+}
+
+func hasInvalidAggregate(file *descriptorpb.FileDescriptorProto) (found bool) {
+	eachPart(file, func(option *descriptorpb.UninterpretedOption) { found = found || option.AggregateValue != nil })
+	return found
+}
+
+// dropAggregates removes the custom options whose values are messages.
+func dropAggregates(file *descriptorpb.FileDescriptorProto) {
+	eachPart(file, func(part withUninterpreted) {
+		options := part.ProtoReflect()
+		kept := slices.DeleteFunc(slices.Clone(part.GetUninterpretedOption()), func(option *descriptorpb.UninterpretedOption) bool {
+			return option.AggregateValue != nil
+		})
+		options.Range(func(option protoreflect.FieldDescriptor, _ protoreflect.Value) bool {
+			if option == uninterpretedField(options) || option.IsExtension() && option.Message() != nil {
+				options.Clear(option)
+			}
+			return true
+		})
+		appendUninterpreted(options, kept)
+	})
+}
+
+// aggregateStart begins the value of an aggregate option in a canonical text.
+const aggregateStart = "= {"
+
+var aggregateToken = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|= \{|[{}]|[\w.+-]+:?`)
+
+// aggregateValues returns the scalars within the aggregate options of a canonical text, without quotes, and each after the name
+// of its field. They are sorted, because the printer merges and reorders only the options that are valid.
+func aggregateValues(text string) (values []string) {
+	depth, field := 0, ""
+	for _, token := range aggregateToken.FindAllString(text, -1) {
+		switch {
+		case token == aggregateStart:
+			depth++
+		case depth == 0:
+		case token == "{":
+			depth++
+		case token == "}":
+			depth--
+		case strings.HasSuffix(token, ":"):
+			field = token
+		default:
+			token = strings.Trim(token, `"`)
+			if number, err := strconv.ParseFloat(token, 64); err == nil {
+				token = strconv.FormatFloat(number, 'g', -1, 64)
+			}
+			values = append(values, field+token)
+		}
+	}
+	slices.Sort(values)
+	return values
 }
