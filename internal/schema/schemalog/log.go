@@ -56,6 +56,7 @@ type Log struct {
 	hasGlobalConfig bool
 	duplicates      []*Version      // in the order of their records
 	karapaceConfigs map[string]bool // the subjects whose settings Karapace has written
+	lingering       map[int32]bool  // the IDs without a version that Karapace still serves
 	sequence        sequence
 	bytes           int64
 	warnings        []string
@@ -67,7 +68,7 @@ func New() *Log {
 	return &Log{
 		Configs: map[string]map[string]any{}, Modes: map[string]string{}, Foreign: map[string]bool{},
 		subjects: map[string]map[int32]*Version{}, schemas: map[int32]*Schema{}, karapaceConfigs: map[string]bool{},
-		withoutID: map[recordKey]*Version{}, foreign: map[recordKey]*Version{},
+		withoutID: map[recordKey]*Version{}, foreign: map[recordKey]*Version{}, lingering: map[int32]bool{},
 	}
 }
 
@@ -104,6 +105,10 @@ func (l *Log) Warnings() []string {
 		} else {
 			omitted++
 		}
+	}
+	if ids := slices.Sorted(maps.Keys(l.lingering)); len(ids) > 0 {
+		all = append(all, fmt.Sprintf("Karapace may still serve permanently deleted IDs, which are not copied (%d in all): %v; if records "+
+			"have such an ID, import its schema from the topic", len(ids), ids[:min(len(ids), maxWarnings)]))
 	}
 	if n := l.Misplaced(); n > 0 {
 		all = append(all, fmt.Sprintf("skipped %d of Redpanda's writes, whose offsets exceed the seq in their keys", n))
@@ -222,6 +227,7 @@ func (l *Log) put(v *Version) {
 			l.warnf("schema %d loses its sensitive metadata properties, which the registry has encrypted", v.ID)
 		}
 		l.schemas[v.ID] = v.Schema
+		delete(l.lingering, v.ID)
 		l.bytes += v.size
 	case l.same(known, v.Schema):
 		v.Schema = known
@@ -243,12 +249,16 @@ func (l *Log) put(v *Version) {
 }
 
 // purge applies the tombstone of a version. With a subject's last version, Karapace drops its settings, and writes no record
-// for that.
+// for that. It keeps serving the ID, until it restarts after a compaction.
 func (l *Log) purge(subject string, number int32) {
-	existed := l.subjects[subject][number] != nil
+	v := l.subjects[subject][number]
 	l.removeDuplicate(subject, number)
 	l.remove(subject, number)
-	if existed && len(l.subjects[subject]) == 0 && l.karapaceConfigs[subject] {
+	if v != nil && v.byKarapace && l.schemas[v.ID] == nil {
+		l.lingering[v.ID] = true
+		l.bytes += entryBytes
+	}
+	if v != nil && len(l.subjects[subject]) == 0 && l.karapaceConfigs[subject] {
 		delete(l.Configs, subject)
 	}
 }

@@ -50,6 +50,12 @@ func TestReplay(t *testing.T) {
 		"a permanent deletion keeps the highest ID": {
 			[]string{version("a", 1, 1, "x"), version("a", 2, 2, "y"), tombstone("a", 2), tombstone("b", 9)}, "a/1=1:x", 2, 0,
 		},
+		"Karapace still serves a permanently deleted ID": {
+			[]string{version("a", 1, 1, sorted), tombstone("a", 1)}, "", 1, 1,
+		},
+		"Karapace gives a permanently deleted schema its ID again": {
+			[]string{version("a", 1, 1, "x", protobuf), tombstone("a", 1), version("b", 1, 1, "x", protobuf)}, "b/1=1:x", 1, 0,
+		},
 		"clearing removes only deleted versions": {
 			[]string{
 				version("a", 1, 1, "x", deleted), version("a", 2, 2, "y"), version("b", 1, 3, "z", deleted),

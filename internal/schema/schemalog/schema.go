@@ -28,8 +28,9 @@ type Schema struct {
 	// Sorted means that Karapace has sorted the members of an Avro or JSON schema, so that producers send another order.
 	Sorted bool `json:"-"`
 
-	uses int // the number of versions
-	size int64
+	byKarapace bool
+	uses       int // the number of versions
+	size       int64
 }
 
 type schemaValue struct {
@@ -60,7 +61,8 @@ func decodeSchema(data []byte) (*schemaValue, error) {
 	for i, r := range v.References {
 		v.References[i].Subject = unqualified(r.Subject)
 	}
-	v.Sorted = sortedByKarapace(v.Type, v.Text, data)
+	v.byKarapace = writtenByKarapace(v.Type, v.Text, data)
+	v.Sorted = v.byKarapace && v.Type != schema.Protobuf
 	if replaced := replaceLoneSurrogates(data); replaced != nil {
 		v.Hashed, v.size = new(Schema), 2*v.size
 		return v, json.Unmarshal(replaced, v.Hashed)
@@ -68,13 +70,13 @@ func decodeSchema(data []byte) (*schemaValue, error) {
 	return v, nil
 }
 
-// sortedByKarapace tells the two registries apart for each record, because Karapace can continue Confluent's topic.
-func sortedByKarapace(t schema.Type, text string, value []byte) bool {
+// writtenByKarapace tells the two registries apart for each record, because Karapace can continue Confluent's topic.
+func writtenByKarapace(t schema.Type, text string, value []byte) bool {
 	switch t {
 	case schema.Avro:
 		document, _ := input.ParseJSON([]byte(text))
 		return hasLateType(document)
-	case schema.JSON: // Confluent writes the type before the text
+	case schema.JSON, schema.Protobuf: // Confluent writes the type before the text
 		record, _ := input.ParseJSON(value)
 		position := func(name string) int {
 			return slices.IndexFunc(record.Members(), func(m input.Member) bool { return m.Name == name })
