@@ -149,6 +149,9 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 		return
 	}
 	p.lead, p.copyBegun, p.truncated = nil, false, NotTruncated
+	if w.leader != v.leader || w.epoch != v.epoch+1 { // another broker may have led in a skipped epoch
+		v.since = w.epoch
+	}
 	v.leader, v.epoch, v.access = w.leader, w.epoch, part.Access()
 	switch {
 	case p.failed != nil && v.shared && w.leader != metadata.NoLeader && w.leader != p.manager.opts.NodeID:

@@ -66,6 +66,7 @@ type view struct {
 	log     *storage.Log
 	leader  int32 // -1 if there is none
 	epoch   int32 // the leader epoch
+	since   int32 // the leader has led in every epoch from this one on
 	caching bool  // write.caching: appends are acknowledged before they are flushed
 	inSync  bool  // there are enough in-sync replicas for acks=all
 	inISR   bool  // this broker's replica is in sync
@@ -138,6 +139,12 @@ func (p *Partition) hasLog() bool {
 func (p *Partition) LeaderEpoch() (leader, epoch int32) {
 	v := p.view.Load()
 	return v.leader, v.epoch
+}
+
+// LedSince returns the leader epoch, and whether this broker has led in every epoch from first to that one.
+func (p *Partition) LedSince(first int32) (epoch int32, led bool) {
+	v := p.view.Load()
+	return v.epoch, !v.removed && v.leader == p.manager.opts.NodeID && v.since <= first
 }
 
 // HighWatermark returns the offset below which consumers may read.

@@ -157,8 +157,8 @@ var shareDeliveryMutants = []mutant{
 		Tests: tests{"internal/share/fetch": "TestWhichLeaderChangesReleaseLocks"},
 		Edits: []edit{{
 			File: "internal/share/fetch/partition.go",
-			Old:  `epoch > known+1:`,
-			New:  `epoch > known+1 && !MUTATED:`,
+			Old:  `case !led:`,
+			New:  `case !led && !MUTATED:`,
 		}},
 	},
 	{

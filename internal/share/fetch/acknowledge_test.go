@@ -164,6 +164,18 @@ func TestWhichLeaderChangesReleaseLocks(t *testing.T) {
 	}
 }
 
+// The replicas of a partition may all move between disks while a member works on its records.
+func TestLocksSurviveSeveralEpochsOfOneLeader(t *testing.T) {
+	for between, want := range map[int32]error{1: nil, 2: delivery.ErrNotLocked} {
+		holding(t, func(_ *testing.T, b *broker, m *member) {
+			b.elect(1, 1)
+			b.elect(between, 2)
+			b.elect(1, 3)
+			m.acknowledge(0, 2, delivery.Accept).wantErrors(want, nil)
+		})
+	}
+}
+
 func TestAMirrorsTruncationReleasesLocksOnce(t *testing.T) {
 	holding(t, func(_ *testing.T, b *broker, m *member) {
 		b.elect(1, 1)

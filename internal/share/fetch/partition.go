@@ -84,11 +84,12 @@ func newPartition(m *Manager, key sharestate.Key, source *replica.Partition, lea
 }
 
 // live reports whether the partition is still in use. It unloads one that another broker may have led, or whose
-// log was truncated. The removal of a follower starts a leader epoch too, which the locks survive.
+// log was truncated. The removal of a follower and each move between disks start a leader epoch too, which the locks
+// survive.
 func (p *partition) live() bool {
 	known := p.leaderEpoch.Load()
-	switch leader, epoch := p.source.LeaderEpoch(); {
-	case p.source.Deleted(), leader != p.m.o.NodeID, epoch > known+1:
+	switch epoch, led := p.source.LedSince(p.fenceEpoch); {
+	case !led:
 		p.unload()
 	case epoch > p.fenceEpoch && p.truncatedBy(epoch):
 		p.unload()
