@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // DescribeLogDirs (key 35), versions 1 to 5, at any broker, about itself: its data directories and the log size
@@ -18,7 +19,7 @@ import (
 //   - 1: throttling after the response (KIP-219).
 //   - 2: flexible.
 //   - 3: a top-level error code (KIP-784), which is set only if authorization fails.
-//   - 4: total and usable bytes of the volume (KIP-827).
+//   - 4: total and usable bytes of the volume (KIP-827). A directory that is out of inodes or quota has no usable bytes.
 //   - 5: whether the directory is cordoned (KIP-1066).
 //
 // A null topic list selects all partitions. Partitions without a local replica are omitted. A replica that is
@@ -72,6 +73,9 @@ func describeDir(status logdirs.Status, closed bool) kmsg.DescribeLogDirsRespons
 	case err != nil:
 		d.ErrorCode = codeKafkaStorageError
 	case total > 0:
+		if status.Logs.Full() && free >= datadir.ReserveSize(total) {
+			free = 0
+		}
 		d.TotalBytes, d.UsableBytes = int64(min(total, math.MaxInt64)), int64(min(free, math.MaxInt64))
 	}
 	return d

@@ -54,6 +54,9 @@ func (d *Directory) LacksSpace() bool {
 	return d.lack.Load() != nil || d.reserve.Full() || d.reserve.LacksInodes()
 }
 
+// Full reports whether the directory rejects all produce requests. After a lack of inodes or quota, Usage does not show that.
+func (d *Directory) Full() bool { return d.reserve.Full() }
+
 // Inodes returns the total and the free inodes of the disk; zeros if they are unknown or unlimited.
 func (d *Directory) Inodes() (total, free uint64) { return d.reserve.Inodes() }
 
