@@ -54,10 +54,15 @@ func (m *Manager) LacksSpace() bool {
 	return slices.ContainsFunc(m.disks(), func(d *disk) bool { return d.space.err() != nil })
 }
 
-// volumes returns one online directory of each file system that holds log.dirs.
+// volumes returns one online directory of each file system that holds log.dirs. It omits the cordoned directories, unless no
+// other one is left, because new replicas and moves cannot use their space.
 func (m *Manager) volumes() (disks []*disk) {
+	online := m.logDisks()
+	if open := slices.DeleteFunc(slices.Clone(online), func(d *disk) bool { return d.logs.Cordoned() }); len(open) > 0 {
+		online = open
+	}
 	seen := map[uint64]bool{}
-	for _, d := range m.logDisks() {
+	for _, d := range online {
 		if info, err := d.fs.Stat(d.path); err != nil || info.ID.Device == 0 || !seen[info.ID.Device] {
 			seen[info.ID.Device], disks = true, append(disks, d)
 		}
@@ -65,7 +70,7 @@ func (m *Manager) volumes() (disks []*disk) {
 	return disks
 }
 
-// Usage returns the total and the free bytes of the file systems that hold log.dirs; zeros where unknown.
+// Usage returns the total and the free bytes of the file systems that receive new replicas; zeros where unknown.
 func (m *Manager) Usage() (total, free int64) {
 	for _, d := range m.volumes() {
 		if t, f, err := d.logs.Usage(); err == nil {
@@ -76,14 +81,16 @@ func (m *Manager) Usage() (total, free int64) {
 	return total, free
 }
 
-// MirrorRoom returns the free bytes that mirrored topics may use, or nil if that is unknown.
-func (m *Manager) MirrorRoom() (room *int64) {
+// MirrorRoom returns the free bytes that mirrored topics may use on all disks, and on the one with the most. Both are nil if that
+// is unknown.
+func (m *Manager) MirrorRoom() (room, largest *int64) {
 	for _, d := range m.volumes() {
 		if own := d.space.copyRoom.Load(); own != nil {
 			room = new(*cmp.Or(room, new(int64)) + *own)
+			largest = new(max(*cmp.Or(largest, own), *own))
 		}
 	}
-	return room
+	return room, largest
 }
 
 // Status describes a data directory.

@@ -25,7 +25,9 @@ type Plan struct {
 	// SizeError is why the sizes of the topics are unknown, or nil.
 	SizeError error
 	// Rooms has the free bytes that copies may use on each running broker. An entry is nil if they are unknown.
-	Rooms             []*int64
+	Rooms []*int64
+	// DiskRooms is like Rooms, for the broker's disk with the most room. A partition must fit on one disk.
+	DiskRooms         []*int64
 	ReplicationFactor int
 	CanTier           bool
 	MaxBytesPerSecond int64 // of each broker; 0 for no limit
@@ -156,7 +158,7 @@ func (p *Plan) topicRisks(t *Topic) (risks []string) {
 func (p *Plan) exceedsEveryDisk(t *Topic) bool {
 	for _, bytes := range t.PartitionBytes {
 		fits := func(room *int64) bool { return room == nil || bytes <= *room }
-		if len(p.Rooms) > 0 && !slices.ContainsFunc(p.Rooms, fits) {
+		if len(p.DiskRooms) > 0 && !slices.ContainsFunc(p.DiskRooms, fits) {
 			return true
 		}
 	}

@@ -12,6 +12,7 @@ import (
 // healthy returns a plan without risks: two topics of 2 GiB, and three brokers with 4 GiB of room each.
 func healthy() *Plan {
 	p := &Plan{ReplicationFactor: 3, Rooms: []*int64{new(int64(4 << 30)), new(int64(4 << 30)), new(int64(4 << 30))}}
+	p.DiskRooms = p.Rooms
 	for _, name := range []string{"a", "b"} {
 		t := Topic{Name: name, ReplicationFactor: 3, PartitionBytes: map[int32]int64{0: 1 << 30, 1: 1 << 30}, Settings: map[string]mirror.Setting{}}
 		t.set("cleanup.policy=delete", "retention.ms=4096000", "delete.retention.ms=1", "message.format.version=0.11.0-IV2")
@@ -41,6 +42,7 @@ func TestRisks(t *testing.T) {
 		"unknown room":       {func(p *Plan) { p.Topics[0].PartitionBytes[0], p.Rooms[1] = 1<<40, nil }, nil},
 		"unknown sizes":      {func(p *Plan) { p.SizeError = errors.New("denied") }, []string{": the sizes of the topics are unknown"}},
 		"no store":           {tierLarge, []string{": the copy needs 3", "a: tiered at the source", "a: a partition is larger"}},
+		"small disks":        {func(p *Plan) { p.DiskRooms = []*int64{new(int64(1<<30 - 1))} }, []string{"a b: a partition is larger"}},
 		"a store": {func(p *Plan) {
 			tierLarge(p)
 			p.CanTier = true

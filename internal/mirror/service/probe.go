@@ -52,7 +52,8 @@ func (s *Service) probe(ctx context.Context, req *adminv1.ProbeSourceRequest) *a
 		cause := strings.TrimPrefix(err.Error(), fmt.Sprintf("node %d: ", s.o.NodeID)) // nodes with the same cause share a message
 		return &adminv1.ProbeSourceResponse{Error: metadata.Clip(cause)}
 	}
-	return &adminv1.ProbeSourceResponse{ClusterId: metadata.Clip(id), RoomBytes: s.o.Room()}
+	room, largest := s.o.Room()
+	return &adminv1.ProbeSourceResponse{ClusterId: metadata.Clip(id), RoomBytes: room, LargestRoomBytes: largest}
 }
 
 func (s *Service) probeNode(ctx context.Context, node int32, req *adminv1.ProbeSourceRequest) *adminv1.ProbeSourceResponse {

@@ -36,8 +36,8 @@ type Options struct {
 	Sources *source.Sources
 	// Resolve returns the effective settings of a topic with these properties.
 	Resolve func(configs map[string]string) config.Topic
-	// Room returns the free bytes of this node's disk that copies may use, or nil if they are unknown.
-	Room func() *int64
+	// Room returns the free bytes that copies may use on all disks of this node, and on the one with the most; nil if unknown.
+	Room func() (all, largest *int64)
 	// DefaultFactor is default.replication.factor, or 0 if that is unset.
 	DefaultFactor int32
 	// Local returns what this node knows of a mirror, without blocking.

@@ -38,6 +38,7 @@ func (s *Service) forecast(ctx context.Context, client *source.Client, img *meta
 	for i, node := range nodes {
 		if b := img.Broker(node); b != nil && !b.ControllerOnly() {
 			plan.Rooms = append(plan.Rooms, results[i].RoomBytes)
+			plan.DiskRooms = append(plan.DiskRooms, cmp.Or(results[i].LargestRoomBytes, results[i].RoomBytes))
 		}
 	}
 	var err error

@@ -83,9 +83,11 @@ type ProbeSourceResponse struct {
 	ClusterId string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	Error     string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	// The free bytes of the node's disk that copies may use. Absent if they are unknown.
-	RoomBytes     *int64 `protobuf:"varint,150,opt,name=room_bytes,json=roomBytes,proto3,oneof" json:"room_bytes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RoomBytes *int64 `protobuf:"varint,150,opt,name=room_bytes,json=roomBytes,proto3,oneof" json:"room_bytes,omitempty"`
+	// The largest part of room_bytes that is on one disk. Absent if that is unknown, and in release 0.4.0.
+	LargestRoomBytes *int64 `protobuf:"varint,151,opt,name=largest_room_bytes,json=largestRoomBytes,proto3,oneof" json:"largest_room_bytes,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ProbeSourceResponse) Reset() {
@@ -135,6 +137,13 @@ func (x *ProbeSourceResponse) GetError() string {
 func (x *ProbeSourceResponse) GetRoomBytes() int64 {
 	if x != nil && x.RoomBytes != nil {
 		return *x.RoomBytes
+	}
+	return 0
+}
+
+func (x *ProbeSourceResponse) GetLargestRoomBytes() int64 {
+	if x != nil && x.LargestRoomBytes != nil {
+		return *x.LargestRoomBytes
 	}
 	return 0
 }
@@ -2149,14 +2158,16 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x12ProbeSourceRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"~\n" +
+	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"\xc9\x01\n" +
 	"\x13ProbeSourceResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12#\n" +
 	"\n" +
-	"room_bytes\x18\x96\x01 \x01(\x03H\x00R\troomBytes\x88\x01\x01B\r\n" +
-	"\v_room_bytes\"\xbe\x01\n" +
+	"room_bytes\x18\x96\x01 \x01(\x03H\x00R\troomBytes\x88\x01\x01\x122\n" +
+	"\x12largest_room_bytes\x18\x97\x01 \x01(\x03H\x01R\x10largestRoomBytes\x88\x01\x01B\r\n" +
+	"\v_room_bytesB\x15\n" +
+	"\x13_largest_room_bytes\"\xbe\x01\n" +
 	"\x13CreateMirrorRequest\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12/\n" +
 	"\x13producers_restarted\x18\x02 \x01(\bR\x12producersRestarted\x12#\n" +

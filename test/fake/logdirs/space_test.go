@@ -1,0 +1,46 @@
+package logdirs
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/client/health"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+)
+
+func TestADirectoryWithoutInodesHasNoUsableBytes(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Capacity: 64 << 20}, 1)
+		n := c.Nodes[0]
+		files := n.Drive(disk1).Files()
+		files.SetCapacity(64<<20, 64)
+		for i := range 64 {
+			if f, err := files.Create(fmt.Sprint("/other", i)); err == nil {
+				c.Must(f.Close())
+			}
+		}
+		c.Await("the disk is full", func() bool { return c.problems(n, problem.DiskSpace) != "" })
+		time.Sleep(time.Second)
+		if dirs := c.describe(n); dirs[disk1].UsableBytes != 0 || dirs[disk2].UsableBytes == 0 {
+			t.Errorf("the full disk has %d usable bytes, and the other %d", dirs[disk1].UsableBytes, dirs[disk2].UsableBytes)
+		}
+	})
+}
+
+func TestTheBalancerDoesNotCountCordonedDisks(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		const capacity = 64 << 20
+		c := start(t, testcluster.Options{Capacity: capacity}, 1)
+		for cordoned, disks := range map[string]int64{disk1: 2, disk0 + "," + disk2: 1, "*": 3} {
+			c.setConfig(c.Nodes[0], "cordoned.log.dirs", cordoned)
+			time.Sleep(time.Minute)
+			status, err := health.Balance(c.Ctx, c.Kafka)
+			c.Must(err)
+			if got := status.GetNodes()[0].GetVolume().GetCapacity(); got != disks*capacity {
+				t.Errorf("with %s cordoned, the capacity is %d, want that of %d disks", cordoned, got, disks)
+			}
+		}
+	})
+}
