@@ -87,6 +87,9 @@ func (d *decision) assignDirectory(b *metadata.Broker, a *clusterv1.AssignDirect
 	if a.GetDiscard() {
 		return d.discardReplica(t, p, b)
 	}
+	if a.GetPin() {
+		return d.pinReplica(t, p), nil
+	}
 	var rejection *metadata.Error
 	dir, ok := toID(a.GetDirectoryId())
 	switch {
@@ -110,6 +113,16 @@ func (d *decision) assignDirectory(b *metadata.Broker, a *clusterv1.AssignDirect
 		n.LeaderEpoch = p.LeaderEpoch + 1
 	}
 	return d.changeRecord(topic, p, n), rejection
+}
+
+// pinReplica returns the record that keeps the balancers from moving a partition, or nil if nothing changes.
+func (d *decision) pinReplica(t *metadata.Topic, p *metadata.Partition) *metadatav1.Record {
+	if p.Pinned || !d.img.HasMembership() {
+		return nil
+	}
+	n := *p
+	n.Pinned, n.PartitionEpoch = true, p.PartitionEpoch+1
+	return d.changeRecord(t.ID, p, n)
 }
 
 // discardReplica returns the record that lets the only replica of a partition lead with a new log. It counts as an

@@ -198,7 +198,7 @@ type Partition struct {
 	// Durable: every member of the ISR has flushed all that was acknowledged. While it is set, the leader acknowledges only what is
 	// flushed.
 	Durable bool
-	// Pinned: an operator has chosen the replicas, so only a drain moves them.
+	// Pinned: an operator has chosen the replicas or a directory, so only a drain or the relief of a full disk moves them.
 	Pinned bool
 	// Balancing: the balancer has started the reassignment in progress.
 	Balancing bool

@@ -129,8 +129,23 @@ func (n *Node) buildDirectories(options storage.DirectoryOptions) (err error) {
 		NodeID: n.cfg.NodeID, Replicas: n.replicas, Drained: n.dirs.Drained, Logger: n.loggers.Logger("storage"),
 		Rate:    func() int64 { return n.live.Config().LogDirMoveRate },
 		Balance: func() bool { return decisions.AutoBalance(n.cluster.Image(), static) },
+		Image:   n.cluster.Image, Pin: n.pinReplicas,
 	})
 	return nil
+}
+
+// pinReplicas pins the partitions whose directories an operator has chosen.
+func (n *Node) pinReplicas(ctx context.Context, replicas []storage.MoveID) error {
+	b := n.cluster.Image().Broker(n.cfg.NodeID)
+	if b == nil {
+		return errNotRegistered
+	}
+	cmd := &clusterv1.AssignDirectories{BrokerId: b.ID, BrokerEpoch: b.Epoch}
+	for _, id := range replicas {
+		cmd.Assignments = append(cmd.Assignments, &clusterv1.AssignDirectories_Assignment{TopicId: id.TopicID[:], Partition: id.Partition, Pin: true})
+	}
+	_, err := n.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AssignDirectories{AssignDirectories: cmd}})
+	return err
 }
 
 // runReplicas runs the replicas. With several directories, it waits until the new ones are formatted, because a

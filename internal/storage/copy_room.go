@@ -25,6 +25,8 @@ type copyRoom struct {
 	// target is the free space in bytes that makeRoomForCopies aims for. It is 0 unless the free space is near
 	// or below the reserve and a mirrored log used the previous allowance.
 	target int64
+
+	reserve int64 // the argument of LimitCopies
 }
 
 // LimitCopies sets how much the mirrored logs may append until the next call, so that they leave reserve bytes
@@ -32,7 +34,7 @@ type copyRoom struct {
 // of data fail with why, which should wrap syscall.ENOSPC. If they are active near the reserve, the directory
 // also tries to free space (see makeRoomForCopies). Call LimitCopies regularly. It does no I/O.
 func (d *Directory) LimitCopies(free, reserve int64, why error) {
-	room := &copyRoom{why: why}
+	room := &copyRoom{why: why, reserve: reserve}
 	room.left.Store((free - reserve) / 2) // the write-ahead log may hold the same bytes again
 	before := d.copyRoom.Load()
 	if before != nil && before.used.Load() && free-reserve < reserve/2 {
@@ -53,6 +55,20 @@ func (d *Directory) CopyRoom() int64 {
 		return room.left.Load()
 	}
 	return math.MaxInt64
+}
+
+// CopyReserve returns the free bytes at which the mirrored logs stop, or 0 before the first call of LimitCopies.
+func (d *Directory) CopyReserve() int64 {
+	if room := d.copyRoom.Load(); room != nil {
+		return room.reserve
+	}
+	return 0
+}
+
+// Mirrored reports whether a mirror writes the log, and whether tiered storage can then free its space.
+func (l *Log) Mirrored() (mirrored, tiered bool) {
+	o := l.options.Load()
+	return o.Copied, o.Tiered
 }
 
 // check returns an error if the allowance is used up. r may be nil.

@@ -15,7 +15,7 @@ func (m *Mover) start(p *replica.Partition, to *storage.Directory) {
 	if p == nil {
 		return
 	}
-	if err := m.Request(p, to); err != nil {
+	if err := m.begin(p, to); err != nil {
 		m.o.Logger.Warn("cannot start to move log; retrying", "to", to.Path(), "error", err, "retry_in", failurePause)
 		m.failedAt = time.Now()
 	}
@@ -39,10 +39,7 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 		if needsLogs(disks, i, balance) {
 			partitions[i] = m.movable(dir, disks[i].drained)
 		}
-		for _, p := range partitions[i] {
-			log := p.LocalLog()
-			disks[i].logs, disks[i].inodes.logs = append(disks[i].logs, log.Size()), append(disks[i].inodes.logs, int64(log.MaxFiles()))
-		}
+		m.describeLogs(&disks[i], partitions[i])
 	}
 	m.stuck.Store(nil)
 	if c, ok := plan(disks, balance); ok {
@@ -57,6 +54,16 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 	return nil, nil
 }
 
+func (m *Mover) describeLogs(d *disk, partitions []*replica.Partition) {
+	d.pinned, d.mirrors.logs = map[int]bool{}, map[int]bool{}
+	for i, p := range partitions {
+		log := p.LocalLog()
+		d.logs, d.inodes.logs = append(d.logs, log.Size()), append(d.inodes.logs, int64(log.MaxFiles()))
+		d.pinned[i] = m.pinned(log.ID().MoveID())
+		d.mirrors.logs[i], _ = log.Mirrored()
+	}
+}
+
 // needsLogs reports whether a log may have to leave a disk. It saves listing the logs of balanced disks.
 func needsLogs(disks []disk, from int, balance bool) bool {
 	use := disks[from].use(0)
@@ -65,7 +72,7 @@ func needsLogs(disks []disk, from int, balance bool) bool {
 			return true
 		}
 	}
-	return disks[from].drained || use > crowded || disks[from].inodes.crowded(0)
+	return disks[from].drained || disks[from].crowded() || disks[from].starved()
 }
 
 func (m *Mover) measure(dir *storage.Directory) disk {
@@ -74,12 +81,19 @@ func (m *Mover) measure(dir *storage.Directory) disk {
 		return disk{}
 	}
 	totalInodes, freeInodes := dir.Inodes()
-	return disk{
+	d := disk{
 		inodes: inodes{total: int64(min(totalInodes, math.MaxInt64)), free: int64(min(freeInodes, math.MaxInt64))},
 		total:  int64(min(total, math.MaxInt64)), free: int64(min(free, math.MaxInt64)), count: len(dir.Logs()),
 		drained: m.o.Drained(dir.Path()), slow: dir.Slow(),
 		accepts: !dir.MetadataOnly() && !dir.Cordoned() && !dir.LacksSpace(),
+		mirrors: mirrors{reserve: dir.CopyReserve()},
 	}
+	for _, log := range dir.Logs() {
+		mirrored, tiered := log.Mirrored()
+		d.mirrors.any, d.mirrors.untiered = d.mirrors.any || mirrored, d.mirrors.untiered || mirrored && !tiered
+	}
+	d.atQuota, d.hasQuota = m.checkQuota(dir, &d)
+	return d
 }
 
 // movable returns the replicas in a directory that can start to move. It omits those whose moves have failed, unless no other

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
@@ -48,6 +49,9 @@ var ErrBusy = errors.New("an earlier move of the replica is still finishing")
 // errYielded ends a pass in favor of an urgent move.
 var errYielded = errors.New("another move is more urgent")
 
+// errPostponed means that a move has caught up, but must not finish yet.
+var errPostponed = errors.New("the destination is slow")
+
 // Options configure a Mover. All fields are required.
 type Options struct {
 	NodeID   int32
@@ -58,7 +62,10 @@ type Options struct {
 	Drained func(path string) bool
 	// Balance reports whether the disks are to be evenly used.
 	Balance func() bool
-	Logger  *slog.Logger
+	Image   func() *metadata.Image
+	// Pin makes the controller pin the partitions of some replicas.
+	Pin    func(context.Context, []storage.MoveID) error
+	Logger *slog.Logger
 }
 
 // Mover runs the moves of a node.
@@ -77,6 +84,8 @@ type Mover struct {
 	jobs []*job // in the order in which they run
 
 	canceled  cancellations
+	pins      pins
+	quotas    map[[16]byte]quota     // by directory ID; only Run uses it
 	failedAt  time.Time              // when a move was last canceled after a failure; only Run uses it
 	checkedAt time.Time              // when mustYield last checked; only Run uses it
 	yielded   bool                   // a pass of this round has ended with errYielded; only Run uses it
@@ -86,7 +95,7 @@ type Mover struct {
 // job is one move.
 type job struct {
 	move *storage.Move
-	lag  atomic.Pointer[string] // a warning, while the passes get no shorter
+	lag  atomic.Pointer[string] // a warning, while the passes get no shorter or the destination is slow
 	// running is held while the move copies or finishes. It is locked by sending.
 	running  chan struct{}
 	ctx      context.Context // ends when the move is canceled
@@ -97,7 +106,10 @@ type job struct {
 
 // New returns a mover.
 func New(o Options) *Mover {
-	return &Mover{o: o, requested: map[storage.MoveID][16]byte{}, wake: make(chan struct{}, 1), changing: make(chan struct{}, 1)}
+	return &Mover{
+		o: o, requested: map[storage.MoveID][16]byte{}, wake: make(chan struct{}, 1), changing: make(chan struct{}, 1),
+		pins: pins{accepted: map[storage.MoveID]bool{}}, quotas: map[[16]byte]quota{},
+	}
 }
 
 func (m *Mover) list() []*job {
@@ -157,8 +169,16 @@ func (m *Mover) end(j *job) {
 }
 
 // Request durably starts to move a replica, whose log must have been opened, to a directory. It cancels a move to
-// any other directory, so a request for the current directory only cancels.
+// any other directory, so a request for the current directory only cancels. It also pins the partition, so that balancing
+// does not undo the operator's choice.
 func (m *Mover) Request(p *replica.Partition, to *storage.Directory) error {
+	if m.o.Replicas.Directories().Several() {
+		m.pins.set(false, p.LocalLog().ID().MoveID())
+	}
+	return m.begin(p, to)
+}
+
+func (m *Mover) begin(p *replica.Partition, to *storage.Directory) error {
 	m.changing <- struct{}{}
 	defer func() { <-m.changing }()
 	id := p.LocalLog().ID().MoveID()
@@ -222,9 +242,10 @@ func (m *Mover) Run(ctx context.Context) error {
 		ticker := time.NewTicker(interval)
 		defer ticker.Stop()
 		tick = ticker.C
-		var pruning sync.WaitGroup
-		defer pruning.Wait()
-		pruning.Go(func() { m.prune(ctx) })
+		var background sync.WaitGroup
+		defer background.Wait()
+		background.Go(func() { m.prune(ctx) })
+		background.Go(func() { m.submitPins(ctx) })
 	}
 	for {
 		busy, copying := false, false
@@ -309,6 +330,9 @@ func (m *Mover) step(ctx context.Context, j *job) (ran, again bool) {
 	switch {
 	case ctx.Err() != nil, j.ctx.Err() != nil, errors.Is(err, replica.ErrNotMovable):
 		return true, false
+	case errors.Is(err, errPostponed):
+		j.failures = 0
+		return false, false
 	case errors.Is(err, errYielded):
 		m.yielded = true
 		return true, true
@@ -347,6 +371,11 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 	}
 	stalled := before > 0 && copied > before/10*9
 	if max(copied, log.Size()-size) <= caughtUp || stalled && time.Since(began) <= briefPass {
+		if from, to := log.Directory(), j.move.Destination(); m.mustWait(from, to) {
+			j.lag.Store(new(fmt.Sprintf("node %d postpones the end of the move of %s, because the disk of %s is slow, and the replica would "+
+				"pause for long; the move finishes when the disk has recovered, or you can cancel it", m.o.NodeID, log, to.Path())))
+			return false, errPostponed
+		}
 		j.lag.Store(nil)
 		return true, m.o.Replicas.FinishMove(ctx, p, log, j.move)
 	}
@@ -358,6 +387,12 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 		j.lag.Store(nil)
 	}
 	return false, nil
+}
+
+// mustWait reports whether a move may not finish yet. The pause of the replica lasts for more than ten flushes of the
+// destination, which only an urgent move justifies on a slow disk.
+func (m *Mover) mustWait(from, to *storage.Directory) bool {
+	return to.Slow() && !from.Slow() && m.pressure(from) == ordinary
 }
 
 // checkRoom stops a move before its destination rejects the writes of clients, which it does below 5% or 5 GiB of free space.
@@ -385,6 +420,9 @@ func (m *Mover) failed(j *job, log *storage.Log, err error) {
 	if j.failures < maxFailures && !vfs.OutOfSpace(err) {
 		m.o.Logger.Debug("move of log interrupted; retrying", "log", log.String(), "error", err)
 		return
+	}
+	if vfs.OutOfSpace(err) {
+		m.ranOutOfSpace(j.move.Destination())
 	}
 	to := j.move.Destination().Path()
 	m.o.Logger.Error("cannot move log; it stays in its directory", "log", log.String(), "to", to, "error", err)

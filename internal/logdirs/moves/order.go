@@ -12,7 +12,7 @@ import (
 type rank int
 
 const (
-	relieving rank = iota // the source is crowded, and may soon reject writes
+	relieving rank = iota // the source is crowded or starved, and may soon reject writes
 	draining
 	ordinary
 	lagging // it may never finish
@@ -22,7 +22,7 @@ const (
 // pressure returns the rank of the moves that leave a directory.
 func (m *Mover) pressure(dir *storage.Directory) rank {
 	switch d := m.measure(dir); {
-	case d.use(0) > crowded, d.inodes.crowded(0):
+	case d.crowded(), d.starved():
 		return relieving
 	case d.drained:
 		return draining

@@ -15,6 +15,8 @@ const (
 	minGain = 0.02
 	// ceiling is the share of a disk that no move exceeds.
 	ceiling = 0.90
+	// nearReserve is the share of a disk that mirrored logs have left when the disk is relieved for them.
+	nearReserve = 0.01
 )
 
 // disk is the input to plan about one online directory.
@@ -26,6 +28,39 @@ type disk struct {
 	drained     bool // all logs must leave
 	accepts     bool // logs may move here
 	slow        bool // its flushes would lengthen the pause of a move, and all later writes
+
+	pinned   map[int]bool // the logs whose placement an operator has chosen
+	mirrors  mirrors
+	atQuota  bool // it rejects writes despite free space
+	hasQuota bool // it has recently done so
+}
+
+// mirrors describes the mirrored logs of a disk, which stop at a reserve of free space.
+type mirrors struct {
+	reserve       int64
+	any, untiered bool         // the disk has such logs; tiered ones free their own space
+	logs          map[int]bool // which of disk.logs are mirrored
+}
+
+// crowded reports whether the disk is running out of space or inodes.
+func (d *disk) crowded() bool { return d.use(0) > crowded || d.inodes.crowded(0) }
+
+// starved reports whether writes stop, or soon will, at a limit that the use of the disk does not show.
+func (d *disk) starved() bool {
+	return d.atQuota || d.mirrors.untiered && !d.crowded() && d.aboveReserve(0) < nearReserve
+}
+
+// aboveReserve returns the share of the disk that mirrored logs can still use after it has gained some bytes.
+func (d *disk) aboveReserve(gained int64) float64 {
+	if d.total == 0 {
+		return 1
+	}
+	return float64(d.free-gained-d.mirrors.reserve) / float64(d.total)
+}
+
+// sparesMirrors reports whether the disk can take another disk's log without starving a mirrored log.
+func (d *disk) sparesMirrors(from *disk, log int) bool {
+	return !d.mirrors.any && !from.mirrors.logs[log] || d.aboveReserve(from.logs[log]) >= nearReserve+minGain
 }
 
 // inodes has the inodes of a disk. The zero value means that they are unlimited.
@@ -55,9 +90,9 @@ func (d *disk) use(gained int64) float64 {
 // choice has indexes into the disks, and into the logs of the disk from.
 type choice struct{ from, log, to int }
 
-// plan chooses the next move. The relief of crowded disks comes first, then draining, and then, with balance, even
-// use. The destination is the emptiest disk that has room, because the emptiest of all may be too small for any log. A slow
-// disk is the last choice, and gets no logs for the sake of even use.
+// plan chooses the next move. The relief of crowded and starved disks comes first, then draining, and then, with balance,
+// even use. The destination is the emptiest disk that has room, because the emptiest of all may be too small for any log. A
+// disk that is slow or has a quota is the last choice, and gets no logs for the sake of even use.
 func plan(disks []disk, balance bool) (choice, bool) {
 	order := make([]int, len(disks))
 	for i := range order {
@@ -66,14 +101,25 @@ func plan(disks []disk, balance bool) (choice, bool) {
 	slices.SortStableFunc(order, func(a, b int) int {
 		return cmp.Or(cmp.Compare(disks[a].use(0), disks[b].use(0)), cmp.Compare(disks[a].count, disks[b].count))
 	})
-	quick := slices.DeleteFunc(slices.Clone(order), func(i int) bool { return !disks[i].accepts || disks[i].slow })
-	slow := slices.DeleteFunc(slices.Clone(order), func(i int) bool { return !disks[i].accepts || !disks[i].slow })
-	targets := slices.Concat(quick, slow)
-	if c, ok := level(disks, order, targets, crowded, minGain); ok {
+	var preferred, avoided []int
+	for _, i := range order {
+		switch d := &disks[i]; {
+		case !d.accepts:
+		case d.slow, d.hasQuota:
+			avoided = append(avoided, i)
+		default:
+			preferred = append(preferred, i)
+		}
+	}
+	targets := slices.Concat(preferred, avoided)
+	if c, ok := level(disks, order, targets, true); ok {
 		return c, true
 	}
 	for from := range disks {
 		if c, ok := freeInodes(disks, from, targets); ok {
+			return c, true
+		}
+		if c, ok := feed(disks, from, targets); ok {
 			return c, true
 		}
 	}
@@ -85,18 +131,22 @@ func plan(disks []disk, balance bool) (choice, bool) {
 	if !balance {
 		return choice{}, false
 	}
-	return level(disks, order, quick, 0, uneven)
+	return level(disks, order, preferred, false)
 }
 
-// level returns a move from a disk whose use is above minUse to one that is emptier by more than minGap.
-func level(disks []disk, order, targets []int, minUse, minGap float64) (choice, bool) {
+// level returns a move to an emptier disk: with urgent from a crowded one, and otherwise for even use.
+func level(disks []disk, order, targets []int, urgent bool) (choice, bool) {
+	minUse, minGap := 0.0, uneven
+	if urgent {
+		minUse, minGap = crowded, minGain
+	}
 	for _, from := range slices.Backward(order) {
 		for _, to := range targets {
 			use := disks[from].use(0)
 			if disks[to].total == 0 || use <= minUse || use-disks[to].use(0) <= minGap {
 				continue
 			}
-			if log := bestToMove(&disks[from], &disks[to]); log >= 0 {
+			if log := bestToMove(&disks[from], &disks[to], urgent); log >= 0 {
 				return choice{from, log, to}, true
 			}
 		}
@@ -113,6 +163,30 @@ func freeInodes(disks []disk, from int, targets []int) (best choice, found bool)
 	for log, files := range d.inodes.logs {
 		at := slices.IndexFunc(targets, func(to int) bool { return disks[to].use(d.logs[log]) <= crowded && disks[to].hasInodes(d, log) })
 		if at >= 0 && (!found || files > d.inodes.logs[best.log]) {
+			best, found = choice{from, log, targets[at]}, true
+		}
+	}
+	return best, found
+}
+
+// feed returns a move that frees space on a starved disk, and leaves the destination neither crowded nor starved. It takes the
+// log that is closest to a quarter of the bytes, because a larger one takes longer, and may exceed an unknown quota.
+func feed(disks []disk, from int, targets []int) (best choice, found bool) {
+	d := &disks[from]
+	if !d.starved() {
+		return best, false
+	}
+	var bytes int64
+	for _, size := range d.logs {
+		bytes += size
+	}
+	distance := func(log int) float64 { return math.Abs(math.Log(4 * float64(d.logs[log]) / float64(bytes))) }
+	for log, size := range d.logs {
+		at := slices.IndexFunc(targets, func(i int) bool {
+			to := &disks[i]
+			return i != from && !to.hasQuota && to.use(size) <= crowded && to.hasInodes(d, log) && to.sparesMirrors(d, log)
+		})
+		if size > 0 && at >= 0 && (!found || distance(log) < distance(best.log)) {
 			best, found = choice{from, log, targets[at]}, true
 		}
 	}
@@ -136,10 +210,13 @@ func drain(disks []disk, from int, targets []int) (best choice, found bool) {
 
 // bestToMove returns the log whose move leaves the fuller of two disks emptiest, or -1 if no move helps. A move must
 // close the gap by at least half of the log's size, or end the crowding of both disks, so that a growing log does not move
-// back and forth.
-func bestToMove(from, to *disk) int {
+// back and forth. Only an urgent move may take a pinned log, or starve a mirrored one.
+func bestToMove(from, to *disk, urgent bool) int {
 	best, least := -1, math.Inf(1)
 	for log, size := range from.logs {
+		if !urgent && (from.pinned[log] || !to.sparesMirrors(from, log)) {
+			continue
+		}
 		after := max(from.use(-size), to.use(size))
 		relieves := from.use(0) > crowded && after <= crowded
 		if size > 0 && (after <= from.use(-size/2) || relieves) && to.use(size) <= ceiling && to.hasInodes(from, log) && after < least {

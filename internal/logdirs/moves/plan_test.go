@@ -21,11 +21,28 @@ func withFiles(d disk, logs ...int64) disk {
 	return d
 }
 
+// mirrored makes all logs of a disk mirrored, and keeps 30 bytes free of such logs.
+func mirrored(d disk) disk {
+	d.mirrors = mirrors{reserve: 30, any: len(d.logs) > 0, untiered: len(d.logs) > 0, logs: map[int]bool{}}
+	for log := range d.logs {
+		d.mirrors.logs[log] = true
+	}
+	return d
+}
+
+func pinned(d disk, log int) disk {
+	d.pinned = map[int]bool{log: true}
+	return d
+}
+
 func TestPlan(t *testing.T) {
 	drained, cordoned := used(5, 50, 20), used()
 	drained.drained, drained.accepts, cordoned.accepts = true, false, false
 	slow := used()
 	slow.slow = true
+	atQuota, hasQuota, small, tiered := used(1, 5, 14), used(), mirrored(used()), mirrored(used(20, 50))
+	atQuota.atQuota, atQuota.hasQuota, atQuota.accepts, hasQuota.hasQuota = true, true, false, true
+	small.total, small.free, tiered.mirrors.untiered = 35, 35, false
 	for name, c := range map[string]struct {
 		disks   []disk
 		balance bool
@@ -47,6 +64,15 @@ func TestPlan(t *testing.T) {
 		"few inodes left":              {[]disk{withFiles(used(2, 1), 30, 60), withFiles(used())}, false, &choice{0, 1, 1}},
 		"the files would crowd it":     {[]disk{withFiles(used(2, 1), 30, 60), withFiles(used(1), 40)}, false, &choice{0, 0, 1}},
 		"balancing spares inodes":      {[]disk{withFiles(used(30, 30), 30, 30), withFiles(used(1), 60)}, true, nil},
+		"balancing spares a pin":       {[]disk{pinned(used(5, 20, 35), 2), used()}, true, &choice{0, 1, 1}},
+		"relief overrides a pin":       {[]disk{pinned(used(46, 40), 0), used()}, false, &choice{0, 0, 1}},
+		"at a quota":                   {[]disk{atQuota, used(30)}, false, &choice{0, 1, 1}},
+		"both have quotas":             {[]disk{atQuota, hasQuota}, false, nil},
+		"no balancing to a quota":      {[]disk{used(5, 20, 35), hasQuota}, true, nil},
+		"at the mirror reserve":        {[]disk{mirrored(used(20, 50)), mirrored(used())}, false, &choice{0, 0, 1}},
+		"both near the reserve":        {[]disk{mirrored(used(20, 50)), mirrored(used(48))}, true, nil},
+		"tiered at the reserve":        {[]disk{tiered, mirrored(used())}, false, nil},
+		"balancing spares a mirror":    {[]disk{mirrored(used(10, 50)), small}, true, nil},
 		"drain without room":           {[]disk{drained, used(89)}, false, nil},
 		"unknown sizes":                {[]disk{{logs: []int64{1}, accepts: true}, {accepts: true}}, true, nil},
 	} {

@@ -8589,7 +8589,9 @@ type AssignDirectories_Assignment struct {
 	Paused bool `protobuf:"varint,4,opt,name=paused,proto3" json:"paused,omitempty"`
 	// An operator accepts the loss of the partition's only replica, whose directory is not online. The replica starts
 	// again without a log, and directory_id is ignored.
-	Discard       bool `protobuf:"varint,5,opt,name=discard,proto3" json:"discard,omitempty"`
+	Discard bool `protobuf:"varint,5,opt,name=discard,proto3" json:"discard,omitempty"`
+	// An operator has chosen the replica's directory. The partition is pinned, and directory_id is ignored.
+	Pin           bool `protobuf:"varint,6,opt,name=pin,proto3" json:"pin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8655,6 +8657,13 @@ func (x *AssignDirectories_Assignment) GetPaused() bool {
 func (x *AssignDirectories_Assignment) GetDiscard() bool {
 	if x != nil {
 		return x.Discard
+	}
+	return false
+}
+
+func (x *AssignDirectories_Assignment) GetPin() bool {
+	if x != nil {
+		return x.Pin
 	}
 	return false
 }
@@ -9591,18 +9600,19 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\"P\n" +
 	"\x0eShutdownBroker\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
-	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\"\xc4\x02\n" +
+	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\"\xd6\x02\n" +
 	"\x11AssignDirectories\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
 	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\x12R\n" +
-	"\vassignments\x18\x03 \x03(\v20.chronik.cluster.v1.AssignDirectories.AssignmentR\vassignments\x1a\x9a\x01\n" +
+	"\vassignments\x18\x03 \x03(\v20.chronik.cluster.v1.AssignDirectories.AssignmentR\vassignments\x1a\xac\x01\n" +
 	"\n" +
 	"Assignment\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12!\n" +
 	"\fdirectory_id\x18\x03 \x01(\fR\vdirectoryId\x12\x16\n" +
 	"\x06paused\x18\x04 \x01(\bR\x06paused\x12\x18\n" +
-	"\adiscard\x18\x05 \x01(\bR\adiscard\"W\n" +
+	"\adiscard\x18\x05 \x01(\bR\adiscard\x12\x10\n" +
+	"\x03pin\x18\x06 \x01(\bR\x03pin\"W\n" +
 	"\x0eDirectoryState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x125\n" +
 	"\astorage\x18\x02 \x01(\x0e2\x1b.chronik.cluster.v1.StorageR\astorage\"\xb2\x01\n" +

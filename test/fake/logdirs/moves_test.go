@@ -240,6 +240,9 @@ func TestMovesRelieveAFillingDisk(t *testing.T) {
 				n := c.Nodes[0]
 				c.Must(c.move(n, disk1, 0, 1, 2, 3))
 				c.awaitMoved(n, disk1, 0, 1, 2, 3)
+				if balance {
+					c.unpin()
+				}
 				for i := range 90 { // 36 MB
 					c.write(1, 100_000)
 					time.Sleep(time.Second)

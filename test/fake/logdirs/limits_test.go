@@ -1,0 +1,89 @@
+package logdirs
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/test/harness/operator"
+)
+
+// setQuota limits a disk to fewer bytes than it reports.
+func setQuota(d *testcluster.Drive, total, quota uint64) {
+	d.Files().SetCapacity(quota, 0)
+	d.Faults().SetUsage(total, total-quota)
+}
+
+// unpin lets balancing move the partitions that requests have pinned.
+func (c *cluster) unpin() {
+	c.T.Helper()
+	c.Await("the partitions are pinned", func() bool { return c.partitions()[0].Pinned })
+	_, err := operator.Rebalance(c.Ctx, c.Kafka, orders)
+	c.Must(err)
+}
+
+func TestMovesRelieveADirectoryAtItsQuota(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Capacity: 64 << 20, ClientOptions: uncompressed()}, 3)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0, 1, 2))
+		c.awaitMoved(n, disk1, 0, 1, 2)
+		setQuota(n.Drive(disk1), 64<<20, 10<<20)
+		c.write(10, 250_000)
+		if got := c.in(n, disk1, false); len(got) == 3 {
+			t.Errorf("the directory still has the partitions %v", got)
+		}
+		c.verify()
+	})
+}
+
+func TestBalancingKeepsRequestedDirectories(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Capacity: 32 << 20, ClientOptions: uncompressed()}, 3)
+		n := c.Nodes[0]
+		c.write(10, 256<<10)
+		c.Must(c.move(n, disk1, 0, 1, 2))
+		for range 2 {
+			time.Sleep(30 * time.Second)
+			if got := c.in(n, disk1, false); !slices.Equal(got, []int32{0, 1, 2}) {
+				t.Fatalf("the requested directory has the partitions %v", got)
+			}
+			n.Kill()
+			n.Start()
+			c.awaitHealthy()
+		}
+		c.unpin()
+		c.Await("the disks are balanced", func() bool { return len(c.in(n, disk1, false)) < 3 })
+		c.verify()
+	})
+}
+
+func TestARequestedMoveWaitsForASlowDestination(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 1)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0))
+		c.awaitMoved(n, disk1, 0)
+		c.write(1, 1)
+		n.Drive(disk2).Faults().Inject(vfstest.Rule{Ops: vfstest.OpSync | vfstest.OpSyncDir, Delay: 2 * time.Second})
+		c.Must(c.move(n, disk2, 0))
+		for range 30 {
+			began := time.Now()
+			c.write(1, 1)
+			if took := time.Since(began); took > time.Second {
+				t.Fatalf("a write took %v", took)
+			}
+			time.Sleep(time.Second)
+		}
+		if text := c.problems(n, problem.Reassignments); !strings.Contains(text, "postpones the end of the move of orders-0") {
+			t.Errorf("the problems are %q", text)
+		}
+		n.Drive(disk2).Heal()
+		c.awaitMoved(n, disk2, 0)
+		c.verify()
+	})
+}
