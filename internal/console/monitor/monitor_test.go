@@ -51,3 +51,15 @@ func TestThroughputSurvivesOutagesAndRecreation(t *testing.T) {
 		}
 	}
 }
+
+func TestASizeWithoutAnOfflinePartitionIsALowerBound(t *testing.T) {
+	topic := &Topic{Size: -1}
+	topic.add(client.Offsets{})
+	if topic.PartialSize() {
+		t.Error("an unknown size is a lower bound")
+	}
+	topic.add(client.Offsets{Size: new(int64(5))})
+	if topic.Size != 5 || !topic.PartialSize() {
+		t.Errorf("the size is %d; partial: %t", topic.Size, topic.PartialSize())
+	}
+}

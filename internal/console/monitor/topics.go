@@ -33,6 +33,7 @@ type Topic struct {
 	Records                     int64         // an upper bound, because offsets have gaps
 	Partial                     bool          // Records lacks some partitions
 	Size                        int64         // of one replica; -1 if unknown
+	Unmeasured                  bool          // Size lacks some partitions, or all
 	Written                     series.Series // counts records
 	Rate                        float64       // records per second
 
@@ -87,6 +88,7 @@ func summarize(details kadm.TopicDetails, offsets []client.Offsets, previous *To
 			all.InternalPartitions += t.Partitions
 		} else {
 			all.Total.Partial = all.Total.Partial || t.Partial
+			all.Total.Unmeasured = all.Total.Unmeasured || t.Unmeasured
 			all.Count++
 			all.Total.Partitions += t.Partitions
 			all.Total.Records += t.Records
@@ -124,6 +126,8 @@ func newTopic(d kadm.TopicDetail, previous *Topic) *Topic {
 func (t *Topic) add(o client.Offsets) (written int64) {
 	if o.Size != nil {
 		t.addSize(*o.Size)
+	} else {
+		t.Unmeasured = true
 	}
 	if o.Records == nil || int(o.Partition) >= len(t.ends) {
 		t.Partial = true
@@ -136,6 +140,9 @@ func (t *Topic) add(o client.Offsets) (written int64) {
 	t.ends[o.Partition] = *o.End
 	return written
 }
+
+// PartialSize reports whether Size is only a lower bound.
+func (t Topic) PartialSize() bool { return t.Unmeasured && t.Size >= 0 }
 
 func (t *Topic) addSize(size int64) {
 	if size >= 0 {
