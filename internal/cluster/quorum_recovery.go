@@ -146,13 +146,16 @@ func newestSnapshot(stores *raftstore.Stores) (*metadata.Image, raft.SnapshotMet
 	return metadata.Empty(), raft.SnapshotMeta{}, nil
 }
 
+// ErrNoSurvivor means that a node's metadata log does not list the node as a member.
+var ErrNoSurvivor = errors.New("the cluster cannot be recovered from this node")
+
 // takeMembers sets self, Voters and Others from a configuration. It fails if this node is not a member.
 func (s *Survivor) takeMembers(members raft.Configuration) error {
 	address := raftrpc.Address(s.Node, s.meta.DirectoryID)
 	i := slices.IndexFunc(members.Servers, func(m raft.Server) bool { return m.Address == address })
 	if i < 0 || s.Image.ClusterID() == "" {
-		return fmt.Errorf("the metadata log %s ends before node %d became a member with this data directory, or after its removal, "+
-			"so the cluster cannot be recovered from this node", s.opts.Path, s.Node)
+		return fmt.Errorf("the metadata log %s ends before node %d became a member with this data directory, or after its removal, so %w",
+			s.opts.Path, s.Node, ErrNoSurvivor)
 	}
 	s.self = members.Servers[i]
 	s.self.Suffrage = raft.Voter

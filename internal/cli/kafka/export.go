@@ -177,6 +177,11 @@ func readMetadata(fsys vfs.FS, dataDir string) (*export.Metadata, error) {
 		return nil, err
 	}
 	log, err := cluster.OpenSurvivor(cluster.SurvivorOptions{FS: fsys, DataDir: dataDir, Path: dir, OpenStores: store.Open})
+	if errors.Is(err, cluster.ErrNoSurvivor) {
+		if registered, _ := datadir.LoadRegistration(fsys, dataDir); registered.Epoch > 0 { // otherwise it has yet to join
+			return nil, export.ErrRemoved
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -39,6 +39,9 @@ var (
 	strayLog = regexp.MustCompile(`-\d+\.[0-9a-f]{32}-stray$`)
 )
 
+// ErrRemoved means that a node's metadata log ends with the node's removal.
+var ErrRemoved = errors.New("the node was removed from the cluster")
+
 // Node is a stopped node. Its exported fields are the manifest.
 type Node struct {
 	ID          int32
@@ -89,15 +92,19 @@ func Open(fsys vfs.FS, dirs kafkadata.Dirs, readMetadata func() (*Metadata, erro
 	if meta.Secondary() {
 		return nil, fmt.Errorf("%s is not the node's metadata directory; pass the node's --config, with all of its log.dirs", dirs.Data)
 	}
+	var metadataErr error
+	n.Metadata, metadataErr = readMetadata()
+	if errors.Is(metadataErr, ErrRemoved) { // it has exited without a clean shutdown
+		return nil, fmt.Errorf("cannot export node %d: %w, and its replicas have moved; export only the remaining nodes, and "+
+			"leave this one out of Kafka's cluster", meta.NodeID, ErrRemoved)
+	}
 	epoch, clean, err := datadir.LoadCleanShutdown(fsys, dirs.Data)
 	if err != nil || !clean {
-		return nil, cmp.Or(err, fmt.Errorf("node %d was not shut down cleanly; %s; if other nodes are already exported, start and stop only this one",
-			meta.NodeID, restartRemedy))
+		return nil, cmp.Or(err, fmt.Errorf("node %d was not shut down cleanly; %s; if other nodes are already exported, start and stop only this one; "+
+			"if it was removed from the cluster while it was down, do not export it", meta.NodeID, restartRemedy))
 	}
-	if n.Logs, err = storage.ReadClosedLogs(fsys, dirs.Data); err == nil {
-		n.Metadata, err = readMetadata()
-	}
-	if err != nil {
+	n.Logs, err = storage.ReadClosedLogs(fsys, dirs.Data)
+	if err := cmp.Or(err, metadataErr); err != nil {
 		return nil, fmt.Errorf("%w; %s", err, restartRemedy)
 	}
 	if n.Metadata.Image.ClusterID() != meta.ClusterID || n.Metadata.Image.Seeding().Remaining > 0 {

@@ -318,6 +318,16 @@ func TestAnExportIsNewerThanTheImportedMetadataLog(t *testing.T) {
 	}
 }
 
+func TestARemovedNodeIsNotToldToRestart(t *testing.T) {
+	t.Parallel()
+	s := stopCluster(t, 1)[0]
+	testcluster.Must(t, datadir.RemoveCleanShutdown(s.disk, "/data"))
+	_, err := export.Open(s.disk, s.dirs, func() (*export.Metadata, error) { return nil, export.ErrRemoved })
+	if !errors.Is(err, export.ErrRemoved) || !strings.Contains(err.Error(), "export only the remaining nodes") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestARejectedNodeIsUnchanged(t *testing.T) {
 	t.Parallel()
 	original := stopCluster(t, 1)[0]
