@@ -110,6 +110,9 @@ func New(o Options) (*Cluster, error) {
 	}
 	c.book.SetPeers(addresses)
 	c.book.SetNewcomers(o.NewNodes)
+	for _, p := range o.Expected {
+		c.book.Vouch(p.ID, p.Address)
+	}
 	c.callMetrics = rpc.NewMetrics(o.Registerer)
 	c.peers = rpc.NewPeers(rpc.PeersOptions{Network: o.Network, Book: c.book, Logger: o.Logger, Metrics: c.callMetrics, Security: o.Security, OnGone: c.onGone})
 	c.seeds = &seeds{cluster: c}

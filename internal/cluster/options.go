@@ -122,6 +122,8 @@ type Options struct {
 	// NewNodes lists the hosts from which nodes may join, or return after a move. It applies only if Security
 	// is set.
 	NewNodes map[int32][]string
+	// Expected lists the addresses of an import's other nodes. With TLS, they may call before this node has metadata.
+	Expected []Peer
 	// Version is this program's release, which the node reports in handshakes.
 	Version string
 

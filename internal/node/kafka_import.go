@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"net"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/cluster"
@@ -99,12 +100,27 @@ func (n *Node) proposeKafkaMetadata(o *cluster.Options) (*clusterv1.KafkaData, e
 	}
 	n.dir.kafkaClean = origin.Clean
 	o.ClusterID, o.Proposal = origin.ClusterID, proposal.Image
+	o.Expected = expectedNodes(proposal)
 	if proposal.Quorum.Dynamic {
 		useVoters(o, proposal.Quorum)
 	}
 	data := translate.Data(origin, log)
 	data.MinInsyncReplicas = n.cfg.MinInsyncReplicas
 	return data, nil
+}
+
+// expectedNodes returns the voters and brokers in this node's copy of Kafka's metadata. The voters must hear from the
+// brokers before they bootstrap, because a broker may have newer metadata.
+func expectedNodes(proposal *seed.Proposal) (nodes []cluster.Peer) {
+	for _, p := range proposal.Quorum.Peers {
+		nodes = append(nodes, cluster.Peer{ID: p.ID, Address: p.Addr()})
+	}
+	for _, b := range proposal.Image.Brokers() {
+		for _, l := range b.Listeners {
+			nodes = append(nodes, cluster.Peer{ID: b.ID, Address: net.JoinHostPort(l.Host, "0")})
+		}
+	}
+	return nodes
 }
 
 // useVoters makes the voters of Kafka's dynamic quorum bootstrap together, and all other nodes join them.

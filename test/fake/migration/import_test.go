@@ -186,6 +186,20 @@ func TestLostController(t *testing.T) {
 	})
 }
 
+func (r *rig) expectAControllerToExit(text string) {
+	wait.For(r.T, "a controller to exit", func() error {
+		for _, n := range r.Nodes[:3] {
+			select {
+			case <-n.Ended():
+				r.expectExit(n.ID, text)
+				return nil
+			default:
+			}
+		}
+		return errors.New("all are running")
+	})
+}
+
 func TestBrokerWithNewerMetadata(t *testing.T) {
 	const newer = "node 4 has newer Kafka metadata"
 	for _, early := range []bool{true, false} {
@@ -206,17 +220,7 @@ func TestBrokerWithNewerMetadata(t *testing.T) {
 					return
 				}
 				r.Start()
-				wait.For(r.T, "a controller to exit", func() error {
-					for _, n := range r.Nodes[:3] {
-						select {
-						case <-n.Ended():
-							r.expectExit(n.ID, newer)
-							return nil
-						default:
-						}
-					}
-					return errors.New("all are running")
-				})
+				r.expectAControllerToExit(newer)
 			})
 		})
 	}
