@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"crypto/x509"
 	"fmt"
 	"net"
 	"os"
@@ -9,8 +10,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 )
 
 // kafkaNode is a stopped node of a Kafka cluster with controller 1 and broker 2.
@@ -28,6 +31,9 @@ func newKafkaNode(t *testing.T, id int, settings ...string) kafkaNode {
 		kraft.RegisterBroker{BrokerID: 2, BrokerEpoch: 1, EndPoints: []kraft.Listener{{Name: "IN", Host: "127.0.0.2", Port: 9092}}},
 		kraft.Topic{Name: "orders", TopicID: kraft.UUID{7}},
 		kraft.Partition{TopicID: kraft.UUID{7}, Replicas: []int32{2}, ISR: []int32{2}, Leader: 2},
+		kraft.Topic{Name: "__consumer_offsets", TopicID: kraft.UUID{8}},
+		kraft.Partition{TopicID: kraft.UUID{8}, Replicas: []int32{2}, ISR: []int32{2}, Leader: 2},
+		kraft.RegisterBroker{BrokerID: 3, BrokerEpoch: 2, EndPoints: []kraft.Listener{{Name: "IN", Host: "127.0.0.4", Port: 9092}}},
 	} {
 		_, value, err := kraft.Record{Data: data}.Encode()
 		if err != nil {
@@ -152,4 +158,84 @@ func TestKafkaCheckNamesSettingsOfTheController(t *testing.T) {
 	controller := newKafkaNode(t, 1, "listener.security.protocol.map=CTL:PLAINTEXT", "delete.topic.enable=false", "num.partitions=6",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS", "acl.audit=on")
 	controller.want(0, []string{"check"}, "no topic can be deleted", "6 does not apply", `super.users (here "User:ANONYMOUS")`, "Kafka ignores it too")
+}
+
+func TestAControllerWithoutClientsNeedsNoAdministrator(t *testing.T) {
+	controller := newKafkaNode(t, 1, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin")
+	if out := controller.want(1, []string{"check"}, "kafka secure"); strings.Contains(out, "ANONYMOUS") {
+		t.Errorf("the check advises an anonymous super user:\n%s", out)
+	}
+	controller.config += "\nlistener.security.protocol.map=CTL:SASL_PLAINTEXT,RAFT:PLAINTEXT"
+	controller.want(0, []string{"check"}, "can be imported")
+}
+
+// withRaftTLS gives the node's controller listener a certificate and a trust store.
+func (n kafkaNode) withRaftTLS(own certstest.Issued, trusted []byte, settings ...string) kafkaNode {
+	n.config = strings.Join(append([]string{
+		n.config, "listener.security.protocol.map=IN:SASL_PLAINTEXT,CTL:SSL",
+		"ssl.keystore.location=" + filepath.ToSlash(n.write("own.pem", slices.Concat(own.Key, own.Cert))),
+		"ssl.truststore.location=" + filepath.ToSlash(n.write("trusted.pem", trusted)),
+	}, settings...), "\n")
+	return n
+}
+
+func TestKafkaCheckBlocksCertificatesThatOtherNodesReject(t *testing.T) {
+	check := []string{"check"}
+	ca, other := certstest.New(t, "ca"), certstest.New(t, "other")
+	controller, broker := newKafkaNode(t, 1), newKafkaNode(t, 2)
+
+	broker.withRaftTLS(ca.Node(2, "127.0.0.2"), ca.PEM).want(0, check, "can be imported")
+	broker.withRaftTLS(other.Node(2, "127.0.0.2"), ca.PEM).want(1, check, "brokers would reject each other", "kafka secure")
+	controller.withRaftTLS(other.Node(1, "127.0.0.1"), ca.PEM).want(0, check, "can be imported")
+
+	weak := ca.Issue(&x509.Certificate{IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, SignatureAlgorithm: x509.ECDSAWithSHA1})
+	controller.withRaftTLS(weak, ca.PEM).want(1, check, "SHA-1 signature", "kafka secure")
+
+	moved := broker.withRaftTLS(ca.Node(2, "127.0.0.3"), ca.PEM, "raft.advertised.host=127.0.0.3")
+	moved.want(1, check, "add 2@127.0.0.3 to raft.new.nodes")
+	moved.config += "\nraft.new.nodes=2@127.0.0.3"
+	moved.want(0, check, "can be imported")
+}
+
+func TestKafkaSecureReplacesCipherSuitesThatNeedRSA(t *testing.T) {
+	const suites = "ssl.cipher.suites=TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"
+	ca := certstest.New(t, "ca")
+	for _, line := range []string{suites, "listener.name.ctl." + suites} {
+		n := newKafkaNode(t, 1).withRaftTLS(ca.Node(1, "127.0.0.1"), ca.PEM, line)
+		n.want(1, []string{"check"}, "no suite fits the ECDSA key")
+		n.config += n.want(0, []string{"secure", "--dir", filepath.Join(n.dir, "tls")}, "listener.name.raft.ssl.cipher.suites=")
+		n.want(0, []string{"check"}, "can be imported")
+	}
+}
+
+func TestKafkaCheckBlocksOffsetsAboveTheMemoryLimit(t *testing.T) {
+	n := newKafkaNode(t, 2, "listener.security.protocol.map=IN:PLAINTEXT,CTL:PLAINTEXT", "memory.limit=134217728")
+	b := record.NewBuilder()
+	for i := range 300 { // 8.9 MiB in the account
+		r := group.OffsetRecord(fmt.Sprint("g", i), group.Committed{Metadata: strings.Repeat("x", 30_000), ExpireMillis: -1})
+		b.Add(0, r.Key, r.Value)
+	}
+	batch, err := b.Build()
+	if err == nil {
+		err = os.Mkdir(filepath.Join(n.dir, "data", "__consumer_offsets-0"), 0o700)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.write("data/__consumer_offsets-0/00000000000000000000.log", batch)
+	n.write("data/__consumer_offsets-0/partition.metadata", []byte("version: 0\ntopic_id: "+kraft.UUID{8}.String()))
+	n.config += "\nqueued.max.request.bytes=16777216"
+	n.want(1, []string{"check"}, "need 9 MiB, but may use only 8 MiB", "at least 150994944")
+	n.config += "\nmemory.limit=150994944"
+	n.want(0, []string{"check"}, "can be imported")
+}
+
+func TestAControllersCertificateNeedNotCoverItsLocalListener(t *testing.T) {
+	ca, addr := certstest.New(t, "ca"), heldPort(t, false)
+	n := newKafkaNode(t, 1).withRaftTLS(ca.Node(1, "127.0.0.1"), ca.PEM, "listeners=CTL://"+addr, "controller.quorum.voters=1@"+addr,
+		"admin.addr=127.0.0.1:0", "kafka.import=true")
+	code, log := withNode(t, nil, []string{"--config", n.write("server.properties", []byte(n.config))}, func(string) {})
+	if code != 0 || strings.Contains(log, "clients will reject this node") {
+		t.Errorf("exit code %d:\n%s", code, log)
+	}
 }

@@ -30,6 +30,10 @@ func withNode(t *testing.T, environ, args []string, use func(addr string)) (code
 	p := &Program{Env: command.Env{Out: &out, Err: &out, Environ: environ}}
 	p.Serve = func(ctx context.Context, cfg *config.Config, logger *slog.Logger, _ Events) error {
 		return node.Run(ctx, cfg, node.Env{FS: unmeteredDisk{}, Logger: logger, Registry: prometheus.NewRegistry(), Ready: func(n *node.Node) {
+			if !cfg.HasRole(config.RoleBroker) {
+				ready <- ""
+				return
+			}
 			l := n.Image().Broker(cfg.NodeID).Listeners[0]
 			ready <- net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port)))
 		}})

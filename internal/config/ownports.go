@@ -17,6 +17,11 @@ const (
 // controllers have none.
 const LocalListener = "LOCAL"
 
+// HasOnlyLocalListener reports whether the node is a dedicated controller with Kafka's settings, which no client reaches.
+func (c *Config) HasOnlyLocalListener() bool {
+	return !c.HasRole(RoleBroker) && len(c.listeners) == 1 && c.listeners[0].Name == LocalListener
+}
+
 // ownPorts are the ports that no client of Kafka uses, by their names. They can have TLS like a listener, and are none.
 var ownPorts = []string{RaftListener, AdminListener}
 

@@ -48,6 +48,9 @@ type Plan struct {
 	Origin
 	Metadata *kraft.Log // nil if a blocking finding concerns the metadata log or the state
 	Findings Findings
+	// OffsetBytes is the memory for the committed offsets of the partitions that prefer this node as their leader.
+	// CheckCoordinators sets it.
+	OffsetBytes int64
 
 	fs         vfs.FS
 	options    Options

@@ -40,15 +40,17 @@ var coordinatorTopics = []struct{ name, owners, effect, remedy string }{
 
 // coordinatorLog is what a partition of an internal topic would lose.
 type coordinatorLog struct {
-	misplaced []string // groups or transactional IDs
-	overdue   []string // groups whose offsets would expire immediately
-	err       error
+	misplaced   []string // groups or transactional IDs
+	overdue     []string // groups whose offsets would expire immediately
+	offsetBytes int64
+	err         error
 }
 
 // topicLoss is what this node's partitions of an internal topic would lose.
 type topicLoss struct {
 	misplaced, overdue []string
 	unreadable         map[string]error // by the name of the log
+	offsetBytes        int64            // see Plan
 }
 
 // unreadableRemedy leads to repair-log, which keeps all intact records. Kafka can only truncate the segment.
@@ -77,6 +79,9 @@ func (p *Plan) CheckCoordinators(ctx context.Context, retention time.Duration, a
 		all, err := p.readCoordinatorTopic(ctx, topic.name, check)
 		if err != nil {
 			return err
+		}
+		if topic.name == metadata.OffsetsTopic {
+			p.OffsetBytes = all.offsetBytes
 		}
 		for _, name := range slices.Sorted(maps.Keys(all.unreadable)) {
 			detail := fmt.Sprintf("its %s would be unavailable, because the coordinator cannot load it: %v", topic.owners, all.unreadable[name])
@@ -117,7 +122,11 @@ func (p *Plan) readCoordinatorTopic(ctx context.Context, topic string, check off
 			all.unreadable[name] = r.err
 		}
 		all.misplaced = append(all.misplaced, r.misplaced...)
-		if slices.Contains(completeReplicas(logs[i].partitionIn(p.image())), p.NodeID) { // another replica may lack the recent commits
+		partition := logs[i].partitionIn(p.image())
+		if slices.Index(partition.Replicas, p.NodeID) == 0 {
+			all.offsetBytes += r.offsetBytes
+		}
+		if slices.Contains(completeReplicas(partition), p.NodeID) { // another replica may lack the recent commits
 			all.overdue = append(all.overdue, r.overdue...)
 		}
 	}
@@ -135,6 +144,7 @@ func (l *logPlan) readGroups(ctx context.Context, partitions int32, check offset
 		return coordinatorLog{err: err}
 	}
 	for _, g := range groups.Inspect(coordinator.Now{Millis: check.millis}) {
+		result.offsetBytes += int64(g.OffsetBytes)
 		switch {
 		case len(g.Offsets) == 0 && !g.Modern: // a share group has no offsets, but lists the partitions that have state
 		case coordinator.PartitionFor(g.ID, partitions) != l.ID.Partition:

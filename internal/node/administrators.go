@@ -42,6 +42,9 @@ func checkLockout(now, next *config.Config, img *metadata.Image) error {
 
 // lacksAdministrator returns an error if no client of a node could change ACLs.
 func lacksAdministrator(cfg *config.Config, img *metadata.Image) *config.Error {
+	if cfg.HasOnlyLocalListener() { // administrators connect to the brokers
+		return nil
+	}
 	clients, rights := whoComes(cfg, img), cfg.Rights()
 	if rights.Authorizer(img.ACLs()).Somebody(acl.Alter, acl.Cluster, acl.ClusterName, clients.has) {
 		return nil

@@ -43,14 +43,14 @@ func checkKafka(ctx context.Context, cfg *config.Config, env Env, depth kafkadat
 	}
 	env.Registry, env.Logger = nil, nil // the rehearsal must not add to the metrics and the log of the real start
 	env.setDefaults()
-	errs := newNode(cfg, env).rehearse(ctx)
+	errs := newNode(cfg, env).rehearse(ctx, img)
 	// Initial users may provide an administrator, but only to a cluster without users.
 	if img != nil && (cfg.InitialUsers+cfg.InitialUsersFile == "" || len(img.ScramCredentials()) > 0) {
 		if e := lacksAdministrator(cfg, img); e != nil {
 			plan.Findings = append(plan.Findings, kafkadata.Finding{Outcome: kafkadata.Blocking, Subject: e.Name, Detail: e.Why, Remedy: e.Hint})
 		}
 	}
-	plan.Findings = slices.Concat(plan.Findings, blockers(errs), strandedBrokers(cfg, img))
+	plan.Findings = slices.Concat(plan.Findings, blockers(errs), strandedBrokers(cfg, img), offsetsAboveLimit(cfg, plan.OffsetBytes))
 	return plan, nil
 }
 
@@ -77,9 +77,9 @@ func strandedBrokers(cfg *config.Config, img *metadata.Image) kafkadata.Findings
 }
 
 // rehearse runs the steps of the start that can fail without the ports and the data directory, and returns the result of
-// each. The node cannot be started afterward.
-func (n *Node) rehearse(ctx context.Context) []error {
-	results := []error{n.rehearseRaft(ctx), n.secureAdmin()}
+// each. The node cannot be started afterward. img may be nil.
+func (n *Node) rehearse(ctx context.Context, img *metadata.Image) []error {
+	results := []error{n.rehearseRaft(ctx, img), n.secureAdmin()}
 	for _, l := range n.cfg.Listeners() {
 		results = append(results, errorOf(n.newTokens(&l)), errorOf(n.newAcceptor(&l)), n.secureEndpoint(l, n.endpoint(&l)))
 	}
@@ -95,9 +95,13 @@ func (n *Node) rehearse(ctx context.Context) []error {
 
 func errorOf[T any](_ T, err error) error { return err }
 
-// rehearseRaft also rejects a certificate for the wrong host. A start only warns of that, but the node could not join.
-func (n *Node) rehearseRaft(ctx context.Context) error {
+// rehearseRaft also rejects a certificate that other nodes would not accept. A start only warns of that, but the node
+// could not join.
+func (n *Node) rehearseRaft(ctx context.Context, img *metadata.Image) error {
 	err := n.secureRaft()
+	if err == nil && n.net.raft != nil && !n.net.raft.Optional {
+		err = n.checkRaftPeers(img)
+	}
 	if e, ok := errors.AsType[*config.Error](err); ok && e.Hint != "" {
 		e.Hint += "; or, " + kafkaconf.SecureAdvice
 	}
@@ -120,7 +124,48 @@ func (n *Node) rehearseRaft(ctx context.Context) error {
 			Hint: "set raft.advertised.host to a host that the certificate covers, or issue a certificate for " + host,
 		}
 	}
+	return n.checkKnownHost(img, host)
+}
+
+// checkRaftPeers verifies the Raft port against its own settings. Kafka's brokers use the stores of the controller listener
+// only to call the controllers, so they need not have trusted each other.
+func (n *Node) checkRaftPeers(img *metadata.Image) error {
+	port := n.net.secured[slices.IndexFunc(n.net.secured, func(p securedPort) bool { return p.Name == config.RaftListener })]
+	if e := port.CheckPeers(!n.cfg.HasRole(config.RoleController) && img != nil && len(img.Brokers()) > 1); e != nil {
+		return blamed(n.cfg, &port.Listener, e)
+	}
 	return nil
+}
+
+// checkKnownHost rejects a broker whose certificate covers none of the hosts under which the controllers expect it. host
+// is the broker's advertised Raft host.
+func (n *Node) checkKnownHost(img *metadata.Image, host string) error {
+	id := n.cfg.NodeID
+	if img == nil || img.Broker(id) == nil || n.cfg.HasRole(config.RoleController) || len(n.cfg.NewNodes()[id]) > 0 {
+		return nil
+	}
+	if slices.ContainsFunc(img.Broker(id).Listeners, func(l metadata.Listener) bool { return wrongHost(n.net.raft.TLS(), l.Host) == nil }) {
+		return nil
+	}
+	return &config.Error{
+		Why:  "the controllers would reject the certificate of the Raft port, because it covers none of this broker's hosts in Kafka's metadata",
+		Hint: fmt.Sprintf("add %d@%s to raft.new.nodes in the configuration of all nodes", id, host),
+	}
+}
+
+// offsetsAboveLimit blocks an import after which no group could commit its first offset for a partition.
+func offsetsAboveLimit(cfg *config.Config, bytes int64) kafkadata.Findings {
+	limit := memberMemory(clientMemory(cfg.QueuedMaxRequestBytes, cfg.MemoryLimit), cfg.MemoryLimit)
+	if bytes <= limit {
+		return nil
+	}
+	const mib = 1 << 20
+	return kafkadata.Findings{{
+		Outcome: kafkadata.Blocking, Subject: "memory.limit",
+		Detail: fmt.Sprintf("the committed offsets of this broker's groups need %d MiB, but may use only %d MiB, so new groups could not commit",
+			bytes/mib+1, limit/mib),
+		Remedy: fmt.Sprintf("delete unused groups in Kafka, or set memory.limit to at least %d and give the node that memory", (bytes/mib+1)*mib*groupMemoryShare),
+	}}
 }
 
 // rehearseStore opens the object store, which reads its files and connects to nothing.

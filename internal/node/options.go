@@ -390,8 +390,11 @@ func memberMemory(clients *memory.Account, limit int64) int64 {
 	if limit <= 0 {
 		limit = 4 << 30
 	}
-	return max(limit/16, clients.Limit()/2)
+	return max(limit/groupMemoryShare, clients.Limit()/2)
 }
+
+// groupMemoryShare is the divisor of memory.limit in memberMemory.
+const groupMemoryShare = 16
 
 // minMemory is the least that the account must have for a few clients to work at all.
 const minMemory = 8 << 20

@@ -101,7 +101,7 @@ func (n *Node) logPorts() {
 			continue
 		}
 		n.log.Info("advertising listener", append([]any{"kafka", p.told.Addr(), "reason", p.told.Why}, about...)...)
-		if p.endpoint.TLS == nil {
+		if p.endpoint.TLS == nil || n.cfg.HasOnlyLocalListener() { // that listener has the certificate of the Raft port
 			continue
 		}
 		if err := wrongHost(p.endpoint.TLS(), p.told.Host); err != nil {

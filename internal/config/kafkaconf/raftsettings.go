@@ -19,13 +19,17 @@ func (s *Salvaged) RaftTLSSettings(keyStore, trustStore string) []string {
 	if len(items) == 0 {
 		items = s.defaultMappings()
 	}
-	var lines []string
-	for _, setting := range [][2]string{
+	settings := [][2]string{
 		{protocolMap, strings.Join(append(items, config.RaftListener+":SSL"), ",")},
 		{Scoped(config.RaftListener, "ssl.keystore.location"), filepath.ToSlash(keyStore)},
 		{Scoped(config.RaftListener, "ssl.truststore.location"), filepath.ToSlash(trustStore)},
 		{Scoped(config.RaftListener, "ssl.endpoint.identification.algorithm"), "https"},
-	} {
+	}
+	if s.hasRSASuites() {
+		settings = append(settings, [2]string{Scoped(config.RaftListener, "ssl.cipher.suites"), ecdsaSuites})
+	}
+	var lines []string
+	for _, setting := range settings {
 		name, value := setting[0], setting[1]
 		if origin.Kind == config.FromEnvironment {
 			name = strings.TrimSuffix(origin.Place, variableSuffix(protocolMap)) + variableSuffix(name)
@@ -33,6 +37,19 @@ func (s *Salvaged) RaftTLSSettings(keyStore, trustStore string) []string {
 		lines = append(lines, name+"="+value)
 	}
 	return lines
+}
+
+// ecdsaSuites fit the keys that the built-in CA generates. Those of TLS 1.3 can only be enabled together.
+const ecdsaSuites = "TLS_AES_128_GCM_SHA256,TLS_AES_256_GCM_SHA384,TLS_CHACHA20_POLY1305_SHA256,TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"
+
+// hasRSASuites reports whether the Raft port may inherit cipher suites that require an RSA key.
+func (s *Salvaged) hasRSASuites() bool {
+	for name, in := range s.inputs {
+		if strings.HasSuffix(name, "ssl.cipher.suites") && strings.Contains(in.Text, "_RSA_") {
+			return true
+		}
+	}
+	return false
 }
 
 func variableSuffix(property string) string {

@@ -11,7 +11,9 @@ type Stored struct {
 	ID string
 	// Offsets has the committed offsets, and then those of open transactions.
 	Offsets []Committed
-	Modern  bool
+	// OffsetBytes is the memory that the offsets take in an Account.
+	OffsetBytes int
+	Modern      bool
 	// Classic is the record of a classic group, or nil.
 	Classic *Metadata
 	// Expiring means that a retention check at the given time would delete some of the offsets.
@@ -24,7 +26,7 @@ func (m *Machine) Inspect(now coordinator.Now) []Stored {
 	var all []Stored
 	for _, id := range m.sorted() {
 		g := m.groups[id]
-		s := Stored{ID: id, Offsets: g.sortedOffsets(nil)}
+		s := Stored{ID: id, Offsets: g.sortedOffsets(nil), OffsetBytes: g.offsetBytes()}
 		s.Modern = !m.restoreModern(g, &coordinator.Result{})
 		if !s.Modern && g.saved != nil {
 			s.Classic = &g.loaded

@@ -1,10 +1,13 @@
 package certs
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/security/certs/authority"
@@ -65,4 +68,41 @@ func (k *Keeper) verifyOwn() {
 		err = nil
 	}
 	k.rejected.Store(&err)
+}
+
+// CheckPeers returns why nodes with the same settings could not connect to each other. If ownCA is false, the trust store
+// may lack the CA of the certificate, as for verifyOwn.
+func (k *Keeper) CheckPeers(ownCA bool) *Error {
+	settings, s := k.o.Settings(), k.now.Load()
+	pair := s.pairs[0]
+	err := s.verify(k.time())
+	switch {
+	case err != nil && slices.ContainsFunc(append(s.intermediates(pair), pair.Leaf), hasWeakSignature):
+		return &Error{settings.keyProperty(), "the certificate chain has a SHA-1 signature, which nodes reject", "reissue it with SHA-256"}
+	case isUnknownCA(err) && ownCA:
+		return &Error{
+			settings.keyProperty(), "the trust store lacks the CA of this certificate, so brokers would reject each other on the Raft port",
+			"add the CA to the trust stores of all nodes, and any intermediate certificates to the key store",
+		}
+	case err != nil && !isUnknownCA(err):
+		return &Error{settings.keyProperty(), "other nodes would reject the certificate: " + err.Error(), "reissue it"}
+	case !s.hasSuiteFor(pair.Leaf):
+		return &Error{
+			"ssl.cipher.suites", fmt.Sprintf("no suite fits the %s key of the Raft port", pair.Leaf.PublicKeyAlgorithm),
+			"list one that does in listener.name.raft.ssl.cipher.suites",
+		}
+	}
+	return nil
+}
+
+// hasWeakSignature reports whether Go rejects a signature that Java accepts from a private CA.
+func hasWeakSignature(c *x509.Certificate) bool {
+	return (c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1) && !bytes.Equal(c.RawSubject, c.RawIssuer)
+}
+
+// hasSuiteFor reports whether a cipher suite fits the key of a certificate. Those of TLS 1.3 fit all keys.
+func (s *state) hasSuiteFor(c *x509.Certificate) bool {
+	return s.server.MaxVersion != tls.VersionTLS12 || len(s.server.CipherSuites) == 0 || slices.ContainsFunc(s.server.CipherSuites, func(id uint16) bool {
+		return strings.Contains(tls.CipherSuiteName(id), "_RSA_") == (c.PublicKeyAlgorithm == x509.RSA)
+	})
 }
