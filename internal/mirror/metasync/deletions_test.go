@@ -196,6 +196,7 @@ func TestAPromotionWaitsForEntriesThatCannotBeCopied(t *testing.T) {
 			on(r, respond)
 			r.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
 			r.wantNote(r.passes(), "PROMOTION_BLOCKED a: cannot copy "+want)
+			r.wantNote(r.pass(), "run 'chronik-server mirror alter m --")
 			r.want(r.state("a"), statePromoting.String())
 			on[kmsg.Request](r, nil)
 			r.pass()

@@ -28,12 +28,12 @@ func (p *pass) syncEntries(ctx context.Context) {
 		if err := p.syncACLs(ctx); errors.Is(err, kerr.SecurityDisabled) {
 			p.notCopied("ACLs are not copied, because the source has no authorizer")
 		} else if err != nil {
-			p.failEntries(fmt.Errorf("cannot copy the source's ACLs: %w", err), "; to promote without them, run 'chronik-server mirror alter --acls=false'")
+			p.failEntries(fmt.Errorf("cannot copy the source's ACLs: %w", err), p.disablingRemedy("--acls"))
 		}
 	}
 	if p.mirror.GetQuotas() {
 		if err := p.syncQuotas(ctx); err != nil {
-			p.failEntries(fmt.Errorf("cannot copy the source's quotas: %w", err), "; to promote without them, run 'chronik-server mirror alter --quotas=false'")
+			p.failEntries(fmt.Errorf("cannot copy the source's quotas: %w", err), p.disablingRemedy("--quotas"))
 		}
 	}
 }
@@ -42,6 +42,10 @@ func (p *pass) syncEntries(ctx context.Context) {
 func (p *pass) failEntries(err error, remedy string) {
 	p.notes.fail(err)
 	p.entryFailures = append(p.entryFailures, err.Error()+remedy)
+}
+
+func (p *pass) disablingRemedy(flag string) string {
+	return fmt.Sprintf("; to promote without them, run 'chronik-server mirror alter %s %s=false'", p.name, flag)
 }
 
 func (p *pass) notCopied(messages ...string) {
