@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/messages"
 	"github.com/chronik-stream/chronik/internal/client/serde"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // A replay holds one fetch and one chunk in memory. A chunk ends at either limit.
@@ -38,12 +39,14 @@ type Progress struct {
 	Copied  int64
 	Empty   int64 // dead letters without the key and value of their source record
 	Deleted int64 // offsets that were deleted after the ranges were fixed
+	// KeptSchema counts the copies whose replaced key or value still has a header with a schema ID.
+	KeptSchema int64
 	// InDoubt counts the records within Rest that were or may have been written before a failure.
 	InDoubt int64
 	Rest    []messages.Range
 }
 
-// Notes explains which records were left out, and what a resumed replay may repeat.
+// Notes explains which records were left out or may be misread, and what a resumed replay may repeat.
 func (p Progress) Notes() (notes []string) {
 	add := func(n int64, noun, format string, args ...any) {
 		if n > 0 {
@@ -54,6 +57,8 @@ func (p Progress) Notes() (notes []string) {
 	add(p.Empty, "dead letter", "skipping %s without a key and a value; replay the offsets in their headers from the source topic")
 	add(p.Deleted, "offset", "skipping %s that retention or a truncation has deleted from the source")
 	add(p.Undecoded, "record", "the search may miss %s that it could not decode: %v", p.DecodeErr)
+	add(p.KeptSchema, "record", "keeping the schema ID in the headers of %s, so consumers decode the replacement with that schema; "+
+		"unless it has that encoding, remove the header %s or %s with --remove-header", schema.KeyHeader, schema.ValueHeader)
 	add(p.InDoubt, "more record", "%s may have been written, which resuming would duplicate")
 	return notes
 }
@@ -124,6 +129,9 @@ func (p *pass) visit(ctx context.Context, r messages.Record) error {
 		p.chunk = append(p.chunk, &pendingCopy{Record: copied, before: before, offset: r.Offset})
 		p.size += messages.Size(copied)
 		p.scanned.Copied++
+		if p.Edit.keepsSchema(copied) {
+			p.scanned.KeptSchema++
+		}
 	}
 	// The first record goes alone: until the producer knows the topic, it may divide a chunk into several batches.
 	if p.size >= chunkBytes || p.scanned.Records-p.done.Records >= ChunkRecords || !p.started && len(p.chunk) > 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // Partitionings are the ways to select the partition of a copy. The first is the default.
@@ -119,6 +120,13 @@ type Edit struct {
 	SetHeaders    []kgo.RecordHeader // replace all headers of the same names
 	RemoveHeaders []string
 	RemoveIndexes []int // of single headers
+}
+
+// keepsSchema reports whether a header of an edited copy selects a schema for a part that was replaced. The header stays, because
+// the replacement may have that encoding, as any JSON document has for a JSON schema.
+func (e Edit) keepsSchema(copied *kgo.Record) bool {
+	return e.Key != nil && lastHeader(copied.Headers, schema.KeyHeader) != nil ||
+		e.Value != nil && lastHeader(copied.Headers, schema.ValueHeader) != nil
 }
 
 func (e Edit) apply(r *kgo.Record) {
