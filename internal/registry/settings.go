@@ -50,6 +50,9 @@ func (c *call) getConfig() (any, error) {
 		return c.state.Config(subject), nil
 	}
 	if own, found := c.state.OwnConfig(subject); found {
+		if c.flag("ownLevel") && c.state.InheritsLevel(subject) {
+			own.Level = ""
+		}
 		return own, nil
 	}
 	return nil, state.Errorf(state.CodeNoSubjectConfig, "Subject '%s' does not have subject-level compatibility configured", subject)

@@ -126,7 +126,7 @@ type setting struct {
 }
 
 func (c connection) printConfig(ctx context.Context, registry *subjects.Client, subject string) error {
-	own, errOwn := registry.Config(ctx, subject, false)
+	own, errOwn := registry.OwnConfig(ctx, subject)
 	effective, errEffective := registry.Config(ctx, subject, true)
 	ownMode, errOwnMode := registry.Mode(ctx, subject, false)
 	mode, errMode := registry.Mode(ctx, subject, true)

@@ -68,6 +68,9 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	if err := from.readForeign(ctx, source); err != nil {
 		return nil, err
 	}
+	if err := from.readInheritance(ctx, source); err != nil {
+		return nil, err
+	}
 	if err := from.omitDuplicates(ctx, source); err != nil {
 		return nil, err
 	}
@@ -91,6 +94,11 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 		to.idFloor, err = destination.IDFloor(ctx)
 		if err != nil {
 			from.warnf("cannot read the destination's next ID, which may be that of the source: %v; if the source stays in use, repeat the copy", err)
+		}
+	}
+	if to.retired != nil { // in Confluent, a subject with other settings inherits no level
+		for _, name := range from.inheriting {
+			delete(from.subjects[name].config, levelSetting)
 		}
 	}
 	from.pinReferences(to)

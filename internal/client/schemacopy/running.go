@@ -34,6 +34,24 @@ func (s *snapshot) readReferenced(ctx context.Context, source *subjects.Client) 
 	return nil
 }
 
+// readInheritance finds the subjects that must keep following the global level. Chronik reports that level among their settings.
+func (s *snapshot) readInheritance(ctx context.Context, source *subjects.Client) error {
+	if s.retired == nil {
+		return nil
+	}
+	configured := slices.DeleteFunc(slices.Clone(s.names), func(name string) bool { return len(s.subjects[name].config) == 0 })
+	configs, err := subjects.Each(ctx, configured, source.OwnConfig)
+	if err != nil {
+		return fmt.Errorf("cannot read the settings of the source: %w", err)
+	}
+	for i, own := range configs {
+		if own[levelSetting] == nil {
+			s.inheriting = append(s.inheriting, configured[i])
+		}
+	}
+	return nil
+}
+
 // readForeign reads the versions of named contexts. It raises maxID to their IDs, which Confluent also serves to clients that
 // name no context.
 func (s *snapshot) readForeign(ctx context.Context, source *subjects.Client) error {

@@ -58,6 +58,8 @@ type snapshot struct {
 	omitted   []error // the versions that no destination can accept
 	// withoutLevel lists the subjects for which a topic has settings, but no compatibility level.
 	withoutLevel []string
+	// inheriting lists the subjects of a Chronik registry whose settings have the level only from the global ones.
+	inheriting []string
 }
 
 func newSnapshot() *snapshot {

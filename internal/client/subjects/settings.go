@@ -27,6 +27,14 @@ func (c *Client) Config(ctx context.Context, subject string, inherit bool) (Conf
 	return ConfigOf(config), ignoreNotFound(err)
 }
 
+// OwnConfig is Config without inheritance, except that Chronik also omits a compatibility level that the subject inherits. Other
+// registries ignore that request.
+func (c *Client) OwnConfig(ctx context.Context, subject string) (Config, error) {
+	config := Config{}
+	err := c.do(ctx, http.MethodGet, subjectPath("/config", subject), nil, &config, "defaultToGlobal", "false", "ownLevel", "true")
+	return ConfigOf(config), ignoreNotFound(err)
+}
+
 // ConfigOf converts settings from the form in which a registry returns and stores them.
 func ConfigOf(stored map[string]any) Config {
 	config := Config{}

@@ -46,6 +46,11 @@ func (s *State) OwnConfig(subject string) (c Config, found bool) {
 	return c, own != nil || subject == Global
 }
 
+// InheritsLevel reports whether the global compatibility level applies to a subject.
+func (s *State) InheritsLevel(subject string) bool {
+	return subject != Global && cmp.Or(s.configs.get(subject), &Config{}).Level == ""
+}
+
 // Config returns the effective settings of a subject: its own over the global ones.
 func (s *State) Config(subject string) Config {
 	own, global := cmp.Or(s.configs.get(subject), &Config{}), cmp.Or(s.configs.get(Global), &Config{})
