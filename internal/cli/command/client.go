@@ -107,6 +107,7 @@ func (c *Client) Run(cmd *cobra.Command, endless bool, do func(ctx context.Conte
 	}
 	defer c.Kafka.Close()
 	err = do(ctx)
+	c.noteUndecided()
 	if at := c.observer.lost.Load(); at != nil {
 		_, mechanism := c.Login()
 		return c.loginRefused(*at, mechanism)

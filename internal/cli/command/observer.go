@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,6 +27,8 @@ type observer struct {
 	refusing atomic.Pointer[time.Time] // since when every login is refused; nil: none is
 	lost     atomic.Pointer[string]    // the node at which that has become too long
 	stop     context.CancelFunc        // ends the command then: the library would try for ever
+
+	undecided sync.Map // the addresses of the nodes that have closed their last connection during the authentication
 }
 
 // latest is the latest of some times.
@@ -45,7 +48,14 @@ func (l *latest) get() time.Time {
 }
 
 // OnBrokerRead implements kgo.HookBrokerRead.
-func (o *observer) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
+func (o *observer) OnBrokerRead(from kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
+	switch {
+	case kmsg.Key(key) != kmsg.SASLAuthenticate:
+	case err == nil:
+		o.undecided.Delete(addressOf(from))
+	case isHangUp(err):
+		o.undecided.Store(addressOf(from), true)
+	}
 	if kmsg.Key(key) == kmsg.Produce && err == nil {
 		o.written.add(time.Now())
 	}
@@ -69,7 +79,7 @@ func (c *Client) WriteAnswered() time.Time { return c.observer.written.get() }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
 func (o *observer) OnBrokerConnect(to kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
-	if told := certificateError(net.JoinHostPort(to.Host, strconv.Itoa(int(to.Port))), err); told != nil {
+	if told := certificateError(addressOf(to), err); told != nil {
 		o.certificate.Store(&told)
 	}
 	switch now := time.Now(); {
@@ -77,9 +87,13 @@ func (o *observer) OnBrokerConnect(to kgo.BrokerMetadata, _ time.Duration, _ net
 		o.refusing.Store(nil)
 	case errors.Is(err, kerr.SaslAuthenticationFailed) && !o.refusing.CompareAndSwap(nil, &now):
 		if since := o.refusing.Load(); since != nil && now.Sub(*since) > lostAfter {
-			at := net.JoinHostPort(to.Host, strconv.Itoa(int(to.Port)))
+			at := addressOf(to)
 			o.lost.Store(&at)
 			o.stop()
 		}
 	}
+}
+
+func addressOf(b kgo.BrokerMetadata) string {
+	return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 }

@@ -44,7 +44,7 @@ func (c *Client) findReachable(ctx context.Context, seeds []string) ([]string, e
 	}
 	answers := make(chan answer, len(seeds))
 	for i, seed := range seeds {
-		go func() { answers <- answer{i, c.probe(ctx, seed, 0)} }()
+		go func() { answers <- answer{i, c.probeUntilDecided(ctx, seed)} }()
 	}
 	var reachable []string
 	var first error
@@ -63,7 +63,7 @@ func (c *Client) findReachable(ctx context.Context, seeds []string) ([]string, e
 				if len(reachable) == 0 {
 					enough = time.After(5 * grace)
 				}
-			case first == nil:
+			case first == nil, !refused && errors.As(a.err, new(undecided)):
 				first = a.err
 			}
 			continue
@@ -212,8 +212,8 @@ func (c *Client) login(ctx context.Context, p *prober, seed string, login int) e
 	for done := false; err == nil && (!done || len(message) > 0); {
 		var answer kmsg.SASLAuthenticateResponse
 		if err = p.ask(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: message}, &answer); err != nil {
-			if m.Name() == properties.ByKerberos { // a node closes the connection if a later attempt may succeed
-				err = fmt.Errorf("the node did not respond to the ticket (%v); its keytab may lack the current key, see its log", client.Cause(err))
+			if cause := undecidedCause(seed, m.Name()); cause != nil && isHangUp(err) {
+				return cause
 			}
 			break
 		}

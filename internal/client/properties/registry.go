@@ -73,7 +73,7 @@ func (p *Properties) inheritedCredentials(ask func(user string) (string, error))
 	a, err := p.account()
 	switch {
 	case err != nil:
-	case a.mechanisms[0] == byToken:
+	case a.mechanisms[0] == ByToken:
 		access.Token, err = p.tokenSource(a)
 	case a.mechanisms[0] == ByKerberos:
 		err = p.wrong(registrySource, "cannot pass Kerberos credentials to a registry", "use USER_INFO with "+registryUser)

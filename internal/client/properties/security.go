@@ -28,7 +28,7 @@ const (
 	byPlain    = "PLAIN"
 	byScram256 = "SCRAM-SHA-256"
 	byScram512 = "SCRAM-SHA-512"
-	byToken    = "OAUTHBEARER"
+	ByToken    = "OAUTHBEARER"
 	ByKerberos = "GSSAPI"
 )
 
@@ -78,7 +78,7 @@ func (p *Properties) security(a *credentials, ask func(user string) (string, err
 	if a.mechanisms[0] == ByKerberos {
 		return s, p.addKerberos(s, a)
 	}
-	if a.mechanisms[0] == byToken {
+	if a.mechanisms[0] == ByToken {
 		s.User = ""
 		m, err := p.token(a)
 		s.Logins = []sasl.Mechanism{m}
@@ -138,7 +138,7 @@ type credentials struct {
 }
 
 func (a *credentials) usesPassword() bool {
-	return a.mechanisms[0] != byToken && a.mechanisms[0] != ByKerberos
+	return a.mechanisms[0] != ByToken && a.mechanisms[0] != ByKerberos
 }
 
 // account gathers what sasl.jaas.config and the properties beside it say.
@@ -170,14 +170,14 @@ func (p *Properties) account() (*credentials, error) {
 	}
 	a.user = cmp.Or(a.user, p.get("sasl.oauthbearer.client.credentials.client.id"))
 	switch m := strings.ToUpper(p.get("sasl.mechanism")); {
-	case slices.Contains([]string{byPlain, byScram256, byScram512, byToken, ByKerberos}, m):
+	case slices.Contains([]string{byPlain, byScram256, byScram512, ByToken, ByKerberos}, m):
 		a.mechanisms = []string{m}
 	case m != "":
 		return nil, p.wrong("sasl.mechanism", "is not supported", "use SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, OAUTHBEARER or GSSAPI")
 	case strings.HasSuffix(a.class, ".PlainLoginModule"):
 		a.mechanisms = []string{byPlain}
 	case strings.HasSuffix(a.class, ".OAuthBearerLoginModule"), p.has("sasl.oauthbearer.token.endpoint.url", "sasl.oauthbearer.client.credentials.client.id"):
-		a.mechanisms = []string{byToken}
+		a.mechanisms = []string{ByToken}
 	case a.user == "" && (a.class == jaas.Kerberos || p.has(kerberosService, kerberosKeytab)): // the default of Java and librdkafka
 		a.mechanisms = []string{ByKerberos}
 	default:
@@ -207,7 +207,7 @@ func (p *Properties) protocol(a *credentials) (encrypted, login bool, err error)
 	for of := range p.values {
 		encrypted = encrypted || of.group == keys || of.group == trust || of.group == check
 	}
-	sendsSecret := login && len(a.mechanisms) == 1 && (a.mechanisms[0] == byPlain || a.mechanisms[0] == byToken)
+	sendsSecret := login && len(a.mechanisms) == 1 && (a.mechanisms[0] == byPlain || a.mechanisms[0] == ByToken)
 	return encrypted || sendsSecret, login, nil
 }
 
