@@ -186,12 +186,15 @@ func (n *Node) anchorComponents() []component {
 	return []component{{name: "anchor", run: n.anchor.Run}}
 }
 
-// portComponents accept connections before the node is ready, and keep the keys of tokens and TLS current.
+// portComponents accept connections before the node is ready, and keep the keys of tokens, Kerberos and TLS current.
 func (n *Node) portComponents() (list []component) {
 	for _, p := range n.net.ports {
 		list = append(list, component{name: "kafka port", run: p.early.Run})
 		if p.tokens != nil {
 			list = append(list, component{name: "OAuth key refresh", run: p.tokens.Run})
+		}
+		if p.kerberos != nil {
+			list = append(list, n.keytabComponent(p))
 		}
 	}
 	if keepers := n.keepers(); len(keepers) > 0 {

@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/security/kerberos"
 	"github.com/chronik-stream/chronik/internal/security/kerberos/krb5conf"
 )
@@ -74,6 +75,12 @@ func (n *Node) newAcceptor(l *config.Listener) (*kerberos.Acceptor, error) {
 			"listener", l.Name, "service_name", name, "principal", principal)
 	}
 	return acceptor, nil
+}
+
+// keytabComponent reports a keytab with which the node would not start again.
+func (n *Node) keytabComponent(p *clientPort) component {
+	place := fmt.Sprintf("listener %s of node %d", p.Name, n.cfg.NodeID)
+	return component{name: "keytab check", run: p.kerberos.Run, problems: func() []problem.Problem { return p.kerberos.Problems(place) }}
 }
 
 // checkKerberosChange rejects the dynamic settings that would decide who a Kerberos client is. Kafka applies them only at a

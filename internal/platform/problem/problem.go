@@ -20,12 +20,13 @@ const (
 	ObjectStore   Kind = "object-store"
 	Backup        Kind = "backup" // restore points are overdue, or a restore fails
 	Registry      Kind = "schema-registry"
-	Mirror        Kind = "mirror" // a mirror has stopped, lags, or cannot reach its source
+	Mirror        Kind = "mirror"   // a mirror has stopped, lags, or cannot reach its source
+	Kerberos      Kind = "kerberos" // a listener's keytab is unusable
 )
 
 // Kinds returns the kinds that this release reports.
 func Kinds() []Kind {
-	return []Kind{DiskSpace, Logs, Records, Links, Quorum, Reassignments, Transactions, Queues, ObjectStore, Backup, Registry, Mirror}
+	return []Kind{DiskSpace, Logs, Records, Links, Quorum, Reassignments, Transactions, Queues, ObjectStore, Backup, Registry, Mirror, Kerberos}
 }
 
 // WholeTopic is the Partition of a problem that affects a topic as a whole.

@@ -21,7 +21,7 @@ type keyring struct {
 	log     *slog.Logger
 
 	loaded atomic.Pointer[loadedKeys]
-	broken atomic.Bool // the last reload has failed
+	broken atomic.Pointer[error] // why the last reload has failed
 }
 
 type loadedKeys struct {
@@ -68,13 +68,13 @@ func (k *keyring) load() error {
 func (k *keyring) current() ([]keytab.Entry, error) {
 	previous := k.loaded.Load()
 	next, err := k.read(previous)
-	wasBroken := k.broken.Swap(err != nil)
 	if err != nil {
-		if !wasBroken {
+		if k.broken.Swap(&err) == nil {
 			k.log.Error("cannot reload keytab; keeping the current keys", "error", err)
 		}
 		return previous.keys, previous.missing
 	}
+	k.broken.Store(nil)
 	changed := next != previous && k.loaded.CompareAndSwap(previous, next)
 	switch {
 	case changed && next.missing == nil:

@@ -150,6 +150,23 @@ var healthFaults = map[problem.Kind]func(q *jobQueue) *testcluster.Node{
 		n.Start()
 		return n
 	},
+	problem.Kerberos: func(q *jobQueue) *testcluster.Node { // the keytab loses its keys
+		const keytabOfA = "\x05\x02" + "\x00\x00\x00\x25" + "\x00\x01" + "\x00\x01R" + "\x00\x01a" + // one AES key of a@R
+			"\x00\x00\x00\x01" + "\x00\x00\x00\x00" + "\x01" + "\x00\x11" + "\x00\x100123456789abcdef"
+		n := q.c.Node(1)
+		q.must(n.Stop())
+		n.WriteFile("/etc/kafka.keytab", []byte(keytabOfA))
+		n.WriteFile("/etc/krb5.conf", []byte("[libdefaults]\ndefault_realm = R\n"))
+		n.Properties = map[string]string{
+			"listeners":               "PLAINTEXT://" + n.Addr() + ",SASL_PLAINTEXT://" + n.Name + ":9093",
+			"sasl.enabled.mechanisms": "GSSAPI", "kerberos.config.file": "/etc/krb5.conf",
+			"gssapi.sasl.jaas.config": `com.sun.security.auth.module.Krb5LoginModule required keyTab="/etc/kafka.keytab" principal="a@R";`,
+		}
+		n.Start()
+		q.awaitHealthy()
+		n.WriteFile("/etc/kafka.keytab", nil)
+		return n
+	},
 	problem.Mirror: func(q *jobQueue) *testcluster.Node { // the source deletes a mirrored topic
 		n := q.c.Node(1)
 		source := testcluster.New(q.t, testcluster.Options{Nodes: 1, Beside: q.c, Prefix: "source", Rand: rand.New(rand.NewPCG(2, 2))})
@@ -200,12 +217,17 @@ func TestHealthzAgreesWithClusterStatus(t *testing.T) {
 }
 
 func checkHealthFault(t *testing.T, kind problem.Kind) {
+	properties := map[string]string{
+		"share.coordinator.state.topic.num.partitions": "1", "offsets.topic.num.partitions": "1",
+		"transaction.state.log.num.partitions": "1", "transaction.max.timeout.ms": "10000",
+	}
+	if kind == problem.Kerberos { // its fault adds a listener
+		properties["kafka.port"], properties["bind.addr"], properties["advertised.addr"] = "", "", ""
+		properties["listeners"] = "PLAINTEXT://node1:9092"
+	}
 	c := testcluster.New(t, testcluster.Options{
 		Nodes: 3, InitialVoters: 1, Rand: rand.New(rand.NewPCG(1, 1)), Flush: time.Millisecond, RaftWrite: time.Millisecond,
-		Properties: map[string]string{
-			"share.coordinator.state.topic.num.partitions": "1", "offsets.topic.num.partitions": "1",
-			"transaction.state.log.num.partitions": "1", "transaction.max.timeout.ms": "10000",
-		},
+		Properties: properties,
 	})
 	defer c.Close()
 	c.Node(1).Start()
