@@ -24,6 +24,8 @@ import (
 const (
 	// failoverDelay is how long a KDC may take before the next one receives the request too, as in MIT Kerberos.
 	failoverDelay = time.Second
+	// maxRounds is how often the KDCs of a realm are tried, as in Java.
+	maxRounds = 3
 	// overUDP prefixes an address. The library's own fallback from TCP to UDP discards the response.
 	overUDP = "udp/"
 )
@@ -37,14 +39,19 @@ func (id *identity) callKDC(realm string, request kdcRequest) (*ticket, error) {
 	if len(addresses) == 0 {
 		var err error
 		if addresses, err = id.locateKDCs(realm, net.DefaultResolver.LookupSRV); err != nil {
-			return nil, fmt.Errorf("cannot find a KDC of the realm %s: %w; add one to [realms] in krb5.conf", realm, err)
+			return nil, fmt.Errorf("cannot find a KDC of the realm %s: %s; add one to [realms] in krb5.conf", realm, rootCause(err))
 		}
 	}
 	attempts := slices.Clone(addresses) // over TCP first, because tickets often exceed a datagram
 	for _, address := range addresses {
 		attempts = append(attempts, overUDP+address)
 	}
-	return id.failover.call(realm, attempts, func(address string) (*ticket, error) { return id.callAt(realm, address, request) })
+	t, err := id.failover.call(realm, attempts, func(address string) (*ticket, error) { return id.callAt(realm, address, request) })
+	if err != nil && isUnreachable(err) {
+		return nil, fmt.Errorf("cannot reach a KDC of the realm %s at %s: %s; check that it is running, and [realms] in krb5.conf",
+			realm, strings.Join(slices.Sorted(slices.Values(addresses)), ", "), rootCause(err))
+	}
+	return t, err
 }
 
 type srvLookup func(ctx context.Context, service, protocol, name string) (string, []*net.SRV, error)
@@ -77,7 +84,7 @@ type failover struct{ last sync.Map }
 func (f *failover) call(realm string, addresses []string, call func(address string) (*ticket, error)) (*ticket, error) {
 	last, _ := f.last.Load(realm)
 	first := max(slices.IndexFunc(addresses, func(address string) bool { return address == last }), 0)
-	t, err := firstResponse(slices.Concat(addresses[first:], addresses[:first]), func(address string) (*ticket, error) {
+	t, err := inRounds(slices.Concat(addresses[first:], addresses[:first]), func(address string) (*ticket, error) {
 		t, err := call(address)
 		if err == nil {
 			f.last.Store(realm, address)
@@ -90,10 +97,24 @@ func (f *failover) call(realm string, addresses []string, call func(address stri
 	return t, err
 }
 
+// inRounds repeats firstResponse if no KDC is available, as after a dropped connection. It does not repeat a slow round,
+// because connections wait for a renewal although their ticket is still valid.
+func inRounds(addresses []string, call func(address string) (*ticket, error)) (t *ticket, err error) {
+	start := time.Now()
+	for range maxRounds {
+		if t, err = firstResponse(addresses, call); err == nil || !isUnavailable(err) || time.Since(start) >= failoverDelay {
+			break
+		}
+	}
+	return t, err
+}
+
 // isUnavailable reports whether a KDC cannot be reached, or cannot serve requests now, as while it starts.
 func isUnavailable(err error) bool {
-	return strings.Contains(err.Error(), krberror.NetworkingError) || strings.Contains(err.Error(), serviceUnavailable)
+	return isUnreachable(err) || strings.Contains(err.Error(), serviceUnavailable)
 }
+
+func isUnreachable(err error) bool { return strings.Contains(err.Error(), krberror.NetworkingError) }
 
 const serviceUnavailable = "KDC_ERR_SVC_UNAVAILABLE"
 

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/oiweiwei/gokrb5.fork/v9/client"
 	"github.com/oiweiwei/gokrb5.fork/v9/krberror"
 
 	"github.com/chronik-stream/chronik/internal/security/kerberos/krb5conf"
@@ -92,4 +93,34 @@ func TestFailoverRemembersTheKDC(t *testing.T) {
 		}
 		time.Sleep(time.Minute) // for the slower calls
 	})
+}
+
+func TestDroppedConnectionsToTheKDCAreRepeated(t *testing.T) {
+	for _, tt := range []struct {
+		drops, wantCalls int
+		delay            time.Duration
+	}{{drops: 2, wantCalls: 3}, {drops: 9, wantCalls: 3}, {drops: 2, delay: 5 * time.Second, wantCalls: 1}} {
+		synctest.Test(t, func(t *testing.T) {
+			calls := 0
+			_, err := new(failover).call(realm, []string{"only"}, func(string) (*ticket, error) {
+				time.Sleep(tt.delay)
+				if calls++; calls <= tt.drops {
+					return nil, krberror.NewErrorf(krberror.NetworkingError, "EOF")
+				}
+				return &ticket{}, nil
+			})
+			if calls != tt.wantCalls || (err == nil) != (calls > tt.drops) {
+				t.Errorf("%+v: got %v after %d calls", tt, err, calls)
+			}
+		})
+	}
+}
+
+func TestUnreachableKDCHasAStableError(t *testing.T) {
+	id := &identity{config: &krb5conf.Config{KDCs: map[string][]string{realm: {"b:88", "a:88"}}}, principal: alice, failover: &failover{}}
+	_, err := id.callKDC(realm, func(*client.Client) (*ticket, error) {
+		return nil, krberror.NewErrorf(krberror.NetworkingError, "failed sending AS_REQ to KDC: Attempts made with UDP (read udp "+
+			"10.0.0.1:40793->10.0.0.2:88: i/o timeout) and then TCP (read tcp 10.0.0.1:51000->10.0.0.2:88: read: connection reset by peer)")
+	})
+	wantError(t, explainKDCError(err), "cannot reach a KDC of the realm "+realm+" at a:88, b:88: connection reset by peer; check")
 }

@@ -114,8 +114,15 @@ func explainKDCError(err error) error {
 	if _, code, found := strings.Cut(text, "KRB Error: "); found {
 		return fmt.Errorf("the KDC rejects the request: %s", code)
 	}
-	if _, cause, found := strings.Cut(text, "to KDC: "); found {
-		return fmt.Errorf("cannot reach the KDC: %s; check [realms] in krb5.conf", cause)
-	}
 	return err
+}
+
+// rootCause returns the end of a network error. The rest has the local port, which would make every attempt of a mirror
+// a separate problem in "cluster status".
+func rootCause(err error) string {
+	text := strings.TrimRight(err.Error(), ")")
+	if at := strings.LastIndex(text, ": "); at >= 0 {
+		return text[at+len(": "):]
+	}
+	return text
 }
