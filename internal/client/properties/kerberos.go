@@ -74,7 +74,7 @@ func (p *Properties) addKerberos(s *Security, a *credentials) error {
 		return p.wrong("sasl.mechanism", err.Error(), "")
 	}
 	s.User = "" // the cluster's rules decide the user name
-	s.Logins = []sasl.Mechanism{gssapi{client}}
+	s.Logins, s.Kerberos = []sasl.Mechanism{gssapi{client}}, client
 	return nil
 }
 

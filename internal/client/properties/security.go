@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/security/certs"
 	"github.com/chronik-stream/chronik/internal/security/jaas"
+	"github.com/chronik-stream/chronik/internal/security/kerberos"
 )
 
 // Security is how a client connects and logs in.
@@ -21,6 +22,8 @@ type Security struct {
 	Logins []sasl.Mechanism // those that the client can log in with, the preferred one first; none: it does not log in
 	User   string           // who logs in, "" if only the cluster can tell
 	Chosen bool             // sasl.mechanism has named the mechanism
+
+	Kerberos *kerberos.Client // nil unless the mechanism is GSSAPI
 }
 
 // Mechanisms with which a client can log in.

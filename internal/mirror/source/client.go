@@ -34,6 +34,7 @@ type dialer = func(ctx context.Context, network, address string) (net.Conn, erro
 type Client struct {
 	*kgo.Client
 	*observer
+	kerberos *kerberosState
 }
 
 func newClient(p *properties.Properties, path string, dial dialer) (*Client, error) {
@@ -51,13 +52,13 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{observer: &observer{connects: map[int32]uint64{}}}
+	c := &Client{observer: &observer{connects: map[int32]uint64{}}, kerberos: newKerberosState(security.Kerberos)}
 	c.Client, err = kgo.NewClient(
 		kgo.SeedBrokers(seeds...),
 		kgo.ClientID(ClientID),
 		kgo.Dialer(secured(dial, security.TLS)),
 		kgo.SASL(security.Logins...),
-		kgo.WithHooks(hooks{c.observer}),
+		kgo.WithHooks(hooks{c.observer}, c.kerberos),
 		kgo.BrokerMaxReadBytes(maxResponse),
 		kgo.RetryTimeout(retryTimeout),
 		kgo.MetadataMinAge(100*time.Millisecond),
@@ -77,7 +78,7 @@ func (c *Client) Dedicated() (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{Client: client, observer: c.observer}, nil
+	return &Client{Client: client, observer: c.observer, kerberos: c.kerberos}, nil
 }
 
 // secured adds a timeout to dial and, unless config is nil, TLS.
@@ -109,6 +110,9 @@ func (c *Client) ClusterID(ctx context.Context) (string, error) {
 	resp, err := req.RequestWith(ctx, c)
 	if failure := c.failure.Load(); errors.Is(err, context.DeadlineExceeded) && failure != nil {
 		err = *failure // the library was still retrying it
+	}
+	if closed := c.kerberos.hangUps(); err != nil && len(closed) > 0 {
+		err = closed[0]
 	}
 	if err != nil {
 		return "", Explain(err)

@@ -75,6 +75,7 @@ func (s *Sources) Client(mirror string) (*Client, error) {
 	if err == nil {
 		if fingerprint = p.Fingerprint(); fingerprint == current.fingerprint {
 			built = current.client
+			built.kerberos.checkFiles()
 		} else {
 			built, err = newClient(p, path, s.o.Dial)
 		}
@@ -175,6 +176,10 @@ func (s *Sources) Problems() (problems []problem.Problem) {
 		if err := s.entries[mirror].broken; err != nil {
 			problems = append(problems, problem.Problem{Kind: problem.Mirror, Warning: true, Message: fmt.Sprintf(
 				"node %d cannot reload the source of mirror %s, and uses the previous properties until it restarts: %v", s.o.NodeID, mirror, err)})
+		}
+		for _, err := range s.entries[mirror].client.kerberos.problems() {
+			problems = append(problems, problem.Problem{Kind: problem.Mirror, Warning: true, Message: fmt.Sprintf(
+				"mirror %s on node %d: %v", mirror, s.o.NodeID, err)})
 		}
 	}
 	return problems

@@ -54,10 +54,16 @@ const (
 // NewClient checks the files, but does not contact the KDC.
 func NewClient(o ClientOptions) (*Client, error) {
 	c := &Client{options: o, tickets: map[string]*heldTicket{}}
-	if _, err := loadIdentity(o, &c.kdcs, &c.logins); err != nil {
+	if err := c.CheckFiles(); err != nil {
 		return nil, err
 	}
 	return c, nil
+}
+
+// CheckFiles returns an error if the client could not get a new ticket with its files.
+func (c *Client) CheckFiles() error {
+	_, err := loadIdentity(c.options, &c.kdcs, &c.logins)
+	return err
 }
 
 // Begin starts an authentication to the broker on a host, and returns the first token.
