@@ -185,3 +185,10 @@ func TestChartBackupValues(t *testing.T) {
 	helm.fails(t, "requires an object store", "template", chart, imageValues, "--set=backup.enabled=true")
 	helm.fails(t, "require restore.from", "template", chart, imageValues, "--set=restore.point=7")
 }
+
+func TestChartKerberos(t *testing.T) {
+	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
+	rendered := helm.run(t, "install", "chronik", chart, imageValues, "--dry-run=client", "--set=sasl.secretName=s,kerberos.secretName=keytab,kerberos.realm=R")
+	contains(t, rendered, `{secretName: "keytab", defaultMode: 0440}`)
+	contains(t, rendered, "Kerberos clients must connect to the nodes instead, such as chronik-0.chronik-nodes.")
+}

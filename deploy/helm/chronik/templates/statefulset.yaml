@@ -215,7 +215,7 @@ spec:
         {{- end }}
         {{- with (.Values.kerberos).secretName }}
         - name: kerberos
-          secret: {secretName: {{ quote . }}}
+          secret: {secretName: {{ quote . }}, defaultMode: 0440}
         {{- end }}
         {{- with (.Values.mirroring).secretName }}
         - name: mirrors
