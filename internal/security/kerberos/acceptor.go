@@ -55,7 +55,7 @@ func NewAcceptor(o AcceptorOptions) (*Acceptor, error) {
 	if len(sessions) == 0 {
 		return nil, fmt.Errorf("permitted_enctypes in krb5.conf names no supported encryption type; %s", enctypesAdvice)
 	}
-	keys := &keyring{fs: o.FS, path: o.Keytab, service: service, log: o.Logger}
+	keys := &keyring{fs: o.FS, path: o.Keytab, service: service, log: o.Logger, turn: make(chan struct{}, 1)}
 	if err := keys.load(); err != nil {
 		return nil, err
 	}

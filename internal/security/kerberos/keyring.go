@@ -20,6 +20,8 @@ type keyring struct {
 	service principal
 	log     *slog.Logger
 
+	turn   chan struct{} // held during a reload
+	reads  atomic.Uint64 // how many reloads have started
 	loaded atomic.Pointer[loadedKeys]
 	broken atomic.Pointer[error] // why the last reload has failed
 }
@@ -65,22 +67,34 @@ func (k *keyring) load() error {
 }
 
 // current returns the keys in the keytab, or why it has none. While the file is corrupt, it returns the previous result.
+// Concurrent callers share a read that starts after their calls, so that a large file is in memory only once.
 func (k *keyring) current() ([]keytab.Entry, error) {
+	before := k.reads.Load()
+	k.turn <- struct{}{}
+	defer func() { <-k.turn }()
+	if k.reads.CompareAndSwap(before, before+1) {
+		k.reload()
+	}
+	loaded := k.loaded.Load()
+	return loaded.keys, loaded.missing
+}
+
+func (k *keyring) reload() {
 	previous := k.loaded.Load()
 	next, err := k.read(previous)
 	if err != nil {
 		if k.broken.Swap(&err) == nil {
 			k.log.Error("cannot reload keytab; keeping the current keys", "error", err)
 		}
-		return previous.keys, previous.missing
+		return
 	}
 	k.broken.Store(nil)
-	changed := next != previous && k.loaded.CompareAndSwap(previous, next)
+	k.loaded.Store(next)
 	switch {
-	case changed && next.missing == nil:
+	case next == previous:
+	case next.missing == nil:
 		k.log.Info("reloaded keytab", "path", k.path, "key_version", next.keys[0].KVNO)
-	case changed && previous.missing == nil:
+	case previous.missing == nil:
 		k.log.Error("keytab has no key; rejecting all Kerberos clients", "error", next.missing)
 	}
-	return next.keys, next.missing
 }

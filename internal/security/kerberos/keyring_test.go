@@ -4,7 +4,9 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/oiweiwei/gokrb5.fork/v9/iana/etypeID"
 	"github.com/oiweiwei/gokrb5.fork/v9/keytab"
@@ -98,6 +100,41 @@ func TestKeytabSwappedDuringTheRead(t *testing.T) {
 	f := newFixture(t, newEntry(broker, 1, aes256))
 	f.keys.fs = &swapping{FS: f.keys.fs}
 	f.wantUser(f.attempt(alice), "alice")
+}
+
+// gated counts the reads of a file, and delays them until open is closed.
+type gated struct {
+	vfs.FS
+	open  chan struct{}
+	reads atomic.Int32
+}
+
+func (g *gated) Stat(name string) (vfs.FileInfo, error) {
+	g.reads.Add(1)
+	<-g.open
+	return g.FS.Stat(name)
+}
+
+// The first read has started before the other calls, and could miss a new key, so they share a second one.
+func TestConcurrentClientsShareAReadOfTheKeytab(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, newEntry(broker, 1, aes256))
+		files := &gated{FS: f.keys.fs, open: make(chan struct{})}
+		f.keys.fs = files
+		for range 50 {
+			go func() {
+				if keys, err := f.keys.current(); len(keys) != 1 {
+					t.Errorf("got %d keys: %v", len(keys), err)
+				}
+			}()
+			synctest.Wait()
+		}
+		close(files.open)
+		synctest.Wait()
+		if n := files.reads.Load(); n != 2 {
+			t.Errorf("the keytab was read %d times, want 2", n)
+		}
+	})
 }
 
 func TestKeytabWithoutVersions(t *testing.T) {
