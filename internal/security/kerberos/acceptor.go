@@ -124,7 +124,11 @@ func (a *Acceptor) openTicket(ticket *messages.Ticket) (*messages.EncTicketPart,
 	if hasKey {
 		return nil, errors.New("the ticket cannot be decrypted: it was altered, or the keytab and the KDC have different keys")
 	}
-	missing := fmt.Errorf("the keytab has no %s key with version %d; export the current keys from the KDC", enctypeName(sealed.EType), version)
+	advice := "export the current keys from the KDC"
+	if version < keys[0].KVNO { // another export would create new keys, and could invalidate more tickets
+		advice = "the ticket is older than the keytab, so the client needs a new ticket"
+	}
+	missing := fmt.Errorf("the keytab has no %s key with version %d; %s", enctypeName(sealed.EType), version, advice)
 	if version > keys[0].KVNO { // a rotation has reached the KDC, but not yet this node
 		return nil, retriable{missing}
 	}
