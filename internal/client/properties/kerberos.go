@@ -30,6 +30,7 @@ func (p *Properties) kerberosOptions(a *credentials) kerberos.ClientOptions {
 		TicketCache: cmp.Or(a.options["ticketCache"], p.getenv("KRB5CCNAME")),
 		ConfigFiles: cmp.Or(p.get(kerberosConfig), p.getenv(krb5conf.Variable)),
 		FS:          vfs.OS{},
+		Logins:      p.KerberosLogins,
 	}
 	principal := cmp.Or(p.overModule(a, kerberosPrincipal), o.Principal)
 	usesCache := strings.EqualFold(a.options["useTicketCache"], "true")

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/security/kerberos"
 )
 
 // property is one that has an effect here.
@@ -133,6 +134,8 @@ type value struct {
 type Properties struct {
 	// ReadFile, if not nil, reads the properties file and the stores and tokens that it names.
 	ReadFile func(name string) ([]byte, error)
+	// KerberosLogins, if not nil, is shared with other clients, so that an outdated keytab does not lock its principal.
+	KerberosLogins *kerberos.Logins
 
 	values  map[*property]value
 	source  int

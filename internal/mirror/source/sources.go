@@ -22,6 +22,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/client/properties"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/security/kerberos"
 )
 
 const (
@@ -46,7 +47,8 @@ type Options struct {
 
 // Sources holds one client for each mirror. It is safe for concurrent use.
 type Sources struct {
-	o Options
+	o      Options
+	logins kerberos.Logins
 
 	mu      sync.Mutex
 	entries map[string]*entry // nil after Run has returned
@@ -111,7 +113,7 @@ func (s *Sources) read(mirror string) (_ *properties.Properties, path string, _ 
 		return nil, "", err
 	}
 	missing := false
-	p := &properties.Properties{ReadFile: func(name string) ([]byte, error) {
+	p := &properties.Properties{KerberosLogins: &s.logins, ReadFile: func(name string) ([]byte, error) {
 		content, err := s.o.ReadFile(name)
 		missing = errors.Is(err, fs.ErrNotExist)
 		return content, err

@@ -1,6 +1,7 @@
 package kerberos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ type ClientOptions struct {
 	MayUseCache bool   // the keytab applies only if TicketCache has no ticket-granting ticket; it requires Principal
 	ConfigFiles string // as for krb5conf.Load
 	FS          vfs.FS
+	Logins      *Logins // optional; the mirrors of a node share one, because they may share a keytab
 }
 
 // Client authenticates to brokers. It keeps a ticket for each host, and replaces it on demand before it expires.
@@ -31,7 +33,6 @@ type Client struct {
 	options  ClientOptions
 	requests singleflight.Group // by host
 	kdcs     failover
-	logins   logins
 
 	mu      sync.Mutex
 	tickets map[string]*heldTicket // by host
@@ -53,6 +54,7 @@ const (
 
 // NewClient checks the files, but does not contact the KDC.
 func NewClient(o ClientOptions) (*Client, error) {
+	o.Logins = cmp.Or(o.Logins, &Logins{})
 	c := &Client{options: o, tickets: map[string]*heldTicket{}}
 	if err := c.CheckFiles(); err != nil {
 		return nil, err
@@ -62,7 +64,7 @@ func NewClient(o ClientOptions) (*Client, error) {
 
 // CheckFiles returns an error if the client could not get a new ticket with its files.
 func (c *Client) CheckFiles() error {
-	_, err := loadIdentity(c.options, &c.kdcs, &c.logins)
+	_, err := loadIdentity(c.options, &c.kdcs)
 	return err
 }
 
@@ -99,7 +101,7 @@ func (c *Client) ticketFor(host string) (*heldTicket, error) {
 		return held, nil
 	}
 	var fresh *ticket
-	identity, err := loadIdentity(c.options, &c.kdcs, &c.logins)
+	identity, err := loadIdentity(c.options, &c.kdcs)
 	if err == nil {
 		fresh, err = identity.serviceTicket(c.options.Service, host)
 	}

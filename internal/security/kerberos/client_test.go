@@ -208,7 +208,7 @@ func TestKDCWithoutTCP(t *testing.T) {
 	})
 
 	id := &identity{
-		principal: alice, permitted: enctypes{aes256}, keys: []types.EncryptionKey{newKey(aes256)}, failover: &failover{}, logins: &logins{},
+		principal: alice, permitted: enctypes{aes256}, keys: []types.EncryptionKey{newKey(aes256)}, failover: &failover{}, logins: &Logins{},
 		config: &krb5conf.Config{KDCs: map[string][]string{realm: {kdc.LocalAddr().String()}}},
 	}
 	_, err = id.serviceTicket("kafka", "b1")

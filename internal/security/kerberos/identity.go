@@ -31,16 +31,16 @@ type identity struct {
 	permitted enctypes
 	keys      []types.EncryptionKey // the newest first
 	failover  *failover             // of the Client
-	logins    *logins               // of the Client
-	cached    []*ticket             // not expired
+	logins    *Logins
+	cached    []*ticket // not expired
 }
 
-func loadIdentity(o ClientOptions, kdcs *failover, logins *logins) (*identity, error) {
+func loadIdentity(o ClientOptions, kdcs *failover) (*identity, error) {
 	config, err := krb5conf.Load(o.FS, o.ConfigFiles)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the Kerberos configuration: %w", err)
 	}
-	id := &identity{config: config, failover: kdcs, logins: logins, permitted: permittedEnctypes(config.PermittedEnctypes)}
+	id := &identity{config: config, failover: kdcs, logins: o.Logins, permitted: permittedEnctypes(config.PermittedEnctypes)}
 	if o.Keytab == "" {
 		return id, id.loadCache(o)
 	}

@@ -63,7 +63,8 @@ func (id *identity) grantingTicket() (*ticket, error) {
 		}
 		return nil, errors.New("the ticket cache has no unexpired ticket-granting ticket; run kinit")
 	}
-	return id.logins.login(id.keys, id.requestGrantingTicket)
+	scope := fmt.Sprint(id.principal, id.config.KDCs[home], id.permitted)
+	return id.logins.login(scope, id.keys, id.requestGrantingTicket)
 }
 
 func (id *identity) requestGrantingTicket() (*ticket, error) {

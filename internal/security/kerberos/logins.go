@@ -16,31 +16,34 @@ const (
 	maxLoginDelay   = time.Hour
 )
 
-// logins limits how often a client presents keys that the KDC has rejected. After a few such attempts, a KDC locks the
+// Logins limits how often clients present keys that the KDC has rejected. After a few such attempts, a KDC locks the
 // principal for all of its users, and also for its correct keys. The zero value has recorded no rejection.
-type logins struct {
-	requests singleflight.Group // by keys, so that concurrent requests for several hosts count as one attempt
+type Logins struct {
+	requests singleflight.Group // by login, so that concurrent requests for several hosts count as one attempt
 
 	mu       sync.Mutex
-	rejected rejection // the last one
+	rejected map[loginID]rejection
 }
 
+// loginID is a digest of a client's keys, and of where it presents them.
+type loginID [sha256.Size]byte
+
 type rejection struct {
-	keys  [sha256.Size]byte
 	err   error
 	at    time.Time
 	delay time.Duration
 }
 
-// login gets a ticket-granting ticket with request, unless the KDC has recently rejected the same keys.
-func (l *logins) login(keys []types.EncryptionKey, request func() (*ticket, error)) (*ticket, error) {
-	var material []byte
+// login gets a ticket-granting ticket with request, unless the KDC has recently rejected the same keys. Clients with
+// the same scope must be able to use each other's result.
+func (l *Logins) login(scope string, keys []types.EncryptionKey, request func() (*ticket, error)) (*ticket, error) {
+	material := []byte(scope)
 	for _, key := range keys {
 		material = append(material, key.KeyValue...)
 	}
-	digest := sha256.Sum256(material)
-	result, err, _ := l.requests.Do(string(digest[:]), func() (any, error) {
-		last := l.lastRejection(digest)
+	id := loginID(sha256.Sum256(material))
+	result, err, _ := l.requests.Do(string(id[:]), func() (any, error) {
+		last := l.lastRejection(id)
 		if last.err != nil && time.Since(last.at) < last.delay {
 			return nil, last.err
 		}
@@ -49,9 +52,12 @@ func (l *logins) login(keys []types.EncryptionKey, request func() (*ticket, erro
 		defer l.mu.Unlock()
 		switch {
 		case err == nil:
-			l.rejected = rejection{}
+			delete(l.rejected, id)
 		case strings.Contains(err.Error(), wrongKey):
-			l.rejected = rejection{digest, err, time.Now(), min(max(2*last.delay, firstLoginDelay), maxLoginDelay)}
+			if l.rejected == nil {
+				l.rejected = map[loginID]rejection{}
+			}
+			l.rejected[id] = rejection{err, time.Now(), min(max(2*last.delay, firstLoginDelay), maxLoginDelay)}
 		}
 		return t, err
 	})
@@ -59,12 +65,9 @@ func (l *logins) login(keys []types.EncryptionKey, request func() (*ticket, erro
 	return t, err
 }
 
-// lastRejection returns the zero value unless the last rejection was of these keys.
-func (l *logins) lastRejection(keys [sha256.Size]byte) rejection {
+// lastRejection returns the zero value unless the KDC has rejected a login since its last success.
+func (l *Logins) lastRejection(id loginID) rejection {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.rejected.keys != keys {
-		return rejection{}
-	}
-	return l.rejected
+	return l.rejected[id]
 }

@@ -73,9 +73,29 @@ func TestOutdatedKeytabDoesNotLockThePrincipal(t *testing.T) {
 	}
 }
 
+func TestClientsShareTheirRejections(t *testing.T) {
+	o := clientOptions(t)
+	o.Logins = &Logins{}
+	attempts := rejectingKDC(t, o)
+	keytabs := []string{o.TicketCache + ".a", o.TicketCache + ".b"}
+	for _, path := range keytabs {
+		check(t, os.WriteFile(path, marshalKeytab(t, newEntry(alice, 1, aes256)), 0o600))
+	}
+	for i := range 10 {
+		o.Keytab = keytabs[i%len(keytabs)]
+		c, err := NewClient(o)
+		check(t, err)
+		_, _, err = c.Begin(t.Context(), "b1")
+		wantError(t, err, "the KDC rejects the client's key")
+	}
+	if n := attempts.Load(); int(n) != len(keytabs) {
+		t.Errorf("got %d attempts, want one for each keytab", n)
+	}
+}
+
 func TestRejectedKeysAreRetriedLessAndLess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var l logins
+		var l Logins
 		var minutes []int
 		keys, start := []types.EncryptionKey{newKey(aes256)}, time.Now()
 		failFor := func(period time.Duration, cause string) {
@@ -84,7 +104,7 @@ func TestRejectedKeysAreRetriedLessAndLess(t *testing.T) {
 				release := make(chan struct{})
 				for range 3 {
 					hosts.Go(func() {
-						_, err := l.login(keys, func() (*ticket, error) {
+						_, err := l.login("", keys, func() (*ticket, error) {
 							<-release
 							minutes = append(minutes, int(time.Since(start).Minutes()))
 							return nil, errors.New(cause)
@@ -114,7 +134,8 @@ func TestTicketCacheComesBeforeAnOutdatedKeytab(t *testing.T) {
 		a := f.attempt(alice)
 		a.entry, a.ticket.EndTime = newEntry(cached, 1, aes256), time.Now().Add(time.Hour)
 		f.writeCache(o.TicketCache, a)
-		id, err := loadIdentity(o, &failover{}, &logins{})
+		o.Logins = &Logins{}
+		id, err := loadIdentity(o, &failover{})
 		check(t, err)
 		return id.grantingTicket()
 	}
