@@ -168,9 +168,15 @@ func TestWhichLeaderChangesReleaseLocks(t *testing.T) {
 func TestLocksSurviveSeveralEpochsOfOneLeader(t *testing.T) {
 	for between, want := range map[int32]error{1: nil, 2: delivery.ErrNotLocked} {
 		holding(t, func(_ *testing.T, b *broker, m *member) {
-			b.elect(1, 1)
-			b.elect(between, 2)
-			b.elect(1, 3)
+			for i, leader := range []int32{1, between, 1} { // without waiting for the log, as during the pause of a move
+				next := *b.img.Load().Partition(topicID, 0)
+				next.Leader, next.ISR, next.LeaderEpoch, next.PartitionEpoch = leader, []int32{leader}, int32(i+1), next.PartitionEpoch+1
+				next.Replicas, next.Directories = []int32{1, 2}, make([]metadata.ID, 2)
+				img, delta := b.img.Load().Apply(b.img.Load().Index()+1, []*metadata.Record{metadata.PartitionRecord(topicID, &next)})
+				b.img.Store(img)
+				b.replicas.OnImage(img, delta)
+			}
+			b.publish()
 			m.acknowledge(0, 2, delivery.Accept).wantErrors(want, nil)
 		})
 	}
