@@ -463,12 +463,19 @@ func (s *logSegment) walk(from, to int64, visit func(*segment.Batch, *segment.Sc
 		if base < next && !first || b.NextOffset() > end {
 			return s.dataError(b.Pos, next, fmt.Errorf("%w: base offset %d, expected %d", record.ErrCorrupt, base, next))
 		}
-		if base >= to {
+		if next >= to && !first {
 			return nil
 		}
+		gap := base > next
 		first, next = false, b.NextOffset() // read the offset first, because visit may overwrite the scanner's buffer
-		if err := visit(&b, w); err != nil || next >= to {
-			return err
+		if base < to {
+			if err := visit(&b, w); err != nil {
+				return err
+			}
+		}
+		// No checksum covers a base offset, so only the following batch tells a gap from corruption that would end the walk early.
+		if next >= to && !gap {
+			return nil
 		}
 	}
 	if errors.Is(err, io.EOF) && max(next, s.log.LocalStart()) < end {
