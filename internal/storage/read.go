@@ -399,8 +399,11 @@ func (s *logSegment) ending(w *segment.Scanner, last mark, limit, below int64) (
 		if err != nil {
 			return mark{}, s.dataError(w.Pos, last.offset, err)
 		}
-		if b.NextOffset() > below || b.End() > limit {
-			return mark{offset: min(b.Header.BaseOffset(), below), pos: b.Pos}, nil
+		if b.NextOffset() > below || b.End() > limit || b.Header.BaseOffset() < last.offset {
+			if last.pos == b.Pos { // b may be unverified, so do not rely on its base offset
+				return last, nil
+			}
+			return mark{offset: min(b.Header.BaseOffset(), below), pos: b.Pos}, nil // jump has compared it with the index
 		}
 		last = mark{offset: b.NextOffset(), pos: b.End()}
 	}
@@ -414,7 +417,7 @@ func (s *logSegment) seek(f io.ReaderAt, v indexView, size, offset int64) (*segm
 	if err != nil {
 		s.rejectIndex(fmt.Errorf("read index: %w", err))
 	}
-	w, found, err := segment.Reader{Base: s.base, File: f, Size: size}.Find(offset, e)
+	w, found, err := segment.Reader{Base: s.base, File: f, Size: size}.Find(offset, e, s.sparse())
 	if found.WrongHint {
 		s.rejectIndex(s.misplaced(e.OffsetEntry))
 	}

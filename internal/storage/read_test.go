@@ -133,7 +133,7 @@ func TestConsumersFollowTrails(t *testing.T) {
 		at = readOn(t, l, at, 64<<10)
 	}
 	segments := len(*l.segments.Load())
-	if searches := data.Fired() - slices; searches > 2*segments || indexes.Fired() > segments { // for the first place in each
+	if searches := data.Fired() - slices; searches > 3*segments || indexes.Fired() > segments { // for the first place in each
 		t.Errorf("%d reads of data and %d of indexes to find the places of %d slices in %d segments", searches, indexes.Fired(), slices, segments)
 	}
 	if err := l.TruncateTo(6); err != nil {

@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"io"
-	"math"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -93,7 +92,7 @@ func (s *logSegment) walkIndex(f io.ReaderAt, x *index, from, to int64, left *in
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
-		if err != nil && past && w.SkipCorrupt(err, expected, math.MaxInt64) {
+		if err != nil && past && w.SkipCorrupt(err, expected) {
 			continue
 		}
 		if err != nil {

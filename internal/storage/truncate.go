@@ -172,6 +172,7 @@ func (cut *truncation) plan() error {
 	} else if i := findSegment(segments, requested); segments[i].base <= requested {
 		pos, end, err := segments[i].positionOf(requested)
 		if err != nil {
+			l.suspectCorrupt(err) // the truncation can succeed after a repair
 			return err
 		}
 		if end >= start || requested < start {

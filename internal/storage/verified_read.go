@@ -275,13 +275,15 @@ func (s *logSegment) verifier() (v *segment.Verifier, done func(), err error) {
 	if err != nil {
 		return nil, nil, s.openFailed(err)
 	}
-	v = segment.Reader{Base: s.base, File: h, Size: size}.Verify(segment.Expected{End: end, Sparse: s.log.compacted() || s.imported(), EpochAt: s.log.certainEpochAt})
+	v = segment.Reader{Base: s.base, File: h, Size: size}.Verify(segment.Expected{End: end, Sparse: s.sparse(), EpochAt: s.log.certainEpochAt})
 	return v, func() { v.Close(); h.release() }, nil
 }
 
 // Sparse reports whether the log may have offset gaps between batches, because it is or was compacted here or on
 // another replica, or has segments imported from Kafka.
 func (l *Log) Sparse() bool { return l.compacted() || l.hasImported() }
+
+func (s *logSegment) sparse() bool { return s.log.compacted() || s.imported() }
 
 func (l *Log) compacted() bool { return l.cleaning.point.Load() >= 0 || l.options.Load().Compacted }
 

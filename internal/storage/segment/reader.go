@@ -43,44 +43,88 @@ type Found struct {
 	Walked int64
 }
 
+// errDiscontinuous ends a search of headers that do not continue each other.
+var errDiscontinuous = fmt.Errorf("%w: the offsets of adjacent batches are not consecutive", record.ErrCorrupt)
+
 // Find returns the first batch that ends at or above offset, and a Scanner of the headers that follow it, which
-// the caller closes. It starts at the hint, and skips corrupt data below offset.
-func (r Reader) Find(offset int64, hint Hint) (*Scanner, Found, error) {
+// the caller closes. It starts at the hint, and skips corrupt data below offset. sparse allows offset gaps.
+//
+// It normally reads only headers. If they do not continue each other up to the batch after the result, one of them
+// is corrupt and may point to the wrong batch, so Find repeats the search with a Verifier.
+func (r Reader) Find(offset int64, hint Hint, sparse bool) (*Scanner, Found, error) {
 	var found Found
-	start := int64(hint.Pos)
-	s := NewScanner(r.File, start, r.Size, Headers)
+	start := boundary{offset: r.Base}
+	s := NewScanner(r.File, int64(hint.Pos), r.Size, Headers)
 	s.Narrow(hint.Gap)
-	b, err := s.Next()
-	if hint.Indexed && (err != nil || b.Header.LastOffset() != r.Base+int64(hint.Rel)) {
-		found.WrongHint = true
-		start, s.Pos = 0, 0
-		b, err = s.Next()
-	}
-	expected, previousSize, skipped := r.Base, int64(0), false
-	for ; ; b, err = s.Next() {
-		if err == nil && b.Header.LastOffset() < offset {
-			expected, previousSize = b.NextOffset(), b.Size
-			continue
+	if hint.Indexed {
+		if b, err := s.Next(); err == nil && b.Header.LastOffset() == r.Base+int64(hint.Rel) {
+			start = boundary{pos: b.Pos, offset: b.Header.BaseOffset()}
+		} else {
+			found.WrongHint = true
 		}
-		if err == nil || offset <= expected || !s.SkipCorrupt(err, expected, offset) {
-			break
-		}
-		skipped = true
 	}
-	found.Batch = b
-	found.After = expected
-	if !skipped {
-		found.Walked = s.Pos - start - b.Size - previousSize
+	err := found.byHeaders(s, start, offset, sparse)
+	if IsCorrupt(err) {
+		err = found.byChecksums(r.Verify(Expected{End: NoEnd, Sparse: sparse}), start, offset)
+	}
+	if err == nil {
+		after := found.After
+		s.Pos = found.Pos
+		found.Batch, err = s.Next()
+		found.After = after
+	}
+	if errors.Is(err, io.EOF) {
+		err = fmt.Errorf("%w: %d", ErrMissing, offset)
 	}
 	if err != nil {
-		found.Pos = s.Pos
 		s.Close()
-		if errors.Is(err, io.EOF) {
-			err = fmt.Errorf("%w: %d", ErrMissing, offset)
-		}
 		return nil, found, err
 	}
 	return s, found, nil
+}
+
+// boundary is a position between two batches, and the lowest offset that may follow it.
+type boundary struct{ pos, offset int64 }
+
+// byHeaders sets Pos, After and, if it succeeds, Walked.
+func (f *Found) byHeaders(s *Scanner, start boundary, offset int64, sparse bool) error {
+	s.Pos, f.After = start.pos, start.offset
+	for previous := start.pos; ; {
+		f.Pos = s.Pos
+		b, err := s.Next()
+		if err != nil {
+			return err
+		}
+		header := frameOf(b.Pos, b.Header)
+		if !header.continues(f.After, sparse) {
+			return errDiscontinuous
+		}
+		if header.next <= offset {
+			previous, f.After = b.Pos, header.next
+			continue
+		}
+		if next, ok := s.frameAt(b.End()); b.End() < s.end && !(ok && next.continues(header.next, sparse)) {
+			return errDiscontinuous
+		}
+		f.Walked = previous - start.pos
+		return nil
+	}
+}
+
+// byChecksums sets Pos and After, and closes v.
+func (f *Found) byChecksums(v *Verifier, start boundary, offset int64) error {
+	defer v.Close()
+	for v.MoveTo(start.pos, start.offset); ; {
+		f.Pos, f.After = v.Pos(), v.Offset()
+		_, err := v.Next()
+		bad, corrupt := errors.AsType[*RangeError](err)
+		switch {
+		case corrupt && offset < bad.To:
+			return bad.Err
+		case !corrupt && (err != nil || offset < v.Offset()):
+			return err
+		}
+	}
 }
 
 // ReadFull reads len(p) bytes at pos. It returns io.ErrUnexpectedEOF if the file has fewer.

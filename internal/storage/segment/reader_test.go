@@ -85,7 +85,7 @@ func TestFindUsesKafkasIndex(t *testing.T) {
 		if block != nil {
 			hint = LastEntry(block.Entries, atOrBelow)
 		}
-		s, found, err := r.Find(offset, hint)
+		s, found, err := r.Find(offset, hint, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,18 +101,18 @@ func TestFindInACorruptSegment(t *testing.T) {
 	p := kafkaFile(t, kafkaBase+".log")
 	p[second+magicAt] = 9
 	wrong := Hint{OffsetEntry: OffsetEntry{Rel: 3, Pos: third}, Indexed: true}
-	s, found, err := inMemory(p).Find(6, wrong)
+	s, found, err := inMemory(p).Find(6, wrong, false)
 	if err != nil || found.Pos != third || !found.WrongHint {
 		t.Fatalf("after the corrupt batch: %+v, %v", found, err)
 	}
 	s.Close()
-	if _, found, err := inMemory(p).Find(2, Hint{}); !errors.Is(err, record.ErrUnsupportedMagic) || found.Pos != second || found.After != 1 {
+	if _, found, err := inMemory(p).Find(2, Hint{}, false); !errors.Is(err, record.ErrUnsupportedMagic) || found.Pos != second || found.After != 1 {
 		t.Errorf("in the corrupt batch: %+v, %v", found, err)
 	}
-	if _, _, err := inMemory(p).Find(kafkaEnd, Hint{}); !errors.Is(err, ErrMissing) {
+	if _, _, err := inMemory(p).Find(kafkaEnd, Hint{}, false); !errors.Is(err, ErrMissing) {
 		t.Errorf("at the end: %v", err)
 	}
-	if _, _, err := inMemory(p[:len(p)-1]).Find(kafkaEnd-1, Hint{}); !errors.Is(err, ErrTorn) {
+	if _, _, err := inMemory(p[:len(p)-1]).Find(kafkaEnd-1, Hint{}, false); !errors.Is(err, ErrTorn) {
 		t.Errorf("in a torn batch: %v", err)
 	}
 }

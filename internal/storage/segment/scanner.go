@@ -197,18 +197,17 @@ func (s *Scanner) NextUnchecked() (record.Batch, error) {
 	return whole, err
 }
 
-// maxSkipped is how many corrupt bytes a scan skips. It bounds the cost of consumers that request lost records
-// over and over.
+// maxSkipped is how many corrupt bytes SkipCorrupt searches.
 const maxSkipped = 16 << 20
 
 // SkipCorrupt moves to the next intact batch after Next has returned err at the position of the expected
-// offset. It reports false if err is a read error, or if no such batch starts at or below the offset to.
-func (s *Scanner) SkipCorrupt(err error, expected, to int64) bool {
+// offset. It reports false if err is a read error, or if there is no such batch.
+func (s *Scanner) SkipCorrupt(err error, expected int64) bool {
 	if !IsCorrupt(err) {
 		return false
 	}
-	at, base, ok := Resync(s.file, s.Pos+1, min(s.end, s.Pos+maxSkipped), expected)
-	if !ok || base > to {
+	at, _, ok := Resync(s.file, s.Pos+1, min(s.end, s.Pos+maxSkipped), expected)
+	if !ok {
 		return false
 	}
 	s.Pos = at

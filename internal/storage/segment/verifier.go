@@ -78,8 +78,8 @@ func (v *Verifier) MoveTo(pos, offset int64) { v.scan.Pos, v.next = pos, offset 
 // FollowEpoch checks the first batch against the last epoch of the previous segment. If the second batch contradicts
 // that epoch too, the epoch itself is doubtful and is ignored.
 func (v *Verifier) FollowEpoch(previous int32) {
-	if first, ok := v.frameAt(0); ok {
-		if second, ok := v.frameAt(first.end); !ok || second.epoch >= previous {
+	if first, ok := v.scan.frameAt(0); ok {
+		if second, ok := v.scan.frameAt(first.end); !ok || second.epoch >= previous {
 			v.epoch = previous
 		}
 	}
@@ -107,11 +107,11 @@ func (v *Verifier) UseBuffer(buf []byte) {
 // MoveAfter continues after the batch of an index entry, if the next batch confirms its offsets: the index may
 // have been built from corrupt data. matches reports whether the entry agrees with its batch.
 func (v *Verifier) MoveAfter(e OffsetEntry) (moved, matches bool) {
-	f, ok := v.frameAt(int64(e.Pos))
+	f, ok := v.scan.frameAt(int64(e.Pos))
 	if !ok || f.next-1 != v.reader.Base+int64(e.Rel) {
 		return false, false
 	}
-	if next, ok := v.frameAt(f.end); !ok || !v.continues(f.next, next) {
+	if next, ok := v.scan.frameAt(f.end); !ok || !next.continues(f.next, v.want.Sparse) {
 		return false, true
 	}
 	v.MoveTo(f.end, f.next)
@@ -160,25 +160,25 @@ func frameOf(pos int64, h record.Batch) frame {
 	return frame{base: h.BaseOffset(), next: h.LastOffset() + 1, end: pos + int64(h.Length()), epoch: h.LeaderEpoch()}
 }
 
+// continues reports whether f may follow a batch that ends before offset.
+func (f frame) continues(offset int64, sparse bool) bool {
+	return f.base == offset || sparse && f.base > offset
+}
+
 // frameAt reads a header without invalidating the current batch.
-func (v *Verifier) frameAt(pos int64) (frame, bool) {
-	if pos < 0 || pos+record.HeaderSize > v.reader.Size {
+func (s *Scanner) frameAt(pos int64) (frame, bool) {
+	if pos < 0 || pos+record.HeaderSize > s.end {
 		return frame{}, false
 	}
-	h := v.scan.heldFrom(pos)
+	h := s.heldFrom(pos)
 	if len(h) < record.HeaderSize {
 		h = make([]byte, record.HeaderSize)
-		if ReadFull(v.reader.File, h, pos) != nil {
+		if ReadFull(s.file, h, pos) != nil {
 			return frame{}, false
 		}
 	}
 	_, err := record.Size(h)
 	return frameOf(pos, h), err == nil
-}
-
-// continues reports whether f may follow a batch that ends before offset.
-func (v *Verifier) continues(offset int64, f frame) bool {
-	return f.base == offset || v.want.Sparse && f.base > offset
 }
 
 // fits reports whether the offsets of f lie in the rest of the segment.
@@ -187,7 +187,7 @@ func (v *Verifier) fits(f frame) bool {
 }
 
 func (v *Verifier) checkOffsets(f frame) error {
-	if !v.fits(f) || !v.continues(v.next, f) {
+	if !v.fits(f) || !f.continues(v.next, v.want.Sparse) {
 		return fmt.Errorf("%w: base offset %d, expected %d", record.ErrCorrupt, f.base, v.next)
 	}
 	if f.base > v.next && v.contradicted(f) {
@@ -198,8 +198,8 @@ func (v *Verifier) checkOffsets(f frame) error {
 
 // contradicted reports whether the batch after f does not continue it, and may be the correct one of the two.
 func (v *Verifier) contradicted(f frame) bool {
-	next, ok := v.frameAt(f.end)
-	return ok && next.base > v.next && v.fits(next) && !v.continues(f.next, next)
+	next, ok := v.scan.frameAt(f.end)
+	return ok && next.base > v.next && v.fits(next) && !next.continues(f.next, v.want.Sparse)
 }
 
 func (v *Verifier) checkEpoch(f frame) error {
@@ -218,18 +218,18 @@ func (v *Verifier) checkEpoch(f frame) error {
 
 // epochFalls reports whether the batches after f agree that its epoch is too high.
 func (v *Verifier) epochFalls(f frame) bool {
-	next, ok := v.frameAt(f.end)
+	next, ok := v.scan.frameAt(f.end)
 	if !ok || next.epoch >= f.epoch || next.epoch < v.epoch {
 		return false
 	}
-	next, ok = v.frameAt(next.end)
+	next, ok = v.scan.frameAt(next.end)
 	return !ok || next.epoch < f.epoch
 }
 
 // resume returns the position and base offset of the first intact batch after a defect at pos, or else the end of
 // the segment.
 func (v *Verifier) resume(pos int64) (at, offset int64) {
-	bad, readable := v.frameAt(pos)
+	bad, readable := v.scan.frameAt(pos)
 	if readable {
 		next, ok := v.intactAt(bad.end)
 		if ok && next.base == v.next+bad.next-bad.base {
@@ -244,7 +244,7 @@ func (v *Verifier) resume(pos int64) (at, offset int64) {
 		if at, _, found = Resync(v.reader.File, at+1, v.reader.Size, v.next); !found {
 			return v.reader.Size, v.want.End
 		}
-		if f, ok := v.frameAt(at); ok && v.confirmed(f) && !(readable && v.overlaps(bad, at, f)) {
+		if f, ok := v.scan.frameAt(at); ok && v.confirmed(f) && !(readable && v.overlaps(bad, at, f)) {
 			return at, f.base
 		}
 	}
@@ -267,7 +267,7 @@ func (v *Verifier) confirmed(f frame) bool {
 	if f.end == v.reader.Size {
 		return v.fits(f) && (f.next == v.want.End || v.want.End == NoEnd)
 	}
-	_, followed := v.frameAt(f.end)
+	_, followed := v.scan.frameAt(f.end)
 	return followed && v.fits(f) && !v.contradicted(f)
 }
 
@@ -275,13 +275,13 @@ func (v *Verifier) confirmed(f frame) bool {
 // records of bad, or the offsets of the two overlap and nothing shows which one is wrong.
 func (v *Verifier) overlaps(bad frame, at int64, f frame) bool {
 	if at < bad.end {
-		_, followed := v.frameAt(bad.end)
+		_, followed := v.scan.frameAt(bad.end)
 		return (followed || bad.end == v.reader.Size) && f.base != v.next+bad.next-bad.base
 	}
 	if at > bad.end || !v.want.Sparse || !v.fits(bad) || f.base >= bad.next {
 		return false
 	}
-	after, ok := v.frameAt(f.end)
+	after, ok := v.scan.frameAt(f.end)
 	return ok && after.base > bad.next
 }
 
