@@ -70,6 +70,24 @@ func TestMirrorReportsDeletions(t *testing.T) {
 	b.await(0, "sessions +mirroring", "mirror describe dr sessions")
 }
 
+func TestAFailoverNamesTheGroupsBelowTheLogStart(t *testing.T) {
+	t.Parallel()
+	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")
+	a.expect(0, "", "topic create orders")
+	a.expect(0, "", "produce orders one two three")
+	a.expect(0, "", "consume orders -g billing -n 1")
+	a.expect(0, "", "consume orders -g shipping -n 2")
+	a.expect(0, "", "group reset workers --share --topic orders --to-earliest --execute")
+	b.setSource("dr", a.at["PLAINTEXT"])
+	b.expect(0, "", "mirror create dr")
+	b.await(0, `orders +0 +1 +3 `, "group describe billing")
+	b.await(0, `orders +0 +2 +3 `, "group describe shipping")
+	b.await(0, `orders +0 +0 +3 `, "group describe workers")
+	a.expect(0, "", "topic truncate orders --before 2 --yes")
+	b.await(0, "^three\n$", "consume orders")
+	b.expect(0, "offsets below the log start of orders, .*latest: billing; [^\n]*\n$", "mirror failover dr --yes")
+}
+
 func TestMirrorFailoverAndFailback(t *testing.T) {
 	t.Parallel()
 	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -234,6 +235,7 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		for _, note := range omitted {
 			c.Warn(text.Printable(note.String()))
 		}
+		c.warnOfResets(ctx, inStates(m, mirrors.Promoted, mirrors.FailedOver))
 		if len(topics) > 0 {
 			c.warnOfOpenMirror(ctx, name, action)
 		}
@@ -254,6 +256,23 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		}
 		return nil
 	})
+}
+
+// warnOfResets names the groups that do not continue at their offsets. A copy follows the source's log start offset
+// immediately, but its group offsets only in intervals.
+func (c *connection) warnOfResets(ctx context.Context, topics []string) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	groups, affected, err := mirrors.BelowStart(ctx, c.Admin, topics)
+	if len(groups) > 0 {
+		c.Warn(text.Printable(fmt.Sprintf("these groups have offsets below the log start of %s, and skip their backlog with auto.offset.reset=latest: %s; "+
+			"before you start them, find those partitions with 'chronik-server group describe', and run 'group reset --to-earliest' for them",
+			client.Some(affected), strings.Join(groups, ", "))))
+	}
+	if err != nil {
+		c.Warn(fmt.Sprintf("cannot check whether groups have offsets below a log start: %s; check them with 'chronik-server group describe' "+
+			"before you start them", client.ErrorText(err, "")))
+	}
 }
 
 // warnOfOpenMirror follows a cutover of named topics, which does not close the mirror even if they were its last.

@@ -1,0 +1,41 @@
+package mirrors
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// BelowStart returns the sorted consumer groups that have committed an offset below a log start offset of the topics, and
+// the topics in which they have. With an error, both lists may be incomplete.
+func BelowStart(ctx context.Context, admin *kadm.Client, topics []string) (groups, affected []string, _ error) {
+	if len(topics) == 0 { // kadm would list every topic
+		return nil, nil, nil
+	}
+	starts, err := admin.ListStartOffsets(ctx, topics...)
+	err = cmp.Or(err, starts.Error())
+	trimmed := false
+	starts.Each(func(o kadm.ListedOffset) { trimmed = trimmed || o.Offset > 0 })
+	if !trimmed {
+		return nil, nil, err
+	}
+	listed, listErr := admin.ListGroups(ctx)
+	err = cmp.Or(err, listErr)
+	for name, r := range admin.FetchManyOffsets(ctx, listed.Groups()...) {
+		if !errors.Is(r.Err, kerr.GroupIDNotFound) { // a share group continues at the log start offset
+			err = cmp.Or(err, r.Err)
+		}
+		r.Fetched.Each(func(o kadm.OffsetResponse) {
+			if start, found := starts.Lookup(o.Topic, o.Partition); found && o.At >= 0 && o.At < start.Offset {
+				groups, affected = append(groups, name), append(affected, o.Topic)
+			}
+		})
+	}
+	slices.Sort(groups)
+	slices.Sort(affected)
+	return slices.Compact(groups), slices.Compact(affected), err
+}
