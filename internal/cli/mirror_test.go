@@ -88,6 +88,19 @@ func TestAFailoverNamesTheGroupsBelowTheLogStart(t *testing.T) {
 	b.expect(0, "offsets below the log start of orders, .*latest: billing; [^\n]*\n$", "mirror failover dr --yes")
 }
 
+func TestAPromotionNamesTheGroupsThatKeepTheirOffsets(t *testing.T) {
+	t.Parallel()
+	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")
+	a.expect(0, "", "topic create orders")
+	a.expect(0, "", "produce orders one two")
+	a.expect(0, "", "consume orders -g billing -n 1")
+	b.setSource("dr", a.at["PLAINTEXT"])
+	b.expect(0, "", "mirror create dr")
+	b.await(0, `orders +0 +1 +2 `, "group describe billing")
+	b.expect(0, "^two\n$", "consume orders -g billing")
+	b.expect(0, "group billing: it was used in this cluster, so it lacks the source's offsets", "mirror promote dr")
+}
+
 func TestMirrorFailoverAndFailback(t *testing.T) {
 	t.Parallel()
 	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")

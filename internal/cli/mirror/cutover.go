@@ -220,10 +220,10 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		}
 		ctx, cancel := c.Limit(ctx, cmd)
 		defer cancel()
-		var omitted []mirrors.Note
+		var omitted, moved []mirrors.Note
 		m, err := c.await(ctx, name, topics, func(m mirrors.Mirror) {
 			if slices.ContainsFunc(m.Topics, func(t mirrors.Topic) bool { return t.State == mirrors.Promoting }) {
-				omitted = m.Unmirrored() // these notes end with the last promotion
+				omitted, moved = m.Unmirrored(), m.MovedGroups() // these notes end with the last promotion
 			}
 		}, mirrors.Promoting, mirrors.Opening)
 		if err != nil {
@@ -232,7 +232,7 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		if err := c.Print(command.Result{Value: m, Names: topicNames(m.Topics), Table: func(t *command.Table) { cutoverTable(t, m) }}); err != nil {
 			return err
 		}
-		for _, note := range omitted {
+		for _, note := range slices.Concat(omitted, moved) {
 			c.Warn(text.Printable(note.String()))
 		}
 		c.warnOfResets(ctx, inStates(m, mirrors.Promoted, mirrors.FailedOver))

@@ -275,8 +275,16 @@ func (m Mirror) OffsetsAhead() (notes []Note) {
 		case n.Is(mirrorv1.SyncStatus_Note_KIND_OFFSETS_HELD):
 			n.Message += "; groups repeat the work since then, and a newer group starts at its auto.offset.reset"
 			notes = append(notes, n)
-		case n.Is(mirrorv1.SyncStatus_Note_KIND_GROUP_SKIPPED):
-			n.Message = "it was used in this cluster, so it lacks the source's offsets and can skip input; reset it if that was a test or a drill"
+		}
+	}
+	return append(slices.Compact(notes), m.MovedGroups()...)
+}
+
+// MovedGroups returns a note for each group that keeps its own offsets in a cutover.
+func (m Mirror) MovedGroups() (notes []Note) {
+	for _, n := range m.Notes {
+		if n.Is(mirrorv1.SyncStatus_Note_KIND_GROUP_SKIPPED) {
+			n.Message = "it was used in this cluster, so it lacks the source's offsets and can skip input; reset it unless you have moved its consumers here"
 			notes = append(notes, n)
 		}
 	}
