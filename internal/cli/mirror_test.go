@@ -101,6 +101,22 @@ func TestAPromotionNamesTheGroupsThatKeepTheirOffsets(t *testing.T) {
 	b.expect(0, "group billing: it was used in this cluster, so it lacks the source's offsets", "mirror promote dr")
 }
 
+func TestAReversalShowsTheReplacedConfigurations(t *testing.T) {
+	t.Parallel()
+	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")
+	a.expect(0, "", "topic create orders unchanged -c retention.ms=3600000")
+	b.setSource("dr", a.at["PLAINTEXT"])
+	a.setSource("dr", b.at["PLAINTEXT"])
+	b.expect(0, "", "mirror create dr")
+	b.await(0, "(?s)orders +mirroring.*unchanged +mirroring", "mirror describe dr")
+	b.expect(0, "", "mirror failover dr --yes")
+	a.expect(0, "", "topic alter orders -c retention.ms=-1 -c produce.validation=records")
+	a.expect(0, "-\ntopic orders: produce.validation changes from records to header\ntopic orders: retention.ms changes from -1 to 3600000\nNothing",
+		"mirror reverse dr")
+	b.expect(0, "-\ntopic orders: produce.validation changes from header to records\ntopic orders: retention.ms changes from 3600000 to -1\nNothing",
+		"mirror undo dr")
+}
+
 func TestMirrorFailoverAndFailback(t *testing.T) {
 	t.Parallel()
 	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")

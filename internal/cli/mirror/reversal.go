@@ -41,6 +41,8 @@ type reversal struct {
 	LocalOnly         []string `json:"localOnlyTopics"`
 	// Deletions describes what one cluster has deleted since it was last copied, and the other still has.
 	Deletions []string `json:"deletions"`
+	// ConfigChanges describes the topic properties that the other cluster's replace.
+	ConfigChanges []string `json:"configChanges"`
 	// SchemaChanges describes the versions that leave their subjects, or return to them.
 	SchemaChanges []string `json:"schemaChanges"`
 	// RevertedGroups lose the commits of a drill. ActiveGroups must stop before an undo.
@@ -136,7 +138,7 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		Settings: mirrors.SettingsOf(plan.GetMirror()), Topics: []string{}, AlreadyReversed: client.NonNil(plan.GetReversed()),
 		Skipped: map[string]string{}, LocalOnly: client.NonNil(plan.GetLocalOnly()), Deletions: client.NonNil(plan.GetDeletions()), undo: r.undo,
 		SchemaChanges: mirrors.Texts(plan.GetSchemaChanges()), RevertedGroups: mirrors.Texts(plan.GetRevertedGroups()),
-		ActiveGroups: mirrors.Texts(plan.GetActiveGroups()),
+		ActiveGroups: mirrors.Texts(plan.GetActiveGroups()), ConfigChanges: []string{},
 	}
 	if plan.GetMirror().GetPaused() {
 		r.Warn(fmt.Sprintf("mirror %s is paused, and copies nothing until 'chronik-server mirror resume'", name))
@@ -161,6 +163,9 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 	maps.Copy(result.Skipped, diverged)
 	for _, t := range plan.GetTopics() {
 		result.Topics = append(result.Topics, t.GetName())
+		for _, change := range t.GetConfigChanges() {
+			result.ConfigChanges = append(result.ConfigChanges, fmt.Sprintf("topic %s: %s", t.GetName(), change))
+		}
 		if len(t.GetRecopyStarts()) > 0 {
 			result.tiered = append(result.tiered, t.GetName())
 		}

@@ -44,7 +44,7 @@ func (r *reversal) table(t *command.Table) {
 	for _, name := range r.LocalOnly {
 		t.Line("topic %s exists only here, and is unchanged: it was created too late to be copied, or deleted in the other cluster", name)
 	}
-	for _, line := range r.Deletions {
+	for _, line := range slices.Concat(r.ConfigChanges, r.Deletions) {
 		t.Line("%s", line)
 	}
 	for _, line := range r.SchemaChanges {

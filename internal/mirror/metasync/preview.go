@@ -12,6 +12,8 @@ import (
 // TopicConfig is the configuration of a source topic.
 type TopicConfig struct {
 	Settings map[string]mirror.Setting
+	// Values are what a mirror sets in an existing copy. A nil value removes the local one.
+	Values map[string]*string
 	// Notes describe what would differ in a copy.
 	Notes []string
 	Err   error
@@ -23,7 +25,7 @@ func ReadConfigs(ctx context.Context, client *source.Client, img *metadata.Image
 	configs := make(map[string]TopicConfig, len(read))
 	for name, c := range read {
 		notes := slices.Concat(c.notes, mirror.AdaptValidation(c.values, img.ServesRegistry()))
-		configs[name] = TopicConfig{Settings: c.settings, Notes: notes, Err: c.err}
+		configs[name] = TopicConfig{Settings: c.settings, Values: c.values, Notes: notes, Err: c.err}
 	}
 	return configs, err
 }

@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"fmt"
+	"maps"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -11,11 +12,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/mirror/metasync"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
-// This file has the effects of a failback or an undo on groups, tiered objects and schemas.
+// This file has the effects of a failback or an undo on groups, configurations, tiered objects and schemas.
 
 // maxManifestReads bounds the concurrent requests of a preview to the object store.
 const maxManifestReads = 32
@@ -56,11 +59,46 @@ func (s *Service) revert(ctx context.Context, img *metadata.Image, plan *adminv1
 }
 
 // addPreview adds the effects that a plan only shows.
-func (s *Service) addPreview(ctx context.Context, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) error {
+func (s *Service) addPreview(ctx context.Context, client *source.Client, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) error {
+	if err := s.addConfigChanges(ctx, client, img, plan.GetTopics()); err != nil {
+		return sourceError(plan.GetMirror().GetName(), err)
+	}
 	if err := s.addRecopyStarts(ctx, img, plan.GetTopics()); err != nil {
 		return err
 	}
 	s.addSchemaChanges(ctx, img, plan)
+	return nil
+}
+
+// addConfigChanges finds the settings that the other cluster's replace. That cluster may lack a late change, such as a
+// longer retention, or a setting that it could not copy.
+func (s *Service) addConfigChanges(ctx context.Context, client *source.Client, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) error {
+	configs, err := metasync.ReadConfigs(ctx, client, img, topicNames(topics))
+	if err != nil {
+		return err
+	}
+	for _, shown := range topics {
+		t, other := img.TopicByName(shown.GetName()), configs[shown.GetName()]
+		if other.Err != nil {
+			return fmt.Errorf("the configuration of topic %s: %w", t.Name, other.Err)
+		}
+		copied := map[string]string{}
+		maps.Copy(copied, t.Configs)
+		for name, value := range other.Values {
+			if value == nil {
+				delete(copied, name)
+			} else {
+				copied[name] = *value
+			}
+		}
+		factor := len(t.Partitions[0].Replicas)
+		after := s.o.Describe(copied, factor)
+		for i, before := range s.o.Describe(t.Configs, factor) {
+			if before.Value != after[i].Value {
+				shown.ConfigChanges = append(shown.ConfigChanges, fmt.Sprintf("%s changes from %s to %s", before.Property.Name, before.Value, after[i].Value))
+			}
+		}
+	}
 	return nil
 }
 

@@ -87,7 +87,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 		return nil, nil, err
 	}
 	if !req.GetAccept() {
-		err = s.addPreview(ctx, img, result)
+		err = s.addPreview(ctx, client, img, result)
 	}
 	return commands, result, err
 }

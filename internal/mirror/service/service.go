@@ -36,6 +36,8 @@ type Options struct {
 	Sources *source.Sources
 	// Resolve returns the effective settings of a topic with these properties.
 	Resolve func(configs map[string]string) config.Topic
+	// Describe returns the same settings by name.
+	Describe func(configs map[string]string, replicationFactor int) []config.Entry
 	// Room returns the free bytes that copies may use on all disks of this node, and on the one with the most; nil if unknown.
 	Room func() (all, largest *int64)
 	// DefaultFactor is default.replication.factor, or 0 if that is unset.

@@ -81,7 +81,7 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 		return nil, nil, err
 	}
 	if !req.GetAccept() {
-		err = s.addPreview(ctx, img, result)
+		err = s.addPreview(ctx, client, img, result)
 	}
 	return commands, result, err
 }

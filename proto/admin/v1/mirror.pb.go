@@ -1814,7 +1814,9 @@ type ReverseMirrorResponse_Topic struct {
 	SourceTopicId []byte  `protobuf:"bytes,42,opt,name=source_topic_id,json=sourceTopicId,proto3" json:"source_topic_id,omitempty"`
 	// For each partition of a tiered topic, the offset from which its objects are dropped and copied again, or its
 	// point if none are. Only without accept.
-	RecopyStarts  []int64 `protobuf:"varint,43,rep,packed,name=recopy_starts,json=recopyStarts,proto3" json:"recopy_starts,omitempty"`
+	RecopyStarts []int64 `protobuf:"varint,43,rep,packed,name=recopy_starts,json=recopyStarts,proto3" json:"recopy_starts,omitempty"`
+	// Describes each property whose effective value the other cluster's replaces. Only without accept.
+	ConfigChanges []string `protobuf:"bytes,44,rep,name=config_changes,json=configChanges,proto3" json:"config_changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1894,6 +1896,13 @@ func (x *ReverseMirrorResponse_Topic) GetSourceTopicId() []byte {
 func (x *ReverseMirrorResponse_Topic) GetRecopyStarts() []int64 {
 	if x != nil {
 		return x.RecopyStarts
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse_Topic) GetConfigChanges() []string {
+	if x != nil {
+		return x.ConfigChanges
 	}
 	return nil
 }
@@ -2260,7 +2269,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\x80\a\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xa7\a\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
@@ -2273,7 +2282,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x11source_cluster_id\x18* \x01(\tR\x0fsourceClusterId\x12%\n" +
 	"\x0eschema_changes\x18+ \x03(\fR\rschemaChanges\x12'\n" +
 	"\x0freverted_groups\x18, \x03(\fR\x0erevertedGroups\x12#\n" +
-	"\ractive_groups\x18- \x03(\fR\factiveGroups\x1a\x9a\x02\n" +
+	"\ractive_groups\x18- \x03(\fR\factiveGroups\x1a\xc1\x02\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x06points\x18\x02 \x03(\v2\x1f.chronik.cluster.v1.MirrorPointR\x06points\x12#\n" +
@@ -2281,7 +2290,8 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x12transaction_starts\x18( \x03(\x03R\x11transactionStarts\x12#\n" +
 	"\rcommit_limits\x18) \x03(\x03R\fcommitLimits\x12&\n" +
 	"\x0fsource_topic_id\x18* \x01(\fR\rsourceTopicId\x12#\n" +
-	"\rrecopy_starts\x18+ \x03(\x03R\frecopyStarts\x1a:\n" +
+	"\rrecopy_starts\x18+ \x03(\x03R\frecopyStarts\x12%\n" +
+	"\x0econfig_changes\x18, \x03(\tR\rconfigChanges\x1a:\n" +
 	"\fSkippedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"{\n" +
