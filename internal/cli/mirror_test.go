@@ -117,6 +117,28 @@ func TestAReversalShowsTheReplacedConfigurations(t *testing.T) {
 		"mirror undo dr")
 }
 
+func TestTheRetentionOfAPausedOrStoppedTopicCanChange(t *testing.T) {
+	t.Parallel()
+	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")
+	a.expect(0, "", "topic create orders")
+	a.expect(0, "", "produce orders one")
+	b.setSource("dr", a.at["PLAINTEXT"])
+	b.expect(0, "", "mirror create dr")
+	b.await(0, "^one\n$", "consume orders")
+	const keep = "topic alter orders -c retention.ms=-1 -c retention.bytes=-1"
+	b.expect(1, "POLICY_VIOLATION", keep)
+	b.expect(0, "", "mirror pause dr")
+	b.expect(0, "", keep)
+	b.expect(0, "", "mirror resume dr")
+	b.await(0, "604800000", "config get retention.ms --topic orders")
+	a.expect(0, "", "topic delete orders --yes")
+	b.await(3, "topic orders has stopped", "mirror describe dr")
+	b.expect(1, "POLICY_VIOLATION", "topic alter orders -c cleanup.policy=compact")
+	b.expect(0, "", keep)
+	b.expect(0, `retention applies from the failover on.*\(orders\)`, "mirror failover dr --yes")
+	b.expect(0, "-1", "config get retention.ms --topic orders")
+}
+
 func TestMirrorFailoverAndFailback(t *testing.T) {
 	t.Parallel()
 	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")

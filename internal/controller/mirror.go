@@ -117,14 +117,17 @@ func (d *decision) deleteMirror(c *clusterv1.DeleteMirror) (*clusterv1.Answer, *
 
 // checkMirroredProperties rejects a client's change of a topic property that the mirror copies from the source.
 // The mirror would revert the change, but in the meantime a value such as a shorter retention could delete
-// records.
+// records. A stopped or paused topic may be the last copy of expired records, so its retention can change before
+// a failover applies it.
 func (d *decision) checkMirroredProperties(c *metadatav1.Config) *metadata.Error {
 	t := d.img.TopicByName(c.GetName())
 	if c.GetType() != metadatav1.ConfigType_CONFIG_TYPE_TOPIC || t == nil || !t.Mirroring() {
 		return nil
 	}
+	halted := t.Mirror.GetState() == stopped || t.Mirror.GetState() == paused || d.img.Mirror(t.Mirror.GetMirror()).GetPaused()
 	for _, e := range c.GetEntries() {
-		if slices.Contains(config.MirroredProperties, e.GetName()) {
+		retention := e.GetName() == "retention.ms" || e.GetName() == "retention.bytes"
+		if slices.Contains(config.MirroredProperties, e.GetName()) && (!retention || !halted) {
 			return metadata.Errorf(metadata.CodePolicyViolation, "topic %q is mirrored; change %s at its source, or after the cutover", t.Name, e.GetName())
 		}
 	}

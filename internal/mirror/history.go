@@ -11,10 +11,14 @@ type Loss string
 
 func (l Loss) Error() string { return string(l) }
 
-const resync = "fail over to keep the copy, or run 'chronik-server mirror resync' to discard it"
+const (
+	// keep names the retention, because it may already have expired every record of the copy.
+	keep   = "to keep the copy, raise its retention and then fail over"
+	resync = keep + "; to discard it, run 'chronik-server mirror resync'"
+)
 
 // Deleted is the loss of the topic.
-const Deleted Loss = "the source has deleted the topic or a partition; fail over to keep the copy, or delete the topic"
+const Deleted Loss = "the source has deleted the topic or a partition; " + keep + "; otherwise delete the topic"
 
 // Recreated is the loss of a topic that has another ID now.
 const Recreated Loss = "the source has deleted and recreated the topic; " + resync

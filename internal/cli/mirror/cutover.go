@@ -152,6 +152,16 @@ func connectOffsets(m mirrors.Mirror) []string {
 		"can skip input; before you start them, reset them to a position before the lag time of their topics", client.Some(topics))}
 }
 
+// expiringCopies returns a line about the stopped topics, whose source may have deleted their records.
+func expiringCopies(m mirrors.Mirror) []string {
+	topics := inStates(m, mirrors.Stopped)
+	if len(topics) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("retention applies from the failover on, and can delete the last copy of the records in the stopped topics (%s); "+
+		"to keep them, run 'chronik-server topic alter TOPIC -c retention.ms=-1 -c retention.bytes=-1'", client.Some(topics))}
+}
+
 // earlierFailovers returns a line about the topics of all that were failed over before the read-only topics of selected.
 // The mirror has continued to copy offsets, although the source may have written results to those topics.
 func earlierFailovers(selected, all mirrors.Mirror) []string {
@@ -166,7 +176,8 @@ func earlierFailovers(selected, all mirrors.Mirror) []string {
 
 // failoverRisks returns what the lag of the selected topics does not show.
 func failoverRisks(selected, all mirrors.Mirror) []string {
-	return slices.Concat(earlierFailovers(selected, all), unknownNotes(selected), outdatedMetadata(selected, time.Now()), connectOffsets(selected))
+	return slices.Concat(earlierFailovers(selected, all), unknownNotes(selected), outdatedMetadata(selected, time.Now()), connectOffsets(selected),
+		expiringCopies(selected))
 }
 
 // alreadyFailedOver returns a line about the topics that a cutover leaves as they are. Its report would otherwise
