@@ -139,6 +139,28 @@ func TestTheRetentionOfAPausedOrStoppedTopicCanChange(t *testing.T) {
 	b.expect(0, "-1", "config get retention.ms --topic orders")
 }
 
+func TestAnUndoAfterTheSourcesOwnCutover(t *testing.T) {
+	t.Parallel()
+	legacy, a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")
+	legacy.expect(0, "", "topic create orders")
+	legacy.expect(0, "", "produce orders one")
+	a.setSource("legacy", legacy.at["PLAINTEXT"])
+	a.expect(0, "", "mirror create legacy")
+	a.await(0, "^one\n$", "consume orders")
+	b.setSource("dr", a.at["PLAINTEXT"])
+	b.expect(0, "", "mirror create dr")
+	b.await(0, "^one\n$", "consume orders")
+	b.expect(0, "", "mirror failover dr --yes")
+	for range 2 { // one cutover stays within the headroom of the copy's epochs
+		a.expect(0, "", "mirror undo legacy --accept")
+		a.expect(0, "", "mirror failover legacy --yes")
+	}
+	b.expect(3, "as after its own cutover from a third cluster", "mirror undo dr")
+	b.expect(0, "", "topic delete orders --yes")
+	b.expect(0, "", "mirror resync dr orders --accept")
+	b.await(0, "^one\n$", "consume orders")
+}
+
 func TestMirrorFailoverAndFailback(t *testing.T) {
 	t.Parallel()
 	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")

@@ -136,12 +136,15 @@ type origins struct {
 	topics map[string]kmsg.MetadataResponseTopic
 	// copies has the topics that the source has in turn mirrored from this cluster.
 	copies map[string]*adminv1.MirroredTopic
+	// copiesDenied is set if the source does not let the mirror's user list them.
+	copiesDenied bool
 }
 
 func readOrigins(ctx context.Context, client *source.Client, ownID string, topics []*metadata.Topic) (*origins, error) {
 	o := &origins{topics: map[string]kmsg.MetadataResponseTopic{}, copies: map[string]*adminv1.MirroredTopic{}}
 	cutovers, err := describeCutovers(ctx, client, ownID)
-	if err != nil && !hasNoMirrors(err) && !errors.Is(err, kerr.ClusterAuthorizationFailed) {
+	o.copiesDenied = errors.Is(err, kerr.ClusterAuthorizationFailed)
+	if err != nil && !hasNoMirrors(err) && !o.copiesDenied {
 		return nil, err
 	}
 	for _, t := range cutovers.GetTopics() {
@@ -194,6 +197,10 @@ func (o *origins) metadataObstacle(t *metadata.Topic) string {
 		}
 		// The epochs reveal a failback also if the mirror's user may not describe the source's cutovers.
 		if i := int(p.Partition); i >= 0 && i < len(t.Partitions) && t.Partitions[i].Mirror() != nil && p.LeaderEpoch >= t.Partitions[i].Mirror().GetOwnEpoch() {
+			if copied == nil && !o.copiesDenied {
+				return "the source's leader epochs have passed those of the cutover, as after its own cutover from a third cluster; " +
+					"if you do not need the records that were written here, delete the topic and run 'chronik-server mirror resync'"
+			}
 			return failedBack
 		}
 	}
