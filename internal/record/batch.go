@@ -181,6 +181,15 @@ func (b Batch) SetLogAppendTime(ms int64) {
 	b.setCRC()
 }
 
+// ChecksumEnd is the position after the CRC in a batch.
+const ChecksumEnd = atAttributes
+
+// ClearTransactional removes the transactional flag, and updates the CRC.
+func (b Batch) ClearTransactional() {
+	b[atAttributes+1] &^= transactionalBit
+	b.setCRC()
+}
+
 // Timestamp returns the timestamp of a record of this batch.
 func (b Batch) Timestamp(r Record) int64 {
 	if b.TimestampType() == LogAppendTime {

@@ -21,6 +21,8 @@ type ClosedLog struct {
 	// timestamp; its Timestamp is negative if there is none.
 	Active int64
 	Newest segment.TimeEntry
+	// Compacted means that the log has a clean point, which may be 0.
+	Compacted bool `json:",omitempty"`
 	// Err is why the log cannot be served, or nil.
 	Err error `json:"-"`
 }
@@ -43,7 +45,7 @@ func ReadClosedLogs(fsys vfs.FS, dir string) (logs []ClosedLog, err error) {
 		logs = append(logs, ClosedLog{
 			ID: e.id, Start: e.start, End: e.point.offset, HighWatermark: clamp(watermarks[name]), CleanPoint: clamp(cleanPoints[name]),
 			Active: e.point.base, Newest: segment.TimeEntry{Timestamp: e.max, Rel: int32(e.maxAt - e.point.base)},
-			Err: e.checkClosed(closedFiles{fs: fsys, dir: filepath.Join(dir, name)}),
+			Compacted: e.cleaned, Err: e.checkClosed(closedFiles{fs: fsys, dir: filepath.Join(dir, name)}),
 		})
 	}
 	return logs, nil
@@ -67,6 +69,9 @@ func (l ClosedLog) Export(fsys vfs.FS, dir string) error {
 		return err
 	}
 	files, err := listSegments(fsys, logDir)
+	if err == nil && l.Compacted {
+		err = closedFiles{fs: fsys, dir: logDir}.clearUnmarked(files)
+	}
 	if err != nil {
 		return err
 	}

@@ -174,9 +174,17 @@ func (c closedFiles) readTail(s segmentFiles) (segmentTail, error) {
 
 func (c closedFiles) scanTail(s segmentFiles, pos int64) (segmentTail, error) {
 	tail := segmentTail{end: s.base, newest: record.NoTimestamp}
+	err := c.walkHeaders(s, pos, func(b *segment.Batch) {
+		tail.end, tail.newest = b.NextOffset(), max(tail.newest, greatestOf(b.Header))
+	})
+	return tail, err
+}
+
+// walkHeaders visits the batches of a segment from a position on.
+func (c closedFiles) walkHeaders(s segmentFiles, pos int64, visit func(*segment.Batch)) error {
 	f, err := c.fs.Open(c.path(s.base, logSuffix))
 	if err != nil {
-		return tail, err
+		return err
 	}
 	defer f.Close()
 	w := segment.NewScanner(f, pos, s.size, segment.Headers)
@@ -184,11 +192,11 @@ func (c closedFiles) scanTail(s segmentFiles, pos int64) (segmentTail, error) {
 	for w.Remaining() > 0 {
 		b, err := w.Next()
 		if err != nil {
-			return tail, err
+			return err
 		}
-		tail.end, tail.newest = b.NextOffset(), max(tail.newest, greatestOf(b.Header))
+		visit(&b)
 	}
-	return tail, nil
+	return nil
 }
 
 // lastEntry returns nothing for an index that is empty, or that ends inside an entry.
