@@ -400,9 +400,9 @@ func (n *Node) stop(clean bool) error {
 		err, clean = nil, false // the start was cancelled before it had changed anything
 	}
 	errs = append(errs, err, n.life.parts.stopAbove("admin"))
-	// A process that has not registered restores the marker that it removed. An export needs it, and once a majority is
-	// exported, the node can never register again.
-	if epoch := cmp.Or(n.life.epoch, n.dir.previousEpoch); clean && epoch > 0 && errors.Join(errs...) == nil {
+	// A process that has not registered also writes the marker. An export needs it, and once a majority is exported, the
+	// node can never register again. After a crash, the epoch is -1, so the controller still learns of that crash.
+	if epoch := cmp.Or(n.life.epoch, n.dir.previousEpoch); clean && max(epoch, n.dir.registered.Epoch) > 0 && errors.Join(errs...) == nil {
 		n.dirs.MarkClean(epoch)
 		errs = append(errs, n.reserve.Room(func() error { return datadir.WriteCleanShutdown(n.dir.fs, n.dir.path, epoch) }))
 	}

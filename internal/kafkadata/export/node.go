@@ -46,7 +46,8 @@ var ErrRemoved = errors.New("the node was removed from the cluster")
 type Node struct {
 	ID          int32
 	Directory   kraft.UUID
-	BrokerEpoch int64 // at the shutdown
+	BrokerEpoch int64 // at the shutdown; -1 if the node has crashed, and has not registered since
+	CrashEpoch  int64 `json:",omitempty"` // the broker epoch at that crash
 	Position    Position
 	Logs        []storage.ClosedLog
 	Others      []Secondary `json:",omitempty"`
@@ -111,6 +112,13 @@ func Open(fsys vfs.FS, dirs kafkadata.Dirs, readMetadata func() (*Metadata, erro
 		return nil, fmt.Errorf("node %d has not completed its import or fork; %s", meta.NodeID, restartRemedy)
 	}
 	n.ID, n.Directory, n.BrokerEpoch, n.Position = meta.NodeID, meta.DirectoryID, epoch, n.Metadata.position()
+	if epoch < 0 {
+		registered, err := datadir.LoadRegistration(fsys, dirs.Data)
+		if err != nil {
+			return nil, err
+		}
+		n.CrashEpoch = registered.Epoch
+	}
 	return n, n.readOthers()
 }
 
@@ -193,7 +201,7 @@ func (n *Node) checkLogs(r *report, image *kraft.Image) {
 	}
 	n.checkDirectories(r, image)
 	broker := image.Brokers[n.ID]
-	outdated := n.BrokerEpoch < broker.BrokerEpoch || !slices.Contains(broker.LogDirs, n.Directory)
+	outdated := max(n.BrokerEpoch, n.CrashEpoch) < broker.BrokerEpoch || !slices.Contains(broker.LogDirs, n.Directory)
 	for _, name := range slices.Sorted(maps.Keys(image.TopicIDs)) {
 		partitions := image.Topics[image.TopicIDs[name]].Partitions
 		for index := range int32(len(partitions)) {
@@ -207,6 +215,11 @@ func (n *Node) checkLogs(r *report, image *kraft.Image) {
 				r.block("log "+id.String(), "it is missing", restartRemedy)
 			}
 		}
+	}
+	if n.CrashEpoch > 0 {
+		r.add(kafkadata.Changed, fmt.Sprint("node ", n.ID), "it has not rejoined the cluster since a crash; if its machine crashed too, it may lack "+
+			"the last records of topics with write.caching=true, and Kafka truncates their other replicas to match it",
+			"unless other nodes are already exported, "+restartRemedy)
 	}
 	r.add(kafkadata.Kept, fmt.Sprint("node ", n.ID), fmt.Sprintf("%d logs", len(n.Logs)), "")
 }

@@ -278,17 +278,20 @@ func TestAStaleSnapshotIsRejectedAndReplaced(t *testing.T) {
 	first.wantRejected(newest, "Kafka would truncate the exported replicas")
 }
 
-func TestANodeThatHasStartedWithoutAQuorumCanBeExported(t *testing.T) {
-	t.Parallel()
+// startAlone returns the last node of a cluster that was shut down or killed, and has then run without a quorum.
+func startAlone(t *testing.T, killed bool) stopped {
 	s := stopped{T: t, dirs: kafkadata.Dirs{Data: "/data"}}
 	testcluster.Bubble(t, func(inner *testing.T) {
 		c := testcluster.StartFixture(inner, testcluster.Options{Nodes: 3})
 		c.CreateTopic("orders", 3, 3)
 		c.Kafka.Close()
-		for _, n := range c.Nodes {
+		n := c.Nodes[2]
+		c.Must(errors.Join(c.Nodes[0].Stop(), c.Nodes[1].Stop()))
+		if killed {
+			n.Kill()
+		} else {
 			c.Must(n.Stop())
 		}
-		n := c.Nodes[2]
 		n.Start()
 		c.Await("the attempt to register", func() bool { return strings.Contains(c.RecentLogs(), "waiting to register as broker") })
 		c.Must(n.Stop())
@@ -296,10 +299,26 @@ func TestANodeThatHasStartedWithoutAQuorumCanBeExported(t *testing.T) {
 		var err error
 		s.metadata, err = n.ReadMetadata()
 		c.Must(err)
+		s.snapshot, err = export.Translate(s.metadata, "")
+		c.Must(err)
 	})
-	snapshot, err := export.Translate(s.metadata, "")
-	testcluster.Must(t, err)
-	testcluster.Must(t, s.export(s.disk, snapshot))
+	return s
+}
+
+func TestANodeThatHasStartedWithoutAQuorumCanBeExported(t *testing.T) {
+	t.Parallel()
+	for _, killed := range []bool{false, true} {
+		s := startAlone(t, killed)
+		n, err := export.Open(s.disk, s.dirs, func() (*export.Metadata, error) { return s.metadata, nil })
+		testcluster.Must(t, err)
+		findings, err := n.Check(s.snapshot)
+		testcluster.Must(t, err)
+		if warns := strings.Contains(fmt.Sprint(findings), "since a crash"); warns != killed || (n.BrokerEpoch == -1) != killed {
+			t.Errorf("killed: %t; the epoch of the clean shutdown is %d, and the findings are %v", killed, n.BrokerEpoch, findings)
+		}
+		testcluster.Must(t, s.export(s.disk, s.snapshot))
+		testcluster.Must(t, s.export(s.disk, s.snapshot)) // from the manifest
+	}
 }
 
 func TestAnExportIsNewerThanTheImportedMetadataLog(t *testing.T) {
