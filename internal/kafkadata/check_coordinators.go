@@ -64,9 +64,9 @@ type offsetsCheck struct {
 }
 
 // CheckCoordinators blocks the import if Kafka has kept state that Chronik would ignore, delete or fail to load,
-// unless accepted, the value of kafka.accept.loss, permits that. retention is the longest time that Chronik keeps the
-// offsets of an idle group. It reads the internal topics at every depth, as the coordinators do before they serve.
-func (p *Plan) CheckCoordinators(ctx context.Context, retention time.Duration, accepted []string) error {
+// unless accepted, the value of kafka.accept.loss, permits that. retention is offsets.retention.minutes, and interval
+// is the time between Kafka's checks of it. It reads the internal topics at every depth, as the coordinators do before they serve.
+func (p *Plan) CheckCoordinators(ctx context.Context, retention, interval time.Duration, accepted []string) error {
 	report := func(loss, subject, detail, remedy string) {
 		if slices.Contains(accepted, loss) {
 			p.Findings.note(Dropped, subject, "%s", detail)
@@ -74,7 +74,7 @@ func (p *Plan) CheckCoordinators(ctx context.Context, retention time.Duration, a
 			p.Findings.block(subject, detail, fmt.Sprintf("%s; to accept the loss, add %s to kafka.accept.loss on all brokers", remedy, loss))
 		}
 	}
-	check := offsetsCheck{millis: p.Metadata.Millis - time.Hour.Milliseconds(), retention: retention}
+	check := offsetsCheck{millis: p.Metadata.Millis - time.Hour.Milliseconds() - interval.Milliseconds(), retention: retention}
 	for _, topic := range coordinatorTopics {
 		all, err := p.readCoordinatorTopic(ctx, topic.name, check)
 		if err != nil {

@@ -47,7 +47,7 @@ func coordinatorBatch(offset int64, r coordinator.Record) record.Batch {
 // checkCoordinators does what a starting node does.
 func (f *fixture) checkCoordinators(retention time.Duration, accepted ...string) *Plan {
 	plan := f.check(Quick)
-	f.ok(plan.CheckCoordinators(f.Context(), retention, accepted))
+	f.ok(plan.CheckCoordinators(f.Context(), retention, 0, accepted))
 	return plan
 }
 
@@ -115,7 +115,7 @@ func TestStateThatCannotBeLoadedBlocks(t *testing.T) {
 			f.corrupt(name, 2*size-2)
 			for accepted, want := range map[string][]string{config.LossCorruptState: nil, config.LossMisplacedState: {"cannot load it"}} {
 				plan.Findings = nil
-				f.ok(plan.CheckCoordinators(f.Context(), day, []string{accepted}))
+				f.ok(plan.CheckCoordinators(f.Context(), day, 0, []string{accepted}))
 				f.wantBlocking(plan, want...)
 			}
 
@@ -127,7 +127,7 @@ func TestStateThatCannotBeLoadedBlocks(t *testing.T) {
 			} {
 				compact()
 				plan.Findings = nil
-				f.ok(plan.CheckCoordinators(f.Context(), day, nil))
+				f.ok(plan.CheckCoordinators(f.Context(), day, 0, nil))
 				f.wantBlocking(plan)
 			}
 		})

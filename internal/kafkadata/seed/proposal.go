@@ -70,7 +70,7 @@ func Check(ctx context.Context, fsys vfs.FS, cfg *config.Config, depth kafkadata
 		return nil, nil, err
 	}
 	plan.CheckRetention(translate.InheritedRetention(cfg, proposal.Image), cfg.LogRetentionCheck)
-	if err := plan.CheckCoordinators(ctx, cfg.OffsetsRetention+cfg.OffsetsRetentionCheck, cfg.KafkaAcceptLoss); err != nil {
+	if err := plan.CheckCoordinators(ctx, cfg.OffsetsRetention, cfg.OffsetsRetentionCheck, cfg.KafkaAcceptLoss); err != nil {
 		return nil, nil, err
 	}
 	plan.Findings = slices.Concat(plan.Findings, proposal.Findings, translate.Admission(cfg, plan.Metadata), translate.Settings(cfg, proposal.Image))
