@@ -117,7 +117,8 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 	if err != nil {
 		return err
 	}
-	findings = slices.Concat(findings, node.CheckGroups(snapshot, cfg.OffsetsRetention), export.StaticSettings(cfg, snapshot), node.CheckPaths(cfg))
+	findings = slices.Concat(findings, node.CheckGroups(snapshot, cfg.OffsetsRetention), node.CheckFollowers(snapshot, cfg),
+		export.StaticSettings(cfg, snapshot), node.CheckPaths(cfg))
 	blocked := export.Blocked(findings)
 	if err := cmp.Or(printFindings(e.Globals, findings, exportResult{blocked == nil, findings}, e.format), blocked); err != nil {
 		return err

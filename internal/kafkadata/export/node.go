@@ -48,6 +48,7 @@ type Node struct {
 	Directory   kraft.UUID
 	BrokerEpoch int64 // at the shutdown; -1 if the node has crashed, and has not registered since
 	CrashEpoch  int64 `json:",omitempty"` // the broker epoch at that crash
+	Millis      int64 `json:",omitempty"` // the time of its last metadata entry
 	Position    Position
 	Logs        []storage.ClosedLog
 	Others      []Secondary `json:",omitempty"`
@@ -112,6 +113,7 @@ func Open(fsys vfs.FS, dirs kafkadata.Dirs, readMetadata func() (*Metadata, erro
 		return nil, fmt.Errorf("node %d has not completed its import or fork; %s", meta.NodeID, restartRemedy)
 	}
 	n.ID, n.Directory, n.BrokerEpoch, n.Position = meta.NodeID, meta.DirectoryID, epoch, n.Metadata.position()
+	n.Millis = n.Metadata.Image.NowMillis()
 	if epoch < 0 {
 		registered, err := datadir.LoadRegistration(fsys, dirs.Data)
 		if err != nil {
