@@ -37,7 +37,7 @@ func (n *Node) Convert(ctx context.Context, s *Snapshot) error {
 		func() error { return n.convertLogs(ctx) },
 		func() error { return n.createRegistryLog(s.Image) },
 		func() error { return n.writeSchemas(s.Image) },
-		func() error { return n.eachDir(n.writeCheckpoints) },
+		func() error { return n.eachDir(func(dir string) error { return n.writeCheckpoints(dir, s.Image) }) },
 		func() error { return n.writeMetadataLog(s) },
 		n.commit,
 	} {
@@ -127,8 +127,12 @@ func (n *Node) convertLogs(ctx context.Context) error {
 	return g.Wait()
 }
 
-func (n *Node) writeCheckpoints(dir string) error {
-	logs := n.logsIn(dir)
+// writeCheckpoints omits the logs that Kafka will set aside. It would apply their clean points to later logs with the same
+// names, and purge tombstones there without the values that they delete.
+func (n *Node) writeCheckpoints(dir string, image *kraft.Image) error {
+	logs := slices.DeleteFunc(n.logsIn(dir), func(l storage.ClosedLog) bool {
+		return !slices.Contains(image.Topics[l.ID.TopicID].Partitions[l.ID.Partition].Replicas, n.ID)
+	})
 	// A clean point would make a later import tolerate gaps in a log that was never compacted.
 	cleaned := slices.DeleteFunc(slices.Clone(logs), func(l storage.ClosedLog) bool { return l.CleanPoint <= l.Start })
 	write := func(name string, logs []storage.ClosedLog, offset func(storage.ClosedLog) int64) error {

@@ -1,0 +1,35 @@
+package export
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/storage"
+)
+
+func TestTheCheckpointsOmitObsoleteLogs(t *testing.T) {
+	n, image := &Node{ID: 1, fs: vfstest.NewMem(), dirs: kafkadata.Dirs{Data: "/data"}}, kraft.NewImage()
+	add := func(topic string, logID, topicID byte, replica int32) error {
+		n.Logs = append(n.Logs, storage.ClosedLog{
+			ID: storage.LogID{Topic: topic, TopicID: [16]byte{logID}}, Start: 5, End: 9, HighWatermark: 9, CleanPoint: 9,
+		})
+		return errors.Join(
+			image.Apply(kraft.Record{Data: kraft.Topic{Name: topic, TopicID: [16]byte{topicID}}}),
+			image.Apply(kraft.Record{Data: kraft.Partition{TopicID: [16]byte{topicID}, Replicas: []int32{replica}}}),
+		)
+	}
+	if err := errors.Join(
+		add("current", 1, 1, 1), add("recreated", 2, 3, 1), add("moved", 4, 4, 2), n.fs.MkdirAll("/data"), n.writeCheckpoints("/data", image),
+	); err != nil {
+		t.Fatal(err)
+	}
+	for name, offset := range map[string]string{"log-start": "5", "recovery-point": "9", "replication": "9", "cleaner": "9"} {
+		if p, err := vfs.ReadFile(n.fs, n.path(name+"-offset-checkpoint")); string(p) != "0\n1\ncurrent 0 "+offset+"\n" {
+			t.Errorf("%s-offset-checkpoint is %q, error %v", name, p, err)
+		}
+	}
+}
