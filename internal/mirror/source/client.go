@@ -111,8 +111,8 @@ func (c *Client) ClusterID(ctx context.Context) (string, error) {
 	if failure := c.failure.Load(); errors.Is(err, context.DeadlineExceeded) && failure != nil {
 		err = *failure // the library was still retrying it
 	}
-	if closed := c.kerberos.hangUps(); err != nil && len(closed) > 0 {
-		err = closed[0]
+	if causes := c.kerberos.failures(); err != nil && len(causes) > 0 {
+		err = causes[0]
 	}
 	if err != nil {
 		return "", Explain(err)

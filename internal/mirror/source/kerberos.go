@@ -61,6 +61,17 @@ func (k *kerberosState) OnBrokerRead(broker kgo.BrokerMetadata, key int16, _ int
 	}
 }
 
+// failures returns the reasons for which requests currently time out or lose their connections.
+func (k *kerberosState) failures() []error {
+	if k.client == nil {
+		return nil
+	}
+	if err := k.client.Overdue(); err != nil {
+		return append(k.hangUps(), err)
+	}
+	return k.hangUps()
+}
+
 // hangUps returns an error for each broker that has recently closed the connection in its last authentication.
 func (k *kerberosState) hangUps() (errs []error) {
 	k.mu.Lock()
@@ -73,7 +84,7 @@ func (k *kerberosState) hangUps() (errs []error) {
 }
 
 func (k *kerberosState) problems() []error {
-	errs := k.hangUps()
+	errs := k.failures()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.files != nil {

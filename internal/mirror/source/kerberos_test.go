@@ -1,8 +1,10 @@
 package source
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,24 +12,66 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
 
 // keytabOfA has one AES key of a@R.
 const keytabOfA = "\x05\x02" + "\x00\x00\x00\x25" + "\x00\x01" + "\x00\x01R" + "\x00\x01a" +
 	"\x00\x00\x00\x01" + "\x00\x00\x00\x00" + "\x01" + "\x00\x11" + "\x00\x100123456789abcdef"
 
+// fileWriter returns a function that writes a file in a temporary directory, and returns its path.
+func fileWriter(t *testing.T) func(name, content string) string {
+	dir := t.TempDir()
+	return func(name, content string) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return filepath.ToSlash(path)
+	}
+}
+
+func TestSilentKDCIsNotBlamedOnTheSource(t *testing.T) {
+	kdc, err := net.Listen("tcp", "127.0.0.1:0") // it never accepts a connection
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kdc.Close()
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	cluster.ControlKey(int16(kmsg.SASLHandshake), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		return req.ResponseKind(), nil, true
+	})
+	write := fileWriter(t)
+	krb5 := fmt.Sprintf("[libdefaults]\ndns_lookup_kdc = false\ndns_lookup_realm = false\n[realms]\nR = {\nkdc = %s\n}\n", kdc.Addr())
+	s, _ := running(t, map[string]string{"m": "bootstrap.servers=" + cluster.ListenAddrs()[0] + "\nsasl.mechanism=GSSAPI\nsasl.kerberos.keytab=" +
+		write("keytab", keytabOfA) + "\nkerberos.config.file=" + write("krb5.conf", krb5)})
+	s.o.Dial = new(net.Dialer).DialContext
+	client := clientOf(t, s, "m")
+
+	const want = "the KDC has not responded"
+	wait.For(t, "an error that names the KDC", func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := client.ClusterID(ctx)
+		if problems := s.Problems(); !strings.Contains(fmt.Sprint(err), want) || !strings.Contains(fmt.Sprint(problems), want) {
+			return fmt.Errorf("got the problems %v and the error %w", problems, err)
+		}
+		return nil
+	})
+}
+
 func TestKerberosFailuresAreProblems(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dir := t.TempDir()
-		write := func(name, content string) string {
-			path := filepath.Join(dir, name)
-			if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			return filepath.ToSlash(path)
-		}
+		write := fileWriter(t)
 		s, _ := running(t, map[string]string{"m": "bootstrap.servers=a:1\nsasl.mechanism=GSSAPI\nsasl.kerberos.keytab=" +
 			write("keytab", keytabOfA) + "\nkerberos.config.file=" + write("krb5.conf", "")})
 		client := clientOf(t, s, "m")

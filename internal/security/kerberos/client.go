@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -36,6 +38,7 @@ type Client struct {
 
 	mu      sync.Mutex
 	tickets map[string]*heldTicket // by host
+	pending map[string]time.Time   // by host, when the running request for a ticket started
 }
 
 type heldTicket struct {
@@ -55,7 +58,7 @@ const (
 // NewClient checks the files, but does not contact the KDC.
 func NewClient(o ClientOptions) (*Client, error) {
 	o.Logins = cmp.Or(o.Logins, &Logins{})
-	c := &Client{options: o, tickets: map[string]*heldTicket{}}
+	c := &Client{options: o, tickets: map[string]*heldTicket{}, pending: map[string]time.Time{}}
 	if err := c.CheckFiles(); err != nil {
 		return nil, err
 	}
@@ -78,7 +81,7 @@ func (c *Client) Begin(ctx context.Context, host string) (*Session, []byte, erro
 		result.Err = fmt.Errorf("the KDC has not responded: %w", ctx.Err())
 	}
 	if result.Err != nil {
-		return nil, nil, fmt.Errorf("cannot get a Kerberos ticket for %s/%s: %w", c.options.Service, host, result.Err)
+		return nil, nil, c.noTicket(host, result.Err)
 	}
 	held := result.Val.(*heldTicket)
 	proof, err := types.NewAuthenticator(held.client.realm, held.client.name())
@@ -94,17 +97,46 @@ func (c *Client) Begin(ctx context.Context, host string) (*Session, []byte, erro
 	return &Session{client: c, held: held, sequence: uint32(proof.SeqNumber)}, frame(requestToken, message), err
 }
 
+func (c *Client) noTicket(host string, cause error) error {
+	return fmt.Errorf("cannot get a Kerberos ticket for %s/%s: %w", c.options.Service, host, cause)
+}
+
+// Overdue returns an error while the client waits for a silent KDC. A request to a broker may time out before that wait
+// ends, and its error would then blame the broker.
+func (c *Client) Overdue() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, host := range slices.Sorted(maps.Keys(c.pending)) {
+		if time.Since(c.pending[host]) >= failoverDelay {
+			return c.noTicket(host, errors.New("the KDC has not responded; check that it is running, and [realms] in krb5.conf"))
+		}
+	}
+	return nil
+}
+
+// request gets a new ticket for a host.
+func (c *Client) request(host string) (*ticket, error) {
+	identity, err := loadIdentity(c.options, &c.kdcs)
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	c.pending[host] = time.Now()
+	c.mu.Unlock()
+	t, err := identity.serviceTicket(c.options.Service, host)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.pending, host)
+	return t, err
+}
+
 // ticketFor returns the ticket to send to a host. If the KDC is unavailable, the previous ticket serves until it expires.
 func (c *Client) ticketFor(host string) (*heldTicket, error) {
 	held, due := c.held(host)
 	if !due {
 		return held, nil
 	}
-	var fresh *ticket
-	identity, err := loadIdentity(c.options, &c.kdcs)
-	if err == nil {
-		fresh, err = identity.serviceTicket(c.options.Service, host)
-	}
+	fresh, err := c.request(host)
 	now := time.Now()
 	switch {
 	case err == nil:
