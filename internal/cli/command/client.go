@@ -38,6 +38,7 @@ type Client struct {
 	silent    bool                   // nobody can be asked
 	security  *properties.Security   // how to connect and log in
 	observer  observer
+	obstacles obstacles
 	reachable []string     // addresses that answer
 	Kafka     *kgo.Client  // open while the function given to Run runs
 	Admin     *kadm.Client // over the same connections
@@ -107,7 +108,7 @@ func (c *Client) Run(cmd *cobra.Command, endless bool, do func(ctx context.Conte
 	}
 	defer c.Kafka.Close()
 	err = do(ctx)
-	c.noteUndecided()
+	c.noteObstacles(err)
 	if at := c.observer.lost.Load(); at != nil {
 		_, mechanism := c.Login()
 		return c.loginRefused(*at, mechanism)
@@ -150,13 +151,13 @@ func (c *Client) NewKafkaClient(opts []kgo.Opt) (*kgo.Client, error) {
 		kgo.MetadataMinAge(RetryPause),                                               // a command must see the topics that it has just made
 		kgo.DisableFetchSessions(),                                                   // a command is over before one pays, and ending it would take one more request
 		kgo.DisableClientMetrics(),
-		kgo.WithHooks(&c.observer),
+		kgo.WithHooks(&c.observer, hangUpHook{c}),
 	}, opts...)
 	if c.security.TLS != nil {
 		all = append(all, kgo.Dialer(c.dialTLS))
 	}
 	if len(c.security.Logins) > 0 {
-		all = append(all, kgo.SASL(c.security.Logins[c.mechanism.Load()]))
+		all = append(all, kgo.SASL(observedLogin{c.security.Logins[c.mechanism.Load()], c}))
 	}
 	if v, ok := c.values["log.level"]; ok && strings.EqualFold(*v, "debug") {
 		all = append(all, kgo.WithLogger(kgo.BasicLogger(c.Err, kgo.LogLevelDebug, nil)))
@@ -209,7 +210,9 @@ func (c *Client) Print(r Result) error { return r.Print(c.Out, c.Format) }
 
 // Notef writes a note for the user to standard error.
 func (c *Client) Notef(format string, args ...any) {
-	fmt.Fprintf(c.Err, format+"\n", args...)
+	c.obstacles.mu.Lock()
+	defer c.obstacles.mu.Unlock()
+	c.note(fmt.Sprintf(format, args...))
 }
 
 // AllowPartial lets a request to all brokers pass that some of them answered, and says which did not.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,8 +26,6 @@ type observer struct {
 	refusing atomic.Pointer[time.Time] // since when every login is refused; nil: none is
 	lost     atomic.Pointer[string]    // the node at which that has become too long
 	stop     context.CancelFunc        // ends the command then: the library would try for ever
-
-	undecided sync.Map // the addresses of the nodes that have closed their last connection during the authentication
 }
 
 // latest is the latest of some times.
@@ -48,14 +45,7 @@ func (l *latest) get() time.Time {
 }
 
 // OnBrokerRead implements kgo.HookBrokerRead.
-func (o *observer) OnBrokerRead(from kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
-	switch {
-	case kmsg.Key(key) != kmsg.SASLAuthenticate:
-	case err == nil:
-		o.undecided.Delete(addressOf(from))
-	case isHangUp(err):
-		o.undecided.Store(addressOf(from), true)
-	}
+func (o *observer) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
 	if kmsg.Key(key) == kmsg.Produce && err == nil {
 		o.written.add(time.Now())
 	}

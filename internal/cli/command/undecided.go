@@ -50,14 +50,3 @@ func (c *Client) probeUntilDecided(ctx context.Context, seed string) error {
 	}
 	return err
 }
-
-// noteUndecided names the nodes that are still undecided. The client library reports only EOF or a timeout for them.
-func (c *Client) noteUndecided() {
-	_, mechanism := c.Login()
-	for address := range c.observer.undecided.Range {
-		c.observer.undecided.Delete(address)
-		if cause := undecidedCause(address.(string), mechanism); cause != nil {
-			c.Notef("chronik-server: %v", cause)
-		}
-	}
-}

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/chronik-stream/chronik/internal/client/properties"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
 
 // oneToken is a mechanism of any name that sends one token.
@@ -30,6 +32,12 @@ func (oneToken) Challenge([]byte) (bool, []byte, error) { return true, nil, nil 
 // pingThrough runs a command against a node that closes the connection in the authentications that closes selects. They
 // are counted from 1.
 func pingThrough(t *testing.T, mechanism string, closes func(attempt int32) bool) (notes string, _ error) {
+	var stderr strings.Builder
+	err := runThrough(t, oneToken(mechanism), closes, &stderr, func(ctx context.Context, c *Client) error { return c.Kafka.Ping(ctx) })
+	return stderr.String(), err
+}
+
+func runThrough(t *testing.T, login sasl.Mechanism, closes func(attempt int32) bool, stderr io.Writer, do func(context.Context, *Client) error) error {
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
 	if err != nil {
 		t.Fatal(err)
@@ -44,16 +52,14 @@ func pingThrough(t *testing.T, mechanism string, closes func(attempt int32) bool
 		}
 		return req.ResponseKind(), nil, key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate
 	})
-	var stderr strings.Builder
 	cmd := &cobra.Command{Use: "ping", SilenceErrors: true, SilenceUsage: true}
-	c := NewClient(&Globals{Env: &Env{Out: io.Discard, Err: &stderr}}, cmd)
-	c.security = &properties.Security{Logins: []sasl.Mechanism{oneToken(mechanism)}}
+	c := NewClient(&Globals{Env: &Env{Out: io.Discard, Err: stderr}}, cmd)
+	c.security = &properties.Security{Logins: []sasl.Mechanism{login}}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return c.Run(cmd, false, func(ctx context.Context) error { return c.Kafka.Ping(ctx) })
+		return c.Run(cmd, false, func(ctx context.Context) error { return do(ctx, c) })
 	}
 	cmd.SetArgs([]string{"-b", cluster.ListenAddrs()[0], "--timeout", "1m"})
-	err = cmd.ExecuteContext(t.Context())
-	return stderr.String(), err
+	return cmd.ExecuteContext(t.Context())
 }
 
 func TestCommandRetriesAnUndecidedAuthentication(t *testing.T) {
@@ -73,5 +79,68 @@ func TestCommandNamesANodeThatIsUndecidedAfterTheProbe(t *testing.T) {
 	notes, err := pingThrough(t, properties.ByKerberos, func(attempt int32) bool { return attempt > 1 })
 	if err == nil || strings.Count(notes, "its keytab may lack the current key") != 1 {
 		t.Errorf("got the error %v and the notes %q", err, notes)
+	}
+}
+
+// expiring is a mechanism whose credentials suffice only for the probe.
+type expiring struct {
+	oneToken
+	used atomic.Bool
+}
+
+func (m *expiring) Authenticate(ctx context.Context, address string) (sasl.Session, []byte, error) {
+	if m.used.Swap(true) {
+		return nil, nil, errors.New("the ticket has expired")
+	}
+	return m.oneToken.Authenticate(ctx, address)
+}
+
+// lines receives each note separately.
+type lines chan string
+
+func (l lines) Write(p []byte) (int, error) {
+	l <- string(p)
+	return len(p), nil
+}
+
+func TestRunningCommandReportsWhyItCannotAuthenticate(t *testing.T) {
+	for want, login := range map[string]sasl.Mechanism{
+		"the ticket has expired":              &expiring{oneToken: properties.ByKerberos},
+		"its keytab may lack the current key": oneToken(properties.ByKerberos),
+	} {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			notes := make(lines, 10)
+			err := runThrough(t, login, func(attempt int32) bool { return attempt > 1 }, notes, func(ctx context.Context, c *Client) error {
+				wait.For(t, "a note", func() error {
+					if err := c.Kafka.Ping(ctx); len(notes) == 0 {
+						return fmt.Errorf("there is none, and the request returns %w", err)
+					}
+					return nil
+				})
+				return nil
+			})
+			if note := <-notes; err != nil || !strings.Contains(note, want) || len(notes) > 0 {
+				t.Errorf("got the error %v, the note %q and %d more", err, note, len(notes))
+			}
+		})
+	}
+}
+
+func TestCommandReportsAMissingTicketOnce(t *testing.T) {
+	for name, c := range map[string]struct {
+		handle func(*Client, error) error
+		notes  int
+	}{
+		"ignored":  {func(*Client, error) error { return nil }, 1},
+		"noted":    {func(c *Client, err error) error { return c.Failf("no offsets: %v", err) }, 1},
+		"returned": {func(_ *Client, err error) error { return err }, 0},
+	} {
+		var stderr strings.Builder
+		_ = runThrough(t, &expiring{oneToken: properties.ByKerberos}, func(int32) bool { return false }, &stderr,
+			func(ctx context.Context, client *Client) error { return c.handle(client, client.Kafka.Ping(ctx)) })
+		if strings.Count(stderr.String(), "the ticket has expired") != c.notes {
+			t.Errorf("%s: got the notes %q, want %d", name, &stderr, c.notes)
+		}
 	}
 }
