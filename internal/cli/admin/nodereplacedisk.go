@@ -142,7 +142,7 @@ func (c *connection) groupsWithOffsets(ctx context.Context, partitions []string)
 	listed, listErr := c.Admin.ListGroups(ctx)
 	err = cmp.Or(err, listErr)
 	names := slices.DeleteFunc(listed.Groups(), func(name string) bool { return strings.EqualFold(listed[name].GroupType, groups.Share) })
-	for name, response := range c.Admin.FetchManyOffsets(ctx, names...) {
+	for name, response := range c.groupOps().FetchCommitted(ctx, names...) {
 		err = cmp.Or(err, response.Err)
 		for _, o := range response.Fetched.Sorted() {
 			partition := fmt.Sprintf("%s:%d", o.Topic, o.Partition)

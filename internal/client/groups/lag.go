@@ -54,7 +54,7 @@ func (c Client) AddLag(ctx context.Context, list []Description) error {
 		}
 	}
 	slices.Sort(names)
-	fetched := c.Admin.FetchManyOffsets(ctx, slices.Compact(names)...)
+	fetched := c.FetchCommitted(ctx, slices.Compact(names)...)
 	shared := c.fetchShareOffsets(ctx, true, shareNames...)
 	wanted := kadm.TopicsSet{}
 	wanted.Merge(fetched.CommittedPartitions())
@@ -95,7 +95,26 @@ func (c Client) offsets(ctx context.Context, group, groupType string) (kadm.Offs
 	if groupType == Share {
 		return c.ShareStartOffsets(ctx, group)
 	}
-	return c.Admin.FetchOffsets(ctx, group)
+	committed, err := c.Admin.FetchOffsets(ctx, group)
+	if _, unnamed := committed[""]; unnamed {
+		return nil, errUnnamedTopic
+	}
+	return committed, err
+}
+
+// errUnnamedTopic replaces offsets whose topic has no name. The library looks up the topic IDs in a response on any
+// node, and discards the error of that request.
+var errUnnamedTopic = errors.New("cannot look up the topics of the committed offsets; try again")
+
+// FetchCommitted returns the committed offsets of groups. A group has either all of its offsets or an error.
+func (c Client) FetchCommitted(ctx context.Context, names ...string) kadm.FetchOffsetsResponses {
+	fetched := c.Admin.FetchManyOffsets(ctx, names...)
+	for name, response := range fetched {
+		if _, unnamed := response.Fetched[""]; unnamed {
+			fetched[name] = kadm.FetchOffsetsResponse{Group: name, Err: errUnnamedTopic}
+		}
+	}
+	return fetched
 }
 
 // bounds lists the start and end offsets of topics. It omits the partitions of leaders that do not respond.
