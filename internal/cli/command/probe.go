@@ -229,6 +229,14 @@ func (c *Client) login(ctx context.Context, p *prober, seed string, login int) e
 		return fmt.Errorf("%s: authentication with %s failed: %w", seed, m.Name(), client.Cause(err))
 	}
 	c.mechanism.Store(int32(login))
+	return checkMapped(p, seed, m.Name())
+}
+
+// checkMapped sends a first request, because Kafka only then maps a Kerberos principal to a user.
+func checkMapped(p *prober, seed, mechanism string) error {
+	if mechanism == properties.ByKerberos && isHangUp(p.ask(kmsg.NewPtrApiVersionsRequest(), nil)) {
+		return fmt.Errorf("%s closed the connection after the Kerberos authentication; %s", seed, properties.CheckKerberosRules)
+	}
 	return nil
 }
 

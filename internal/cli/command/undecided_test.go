@@ -33,11 +33,16 @@ func (oneToken) Challenge([]byte) (bool, []byte, error) { return true, nil, nil 
 // are counted from 1.
 func pingThrough(t *testing.T, mechanism string, closes func(attempt int32) bool) (notes string, _ error) {
 	var stderr strings.Builder
-	err := runThrough(t, oneToken(mechanism), closes, &stderr, func(ctx context.Context, c *Client) error { return c.Kafka.Ping(ctx) })
+	err := runThrough(t, oneToken(mechanism), inAuthentication(closes), &stderr, func(ctx context.Context, c *Client) error { return c.Kafka.Ping(ctx) })
 	return stderr.String(), err
 }
 
-func runThrough(t *testing.T, login sasl.Mechanism, closes func(attempt int32) bool, stderr io.Writer, do func(context.Context, *Client) error) error {
+func inAuthentication(closes func(attempt int32) bool) func(kmsg.Key, int32) bool {
+	return func(key kmsg.Key, attempt int32) bool { return key == kmsg.SASLAuthenticate && closes(attempt) }
+}
+
+// runThrough runs a command against a node that closes the connection at the requests that closes selects.
+func runThrough(t *testing.T, login sasl.Mechanism, closes func(key kmsg.Key, attempts int32) bool, stderr io.Writer, do func(context.Context, *Client) error) error {
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +52,10 @@ func runThrough(t *testing.T, login sasl.Mechanism, closes func(attempt int32) b
 	cluster.Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
 		cluster.KeepControl()
 		key := kmsg.Key(req.Key())
-		if key == kmsg.SASLAuthenticate && closes(attempts.Add(1)) {
+		if key == kmsg.SASLAuthenticate {
+			attempts.Add(1)
+		}
+		if closes(key, attempts.Load()) {
 			return nil, io.EOF, true
 		}
 		return req.ResponseKind(), nil, key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate
@@ -111,7 +119,7 @@ func TestRunningCommandReportsWhyItCannotAuthenticate(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
 			notes := make(lines, 10)
-			err := runThrough(t, login, func(attempt int32) bool { return attempt > 1 }, notes, func(ctx context.Context, c *Client) error {
+			err := runThrough(t, login, inAuthentication(func(attempt int32) bool { return attempt > 1 }), notes, func(ctx context.Context, c *Client) error {
 				wait.For(t, "a note", func() error {
 					if err := c.Kafka.Ping(ctx); len(notes) == 0 {
 						return fmt.Errorf("there is none, and the request returns %w", err)
@@ -137,10 +145,19 @@ func TestCommandReportsAMissingTicketOnce(t *testing.T) {
 		"returned": {func(_ *Client, err error) error { return err }, 0},
 	} {
 		var stderr strings.Builder
-		_ = runThrough(t, &expiring{oneToken: properties.ByKerberos}, func(int32) bool { return false }, &stderr,
+		_ = runThrough(t, &expiring{oneToken: properties.ByKerberos}, func(kmsg.Key, int32) bool { return false }, &stderr,
 			func(ctx context.Context, client *Client) error { return c.handle(client, client.Kafka.Ping(ctx)) })
 		if strings.Count(stderr.String(), "the ticket has expired") != c.notes {
 			t.Errorf("%s: got the notes %q, want %d", name, &stderr, c.notes)
 		}
+	}
+}
+
+func TestCommandExplainsAnUnmappedPrincipalInKafka(t *testing.T) {
+	afterAuthentication := func(key kmsg.Key, attempts int32) bool { return attempts > 0 && key != kmsg.SASLAuthenticate }
+	err := runThrough(t, oneToken(properties.ByKerberos), afterAuthentication, io.Discard,
+		func(ctx context.Context, c *Client) error { return c.Kafka.Ping(ctx) })
+	if !strings.Contains(fmt.Sprint(err), "sasl.kerberos.principal.to.local.rules") {
+		t.Errorf("got the error %v", err)
 	}
 }

@@ -21,6 +21,9 @@ const (
 	kerberosConfig    = "kerberos.config.file"
 )
 
+// CheckKerberosRules is the remedy if a broker accepts a ticket, and then closes the connection at the first request.
+const CheckKerberosRules = "check in the broker's log whether sasl.kerberos.principal.to.local.rules maps the principal to a user"
+
 // kerberosOptions combines librdkafka's properties with the options of Java's login module.
 func (p *Properties) kerberosOptions(a *credentials) kerberos.ClientOptions {
 	o := kerberos.ClientOptions{

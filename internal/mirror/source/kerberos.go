@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/client/properties"
 	"github.com/chronik-stream/chronik/internal/security/kerberos"
 )
 
@@ -27,13 +29,23 @@ const (
 type kerberosState struct {
 	client *kerberos.Client // nil with another mechanism
 
-	mu       sync.Mutex
-	files    error                // requests succeed until the current tickets expire
-	closedAt map[string]time.Time // by broker; the library reports only EOF
+	mu      sync.Mutex
+	files   error                      // requests succeed until the current tickets expire
+	brokers map[string]*brokerAttempts // by address; the library reports only EOF
+}
+
+// brokerAttempts records the authentications to a broker since it last served a request.
+type brokerAttempts struct {
+	last     time.Time
+	accepted bool // the last event was a response to a token
+	hungUp   bool // the broker has closed the connection in the last authentication
+	// unserved counts the connections that have closed after an authentication, and before their first response. Kafka does
+	// that if no rule maps the principal. A broker that shuts down does it only once.
+	unserved int
 }
 
 func newKerberosState(client *kerberos.Client) *kerberosState {
-	return &kerberosState{client: client, closedAt: map[string]time.Time{}}
+	return &kerberosState{client: client, brokers: map[string]*brokerAttempts{}}
 }
 
 // checkFiles reads the keytab, the ticket cache and krb5.conf, which are not part of a client's fingerprint.
@@ -49,15 +61,23 @@ func (k *kerberosState) checkFiles() {
 
 // OnBrokerRead implements kgo.HookBrokerRead.
 func (k *kerberosState) OnBrokerRead(broker kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
-	if k.client == nil || kmsg.Key(key) != kmsg.SASLAuthenticate {
+	api := kmsg.Key(key)
+	if k.client == nil || api == kmsg.ApiVersions || api == kmsg.SASLHandshake {
 		return
 	}
-	address := net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port)))
+	address, closed := net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port))), errors.Is(err, io.EOF)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	delete(k.closedAt, address)
-	if errors.Is(err, io.EOF) {
-		k.closedAt[address] = time.Now()
+	b := cmp.Or(k.brokers[address], &brokerAttempts{})
+	switch {
+	case api == kmsg.SASLAuthenticate:
+		b.last, b.accepted, b.hungUp = time.Now(), err == nil, closed
+		k.brokers[address] = b
+	case err == nil && !b.hungUp: // otherwise only an older connection works
+		delete(k.brokers, address)
+	case closed && b.accepted:
+		b.accepted = false
+		b.unserved++
 	}
 }
 
@@ -72,13 +92,19 @@ func (k *kerberosState) failures() []error {
 	return k.hangUps()
 }
 
-// hangUps returns an error for each broker that has recently closed the connection in its last authentication.
+// hangUps returns an error for each broker that has recently closed the connection in its last authentication, or after it.
 func (k *kerberosState) hangUps() (errs []error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	maps.DeleteFunc(k.closedAt, func(_ string, at time.Time) bool { return time.Since(at) > hangUpMemory })
-	for _, address := range slices.Sorted(maps.Keys(k.closedAt)) {
-		errs = append(errs, &explained{fmt.Errorf("the source's broker %s closed the connection during the Kerberos authentication", address), checkKeytab})
+	maps.DeleteFunc(k.brokers, func(_ string, b *brokerAttempts) bool { return time.Since(b.last) > hangUpMemory })
+	for _, address := range slices.Sorted(maps.Keys(k.brokers)) {
+		const text = "the source's broker %s closed the connection %s the Kerberos authentication"
+		switch b := k.brokers[address]; {
+		case b.hungUp:
+			errs = append(errs, &explained{fmt.Errorf(text, address, "during"), checkKeytab})
+		case b.unserved > 1:
+			errs = append(errs, &explained{fmt.Errorf(text, address, "after"), properties.CheckKerberosRules})
+		}
 	}
 	return errs
 }

@@ -90,14 +90,26 @@ func TestKerberosFailuresAreProblems(t *testing.T) {
 		write("keytab", keytabOfA)
 		wantAfter(checkInterval, "")
 
-		authenticate := func(err error) {
-			client.kerberos.OnBrokerRead(kgo.BrokerMetadata{Host: "a", Port: 1}, int16(kmsg.SASLAuthenticate), 0, 0, 0, err)
+		read := func(key kmsg.Key, err error) {
+			client.kerberos.OnBrokerRead(kgo.BrokerMetadata{Host: "a", Port: 1}, int16(key), 0, 0, 0, err)
 		}
+		authenticate := func(err error) { read(kmsg.SASLAuthenticate, err) }
 		authenticate(io.EOF)
+		read(kmsg.Fetch, nil)
 		wantAfter(checkInterval, "a:1 closed the connection during the Kerberos authentication")
 		authenticate(nil)
 		wantAfter(checkInterval, "")
 		authenticate(io.EOF)
 		wantAfter(2*hangUpMemory, "")
+
+		authenticate(nil)
+		read(kmsg.Fetch, io.EOF)
+		read(kmsg.Metadata, io.EOF)
+		wantAfter(checkInterval, "") // the broker may have shut down
+		authenticate(nil)
+		read(kmsg.Metadata, io.EOF)
+		wantAfter(checkInterval, "sasl.kerberos.principal.to.local.rules")
+		read(kmsg.Metadata, nil)
+		wantAfter(checkInterval, "")
 	})
 }
