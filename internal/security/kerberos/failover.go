@@ -16,6 +16,8 @@ import (
 	"github.com/oiweiwei/gokrb5.fork/v9/client"
 	"github.com/oiweiwei/gokrb5.fork/v9/config"
 	"github.com/oiweiwei/gokrb5.fork/v9/krberror"
+
+	"github.com/chronik-stream/chronik/internal/security/kerberos/krb5conf"
 )
 
 // This file selects the KDC for a request. The library would pick one at random for each message, and wait five
@@ -41,6 +43,9 @@ func (id *identity) callKDC(realm string, request kdcRequest) (*ticket, error) {
 		if addresses, err = id.locateKDCs(realm, net.DefaultResolver.LookupSRV); err != nil {
 			return nil, fmt.Errorf("cannot find a KDC of the realm %s: %s; add one to [realms] in krb5.conf", realm, rootCause(err))
 		}
+	}
+	if addresses = slices.DeleteFunc(slices.Clone(addresses), krb5conf.IsProxy); len(addresses) == 0 {
+		return nil, fmt.Errorf("the realm %s has only KDC proxies, which are not supported; add a KDC's host to [realms] in krb5.conf", realm)
 	}
 	attempts := slices.Clone(addresses) // over TCP first, because tickets often exceed a datagram
 	for _, address := range addresses {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -13,6 +15,7 @@ import (
 	"github.com/oiweiwei/gokrb5.fork/v9/client"
 	"github.com/oiweiwei/gokrb5.fork/v9/krberror"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/security/kerberos/krb5conf"
 )
 
@@ -123,4 +126,21 @@ func TestUnreachableKDCHasAStableError(t *testing.T) {
 			"10.0.0.1:40793->10.0.0.2:88: i/o timeout) and then TCP (read tcp 10.0.0.1:51000->10.0.0.2:88: read: connection reset by peer)")
 	})
 	wantError(t, explainKDCError(err), "cannot reach a KDC of the realm "+realm+" at a:88, b:88: connection reset by peer; check")
+}
+
+func TestKDCProxiesAreSkipped(t *testing.T) {
+	for kdcs, want := range map[string]string{
+		"https://p/KdcProxy https://p:443/": "only KDC proxies, which are not supported",
+		"https://p/KdcProxy a":              "called a:88",
+	} {
+		path := filepath.Join(t.TempDir(), "krb5.conf")
+		check(t, os.WriteFile(path, []byte("[libdefaults]\ndns_lookup_kdc = false\ndns_lookup_realm = false\n[realms]\nR = {\nkdc = "+kdcs+"\n}\n"), 0o600))
+		config, err := krb5conf.Load(vfs.OS{}, path)
+		check(t, err)
+		id := &identity{config: config, failover: &failover{}}
+		_, err = id.callKDC("R", func(kdc *client.Client) (*ticket, error) {
+			return nil, errors.New("called " + kdc.Config.Realms[0].KDC[0])
+		})
+		wantError(t, err, want)
+	}
 }

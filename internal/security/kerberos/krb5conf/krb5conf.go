@@ -42,7 +42,7 @@ type Config struct {
 	PermittedEnctypes string              // as written; empty if unset
 	DefaultCache      string              // default_ccache_name as written; empty if unset
 	DNSLookupKDC      bool                // whether DNS locates the KDCs of a realm that lists none
-	KDCs              map[string][]string // host:port in the order of preference, by realm
+	KDCs              map[string][]string // host:port or a proxy, in the order of preference, by realm
 
 	// Unordered names a setting that has different values in the files of an includedir, if there is one. The first file
 	// by name wins, but Java 17 reads the files in the order of the file system.
@@ -121,8 +121,11 @@ func addresses(value string) (list []string) {
 	return list
 }
 
+// IsProxy reports whether an entry of Config.KDCs is the URL of a KDC proxy (MS-KKDCP).
+func IsProxy(address string) bool { return strings.HasPrefix(address, "https://") }
+
 func withPort(address string) string {
-	if _, _, err := net.SplitHostPort(address); err == nil {
+	if _, _, err := net.SplitHostPort(address); err == nil || IsProxy(address) {
 		return address
 	}
 	return net.JoinHostPort(strings.Trim(address, "[]"), kdcPort)
