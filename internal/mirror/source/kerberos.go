@@ -48,15 +48,17 @@ func newKerberosState(client *kerberos.Client) *kerberosState {
 	return &kerberosState{client: client, brokers: map[string]*brokerAttempts{}}
 }
 
-// checkFiles reads the keytab, the ticket cache and krb5.conf, which are not part of a client's fingerprint.
-func (k *kerberosState) checkFiles() {
+// checkFiles reads the keytab, the ticket cache and krb5.conf, which are not part of a client's fingerprint. It reports
+// whether they select another principal, which needs new connections.
+func (k *kerberosState) checkFiles() (otherPrincipal bool) {
 	if k.client == nil {
-		return
+		return false
 	}
-	err := k.client.CheckFiles()
+	otherPrincipal, err := k.client.CheckFiles()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.files = err
+	return otherPrincipal
 }
 
 // OnBrokerRead implements kgo.HookBrokerRead.

@@ -113,3 +113,21 @@ func TestKerberosFailuresAreProblems(t *testing.T) {
 		wantAfter(checkInterval, "")
 	})
 }
+
+func TestAnotherPrincipalReplacesTheClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		write := fileWriter(t)
+		s, _ := running(t, map[string]string{"m": "bootstrap.servers=a:1\nsasl.mechanism=GSSAPI\nsasl.kerberos.keytab=" +
+			write("keytab", keytabOfA) + "\nkerberos.config.file=" + write("krb5.conf", "")})
+		first := clientOf(t, s, "m")
+
+		write("keytab", strings.Replace(keytabOfA, "0123", "3210", 1))
+		if clientOf(t, s, "m") != first {
+			t.Error("a new key has replaced the client")
+		}
+		write("keytab", strings.Replace(keytabOfA, "\x01a", "\x01b", 1))
+		if second := clientOf(t, s, "m"); second == first || !closed(first) || clientOf(t, s, "m") != second {
+			t.Error("another principal has not replaced the client exactly once")
+		}
+	})
+}

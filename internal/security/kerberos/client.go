@@ -33,6 +33,7 @@ type ClientOptions struct {
 // Client authenticates to brokers. It keeps a ticket for each host, and replaces it on demand before it expires.
 type Client struct {
 	options  ClientOptions
+	initial  principal          // that the files selected when the client was created
 	requests singleflight.Group // by host
 	kdcs     failover
 
@@ -59,16 +60,19 @@ const (
 func NewClient(o ClientOptions) (*Client, error) {
 	o.Logins = cmp.Or(o.Logins, &Logins{})
 	c := &Client{options: o, tickets: map[string]*heldTicket{}, pending: map[string]time.Time{}}
-	if err := c.CheckFiles(); err != nil {
+	identity, err := loadIdentity(o, &c.kdcs)
+	if err != nil {
 		return nil, err
 	}
+	c.initial = identity.principal
 	return c, nil
 }
 
-// CheckFiles returns an error if the client could not get a new ticket with its files.
-func (c *Client) CheckFiles() error {
-	_, err := loadIdentity(c.options, &c.kdcs)
-	return err
+// CheckFiles returns an error if the client could not get a new ticket with its files. Otherwise it reports whether they
+// now select another principal, whose tickets the client would use only after the current ones.
+func (c *Client) CheckFiles() (otherPrincipal bool, _ error) {
+	identity, err := loadIdentity(c.options, &c.kdcs)
+	return err == nil && !identity.principal.equal(c.initial), err
 }
 
 // Begin starts an authentication to the broker on a host, and returns the first token.
