@@ -189,6 +189,8 @@ func TestConnectionsAndLogins(t *testing.T) {
 		{what: "an option over the file", at: "SASL_SSL", options: []string{"--command-config=" + jaas, "sasl.mechanism=SCRAM-SHA-256"}},
 
 		{what: "plaintext to TLS", at: "SSL", want: "@ requires TLS; set -X security.protocol=SSL"},
+		{what: "plaintext to TLS with a user", at: "SASL_SSL", options: []string{"user=alice", "pass=secret"}, want: "@ requires TLS; set -X security.protocol=SASL_SSL,"},
+		{what: "a protocol without SASL", at: "SASL_SSL", options: []string{"security.protocol=SSL", "tls.ca=" + trust, "sasl.mechanism=GSSAPI"}, want: "it must start with SASL_"},
 		{what: "TLS to plaintext", at: "OPEN", options: []string{"security.protocol=SSL"}, want: "@ does not use TLS; specify a TLS port with -b, or set -X security.protocol=PLAINTEXT"},
 		{what: "TLS to plaintext with logins", at: "SCRAM", options: []string{"security.protocol=SASL_SSL", "user=alice", "pass=secret"}, want: "or set -X security.protocol=SASL_PLAINTEXT"},
 		{what: "an unknown authority", at: "SSL", options: []string{"tls.ca=" + other}, want: "the certificate of @ was issued by an untrusted CA"},

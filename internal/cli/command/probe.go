@@ -109,7 +109,7 @@ func (c *Client) probe(ctx context.Context, seed string, login int) error {
 	case aboutOurs(err):
 		return c.certificateRefused(seed)
 	case err != nil && c.security.TLS == nil && c.speaksTLS(ctx, seed):
-		return refusef("%s requires TLS; set -X security.protocol=SSL (or SASL_SSL with a user), and -X ssl.ca.location=FILE with the CA that issued its certificate", seed)
+		return c.tlsRequired(seed)
 	case err != nil:
 		return fmt.Errorf("%s closed the connection: this is not a Kafka port, or the node is waiting for its peers or at its connection limit; run 'chronik-server health' on that node: %w", seed, client.Cause(err))
 	}
@@ -119,11 +119,20 @@ func (c *Client) probe(ctx context.Context, seed string, login int) error {
 	metadata := kmsg.NewPtrMetadataRequest() // of no topic
 	metadata.Version, metadata.Topics = 4, []kmsg.MetadataRequestTopic{}
 	if err := p.ask(metadata, nil); err != nil && c.wantsLogin(ctx, seed) {
-		return refusef("%s requires authentication; set -X sasl.username=NAME, and enter the password at the prompt or set it in CHRONIK_CLIENT_SASL_PASSWORD or the --command-config file; for Kerberos, set -X sasl.mechanism=GSSAPI", seed)
+		return refusef("%s requires authentication; set -X sasl.username=NAME, and enter the password at the prompt or set it in CHRONIK_CLIENT_SASL_PASSWORD or the --command-config file; for Kerberos, set -X sasl.mechanism=GSSAPI; "+
+			"if security.protocol is set, it must start with SASL_", seed)
 	} else if err != nil {
 		return fmt.Errorf("%s closed the connection: the node is shutting down or at its connection limit: %w", seed, client.Cause(err))
 	}
 	return nil
+}
+
+func (c *Client) tlsRequired(seed string) error {
+	protocol := "SSL (or SASL_SSL with a user)"
+	if len(c.security.Logins) > 0 {
+		protocol = "SASL_SSL"
+	}
+	return refusef("%s requires TLS; set -X security.protocol=%s, and -X ssl.ca.location=FILE with the CA that issued its certificate", seed, protocol)
 }
 
 func (c *Client) dial(ctx context.Context, seed string) (net.Conn, error) {
