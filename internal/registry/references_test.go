@@ -193,3 +193,33 @@ func TestATypeWithoutANamespaceIsNotConfusedWithAReferencedOne(t *testing.T) {
 		register("order", order, avroReferences("Money:1", "shop.Money:1")), body(order),
 	)
 }
+
+func TestALaterEquivalentVersionKeepsAProducersID(t *testing.T) {
+	inlined := `{"type":"record","name":"Holder","fields":[{"name":"r","type":` + record("a") + `}]}`
+	spelled := func(name string) string {
+		return "syntax = \"proto3\";\npackage p;\n\nmessage Key {\n  " + name + " id = 1;\n}\nmessage ID {}\n"
+	}
+	copied := func(name, id string) string {
+		return register("spelled", spelled(name), typeProtobuf, `"copied":true`, `"id":`+id)
+	}
+	script(t,
+		register("r", record("a")), `{"id":1}`,
+		register("r", record("a"), `"version":2`), `{"id":2}`,
+		"POST /subjects/r "+body(record("a")), `{"id":1}`,
+		register("r", record("a")), `{"id":1}`,
+		"POST /subjects/r "+body(record("a"), `"metadata":{"properties":{"confluent:version":"2"}}`), `{"id":2}`,
+
+		register("holder", inlined), `{"id":3}`,
+		register("holder", holder, holderRef), `{"id":4}`,
+		"POST /subjects/holder "+body(inlined), `{"id":3}`,
+		register("holder", inlined), `{"id":3}`,
+		"DELETE /subjects/holder/versions/1", `1`,
+		"POST /subjects/holder?deleted=true "+body(inlined), `{"id":4}`,
+
+		`PUT /mode/spelled {"mode":"IMPORT"}`, `{}`,
+		copied(".p.ID", "10"), `{"version":1}`,
+		copied("ID", "11"), `{"version":2}`,
+		lookUpProtobuf("spelled", spelled(".p.ID")), `{"id":10}`,
+		lookUpProtobuf("spelled", spelled("ID")), `{"id":11}`,
+	)
+}

@@ -140,7 +140,7 @@ func (s *State) completed(c *candidate, sub *Submission) *candidate {
 	return &full
 }
 
-// Lookup returns the newest version of a subject that has a schema.
+// Lookup returns the version of a subject that has a schema. Among equally good ones, it returns the newest.
 func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version, error) {
 	if err := s.CheckSubject(sub.Subject, f); err != nil {
 		return nil, err
@@ -161,7 +161,7 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 			candidates = append(candidates, completed)
 		}
 	}
-	v, err := s.find(ctx, s.Versions(sub.Subject, f), sub.Metadata.property(versionProperty), withSteps(candidates, reducedByKarapace)...)
+	v, err := s.find(ctx, s.Versions(sub.Subject, f), sub, withSteps(candidates, reducedByKarapace)...)
 	if v == nil && err == nil {
 		err = ErrNotFound
 	}
@@ -170,7 +170,8 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 
 // find returns the version that has the text of a candidate, or else one with an equal schema. The text comes first,
 // because equal schemas can have different IDs, and each client must keep finding its own.
-func (s *State) find(ctx context.Context, versions []*Version, wanted string, candidates ...*candidate) (*Version, error) {
+func (s *State) find(ctx context.Context, versions []*Version, sub *Submission, candidates ...*candidate) (*Version, error) {
+	versions, wanted := s.byPreference(versions, sub, candidates[0]), sub.Metadata.property(versionProperty)
 	v, err := s.findFirst(ctx, versions, wanted, candidates)
 	if v != nil || err != nil || candidates[0].Type == schema.Protobuf {
 		return v, err
@@ -182,7 +183,28 @@ func (s *State) find(ctx context.Context, versions []*Version, wanted string, ca
 	return s.findFirst(ctx, versions, wanted, equal)
 }
 
-// findFirst returns the newest version that has the first candidate, or else the next. It prefers live versions. Unless
+// byPreference moves the versions with exactly the content of a candidate to the end, as Confluent prefers them. Otherwise, a later
+// version with an equivalent content would change the ID in a producer's keys, and thereby their partitions. A copied version
+// has the GUID of the text as it was sent, which distinguishes the spellings of one canonical text.
+func (s *State) byPreference(versions []*Version, sub *Submission, c *candidate) []*Version {
+	sent := c.Content
+	sent.Text = sub.Text
+	guid, digest := sent.guid(), c.digest()
+	var others, canonical, verbatim []*Version
+	for _, v := range versions {
+		switch stored := s.SchemaOf(v); {
+		case stored.GUID == guid:
+			verbatim = append(verbatim, v)
+		case stored.digest == digest:
+			canonical = append(canonical, v)
+		default:
+			others = append(others, v)
+		}
+	}
+	return slices.Concat(others, canonical, verbatim)
+}
+
+// findFirst returns the last version that has the first candidate, or else the next. It prefers live versions. Unless
 // wanted is empty, it must be the version's versionProperty, or its number if it has none.
 func (s *State) findFirst(ctx context.Context, versions []*Version, wanted string, candidates []*candidate) (deleted *Version, _ error) {
 	for _, c := range candidates {

@@ -95,7 +95,7 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	if sent.normalized && sent.search != nil && sent.search.writer.HidesOrder() {
 		candidates = withLoose(candidates) // a file that was registered without normalization has the order
 	}
-	v, err := s.find(ctx, versions, sub.Metadata.property(versionProperty), withSteps(candidates, doubtful)...)
+	v, err := s.find(ctx, versions, sub, withSteps(candidates, doubtful)...)
 	if v != nil && sub.Version <= 0 && s.supersedes(sent, v) {
 		return nil, nil
 	}
