@@ -258,3 +258,19 @@ func TestAnImportKeepsTheLiteralsOfRelease040(t *testing.T) {
 	r.want(`PUT /mode/a {"mode":"IMPORT"}`, `{}`)
 	r.want(register("a", text, typeProtobuf, `"id":2`), body(text, `"id":2`))
 }
+
+func TestAGroupInAnExtensionShiftsNoMessage(t *testing.T) {
+	const (
+		base   = `syntax = "proto2"; message Base { extensions 100 to 200; } `
+		group  = `extend Base { optional group Extra = 100 {} } `
+		events = `message Paid { optional int64 paid = 1; } message Refunded { optional int64 refunded = 1; } `
+	)
+	script(t,
+		register("a", base+group+events, typeProtobuf), 42201,
+		register("a", base+"message Order { "+group+events+"}", typeProtobuf), 42201,
+		"POST /subjects/a/versions?normalize=true "+body(base+group+events, typeProtobuf), 42201,
+		register("a", base+events+group, typeProtobuf), `{"id":1}`,
+		register("b", base+"extend Base { optional int32 extra = 100; } "+events, typeProtobuf), `{"id":2}`,
+		register("base.proto", base+group+events, typeProtobuf), `{"id":1}`,
+	)
+}

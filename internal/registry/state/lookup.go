@@ -49,6 +49,8 @@ type candidate struct {
 	identity string
 	// rewritten means that Text differs from the canonical text, to keep the message indexes of Protobuf.
 	rewritten bool
+	// displaced is a Protobuf message whose index Text cannot keep.
+	displaced string
 	// search is set for Protobuf, except in an import. step selects its criterion.
 	search *protobufSearch
 	step   searchStep
@@ -109,6 +111,9 @@ func (c *candidate) parse(s *State, sub *Submission) error {
 	}
 	if c.parsed, err = schema.Parse(c.Type, sub.Text, dependencies); err != nil {
 		return err
+	}
+	if c.Type == schema.Protobuf {
+		c.displaced = c.parsed.Protobuf().Displaced()
 	}
 	// An import ignores the setting, which may have been enabled after the source registered the schema.
 	if setting := s.Config(sub.Subject).Normalize; sub.Normalize || setting != nil && *setting && sub.ID == 0 {

@@ -101,10 +101,17 @@ func (p *protobufSearch) findOrder(subject string, normalized bool) {
 	}
 }
 
-// checkOrder rejects a new version whose writer hides its order, if it is likely to have records with unknown indexes. Other
-// files get a guarded text, as do imports, which serializers register under their paths.
+// checkOrder rejects a new version whose text cannot keep an index. It also rejects one whose writer hides its order, if it is likely
+// to have records with unknown indexes; other such files get a guarded text. It accepts the imports that serializers register under
+// their paths.
 func (c *candidate) checkOrder(subject string) error {
-	if c.search == nil || !c.search.writer.HidesOrder() || c.search.ordered != nil || !c.rewritten || strings.HasSuffix(subject, ".proto") {
+	switch {
+	case c.search == nil || strings.HasSuffix(subject, ".proto"):
+		return nil
+	case c.displaced != "":
+		return invalidSchema("records of %s would decode as another type, because clients disagree on whether the group in an extend "+
+			"block before it has a message index; move that block after the messages, and generate the code again.", c.displaced)
+	case !c.search.writer.HidesOrder() || c.search.ordered != nil || !c.rewritten:
 		return nil
 	}
 	name := c.search.writer.AmbiguousRecordType()

@@ -55,6 +55,38 @@ func isImplicit(m message) bool {
 	return false
 }
 
+// scope is a file or a message.
+type scope interface {
+	Messages() protoreflect.MessageDescriptors
+	Extensions() protoreflect.ExtensionDescriptors
+}
+
+// afterExtensionGroup returns a declared message that follows the group of an extension in its scope, or "".
+func afterExtensionGroup(s scope) protoreflect.FullName {
+	groups := map[message]bool{}
+	for i := range s.Extensions().Len() {
+		if f := s.Extensions().Get(i); declaresMessage(f) {
+			groups[f.Message()] = true
+		}
+	}
+	follows := false
+	for i := range s.Messages().Len() {
+		m := s.Messages().Get(i)
+		if follows && !groups[m] && !isImplicit(m) {
+			return m.FullName()
+		}
+		follows = follows || groups[m]
+		if name := afterExtensionGroup(m); name != "" {
+			return name
+		}
+	}
+	return ""
+}
+
+// Displaced returns a message whose index Text has changed, or "". Text has each extend block after the messages of its scope,
+// and with it the message of a group in that block.
+func (s *Schema) Displaced() string { return string(s.displaced) }
+
 // numbering has the index of each record type among its siblings.
 type numbering map[protoreflect.FullName]int
 
@@ -116,8 +148,8 @@ func splitImplicit(m *descriptorpb.DescriptorProto) (implicit, declared []*descr
 	return implicit, declared
 }
 
-// addPlaceholders moves the entries last, and keeps the indexes of the other nested messages. If that moves a group, later
-// groups get placeholders too, because it would take their indexes.
+// addPlaceholders moves the entries last, and keeps the indexes of the other nested messages. If that moves an entry or a group,
+// later groups get placeholders too, because the text would give their indexes to other groups.
 func addPlaceholders(m *descriptorpb.DescriptorProto) {
 	implicit, taken, lastDeclared := implicitNames(m), nestedNames(m), 0
 	for i, nested := range m.NestedType {
@@ -125,8 +157,10 @@ func addPlaceholders(m *descriptorpb.DescriptorProto) {
 			lastDeclared = i
 		}
 	}
+	isMoved := func(n *descriptorpb.DescriptorProto) bool { return implicit[n.GetName()] }
+	hasGroup := slices.ContainsFunc(m.NestedType, func(n *descriptorpb.DescriptorProto) bool { return implicit[n.GetName()] && isGroup(n) })
 	end := lastDeclared
-	if slices.ContainsFunc(m.NestedType[:end], func(n *descriptorpb.DescriptorProto) bool { return implicit[n.GetName()] && isGroup(n) }) {
+	if hasGroup && slices.ContainsFunc(m.NestedType[:end], isMoved) {
 		end = len(m.NestedType)
 	}
 	for i := range end {

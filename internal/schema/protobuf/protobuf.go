@@ -23,6 +23,8 @@ type Schema struct {
 	file    *File
 	text    string
 	layouts func() layouts
+	// displaced is a message that has another index in the text than in the file as it was sent.
+	displaced protoreflect.FullName
 
 	// How the file was compiled; see compiler.
 	read    func(name string) (string, error)
@@ -36,7 +38,11 @@ func Parse(text string, dependencies []input.Dependency) (*Schema, error) {
 	s, err := compileAndPrint(text, Imports(dependencies))
 	if err == nil && s.text != text {
 		// The canonical text is what is stored, so everything derives from it. This also validates a descriptor.
+		displaced := afterExtensionGroup(s.file)
 		s, err = compileAndPrint(s.text, Imports(dependencies))
+		if err == nil {
+			s.displaced = displaced
+		}
 	}
 	if err != nil {
 		return nil, err

@@ -194,6 +194,14 @@ func TestAGroupTakesNoIndexOfAnotherMessage(t *testing.T) {
 	}
 }
 
+func TestAMapShiftsNoGroupToTheIndexOfAnother(t *testing.T) {
+	const groups = proto2 + `message Order { map<int32, int32> m = 1; message Paid {} optional group First = 2 {} optional group Last = 3 {} }`
+	stored := mustParse(t, textToStore(t, groups, false, nil))
+	if name, err := stored.MessageName(Indexes{0, 2 * 3}); err == nil && name != "Order.Last" {
+		t.Errorf("the index of Order.Last selects %s", name)
+	}
+}
+
 func TestReadings(t *testing.T) {
 	const (
 		maps   = `map<string, string> labels = 1; map<int32, int32> counts = 2; `
