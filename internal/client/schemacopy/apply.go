@@ -8,7 +8,9 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
@@ -277,6 +279,7 @@ func (p *Plan) verify(ctx context.Context, destination *subjects.Client) error {
 	if err != nil {
 		return err
 	}
+	p.warnOfDerivedGUIDs(to)
 	switch rest := newPlan(p.from, to); {
 	case len(rest.Conflicts) > 0:
 		err = errors.New(rest.Conflicts[0])
@@ -292,4 +295,18 @@ func (p *Plan) verify(ctx context.Context, destination *subjects.Client) error {
 		return nil
 	}
 	return fmt.Errorf("the destination differs from the source after the copy: %w", err)
+}
+
+// warnOfDerivedGUIDs reports the imports for which another registry than Chronik has ignored the source's GUID.
+func (p *Plan) warnOfDerivedGUIDs(to *snapshot) {
+	var ids []string
+	for _, v := range p.Imports {
+		if to.retired == nil && hasOtherGUID(v, to.versions[keyOf(v)]) {
+			ids = append(ids, strconv.Itoa(v.ID))
+		}
+	}
+	if len(ids) > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("the destination has derived other GUIDs for the schema IDs %s; "+
+			"records that have the GUID instead of the ID do not decode there", client.Some(ids)))
+	}
 }

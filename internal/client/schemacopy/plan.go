@@ -228,9 +228,14 @@ func (p *Plan) compare(v, existing subjects.Entry) {
 	}
 }
 
-// differentGUIDs ignores a GUID that importVersion may have replaced.
+// differentGUIDs ignores a GUID that importVersion may have replaced. It also ignores the GUIDs of other registries than Chronik,
+// because Confluent derives them from its own format of the text, also in an import.
 func (p *Plan) differentGUIDs(v, existing subjects.Entry) bool {
-	return v.GUID != "" && existing.GUID != "" && !strings.EqualFold(v.GUID, existing.GUID) && !p.to.hasRetired(v.GUID)
+	return hasOtherGUID(v, existing) && p.to.retired != nil && !p.to.hasRetired(v.GUID)
+}
+
+func hasOtherGUID(v, existing subjects.Entry) bool {
+	return v.GUID != "" && existing.GUID != "" && !strings.EqualFold(v.GUID, existing.GUID)
 }
 
 // add plans for a version that the destination lacks. The maps hold the destination's versions.

@@ -223,3 +223,25 @@ func TestASubjectThatTheSourceDoesNotServeStopsTheCopy(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyChronikMustKeepAGUID(t *testing.T) {
+	registry := func(guid byte, responses map[string]any) *subjects.Client {
+		v := avroVersion("a", 7, `"int"`)
+		v.GUID, responses["/subjects"] = schema.GUID{guid}.String(), []string{"a"}
+		return fixedRegistry(t, responses, v)
+	}
+	source, confluent := registry(1, map[string]any{}), registry(2, map[string]any{})
+	plan, err := Prepare(t.Context(), source, confluent)
+	if err != nil || len(plan.Conflicts) > 0 || plan.Unchanged != 1 {
+		t.Errorf("a repeated copy to Confluent plans %+v, %v", plan, err)
+	}
+	plan, err = Prepare(t.Context(), source, registry(2, map[string]any{"/chronik/retired-ids": []int{}}))
+	if err != nil || len(plan.Conflicts) != 1 {
+		t.Errorf("a copy to Chronik plans %+v, %v", plan, err)
+	}
+	plan, _ = planned(t, source)
+	err = plan.verify(t.Context(), confluent)
+	if err != nil || len(plan.Warnings) != 1 || !strings.Contains(plan.Warnings[0], "other GUIDs for the schema IDs 7;") {
+		t.Errorf("after the first copy: %v, warnings %q", err, plan.Warnings)
+	}
+}
