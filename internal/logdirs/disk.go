@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -33,6 +32,7 @@ type disk struct {
 	watch   *vfs.Watch
 	guard   *vfs.Detachable // nil for the metadata directory
 	lock    io.Closer       // nil for the metadata directory
+	marker  vfs.Marker
 	reserve *datadir.Reserve
 	space   *space
 	logs    *storage.Directory
@@ -82,6 +82,14 @@ func newSecondary(m *Manager, path string) *disk {
 		}
 	})
 	return d
+}
+
+// mark records which directory is at the path, so that a later unmount or replacement is noticed.
+func (d *disk) mark() (err error) {
+	if d.marker, err = vfs.NewMarker(d.fs, datadir.MetaPath(d.path)); err == nil && d.guard != nil {
+		d.guard.Require(d.marker)
+	}
+	return err
 }
 
 // open opens the directory's storage, without its logs.
@@ -148,16 +156,15 @@ func (d *disk) runProbes(ctx context.Context) {
 }
 
 // probe checks a directory in service. The node's only directory outlasts disk errors, because its readable logs are
-// still of use. It must not outlast an unmount or a deletion: open files continue to accept writes that the next start
-// does not find, and new files go to the empty mount point.
+// still of use. It must not outlast an unmount, a deletion or a replacement.
 func (d *disk) probe(write bool) {
-	if d.m.set.Several() {
+	switch gone := d.marker.Check(d.fs); {
+	case gone != nil && d.guard != nil:
+		d.guard.Detach(gone)
+	case gone != nil:
+		d.m.o.Fail(fmt.Errorf("%w; put the original directory back before you start the node", gone))
+	case d.m.set.Several():
 		d.check(write)
-		return
-	}
-	name := datadir.MetaPath(d.path)
-	if _, err := d.fs.Stat(name); errors.Is(err, fs.ErrNotExist) {
-		d.m.o.Fail(fmt.Errorf("%s has disappeared, so the data directory was unmounted, moved or deleted; restore it before you start the node", name))
 	}
 }
 

@@ -92,7 +92,10 @@ func New(o Options) (*Manager, error) {
 	m.set = storage.NewDirectories(len(m.slots)+1, o.Registerer)
 	p := o.Primary
 	m.primary = &disk{m: m, path: p.Path, id: p.ID, fs: p.Watch, watch: p.Watch, reserve: p.Reserve, clean: p.Clean}
-	var err error
+	err := m.primary.mark()
+	if err != nil {
+		return nil, err
+	}
 	if m.members, err = loadMembers(m); err != nil {
 		return nil, err
 	}

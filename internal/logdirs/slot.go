@@ -270,7 +270,9 @@ func (s *slot) claim(d *disk, format bool) error {
 		return err
 	}
 	if !corrupt {
-		d.guard.Require(datadir.MetaPath(s.path))
+		if err := d.mark(); err != nil {
+			return err
+		}
 	}
 	if d.lock, err = datadir.Lock(d.fs, s.path); err != nil {
 		return err
@@ -279,10 +281,9 @@ func (s *slot) claim(d *disk, format bool) error {
 		return err
 	}
 	if corrupt {
-		if err := s.writeMeta(d); err != nil {
+		if err := s.identify(d); err != nil {
 			return err
 		}
-		d.guard.Require(datadir.MetaPath(s.path))
 		m.o.Logger.Warn("rewrote corrupt or missing meta.properties of data directory; check its disk", "data_dir", s.path)
 	}
 	return m.members.found(d.id, s.path, s.mountPoint(d))
@@ -351,12 +352,19 @@ func (s *slot) format(d *disk) (err error) {
 		return err
 	}
 	rand.Read(d.id[:])
+	if err := s.identify(d); err != nil {
+		return err
+	}
+	m.o.Logger.Info("formatted data directory", "data_dir", s.path, "directory_id", metadata.FormatID(d.id))
+	return m.members.found(d.id, s.path, s.mountPoint(d))
+}
+
+// identify writes meta.properties to a directory that has no valid one, and makes that file its marker.
+func (s *slot) identify(d *disk) error {
 	if err := s.writeMeta(d); err != nil {
 		return err
 	}
-	d.guard.Require(datadir.MetaPath(s.path))
-	m.o.Logger.Info("formatted data directory", "data_dir", s.path, "directory_id", metadata.FormatID(d.id))
-	return m.members.found(d.id, s.path, s.mountPoint(d))
+	return d.mark()
 }
 
 // writeMeta writes meta.properties, unless it is current. The cluster ID is unknown until the node has registered,

@@ -20,7 +20,7 @@ var ErrDetached = errors.New("the data directory is offline")
 // a goroutine switch and a copy. Transfers through File.SyscallConn are not covered.
 type Detachable struct {
 	fs       FS
-	marker   atomic.Pointer[string]
+	marker   atomic.Pointer[Marker]
 	running  atomic.Int64 // goroutines that may be in a call of fs
 	detached chan struct{}
 	err      error // valid once detached is closed
@@ -36,10 +36,9 @@ func NewDetachable(fs FS) *Detachable {
 	return &Detachable{fs: fs, detached: make(chan struct{}), open: map[io.Closer]struct{}{}}
 }
 
-// Require names a file that exists while the disk is mounted. It is checked before a name is created, and when a
-// name is not found; if it is missing, the file system is detached. So an empty mount point gets no files, and does
-// not make files look deleted.
-func (d *Detachable) Require(marker string) { d.marker.Store(&marker) }
+// Require sets a marker that is checked before a name is created, and when a name is not found. If the check fails, the
+// file system is detached. So an empty mount point or a copy of the disk gets no files, and does not make files look deleted.
+func (d *Detachable) Require(marker Marker) { d.marker.Store(&marker) }
 
 // Detach ends all use of the disk. Only the first cause is kept. It does not block.
 func (d *Detachable) Detach(cause error) {
@@ -113,11 +112,11 @@ func (d *Detachable) do(call func() error) error {
 	return err
 }
 
-// checkMarker detaches the file system if the file that Require has named is missing, and returns Err.
+// checkMarker detaches the file system if the check of its marker fails, and returns Err.
 func (d *Detachable) checkMarker() error {
 	if marker := d.marker.Load(); marker != nil {
-		if _, err := d.fs.Stat(*marker); errors.Is(err, fs.ErrNotExist) {
-			d.Detach(fmt.Errorf("%s has disappeared, so the disk is probably unmounted", *marker))
+		if err := marker.Check(d.fs); err != nil {
+			d.Detach(err)
 		}
 	}
 	return d.Err()

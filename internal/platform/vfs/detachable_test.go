@@ -61,7 +61,11 @@ func TestAnEmptyMountPointDetaches(t *testing.T) {
 			t.Fatal(err)
 		}
 		d := vfs.NewDetachable(mounts)
-		d.Require("/mnt/marker")
+		marker, err := vfs.NewMarker(d, "/mnt/marker")
+		if err != nil {
+			t.Fatal(err)
+		}
+		d.Require(marker)
 		if err := call(d); err != nil {
 			t.Errorf("%s on the mounted disk: %v", name, err)
 		}

@@ -1,10 +1,12 @@
 package logdirs
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
@@ -104,4 +106,34 @@ func TestTheMetadataDirectoryReturnsAfterAnOlderCopyWasRejected(t *testing.T) {
 		c.Reconnect()
 		c.verify()
 	})
+}
+
+// The files that are open would continue to accept writes, which the copy never gets.
+func TestACopyThatReplacesADirectoryInUseIsNoticed(t *testing.T) {
+	t.Run("a secondary directory", func(t *testing.T) {
+		testcluster.Run(t, func(t *testing.T) {
+			c, n := onDisk1(t)
+			current := n.Drive(disk1)
+			copied := current.Snapshot()
+			c.write(1, 1)
+			copied.Mount(disk1)
+			c.Await("the copy is rejected", func() bool {
+				return strings.Contains(c.problems(n, problem.OfflineLog(orders, 0).Kind), "older copy")
+			})
+			current.Mount(disk1)
+			c.write(1, 1)
+			c.verify()
+		})
+	})
+	for name, dirs := range map[string]string{"the only directory": disk1, "the metadata directory": disk1 + "," + disk2} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c := start(t, testcluster.Options{Properties: map[string]string{"log.dirs": dirs, "data.dir": disk1}}, 2)
+				n := c.Nodes[0]
+				c.write(1, 1)
+				n.Drive(disk1).Snapshot().Mount(disk1)
+				c.awaitExit(n, "another directory has replaced "+disk1)
+			})
+		})
+	}
 }
