@@ -92,6 +92,23 @@ func (d *disk) mark() (err error) {
 	return err
 }
 
+// mountPoint returns where the file system of the path, or of its closest existing parent, is mounted.
+func (d *disk) mountPoint() string {
+	var top string
+	var device uint64
+	for path := datadir.Absolute(d.path); ; path = filepath.Dir(path) {
+		if info, err := d.fs.Stat(path); err == nil {
+			if top != "" && info.ID.Device != device {
+				return top
+			}
+			top, device = path, info.ID.Device
+		}
+		if path == filepath.Dir(path) {
+			return top
+		}
+	}
+}
+
 // open opens the directory's storage, without its logs.
 func (d *disk) open(metadataOnly bool) (err error) {
 	m := d.m

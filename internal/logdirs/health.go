@@ -152,12 +152,8 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 				"or restart the node without that path in log.dirs", d.Path, m.node, metadata.Clip(strings.Join(partitions, " ")))
 		}
 	}
-	for _, path := range m.o.Config().CordonedLogDirs {
-		known := path == "*" || listsPath(m.o.Config().LogDirs, path) || datadir.SamePath(path, m.primary.path) || len(m.members.missingAt(path)) > 0
-		if m.set.Several() && !known {
-			add(problem.Logs, true, "cordoned.log.dirs of node %d lists %s, which is not one of its data directories and has no effect; "+
-				"correct or remove the entry", m.node, path)
-		}
+	for _, warning := range m.cordonWarnings() {
+		add(problem.Logs, true, "%s", warning)
 	}
 	return append(problems, partialLosses(m.o.Image(), m.node)...)
 }

@@ -1,6 +1,7 @@
 package logdirs
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 
@@ -23,7 +24,7 @@ func loadMembers(m *Manager) (*members, error) {
 		return nil, err
 	}
 	if len(list) > 0 {
-		list = seenAt(list, m.primary.id, m.primary.path)
+		list = mountedAt(list, m.primary.id, m.primary.path, m.primary.mountPoint())
 	}
 	for _, path := range m.o.Layout.Secondaries() {
 		if id := m.o.Layout.Found[path].DirectoryID; indexOf(list, id) >= 0 {
@@ -49,11 +50,26 @@ func seenAt(list []datadir.Member, id metadata.ID, path string) []datadir.Member
 	}
 	for i := range list {
 		if list[i].Path == path {
-			list[i].Path, list[i].MountPoint = list[at].Path, list[at].MountPoint
+			setPath(&list[i], list[at].Path)
+			list[i].MountPoint = list[at].MountPoint
 		}
 	}
-	list[at].Path = path
+	setPath(&list[at], path)
 	return list
+}
+
+// mountedAt is seenAt with the mount point of the path. The metadata directory needs one too, because a missing directory
+// can inherit its path.
+func mountedAt(list []datadir.Member, id metadata.ID, path, mountPoint string) []datadir.Member {
+	list = seenAt(list, id, path)
+	list[indexOf(list, id)].MountPoint = mountPoint
+	return list
+}
+
+func setPath(d *datadir.Member, path string) {
+	if d.Path != path {
+		d.Path, d.FormerPath = path, cmp.Or(d.FormerPath, d.Path)
+	}
 }
 
 func (k *members) all() []datadir.Member { return *k.list.Load() }
@@ -84,9 +100,10 @@ func (k *members) awaited() (ids [][16]byte) {
 // found durably records that a directory is at a path.
 func (k *members) found(id metadata.ID, path, mountPoint string) error {
 	return k.change(func(list []datadir.Member) []datadir.Member {
-		list = seenAt(seenAt(list, k.m.primary.id, k.m.primary.path), id, path)
-		list[indexOf(list, id)].MountPoint = mountPoint
-		return list
+		if p := k.m.primary; indexOf(list, p.id) < 0 {
+			list = mountedAt(list, p.id, p.path, p.mountPoint())
+		}
+		return mountedAt(list, id, path, mountPoint)
 	})
 }
 

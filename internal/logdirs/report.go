@@ -50,6 +50,7 @@ func (m *Manager) runReporter(ctx context.Context) {
 // synchronize applies the settings of the directories, and reports their state if it has changed.
 func (m *Manager) synchronize(ctx context.Context) {
 	r := &m.report
+	m.forgetFormerPaths()
 	m.applyCordons()
 	m.giveUpObsolete()
 	// A directory is given up after its successor was opened. The controller must know the successor before the
@@ -165,31 +166,4 @@ func (m *Manager) slotAt(path string) *slot {
 		}
 	}
 	return nil
-}
-
-func listsPath(list []string, path string) bool {
-	return slices.ContainsFunc(list, func(p string) bool { return datadir.SamePath(p, path) })
-}
-
-// Drained reports whether drained.log.dirs has a path.
-func (m *Manager) Drained(path string) bool { return listsPath(m.o.Config().DrainedLogDirs, path) }
-
-func (m *Manager) cordoned(path string) bool {
-	list := m.o.Config().CordonedLogDirs
-	replaced := !listsPath(m.o.Config().LogDirs, path) && m.members.several() // a separate metadata directory
-	return replaced || slices.Contains(list, "*") || listsPath(list, path) || m.Drained(path)
-}
-
-func (m *Manager) applyCordons() {
-	for _, d := range m.disks() {
-		d.logs.SetCordoned(m.cordoned(d.path))
-	}
-}
-
-// Cordoned reports whether the configuration leaves the node no directory for new replicas.
-func (m *Manager) Cordoned() bool {
-	if !m.set.Several() {
-		return len(m.o.Config().CordonedLogDirs) > 0
-	}
-	return !slices.ContainsFunc(m.logDisks(), func(d *disk) bool { return !m.cordoned(d.path) })
 }

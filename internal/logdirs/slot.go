@@ -104,7 +104,7 @@ func (s *slot) awaitUnknownDisk() error {
 		return nil // a disk that stalls is mounted
 	}
 	defer d.release()
-	if top := s.mountPoint(d); top != filepath.Dir(top) {
+	if top := d.mountPoint(); top != filepath.Dir(top) {
 		return nil
 	}
 	var placeholder metadata.ID // giveUpObsolete removes it once the path has a directory
@@ -286,7 +286,7 @@ func (s *slot) claim(d *disk, format bool) error {
 		}
 		m.o.Logger.Warn("rewrote corrupt or missing meta.properties of data directory; check its disk", "data_dir", s.path)
 	}
-	return m.members.found(d.id, s.path, s.mountPoint(d))
+	return m.members.found(d.id, s.path, d.mountPoint())
 }
 
 // recognize returns the identity of a directory whose meta.properties is corrupt or missing, or else cause. A secondary
@@ -332,7 +332,7 @@ func (s *slot) checkEmpty(d *disk) error {
 		return err
 	}
 	for _, missing := range s.m.members.missingAt(s.path) {
-		if now := s.mountPoint(d); len(now) < len(missing.MountPoint) && strings.HasPrefix(missing.Path, missing.MountPoint) {
+		if now := d.mountPoint(); len(now) < len(missing.MountPoint) && strings.HasPrefix(missing.Path, missing.MountPoint) {
 			return fmt.Errorf("%w: nothing is mounted at %s", errEmpty, missing.MountPoint)
 		}
 	}
@@ -356,7 +356,7 @@ func (s *slot) format(d *disk) (err error) {
 		return err
 	}
 	m.o.Logger.Info("formatted data directory", "data_dir", s.path, "directory_id", metadata.FormatID(d.id))
-	return m.members.found(d.id, s.path, s.mountPoint(d))
+	return m.members.found(d.id, s.path, d.mountPoint())
 }
 
 // identify writes meta.properties to a directory that has no valid one, and makes that file its marker.
@@ -393,23 +393,6 @@ func (s *slot) adopt(d *disk) error {
 		return nil
 	}
 	return err
-}
-
-// mountPoint returns where the file system of the path, or of its closest existing parent, is mounted.
-func (s *slot) mountPoint(d *disk) string {
-	var top string
-	var device uint64
-	for path := datadir.Absolute(s.path); ; path = filepath.Dir(path) {
-		if info, err := d.fs.Stat(path); err == nil {
-			if top != "" && info.ID.Device != device {
-				return top
-			}
-			top, device = path, info.ID.Device
-		}
-		if path == filepath.Dir(path) {
-			return top
-		}
-	}
 }
 
 // recover opens the logs of a claimed directory.

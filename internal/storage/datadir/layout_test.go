@@ -79,7 +79,7 @@ func TestAForkNeedsACopyOfEachDirectory(t *testing.T) {
 
 func TestMembers(t *testing.T) {
 	mem := vfstest.NewMem()
-	want := []Member{{ID: [16]byte{1}, Path: "/data"}, {ID: [16]byte{2}, Path: "/mnt/a \"b\"\ncrc32c=/c", MountPoint: "/mnt", ClusterID: "a b"}}
+	want := []Member{{ID: [16]byte{1}, Path: "/data", FormerPath: "/old"}, {ID: [16]byte{2}, Path: "/mnt/a \"b\"\ncrc32c=/c", MountPoint: "/mnt", ClusterID: "a b"}}
 	if err := SaveMembers(mem, ".", want); err != nil {
 		t.Fatal(err)
 	}

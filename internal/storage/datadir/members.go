@@ -29,6 +29,8 @@ type Member struct {
 	MountPoint string
 	// ClusterID is the last one that the node has written to a secondary directory, or empty if that is unknown.
 	ClusterID string
+	// FormerPath is where the directory was before its path changed, as long as the settings may name it by that path.
+	FormerPath string
 }
 
 // LoadMembers reads the list of a node's directories, which is empty if the node has never had several.
@@ -52,7 +54,7 @@ func LoadMembers(fsys vfs.FS, metadataDir string) (members []Member, err error) 
 	for line := range strings.Lines(body) {
 		var m Member
 		var id string
-		if n, _ := fmt.Sscanf(line, memberFormat+" %q", &id, &m.Path, &m.MountPoint, &m.ClusterID); n < 3 { // the last field is optional
+		if n, _ := fmt.Sscanf(line, memberFormat+" %q %q", &id, &m.Path, &m.MountPoint, &m.ClusterID, &m.FormerPath); n < 3 { // the rest is optional
 			return nil, corrupt
 		}
 		if m.ID, err = decodeID(id); err != nil {
@@ -68,8 +70,11 @@ func SaveMembers(fsys vfs.FS, metadataDir string, members []Member) error {
 	p := []byte(membersTitle)
 	for _, m := range members {
 		p = fmt.Appendf(p, memberFormat, encodeID(m.ID), m.Path, m.MountPoint)
-		if m.ClusterID != "" {
+		if m.ClusterID != "" || m.FormerPath != "" {
 			p = fmt.Appendf(p, " %q", m.ClusterID)
+		}
+		if m.FormerPath != "" {
+			p = fmt.Appendf(p, " %q", m.FormerPath)
 		}
 		p = append(p, '\n')
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
@@ -90,5 +91,39 @@ func TestMovesRelieveADiskThatRunsOutOfInodes(t *testing.T) {
 			t.Errorf("the disk still has the partitions %v", got)
 		}
 		c.verify()
+	})
+}
+
+func TestADrainedDiskGetsNoReplicasAfterItsMountPointChanges(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 6)
+		n := c.Nodes[0]
+		drained, other := n.Drive(disk1), n.Drive(disk2)
+		c.setConfig(n, "drained.log.dirs", disk1)
+		c.awaitMoved(n, disk1)
+		for range 2 {
+			c.Must(n.Stop())
+			drained.Mount(disk2)
+			other.Mount(disk1)
+			c.StartAll()
+			c.Reconnect()
+			c.awaitMoved(n, disk1)
+			if got := c.in(n, disk2, false); len(got) > 0 {
+				t.Fatalf("the drained disk has the partitions %v", got)
+			}
+			if text := c.problems(n, problem.Logs); !strings.Contains(text, "node uncordon 1 --dir "+disk1) {
+				t.Fatalf("the problems lack the remedy: %s", text)
+			}
+		}
+		c.setConfig(n, "drained.log.dirs", "")
+		c.Await("the former paths are forgotten", func() bool {
+			members, err := datadir.LoadMembers(n.Snapshot(), disk0)
+			return err == nil && !slices.ContainsFunc(members, func(m datadir.Member) bool { return m.FormerPath != "" })
+		})
+		c.setConfig(n, "drained.log.dirs", disk1+",/typo")
+		c.Await("the unknown path is reported", func() bool {
+			return strings.Contains(c.problems(n, problem.Logs), "drained.log.dirs of node 1 lists /typo")
+		})
+		c.Must(c.move(n, disk2, 0))
 	})
 }

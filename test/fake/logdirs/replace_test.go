@@ -218,3 +218,18 @@ func TestReplaceNamesAPartitionWhoseOtherCopyIsOffline(t *testing.T) {
 		}
 	})
 }
+
+func TestTheFormerMountPointOfTheMetadataDirectoryIsNotFormatted(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		properties := map[string]string{"log.dirs": disk1 + "," + disk2, "data.dir": disk1}
+		c := start(t, testcluster.Options{Properties: properties}, 2)
+		n := c.Nodes[0]
+		c.Must(n.Stop())
+		n.Drive(disk1).Mount(disk2)
+		c.StartAll()
+		c.Reconnect()
+		if _, err := c.replaceDisk(n, disk1); err == nil || !strings.Contains(err.Error(), "nothing is mounted at "+disk1) {
+			t.Errorf("replace-disk returned %v", err)
+		}
+	})
+}

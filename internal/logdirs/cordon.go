@@ -1,0 +1,93 @@
+package logdirs
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+)
+
+func listsPath(list []string, path string) bool {
+	return slices.ContainsFunc(list, func(p string) bool { return datadir.SamePath(p, path) })
+}
+
+// Drained reports whether drained.log.dirs has a path.
+func (m *Manager) Drained(path string) bool { return listsPath(m.o.Config().DrainedLogDirs, path) }
+
+func (m *Manager) cordoned(path string) bool {
+	list := m.o.Config().CordonedLogDirs
+	replaced := !listsPath(m.o.Config().LogDirs, path) && m.members.several() // a separate metadata directory
+	moved := slices.ContainsFunc(m.members.all(), func(d datadir.Member) bool { return m.leftCordon(d) && datadir.SamePath(d.Path, path) })
+	return replaced || moved || slices.Contains(list, "*") || listsPath(list, path) || m.Drained(path)
+}
+
+func (m *Manager) applyCordons() {
+	for _, d := range m.disks() {
+		d.logs.SetCordoned(m.cordoned(d.path))
+	}
+}
+
+// Cordoned reports whether the configuration leaves the node no directory for new replicas.
+func (m *Manager) Cordoned() bool {
+	if !m.set.Several() {
+		return len(m.o.Config().CordonedLogDirs) > 0
+	}
+	return !slices.ContainsFunc(m.logDisks(), func(d *disk) bool { return !m.cordoned(d.path) })
+}
+
+// leftCordon reports whether a directory is cordoned or drained under its former path, but not under its current one. It then
+// stays cordoned. Otherwise swapped mount points would move replicas back to a disk that the operator is about to remove.
+func (m *Manager) leftCordon(d datadir.Member) bool {
+	left := func(list []string) bool { return listsPath(list, d.FormerPath) && !listsPath(list, d.Path) }
+	return d.FormerPath != "" && (left(m.o.Config().CordonedLogDirs) || left(m.o.Config().DrainedLogDirs))
+}
+
+// forgetFormerPaths keeps a later cordon of a path from applying to a directory that was there earlier. The node must have
+// its dynamic configuration.
+func (m *Manager) forgetFormerPaths() {
+	obsolete := func(d datadir.Member) bool { return d.FormerPath != "" && !m.leftCordon(d) }
+	if !slices.ContainsFunc(m.members.all(), obsolete) {
+		return
+	}
+	err := m.members.change(func(list []datadir.Member) []datadir.Member {
+		list = slices.Clone(list)
+		for i, d := range list {
+			if obsolete(d) {
+				list[i].FormerPath = ""
+			}
+		}
+		return list
+	})
+	if err != nil {
+		m.o.Logger.Debug("cannot forget former paths of data directories; retrying", "error", err)
+	}
+}
+
+// cordonWarnings describes the entries of cordoned.log.dirs and drained.log.dirs that do not name the intended directory.
+func (m *Manager) cordonWarnings() (warnings []string) {
+	if !m.set.Several() {
+		return nil
+	}
+	for _, d := range m.members.all() {
+		if m.leftCordon(d) && m.set.Online(d.ID) != nil {
+			warnings = append(warnings, fmt.Sprintf("the data directory %s of node %d was cordoned or drained at its former path %s, and stays "+
+				"cordoned; run 'chronik-server node uncordon %[2]d --dir %[3]s', and repeat the cordon or drain with the new path", d.Path, m.node, d.FormerPath))
+		}
+	}
+	check := func(property, path string) {
+		former := slices.ContainsFunc(m.members.all(), func(d datadir.Member) bool { return m.leftCordon(d) && datadir.SamePath(d.FormerPath, path) })
+		if !former && !listsPath(m.o.Config().LogDirs, path) && !m.HasMetadata(path) && len(m.members.missingAt(path)) == 0 {
+			warnings = append(warnings, fmt.Sprintf("%s of node %d lists %s, which is not one of its data directories and has no effect; "+
+				"correct or remove the entry", property, m.node, path))
+		}
+	}
+	for _, path := range m.o.Config().CordonedLogDirs {
+		if path != "*" {
+			check("cordoned.log.dirs", path)
+		}
+	}
+	for _, path := range m.o.Config().DrainedLogDirs {
+		check("drained.log.dirs", path)
+	}
+	return warnings
+}
