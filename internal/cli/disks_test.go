@@ -176,3 +176,20 @@ func TestReplaceADisk(t *testing.T) {
 		d.await("cluster disk --partitions --topic orders", "@c", 3)
 	})
 }
+
+func TestUncordonADirectory(t *testing.T) {
+	t.Parallel()
+	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
+	d.serve(0, func() {
+		d.expect("config set --broker 0 drained.log.dirs=*", true, "changed")
+		d.await("cluster status", "drained.log.dirs of node 0 lists *", 1)
+		d.expect("node uncordon 0 --dir @b", true, "is active")
+		d.expect("config list --broker 0", true, "drained.log.dirs")
+		if _, output := d.command("config list --broker 0"); strings.Contains(output, d.expand("@a,@c")) {
+			t.Errorf("the other directories are drained:\n%s", output)
+		}
+		d.expect("config set --broker 0 drained.log.dirs=@a,@b,@c", true, "changed")
+		d.await("node list", "cordoned", 1)
+		d.expect("node uncordon 0", false, "node uncordon 0 --dir PATH")
+	})
+}

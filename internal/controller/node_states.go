@@ -61,6 +61,10 @@ func (d *decision) checkTransition(id int32, to metadata.NodeState) *metadata.Er
 	case d.img.Broker(id) == nil:
 		return metadata.Errorf(metadata.CodeBrokerIDNotRegistered, "node %d does not exist; 'chronik-server node list' lists the nodes", id)
 	case from == metadata.NodeCordoned && to == metadata.NodeActive && d.img.CordonedByConfig(id):
+		if d.img.Broker(id).HasSeveralDirectories() {
+			return invalid("node %d is cordoned, because " + metadata.CordonedLogDirs + " and drained.log.dirs cover all its online " +
+				"directories; run 'chronik-server node uncordon %[1]d --dir PATH' instead")
+		}
 		return invalid("node %d is cordoned by its " + metadata.CordonedLogDirs + "; unset that property instead")
 	case to == metadata.NodeActive:
 	case from == metadata.NodeDecommissioning:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -106,10 +107,13 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 		if err != nil {
 			return dirDrain{}, err
 		}
+		if list.all() {
+			list.paths = slices.Collect(maps.Keys(dirs))
+		}
 		closed.paths = append(closed.paths, list.paths...)
 	}
 	accepts := func(o kadm.DescribedLogDir) bool { return o.Err == nil && !closed.has(nodeDir{d.Node, o.Dir}) }
-	if slices.Contains(closed.paths, "*") || !slices.ContainsFunc(dirs.Sorted(), accepts) {
+	if !slices.ContainsFunc(dirs.Sorted(), accepts) {
 		return dirDrain{}, fmt.Errorf("cannot drain %s: the node's other directories are cordoned, drained or offline; "+
 			"uncordon one of them, or omit --dir to drain the node", d)
 	}

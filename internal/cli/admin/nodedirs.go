@@ -126,6 +126,11 @@ func (c *connection) dirList(ctx context.Context, node int32, name string) (dirL
 	return list, nil
 }
 
+// all reports whether the list has a wildcard, which only cordoned.log.dirs supports.
+func (l dirList) all() bool {
+	return l.name == metadata.CordonedLogDirs && slices.Contains(l.paths, "*")
+}
+
 func (l dirList) has(d nodeDir) bool { return slices.ContainsFunc(l.paths, d.is) }
 
 func (c *connection) saveDirList(ctx context.Context, node int32, l dirList) error {
@@ -145,7 +150,7 @@ func (c *connection) saveDirList(ctx context.Context, node int32, l dirList) err
 // addToDirList adds a directory to a property, and keeps the directories that are there.
 func (c *connection) addToDirList(ctx context.Context, d nodeDir, name string) error {
 	list, err := c.dirList(ctx, d.Node, name)
-	if err != nil || list.has(d) || slices.Contains(list.paths, "*") {
+	if err != nil || list.has(d) || list.all() {
 		return err
 	}
 	list.paths = append(list.paths, d.Path)
@@ -184,7 +189,7 @@ func (c *connection) uncordonDir(cmd *cobra.Command, d nodeDir) error {
 			if err != nil {
 				return err
 			}
-			if slices.Contains(list.paths, "*") {
+			if list.all() {
 				list.paths = slices.Sorted(maps.Keys(dirs))
 			}
 			if !list.has(d) {
