@@ -94,7 +94,22 @@ func (c *connection) findDir(ctx context.Context, d nodeDir) (kadm.DescribedLogD
 	case len(dirs) == 1:
 		return nil, fmt.Errorf("%s is the only data directory of node %d; omit --dir to apply the command to the node", d.Path, d.Node)
 	}
-	return dirs, nil
+	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, c.Kafka)
+	if err != nil {
+		return nil, err
+	}
+	return dirs, checkDirectoriesEnabled(versions)
+}
+
+// checkDirectoriesEnabled rejects a cluster in which any entry of cordoned.log.dirs cordons the whole node.
+func checkDirectoriesEnabled(versions *kmsg.ApiVersionsResponse) error {
+	for _, f := range versions.FinalizedFeatures {
+		if f.Name == metadata.StorageVersion && int32(f.MaxVersionLevel) >= metadata.LevelDirectories {
+			return nil
+		}
+	}
+	return errors.New("cannot use --dir, because the cluster does not support several directories yet; upgrade all nodes, " +
+		"then run 'chronik-server cluster upgrade'")
 }
 
 func (d nodeDir) notAmong(dirs kadm.DescribedLogDirs) error {
