@@ -130,6 +130,11 @@ func (m *Manager) lost(p *Partition, w *want) error {
 		if w.directory == metadata.ImportedDirectory { // Kafka keeps the log start outside the log's directory
 			recovery = "if you have Kafka's log, undo the import and repeat it with that log, because copying it now would bring back deleted records"
 		}
+		if home, other := m.dirs.Online(w.directory), m.dirs.Log(p.Topic, p.Index); home != nil && other != nil && other.ID().TopicID == p.TopicID {
+			// For example, the node was restored from a backup that precedes a move.
+			recovery = fmt.Sprintf("%s has a copy, which may lack records or contain deleted ones; unless you have the current disk or files, "+
+				"stop this node and move %s from there to %s", other.Directory().Path(), other, home.Path())
+		}
 		alone := "delete the topic"
 		if p.Topic == metadata.SchemaRegistryTopic { // records do not decode without the lost schemas
 			alone = `follow "Recover lost schemas" in docs/applications/schemas.md`

@@ -393,3 +393,33 @@ func TestACorruptLogOnAnOlderCopyReportsAllLostRecords(t *testing.T) {
 		c.awaitEnd(n, 1)
 	})
 }
+
+func TestARestoredLogThatHasMovedSinceTheBackupIsNamed(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := &cluster{written: make([]int, 1), Fixture: testcluster.StartFixture(t, testcluster.Options{Nodes: 3, Drives: 2})}
+		c.CreateTopic(orders, 1, 1)
+		c.awaitHealthy()
+		n := c.Nodes[c.partitions()[0].Leader-1]
+		c.Must(c.move(n, disk1, 0))
+		c.awaitMoved(n, disk1, 0)
+		c.write(2, 1)
+		c.Must(n.Stop())
+		revert, first, second := n.Backup(), n.Drive(disk1).Snapshot(), n.Drive(disk2).Snapshot()
+		c.StartAll()
+		c.Await("the move is accepted", func() bool { return c.move(n, disk2, 0) == nil })
+		c.awaitMoved(n, disk2, 0)
+		c.Must(n.Stop())
+		revert()
+		first.Mount(disk1)
+		second.Mount(disk2)
+		c.StartAll()
+		c.Await("the advice names the copy", func() bool {
+			return strings.Contains(c.RecentLogs(), disk1+" has a copy") && strings.Contains(c.RecentLogs(), "move orders-0 from there to "+disk2)
+		})
+		c.Must(n.Stop())
+		c.copyLog(second.Files(), first.Files())
+		c.Must(first.Files().RemoveAll("/orders-0"))
+		c.StartAll()
+		c.awaitEnd(n, 2)
+	})
+}
