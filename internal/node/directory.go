@@ -98,6 +98,10 @@ func claimDirectory(fs vfs.FS, path string, nodeID int32) (d *dataDirectory, err
 		return nil, mistake{fmt.Errorf("the data directory %s belongs to node %d, but this is node %d; use this node's --data-dir, or --node-id %d",
 			path, d.meta.NodeID, nodeID, d.meta.NodeID)}
 	}
+	if d.meta.Secondary() {
+		return nil, mistake{fmt.Errorf("the data directory %s has only partition logs of this node; list it in log.dirs, together with the "+
+			"node's metadata directory. If that disk is permanently lost, list an empty directory in its place", path)}
+	}
 	if d.registered, err = datadir.LoadRegistration(fs, path); err != nil {
 		return nil, err
 	}

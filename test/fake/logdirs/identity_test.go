@@ -137,3 +137,16 @@ func TestACopyThatReplacesADirectoryInUseIsNoticed(t *testing.T) {
 		})
 	}
 }
+
+func TestASecondaryDirectoryIsNotMistakenForTheMetadataDirectory(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		c.Must(n.Stop())
+		n.Properties = map[string]string{"log.dirs": disk1, "data.dir": disk1}
+		n.Start()
+		c.awaitExit(n, disk1+" has only partition logs of this node")
+		n.Properties = nil
+		c.StartAll()
+		c.verify()
+	})
+}
