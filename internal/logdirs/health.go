@@ -128,7 +128,12 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 		problems = append(problems, problem.Problem{Kind: kind, Warning: warning, Message: fmt.Sprintf(format, args...)})
 	}
 	for _, d := range m.disks() {
-		if err := d.space.err(); err != nil && d.logs.Err() == nil {
+		switch err := d.space.err(); {
+		case err == nil, d.logs.Err() != nil:
+		case d.logs.MetadataOnly() && len(d.logs.Logs()) == 0:
+			add(problem.DiskSpace, false, "on node %d, the disk of the metadata directory %s is full or nearly full; it has no partitions, "+
+				"so delete other files or add space", m.node, d.path)
+		default:
 			add(problem.DiskSpace, false, "on node %d, %v", m.node, err)
 		}
 		if d.suspect() && d.logs.Err() == nil {

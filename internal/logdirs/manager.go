@@ -263,9 +263,10 @@ func (m *Manager) Close(ctx context.Context) error {
 	if errs[0] != nil {
 		return errs[0]
 	}
-	for _, id := range m.set.Offline() {
-		if self := m.o.Image().Broker(m.node); m.epoch.Load() > 0 && self != nil && self.Online(id) {
-			errs = append(errs, fmt.Errorf("data directory %s has failed, and the controller does not know it yet", metadata.FormatID(id)))
+	for _, d := range m.members.missing() {
+		if m.epoch.Load() > 0 && m.listedInImage(d.ID) {
+			errs = append(errs, fmt.Errorf("the shutdown is not clean, because the controller has not recorded the failure of the data "+
+				"directory %s; check its disk, and start the node again", d.Path))
 		}
 	}
 	return errors.Join(errs...)

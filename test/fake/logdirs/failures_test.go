@@ -607,3 +607,17 @@ func TestABlockedDiskDelaysNoFollowerOnAnotherDisk(t *testing.T) {
 		n.Drive(disk1).Heal()
 	})
 }
+
+func TestAnUncleanShutdownNamesTheFailedDirectory(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Nodes: 3}, 3)
+		n := c.Nodes[0]
+		c.Nodes[1].Kill()
+		c.Nodes[2].Kill()
+		n.Drive(disk1).Unmount()
+		c.Await("the directory is offline", func() bool { return len(n.Node().Replicas().Directories().All()) == 2 })
+		if err := n.Stop(); err == nil || strings.Count(err.Error(), "data directory "+disk1) != 1 {
+			t.Errorf("the shutdown returned %v", err)
+		}
+	})
+}

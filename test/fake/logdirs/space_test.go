@@ -2,6 +2,7 @@ package logdirs
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -42,5 +43,21 @@ func TestTheBalancerDoesNotCountCordonedDisks(t *testing.T) {
 				t.Errorf("with %s cordoned, the capacity is %d, want that of %d disks", cordoned, got, disks)
 			}
 		}
+	})
+}
+
+func TestAFullMetadataDiskIsNotBlamedOnTopics(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Properties: map[string]string{"log.dirs": disk1, "metadata.log.dir": disk2, "data.dir": disk1}}, 1)
+		n := c.Nodes[0]
+		files := n.Drive(disk2).Files()
+		files.SetCapacity(1<<40, 0)
+		total, free, err := files.Usage("/")
+		c.Must(err)
+		files.SetCapacity((total-free)/100*103, 0)
+		c.Await("the problem names the metadata directory", func() bool {
+			return strings.Contains(c.problems(n, problem.DiskSpace), "the metadata directory "+disk2+" is full or nearly full")
+		})
+		c.write(1, 1)
 	})
 }
