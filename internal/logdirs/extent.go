@@ -271,7 +271,7 @@ func (d *disk) saveExtent(ends []datadir.LogEnd, closed bool) {
 	if d.unowned.Load() { // if the cluster rejects this metadata directory, the earlier one must not look like an older copy
 		return
 	}
-	x, p := &d.extent, d.m.primary
+	x := &d.extent
 	x.issued++
 	stamp := func() error {
 		return datadir.SaveExtent(d.fs, d.path, d.id, datadir.Extent{Sequence: x.issued, Peer: x.peer})
@@ -289,7 +289,7 @@ func (d *disk) saveExtent(ends []datadir.LogEnd, closed bool) {
 		e.Ends = append(e.Ends, o.LogEnd)
 	}
 	d.m.contents.Store(d.id, contents{e.Ends, d.m.lastContents(d.id).strays})
-	if err = p.reserve.Room(func() error { return datadir.SaveExtent(p.fs, p.path, d.id, e) }); err == nil {
+	if err = d.recordExtent(e); err == nil {
 		x.peer = e.Sequence
 		if x.stamped != x.issued || d.reserve.Room(stamp) != nil {
 			x.saved = nil // the next interval retries, unless the disk has failed
@@ -301,4 +301,17 @@ func (d *disk) saveExtent(ends []datadir.LogEnd, closed bool) {
 		}
 	}
 	x.warned = err != nil
+}
+
+// recordExtent writes the extent to the metadata directory. It fails if another directory is at that path, because the
+// confirmation would make the original look like an older copy.
+func (d *disk) recordExtent(e datadir.Extent) error {
+	p := d.m.primary
+	if err := p.marker.Check(p.fs); err != nil {
+		return err
+	}
+	if err := p.reserve.Room(func() error { return datadir.SaveExtent(p.fs, p.path, d.id, e) }); err != nil {
+		return err
+	}
+	return p.marker.Check(p.fs)
 }

@@ -131,8 +131,12 @@ func TestACopyThatReplacesADirectoryInUseIsNoticed(t *testing.T) {
 				c := start(t, testcluster.Options{Properties: map[string]string{"log.dirs": dirs, "data.dir": disk1}}, 2)
 				n := c.Nodes[0]
 				c.write(1, 1)
-				n.Drive(disk1).Snapshot().Mount(disk1)
+				original := n.Drive(disk1)
+				original.Snapshot().Mount(disk1)
 				c.awaitExit(n, "another directory has replaced "+disk1)
+				original.Mount(disk1)
+				c.StartAll()
+				c.verify()
 			})
 		})
 	}
