@@ -35,6 +35,20 @@ func (m *Manager) Cordoned() bool {
 	return !slices.ContainsFunc(m.logDisks(), func(d *disk) bool { return !m.cordoned(d.path) })
 }
 
+// CheckCordon rejects a new value of cordoned.log.dirs that would cordon more than it lists. Until the cluster supports
+// several directories, the controller applies any value to the whole node.
+func (m *Manager) CheckCordon(paths []string) error {
+	unlisted := func(d *disk) bool { return !listsPath(paths, d.path) }
+	switch {
+	case !m.set.Several(), m.o.Image().HasDirectories():
+	case len(paths) == 0, slices.Contains(paths, "*"), slices.Equal(paths, m.o.Config().CordonedLogDirs):
+	case slices.ContainsFunc(m.logDisks(), unlisted):
+		return fmt.Errorf("cordoned.log.dirs would cordon all of node %d, because the cluster does not support several directories yet; "+
+			"upgrade all nodes, then run 'chronik-server cluster upgrade'", m.node)
+	}
+	return nil
+}
+
 // leftCordon reports whether a directory is cordoned or drained under its former path, but not under its current one. It then
 // stays cordoned. Otherwise swapped mount points would move replicas back to a disk that the operator is about to remove.
 func (m *Manager) leftCordon(d datadir.Member) bool {

@@ -232,6 +232,9 @@ func (c liveConfigs) CheckBroker(d config.Dynamic) error {
 	if err := c.n.checkKerberosChange(c.Config(), next); err != nil {
 		return err
 	}
+	if err := c.n.dirs.CheckCordon(next.CordonedLogDirs); err != nil {
+		return err
+	}
 	if err := checkLockout(c.Config(), next, c.n.cluster.Image()); err != nil {
 		return err
 	}
