@@ -81,7 +81,7 @@ type FailedError struct {
 
 // Error implements error.
 func (e *FailedError) Error() string {
-	return fmt.Sprintf("storage: %s: %s failed; the log rejects appends until a restart recovers it: %v", e.Log, e.Op, e.Err)
+	return fmt.Sprintf("storage: %s: %s failed; the log rejects appends until it is recovered: %v", e.Log, e.Op, e.Err)
 }
 
 // Unwrap returns the cause.

@@ -308,7 +308,7 @@ func (l *Log) announce() {
 	}
 	l.dir.metrics.failures.Inc()
 	if l.dir.Err() == nil { // the failure of a whole directory is logged once
-		l.dir.logger.Error("log failed; it rejects appends until a restart recovers it",
+		l.dir.logger.Error("log failed; it rejects appends until it is recovered",
 			"log", l.id.String(), "op", f.Op, "error", f.Err, "flushed", l.Flushed(), "end", l.End(),
 			"advice", "check the disk")
 	}

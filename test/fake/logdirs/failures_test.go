@@ -621,3 +621,18 @@ func TestAnUncleanShutdownNamesTheFailedDirectory(t *testing.T) {
 		}
 	})
 }
+
+// A write finds the failure before the probe of the directory does.
+func TestAFailedDiskNeedsNoRestart(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Nodes: 3}, 3)
+		n := c.Nodes[0]
+		c.write(1, 1)
+		n.Drive(disk1).Faults().Inject(vfstest.Rule{Ops: writes, Err: syscall.EIO})
+		c.write(1, 1)
+		c.awaitOffline(n, disk1, true)
+		if logs := c.RecentLogs(); !strings.Contains(logs, "log failed") || strings.Contains(logs, "a restart") {
+			t.Errorf("want a failed log, and no advice to restart:\n%s", logs)
+		}
+	})
+}
