@@ -124,6 +124,7 @@ func (d *disk) open(metadataOnly bool) (err error) {
 	}
 	d.space = newSpace(d.fs, d.path, m.node, m.o.Logger)
 	d.space.reserve, d.space.setSpace, d.space.reclaim = d.reserve, d.logs.SetSpace, d.logs.Reclaim
+	d.space.onlyMetadata = func() bool { return metadataOnly && len(d.logs.Logs()) == 0 }
 	d.space.limitCopies = func(free, reserve int64) { d.logs.LimitCopies(free, reserve, m.o.NoCopyRoom(reserve)) }
 	d.space.mirrorReserve = func() int64 { return m.o.Config().MirrorDiskReserve }
 	return nil

@@ -130,9 +130,8 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 	for _, d := range m.disks() {
 		switch err := d.space.err(); {
 		case err == nil, d.logs.Err() != nil:
-		case d.logs.MetadataOnly() && len(d.logs.Logs()) == 0:
-			add(problem.DiskSpace, false, "on node %d, the disk of the metadata directory %s is full or nearly full; it has no partitions, "+
-				"so delete other files or add space", m.node, d.path)
+		case d.space.onlyMetadata():
+			add(problem.DiskSpace, false, "on node %d, the disk of the metadata directory %s is full or nearly full; %s", m.node, d.path, metadataRelief)
 		default:
 			add(problem.DiskSpace, false, "on node %d, %v", m.node, err)
 		}

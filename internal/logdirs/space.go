@@ -33,14 +33,16 @@ type space struct {
 	state    atomic.Pointer[error] // the lack of space; points to nil if there is enough
 	full     atomic.Bool           // followers are refused, too
 	noInodes atomic.Bool
+	released bool                  // the reserve was released at the last check
 	copyRoom atomic.Pointer[int64] // the free bytes that mirrored topics may use; nil if unknown
 	lacking  bool                  // there was too little at the last check
 	loggedAt time.Time             // when that was last logged
 
 	// Set before run.
-	reserve  *datadir.Reserve
-	setSpace func(storage.Space, error)
-	reclaim  func(free int64) // see storage.Directory.Reclaim
+	reserve      *datadir.Reserve
+	onlyMetadata func() bool // the directory has no logs, and gets none
+	setSpace     func(storage.Space, error)
+	reclaim      func(free int64) // see storage.Directory.Reclaim
 	// limitCopies calls storage.Directory.LimitCopies, and mirrorReserve returns mirror.disk.reserve.bytes. Both may be nil.
 	limitCopies   func(free, reserve int64)
 	mirrorReserve func() int64
@@ -48,6 +50,7 @@ type space struct {
 
 func newSpace(fs vfs.FS, path string, node int32, log *slog.Logger) *space {
 	d := &space{fs: fs, path: path, node: node, log: log, setSpace: func(storage.Space, error) {}, reclaim: func(int64) {}}
+	d.onlyMetadata = func() bool { return false }
 	d.state.Store(new(error))
 	return d
 }
@@ -71,13 +74,24 @@ const (
 	whenFull    = "when it is full, produce requests are rejected; " + relief
 	relief      = "delete topics, lower retention.ms or retention.bytes, or add space"
 	inodeRelief = "delete topics or other files, or enlarge the file system"
+	// metadataRelief replaces the others for a separate metadata directory.
+	metadataRelief = "it has no partitions, so delete other files or add space"
 )
+
+// advice returns the remedy for a lack of space, given that for a directory with logs.
+func (d *space) advice(withLogs string) string {
+	if d.onlyMetadata() {
+		return metadataRelief
+	}
+	return withLogs
+}
 
 // check compares the free space with 5 % of the disk, or with 5 GiB if that is less. Below that the heartbeats say so, and others lead the partitions that
 // they can lead. What clients send for the rest is refused from the next check on, if the partition has several replicas. Below 1 %, or 512 MiB, followers are
 // refused too. After a lack of space, there must be a fifth more than that, so that the state does not flap.
 func (d *space) check() {
 	d.checkInodes()
+	d.checkReserve()
 	total, free, err := d.fs.Usage(d.path)
 	if err != nil || total == 0 {
 		return // not known; reads and writes report errors of the disk
@@ -115,7 +129,7 @@ func (d *space) check() {
 	d.lacking = true
 	if time.Since(d.loggedAt) >= spaceLogInterval { // at once when the lack is new
 		d.loggedAt = time.Now()
-		d.log.Warn("disk is nearly full", "data_dir", d.path, "free", text.FormatBytes(int64(free)), "total", text.FormatBytes(int64(total)), "advice", whenFull)
+		d.log.Warn("disk is nearly full", "data_dir", d.path, "free", text.FormatBytes(int64(free)), "total", text.FormatBytes(int64(total)), "advice", d.advice(whenFull))
 	}
 }
 
@@ -136,10 +150,22 @@ func (d *space) checkCopies(total, free int64) {
 func (d *space) checkInodes() {
 	lacks := d.reserve.LacksInodes()
 	if before := d.noInodes.Swap(lacks); lacks && !before {
-		d.log.Error("disk is out of inodes", "data_dir", d.path, "advice", inodeRelief)
+		d.log.Error("disk is out of inodes", "data_dir", d.path, "advice", d.advice(inodeRelief))
 	}
 	if lacks {
 		d.reserve.ReportFull()
+	}
+}
+
+// checkReserve logs that the disk has become full.
+func (d *space) checkReserve() {
+	before := d.released
+	switch d.released = d.reserve.Full(); {
+	case before || !d.released:
+	case d.onlyMetadata():
+		d.log.Error("disk of the metadata directory is full", "data_dir", d.path, "advice", metadataRelief)
+	default:
+		d.log.Error("disk is full; rejecting produce requests", "data_dir", d.path, "advice", relief)
 	}
 }
 

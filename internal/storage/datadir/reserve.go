@@ -121,8 +121,7 @@ func (r *Reserve) Release() bool {
 		return false
 	}
 	r.held, r.stuck = false, false
-	r.logger.Error("disk is full; rejecting produce requests", "data_dir", r.dir,
-		"advice", "delete topics, lower retention.ms or retention.bytes, or add space")
+	r.logger.Warn("released reserved disk space, because the disk is full", "data_dir", r.dir)
 	r.signal()
 	return true
 }

@@ -59,5 +59,8 @@ func TestAFullMetadataDiskIsNotBlamedOnTopics(t *testing.T) {
 			return strings.Contains(c.problems(n, problem.DiskSpace), "the metadata directory "+disk2+" is full or nearly full")
 		})
 		c.write(1, 1)
+		if logs := c.RecentLogs(); !strings.Contains(logs, "it has no partitions") || strings.Contains(logs, "delete topics") {
+			t.Errorf("want the advice for a disk without partitions:\n%s", logs)
+		}
 	})
 }
