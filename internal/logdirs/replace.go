@@ -4,13 +4,18 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
+
+// listedInterval is the pause between two checks of awaitListed.
+const listedInterval = 20 * time.Millisecond
 
 // Replace gives up the offline directory that was last seen at a path, so that its replicas are copied from other
 // nodes. If the path is one of log.dirs, it becomes a new directory. Replicas without another complete copy stay
@@ -70,6 +75,9 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 		return result, nil
 	}
 	if len(discards.Assignments) > 0 { // first, or the replicas would report their logs as missing
+		if err := m.awaitListed(ctx, m.slotAt(path)); err != nil {
+			return nil, err
+		}
 		if _, err := m.o.Submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_AssignDirectories{AssignDirectories: discards}}); err != nil {
 			return nil, err
 		}
@@ -79,6 +87,20 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 	}
 	chans.Signal(m.changed)
 	return result, nil
+}
+
+// awaitListed waits until the metadata lists the directory of a slot, if there is one. Until then, new logs go to the other
+// directories.
+func (m *Manager) awaitListed(ctx context.Context, s *slot) error {
+	for s != nil {
+		if d := s.disk.Load(); d == nil || m.listedInImage(d.id) {
+			break
+		}
+		if err := clock.Sleep(ctx, listedInterval); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *slot) requestReplacement(ctx context.Context, validateOnly bool) error {

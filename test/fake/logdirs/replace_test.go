@@ -233,3 +233,18 @@ func TestTheFormerMountPointOfTheMetadataDirectoryIsNotFormatted(t *testing.T) {
 		}
 	})
 }
+
+func TestEmptiedPartitionsUseTheNewDisk(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 9)
+		n := c.Nodes[0]
+		lost := c.in(n, disk1, false)
+		n.NewDrive().Mount(disk1)
+		c.AwaitImage("the controller knows", func(img *metadata.Image) bool { return len(img.Broker(n.ID).Directories) == 2 })
+		c.abandonDisk(n, disk1)
+		c.write(1, 1)
+		if got := c.in(n, disk1, false); !slices.Equal(got, lost) {
+			t.Errorf("the new disk has the partitions %v, want %v", got, lost)
+		}
+	})
+}
