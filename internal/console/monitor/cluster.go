@@ -43,6 +43,7 @@ type Node struct {
 type Dir struct {
 	Path           string
 	Offline        bool
+	Cordoned       bool
 	Capacity, Free int64 // of its volume; not positive if unknown
 }
 
@@ -102,7 +103,7 @@ func (s sampler) dirs(ctx context.Context, node int32) (dirs []Dir) {
 		return nil
 	}
 	for _, d := range resp.Dirs {
-		dirs = append(dirs, Dir{Path: d.Dir, Offline: d.ErrorCode != 0, Capacity: d.TotalBytes, Free: d.UsableBytes})
+		dirs = append(dirs, Dir{Path: d.Dir, Offline: d.ErrorCode != 0, Cordoned: d.IsCordoned, Capacity: d.TotalBytes, Free: d.UsableBytes})
 	}
 	return dirs
 }
