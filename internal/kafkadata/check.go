@@ -204,6 +204,8 @@ func (p *Plan) checkIdentity() error {
 		node, cluster := meta[nodeKey], meta["cluster.id"]
 		p.ClusterID = cmp.Or(p.ClusterID, cluster)
 		switch {
+		case meta["metadata.directory.id"] != "":
+			p.Findings.block(dir, "it is a Chronik data directory that was not exported to Kafka", "remove it from log.dirs; you can empty it, and add it after the import")
 		case syntaxErr != nil || version != "0" && version != "1":
 			p.Findings.block(dir, "meta.properties is corrupt, or has an unknown version", "restore the file that Kafka wrote")
 		case node == "" || cluster == "":

@@ -136,7 +136,12 @@ func TestDirectoriesThatBlockAnImport(t *testing.T) {
 		"in which Kafka has orders-1":  func(f *fixture) { f.dirs.Others = nil },
 		"marked the directory offline": func(f *fixture) { f.remove("/disk2/" + metaName) },
 		"the same directory.id":        func(f *fixture) { f.write("/disk2/"+metaName, f.read(metaName)) },
-		"metadata log too":             func(f *fixture) { f.putLog(secondDir, metadataLogName, 2) },
+		"not exported to Kafka": func(f *fixture) {
+			if err := datadir.SaveMeta(f.fs, secondDir, &datadir.Meta{NodeID: 1, DirectoryID: [16]byte{9}, Owner: kafkaIDs[firstDir]}); err != nil {
+				t.Fatal(err)
+			}
+		},
+		"metadata log too": func(f *fixture) { f.putLog(secondDir, metadataLogName, 2) },
 	} {
 		f := newTwoDisks(t, "/lost")
 		f.putLog(secondDir, "orders-1", 2)
