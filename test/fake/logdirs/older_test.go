@@ -332,6 +332,20 @@ func TestAnOlderCopyOfADiskDoesNotReviveDeletedRecords(t *testing.T) {
 	})
 }
 
+func TestCorruptRecoveryPointsDoNotReviveDeletedRecords(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		_, err := c.Admin.DeleteRecords(c.Ctx, kadm.Offsets{orders: {0: {Topic: orders, At: 1}}})
+		c.Must(errors.Join(err, n.Stop()))
+		c.Must(vfs.ReplaceFileDurable(n.Drive(disk1).Files(), "/recovery-point", []byte("corrupt")))
+		c.StartNodes(n)
+		c.awaitEnd(n, 2)
+		if start := n.Node().Replicas().Directories().Log(orders, 0).Start(); start != 1 {
+			t.Errorf("the log starts at %d, want 1", start)
+		}
+	})
+}
+
 func TestACopyOfTheMetadataDirectoryThatMissesOneSaveIsRejected(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		c, n := onDisk1(t)
