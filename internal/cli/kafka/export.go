@@ -144,7 +144,7 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 		err = vfs.KeepOwner(dirs.Metadata, time.Time{})
 	}
 	if err == nil {
-		_, err = fmt.Fprintf(e.Err, "exported; when all nodes are, start Kafka 4.4 here with node.id=%d and log.dirs=%s\n", node.ID, strings.Join(cfg.LogDirs, ","))
+		_, err = fmt.Fprintf(e.Err, "exported; when all nodes are, start Kafka 4.4 here with node.id=%d and %s\n", node.ID, node.KafkaPaths(cfg.LogDirs))
 	}
 	return err
 }

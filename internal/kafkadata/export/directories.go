@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
@@ -160,4 +161,14 @@ func (n *Node) CheckPaths(c *config.Config) kafkadata.Findings {
 		r.changedDefault("the metadata log is not in the directory that the configuration implies", "metadata.log.dir", n.dirs.Data)
 	}
 	return r.findings()
+}
+
+// KafkaPaths returns the settings with which Kafka finds the exported files. Without metadata.log.dir, it would start an
+// empty cluster in the first log directory, and set all logs aside.
+func (n *Node) KafkaPaths(logDirs []string) string {
+	paths := "log.dirs=" + strings.Join(logDirs, ",")
+	if !datadir.SamePath(n.dirs.Metadata, logDirs[0]) {
+		paths += " and metadata.log.dir=" + n.dirs.Metadata
+	}
+	return paths
 }

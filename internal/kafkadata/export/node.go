@@ -268,6 +268,7 @@ func (n *Node) checkDataDir(r *report, dir string) error {
 			r.add(kafkadata.Dropped, path, "an unfinished move into this directory; the log stays where it is", "")
 		case e.Name == datadir.OriginalName:
 			r.add(kafkadata.Dropped, path, "the files from before the import, as with 'kafka finish'", "")
+		case dir == n.dirs.Data && n.dirs.MetadataOnly: // Kafka loads no logs from it
 		default:
 			r.block(path, "it is not a known log, and Kafka does not start beside other directories", "move it out of the data directory")
 		}

@@ -397,6 +397,27 @@ func TestARejectedNodeIsUnchanged(t *testing.T) {
 	}
 }
 
+func TestASeparateMetadataDirectory(t *testing.T) {
+	t.Parallel()
+	s := stopCluster(t, 1)[0]
+	s.dirs.MetadataOnly = true
+	testcluster.Must(t, s.disk.Mkdir("/data/lost+found"))
+	n, err := export.Open(s.disk, s.dirs, func() (*export.Metadata, error) { return s.metadata, nil })
+	testcluster.Must(t, err)
+	if findings, err := n.Check(s.snapshot); err != nil || strings.Contains(fmt.Sprint(findings), "lost+found") {
+		t.Errorf("got %v, %v; Kafka ignores the directory", findings, err)
+	}
+	for logDirs, want := range map[string]string{
+		"/data,/b": "log.dirs=/data,/b",
+		"/b,/data": "log.dirs=/b,/data and metadata.log.dir=/data",
+		"/a,/b":    "log.dirs=/a,/b and metadata.log.dir=/data",
+	} {
+		if got := n.KafkaPaths(strings.Split(logDirs, ",")); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestSettings(t *testing.T) {
 	t.Parallel()
 	s := stopCluster(t, 1)[0].snapshot
