@@ -100,6 +100,13 @@ func markLoss(fsys vfs.FS, dir, identity string) (err error) {
 	return loss.Mark(fsys, identity)
 }
 
+// hasOtherDirectories reports whether a data directory is known to be one of several.
+func hasOtherDirectories(fsys vfs.FS, dir string) bool {
+	meta, err := datadir.LoadMeta(fsys, dir)
+	members, _ := datadir.LoadMembers(fsys, dir) // the node reports a corrupt list at startup
+	return err == nil && meta.Secondary() || len(members) > 1
+}
+
 // repairLogs shows the damaged logs of a data directory, of those that are named if any are, and repairs them if that is accepted.
 func repairLogs(d *dump, fsys vfs.FS, dir, identity string, names []string, accept bool, warn func(...string)) (err error) {
 	lock, err := claim(fsys, dir)
@@ -115,6 +122,9 @@ func repairLogs(d *dump, fsys vfs.FS, dir, identity string, names []string, acce
 	found, err := storage.FindCorruptLogs(fsys, dir, names...)
 	if err != nil {
 		return err
+	}
+	if len(found) == 0 && hasOtherDirectories(fsys, dir) {
+		warn("the node has several data directories, and only " + dir + " was checked; repeat the command for the others")
 	}
 	for _, name := range names {
 		if !slices.ContainsFunc(found, func(x *storage.CorruptLog) bool { return x.ID.String() == name }) {

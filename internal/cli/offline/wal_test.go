@@ -85,3 +85,17 @@ func TestRepairACorruptWAL(t *testing.T) {
 		t.Errorf("the log ends at %d, want 6; error %v", end, err)
 	}
 }
+
+func TestRepairLogPointsToTheOtherDirectories(t *testing.T) {
+	for name, members := range map[string][]datadir.Member{"secondary": nil, "metadata": {{ID: [16]byte{1}, Path: "/a"}, {ID: [16]byte{2}, Path: "/b"}}} {
+		dir, meta := t.TempDir(), &datadir.Meta{NodeID: 1, DirectoryID: [16]byte{1}}
+		if name == "secondary" {
+			meta.Owner = [16]byte{2}
+		}
+		if err := errors.Join(datadir.SaveMeta(vfs.OS{}, dir, meta), datadir.SaveMembers(vfs.OS{}, dir, members)); err != nil {
+			t.Fatal(err)
+		}
+		wantOutput(t, 0, "repeat the command for the others", "repair-log", dir)
+		wantOutput(t, 3, "repeat the command for the others", "repair-log", dir, "orders-0")
+	}
+}
