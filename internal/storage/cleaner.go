@@ -204,6 +204,8 @@ func (c *cleaner) clean(ctx context.Context, p *cleaningPlan) error {
 	if !l.hasRun(p.segments) || !p.raiseReach() {
 		return errLogChanged // the log was truncated, or a segment was removed or replaced, so the plan is outdated
 	}
+	point := p.from
+	p.from = l.trustedCleanPoint(point)
 	r := &cleaning{cleaner: c, plan: p, log: l, ctx: ctx, in: make([]byte, c.opts.BufferBytes/2)}
 	if err := r.prepare(); err != nil {
 		return err
@@ -212,15 +214,16 @@ func (c *cleaner) clean(ctx context.Context, p *cleaningPlan) error {
 	if err := c.dir.checkpoints.save(true); err != nil {
 		return fmt.Errorf("%w: %s: write recovery points before compaction: %w", ErrStorage, l.id, err)
 	}
-	if err := c.mark(p, p.from); err != nil {
+	if err := c.mark(p, point); err != nil {
 		return err
 	}
 	if err := r.rewrite(); err != nil {
 		return err
 	}
-	if err := c.mark(p, r.pass.End()); err != nil {
+	if err := c.mark(p, max(point, r.pass.End())); err != nil {
 		return err
 	}
+	l.cleaning.passed.Store(r.pass.End())
 	m := c.dir.metrics
 	m.cleanings.Inc()
 	m.cleanerSeconds.Add(time.Since(began).Seconds())

@@ -89,6 +89,17 @@ func (d *Directory) KeepsOriginals() bool {
 	return found || err != nil
 }
 
+// trustedCleanPoint returns the offset from which a pass must read the keys, given the clean point. Kafka keeps the
+// clean point of a log that was removed, and applies it to the next log with that name. A pass that relied on it would
+// purge tombstones without the values that they delete. Such a point still decides when a pass is due, because a pass
+// duplicates the segments that are linked to Kafka's originals.
+func (l *Log) trustedCleanPoint(point int64) int64 {
+	if point > l.ImportedEnd() || !l.hasImported() {
+		return point
+	}
+	return min(point, max(l.cleaning.passed.Load(), l.Start()))
+}
+
 func (l *Log) hasImported() bool { return l.ImportedEnd() > 0 && (*l.segments.Load())[0].imported() }
 
 func (s *logSegment) imported() bool { return s.base < s.log.ImportedEnd() }

@@ -56,6 +56,7 @@ type Log struct {
 		empty  atomic.Bool  // a verified read has found a batch without records
 		failed atomic.Bool  // a pass has failed with an error that would recur; see Uncleanable
 		reach  atomic.Int64 // the highest end of a dirty part that a pass has worked on; see CompactionReach
+		passed atomic.Int64 // where the last pass of this process ended; see trustedCleanPoint
 
 		// See purges.go.
 		purged    atomic.Int64 // this log's cleaner has purged nothing at or above it

@@ -1,0 +1,21 @@
+package storage
+
+import "testing"
+
+// Kafka keeps the clean point of a log that was removed, and applies it to the next log with that name.
+func TestAnImportedCleanPointIsNotTrusted(t *testing.T) {
+	for name, o := range map[string]CleanerOptions{"one pass": {}, "several passes": {DedupeBytes: 64, LoadFactor: 0.5}} {
+		t.Run(name, func(t *testing.T) {
+			l := newCleanable(t, LogOptions{}, o)
+			for _, r := range []string{"a=1", "b=1", "c=1", "deleted=1", "deleted"} {
+				l.put(r)
+			}
+			l.importedEnd.Store(l.End())
+			l.cleaning.point.Store(l.End())
+			for range 3 {
+				l.clean()
+			}
+			l.wants("0 a=1, 1 b=1, 2 c=1")
+		})
+	}
+}
