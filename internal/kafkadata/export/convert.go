@@ -127,8 +127,11 @@ func (n *Node) convertLogs(ctx context.Context) error {
 	return g.Wait()
 }
 
-// writeCheckpoints omits the logs that Kafka will set aside. It would apply their clean points to later logs with the same
-// names, and purge tombstones there without the values that they delete.
+// writeCheckpoints omits the logs that Kafka will set aside, because it would apply their offsets to later logs with the
+// same names.
+//
+// All clean points are 0. The clean part of a log may have an oversized batch that compaction has skipped, and Kafka
+// would purge the later tombstones without the values in that batch.
 func (n *Node) writeCheckpoints(dir string, image *kraft.Image) error {
 	logs := slices.DeleteFunc(n.logsIn(dir), func(l storage.ClosedLog) bool {
 		return !slices.Contains(image.Topics[l.ID.TopicID].Partitions[l.ID.Partition].Replicas, n.ID)
@@ -146,7 +149,7 @@ func (n *Node) writeCheckpoints(dir string, image *kraft.Image) error {
 		write("log-start", logs, func(l storage.ClosedLog) int64 { return l.Start }),
 		write("recovery-point", logs, func(l storage.ClosedLog) int64 { return l.End }),
 		write("replication", logs, func(l storage.ClosedLog) int64 { return l.HighWatermark }),
-		write("cleaner", cleaned, func(l storage.ClosedLog) int64 { return l.CleanPoint }),
+		write("cleaner", cleaned, func(storage.ClosedLog) int64 { return 0 }),
 		vfs.ReplaceFileDurable(n.fs, filepath.Join(dir, ".kafka_cleanshutdown"), fmt.Appendf(nil, `{"version":0,"brokerEpoch":%d}`, n.BrokerEpoch)),
 	)
 }

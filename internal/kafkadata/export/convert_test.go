@@ -27,7 +27,7 @@ func TestTheCheckpointsOmitObsoleteLogs(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	for name, offset := range map[string]string{"log-start": "5", "recovery-point": "9", "replication": "9", "cleaner": "9"} {
+	for name, offset := range map[string]string{"log-start": "5", "recovery-point": "9", "replication": "9", "cleaner": "0"} {
 		if p, err := vfs.ReadFile(n.fs, n.path(name+"-offset-checkpoint")); string(p) != "0\n1\ncurrent 0 "+offset+"\n" {
 			t.Errorf("%s-offset-checkpoint is %q, error %v", name, p, err)
 		}
