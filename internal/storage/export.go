@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
@@ -23,6 +24,8 @@ type ClosedLog struct {
 	Newest segment.TimeEntry
 	// Compacted means that the log has a clean point, which may be 0.
 	Compacted bool `json:",omitempty"`
+	// NoProducers means that the log tracked no producer, and therefore wrote no snapshot at its end.
+	NoProducers bool `json:",omitempty"`
 	// Err is why the log cannot be served, or nil.
 	Err error `json:"-"`
 }
@@ -45,7 +48,7 @@ func ReadClosedLogs(fsys vfs.FS, dir string) (logs []ClosedLog, err error) {
 		logs = append(logs, ClosedLog{
 			ID: e.id, Start: e.start, End: e.point.offset, HighWatermark: clamp(watermarks[name]), CleanPoint: clamp(cleanPoints[name]),
 			Active: e.point.base, Newest: segment.TimeEntry{Timestamp: e.max, Rel: int32(e.maxAt - e.point.base)},
-			Compacted: e.cleaned, Err: e.checkClosed(closedFiles{fs: fsys, dir: filepath.Join(dir, name)}),
+			Compacted: e.cleaned, NoProducers: e.noProducers(), Err: e.checkClosed(closedFiles{fs: fsys, dir: filepath.Join(dir, name)}),
 		})
 	}
 	return logs, nil
@@ -67,6 +70,13 @@ func (l ClosedLog) Export(fsys vfs.FS, dir string) error {
 	}
 	if err := l.completeTimeIndex(fsys, path(l.Active, timeIndexSuffix)); err != nil {
 		return err
+	}
+	// Kafka would replay the log from an earlier snapshot. That would restore the producers that lie below a
+	// ProducerBarrier, whose next batches it could then drop as duplicates.
+	if l.NoProducers && l.End > 0 {
+		if err := vfs.ReplaceFile(fsys, path(l.End, snapshotSuffix), producers.New().Encode()); err != nil {
+			return err
+		}
 	}
 	files, err := listSegments(fsys, logDir)
 	if err == nil && l.Compacted {

@@ -122,10 +122,12 @@ func (c closedFiles) checkAborted(files []segmentFiles, e *checkpointEntry) erro
 	return nil
 }
 
+func (e *checkpointEntry) noProducers() bool { return !e.snapshot && e.producers >= e.point.offset }
+
 // checkProducers requires the snapshot of a log with producers. Kafka replays the log if that file is corrupt, but
 // without any snapshot it assumes that there are no producers.
 func (c closedFiles) checkProducers(e *checkpointEntry) error {
-	if !e.snapshot && e.producers >= e.point.offset {
+	if e.noProducers() {
 		return nil
 	}
 	if found, err := vfs.Exists(c.fs, c.path(e.producers, snapshotSuffix)); found || err != nil {

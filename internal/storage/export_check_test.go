@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
 // abortedSegments returns a closed log with one batch per segment. The offsets 1 and 3 are abort markers.
@@ -112,5 +113,20 @@ func TestAnExportRemovesAWrongTimeIndex(t *testing.T) {
 		if found, err := vfs.Exists(fsys, name); found != want || err != nil {
 			t.Errorf("%s exists: %t, error %v", name, found, err)
 		}
+	}
+}
+
+// Kafka replays the log from the last snapshot, so an older one would restore the forgotten producers.
+func TestAnExportKeepsProducersForgotten(t *testing.T) {
+	fsys := abortedSegments(t)
+	d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.Clean = true })
+	l := d.Logs()[0]
+	l.SetProducerBarrier(ProducerBarrier{Offset: 4, LeaderEpoch: 2})
+	mustAppend(t, l, 2, simpleBatch(1, 8))
+	if err := cmp.Or(d.Close(t.Context()), closedLog(t, fsys).Export(fsys, dataDir)); err != nil {
+		t.Fatal(err)
+	}
+	if state, err := producers.Decode(fileContent(t, fsys, at(5, snapshotSuffix))); err != nil || state.Len() > 0 {
+		t.Errorf("the snapshot at the log end is %v, error %v", state, err)
 	}
 }

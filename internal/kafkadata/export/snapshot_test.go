@@ -2,6 +2,7 @@ package export_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -50,6 +51,19 @@ func TestOnlyCompleteReplicasAreInTheISR(t *testing.T) {
 		got, blocked := s.Image.Topics[id].Partitions[0], export.Blocked(s.Findings)
 		if !slices.Equal(got.ISR, c.want) || got.Leader != none || got.LeaderEpoch <= 7 || (blocked != nil) != (c.want == nil) {
 			t.Errorf("%+v became %+v, error %v", p, got, blocked)
+		}
+	}
+}
+
+func TestTheProducersOfRestoredRecordsMustRestart(t *testing.T) {
+	for _, barrier := range []metadata.ProducerBarrier{{}, {Offset: 5, LeaderEpoch: 1}} {
+		id := metadata.ID{1}
+		p := metadata.Partition{Leader: 1, Replicas: []int32{1}, ISR: []int32{1}, Directories: make([]metadata.ID, 1), Barrier: barrier}
+		image, _ := threeBrokers().Apply(2, []*metadata.Record{metadata.TopicRecord(id, "t"), metadata.PartitionRecord(id, &p)})
+		s, err := export.Translate(&export.Metadata{Image: image}, "")
+		check(t, err)
+		if reported := strings.Contains(fmt.Sprint(s.Findings), "restart the producers"); reported != (barrier.Offset > 0) {
+			t.Errorf("with the barrier %+v, the findings are %v", barrier, s.Findings)
 		}
 	}
 }

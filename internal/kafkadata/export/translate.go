@@ -154,6 +154,10 @@ func (t *translation) topic(topic *metadata.Topic) {
 			t.block(subject, "it has tiered records, which Kafka cannot read", "copy it to a topic without tiering and delete it, or discard "+
 				"the tiered records with remote.storage.enable=false and remote.log.delete.on.disable=true")
 		}
+		if p.Barrier.Offset > 0 { // a replica that copies the log rebuilds the state of the restored batches
+			t.add(kafkadata.Changed, subject, "it has restored records, so a new Kafka replica may drop the first batches of their producers as duplicates",
+				"restart the producers that have been running since before the restore")
+		}
 		isr := completeReplicas(p)
 		if len(isr) == 0 {
 			t.block(fmt.Sprintf("partition %s-%d", topic.Name, p.Index), "no replica is known to be complete",
