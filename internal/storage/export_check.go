@@ -52,7 +52,8 @@ func (e *checkpointEntry) checkClosed(c closedFiles) error {
 	case first > e.start || last.base != e.point.base || last.size != e.point.pos:
 		return fmt.Errorf("its segments do not hold offsets %d to %d, as they did at shutdown", e.start, e.point.offset)
 	}
-	return cmp.Or(c.checkTopicID(e), c.checkEpochs(e), c.checkContiguous(files, e.start), c.checkAborted(files, e), c.checkProducers(e))
+	return cmp.Or(c.checkTopicID(e), c.checkEpochs(e), c.checkContiguous(files, e.start), c.checkEnd(last, e.point.offset),
+		c.checkAborted(files, e), c.checkProducers(e))
 }
 
 // checkTopicID keeps Kafka from setting the log aside as a stray, and from creating an empty one in its place.
@@ -96,6 +97,22 @@ func (c closedFiles) checkContiguous(files []segmentFiles, start int64) error {
 		if tail.end != next {
 			return fmt.Errorf("%s ends at offset %d, but the next segment starts at offset %d", s.name(), tail.end, next)
 		}
+	}
+	return nil
+}
+
+// checkEnd verifies the last batch headers of the active segment. Kafka takes the log end from them, and does not start if
+// it cannot parse them.
+func (c closedFiles) checkEnd(active segmentFiles, end int64) error {
+	if active.size == 0 {
+		return nil
+	}
+	tail, err := c.readTail(active)
+	if err != nil {
+		return fmt.Errorf("%s: %w", active.name(), err)
+	}
+	if tail.end != end {
+		return fmt.Errorf("%s ends at offset %d, but the log ended at offset %d", active.name(), tail.end, end)
 	}
 	return nil
 }

@@ -87,6 +87,16 @@ func TestFilesThatKafkaTrustsAreChecked(t *testing.T) {
 	}
 }
 
+func TestTheLastBatchHeaderIsChecked(t *testing.T) {
+	for field, pos := range map[string]int64{"base offset": 7, "length": 11, "magic": 16, "last offset delta": 26} {
+		fsys := abortedSegments(t)
+		flip(t, fsys, at(3, logSuffix), pos)
+		if err := closedLog(t, fsys).Err; err == nil || !strings.Contains(err.Error(), offsetName(3, logSuffix)) {
+			t.Errorf("a corrupt %s gives the error %v", field, err)
+		}
+	}
+}
+
 func TestACleanShutdownAfterACrashLeavesASnapshot(t *testing.T) {
 	fsys := tenBatches(t)
 	d := memDirectory(t, fsys)
