@@ -153,8 +153,8 @@ func (c closedFiles) checkProducers(e *checkpointEntry) error {
 	return errors.New("its producer snapshot is missing, so Kafka could forget open transactions")
 }
 
-// indexesUsable reports whether the last entries of a segment's indexes agree with its last batches. Kafka's retention
-// takes the age of the segment from the time index.
+// indexesUsable reports whether the entries of a segment's indexes ascend, and the last ones agree with its last batches.
+// Kafka starts a read at an entry without verifying it, and its retention takes the age of the segment from the time index.
 func (c closedFiles) indexesUsable(s segmentFiles) (bool, error) {
 	if s.size == 0 || s.timeIndex <= 0 {
 		return s.size == 0 || s.index <= 0, nil
@@ -163,9 +163,12 @@ func (c closedFiles) indexesUsable(s segmentFiles) (bool, error) {
 	if segment.IsCorrupt(err) {
 		return true, nil // Kafka's rebuild would truncate the segment
 	}
-	p, readErr := c.lastEntry(c.path(s.base, timeIndexSuffix), s.timeIndex, segment.TimeEntrySize)
-	times := segment.DecodeTimeEntries(p)
-	return tail.indexed && len(times) > 0 && times[0].Timestamp >= tail.newest, cmp.Or(err, readErr)
+	offsets, offsetsErr := c.read(c.path(s.base, indexSuffix))
+	p, timesErr := c.read(c.path(s.base, timeIndexSuffix))
+	times, span := segment.DecodeTimeEntries(p), tail.end-s.base
+	ascend := cmp.Or(segment.CheckOffsetEntries(segment.DecodeOffsetEntries(offsets), span, s.size), segment.CheckTimeEntries(times, span)) == nil
+	complete := len(times) > 0 && len(p)%segment.TimeEntrySize == 0 && times[len(times)-1].Timestamp >= tail.newest
+	return tail.indexed && ascend && complete, cmp.Or(err, offsetsErr, timesErr)
 }
 
 // segmentTail describes the batches from the last entry of the offset index on.
@@ -176,7 +179,7 @@ type segmentTail struct {
 }
 
 func (c closedFiles) readTail(s segmentFiles) (segmentTail, error) {
-	p, err := c.lastEntry(c.path(s.base, indexSuffix), s.index, segment.OffsetEntrySize)
+	p, err := c.lastOffsetEntry(s)
 	if err != nil {
 		return segmentTail{}, err
 	}
@@ -218,16 +221,16 @@ func (c closedFiles) walkHeaders(s segmentFiles, pos int64, visit func(*segment.
 	return nil
 }
 
-// lastEntry returns nothing for an index that is empty, or that ends inside an entry.
-func (c closedFiles) lastEntry(name string, size, entrySize int64) ([]byte, error) {
-	if size <= 0 || size%entrySize != 0 {
+// lastOffsetEntry returns nothing for an index that is empty, or that ends inside an entry.
+func (c closedFiles) lastOffsetEntry(s segmentFiles) ([]byte, error) {
+	if s.index <= 0 || s.index%segment.OffsetEntrySize != 0 {
 		return nil, nil
 	}
-	f, err := c.fs.Open(name)
+	f, err := c.fs.Open(c.path(s.base, indexSuffix))
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	p := make([]byte, entrySize)
-	return p, segment.ReadFull(f, p, size-entrySize)
+	p := make([]byte, segment.OffsetEntrySize)
+	return p, segment.ReadFull(f, p, s.index-segment.OffsetEntrySize)
 }

@@ -109,6 +109,36 @@ func TestACleanShutdownAfterACrashLeavesASnapshot(t *testing.T) {
 	}
 }
 
+// Kafka would skip the records between the entry's offset and its position.
+func TestAnExportRemovesAnIndexThatIsOutOfOrder(t *testing.T) {
+	for suffix, pos := range map[string]int64{indexSuffix: 5, timeIndexSuffix: 9, "": 0} {
+		fsys := vfstest.NewMem()
+		d := memDirectory(t, fsys)
+		l := createLog(t, d, "orders", LogOptions{IndexIntervalBytes: 1})
+		for i := range int64(5) {
+			b := record.NewBuilder()
+			b.Add(1_700_000_000_000+i, nil, []byte("value"))
+			batch, err := b.Build()
+			if err != nil {
+				t.Fatal(err)
+			}
+			mustAppend(t, l, 1, batch)
+		}
+		if err := d.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if suffix != "" {
+			flip(t, fsys, at(0, suffix), pos) // in the first entry
+		}
+		if err := closedLog(t, fsys).Export(fsys, dataDir); err != nil {
+			t.Fatal(err)
+		}
+		if found, err := vfs.Exists(fsys, at(0, indexSuffix)); found != (suffix == "") || err != nil {
+			t.Errorf("with a corrupt %q, the offset index exists: %t, error %v", suffix, found, err)
+		}
+	}
+}
+
 // Kafka's retention would delete a segment early if its time index were too old.
 func TestAnExportRemovesAWrongTimeIndex(t *testing.T) {
 	fsys := abortedSegments(t)
