@@ -28,6 +28,10 @@ func (t *translator) topics() {
 				break
 			}
 			p := t.partition(from)
+			if name == metadata.SchemaRegistryTopic { // Kafka leaves no trace if it truncates the log, and with it the counter of IDs
+				p.LeaderEpoch = metadata.NextRegistryEpoch(p.LeaderEpoch)
+				t.add(kafkadata.Changed, subject, "new schema IDs continue at the next million, in case Kafka has lost records of the topic")
+			}
 			t.emit(subject, metadata.PartitionRecord(id, p))
 			partitions++
 			if len(p.Adding)+len(p.Removing) > 0 {

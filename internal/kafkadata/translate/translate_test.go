@@ -68,6 +68,19 @@ func TestBlocking(t *testing.T) {
 	}
 }
 
+func TestTheRegistrySkipsTheIDsThatKafkaMayHaveLost(t *testing.T) {
+	id := kraft.UUID{2}
+	img, findings := Metadata(replayed(t, kraft.Topic{Name: metadata.SchemaRegistryTopic, TopicID: id},
+		kraft.Partition{TopicID: id, Replicas: []int32{1}, ISR: []int32{1}, LeaderEpoch: metadata.RegistryEpochRange + 3},
+		setting(config.KindTopic, metadata.SchemaRegistryTopic, "cleanup.policy=compact")), nil)
+	if err := findings.Err(); err != nil {
+		t.Fatal(err)
+	}
+	if floor := metadata.SchemaIDFloor(img.Partition(id, 0).LeaderEpoch); floor != 2*metadata.SchemaIDRange {
+		t.Errorf("new IDs start above %d", floor)
+	}
+}
+
 func TestATieredTopicWarnsOfTheSpaceForAMirror(t *testing.T) {
 	_, findings := Metadata(replayed(t, setting(config.KindTopic, "orders", "remote.storage.enable=true")), nil)
 	if err := findings.Err(); !strings.Contains(fmt.Sprint(err), "whole history on every replica") {
