@@ -27,6 +27,9 @@ import (
 // without its log the partition would be offline.
 const recopyRemedy = "shut down this broker while other replicas are running and in sync, and move the log out of the directory"
 
+const corruptRemedy = "if the partition has other replicas, " + recopyRemedy +
+	"; otherwise remove the segment's indexes, and restart Kafka so that it truncates the segment"
+
 // checkpoints holds Kafka's offset checkpoints, by file and log.
 type checkpoints map[string]map[string]int64
 
@@ -90,9 +93,9 @@ func (p *Plan) checkLogs(ctx context.Context) (err error) {
 	if slices.ContainsFunc(p.logs, func(l *logPlan) bool { return l.unconfirmed }) {
 		p.Clean = false // the broker then leaves the ISRs, and leads only after a comparison of logs
 	}
-	p.checkRegistryLog()
 	p.checkFutureTimestamps()
 	p.Findings = append(p.Findings, slices.Concat(findings...)...)
+	p.checkRegistryLog()
 	if len(retired) > 0 {
 		p.Findings.note(Dropped, "deleted and stray logs", "%s", examples(retired))
 	}
@@ -177,8 +180,7 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 	case errors.Is(err, errTransactionIndex), errors.Is(err, errForgottenTransaction):
 		f.block(name, err.Error(), "stop Kafka, and delete the log's .index files; Kafka and the import then rebuild its transactions from the records")
 	case segment.IsCorrupt(err):
-		f.block(name, err.Error(), "if the partition has other replicas, "+recopyRemedy+"; "+
-			"otherwise remove the segment's indexes, and restart Kafka so that it truncates the segment")
+		f.block(name, err.Error(), corruptRemedy)
 	case err != nil:
 		return nil, err
 	case c.home.clean && l.End < recoveryPoint && r.replicated: // as a leader, it would truncate the complete replicas

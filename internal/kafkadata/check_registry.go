@@ -23,11 +23,16 @@ func (p *Plan) checkRegistryLog() {
 		}
 		for _, s := range l.segments {
 			err := WalkSegment(p.fs, filepath.Join(l.dir, s.files[logSuffix].Name), s.size, checkRegistryKey)
-			if ignoreMissing(err) != nil { // a running Kafka may have compacted the segment
+			switch name := l.ID.String(); {
+			case ignoreMissing(err) == nil: // a running Kafka may have compacted the segment
+				continue
+			case errors.Is(err, errForeignKey):
 				p.Findings.block("topic "+l.ID.Topic, "Chronik reserves this name, and "+err.Error(),
 					"copy its records to another topic, and delete it in Kafka")
-				return
+			case !p.Findings.blocks(name):
+				p.Findings.block(name, s.files[logSuffix].Name+": "+err.Error(), corruptRemedy)
 			}
+			return
 		}
 	}
 }
