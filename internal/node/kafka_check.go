@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -50,8 +52,33 @@ func checkKafka(ctx context.Context, cfg *config.Config, env Env, depth kafkadat
 			plan.Findings = append(plan.Findings, kafkadata.Finding{Outcome: kafkadata.Blocking, Subject: e.Name, Detail: e.Why, Remedy: e.Hint})
 		}
 	}
-	plan.Findings = slices.Concat(plan.Findings, blockers(errs), strandedBrokers(cfg, img), offsetsAboveLimit(cfg, plan.OffsetBytes))
+	plan.Findings = slices.Concat(plan.Findings, blockers(errs), strandedBrokers(cfg, img), offsetsAboveLimit(cfg, plan.OffsetBytes),
+		changedHosts(ctx, cfg, *env.Machine, img))
 	return plan, nil
+}
+
+// changedHosts reports the listeners that would advertise another host than in Kafka. Without advertised.listeners, Kafka
+// uses the bind address as it is, or else the machine's fully qualified name. img may be nil.
+func changedHosts(ctx context.Context, cfg *config.Config, m config.Machine, img *metadata.Image) (findings kafkadata.Findings) {
+	if img == nil || img.Broker(cfg.NodeID) == nil {
+		return nil
+	}
+	for _, old := range img.Broker(cfg.NodeID).Listeners {
+		for _, l := range cfg.Listeners() {
+			if !strings.EqualFold(l.Name, old.Name) {
+				continue
+			}
+			if now, ok := l.Advertised(ctx, m, l.Port); ok && !strings.EqualFold(now.Host, old.Host) {
+				findings = append(findings, kafkadata.Finding{
+					Outcome: kafkadata.Changed, Subject: "listener " + l.Name,
+					Detail: fmt.Sprintf("it advertises %s instead of %s, so clients must resolve that host, and certificates must cover it", now.Host, old.Host),
+					Remedy: fmt.Sprintf("to keep Kafka's host, list %s://%s in advertised.listeners, beside the other listeners",
+						l.Name, net.JoinHostPort(old.Host, fmt.Sprint(old.Port))),
+				})
+			}
+		}
+	}
+	return findings
 }
 
 // strandedBrokers blocks the import of a node without a Raft port if other brokers have replicas, because they could not
