@@ -65,6 +65,7 @@ func (s *Set) Translate() ([]config.Note, config.Errors) {
 	}
 	s.checkZooKeeper()
 	s.translateTiering()
+	s.translateMounts()
 	s.dropUnsupported()
 	return s.notes, s.errs
 }

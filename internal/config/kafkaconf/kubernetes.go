@@ -37,9 +37,21 @@ func (s *Set) declareMounts(settings []config.Foreign) {
 	}
 	for alias, m := range s.mounts {
 		for _, f := range settings {
-			if f.Name == "config.providers."+alias+".param.mount.path" {
+			if f.Name == mountPath(alias) {
 				s.mounts[alias] = mount{m.kind, f.Text}
 			}
+		}
+	}
+}
+
+func mountPath(alias string) string { return "config.providers." + alias + ".param.mount.path" }
+
+// translateMounts records that the parameters of declareMounts apply.
+func (s *Set) translateMounts() {
+	for alias, m := range s.mounts {
+		if name := mountPath(alias); s.Has(name) {
+			s.mark(s.inputs[name].Origin, config.Translated, fmt.Sprintf("each %s is read from this directory", m.kind))
+			delete(s.inputs, name)
 		}
 	}
 }

@@ -106,6 +106,14 @@ func TestKubernetesSecretsAreReadFromVolumes(t *testing.T) {
 	}
 }
 
+func TestTheMountPathIsNotReportedAsIgnored(t *testing.T) {
+	for _, n := range salvage(t, secretStores+mountSecrets(t)).Config.Notes() {
+		if strings.HasSuffix(n.Name, ".mount.path") && n.Outcome != config.Translated {
+			t.Errorf("%s is %v: %s", n.Name, n.Outcome, n.Detail)
+		}
+	}
+}
+
 func TestRaftTLSSettingsCompleteAConfiguration(t *testing.T) {
 	const data, sasl = "log.dirs=/kafka\n", mapping + "IN:SASL_PLAINTEXT,CTL:SASL_PLAINTEXT\n"
 	for _, c := range []struct{ name, file, mappings string }{
