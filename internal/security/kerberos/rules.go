@@ -111,6 +111,8 @@ func (rules Rules) user(p principal, defaultRealm string) (string, error) {
 			continue
 		case isAmbiguous(name):
 			return "", fmt.Errorf("sasl.kerberos.principal.to.local.rules maps the principal to %q, which is empty or contains / or @", name)
+		case name == "*": // Kafka's authorizer fails every request of this user
+			return "", errors.New("sasl.kerberos.principal.to.local.rules maps the principal to *, which means all users in an ACL; map it to another name")
 		}
 		return r.changeCase(name)
 	}

@@ -85,6 +85,20 @@ func TestUncertainNamesAreRejected(t *testing.T) {
 	}
 }
 
+func TestNoPrincipalBecomesTheWildcardUser(t *testing.T) {
+	for _, tt := range []struct{ rules, name, want string }{
+		{"DEFAULT", "*", "rejected"},
+		{"DEFAULT", "*/admin", "rejected"},
+		{"RULE:[1:$1](bob)s/.+/*/L,DEFAULT", "bob", "rejected"},
+		{`RULE:[1:$1]s/\*/star/`, "*", "user:star"},
+		{"DEFAULT", "a*", "user:a*"},
+	} {
+		if got := mapName(tt.rules, tt.name+"@"+realm); got != tt.want {
+			t.Errorf("%s maps %s to %s, want %s", tt.rules, tt.name, got, tt.want)
+		}
+	}
+}
+
 func TestInvalidRules(t *testing.T) {
 	for rule, want := range map[string]string{
 		"default":                       "use DEFAULT or RULE:",
