@@ -117,7 +117,7 @@ func membershipProperties() []Property {
 		{
 			Name: "local.listener.only.own.certificate", Type: Boolean, Own: true, Default: "false",
 			Doc: "Whether the SSL listener " + LocalListener + " accepts only clients that present its own certificate. Kafka's settings " +
-				"give a dedicated controller this listener, and enable the restriction if the controller listener uses SASL_SSL.",
+				"give a dedicated controller this listener, and enable the restriction if the controller listener uses SASL.",
 			field: func(s *Settings) any { return &s.OnlyOwnCertificate },
 		},
 		{

@@ -79,6 +79,7 @@ func TestTranslations(t *testing.T) {
 			"local.listener.only.own.certificate=true",
 		},
 		{"controller with passwords", controller + trusted + mapping + "CTL:SASL_SSL", "", "local.listener.only.own.certificate=true"},
+		{"controller with SASL and a separate Raft protocol", controller + trusted + mapping + "CTL:SASL_PLAINTEXT,RAFT:SSL", "", "local.listener.only.own.certificate=true"},
 		{"controller with certificates", controller + trusted + mapping + "CTL:SSL", "", "local.listener.only.own.certificate=false"},
 		{"TLS replication", threeVoters + trusted + mapping + "IN:SSL,CTL:PLAINTEXT", "", mapping + "IN:SSL,RAFT:SSL"},
 		{"secured single node", oneVoter + mapping + "IN:SASL_PLAINTEXT,CTL:SASL_PLAINTEXT", "", "raft.addr= peers="},

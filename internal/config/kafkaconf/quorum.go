@@ -179,7 +179,7 @@ func (s *Set) addLocalListener(controller config.Listener) {
 	if protocol.TLS() {
 		s.copyTLS(config.RaftListener, config.LocalListener)
 		s.Default(Scoped(config.LocalListener, "ssl.client.auth"), "required")
-		if controller.Protocol == config.SASLSSL { // in Kafka, no certificate replaces a password or a ticket
+		if controller.Protocol.SASL() { // in Kafka, no certificate replaces a password or a ticket
 			s.Default("local.listener.only.own.certificate", "true")
 		}
 	}
