@@ -24,6 +24,16 @@ type Offsets struct {
 	At        *int64 `json:"at,omitempty"` // the first offset at or after the time that is asked for; the end if there is none
 	Records   *int64 `json:"records"`      // from start, or from at, to end: no more than that, for a compacted log has gaps
 	Size      *int64 `json:"size"`         // bytes on disk of the largest replica; null: not known
+	Leader    int32  `json:"-"`
+}
+
+// WhyNoOffsets explains missing offsets of a partition with this leader, which is negative if it has none. A leader can
+// be healthy although this client cannot reach it or authenticate to it.
+func WhyNoOffsets(leader int32) string {
+	if leader < 0 {
+		return "it has no leader; 'chronik-server cluster status' shows which node is down"
+	}
+	return fmt.Sprintf("its leader, node %d, has not returned the offsets", leader)
 }
 
 // Offsets asks for the offsets of the given partitions, of all if none is given.
@@ -52,6 +62,7 @@ func (c Topics) Offsets(ctx context.Context, topics kadm.TopicDetails, names []s
 			}
 			row := Offsets{
 				Topic: name, Partition: p, Start: known(starts, name, p), End: known(ends, name, p), At: known(timed, name, p), Size: sizes[name][p],
+				Leader: topics[name].Partitions[p].Leader,
 			}
 			from := row.Start
 			if millis >= 0 {
@@ -128,7 +139,7 @@ func (c Topics) PlanTruncation(ctx context.Context, topics kadm.TopicDetails, na
 			continue // no record has a timestamp, so none is known to be older
 		}
 		if o.Start == nil || o.End == nil || millis >= 0 && o.At == nil {
-			return nil, fmt.Errorf("cannot truncate %s-%d: it has no leader; 'chronik-server cluster status' shows which node is down, and -p can exclude the partition", o.Topic, o.Partition)
+			return nil, fmt.Errorf("cannot truncate %s-%d: %s; -p can exclude the partition", o.Topic, o.Partition, WhyNoOffsets(o.Leader))
 		}
 		if spec.Kind == AtOffset && spec.N > *o.End {
 			return nil, fmt.Errorf("cannot truncate %s-%d before offset %d: its end offset is %d", o.Topic, o.Partition, spec.N, *o.End)

@@ -217,7 +217,8 @@ func (c *connection) topicDescribe() *cobra.Command {
 				return err
 			}
 			starts, _ := c.Admin.ListStartOffsets(ctx, names...) // missing offsets are shown as such
-			ends, _ := c.Admin.ListEndOffsets(ctx, names...)
+			ends, err := c.Admin.ListEndOffsets(ctx, names...)
+			c.NoteSilentNodes(err, "report its end offsets")
 			leaders := health.EligibleLeaders(ctx, c.Kafka, names)
 			origins, _ := mirrors.Origins(ctx, c.Kafka) // the broker may be Kafka, or the user may lack DESCRIBE on the cluster
 			cluster, _ := c.Admin.BrokerMetadata(ctx)   // only the advice for leaderless partitions needs it

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 )
@@ -61,6 +62,21 @@ func TestTruncateIsRefused(t *testing.T) {
 		if code != command.ExitFailed || out != want || !strings.Contains(log, "cannot truncate orders-0") {
 			t.Errorf("exit code %d: %s%s", code, out, log)
 		}
+	}
+}
+
+func TestDescribeReportsWhyOffsetsAreMissing(t *testing.T) {
+	t.Parallel()
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(int16(kmsg.ListOffsets), -1) // the library does not retry that, as with a rejected authentication
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"), kfake.MaxVersions(versions))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	code, out, log := output("topic", "describe", "orders", "--timeout", "15s", "-b", cluster.ListenAddrs()[0])
+	if code != command.ExitOK || !strings.Contains(log, "node 0 did not report its end offsets") {
+		t.Errorf("exit code %d: %s%s", code, out, log)
 	}
 }
 

@@ -221,13 +221,22 @@ func (c *Client) AllowPartial(err error, what string) error {
 	if !errors.As(err, &shards) || shards.AllFailed {
 		return err
 	}
+	c.NoteSilentNodes(err, what)
+	return nil
+}
+
+// NoteSilentNodes reports why brokers have not responded to a request that went to several of them.
+func (c *Client) NoteSilentNodes(err error, what string) {
+	shards, ok := errors.AsType[*kadm.ShardErrors](err)
+	if !ok {
+		return
+	}
 	for _, s := range shards.Errs {
 		if s.Broker.NodeID < 0 {
 			continue // there is no broker to ask; the caller reports missing partitions
 		}
 		c.Notef("chronik-server: node %d did not %s: %s; the result is incomplete", s.Broker.NodeID, what, client.ErrorText(s.Err, ""))
 	}
-	return nil
 }
 
 // Failf reports one of several errors, and returns the error with which the command ends.

@@ -49,7 +49,7 @@ type consuming struct {
 	progress  *Progress
 	rejoining bool // the group is out of reach, and that has been said
 
-	unserved map[partition]bool // partitions without a leader
+	unserved map[partition]bool // partitions whose offsets are unknown
 	began    time.Time
 	joined   time.Time // when partitions were looked for last
 
@@ -264,8 +264,8 @@ func (c *connection) consumeAll(ctx context.Context, s *consuming) (err error) {
 		return err
 	}
 	defer func() {
-		if n := len(s.unserved); err == nil && n > 0 {
-			err = fmt.Errorf("%s not read because no leader is available; check 'chronik-server cluster status'", client.Plural(n, "partition"))
+		if err == nil {
+			err = s.unservedError(topics)
 		}
 	}()
 	if ends, err = c.bounds(lookup, s, ends); err != nil {
@@ -288,6 +288,18 @@ func (c *connection) consumeAll(ctx context.Context, s *consuming) (err error) {
 	s.progress.Assign(nil)
 	c.Kafka.AddConsumePartitions(offsets)
 	return c.poll(ctx, s)
+}
+
+// unservedError names the first partition that was not read, with the cause. It returns nil if there is none.
+func (s *consuming) unservedError(topics kadm.TopicDetails) error {
+	for _, topic := range s.topics {
+		for _, p := range topics[topic].Partitions.Sorted() {
+			if s.unserved[partition{topic, p.Partition}] {
+				return fmt.Errorf("%s not read; %s-%d: %s", client.Plural(len(s.unserved), "partition"), topic, p.Partition, client.WhyNoOffsets(p.Leader))
+			}
+		}
+	}
+	return nil
 }
 
 func isolation(committed bool) kgo.IsolationLevel {

@@ -51,7 +51,7 @@ func TestConsumeWhereATimeIsNotFound(t *testing.T) {
 		var out, log bytes.Buffer
 		env := command.Env{In: strings.NewReader(""), Out: &out, Err: &log}
 		_, code := env.Execute(t.Context(), ConsumeCommand(&command.Globals{Env: &env}), []string{"orders", tt.flag, "@-1h", "-b", at})
-		if code != command.ExitFailed || out.String() != tt.want || !strings.Contains(log.String(), "1 partition not read") {
+		if code != command.ExitFailed || out.String() != tt.want || !strings.Contains(log.String(), "1 partition not read; orders-1: its leader, node 0, has not") {
 			t.Errorf("%s: exit code %d: %s%s", tt.flag, code, &out, &log)
 		}
 	}

@@ -113,7 +113,7 @@ func (c *connection) planReplay(ctx context.Context, r *replaying, topic string)
 	}
 	ranges, unavailable, err := job.Reader.Ranges(ctx, r.partitions, r.start, r.end)
 	if len(unavailable) > 0 {
-		err = fmt.Errorf("partition %s of %s has no leader; select other partitions with -p, or try again later", client.IDs(unavailable), topic)
+		err = fmt.Errorf("no leader has returned the offsets of partition %s of %s; select other partitions with -p, or try again later", client.IDs(unavailable), topic)
 	}
 	if err != nil || r.resume == "" {
 		return job, ranges, err

@@ -41,6 +41,15 @@ func TestResetStaysWithinTheLog(t *testing.T) {
 	}
 }
 
+func TestResetTellsAMissingLeaderFromASilentOne(t *testing.T) {
+	for leader, want := range map[int32]string{-1: "it has no leader", 3: "its leader, node 3, has not returned the offsets"} {
+		err := new(Plan).add(Reset{Mode: ToEarliest}, client.Offsets{Topic: "orders", Leader: leader}, nil)
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
+
 func TestStreamsTasksMapToPartitions(t *testing.T) {
 	active := func(partitions ...int32) kmsg.StreamsAssignment {
 		return kmsg.StreamsAssignment{ActiveTasks: []kmsg.TaskIDs{{SubtopologyID: "0", Partitions: partitions}}}

@@ -165,7 +165,7 @@ func (c Client) logOffsets(ctx context.Context, r Reset) ([]client.Offsets, erro
 func (p *Plan) add(r Reset, o client.Offsets, committed kadm.OffsetResponses) error {
 	name := fmt.Sprintf("%s-%d", o.Topic, o.Partition)
 	if o.Start == nil || o.End == nil {
-		return fmt.Errorf("cannot list the offsets of %s: it has no leader; 'chronik-server cluster status' shows which node is down", name)
+		return fmt.Errorf("cannot list the offsets of %s: %s", name, client.WhyNoOffsets(o.Leader))
 	}
 	change := Change{Topic: o.Topic, Partition: o.Partition}
 	if at, ok := committed.Lookup(o.Topic, o.Partition); ok && at.At >= 0 {
@@ -179,7 +179,7 @@ func (p *Plan) add(r Reset, o client.Offsets, committed kadm.OffsetResponses) er
 		wanted = *o.End
 	case ToTime:
 		if o.At == nil || *o.At < 0 {
-			return fmt.Errorf("cannot look up the timestamp in %s: it has no leader", name)
+			return fmt.Errorf("cannot look up the timestamp in %s: %s", name, client.WhyNoOffsets(o.Leader))
 		}
 		// If no record is that late, At is the end at a later moment, and would skip the records in between.
 		wanted = min(*o.At, *o.End)
