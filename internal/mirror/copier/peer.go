@@ -55,7 +55,7 @@ func (b *peer) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 	if err != nil && errors.Is(context.Cause(ctx), errMoved) {
 		return nil, errMoved
 	}
-	return resp, err
+	return resp, client.Attribute(err)
 }
 
 // awaitMove returns true when the source names another leader for one of the partitions, or false when ctx ends.

@@ -93,7 +93,7 @@ func (p *pass) listGroups(ctx context.Context, s *sourceGroups) {
 	defer cancel()
 	for _, shard := range p.client.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
 		resp, _ := shard.Resp.(*kmsg.ListGroupsResponse)
-		err := source.Explain(shard.Err)
+		err := source.Explain(p.client.Attribute(shard.Err))
 		if err == nil {
 			err = codeError(resp.ErrorCode)
 		}

@@ -38,7 +38,7 @@ func (p *pass) activeGroups(ctx context.Context, groups *sourceGroups) (map[stri
 		}
 		for batch := range slices.Chunk(ids, batchSize) {
 			if err := describe(ctx, p.client.Broker(int(r.broker)), batch); err != nil {
-				return nil, fmt.Errorf("cannot describe the groups of the source's broker %d: %w", r.broker, err)
+				return nil, fmt.Errorf("cannot describe the groups of the source's broker %d: %w", r.broker, p.client.Attribute(err))
 			}
 		}
 	}

@@ -102,7 +102,7 @@ func (r *Reader) Read(ctx context.Context) (schemalog.Chunk, error) {
 		r.readAt = time.Time{}
 	}
 	if err != nil {
-		return chunk, fmt.Errorf("cannot read the source's %s: %w", r.location.topic, source.Explain(err))
+		return chunk, fmt.Errorf("cannot read the source's %s: %w", r.location.topic, source.Explain(r.shared.Attribute(err)))
 	}
 	return chunk, nil
 }

@@ -43,9 +43,9 @@ func (s *Service) forecast(ctx context.Context, client *source.Client, img *meta
 	}
 	var err error
 	if plan.Topics, err = surveyTopics(ctx, client, img, names); err != nil {
-		return nil, []*adminv1.MirrorRisk{{Message: metadata.Clip("cannot check the sizes and settings of the source's topics: " + source.Explain(err).Error())}}
+		return nil, []*adminv1.MirrorRisk{{Message: metadata.Clip("cannot check the sizes and settings of the source's topics: " + source.Explain(client.Attribute(err)).Error())}}
 	}
-	plan.SizeError = source.Explain(measure(ctx, kadm.NewClient(client.Client), plan.Topics))
+	plan.SizeError = source.Explain(client.Attribute(measure(ctx, kadm.NewClient(client.Client), plan.Topics)))
 	return plan.Space(), plan.Risks()
 }
 

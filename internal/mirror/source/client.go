@@ -52,6 +52,9 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 	if err != nil {
 		return nil, err
 	}
+	for i, login := range security.Logins {
+		security.Logins[i] = markedLogin{login}
+	}
 	c := &Client{observer: &observer{connects: map[int32]uint64{}}, kerberos: newKerberosState(security.Kerberos)}
 	c.Client, err = kgo.NewClient(
 		kgo.SeedBrokers(seeds...),

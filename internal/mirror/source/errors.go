@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
 )
 
 const checkNetwork = "check that the source is running, and that this node can reach its bootstrap servers and advertised addresses"
@@ -35,6 +36,30 @@ func (e *handshakeError) Error() string {
 
 func (e *handshakeError) Unwrap() error { return e.err }
 
+// loginError is a failure to get a ticket or a token, or to have it checked.
+type loginError struct{ error }
+
+func (e loginError) Unwrap() error { return e.error }
+
+// markedLogin returns the errors of a mechanism as loginError.
+type markedLogin struct{ sasl.Mechanism }
+
+func (m markedLogin) Authenticate(ctx context.Context, address string) (sasl.Session, []byte, error) {
+	session, token, err := m.Mechanism.Authenticate(ctx, address)
+	if err != nil {
+		err = loginError{err}
+	}
+	return session, token, err
+}
+
+// NotConnected reports whether a request has failed for lack of an authenticated connection. Such an error does not
+// show whether the source supports the request.
+func NotConnected(err error) bool {
+	op, _ := errors.AsType[*net.OpError](err)
+	return op != nil && (op.Op == "dial" || op.Op == "remote error") || is[*handshakeError](err) || is[loginError](err) ||
+		errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
+}
+
 // explained is an error with its remedy.
 type explained struct {
 	err    error
@@ -48,7 +73,7 @@ func (e *explained) Unwrap() error { return e.err }
 // Explain adds the remedy to an error of a connection, of TLS, of SASL or of authorization. It returns other errors,
 // and errors that are already explained, unchanged.
 func Explain(err error) error {
-	if err == nil || is[*explained](err) {
+	if err == nil || is[*explained](err) || is[*blocked](err) {
 		return err
 	}
 	if remedy := remedy(err); remedy != "" {

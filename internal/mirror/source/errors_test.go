@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestASourceThatDoesNotRespondIsExplained(t *testing.T) {
@@ -22,5 +23,15 @@ func TestASourceThatDoesNotRespondIsExplained(t *testing.T) {
 		if got := Unreachable(err); got == errors.Is(err, kerr.NotLeaderForPartition) {
 			t.Errorf("Unreachable(%v) is %t", err, got)
 		}
+	}
+}
+
+func TestRequestWithoutATicketHasNotReachedTheSource(t *testing.T) {
+	_, client := kerberized(t, "") // the realm has no KDC
+	if _, err := client.Request(t.Context(), kmsg.NewPtrDescribeClusterRequest()); !NotConnected(err) {
+		t.Errorf("NotConnected(%v) is false", err)
+	}
+	if NotConnected(io.EOF) {
+		t.Error("a closed connection may be the source's rejection of the request")
 	}
 }

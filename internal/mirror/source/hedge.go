@@ -13,8 +13,14 @@ const (
 	maxHedges  = 3
 )
 
-// Request implements kmsg.Requestor. Any broker can serve Metadata, so a hung one delays it only by hedgeDelay.
+// Request implements kmsg.Requestor.
 func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := c.hedged(ctx, req)
+	return resp, c.Attribute(err)
+}
+
+// hedged sends a request. Any broker can serve Metadata, so a hung one delays it only by hedgeDelay.
+func (c *Client) hedged(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	metadata, ok := req.(*kmsg.MetadataRequest)
 	if !ok {
 		return c.Client.Request(ctx, req)

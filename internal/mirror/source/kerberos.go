@@ -2,6 +2,7 @@ package source
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -94,6 +95,25 @@ func (k *kerberosState) failures() []error {
 	return k.hangUps()
 }
 
+// blocked is the timeout or the closed connection of a request, with the Kerberos failure that explains it.
+type blocked struct{ cause, err error }
+
+func (e *blocked) Error() string { return e.cause.Error() }
+
+func (e *blocked) Unwrap() []error { return []error{e.err, e.cause} }
+
+// Attribute keeps the error of a request from blaming the source or the network for a current Kerberos failure. Request
+// applies it, so it is needed only with the library's other ways to send one.
+func (c *Client) Attribute(err error) error {
+	if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, io.EOF) || is[*blocked](err) {
+		return err
+	}
+	if causes := c.kerberos.failures(); len(causes) > 0 {
+		return &blocked{causes[0], err}
+	}
+	return err
+}
+
 // hangUps returns an error for each broker that has recently closed the connection in its last authentication, or after it.
 func (k *kerberosState) hangUps() (errs []error) {
 	k.mu.Lock()
@@ -103,7 +123,7 @@ func (k *kerberosState) hangUps() (errs []error) {
 		const text = "the source's broker %s closed the connection %s the Kerberos authentication"
 		switch b := k.brokers[address]; {
 		case b.hungUp:
-			errs = append(errs, &explained{fmt.Errorf(text, address, "during"), checkKeytab})
+			errs = append(errs, &explained{loginError{fmt.Errorf(text, address, "during")}, checkKeytab})
 		case b.unserved > 1:
 			errs = append(errs, &explained{fmt.Errorf(text, address, "after"), properties.CheckKerberosRules})
 		}

@@ -35,27 +35,32 @@ func fileWriter(t *testing.T) func(name, content string) string {
 	}
 }
 
+// kerberized returns the client of a source that requests a ticket. realm is the realm's entry in krb5.conf.
+func kerberized(t *testing.T, realm string) (*Sources, *Client) {
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cluster.Close)
+	cluster.ControlKey(int16(kmsg.SASLHandshake), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		return req.ResponseKind(), nil, true
+	})
+	write := fileWriter(t)
+	krb5 := fmt.Sprintf("[libdefaults]\ndns_lookup_kdc = false\ndns_lookup_realm = false\n[realms]\nR = {\n%s\n}\n", realm)
+	s, _ := running(t, map[string]string{"m": "bootstrap.servers=" + cluster.ListenAddrs()[0] + "\nsasl.mechanism=GSSAPI\nsasl.kerberos.keytab=" +
+		write("keytab", keytabOfA) + "\nkerberos.config.file=" + write("krb5.conf", krb5)})
+	s.o.Dial = new(net.Dialer).DialContext
+	return s, clientOf(t, s, "m")
+}
+
 func TestSilentKDCIsNotBlamedOnTheSource(t *testing.T) {
 	kdc, err := net.Listen("tcp", "127.0.0.1:0") // it never accepts a connection
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer kdc.Close()
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cluster.Close()
-	cluster.ControlKey(int16(kmsg.SASLHandshake), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		cluster.KeepControl()
-		return req.ResponseKind(), nil, true
-	})
-	write := fileWriter(t)
-	krb5 := fmt.Sprintf("[libdefaults]\ndns_lookup_kdc = false\ndns_lookup_realm = false\n[realms]\nR = {\nkdc = %s\n}\n", kdc.Addr())
-	s, _ := running(t, map[string]string{"m": "bootstrap.servers=" + cluster.ListenAddrs()[0] + "\nsasl.mechanism=GSSAPI\nsasl.kerberos.keytab=" +
-		write("keytab", keytabOfA) + "\nkerberos.config.file=" + write("krb5.conf", krb5)})
-	s.o.Dial = new(net.Dialer).DialContext
-	client := clientOf(t, s, "m")
+	s, client := kerberized(t, "kdc = "+kdc.Addr().String())
 
 	const want = "the KDC has not responded"
 	wait.For(t, "an error that names the KDC", func() error {
@@ -67,6 +72,17 @@ func TestSilentKDCIsNotBlamedOnTheSource(t *testing.T) {
 		}
 		return nil
 	})
+	for _, req := range []kmsg.Request{kmsg.NewPtrMetadataRequest(), kmsg.NewPtrDescribeClusterRequest()} {
+		wait.For(t, "an error of another request that names the KDC", func() error {
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+			defer cancel()
+			_, err := client.Request(ctx, req)
+			if text := fmt.Sprint(Explain(err)); !strings.Contains(text, want) || strings.Contains(text, checkNetwork) {
+				return fmt.Errorf("got %s", text)
+			}
+			return nil
+		})
+	}
 }
 
 func TestKerberosFailuresAreProblems(t *testing.T) {

@@ -40,6 +40,7 @@ type Client struct {
 	mu      sync.Mutex
 	tickets map[string]*heldTicket // by host
 	pending map[string]time.Time   // by host, when the running request for a ticket started
+	stalled map[string]bool        // by host, whether the last request has failed after a long wait
 }
 
 type heldTicket struct {
@@ -59,7 +60,7 @@ const (
 // NewClient checks the files, but does not contact the KDC.
 func NewClient(o ClientOptions) (*Client, error) {
 	o.Logins = cmp.Or(o.Logins, &Logins{})
-	c := &Client{options: o, tickets: map[string]*heldTicket{}, pending: map[string]time.Time{}}
+	c := &Client{options: o, tickets: map[string]*heldTicket{}, pending: map[string]time.Time{}, stalled: map[string]bool{}}
 	identity, err := loadIdentity(o, &c.kdcs)
 	if err != nil {
 		return nil, err
@@ -111,7 +112,7 @@ func (c *Client) Overdue() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, host := range slices.Sorted(maps.Keys(c.pending)) {
-		if time.Since(c.pending[host]) >= failoverDelay {
+		if c.stalled[host] || time.Since(c.pending[host]) >= failoverDelay {
 			return c.noTicket(host, errors.New("the KDC has not responded; check that it is running, and [realms] in krb5.conf"))
 		}
 	}
@@ -130,6 +131,7 @@ func (c *Client) request(host string) (*ticket, error) {
 	t, err := identity.serviceTicket(c.options.Service, host)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.stalled[host] = err != nil && time.Since(c.pending[host]) >= failoverDelay
 	delete(c.pending, host)
 	return t, err
 }
