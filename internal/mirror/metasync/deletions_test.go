@@ -163,11 +163,13 @@ func TestATopicWithoutACopyIsNotedWithoutTheSource(t *testing.T) {
 // The source's topic may be a copy of one that was deleted here.
 func TestNoTopicIsCreatedWhileTheSourceCannotListItsCopies(t *testing.T) {
 	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
-		on(r, func(req *kmsg.DescribeClusterRequest) kmsg.Response {
-			return &kmsg.DescribeClusterResponse{Version: req.Version, ErrorCode: kerr.RequestTimedOut.Code}
-		})
-		r.wantNote(r.pass(), "cannot determine what the source has copied")
-		r.want(names(r.w.topics(stateMirroring)), "[]")
+		for _, failure := range []*kerr.Error{kerr.RequestTimedOut, kerr.SaslAuthenticationFailed} {
+			on(r, func(req *kmsg.DescribeClusterRequest) kmsg.Response {
+				return &kmsg.DescribeClusterResponse{Version: req.Version, ErrorCode: failure.Code}
+			})
+			r.wantNote(r.pass(), "cannot determine what the source has copied")
+			r.want(names(r.w.topics(stateMirroring)), "[]")
+		}
 
 		on[*kmsg.DescribeClusterRequest](r, nil)
 		r.pass()

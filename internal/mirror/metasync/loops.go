@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"time"
 
@@ -79,11 +78,10 @@ func (p *pass) readCopies(ctx context.Context) (Copies, error) {
 	return Copies{}, nil
 }
 
-// isOutage reports whether a request has failed because a broker is down, or lacks its metadata quorum. Unlike
-// source.Unreachable, it excludes a closed connection, which may be a rejection.
+// isOutage reports whether a request has failed because a broker is down or lacks its metadata quorum, or because the
+// client cannot authenticate to it. Unlike source.Unreachable, it excludes a closed connection, which may be a rejection.
 func isOutage(err error) bool {
-	op, found := errors.AsType[*net.OpError](err)
-	return found && op.Op == "dial" || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kerr.RequestTimedOut)
+	return source.NotConnected(err) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kerr.RequestTimedOut)
 }
 
 // dropCopiedTopics removes the source's read-only copies of this cluster's topics from a list of its topics.
