@@ -161,6 +161,31 @@ func TestAnUndoAfterTheSourcesOwnCutover(t *testing.T) {
 	b.await(0, "^one\n$", "consume orders")
 }
 
+func TestAFailbackShowsTheReplacedQuotasAndGroupProperties(t *testing.T) {
+	t.Parallel()
+	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")
+	a.expect(0, "", "topic create orders")
+	a.expect(0, "", "quota set --user shop producer_byte_rate=1000 consumer_byte_rate=3000")
+	a.expect(0, "", "config set --group jobs share.isolation.level=read_uncommitted share.auto.offset.reset=earliest")
+	b.setSource("dr", a.at["PLAINTEXT"])
+	a.setSource("dr", b.at["PLAINTEXT"])
+	b.expect(0, "", "mirror create dr --quotas")
+	b.await(0, "1000", "quota list")
+	b.await(0, "earliest", "config get share.auto.offset.reset --group jobs")
+	b.await(0, "orders +mirroring", "mirror describe dr")
+	b.expect(0, "", "mirror failover dr --yes")
+	a.expect(0, "", "quota set --user shop producer_byte_rate=2000")
+	a.expect(0, "", "config set --group jobs share.isolation.level=read_committed")
+
+	const (
+		property = `the property share.isolation.level of group "jobs" changes from "read_committed" to "read_uncommitted"\n`
+		quota    = `the quota producer_byte_rate of user "shop" changes from 2000 to 1000\n`
+	)
+	a.expect(0, "-\n"+property+"Nothing", "mirror reverse dr")
+	a.expect(0, "-\n"+property+quota+"reversed", "mirror reverse dr --quotas --accept")
+	a.await(0, "1000", "quota list")
+}
+
 func TestMirrorFailoverAndFailback(t *testing.T) {
 	t.Parallel()
 	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")

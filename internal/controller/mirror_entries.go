@@ -95,8 +95,7 @@ func (d *decision) adoptMirrorEntries(c *clusterv1.AdoptMirrorEntries) (*cluster
 	for _, message := range c.GetEntries() {
 		e := metadata.MirrorEntryOf(message)
 		_, exists := d.img.Entry(e)
-		owner := d.img.Mirror(d.img.EntryOwner(e))
-		if exists && owner != m && (owner == nil || d.img.MirrorIsComplete(owner)) {
+		if exists && d.img.EntryOwner(e) != m.GetName() && !d.img.FollowsOtherMirror(e, m.GetName()) {
 			d.emitAndApply(metadata.MirrorOwnerRecord(m.GetName(), e))
 		}
 	}

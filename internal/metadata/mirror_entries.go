@@ -186,6 +186,12 @@ func (i *Image) MirrorIsComplete(m *clusterv1.Mirror) bool {
 	return true
 }
 
+// FollowsOtherMirror reports whether an entry follows a running mirror other than the named one.
+func (i *Image) FollowsOtherMirror(e MirrorEntry, mirror string) bool {
+	owner := i.Mirror(i.EntryOwner(e))
+	return owner != nil && owner.GetName() != mirror && !i.MirrorIsComplete(owner)
+}
+
 // MirrorOwnerRecord returns the record that makes a mirror the owner of an entry.
 func MirrorOwnerRecord(mirror string, e MirrorEntry) *Record {
 	return MirrorClaimRecord(mirror, e, ClaimOwned)

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -152,6 +153,18 @@ func (c *Comparison) addListed(img *metadata.Image, mirror string, e metadata.Mi
 			c.Overrides = append(c.Overrides, Override{e, format(e, local), format(e, value)})
 		}
 	}
+}
+
+// Replacement describes how the source's value changes a quota or a group property of this cluster, or returns "".
+func Replacement(img *metadata.Image, e metadata.MirrorEntry, source Entries) string {
+	local, _ := localValue(img, e)
+	switch value, known := source[e]; {
+	case !known:
+		return fmt.Sprintf("the %v can change from %s; the mirror's user needs DESCRIBE_CONFIGS to read the other cluster's value", e, format(e, local))
+	case value != local:
+		return fmt.Sprintf("the %v changes from %s to %s", e, format(e, local), format(e, value))
+	}
+	return ""
 }
 
 func localValue(img *metadata.Image, e metadata.MirrorEntry) (v Value, exists bool) {

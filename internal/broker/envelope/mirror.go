@@ -145,6 +145,11 @@ func (c *call) planReversal(topics []string, plan func() ([]*clusterv1.Command, 
 	result.Stranded = slices.DeleteFunc(result.Stranded, hidden)
 	maps.DeleteFunc(result.Skipped, func(name, _ string) bool { return c.hidesTopic(name) })
 	result.RevertedGroups, result.ActiveGroups = c.maskGroups(result.RevertedGroups), c.maskGroups(result.ActiveGroups)
+	for i, change := range result.EntryChanges {
+		if c.hidesEntry(change.GetEntry()) {
+			result.EntryChanges[i] = &adminv1.ReverseMirrorResponse_EntryChange{Description: "a quota or group property that you may not describe changes"}
+		}
+	}
 	if c.hidesTopic(metadata.SchemaRegistryTopic) {
 		result.SchemaChanges = hideSubjects(result.SchemaChanges)
 	}

@@ -41,7 +41,7 @@ type reversal struct {
 	LocalOnly         []string `json:"localOnlyTopics"`
 	// Deletions describes what one cluster has deleted since it was last copied, and the other still has.
 	Deletions []string `json:"deletions"`
-	// ConfigChanges describes the topic properties that the other cluster's replace.
+	// ConfigChanges describes the topic properties, quotas and group properties that the other cluster's replace.
 	ConfigChanges []string `json:"configChanges"`
 	// SchemaChanges describes the versions that leave their subjects, or return to them.
 	SchemaChanges []string `json:"schemaChanges"`
@@ -169,6 +169,9 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		if len(t.GetRecopyStarts()) > 0 {
 			result.tiered = append(result.tiered, t.GetName())
 		}
+	}
+	for _, change := range plan.GetEntryChanges() {
+		result.ConfigChanges = append(result.ConfigChanges, change.GetDescription())
 	}
 	refresh := func(ctx context.Context) error { return r.refreshStarts(ctx, plan, topics) }
 	result.Partitions, err = r.findLosses(ctx, clusters, plan.GetTopics(), false, refresh)

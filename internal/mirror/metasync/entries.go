@@ -101,16 +101,21 @@ func (p *pass) validNames(e metadata.MirrorEntry, names ...string) bool {
 	return !invalid
 }
 
+func listQuotas(ctx context.Context, client kmsg.Requestor) ([]kmsg.DescribeClientQuotasResponseEntry, error) {
+	resp, err := call[*kmsg.DescribeClientQuotasResponse](ctx, client, kmsg.NewPtrDescribeClientQuotasRequest())
+	if err != nil {
+		return nil, err
+	}
+	return resp.Entries, listingError(resp.ErrorCode, "DESCRIBE_CONFIGS")
+}
+
 func (p *pass) syncQuotas(ctx context.Context) error {
-	resp, err := call[*kmsg.DescribeClientQuotasResponse](ctx, p.client, kmsg.NewPtrDescribeClientQuotasRequest())
+	quotas, err := listQuotas(ctx, p.client)
 	if err != nil {
 		return err
 	}
-	if err := listingError(resp.ErrorCode, "DESCRIBE_CONFIGS"); err != nil {
-		return err
-	}
 	listed := mirror.Entries{}
-	for _, re := range resp.Entries {
+	for _, re := range quotas {
 		entity, err := quotaEntity(re.Entity)
 		if err != nil {
 			p.notCopied(err.Error())

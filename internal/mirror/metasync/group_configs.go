@@ -113,11 +113,7 @@ func (p *pass) readGroupConfigs(ctx context.Context, names []string) (listed mir
 	listed, read = mirror.Entries{}, map[string]bool{}
 	allowed := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return p.denials.groups[name] })
 	for batch := range slices.Chunk(allowed, batchSize) {
-		req := kmsg.NewPtrDescribeConfigsRequest()
-		for _, name := range batch {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: groupResource, ResourceName: name})
-		}
-		resp, err := call[*kmsg.DescribeConfigsResponse](ctx, p.client, req)
+		resp, err := describeGroupConfigs(ctx, p.client, batch)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -138,6 +134,14 @@ func (p *pass) readGroupConfigs(ctx context.Context, names []string) (listed mir
 		}
 	}
 	return listed, read, nil
+}
+
+func describeGroupConfigs(ctx context.Context, client kmsg.Requestor, names []string) (*kmsg.DescribeConfigsResponse, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, name := range names {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: groupResource, ResourceName: name})
+	}
+	return call[*kmsg.DescribeConfigsResponse](ctx, client, req)
 }
 
 func addGroupConfig(listed mirror.Entries, r kmsg.DescribeConfigsResponseResource) error {

@@ -29,3 +29,41 @@ func ReadConfigs(ctx context.Context, client *source.Client, img *metadata.Image
 	}
 	return configs, err
 }
+
+// ReadValues returns the source's values of some quotas and group properties, and possibly of others. It omits the groups
+// that the source does not describe.
+func ReadValues(ctx context.Context, client *source.Client, entries []metadata.MirrorEntry) (mirror.Entries, error) {
+	values := mirror.Entries{}
+	if slices.ContainsFunc(entries, metadata.MirrorEntry.IsQuota) {
+		quotas, err := listQuotas(ctx, client)
+		if err != nil {
+			return nil, err
+		}
+		for _, re := range quotas {
+			entity, err := quotaEntity(re.Entity)
+			if err != nil {
+				continue // this cluster cannot have its quotas
+			}
+			for _, v := range re.Values {
+				values[metadata.MirrorEntry{Entity: entity, Quota: v.Key}] = mirror.Value{Quota: v.Value}
+			}
+		}
+	}
+	var groups []string
+	for _, e := range entries {
+		if e.Group != "" {
+			groups = append(groups, e.Group)
+		}
+	}
+	slices.Sort(groups)
+	for batch := range slices.Chunk(slices.Compact(groups), batchSize) {
+		resp, err := describeGroupConfigs(ctx, client, batch)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range resp.Resources {
+			_ = addGroupConfig(values, r) // the caller notices the missing values
+		}
+	}
+	return values, nil
+}

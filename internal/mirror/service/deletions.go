@@ -26,6 +26,12 @@ func addReleasedEntries(img *metadata.Image, m *clusterv1.Mirror, result *adminv
 	}
 }
 
+// adoptable reports whether the mirror of a failback can become the owner of an entry. m may be nil.
+func adoptable(img *metadata.Image, m *clusterv1.Mirror, selection mirror.Selection, e metadata.MirrorEntry) bool {
+	_, exists := img.Entry(e)
+	return exists && m != nil && img.SharesEntries() && selection.Entry(img, m.GetName(), e)
+}
+
 // planDeletions extends the plan of a failback by what the other cluster has changed or deleted since its cutover. The
 // mirror adopts the entries that the other cluster has copied from here, so that they follow those changes.
 func planDeletions(
@@ -36,10 +42,6 @@ func planDeletions(
 	if err != nil {
 		return nil, err
 	}
-	adoptable := func(e metadata.MirrorEntry) bool {
-		_, exists := img.Entry(e)
-		return exists && m != nil && img.SharesEntries() && selection.Entry(img, m.GetName(), e)
-	}
 	for _, message := range other.GetDeletedEntries() {
 		e := metadata.MirrorEntryOf(message)
 		switch _, exists := img.Entry(e); {
@@ -48,7 +50,7 @@ func planDeletions(
 				result.Deletions = append(result.Deletions, fmt.Sprintf(
 					"the other cluster has deleted topic %s after its cutover; delete it here too, or its old records return", t.Name))
 			}
-		case adoptable(e) && img.CopiesEntry(m, e):
+		case adoptable(img, m, selection, e) && img.CopiesEntry(m, e):
 			result.Deletions = append(result.Deletions, fmt.Sprintf("the other cluster has deleted the %v, and the mirror removes it here", e))
 		case exists:
 			result.Deletions = append(result.Deletions, fmt.Sprintf(
@@ -63,7 +65,7 @@ func planDeletions(
 		}
 	}
 	entries := slices.DeleteFunc(slices.Concat(other.GetEntries(), other.GetDeletedEntries()), func(e *clusterv1.MirrorEntry) bool {
-		return !adoptable(metadata.MirrorEntryOf(e))
+		return !adoptable(img, m, selection, metadata.MirrorEntryOf(e))
 	})
 	var adoptions []*clusterv1.Command
 	for batch := range slices.Chunk(entries, entriesPerCommand) {

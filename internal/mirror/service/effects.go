@@ -102,6 +102,34 @@ func (s *Service) addConfigChanges(ctx context.Context, client *source.Client, i
 	return nil
 }
 
+// addEntryChanges finds the quotas and group properties that a failback adopts, and whose values the other cluster's replace.
+func addEntryChanges(ctx context.Context, client *source.Client, img *metadata.Image, other *adminv1.DescribeCutoversResponse,
+	plan *adminv1.ReverseMirrorResponse,
+) error {
+	m := plan.GetMirror()
+	selection, err := mirror.NewSelection(m)
+	if err != nil || len(plan.GetTopics()) == 0 {
+		return err
+	}
+	var adopted []metadata.MirrorEntry
+	for _, message := range other.GetEntries() {
+		e := metadata.MirrorEntryOf(message)
+		if !e.IsACL() && adoptable(img, m, selection, e) && img.CopiesEntry(m, e) && !img.FollowsOtherMirror(e, m.GetName()) {
+			adopted = append(adopted, e)
+		}
+	}
+	values, err := metasync.ReadValues(ctx, client, adopted)
+	if err != nil {
+		return sourceError(m.GetName(), err)
+	}
+	for _, e := range adopted {
+		if change := mirror.Replacement(img, e, values); change != "" {
+			plan.EntryChanges = append(plan.EntryChanges, &adminv1.ReverseMirrorResponse_EntryChange{Entry: e.Message(), Description: change})
+		}
+	}
+	return nil
+}
+
 // addRecopyStarts finds the records below the points that tiered topics drop, because the other cluster may lack some.
 func (s *Service) addRecopyStarts(ctx context.Context, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) error {
 	reads, ctx := errgroup.WithContext(ctx)

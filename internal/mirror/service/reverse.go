@@ -86,10 +86,13 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err := s.checkCompaction(ctx, client, img, name, result.Topics); err != nil {
 		return nil, nil, err
 	}
-	if !req.GetAccept() {
-		err = s.addPreview(ctx, client, img, result)
+	if req.GetAccept() {
+		return commands, result, nil
 	}
-	return commands, result, err
+	if err := addEntryChanges(ctx, client, img, other, result); err != nil {
+		return nil, nil, err
+	}
+	return commands, result, s.addPreview(ctx, client, img, result)
 }
 
 // checkCompaction rejects a topic that only the other cluster compacts. That cluster may have purged tombstones, and the

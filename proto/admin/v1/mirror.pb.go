@@ -1205,7 +1205,9 @@ type ReverseMirrorResponse struct {
 	// The groups whose commits an undo takes back.
 	RevertedGroups [][]byte `protobuf:"bytes,44,rep,name=reverted_groups,json=revertedGroups,proto3" json:"reverted_groups,omitempty"`
 	// The groups that prevent an undo, because they still consume its topics here.
-	ActiveGroups  [][]byte `protobuf:"bytes,45,rep,name=active_groups,json=activeGroups,proto3" json:"active_groups,omitempty"`
+	ActiveGroups [][]byte `protobuf:"bytes,45,rep,name=active_groups,json=activeGroups,proto3" json:"active_groups,omitempty"`
+	// The quotas and group properties whose values the other cluster's replace. Only without accept.
+	EntryChanges  []*ReverseMirrorResponse_EntryChange `protobuf:"bytes,46,rep,name=entry_changes,json=entryChanges,proto3" json:"entry_changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1313,6 +1315,13 @@ func (x *ReverseMirrorResponse) GetRevertedGroups() [][]byte {
 func (x *ReverseMirrorResponse) GetActiveGroups() [][]byte {
 	if x != nil {
 		return x.ActiveGroups
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse) GetEntryChanges() []*ReverseMirrorResponse_EntryChange {
+	if x != nil {
+		return x.EntryChanges
 	}
 	return nil
 }
@@ -1907,6 +1916,58 @@ func (x *ReverseMirrorResponse_Topic) GetConfigChanges() []string {
 	return nil
 }
 
+type ReverseMirrorResponse_EntryChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Entry         *v1.MirrorEntry        `protobuf:"bytes,1,opt,name=entry,proto3" json:"entry,omitempty"`
+	Description   string                 `protobuf:"bytes,2,opt,name=description,proto3" json:"description,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReverseMirrorResponse_EntryChange) Reset() {
+	*x = ReverseMirrorResponse_EntryChange{}
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReverseMirrorResponse_EntryChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReverseMirrorResponse_EntryChange) ProtoMessage() {}
+
+func (x *ReverseMirrorResponse_EntryChange) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReverseMirrorResponse_EntryChange.ProtoReflect.Descriptor instead.
+func (*ReverseMirrorResponse_EntryChange) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{17, 2}
+}
+
+func (x *ReverseMirrorResponse_EntryChange) GetEntry() *v1.MirrorEntry {
+	if x != nil {
+		return x.Entry
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse_EntryChange) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
 type InspectSourceResponse_Topic struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1921,7 +1982,7 @@ type InspectSourceResponse_Topic struct {
 
 func (x *InspectSourceResponse_Topic) Reset() {
 	*x = InspectSourceResponse_Topic{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1933,7 +1994,7 @@ func (x *InspectSourceResponse_Topic) String() string {
 func (*InspectSourceResponse_Topic) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1989,7 +2050,7 @@ type InspectSourceResponse_Offset struct {
 
 func (x *InspectSourceResponse_Offset) Reset() {
 	*x = InspectSourceResponse_Offset{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2001,7 +2062,7 @@ func (x *InspectSourceResponse_Offset) String() string {
 func (*InspectSourceResponse_Offset) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2058,7 +2119,7 @@ type InspectSourceResponse_Group struct {
 
 func (x *InspectSourceResponse_Group) Reset() {
 	*x = InspectSourceResponse_Group{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2070,7 +2131,7 @@ func (x *InspectSourceResponse_Group) String() string {
 func (*InspectSourceResponse_Group) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2117,7 +2178,7 @@ type ReadSourceResponse_Aborted struct {
 
 func (x *ReadSourceResponse_Aborted) Reset() {
 	*x = ReadSourceResponse_Aborted{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2129,7 +2190,7 @@ func (x *ReadSourceResponse_Aborted) String() string {
 func (*ReadSourceResponse_Aborted) ProtoMessage() {}
 
 func (x *ReadSourceResponse_Aborted) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2269,7 +2330,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xa7\a\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xe9\b\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
@@ -2282,7 +2343,8 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x11source_cluster_id\x18* \x01(\tR\x0fsourceClusterId\x12%\n" +
 	"\x0eschema_changes\x18+ \x03(\fR\rschemaChanges\x12'\n" +
 	"\x0freverted_groups\x18, \x03(\fR\x0erevertedGroups\x12#\n" +
-	"\ractive_groups\x18- \x03(\fR\factiveGroups\x1a\xc1\x02\n" +
+	"\ractive_groups\x18- \x03(\fR\factiveGroups\x12X\n" +
+	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\xc1\x02\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x06points\x18\x02 \x03(\v2\x1f.chronik.cluster.v1.MirrorPointR\x06points\x12#\n" +
@@ -2294,7 +2356,10 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x0econfig_changes\x18, \x03(\tR\rconfigChanges\x1a:\n" +
 	"\fSkippedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"{\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1af\n" +
+	"\vEntryChange\x125\n" +
+	"\x05entry\x18\x01 \x01(\v2\x1f.chronik.cluster.v1.MirrorEntryR\x05entry\x12 \n" +
+	"\vdescription\x18\x02 \x01(\tR\vdescription\"{\n" +
 	"\x12UndoCutoverRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
@@ -2366,7 +2431,7 @@ func file_chronik_admin_v1_mirror_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_mirror_proto_rawDescData
 }
 
-var file_chronik_admin_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_chronik_admin_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_chronik_admin_v1_mirror_proto_goTypes = []any{
 	(*ProbeSourceRequest)(nil),                 // 0: chronik.admin.v1.ProbeSourceRequest
 	(*ProbeSourceResponse)(nil),                // 1: chronik.admin.v1.ProbeSourceResponse
@@ -2396,61 +2461,64 @@ var file_chronik_admin_v1_mirror_proto_goTypes = []any{
 	(*DescribeCutoversResponse_Originals)(nil), // 25: chronik.admin.v1.DescribeCutoversResponse.Originals
 	(*ReverseMirrorResponse_Topic)(nil),        // 26: chronik.admin.v1.ReverseMirrorResponse.Topic
 	nil,                                        // 27: chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	(*InspectSourceResponse_Topic)(nil),        // 28: chronik.admin.v1.InspectSourceResponse.Topic
-	(*InspectSourceResponse_Offset)(nil),       // 29: chronik.admin.v1.InspectSourceResponse.Offset
-	(*InspectSourceResponse_Group)(nil),        // 30: chronik.admin.v1.InspectSourceResponse.Group
-	(*ReadSourceResponse_Aborted)(nil),         // 31: chronik.admin.v1.ReadSourceResponse.Aborted
-	(*v1.Mirror)(nil),                          // 32: chronik.cluster.v1.Mirror
-	(v1.ChangeMirror_Action)(0),                // 33: chronik.cluster.v1.ChangeMirror.Action
-	(*v11.SyncStatus)(nil),                     // 34: chronik.mirror.v1.SyncStatus
-	(*v11.SchemaStatus)(nil),                   // 35: chronik.mirror.v1.SchemaStatus
-	(*v1.MirrorTopic)(nil),                     // 36: chronik.cluster.v1.MirrorTopic
-	(*v1.MirrorPartition)(nil),                 // 37: chronik.cluster.v1.MirrorPartition
-	(*v11.PartitionStatus)(nil),                // 38: chronik.mirror.v1.PartitionStatus
-	(*v1.MirrorEntry)(nil),                     // 39: chronik.cluster.v1.MirrorEntry
-	(*v1.MirrorPoint)(nil),                     // 40: chronik.cluster.v1.MirrorPoint
-	(*v1.MirrorSourceTopic)(nil),               // 41: chronik.cluster.v1.MirrorSourceTopic
+	(*ReverseMirrorResponse_EntryChange)(nil),  // 28: chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	(*InspectSourceResponse_Topic)(nil),        // 29: chronik.admin.v1.InspectSourceResponse.Topic
+	(*InspectSourceResponse_Offset)(nil),       // 30: chronik.admin.v1.InspectSourceResponse.Offset
+	(*InspectSourceResponse_Group)(nil),        // 31: chronik.admin.v1.InspectSourceResponse.Group
+	(*ReadSourceResponse_Aborted)(nil),         // 32: chronik.admin.v1.ReadSourceResponse.Aborted
+	(*v1.Mirror)(nil),                          // 33: chronik.cluster.v1.Mirror
+	(v1.ChangeMirror_Action)(0),                // 34: chronik.cluster.v1.ChangeMirror.Action
+	(*v11.SyncStatus)(nil),                     // 35: chronik.mirror.v1.SyncStatus
+	(*v11.SchemaStatus)(nil),                   // 36: chronik.mirror.v1.SchemaStatus
+	(*v1.MirrorTopic)(nil),                     // 37: chronik.cluster.v1.MirrorTopic
+	(*v1.MirrorPartition)(nil),                 // 38: chronik.cluster.v1.MirrorPartition
+	(*v11.PartitionStatus)(nil),                // 39: chronik.mirror.v1.PartitionStatus
+	(*v1.MirrorEntry)(nil),                     // 40: chronik.cluster.v1.MirrorEntry
+	(*v1.MirrorPoint)(nil),                     // 41: chronik.cluster.v1.MirrorPoint
+	(*v1.MirrorSourceTopic)(nil),               // 42: chronik.cluster.v1.MirrorSourceTopic
 }
 var file_chronik_admin_v1_mirror_proto_depIdxs = []int32{
-	32, // 0: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	33, // 0: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
 	4,  // 1: chronik.admin.v1.CreateMirrorResponse.space:type_name -> chronik.admin.v1.MirrorSpace
 	5,  // 2: chronik.admin.v1.CreateMirrorResponse.risks:type_name -> chronik.admin.v1.MirrorRisk
 	24, // 3: chronik.admin.v1.MirrorSpace.topic_bytes:type_name -> chronik.admin.v1.MirrorSpace.TopicBytesEntry
-	32, // 4: chronik.admin.v1.AlterMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	33, // 5: chronik.admin.v1.ChangeMirrorRequest.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
+	33, // 4: chronik.admin.v1.AlterMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	34, // 5: chronik.admin.v1.ChangeMirrorRequest.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
 	11, // 6: chronik.admin.v1.DescribeMirrorsResponse.mirrors:type_name -> chronik.admin.v1.MirrorDescription
-	32, // 7: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
+	33, // 7: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
 	12, // 8: chronik.admin.v1.MirrorDescription.topics:type_name -> chronik.admin.v1.MirroredTopic
-	34, // 9: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
-	35, // 10: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
-	36, // 11: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
+	35, // 9: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
+	36, // 10: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
+	37, // 11: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
 	13, // 12: chronik.admin.v1.MirroredTopic.partitions:type_name -> chronik.admin.v1.MirroredPartition
-	37, // 13: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
-	38, // 14: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
+	38, // 13: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	39, // 14: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
 	12, // 15: chronik.admin.v1.DescribeCutoversResponse.topics:type_name -> chronik.admin.v1.MirroredTopic
-	32, // 16: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
-	39, // 17: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	39, // 18: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
+	33, // 16: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
+	40, // 17: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	40, // 18: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
 	25, // 19: chronik.admin.v1.DescribeCutoversResponse.originals:type_name -> chronik.admin.v1.DescribeCutoversResponse.Originals
-	32, // 20: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	32, // 21: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
+	33, // 20: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	33, // 21: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
 	26, // 22: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
 	27, // 23: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
 	26, // 24: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	28, // 25: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
-	30, // 26: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
-	31, // 27: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
-	39, // 28: chronik.admin.v1.DescribeCutoversResponse.Originals.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	40, // 29: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	41, // 30: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	29, // 31: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
-	0,  // 32: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
-	1,  // 33: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
-	33, // [33:34] is the sub-list for method output_type
-	32, // [32:33] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	28, // 25: chronik.admin.v1.ReverseMirrorResponse.entry_changes:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	29, // 26: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
+	31, // 27: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
+	32, // 28: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
+	40, // 29: chronik.admin.v1.DescribeCutoversResponse.Originals.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	41, // 30: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	40, // 31: chronik.admin.v1.ReverseMirrorResponse.EntryChange.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	42, // 32: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	30, // 33: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
+	0,  // 34: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
+	1,  // 35: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
+	35, // [35:36] is the sub-list for method output_type
+	34, // [34:35] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_mirror_proto_init() }
@@ -2466,7 +2534,7 @@ func file_chronik_admin_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_mirror_proto_rawDesc), len(file_chronik_admin_v1_mirror_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   32,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
