@@ -186,6 +186,28 @@ func TestAFailbackShowsTheReplacedQuotasAndGroupProperties(t *testing.T) {
 	a.await(0, "1000", "quota list")
 }
 
+func TestAConflictWithARelatedTopicNeedsNoDeletion(t *testing.T) {
+	t.Parallel()
+	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")
+	a.expect(0, "", "topic create orders")
+	b.setSource("dr", a.at["PLAINTEXT"])
+	b.setSource("other", a.at["PLAINTEXT"])
+	a.setSource("back", b.at["PLAINTEXT"])
+	b.expect(0, "", "mirror create dr")
+	b.await(0, "orders +mirroring", "mirror describe dr")
+	b.expect(0, "in use here; mirror dr already copies it, so exclude it\n", "mirror create other --dry-run")
+	b.expect(0, "", "mirror failover dr --yes")
+	b.expect(0, "", "mirror delete dr")
+
+	a.expect(0, "has taken over from this cluster, run 'chronik-server mirror reverse back'", "mirror create back --dry-run")
+	const renamed = "create the mirror as dr, and run 'chronik-server mirror undo dr orders'\n"
+	b.expect(0, renamed, "mirror create other")
+	b.await(3, renamed, "mirror describe other")
+	b.expect(0, "", "mirror delete other")
+	b.expect(0, "to make it a copy again, run 'chronik-server mirror undo dr orders'\n", "mirror create dr")
+	b.expect(0, "undid the cutover of 1 topic", "mirror undo dr orders --accept")
+}
+
 func TestMirrorFailoverAndFailback(t *testing.T) {
 	t.Parallel()
 	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")

@@ -43,6 +43,7 @@ func (s *Server) createMirror(c *call, req *adminv1.Request) (*adminv1.Response,
 		return nil, err
 	}
 	result.Topics, result.Conflicts = slices.DeleteFunc(result.Topics, c.hidesTopic), slices.DeleteFunc(result.Conflicts, c.hidesTopic)
+	maps.DeleteFunc(result.ConflictRemedies, func(topic, _ string) bool { return c.hidesTopic(topic) })
 	maps.DeleteFunc(result.GetSpace().GetTopicBytes(), func(topic string, _ int64) bool { return c.hidesTopic(topic) })
 	result.Risks = slices.DeleteFunc(result.Risks, func(risk *adminv1.MirrorRisk) bool {
 		named := len(risk.GetTopics())

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -119,7 +120,8 @@ func (c *connection) createMirror(ctx context.Context, req *adminv1.CreateMirror
 			}
 		}
 		for _, name := range r.Conflicts {
-			t.Line("conflict: the name of topic %s is in use here; exclude it, or delete it here if you do not need its records", name)
+			t.Line("conflict: the name of topic %s is in use here; %s", name,
+				cmp.Or(resp.GetConflictRemedies()[name], "'chronik-server mirror describe' shows the remedy"))
 		}
 		forecastLines(t, r.Space, r.Risks)
 	}})

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,7 +30,7 @@ func (s *Service) PlanCreate(ctx context.Context, req *adminv1.CreateMirrorReque
 	if err != nil {
 		return nil, nil, invalidf("%v", err)
 	}
-	result := &adminv1.CreateMirrorResponse{}
+	result := &adminv1.CreateMirrorResponse{ConflictRemedies: map[string]string{}}
 	if result.SourceClusterId, result.UncheckedNodes, err = s.probeAll(ctx, img, name); err != nil {
 		return nil, nil, err
 	}
@@ -43,13 +44,14 @@ func (s *Service) PlanCreate(ctx context.Context, req *adminv1.CreateMirrorReque
 		return nil, nil, errOldProducers
 	}
 	result.NoSourceAuthorizer = m.GetAcls() && lacksAuthorizer(ctx, client)
-	names, err := copiableTopics(ctx, client, selection, img.ClusterID())
+	ids, err := copiableTopics(ctx, client, selection, img.ClusterID())
 	if err != nil {
 		return nil, nil, sourceError(name, err)
 	}
-	for _, topic := range names {
-		if img.TopicByName(topic) != nil || img.CollidingTopic(topic) != "" {
+	for _, topic := range slices.Sorted(maps.Keys(ids)) {
+		if t := img.TopicByName(topic); t != nil || img.CollidingTopic(topic) != "" {
 			result.Conflicts = append(result.Conflicts, topic)
+			result.ConflictRemedies[topic] = mirror.ConflictRemedy(img, m, t, ids[topic])
 		} else {
 			result.Topics = append(result.Topics, topic)
 		}
@@ -71,29 +73,30 @@ func createCommand(m *clusterv1.Mirror) *clusterv1.Command {
 	return &clusterv1.Command{Kind: &clusterv1.Command_PutMirror{PutMirror: &clusterv1.PutMirror{Mirror: m, Create: true}}}
 }
 
-// selectedTopics returns the sorted names of the source's topics that a mirror selects.
-func selectedTopics(ctx context.Context, client *source.Client, selection mirror.Selection) (names []string, err error) {
+// selectedTopics returns the IDs of the source's topics that a mirror selects, by name.
+func selectedTopics(ctx context.Context, client *source.Client, selection mirror.Selection) (map[string]metadata.ID, error) {
 	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client)
 	if err != nil {
 		return nil, err
 	}
+	ids := map[string]metadata.ID{}
 	for _, t := range resp.Topics {
 		if t.Topic != nil && !t.IsInternal && t.ErrorCode != kerr.TopicAuthorizationFailed.Code && selection.Topic(*t.Topic) {
-			names = append(names, metadata.Clip(*t.Topic))
+			ids[metadata.Clip(*t.Topic)] = t.TopicID
 		}
 	}
-	slices.Sort(names)
-	return names, nil
+	return ids, nil
 }
 
 // copiableTopics is selectedTopics without the source's read-only copies of this cluster's topics.
-func copiableTopics(ctx context.Context, client *source.Client, selection mirror.Selection, ownID string) ([]string, error) {
-	names, err := selectedTopics(ctx, client, selection)
+func copiableTopics(ctx context.Context, client *source.Client, selection mirror.Selection, ownID string) (map[string]metadata.ID, error) {
+	ids, err := selectedTopics(ctx, client, selection)
 	if err != nil {
 		return nil, err
 	}
 	copies, _ := metasync.ReadCopies(ctx, client, ownID) // most sources cannot respond, and the list is only shown
-	return slices.DeleteFunc(names, func(name string) bool { return copies.Topics[name] }), nil
+	maps.DeleteFunc(ids, func(name string, _ metadata.ID) bool { return copies.Topics[name] })
+	return ids, nil
 }
 
 // PlanResync returns the command that replaces a stopped topic. The copy may be the last one, so the source must

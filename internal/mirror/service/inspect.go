@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -69,11 +71,11 @@ func (s *Service) Inspect(ctx context.Context, req *adminv1.InspectSourceRequest
 
 func listSource(ctx context.Context, client *source.Client, selection mirror.Selection, ownID string) (*adminv1.InspectSourceResponse, error) {
 	result := &adminv1.InspectSourceResponse{}
-	names, err := copiableTopics(ctx, client, selection, ownID)
+	ids, err := copiableTopics(ctx, client, selection, ownID)
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(ids)) {
 		result.Topics = append(result.Topics, &adminv1.InspectSourceResponse_Topic{Name: name})
 	}
 	groups, err := kadm.NewClient(client.Client).ListGroups(ctx)

@@ -93,7 +93,7 @@ func noteProblem(d *adminv1.MirrorDescription, note *mirrorv1.SyncStatus_Note, n
 	p := problem.Problem{Kind: problem.Mirror, Topic: note.GetTopic(), Partition: problem.WholeTopic}
 	switch note.GetKind() {
 	case mirrorv1.SyncStatus_Note_KIND_CONFLICT:
-		p.Warning, p.Message = true, "not copied by mirror "+name+", because the name is in use here; exclude it, or delete it if you do not need its records"
+		p.Warning, p.Message = true, "not copied by mirror "+name+", because the name is in use here; 'chronik-server mirror describe' shows the remedy"
 	case mirrorv1.SyncStatus_Note_KIND_LATE_WRITES:
 		p.Message = "of mirror " + name + " written to at the source after the cutover; 'chronik-server mirror describe' shows the remedy"
 	case mirrorv1.SyncStatus_Note_KIND_ERROR:

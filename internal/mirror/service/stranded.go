@@ -48,27 +48,24 @@ func addUnrelated(
 	if err != nil {
 		return err
 	}
-	names, err := selectedTopics(ctx, client, selection)
+	listed, err := selectedTopics(ctx, client, selection)
 	if err != nil {
 		return sourceError(m.GetName(), err)
 	}
-	exists, copied, deleted := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	copied, deleted := map[string]bool{}, map[string]bool{}
 	for _, message := range other.GetDeletedEntries() {
 		e := metadata.MirrorEntryOf(message)
 		if t := img.TopicByName(e.Topic); t != nil && t.ID == e.SourceTopicID {
 			deleted[t.Name] = true
 		}
 	}
-	for _, name := range names {
-		exists[name] = true
-	}
 	for _, t := range other.GetTopics() {
 		copied[t.GetName()] = true
 	}
 	for t := range img.Topics() {
-		switch {
+		switch _, exists := listed[t.Name]; {
 		case copied[t.Name] || !selection.Topic(t.Name) || t.ReadOnly():
-		case !exists[t.Name]:
+		case !exists:
 			result.LocalOnly = append(result.LocalOnly, t.Name)
 		case deleted[t.Name]:
 			result.Skipped[t.Name] = "the other cluster has recreated it; " + deleteObsolete

@@ -226,6 +226,8 @@ type CreateMirrorResponse struct {
 	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
 	// The selected topics whose names are in use here.
 	Conflicts []string `protobuf:"bytes,3,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
+	// What to do about each conflict, by topic. Absent in release 0.4.0.
+	ConflictRemedies map[string]string `protobuf:"bytes,60,rep,name=conflict_remedies,json=conflictRemedies,proto3" json:"conflict_remedies,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The nodes that are down, so that their settings were not checked.
 	UncheckedNodes []int32 `protobuf:"varint,4,rep,packed,name=unchecked_nodes,json=uncheckedNodes,proto3" json:"unchecked_nodes,omitempty"`
 	// Absent if the source does not report the sizes of its topics.
@@ -286,6 +288,13 @@ func (x *CreateMirrorResponse) GetTopics() []string {
 func (x *CreateMirrorResponse) GetConflicts() []string {
 	if x != nil {
 		return x.Conflicts
+	}
+	return nil
+}
+
+func (x *CreateMirrorResponse) GetConflictRemedies() map[string]string {
+	if x != nil {
+		return x.ConflictRemedies
 	}
 	return nil
 }
@@ -1774,7 +1783,7 @@ type DescribeCutoversResponse_Originals struct {
 
 func (x *DescribeCutoversResponse_Originals) Reset() {
 	*x = DescribeCutoversResponse_Originals{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1786,7 +1795,7 @@ func (x *DescribeCutoversResponse_Originals) String() string {
 func (*DescribeCutoversResponse_Originals) ProtoMessage() {}
 
 func (x *DescribeCutoversResponse_Originals) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1832,7 +1841,7 @@ type ReverseMirrorResponse_Topic struct {
 
 func (x *ReverseMirrorResponse_Topic) Reset() {
 	*x = ReverseMirrorResponse_Topic{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[26]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1844,7 +1853,7 @@ func (x *ReverseMirrorResponse_Topic) String() string {
 func (*ReverseMirrorResponse_Topic) ProtoMessage() {}
 
 func (x *ReverseMirrorResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[26]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1926,7 +1935,7 @@ type ReverseMirrorResponse_EntryChange struct {
 
 func (x *ReverseMirrorResponse_EntryChange) Reset() {
 	*x = ReverseMirrorResponse_EntryChange{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1938,7 +1947,7 @@ func (x *ReverseMirrorResponse_EntryChange) String() string {
 func (*ReverseMirrorResponse_EntryChange) ProtoMessage() {}
 
 func (x *ReverseMirrorResponse_EntryChange) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1982,7 +1991,7 @@ type InspectSourceResponse_Topic struct {
 
 func (x *InspectSourceResponse_Topic) Reset() {
 	*x = InspectSourceResponse_Topic{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1994,7 +2003,7 @@ func (x *InspectSourceResponse_Topic) String() string {
 func (*InspectSourceResponse_Topic) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2050,7 +2059,7 @@ type InspectSourceResponse_Offset struct {
 
 func (x *InspectSourceResponse_Offset) Reset() {
 	*x = InspectSourceResponse_Offset{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2062,7 +2071,7 @@ func (x *InspectSourceResponse_Offset) String() string {
 func (*InspectSourceResponse_Offset) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2119,7 +2128,7 @@ type InspectSourceResponse_Group struct {
 
 func (x *InspectSourceResponse_Group) Reset() {
 	*x = InspectSourceResponse_Group{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2131,7 +2140,7 @@ func (x *InspectSourceResponse_Group) String() string {
 func (*InspectSourceResponse_Group) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2178,7 +2187,7 @@ type ReadSourceResponse_Aborted struct {
 
 func (x *ReadSourceResponse_Aborted) Reset() {
 	*x = ReadSourceResponse_Aborted{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2190,7 +2199,7 @@ func (x *ReadSourceResponse_Aborted) String() string {
 func (*ReadSourceResponse_Aborted) ProtoMessage() {}
 
 func (x *ReadSourceResponse_Aborted) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2243,16 +2252,20 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x13producers_restarted\x18\x02 \x01(\bR\x12producersRestarted\x12#\n" +
 	"\rvalidate_only\x18\x03 \x01(\bR\fvalidateOnly\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xe8\x02\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\x98\x04\n" +
 	"\x14CreateMirrorResponse\x12*\n" +
 	"\x11source_cluster_id\x18\x01 \x01(\tR\x0fsourceClusterId\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x1c\n" +
-	"\tconflicts\x18\x03 \x03(\tR\tconflicts\x12'\n" +
+	"\tconflicts\x18\x03 \x03(\tR\tconflicts\x12i\n" +
+	"\x11conflict_remedies\x18< \x03(\v2<.chronik.admin.v1.CreateMirrorResponse.ConflictRemediesEntryR\x10conflictRemedies\x12'\n" +
 	"\x0funchecked_nodes\x18\x04 \x03(\x05R\x0euncheckedNodes\x124\n" +
 	"\x05space\x18\x96\x01 \x01(\v2\x1d.chronik.admin.v1.MirrorSpaceR\x05space\x123\n" +
 	"\x05risks\x18\x97\x01 \x03(\v2\x1c.chronik.admin.v1.MirrorRiskR\x05risks\x12(\n" +
 	"\x10no_old_producers\x18: \x01(\bR\x0enoOldProducers\x120\n" +
-	"\x14no_source_authorizer\x18; \x01(\bR\x12noSourceAuthorizer\"\x8f\x02\n" +
+	"\x14no_source_authorizer\x18; \x01(\bR\x12noSourceAuthorizer\x1aC\n" +
+	"\x15ConflictRemediesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8f\x02\n" +
 	"\vMirrorSpace\x12N\n" +
 	"\vtopic_bytes\x18\x01 \x03(\v2-.chronik.admin.v1.MirrorSpace.TopicBytesEntryR\n" +
 	"topicBytes\x12\x1d\n" +
@@ -2431,7 +2444,7 @@ func file_chronik_admin_v1_mirror_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_mirror_proto_rawDescData
 }
 
-var file_chronik_admin_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_chronik_admin_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_chronik_admin_v1_mirror_proto_goTypes = []any{
 	(*ProbeSourceRequest)(nil),                 // 0: chronik.admin.v1.ProbeSourceRequest
 	(*ProbeSourceResponse)(nil),                // 1: chronik.admin.v1.ProbeSourceResponse
@@ -2457,68 +2470,70 @@ var file_chronik_admin_v1_mirror_proto_goTypes = []any{
 	(*InspectSourceResponse)(nil),              // 21: chronik.admin.v1.InspectSourceResponse
 	(*ReadSourceRequest)(nil),                  // 22: chronik.admin.v1.ReadSourceRequest
 	(*ReadSourceResponse)(nil),                 // 23: chronik.admin.v1.ReadSourceResponse
-	nil,                                        // 24: chronik.admin.v1.MirrorSpace.TopicBytesEntry
-	(*DescribeCutoversResponse_Originals)(nil), // 25: chronik.admin.v1.DescribeCutoversResponse.Originals
-	(*ReverseMirrorResponse_Topic)(nil),        // 26: chronik.admin.v1.ReverseMirrorResponse.Topic
-	nil,                                        // 27: chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	(*ReverseMirrorResponse_EntryChange)(nil),  // 28: chronik.admin.v1.ReverseMirrorResponse.EntryChange
-	(*InspectSourceResponse_Topic)(nil),        // 29: chronik.admin.v1.InspectSourceResponse.Topic
-	(*InspectSourceResponse_Offset)(nil),       // 30: chronik.admin.v1.InspectSourceResponse.Offset
-	(*InspectSourceResponse_Group)(nil),        // 31: chronik.admin.v1.InspectSourceResponse.Group
-	(*ReadSourceResponse_Aborted)(nil),         // 32: chronik.admin.v1.ReadSourceResponse.Aborted
-	(*v1.Mirror)(nil),                          // 33: chronik.cluster.v1.Mirror
-	(v1.ChangeMirror_Action)(0),                // 34: chronik.cluster.v1.ChangeMirror.Action
-	(*v11.SyncStatus)(nil),                     // 35: chronik.mirror.v1.SyncStatus
-	(*v11.SchemaStatus)(nil),                   // 36: chronik.mirror.v1.SchemaStatus
-	(*v1.MirrorTopic)(nil),                     // 37: chronik.cluster.v1.MirrorTopic
-	(*v1.MirrorPartition)(nil),                 // 38: chronik.cluster.v1.MirrorPartition
-	(*v11.PartitionStatus)(nil),                // 39: chronik.mirror.v1.PartitionStatus
-	(*v1.MirrorEntry)(nil),                     // 40: chronik.cluster.v1.MirrorEntry
-	(*v1.MirrorPoint)(nil),                     // 41: chronik.cluster.v1.MirrorPoint
-	(*v1.MirrorSourceTopic)(nil),               // 42: chronik.cluster.v1.MirrorSourceTopic
+	nil,                                        // 24: chronik.admin.v1.CreateMirrorResponse.ConflictRemediesEntry
+	nil,                                        // 25: chronik.admin.v1.MirrorSpace.TopicBytesEntry
+	(*DescribeCutoversResponse_Originals)(nil), // 26: chronik.admin.v1.DescribeCutoversResponse.Originals
+	(*ReverseMirrorResponse_Topic)(nil),        // 27: chronik.admin.v1.ReverseMirrorResponse.Topic
+	nil,                                        // 28: chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	(*ReverseMirrorResponse_EntryChange)(nil),  // 29: chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	(*InspectSourceResponse_Topic)(nil),        // 30: chronik.admin.v1.InspectSourceResponse.Topic
+	(*InspectSourceResponse_Offset)(nil),       // 31: chronik.admin.v1.InspectSourceResponse.Offset
+	(*InspectSourceResponse_Group)(nil),        // 32: chronik.admin.v1.InspectSourceResponse.Group
+	(*ReadSourceResponse_Aborted)(nil),         // 33: chronik.admin.v1.ReadSourceResponse.Aborted
+	(*v1.Mirror)(nil),                          // 34: chronik.cluster.v1.Mirror
+	(v1.ChangeMirror_Action)(0),                // 35: chronik.cluster.v1.ChangeMirror.Action
+	(*v11.SyncStatus)(nil),                     // 36: chronik.mirror.v1.SyncStatus
+	(*v11.SchemaStatus)(nil),                   // 37: chronik.mirror.v1.SchemaStatus
+	(*v1.MirrorTopic)(nil),                     // 38: chronik.cluster.v1.MirrorTopic
+	(*v1.MirrorPartition)(nil),                 // 39: chronik.cluster.v1.MirrorPartition
+	(*v11.PartitionStatus)(nil),                // 40: chronik.mirror.v1.PartitionStatus
+	(*v1.MirrorEntry)(nil),                     // 41: chronik.cluster.v1.MirrorEntry
+	(*v1.MirrorPoint)(nil),                     // 42: chronik.cluster.v1.MirrorPoint
+	(*v1.MirrorSourceTopic)(nil),               // 43: chronik.cluster.v1.MirrorSourceTopic
 }
 var file_chronik_admin_v1_mirror_proto_depIdxs = []int32{
-	33, // 0: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	4,  // 1: chronik.admin.v1.CreateMirrorResponse.space:type_name -> chronik.admin.v1.MirrorSpace
-	5,  // 2: chronik.admin.v1.CreateMirrorResponse.risks:type_name -> chronik.admin.v1.MirrorRisk
-	24, // 3: chronik.admin.v1.MirrorSpace.topic_bytes:type_name -> chronik.admin.v1.MirrorSpace.TopicBytesEntry
-	33, // 4: chronik.admin.v1.AlterMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	34, // 5: chronik.admin.v1.ChangeMirrorRequest.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
-	11, // 6: chronik.admin.v1.DescribeMirrorsResponse.mirrors:type_name -> chronik.admin.v1.MirrorDescription
-	33, // 7: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
-	12, // 8: chronik.admin.v1.MirrorDescription.topics:type_name -> chronik.admin.v1.MirroredTopic
-	35, // 9: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
-	36, // 10: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
-	37, // 11: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
-	13, // 12: chronik.admin.v1.MirroredTopic.partitions:type_name -> chronik.admin.v1.MirroredPartition
-	38, // 13: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
-	39, // 14: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
-	12, // 15: chronik.admin.v1.DescribeCutoversResponse.topics:type_name -> chronik.admin.v1.MirroredTopic
-	33, // 16: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
-	40, // 17: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	40, // 18: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
-	25, // 19: chronik.admin.v1.DescribeCutoversResponse.originals:type_name -> chronik.admin.v1.DescribeCutoversResponse.Originals
-	33, // 20: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	33, // 21: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
-	26, // 22: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	27, // 23: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	26, // 24: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	28, // 25: chronik.admin.v1.ReverseMirrorResponse.entry_changes:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
-	29, // 26: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
-	31, // 27: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
-	32, // 28: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
-	40, // 29: chronik.admin.v1.DescribeCutoversResponse.Originals.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	41, // 30: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	40, // 31: chronik.admin.v1.ReverseMirrorResponse.EntryChange.entry:type_name -> chronik.cluster.v1.MirrorEntry
-	42, // 32: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	30, // 33: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
-	0,  // 34: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
-	1,  // 35: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
-	35, // [35:36] is the sub-list for method output_type
-	34, // [34:35] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	34, // 0: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	24, // 1: chronik.admin.v1.CreateMirrorResponse.conflict_remedies:type_name -> chronik.admin.v1.CreateMirrorResponse.ConflictRemediesEntry
+	4,  // 2: chronik.admin.v1.CreateMirrorResponse.space:type_name -> chronik.admin.v1.MirrorSpace
+	5,  // 3: chronik.admin.v1.CreateMirrorResponse.risks:type_name -> chronik.admin.v1.MirrorRisk
+	25, // 4: chronik.admin.v1.MirrorSpace.topic_bytes:type_name -> chronik.admin.v1.MirrorSpace.TopicBytesEntry
+	34, // 5: chronik.admin.v1.AlterMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	35, // 6: chronik.admin.v1.ChangeMirrorRequest.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
+	11, // 7: chronik.admin.v1.DescribeMirrorsResponse.mirrors:type_name -> chronik.admin.v1.MirrorDescription
+	34, // 8: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
+	12, // 9: chronik.admin.v1.MirrorDescription.topics:type_name -> chronik.admin.v1.MirroredTopic
+	36, // 10: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
+	37, // 11: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
+	38, // 12: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
+	13, // 13: chronik.admin.v1.MirroredTopic.partitions:type_name -> chronik.admin.v1.MirroredPartition
+	39, // 14: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	40, // 15: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
+	12, // 16: chronik.admin.v1.DescribeCutoversResponse.topics:type_name -> chronik.admin.v1.MirroredTopic
+	34, // 17: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
+	41, // 18: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	41, // 19: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
+	26, // 20: chronik.admin.v1.DescribeCutoversResponse.originals:type_name -> chronik.admin.v1.DescribeCutoversResponse.Originals
+	34, // 21: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	34, // 22: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
+	27, // 23: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	28, // 24: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	27, // 25: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	29, // 26: chronik.admin.v1.ReverseMirrorResponse.entry_changes:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	30, // 27: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
+	32, // 28: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
+	33, // 29: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
+	41, // 30: chronik.admin.v1.DescribeCutoversResponse.Originals.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	42, // 31: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	41, // 32: chronik.admin.v1.ReverseMirrorResponse.EntryChange.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	43, // 33: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	31, // 34: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
+	0,  // 35: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
+	1,  // 36: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
+	36, // [36:37] is the sub-list for method output_type
+	35, // [35:36] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_mirror_proto_init() }
@@ -2534,7 +2549,7 @@ func file_chronik_admin_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_mirror_proto_rawDesc), len(file_chronik_admin_v1_mirror_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   33,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

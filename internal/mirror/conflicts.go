@@ -1,0 +1,32 @@
+package mirror
+
+import (
+	"fmt"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// ConflictRemedy returns what to do about a local topic that has the name of a selected topic of the source. It advises a
+// deletion only if the two are unrelated. t is nil if the names only collide.
+func ConflictRemedy(img *metadata.Image, m *clusterv1.Mirror, t *metadata.Topic, sourceTopicID metadata.ID) string {
+	related := t != nil && t.Mirror.GetSourceClusterId() == m.GetSourceClusterId()
+	switch {
+	case related && t.Mirroring():
+		return fmt.Sprintf("mirror %s already copies it, so exclude it", t.Mirror.GetMirror())
+	case related:
+		earlier := t.Mirror.GetMirror()
+		undo := fmt.Sprintf("run 'chronik-server mirror undo %s %s'", earlier, t.Name)
+		if earlier == m.GetName() {
+			return "it was cut over from this source, and stays writable; to make it a copy again, " + undo
+		}
+		if img.Mirror(earlier) == nil {
+			undo = fmt.Sprintf("create the mirror as %s, and %s", earlier, undo)
+		}
+		return "it was cut over from this source; exclude it to keep it writable, or to make it a copy again, " + undo
+	case t != nil && t.ID == sourceTopicID:
+		return fmt.Sprintf("the source's topic has the same ID; if the source has taken over from this cluster, "+
+			"run 'chronik-server mirror reverse %s', and otherwise exclude it, or delete it here if you do not need its records", m.GetName())
+	}
+	return "exclude it, or delete it here if you do not need its records"
+}
