@@ -234,7 +234,7 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		var omitted, moved []mirrors.Note
 		m, err := c.await(ctx, name, topics, func(m mirrors.Mirror) {
 			if slices.ContainsFunc(m.Topics, func(t mirrors.Topic) bool { return t.State == mirrors.Promoting }) {
-				omitted, moved = m.Unmirrored(), m.MovedGroups() // these notes end with the last promotion
+				omitted, moved = m.Unmirrored(), slices.DeleteFunc(m.MovedGroups(), m.AwaitsGroup) // these notes end with the last promotion
 			}
 		}, mirrors.Promoting, mirrors.Opening)
 		if err != nil {

@@ -291,6 +291,11 @@ func (m Mirror) MovedGroups() (notes []Note) {
 	return slices.Compact(notes)
 }
 
+// AwaitsGroup reports whether a promotion waits until it has copied the offsets of a note's group.
+func (m Mirror) AwaitsGroup(of Note) bool {
+	return slices.ContainsFunc(m.Notes, func(n Note) bool { return n.Group == of.Group && n.Is(mirrorv1.SyncStatus_Note_KIND_PROMOTION_BLOCKED) })
+}
+
 // Deleted reports whether a topic was deleted here after its cutover, and the mirror does not copy it again.
 func (m Mirror) Deleted(topic string) bool {
 	return slices.ContainsFunc(m.Notes, func(n Note) bool { return n.Topic == topic && n.Is(mirrorv1.SyncStatus_Note_KIND_DELETED) })

@@ -154,12 +154,13 @@ func (g *Groups) checkCopy(img *metadata.Image, req *mirrorv1.CopyRequest, from 
 	return nil
 }
 
-// stillMirrored drops the offsets of topics that have stopped or are cut over, and sets the topic names of the others.
+// stillMirrored drops the offsets of topics that have stopped or are cut over, and completes the others.
 func stillMirrored(img *metadata.Image, mirror string, offsets []group.CopiedOffset) (kept []group.CopiedOffset) {
 	for _, o := range offsets {
 		t := img.TopicByID(o.TopicID)
 		if t != nil && t.Mirroring() && t.Mirror.GetMirror() == mirror && t.Mirror.GetState() != clusterv1.MirrorState_MIRROR_STATE_STOPPED {
-			o.Topic = t.Name
+			p := img.Partition(t.ID, o.Partition)
+			o.Topic, o.Reversed = t.Name, p != nil && p.Mirror().GetTruncatedEpoch() > 0
 			kept = append(kept, o)
 		}
 	}

@@ -26,6 +26,8 @@ type CopiedOffset struct {
 	Stored bool
 	// Delivered is set if this cluster has served the share group from the mirrored partition.
 	Delivered bool
+	// Reversed is set if a failback has made the partition a copy.
+	Reversed bool
 }
 
 // CopyAnswer is the outcome of a copy.
@@ -43,11 +45,15 @@ func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOf
 	g := m.groups[id]
 	offsets = slices.DeleteFunc(offsets, func(o CopiedOffset) bool { return g.hasOffset(o.Offset) })
 	differing, committed := len(offsets), m.latestOffsets(id)
+	used := map[string]bool{}
+	for tp, c := range committed {
+		used[tp.Topic] = used[tp.Topic] || c.Local
+	}
 	offsets = slices.DeleteFunc(offsets, func(o CopiedOffset) bool {
 		c := committed[TopicPartition{o.Topic, o.Partition}]
 		return c.Local && (c.TopicID == o.TopicID || c.TopicID == [16]byte{})
 	})
-	reply := copyReply(g, offsets, len(offsets) < differing, answer)
+	reply := copyReply(g, offsets, used, len(offsets) < differing, answer)
 	switch {
 	case len(offsets) == 0 || g == nil:
 	case g.types[Share] != nil:
@@ -86,16 +92,17 @@ func (g *group) hasOffset(o Offset) bool {
 // CopyStartOffsets is CopyOffsets for a share group.
 func (m *Machine) CopyStartOffsets(now coordinator.Now, id string, offsets []CopiedOffset, answer func(CopyAnswer)) coordinator.Result {
 	g, s := m.groups[id], m.shareGroup(id)
-	kept := false
+	kept, used := false, map[string]bool{}
 	if s != nil {
 		initialized := s.ledger.Initialized() // without the partitions that an earlier copy will still reset
 		offsets = slices.DeleteFunc(offsets, func(o CopiedOffset) bool {
 			_, found := slices.BinarySearch(initialized[o.TopicID], o.Partition)
 			kept = kept || found && o.Delivered && !o.Stored
+			used[o.Topic] = used[o.Topic] || o.Delivered
 			return found && (o.Stored || o.Delivered)
 		})
 	}
-	reply := copyReply(g, offsets, kept, answer)
+	reply := copyReply(g, offsets, used, kept, answer)
 	switch {
 	case len(offsets) == 0:
 		return coordinator.Result{Key: id, Replies: []coordinator.Reply{reply}}
@@ -213,15 +220,17 @@ func (m *Machine) ListCopied(topics map[string]bool, answer func([]CopiedGroup, 
 	return coordinator.Result{Reads: true, Replies: []coordinator.Reply{func(err error) { answer(groups, err) }}}
 }
 
-// copyReply returns the reply to a copy of offsets that differ from those of g, which may be nil.
-func copyReply(g *group, offsets []CopiedOffset, kept bool, answer func(CopyAnswer)) coordinator.Reply {
+// copyReply returns the reply to a copy of offsets that differ from those of g, which may be nil. used has the topics in
+// which the group has made progress here.
+func copyReply(g *group, offsets []CopiedOffset, used map[string]bool, kept bool, answer func(CopyAnswer)) coordinator.Reply {
 	var consumed map[string]struct{}
 	if g != nil && len(offsets) > 0 {
 		consumed, _ = g.subscribedTopics()
 	}
 	var missing []consumer.TopicID
 	for _, o := range offsets {
-		if _, ok := consumed[o.Topic]; !ok {
+		// A former source restores the members that it had before its outage, until their sessions expire.
+		if _, ok := consumed[o.Topic]; !ok || o.Reversed && !used[o.Topic] {
 			missing = append(missing, o.TopicID)
 		}
 	}

@@ -109,7 +109,7 @@ func TestPromotionWaits(t *testing.T) {
 		"partition 0 ends at offset 3, but at 2":                              func(r *rig) { r.behind = -1 },
 		"partition 0 has an open transaction":                                 func(r *rig) { r.status = func(s *mirrorv1.PartitionStatus) { s.LastStable = 0 } },
 		"partition 0 has no available leader":                                 func(r *rig) { r.status = func(s *mirrorv1.PartitionStatus) { s.TopicId = nil } },
-		`the offsets of group "g" are not copied`: func(r *rig) {
+		"its offsets are not copied": func(r *rig) {
 			r.failure = &mirrorv1.CopyResponse_Failure{Message: []byte("timed out")}
 		},
 		"cannot list the groups": func(r *rig) {
@@ -134,7 +134,11 @@ func TestPromotionWaits(t *testing.T) {
 				r.commit("g", "a", 2)
 				r.pass()
 				r.change(promote)
-				r.wantNote(r.passes(func() { obstruct(r) }), "PROMOTION_BLOCKED a: "+want)
+				notes, subject := r.passes(func() { obstruct(r) }), "a"
+				if r.failure != nil {
+					subject += "g"
+				}
+				r.wantNote(notes, "PROMOTION_BLOCKED "+subject+": "+want)
 				r.want(r.state("a"), "MIRROR_STATE_PROMOTING")
 				r.behind, r.status, r.failure = 0, nil, nil
 				on[kmsg.Request](r, nil)

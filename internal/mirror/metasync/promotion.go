@@ -80,20 +80,25 @@ func (p *pass) promote(ctx context.Context, r *reading) error {
 func (p *pass) copyFinal(ctx context.Context, r *reading, configs map[string]sourceConfig) (complete []*metadata.Topic) {
 	failed := p.updateTopics(ctx, r.topics, r.listed, configs)
 	p.held.forget(r.topics)
-	uncopied := map[metadata.ID]error{}
+	uncopied := map[metadata.ID][]note{}
 	for _, f := range p.copyOffsets(ctx, r) {
-		err := fmt.Errorf("the offsets of group %q are not copied: %w", f.group, f.err)
+		err := fmt.Errorf("its offsets are not copied: %w", f.err)
 		if f.skipped {
-			err = fmt.Errorf("%w; stop or delete that group, abort its transaction with 'chronik-server txn abort', or exclude it from the mirror", err)
+			err = fmt.Errorf("%w; stop that group and wait until its sessions expire, abort its transaction with 'chronik-server txn abort', "+
+				"delete it, or exclude it from the mirror", err)
 		}
 		for _, id := range f.topics {
-			uncopied[id] = err
+			uncopied[id] = append(uncopied[id], note{kind: kindBlocked, group: f.group, message: err.Error()})
 		}
 	}
 	for _, t := range r.topics {
-		if err := cmp.Or(failed[t.Name], uncopied[t.ID]); err != nil {
+		for _, n := range uncopied[t.ID] {
+			n.topic = t.Name
+			p.notes.add(n)
+		}
+		if err := failed[t.Name]; err != nil {
 			p.block(t, err.Error())
-		} else {
+		} else if len(uncopied[t.ID]) == 0 {
 			complete = append(complete, t)
 		}
 	}

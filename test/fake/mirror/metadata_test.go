@@ -269,7 +269,7 @@ func TestPromotionWaitsForGroupsAndWatchesTheSource(t *testing.T) {
 		}
 		src.commitOffset("old", "classic", 2)
 		dst.awaitWritable("modern", "shared")
-		dst.awaitSyncNote(`PROMOTION_BLOCKED classic: the offsets of group "old" are not copied`, true)
+		dst.awaitSyncNote("PROMOTION_BLOCKED classicold: its offsets are not copied", true)
 		local.Close()
 		dst.awaitWritable("classic")
 		dst.awaitOffset("old", "classic", 2)

@@ -78,6 +78,34 @@ func TestAFailoverBeforeTheFirstFetchOfAFailbackExceedsTheOtherEpochs(t *testing
 	})
 }
 
+func TestAPromotionAfterAFailbackWaitsForTheMembersOfBefore(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		a.CreateTopic("orders", 1, -1)
+		a.Produce("orders", 0, "shared")
+		a.commitOffset("billing", "orders", 0)
+		b.mirrorAll()
+		awaitCopied(a, b, "orders")
+		stale := a.joinGroup("billing", "orders") // like a restored member, it commits nothing
+		b.failOver("orders")
+		b.Produce("orders", 0, "new")
+		b.commitOffset("billing", "orders", 2)
+
+		_, err := a.reverse(true)
+		testcluster.Must(t, err)
+		awaitCopied(b, a, "orders")
+		a.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		a.awaitSyncNote("its offsets are not copied: the group has members", true)
+		m := mirrors.Of(a.describe())
+		if moved := m.MovedGroups(); len(moved) != 1 || !m.AwaitsGroup(moved[0]) {
+			t.Errorf("the notes are %v, want that the promotion waits for the only skipped group", m.Notes)
+		}
+		stale.Close()
+		a.awaitWritable("orders")
+		a.awaitOffset("billing", "orders", 2)
+	})
+}
+
 func TestANewClusterReplacesALostPrimary(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
