@@ -61,7 +61,7 @@ type History struct {
 // Continues returns a Loss unless the source's log continues the copy. Offsets alone do not show that, because a
 // truncated log grows back. Epochs alone do not either, because a restored disk reuses them.
 func (t Tail) Continues(h History) error {
-	if own, theirs := t.Last, h.Batch; own != nil && theirs != nil && theirs.BaseOffset() < t.End {
+	if own, theirs := t.Last, h.Batch; own != nil && !isPlaceholder(own) && theirs != nil && theirs.BaseOffset() < t.End {
 		switch {
 		case !sameFrame(own, theirs) || theirs.LeaderEpoch() > own.LeaderEpoch():
 			return truncated(t.End)
@@ -92,6 +92,9 @@ func sameFrame(a, b record.Batch) bool {
 	return a.BaseOffset() == b.BaseOffset() && a.LastOffset() == b.LastOffset() &&
 		a.ProducerID() == b.ProducerID() && a.ProducerEpoch() == b.ProducerEpoch() && a.BaseSequence() == b.BaseSequence()
 }
+
+// isPlaceholder reports whether a batch only occupies offsets, as after repair-log. Its header is not the original one.
+func isPlaceholder(b record.Batch) bool { return b.Count() == 0 && b.ProducerID() < 0 }
 
 func rewritten(b record.Batch) bool { return b.HasDeleteHorizon() || lacksRecords(b) }
 

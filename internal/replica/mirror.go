@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -228,6 +229,7 @@ func (m *Manager) failbackCut(log *storage.Log, w *want) (storage.Truncation, Tr
 	if _, end := log.EpochEnd(point.GetLeaderEpoch()); end >= 0 { // an unclean election may have replaced mirrored records
 		offset = min(offset, end)
 	}
+	offset = batchStart(log, offset)
 	// A compacted log is emptied and copied again. Compaction may have removed a value in favor of a record that
 	// the truncation would discard, and the source may have purged a tombstone that this log lacks.
 	// A log whose uploaded records are cut is emptied too, and continues at the new tiered end.
@@ -243,6 +245,23 @@ func (m *Manager) failbackCut(log *storage.Log, w *want) (storage.Truncation, Tr
 		return reset, Emptied
 	}
 	return storage.Truncation{Log: log, Offset: offset, LeaderEpoch: w.epoch}, Truncated
+}
+
+// batchStart returns the base offset of the batch that has an offset. The cut of a failback can lie inside a placeholder of
+// repair-log, which replaces several batches. If the batch is unreadable, the truncation reports that.
+func batchStart(log *storage.Log, offset int64) int64 {
+	if offset <= log.Start() || offset >= log.End() || isRemote(log, offset) {
+		return offset
+	}
+	s, err := log.Read(offset, log.End(), record.HeaderSize, true)
+	if err != nil {
+		return offset
+	}
+	header, err := headerOf(s)
+	if err != nil || header == nil {
+		return offset
+	}
+	return min(offset, header.BaseOffset())
 }
 
 // wasCompacted reports whether compaction may have removed records that a log would otherwise have. A tiered log does

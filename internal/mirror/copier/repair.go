@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -15,21 +16,27 @@ import (
 )
 
 // RepairSource returns the mirror's source as a replica from which the corrupt ranges of a partition can be repaired.
-// It returns nil unless the partition is being copied: the source of a stopped or cut over topic may have other records
-// at the same offsets. Any replica may use the result, for one attempt.
+// It returns nil for a topic that is stopped or cut over, whose source may have other records at the same offsets. So does
+// the source of a failback, from the cut on. Any replica may use the result, for one attempt.
 func (m *Manager) RepairSource(topic metadata.ID, index int32) patch.Source {
 	img := m.o.Cluster.Image()
 	t, state := img.TopicByID(topic), img.Partition(topic, index)
-	if state == nil || state.Mirror().GetPhase() != copying || t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_STOPPED {
+	if state == nil || state.Mirror().GetPhase() != copying && !state.Truncating() || t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_STOPPED {
 		return nil
 	}
-	name := t.Mirror.GetMirror()
+	name, limit := t.Mirror.GetMirror(), int64(math.MaxInt64)
+	if state.Truncating() { // a truncation reads the records below the cut, and fails if they are corrupt
+		limit = state.Mirror().GetPoint().GetOffset()
+	}
 	var failed error // an unreachable source delays a repair only once
 	if img.Mirror(name).GetPaused() || t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_PAUSED {
 		failed = fmt.Errorf("mirror %s is paused; resume it to repair the records from its source", name)
 	}
 	var r *reader
 	return func(ctx context.Context, from, to int64) (c patch.Copy, err error) {
+		if from >= limit {
+			return patch.Copy{Missing: true, Next: to}, nil
+		}
 		if failed != nil {
 			return c, failed
 		}
@@ -40,7 +47,7 @@ func (m *Manager) RepairSource(topic metadata.ID, index int32) patch.Source {
 		}
 		if err == nil {
 			r.ctx = ctx
-			c, err = r.readCopy(from, to)
+			c, err = r.readCopy(from, min(to, limit))
 		}
 		if err != nil {
 			failed = fmt.Errorf("read from the source of mirror %s: %w", name, source.Explain(err))

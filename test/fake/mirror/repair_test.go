@@ -3,22 +3,31 @@ package mirror_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// corrupt overwrites a byte in the value of the only record of a topic's second batch, and has the node notice that.
-func (c *cluster) corrupt(topic string, batches []record.Batch) {
+// overwrite changes a byte in the value of the last record of a log's first batches.
+func (c *cluster) overwrite(topic string, batches []record.Batch) {
 	c.T.Helper()
 	f, err := c.Node(1).Files().OpenReadWrite(fmt.Sprintf("/data/%s-0/%020d.log", topic, 0))
 	c.Must(err)
-	_, err = f.WriteAt([]byte("!"), int64(len(batches[0])+len(batches[1])-2))
+	_, err = f.WriteAt([]byte("!"), int64(len(slices.Concat(batches...))-2))
 	c.Must(errors.Join(err, f.Datasync(), f.Close()))
+}
+
+// corrupt overwrites a byte in the value of the only record of a topic's second batch, and has the node notice that.
+func (c *cluster) corrupt(topic string, batches []record.Batch) {
+	c.T.Helper()
+	c.overwrite(topic, batches[:2])
 	c.Node(1).Node().Replicas().Directories().Log(topic, 0).Suspect(batches[1].BaseOffset())
 }
 
@@ -60,4 +69,60 @@ func TestACorruptCopyIsRepairedFromItsSource(t *testing.T) {
 		dst.awaitLog("plain", 0, logs["plain"].batches...)
 		dst.awaitLog("compacted", 0, logs["compacted"].batches...)
 	})
+}
+
+func TestAFailbackContinuesWithCorruptRecordsAroundTheCut(t *testing.T) {
+	for name, c := range map[string]struct {
+		corrupt   []int // the cut is at batch 3
+		repairLog bool
+		want      []string
+	}{
+		"below the cut":             {[]int{1}, false, []string{"a", "b", "c", "new"}},
+		"placeholder up to the cut": {[]int{2}, true, []string{"a", "b", "new"}},
+		"placeholder across it":     {[]int{2, 3}, true, []string{"a", "b", "c", "new"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+				produce := func(values ...string) {
+					for _, value := range values {
+						a.Produce("orders", 0, value)
+					}
+				}
+				a.CreateTopic("orders", 1, -1)
+				produce("a", "b", "c")
+				b.mirrorAll()
+				awaitCopied(a, b, "orders")
+				b.failOver("orders")
+				b.Produce("orders", 0, "new")
+				produce("discarded", "too")
+
+				n := a.Node(1)
+				log, err := readLog(n, "orders", 0)
+				a.Must(err)
+				a.Must(n.Stop())
+				for _, i := range c.corrupt {
+					a.overwrite("orders", log.batches[:i+1])
+				}
+				if c.repairLog {
+					found, err := storage.FindCorruptLogs(n.Files(), testcluster.DataDir, "orders-0")
+					a.Must(err)
+					a.Must(found[0].Repair(n.Files(), testcluster.DataDir))
+				}
+				a.StartAll()
+				_, err = a.reverse(true)
+				a.Must(err)
+				truncated := func(img *metadata.Image) bool { return !img.TopicByName("orders").Partitions[0].Truncating() }
+				if !c.repairLog { // the truncation fails if it precedes the repair, and then needs a restart
+					a.Await("the truncation or its failure", func() bool {
+						return truncated(a.Image()) || n.Node().Replicas().Directories().Log("orders", 0).Err() != nil
+					})
+					n.Kill()
+					a.StartAll()
+				}
+				a.AwaitImage("the truncation", truncated)
+				a.expectCommitted("orders", c.want...)
+			})
+		})
+	}
 }
