@@ -201,7 +201,7 @@ func omitHiddenOfMirror(c *call, d *adminv1.MirrorDescription) {
 		return
 	}
 	// The status may be shared. A hidden note keeps its kind, so that a blocked promotion still shows a cause.
-	visible := &mirrorv1.SyncStatus{SyncedMs: d.Sync.GetSyncedMs()}
+	visible := &mirrorv1.SyncStatus{SyncedMs: d.Sync.GetSyncedMs(), FailingSinceMs: d.Sync.GetFailingSinceMs()}
 	for _, n := range d.Sync.GetNotes() {
 		if hidden := n.GetTopic() != "" && c.hidesTopic(n.GetTopic()); hidden || len(n.GetGroup()) > 0 && c.hidesGroup(n.GetGroup()) {
 			anonymous := &mirrorv1.SyncStatus_Note{Kind: n.GetKind(), Message: []byte("a topic or group on which you lack DESCRIBE permission")}

@@ -1,6 +1,7 @@
 package metasync
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -254,6 +255,9 @@ func (p *pass) publish(began int64) {
 	failure := p.notes.firstError()
 	if failure == "" && !p.mirror.GetPaused() {
 		status.SyncedMs = began
+	}
+	if failure != "" {
+		status.FailingSinceMs = cmp.Or(p.status.Load().GetFailingSinceMs(), began)
 	}
 	p.status.Store(status)
 	switch {

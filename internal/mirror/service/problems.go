@@ -97,8 +97,7 @@ func noteProblem(d *adminv1.MirrorDescription, note *mirrorv1.SyncStatus_Note, n
 	case mirrorv1.SyncStatus_Note_KIND_LATE_WRITES:
 		p.Message = "of mirror " + name + " written to at the source after the cutover; 'chronik-server mirror describe' shows the remedy"
 	case mirrorv1.SyncStatus_Note_KIND_ERROR:
-		synced := d.GetSync().GetSyncedMs()
-		p.Warning = synced == 0 || now-synced < tolerance.Milliseconds()
+		p.Warning = now-d.GetSync().GetFailingSinceMs() < tolerance.Milliseconds()
 		switch {
 		case len(note.GetGroup()) > 0: // Problem.Group is for share groups, and the message may name the group
 			p.Topic, p.Message = "", "mirror "+name+" cannot copy the offsets of a group; see 'chronik-server mirror describe'"

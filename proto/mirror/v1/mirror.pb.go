@@ -641,10 +641,12 @@ func (x *PartitionStatus) GetStoreError() string {
 type SyncStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// When the last pass without an error began, or 0.
-	SyncedMs      int64              `protobuf:"varint,1,opt,name=synced_ms,json=syncedMs,proto3" json:"synced_ms,omitempty"`
-	Notes         []*SyncStatus_Note `protobuf:"bytes,2,rep,name=notes,proto3" json:"notes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SyncedMs int64              `protobuf:"varint,1,opt,name=synced_ms,json=syncedMs,proto3" json:"synced_ms,omitempty"`
+	Notes    []*SyncStatus_Note `protobuf:"bytes,2,rep,name=notes,proto3" json:"notes,omitempty"`
+	// When the first of the consecutive passes with an error began, or 0.
+	FailingSinceMs int64 `protobuf:"varint,3,opt,name=failing_since_ms,json=failingSinceMs,proto3" json:"failing_since_ms,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SyncStatus) Reset() {
@@ -689,6 +691,13 @@ func (x *SyncStatus) GetNotes() []*SyncStatus_Note {
 		return x.Notes
 	}
 	return nil
+}
+
+func (x *SyncStatus) GetFailingSinceMs() int64 {
+	if x != nil {
+		return x.FailingSinceMs
+	}
+	return 0
 }
 
 type SyncStatus_Note struct {
@@ -815,11 +824,12 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\x05error\x18\v \x01(\tR\x05error\x12\x1c\n" +
 	"\tunaudited\x18; \x01(\bR\tunaudited\x12\x1f\n" +
 	"\vstore_error\x18< \x01(\tR\n" +
-	"storeError\"\xe8\x03\n" +
+	"storeError\"\x92\x04\n" +
 	"\n" +
 	"SyncStatus\x12\x1b\n" +
 	"\tsynced_ms\x18\x01 \x01(\x03R\bsyncedMs\x128\n" +
-	"\x05notes\x18\x02 \x03(\v2\".chronik.mirror.v1.SyncStatus.NoteR\x05notes\x1a\x82\x03\n" +
+	"\x05notes\x18\x02 \x03(\v2\".chronik.mirror.v1.SyncStatus.NoteR\x05notes\x12(\n" +
+	"\x10failing_since_ms\x18\x03 \x01(\x03R\x0efailingSinceMs\x1a\x82\x03\n" +
 	"\x04Note\x12;\n" +
 	"\x04kind\x18\x01 \x01(\x0e2'.chronik.mirror.v1.SyncStatus.Note.KindR\x04kind\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x14\n" +

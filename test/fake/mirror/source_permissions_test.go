@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
@@ -64,5 +66,38 @@ func TestEachPermissionOnTheSource(t *testing.T) {
 		allow("*", kadm.NewACLs().Groups("g"), kadm.OpDescribe)
 		dst.awaitOffset("g", "t", 1)
 		dst.awaitSyncNote("grant", false)
+	})
+}
+
+// openUnlessDenied allows every request that no ACL denies.
+var openUnlessDenied = testcluster.Options{Properties: map[string]string{
+	"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
+}}
+
+// deny rejects an operation for all clients, and allows the others on the same resources.
+func (c *cluster) deny(operation kadm.ACLOperation, on func() *kadm.ACLBuilder) {
+	c.T.Helper()
+	_, err := c.Admin.CreateACLs(c.Ctx, on().Allow("User:ANONYMOUS").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll))
+	c.Must(err)
+	_, err = c.Admin.CreateACLs(c.Ctx, on().Deny("User:ANONYMOUS").ResourcePatternType(kadm.ACLPatternLiteral).Operations(operation))
+	c.Must(err)
+}
+
+func TestMetadataThatWasNeverCopiedMakesTheClusterUnhealthy(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, openUnlessDenied, testcluster.Options{})
+		src.deny(kadm.OpDescribeConfigs, func() *kadm.ACLBuilder { return kadm.NewACLs().Clusters() })
+		m := everything()
+		m.Quotas = true
+		dst.Must(dst.tryCreate(m))
+		dst.awaitSyncNote("cannot copy the source's quotas", true)
+		for _, healthy := range []bool{true, false} {
+			s, err := health.CheckOver(dst.Ctx, dst.Net.Host("client"), dst.Kafka, dst.Kafka.SeedBrokers(), 2*time.Second)
+			dst.Must(err)
+			if s.Healthy != healthy {
+				t.Fatalf("healthy is %t with the problems %q", s.Healthy, s.Problems)
+			}
+			time.Sleep(time.Minute)
+		}
 	})
 }
