@@ -391,7 +391,7 @@ func TestMirrorPermissions(t *testing.T) {
 	grantOnly(readOrders, ordersConfigs)
 	source.expect(1, "grant DESCRIBE on that cluster", "mirror reverse back --accept")
 	grantOnly(describe, readOrders, ordersConfigs)
-	source.expect(0, "reversed 1 topic", "mirror reverse back --accept")
+	source.expect(3, "(?s)private is not reversed: the other cluster denies access.*reversed 1 topic", "mirror reverse back --accept")
 	source.expect(0, "", "mirror failover back --yes")
 	check("mirror reverse dr orders --accept", []string{describe}, alter, seeOrders, ordersConfigs)
 	admin.expect(0, "", "mirror failover dr --yes")

@@ -235,7 +235,9 @@ func (s *Server) describeCutovers(c *call, req *adminv1.Request) (*adminv1.Respo
 	if err != nil {
 		return nil, err
 	}
+	count := len(result.Topics)
 	result.Topics = slices.DeleteFunc(result.Topics, func(t *adminv1.MirroredTopic) bool { return c.hidesTopic(t.GetName()) })
+	result.OmitsTopics = len(result.Topics) < count
 	result.Entries, result.DeletedEntries = slices.DeleteFunc(result.Entries, c.hidesEntry), slices.DeleteFunc(result.DeletedEntries, c.hidesEntry)
 	if o := result.GetOriginals(); o != nil {
 		o.Entries = slices.DeleteFunc(o.Entries, c.hidesEntry)

@@ -3,6 +3,10 @@ package service
 import (
 	"bytes"
 	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
@@ -77,5 +81,35 @@ func addUnrelated(
 			result.Stranded = append(result.Stranded, divergence(t, nil, nil))
 		}
 	}
+	if !other.GetOmitsTopics() {
+		return nil
+	}
+	if err := skipDenied(ctx, client, result); err != nil {
+		return sourceError(m.GetName(), err)
+	}
+	return nil
+}
+
+// skipDenied finds the topics that only seem to be local. A listing omits the topics that the user may not describe, but
+// a request by name is denied.
+func skipDenied(ctx context.Context, client *source.Client, result *adminv1.ReverseMirrorResponse) error {
+	if len(result.GetLocalOnly()) == 0 {
+		return nil
+	}
+	req := kmsg.NewPtrMetadataRequest()
+	for _, name := range result.GetLocalOnly() {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		if t.Topic != nil && t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			result.Skipped[*t.Topic] = "the other cluster denies access to it, and may have newer records; " +
+				"grant READ and DESCRIBE_CONFIGS there to the mirror's user, or exclude it"
+		}
+	}
+	result.LocalOnly = slices.DeleteFunc(result.LocalOnly, func(name string) bool { return result.Skipped[name] != "" })
 	return nil
 }

@@ -1044,7 +1044,9 @@ type DescribeCutoversResponse struct {
 	Entries        []*v1.MirrorEntry `protobuf:"bytes,30,rep,name=entries,proto3" json:"entries,omitempty"`
 	DeletedEntries []*v1.MirrorEntry `protobuf:"bytes,31,rep,name=deleted_entries,json=deletedEntries,proto3" json:"deleted_entries,omitempty"`
 	// Present with only_copies, unless all of these mirrors are complete.
-	Originals     *DescribeCutoversResponse_Originals `protobuf:"bytes,32,opt,name=originals,proto3" json:"originals,omitempty"`
+	Originals *DescribeCutoversResponse_Originals `protobuf:"bytes,32,opt,name=originals,proto3" json:"originals,omitempty"`
+	// Some topics are omitted, because the client lacks DESCRIBE on them.
+	OmitsTopics   bool `protobuf:"varint,33,opt,name=omits_topics,json=omitsTopics,proto3" json:"omits_topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1119,6 +1121,13 @@ func (x *DescribeCutoversResponse) GetOriginals() *DescribeCutoversResponse_Orig
 		return x.Originals
 	}
 	return nil
+}
+
+func (x *DescribeCutoversResponse) GetOmitsTopics() bool {
+	if x != nil {
+		return x.OmitsTopics
+	}
+	return false
 }
 
 // ReverseMirrorRequest is sent to the former source. It can be repeated.
@@ -2327,7 +2336,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x17DescribeCutoversRequest\x12*\n" +
 	"\x11source_cluster_id\x18\x01 \x01(\tR\x0fsourceClusterId\x12\x1f\n" +
 	"\vonly_copies\x18\x02 \x01(\bR\n" +
-	"onlyCopies\"\xc9\x03\n" +
+	"onlyCopies\"\xec\x03\n" +
 	"\x18DescribeCutoversResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x127\n" +
@@ -2335,7 +2344,8 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\amirrors\x18\x03 \x03(\v2\x1a.chronik.cluster.v1.MirrorR\amirrors\x129\n" +
 	"\aentries\x18\x1e \x03(\v2\x1f.chronik.cluster.v1.MirrorEntryR\aentries\x12H\n" +
 	"\x0fdeleted_entries\x18\x1f \x03(\v2\x1f.chronik.cluster.v1.MirrorEntryR\x0edeletedEntries\x12R\n" +
-	"\toriginals\x18  \x01(\v24.chronik.admin.v1.DescribeCutoversResponse.OriginalsR\toriginals\x1aF\n" +
+	"\toriginals\x18  \x01(\v24.chronik.admin.v1.DescribeCutoversResponse.OriginalsR\toriginals\x12!\n" +
+	"\fomits_topics\x18! \x01(\bR\vomitsTopics\x1aF\n" +
 	"\tOriginals\x129\n" +
 	"\aentries\x18\x01 \x03(\v2\x1f.chronik.cluster.v1.MirrorEntryR\aentries\"\x99\x01\n" +
 	"\x14ReverseMirrorRequest\x122\n" +

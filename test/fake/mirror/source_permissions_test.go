@@ -101,3 +101,21 @@ func TestMetadataThatWasNeverCopiedMakesTheClusterUnhealthy(t *testing.T) {
 		}
 	})
 }
+
+func TestAFailbackSkipsATopicThatTheOtherClusterHides(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, openUnlessDenied)
+		a.CreateTopic("orders", 1, -1)
+		a.CreateTopic("payments", 1, -1)
+		b.mirrorAll()
+		awaitCopied(a, b, "orders", "payments")
+		b.failOver("orders", "payments")
+		a.CreateTopic("late", 1, -1)
+		b.deny(kadm.OpAll, func() *kadm.ACLBuilder { return kadm.NewACLs().Topics("payments") })
+
+		plan, err := a.reverse(false)
+		a.Must(err)
+		wantText(t, plan.GetSkipped(), `^map\[payments:the other cluster denies access`)
+		wantText(t, plan.GetLocalOnly(), `^\[late\]$`)
+	})
+}
