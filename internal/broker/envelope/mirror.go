@@ -146,15 +146,23 @@ func (c *call) planReversal(topics []string, plan func() ([]*clusterv1.Command, 
 	result.Stranded = slices.DeleteFunc(result.Stranded, hidden)
 	maps.DeleteFunc(result.Skipped, func(name, _ string) bool { return c.hidesTopic(name) })
 	result.RevertedGroups, result.ActiveGroups = c.maskGroups(result.RevertedGroups), c.maskGroups(result.ActiveGroups)
-	for i, change := range result.EntryChanges {
-		if c.hidesEntry(change.GetEntry()) {
-			result.EntryChanges[i] = &adminv1.ReverseMirrorResponse_EntryChange{Description: "a quota or group property that you may not describe changes"}
-		}
-	}
+	result.EntryChanges, result.Deletions = c.maskChanges(result.EntryChanges), c.maskChanges(result.Deletions)
 	if c.hidesTopic(metadata.SchemaRegistryTopic) {
 		result.SchemaChanges = hideSubjects(result.SchemaChanges)
 	}
 	return commands, result, nil
+}
+
+// maskChanges is maskGroups for the changes of entries.
+func (c *call) maskChanges(changes []*adminv1.ReverseMirrorResponse_EntryChange) []*adminv1.ReverseMirrorResponse_EntryChange {
+	count := len(changes)
+	changes = slices.DeleteFunc(changes, func(change *adminv1.ReverseMirrorResponse_EntryChange) bool { return c.hidesEntry(change.GetEntry()) })
+	if len(changes) < count {
+		changes = append(changes, &adminv1.ReverseMirrorResponse_EntryChange{
+			Description: "the clusters also differ in topics, groups or quotas that you may not describe",
+		})
+	}
+	return changes
 }
 
 // maskGroups replaces the groups that the caller may not describe with one placeholder.

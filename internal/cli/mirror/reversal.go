@@ -136,7 +136,7 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 	result := &reversal{
 		Name: name, SourceClusterID: cmp.Or(plan.GetSourceClusterId(), plan.GetMirror().GetSourceClusterId()),
 		Settings: mirrors.SettingsOf(plan.GetMirror()), Topics: []string{}, AlreadyReversed: client.NonNil(plan.GetReversed()),
-		Skipped: map[string]string{}, LocalOnly: client.NonNil(plan.GetLocalOnly()), Deletions: client.NonNil(plan.GetDeletions()), undo: r.undo,
+		Skipped: map[string]string{}, LocalOnly: client.NonNil(plan.GetLocalOnly()), Deletions: mirrors.Descriptions(plan.GetDeletions()), undo: r.undo,
 		SchemaChanges: mirrors.Texts(plan.GetSchemaChanges()), RevertedGroups: mirrors.Texts(plan.GetRevertedGroups()),
 		ActiveGroups: mirrors.Texts(plan.GetActiveGroups()), ConfigChanges: []string{},
 	}
@@ -170,9 +170,7 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 			result.tiered = append(result.tiered, t.GetName())
 		}
 	}
-	for _, change := range plan.GetEntryChanges() {
-		result.ConfigChanges = append(result.ConfigChanges, change.GetDescription())
-	}
+	result.ConfigChanges = append(result.ConfigChanges, mirrors.Descriptions(plan.GetEntryChanges())...)
 	refresh := func(ctx context.Context) error { return r.refreshStarts(ctx, plan, topics) }
 	result.Partitions, err = r.findLosses(ctx, clusters, plan.GetTopics(), false, refresh)
 	if err != nil {

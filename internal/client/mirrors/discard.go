@@ -162,3 +162,12 @@ func OfflineNodes(ctx context.Context, admin *kadm.Client, topics ...string) (no
 	slices.Sort(nodes)
 	return slices.Compact(nodes), err
 }
+
+// Descriptions returns the texts of the changes in a reversal's plan. The result is never nil.
+func Descriptions(changes []*adminv1.ReverseMirrorResponse_EntryChange) []string {
+	texts := make([]string, len(changes))
+	for i, change := range changes {
+		texts[i] = change.GetDescription()
+	}
+	return texts
+}

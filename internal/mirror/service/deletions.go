@@ -42,26 +42,28 @@ func planDeletions(
 	if err != nil {
 		return nil, err
 	}
+	show := func(message *clusterv1.MirrorEntry, format string) {
+		result.Deletions = append(result.Deletions, &adminv1.ReverseMirrorResponse_EntryChange{
+			Entry: message, Description: fmt.Sprintf(format, metadata.MirrorEntryOf(message)),
+		})
+	}
 	for _, message := range other.GetDeletedEntries() {
 		e := metadata.MirrorEntryOf(message)
 		switch _, exists := img.Entry(e); {
 		case e.Topic != "":
 			if t := img.TopicByName(e.Topic); t != nil && t.ID == e.SourceTopicID {
-				result.Deletions = append(result.Deletions, fmt.Sprintf(
-					"the other cluster has deleted topic %s after its cutover; delete it here too, or its old records return", t.Name))
+				show(message, "the other cluster has deleted %v after its cutover; delete it here too, or its old records return")
 			}
 		case adoptable(img, m, selection, e) && img.CopiesEntry(m, e):
-			result.Deletions = append(result.Deletions, fmt.Sprintf("the other cluster has deleted the %v, and the mirror removes it here", e))
+			show(message, "the other cluster has deleted the %v, and the mirror removes it here")
 		case exists:
-			result.Deletions = append(result.Deletions, fmt.Sprintf(
-				"the other cluster has deleted the %v, but the mirror does not copy that; delete it here too, or it returns", e))
+			show(message, "the other cluster has deleted the %v, but the mirror does not copy that; delete it here too, or it returns")
 		}
 	}
 	for _, message := range other.GetEntries() {
 		e := metadata.MirrorEntryOf(message)
 		if _, exists := img.Entry(e); !exists && m != nil && img.CopiesEntry(m, e) && selection.Entry(img, m.GetName(), e) {
-			result.Deletions = append(result.Deletions, fmt.Sprintf(
-				"this cluster has deleted the %v since it was copied, and the mirror revives it; to keep it deleted, delete it in the other cluster", e))
+			show(message, "this cluster has deleted the %v since it was copied, and the mirror revives it; to keep it deleted, delete it in the other cluster")
 		}
 	}
 	entries := slices.DeleteFunc(slices.Concat(other.GetEntries(), other.GetDeletedEntries()), func(e *clusterv1.MirrorEntry) bool {

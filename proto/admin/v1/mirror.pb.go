@@ -1212,7 +1212,7 @@ type ReverseMirrorResponse struct {
 	// The topics that cannot be reversed and were not named, with the reasons.
 	Skipped map[string]string `protobuf:"bytes,4,rep,name=skipped,proto3" json:"skipped,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// What the other cluster has deleted and this cluster still has, with the effect of the failback.
-	Deletions []string `protobuf:"bytes,30,rep,name=deletions,proto3" json:"deletions,omitempty"`
+	Deletions []*ReverseMirrorResponse_EntryChange `protobuf:"bytes,47,rep,name=deletions,proto3" json:"deletions,omitempty"`
 	// The skipped topics that may have records which the other cluster lacks. Their logs are not truncated.
 	Stranded []*ReverseMirrorResponse_Topic `protobuf:"bytes,40,rep,name=stranded,proto3" json:"stranded,omitempty"`
 	// The selected local topics that the other cluster does not have.
@@ -1288,7 +1288,7 @@ func (x *ReverseMirrorResponse) GetSkipped() map[string]string {
 	return nil
 }
 
-func (x *ReverseMirrorResponse) GetDeletions() []string {
+func (x *ReverseMirrorResponse) GetDeletions() []*ReverseMirrorResponse_EntryChange {
 	if x != nil {
 		return x.Deletions
 	}
@@ -2353,13 +2353,13 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xe9\b\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xa4\t\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
 	"\breversed\x18\x03 \x03(\tR\breversed\x12N\n" +
-	"\askipped\x18\x04 \x03(\v24.chronik.admin.v1.ReverseMirrorResponse.SkippedEntryR\askipped\x12\x1c\n" +
-	"\tdeletions\x18\x1e \x03(\tR\tdeletions\x12I\n" +
+	"\askipped\x18\x04 \x03(\v24.chronik.admin.v1.ReverseMirrorResponse.SkippedEntryR\askipped\x12Q\n" +
+	"\tdeletions\x18/ \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\tdeletions\x12I\n" +
 	"\bstranded\x18( \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\bstranded\x12\x1d\n" +
 	"\n" +
 	"local_only\x18) \x03(\tR\tlocalOnly\x12*\n" +
@@ -2382,7 +2382,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1af\n" +
 	"\vEntryChange\x125\n" +
 	"\x05entry\x18\x01 \x01(\v2\x1f.chronik.cluster.v1.MirrorEntryR\x05entry\x12 \n" +
-	"\vdescription\x18\x02 \x01(\tR\vdescription\"{\n" +
+	"\vdescription\x18\x02 \x01(\tR\vdescriptionJ\x04\b\x1e\x10\x1f\"{\n" +
 	"\x12UndoCutoverRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
@@ -2527,23 +2527,24 @@ var file_chronik_admin_v1_mirror_proto_depIdxs = []int32{
 	34, // 22: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
 	27, // 23: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
 	28, // 24: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	27, // 25: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	29, // 26: chronik.admin.v1.ReverseMirrorResponse.entry_changes:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
-	30, // 27: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
-	32, // 28: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
-	33, // 29: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
-	41, // 30: chronik.admin.v1.DescribeCutoversResponse.Originals.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	42, // 31: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	41, // 32: chronik.admin.v1.ReverseMirrorResponse.EntryChange.entry:type_name -> chronik.cluster.v1.MirrorEntry
-	43, // 33: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	31, // 34: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
-	0,  // 35: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
-	1,  // 36: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
-	36, // [36:37] is the sub-list for method output_type
-	35, // [35:36] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	29, // 25: chronik.admin.v1.ReverseMirrorResponse.deletions:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	27, // 26: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	29, // 27: chronik.admin.v1.ReverseMirrorResponse.entry_changes:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	30, // 28: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
+	32, // 29: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
+	33, // 30: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
+	41, // 31: chronik.admin.v1.DescribeCutoversResponse.Originals.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	42, // 32: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	41, // 33: chronik.admin.v1.ReverseMirrorResponse.EntryChange.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	43, // 34: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	31, // 35: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
+	0,  // 36: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
+	1,  // 37: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
+	37, // [37:38] is the sub-list for method output_type
+	36, // [36:37] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_mirror_proto_init() }

@@ -84,7 +84,7 @@ func TestAFailbackTakesDeletionsBack(t *testing.T) {
 			t.Helper()
 			plan, err := mirrors.Reverse(src.Ctx, src.Kafka, &adminv1.ReverseMirrorRequest{Mirror: m, Accept: accept})
 			src.Must(err)
-			got := plan.GetDeletions()
+			got := mirrors.Descriptions(plan.GetDeletions())
 			if len(got) != 2 || !strings.Contains(got[0], "topic sessions") || !strings.Contains(got[1], "contractor") || !strings.Contains(got[1], want) {
 				t.Errorf("the deletions are %q", got)
 			}
@@ -124,7 +124,7 @@ func TestAFailbackShowsTheACLsThatItRevives(t *testing.T) {
 		for m, want := range map[*clusterv1.Mirror]string{m: "contractor.* the mirror revives it", everything(): `^\[\]$`} {
 			plan, err := mirrors.Reverse(src.Ctx, src.Kafka, &adminv1.ReverseMirrorRequest{Mirror: m})
 			src.Must(err)
-			wantText(t, plan.GetDeletions(), want)
+			wantText(t, mirrors.Descriptions(plan.GetDeletions()), want)
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/client/health"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
@@ -117,5 +118,23 @@ func TestAFailbackSkipsATopicThatTheOtherClusterHides(t *testing.T) {
 		a.Must(err)
 		wantText(t, plan.GetSkipped(), `^map\[payments:the other cluster denies access`)
 		wantText(t, plan.GetLocalOnly(), `^\[late\]$`)
+	})
+}
+
+func TestAFailbackDoesNotNameTheDeletionsThatTheOperatorMayNotDescribe(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, openUnlessDenied, testcluster.Options{})
+		a.CreateTopic("orders", 1, -1)
+		a.CreateTopic("payments", 1, -1)
+		b.mirrorAll()
+		awaitCopied(a, b, "orders", "payments")
+		b.failOver("orders", "payments")
+		_, err := b.Admin.DeleteTopic(b.Ctx, "payments")
+		b.Must(err)
+		a.deny(kadm.OpAll, func() *kadm.ACLBuilder { return kadm.NewACLs().Topics("payments") })
+
+		plan, err := a.reverse(false)
+		a.Must(err)
+		wantText(t, mirrors.Descriptions(plan.GetDeletions()), `^\[the clusters also differ in .* that you may not describe\]$`)
 	})
 }
