@@ -81,6 +81,8 @@ type rig struct {
 	user   string
 	mixed  bool // the cluster is below metadata.LevelUnparsedSchemas
 	audit  strings.Builder
+	// unwritable is the error of each change, as in a subject that a mirror copies.
+	unwritable error
 }
 
 func newRig(t testing.TB) *rig {
@@ -97,7 +99,7 @@ func newRig(t testing.TB) *rig {
 		},
 		Admit:    func(context.Context, *state.State, string) (int32, error) { return 0, nil },
 		Shadowed: func(_ context.Context, _ *state.State, _ int32, subject string) bool { return subject == "shadowed" },
-		Writable: func(*state.State, string) error { return nil },
+		Writable: func(*state.State, string) error { return r.unwritable },
 		Denied: func(who audit.Who, op acl.Operation, _ acl.ResourceType, name, rule string) {
 			log.Refused(who, op.String(), name, rule)
 		},

@@ -3,6 +3,8 @@ package registry
 import (
 	"strings"
 	"testing"
+
+	"github.com/chronik-stream/chronik/internal/registry/state"
 )
 
 const (
@@ -146,6 +148,41 @@ func TestProtobufSchemasOfRelease040KeepTheirIDs(t *testing.T) {
 	r.want(lookUpProtobuf("order.proto", orderOfJava), `{"id":3}`)
 	r.want(lookUpProtobuf("carts", cartSource, orderReference("2")), `{"id":2}`)
 	r.want("GET /schemas/ids/1", unchanged)
+}
+
+func TestAProducerKeepsAVersionThatCannotBeSuperseded(t *testing.T) {
+	const (
+		base  = " message Base { extensions 100 to 200; } "
+		group = " extend Base { optional group Extra = 100 {} } "
+		order = ` message Order { repeated LabelsEntry labels = 1;
+			message LabelsEntry { option map_entry = true; optional string key = 1; optional string value = 2; } message Paid {} } `
+		stored = "syntax = \"proto2\";\nmessage Base {\n  extensions 100 to 200;\n}\nmessage Order {\n" + labelsField +
+			"  message Paid {\n  }\n}\nextend .Base {\n  optional group Extra = 100 {\n  }\n}\n"
+	)
+	for name, test := range map[string]struct {
+		sent    string
+		prepare func(r *rig)
+	}{
+		"mirrored": {orderOfJava, func(r *rig) { r.unwritable = state.Errorf(state.CodeNotPermitted, "a copy") }},
+		"full":     {orderOfJava, func(r *rig) { r.store.maxBytes = 1 }},
+		"incompatible with an earlier version": {orderOfJava, func(r *rig) {
+			r.store.records["schema/2/"] = []byte(body(strings.ReplaceAll(ambiguousOrder, "int64", "string"), typeProtobuf,
+				`"guid":"b962c35a-e92e-7084-60da-506d63d0539c"`))
+			r.store.records["version/1/a"] = []byte(`{"id":2}`)
+			r.store.records["config/0/a"] = []byte(`{"compatibilityLevel":"BACKWARD_TRANSITIVE"}`)
+		}},
+		"group in an extension": {`syntax = "proto2";` + base + group + order, func(r *rig) {
+			r.store.records["schema/1/"] = []byte(body(stored, typeProtobuf, `"guid":"3b6401e1-574b-d1f2-fb7e-341a2e1992dc"`))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRigOfRelease040(t)
+			r.store.records["version/2/a"] = []byte(`{"id":1}`)
+			test.prepare(r)
+			r.store.load(t)
+			r.want(register("a", test.sent, typeProtobuf), `{"id":1,"version":2}`)
+		})
+	}
 }
 
 func TestAnEarlierProtobufVersionIsNotSuperseded(t *testing.T) {

@@ -76,12 +76,10 @@ func (c *call) tryRegister(sub *state.Submission) (*entity, error) {
 	if err := c.takeTurn(); err != nil {
 		return nil, err
 	}
-	action := "register schema"
 	if sub.ID != 0 {
 		if err := c.require(acl.AlterConfigs, state.Global); err != nil {
 			return nil, err
 		}
-		action = "import schema " + strconv.Itoa(int(sub.ID))
 	}
 	r, err := c.state.Prepare(c.ctx, sub)
 	switch {
@@ -89,6 +87,19 @@ func (c *call) tryRegister(sub *state.Submission) (*entity, error) {
 		return nil, err
 	case r.Existing != nil:
 		return entityOf(r.Existing, c.state.SchemaOf(r.Existing)), nil
+	}
+	e, err := c.commit(sub, r)
+	if r.Superseded != nil && state.IsRejection(err) {
+		return entityOf(r.Superseded, c.state.SchemaOf(r.Superseded)), nil
+	}
+	return e, err
+}
+
+// commit adds the version of a registration, unless the feature level, a mirror, another registry or a limit prevents that.
+func (c *call) commit(sub *state.Submission, r *state.Registration) (_ *entity, err error) {
+	action := "register schema"
+	if sub.ID != 0 {
+		action = "import schema " + strconv.Itoa(int(sub.ID))
 	}
 	if r.Irregular {
 		err = c.o.RequireLevel("schemas that violate their format's specification")

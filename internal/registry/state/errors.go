@@ -3,6 +3,7 @@ package state
 import (
 	"errors"
 	"fmt"
+	"net/http"
 )
 
 // Code is an error code of Confluent's API. Its first three digits are the HTTP status.
@@ -49,6 +50,12 @@ type Error struct {
 
 // Error implements error.
 func (e *Error) Error() string { return e.Message }
+
+// IsRejection reports whether an error is about the request, as opposed to an outage.
+func IsRejection(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Code.Status() < http.StatusInternalServerError
+}
 
 // Errorf returns an *Error.
 func Errorf(code Code, format string, args ...any) error {

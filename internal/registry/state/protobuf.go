@@ -185,7 +185,7 @@ func (s *State) supersedes(c *candidate, v *Version) bool {
 		return false
 	}
 	isLatest := v == last(s.Versions(v.Subject, Live))
-	return isLatest && s.Mode(v.Subject) == ReadWrite && c.search.fit(s.SchemaOf(v), false) == protobuf.Doubtful
+	return isLatest && c.search.fit(s.SchemaOf(v), false) == protobuf.Doubtful
 }
 
 func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {

@@ -15,6 +15,8 @@ import (
 type Registration struct {
 	// Existing is the version that already has the schema, so that there is nothing to commit. Otherwise it is nil.
 	Existing *Version
+	// Superseded is the version that has the schema in a less reliable text, or nil. It serves the client if the new version is rejected.
+	Superseded *Version
 	// Irregular means that the schema requires metadata.LevelUnparsedSchemas, because earlier releases cannot parse it.
 	Irregular bool
 	// Rewritten means that an import has changed a Protobuf text to keep its message indexes. That requires the same level,
@@ -47,16 +49,30 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 		return &Registration{Existing: v}, err
 	}
 	c := s.completed(sent, &sub)
-	if v, err := s.findRegistered(ctx, &sub, sent, c); v != nil || err != nil {
+	v, err := s.findRegistered(ctx, &sub, sent, c)
+	if err != nil || v != nil && (sub.Version > 0 || !s.supersedes(sent, v)) {
 		return &Registration{Existing: v}, err
 	}
+	r, err := s.prepareVersion(ctx, &sub, c, live)
+	switch {
+	case v != nil && IsRejection(err):
+		return &Registration{Existing: v}, nil
+	case err != nil:
+		return nil, err
+	}
+	r.Superseded = v
+	return r, nil
+}
+
+// prepareVersion checks a completed candidate as the next version after the live ones.
+func (s *State) prepareVersion(ctx context.Context, sub *Submission, c *candidate, live []*Version) (*Registration, error) {
 	if mode := s.Mode(sub.Subject); mode != ReadWrite {
 		return nil, wrongMode(sub.Subject, mode, ReadWrite)
 	}
 	if err := cmp.Or(c.checkOrder(sub.Subject), s.checkReferences(c)); err != nil {
 		return nil, err
 	}
-	next, err := s.assignVersion(&sub, c)
+	next, err := s.assignVersion(sub, c)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +95,7 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 	}, nil
 }
 
-// findRegistered returns the live version that makes a registration unnecessary, as sent or as completed.
+// findRegistered returns the live version that has a schema, as sent or as completed.
 func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, completed *candidate) (*Version, error) {
 	versions := s.Versions(sub.Subject, Live)
 	switch {
@@ -95,11 +111,7 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	if sent.normalized && sent.search != nil && sent.search.writer.HidesOrder() {
 		candidates = withLoose(candidates) // a file that was registered without normalization has the order
 	}
-	v, err := s.find(ctx, versions, sub, withSteps(candidates, doubtful)...)
-	if v != nil && sub.Version <= 0 && s.supersedes(sent, v) {
-		return nil, nil
-	}
-	return v, err
+	return s.find(ctx, versions, sub, withSteps(candidates, doubtful)...)
 }
 
 // assignVersion returns the number for a candidate, and stores it in the metadata if the client uses versionProperty.
