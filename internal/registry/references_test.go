@@ -223,3 +223,32 @@ func TestALaterEquivalentVersionKeepsAProducersID(t *testing.T) {
 		lookUpProtobuf("spelled", spelled("ID")), `{"id":11}`,
 	)
 }
+
+// The expected IDs are those of Confluent Schema Registry 8.1.
+func TestALookupDistinguishesEmptyMetadata(t *testing.T) {
+	const empty = `"metadata":{}`
+	lookup := func(subject string, members ...string) string {
+		return "POST /subjects/" + subject + " " + body(record(subject), members...)
+	}
+	script(t,
+		register("a", record("a")), `{"id":1}`,
+		register("a", record("a"), `"version":2`), `{"id":2}`,
+		lookup("a"), `{"id":1}`,
+		lookup("a", empty), `{"id":2}`,
+
+		register("b", record("b"), empty), `{"id":3}`,
+		register("b", record("b"), `"version":2`), `{"id":4}`,
+		lookup("b", empty), `{"id":3}`,
+		lookup("b"), `{"id":4}`,
+
+		`PUT /mode?force=true {"mode":"IMPORT"}`, `{}`,
+		register("c", record("c"), `"copied":true`, `"id":10`), `{"version":1}`,
+		register("c", record("c"), `"copied":true`, `"id":11`, empty), `{"version":2}`,
+		register("d", record("d"), `"copied":true`, `"id":12`, `"metadata":{"properties":{}}`), `{"version":1}`,
+		register("d", record("d"), `"copied":true`, `"id":13`), `{"version":2}`,
+		lookup("c"), `{"id":10}`,
+		lookup("c", empty), `{"id":11}`,
+		lookup("d", empty), `{"id":12}`,
+		lookup("d"), `{"id":13}`,
+	)
+}

@@ -26,6 +26,10 @@ type Content struct {
 	Text       string      `json:"schema,omitempty"`
 }
 
+func (c *Content) hasEmptyMetadata() bool {
+	return c.Metadata != nil && mergeMetadata(c.Metadata) == nil
+}
+
 // Reference points to a version of a subject. In a request, the version may be Latest.
 type Reference struct {
 	Name    string `json:"name"`

@@ -15,6 +15,7 @@ func (s *State) prepareImport(sub *Submission) (*Registration, error) {
 		schema:    Schema{ID: sub.ID, Content: c.Content, Unparsed: c.parsed == nil, GUID: c.guid(), digest: c.digest()},
 		version:   Version{Subject: sub.Subject, Number: sub.Version, ID: sub.ID, Millis: sub.Millis, Deleted: sub.Deleted},
 	}
+	r.version.EmptyMetadata = sub.hasEmptyMetadata()
 	if sub.Copied { // Confluent derives the GUID from its own format of the text
 		r.schema.GUID = sub.guid()
 	}

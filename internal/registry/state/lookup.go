@@ -193,11 +193,13 @@ func (s *State) find(ctx context.Context, versions []*Version, sub *Submission, 
 // has the GUID of the text as it was sent, which distinguishes the spellings of one canonical text.
 func (s *State) byPreference(versions []*Version, sub *Submission, c *candidate) []*Version {
 	sent := c.Content
-	sent.Text = sub.Text
-	guid, digest := sent.guid(), c.digest()
+	sent.Text, sent.Metadata = sub.Text, cmp.Or(c.Metadata, sub.Metadata)
+	guid, digest, empty := sent.guid(), c.digest(), sent.hasEmptyMetadata()
 	var others, canonical, verbatim []*Version
 	for _, v := range versions {
 		switch stored := s.SchemaOf(v); {
+		case stored.Metadata == nil && v.EmptyMetadata != empty:
+			others = append(others, v)
 		case stored.GUID == guid:
 			verbatim = append(verbatim, v)
 		case stored.digest == digest:

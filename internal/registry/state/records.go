@@ -106,6 +106,8 @@ type Version struct {
 	// Millis is the time of the registration.
 	Millis  int64 `json:"ts"`
 	Deleted bool  `json:"deleted,omitempty"`
+	// EmptyMetadata means that the schema arrived with empty metadata. Its content has none, but Confluent's lookups distinguish them.
+	EmptyMetadata bool `json:"emptyMetadata,omitempty"`
 }
 
 func (v *Version) key() string { return versionKey(v.Subject, v.Number) }

@@ -102,7 +102,10 @@ func (t *Translation) add(key string) {
 		t.apply(translated.record())
 	}
 	if old := t.state.versions.get(key); old == nil || old.Deleted != v.Deleted {
-		t.apply((&Version{Subject: v.Subject, Number: v.Number, ID: v.ID, Millis: max(v.Millis, 0), Deleted: v.Deleted}).record())
+		content := contentOf(v.Schema, nil)
+		t.apply((&Version{
+			Subject: v.Subject, Number: v.Number, ID: v.ID, Millis: max(v.Millis, 0), Deleted: v.Deleted, EmptyMetadata: content.hasEmptyMetadata(),
+		}).record())
 	}
 }
 
