@@ -311,3 +311,23 @@ func TestAGroupInAnExtensionShiftsNoMessage(t *testing.T) {
 		register("base.proto", base+group+events, typeProtobuf), `{"id":1}`,
 	)
 }
+
+func TestADefaultOfNegativeZeroKeepsItsSign(t *testing.T) {
+	file := func(literal string) string {
+		return "syntax = \"proto2\";\nmessage M {\n  optional double d = 1 [default = " + literal + "];\n" +
+			"  optional float f = 2 [default = " + literal + ", deprecated = true];\n  optional double half = 3 [default = -0.5];\n" +
+			"  optional string s = 4 [default = \"default = -0\"];\n}\n"
+	}
+	script(t,
+		register("a", file("-0.0"), typeProtobuf), body(file("-0.0"), `"id":1`),
+		register("b", file("-0"), typeProtobuf), `{"id":1}`,
+		"POST /subjects/c/versions?normalize=true "+body(file("-0"), typeProtobuf), `{"id":1}`,
+		register("d", file("0"), typeProtobuf), body(file("0"), `"id":2`),
+
+		// Release 0.4.0 has stored the text of ID 2 for all of these.
+		lookUpProtobuf("d", file("-0")), `{"id":2}`,
+		register("d", file("-0.0"), typeProtobuf), `{"id":2}`,
+		`PUT /mode/e {"mode":"IMPORT"}`, `{}`,
+		register("e", file("-0.0"), typeProtobuf, `"id":2`), `{"id":2}`,
+	)
+}

@@ -44,7 +44,7 @@ func format(file *File, sorted bool) (_ string, err error) {
 	}
 	printer := protoprint.Printer{Compact: true, ForceFullyQualifiedNames: true, OmitComments: protoprint.CommentsAll}
 	err = printer.PrintProtoFile(orderedFile{file.Result, o}, &text)
-	return spellForJava(trimExtensionDots(text.String())), err
+	return spellForJava(spellNegativeZeros(trimExtensionDots(text.String()))), err
 }
 
 // trimExtensionDots changes [.name] to [name] outside of strings. The printer qualifies an extension in an option's value
@@ -67,8 +67,26 @@ func trimExtensionDots(text string) string {
 
 var (
 	stringOrExponent = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\de\+`)
+	stringOrDefault  = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\bdefault = -[\w.]+`)
 	stringEscape     = regexp.MustCompile(`\\(?:u[[:xdigit:]]{4}|U[[:xdigit:]]{8}|.)`)
 )
+
+// spellNegativeZeros changes a default of -0 to -0.0, because some parsers read the former as an integer, which has no sign.
+func spellNegativeZeros(text string) string { return replaceDefault(text, "-0", "-0.0") }
+
+// replaceDefault replaces a number as the default of a field in a printed text.
+func replaceDefault(text, old, replacement string) string {
+	const prefix = "default = "
+	if !strings.Contains(text, prefix+old) {
+		return text
+	}
+	return stringOrDefault.ReplaceAllStringFunc(text, func(token string) string {
+		if token == prefix+old {
+			return prefix + replacement
+		}
+		return token
+	})
+}
 
 // spellForJava replaces the literals that Java's parser misreads. It reads the escape \u00A0 as the text u00A0, and rejects the
 // plus sign of an exponent.

@@ -24,6 +24,7 @@ func (c *compiler) parse(name, source string) (parser.Result, error) {
 		return nil, err
 	}
 	entries := takeMapEntryOptions(tree)
+	keepNegativeZeros(tree)
 	parsed, err := parser.ResultFromAST(tree, false, c.handler())
 	if fatal(err) {
 		return nil, err
@@ -120,6 +121,21 @@ func takeMapEntryOptions(tree *ast.FileNode) map[ast.Node]bool {
 		return nil
 	}})
 	return entries
+}
+
+// keepNegativeZeros reads a floating-point default of -0 with its sign, as protoc does. Java's and Go's serializers spell it so.
+func keepNegativeZeros(tree *ast.FileNode) {
+	_ = ast.Walk(tree, &ast.SimpleVisitor{DoVisitFieldNode: func(field *ast.FieldNode) error { // never fails
+		if kind := field.FldType.AsIdentifier(); kind != "float" && kind != "double" {
+			return nil
+		}
+		for _, option := range field.Options.GetElements() {
+			if zero, ok := option.Val.(*ast.NegativeIntLiteralNode); ok && zero.Val == 0 && option.Name.Parts[0].Value() == "default" {
+				option.Val = ast.NewSignedFloatLiteralNode(zero.Minus, zero.Uint)
+			}
+		}
+		return nil
+	}})
 }
 
 // eachMessage visits a part of a descriptor, and then all parts within it.

@@ -208,7 +208,7 @@ func (s *Schema) SameDeclarations(other *Schema) bool {
 }
 
 // declarations encodes a file without what clients and registries change as they print it: the places of map entries, oneofs
-// and public imports, and the placeholders.
+// and public imports, the placeholders, and the sign of a zero default, which release 0.4.0 has dropped.
 func declarations(file *descriptorpb.FileDescriptorProto) []byte {
 	var plain, public []string
 	for i, name := range file.Dependency {
@@ -225,6 +225,12 @@ func declarations(file *descriptorpb.FileDescriptorProto) []byte {
 		slices.SortFunc(implicit, func(a, b *descriptorpb.DescriptorProto) int { return cmp.Compare(a.GetName(), b.GetName()) })
 		m.NestedType = slices.Concat(declared, implicit)
 		slices.SortStableFunc(m.Field, func(a, b *descriptorpb.FieldDescriptorProto) int { return cmp.Compare(oneofRank(a), oneofRank(b)) })
+	})
+	eachPart(file, func(f *descriptorpb.FieldDescriptorProto) {
+		isFloat := f.GetType() == descriptorpb.FieldDescriptorProto_TYPE_FLOAT || f.GetType() == descriptorpb.FieldDescriptorProto_TYPE_DOUBLE
+		if isFloat && f.GetDefaultValue() == "-0" {
+			f.DefaultValue = new("0")
+		}
 	})
 	return marshal(file)
 }
