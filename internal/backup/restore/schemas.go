@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
@@ -32,6 +33,15 @@ type Schema struct {
 	Type         schema.Type
 	Text         string
 	Dependencies []schema.Dependency
+}
+
+// sameAs accepts another spelling of a Protobuf text, because a copy prints it again.
+func (s *Schema) sameAs(other *Schema) bool {
+	sameText := func(a, b string) bool { return a == b || s.Type == schema.Protobuf && protobuf.SameText(a, b) }
+	return s.Type == other.Type && sameText(s.Text, other.Text) &&
+		slices.EqualFunc(s.Dependencies, other.Dependencies, func(a, b schema.Dependency) bool {
+			return a.Name == b.Name && sameText(a.Text, b.Text)
+		})
 }
 
 // Schemas returns a schema of this cluster's registry, or nil if it is unknown.
@@ -147,7 +157,7 @@ func (c *schemaCheck) compare(ctx context.Context, key schema.Key) error {
 	case ours == nil:
 	case deleted:
 		return fmt.Errorf("schema %s was deleted before the point, so its ID may name another schema in this cluster", key)
-	case ours.Type != theirs.Type || ours.Text != theirs.Text || !slices.Equal(ours.Dependencies, theirs.Dependencies):
+	case !ours.sameAs(theirs):
 		return fmt.Errorf("ID %s %w", key, errOtherSchema)
 	}
 	c.same[key] = true

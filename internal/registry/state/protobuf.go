@@ -48,7 +48,7 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 	parsed := c.parsed.Protobuf()
 	if sub.ID != 0 {
 		if old := s.Schema(sub.ID); old != nil && old.Text != c.Text && !old.Unparsed {
-			if stored := s.parseProtobuf(old, false); stored != nil && stored.PrintedFrom(c.Text) {
+			if stored := s.parseProtobuf(old, false); stored != nil && protobuf.SameText(stored.Text(), c.Text) {
 				c.Text = old.Text // an earlier release has spelled a literal in another way
 				return nil
 			}

@@ -71,6 +71,11 @@ var (
 	stringEscape     = regexp.MustCompile(`\\(?:u[[:xdigit:]]{4}|U[[:xdigit:]]{8}|.)`)
 )
 
+// SameText reports whether two canonical texts differ at most in the literals that release 0.4.0 prints in another way.
+func SameText(a, b string) bool {
+	return a == b || replaceDefault(spellForJava(a), "-0.0", "0") == replaceDefault(spellForJava(b), "-0.0", "0")
+}
+
 // spellNegativeZeros changes a default of -0 to -0.0, because some parsers read the former as an integer, which has no sign.
 func spellNegativeZeros(text string) string { return replaceDefault(text, "-0", "-0.0") }
 

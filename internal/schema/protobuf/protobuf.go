@@ -80,11 +80,6 @@ func (s *Schema) Types() linker.Resolver { return linker.ResolverFromFile(s.file
 // keep their order, because records select them by index.
 func (s *Schema) Text() string { return s.text }
 
-// PrintedFrom reports whether the schema is what this release, or release 0.4.0, stores for a canonical text.
-func (s *Schema) PrintedFrom(text string) bool {
-	return s.text == text || s.text == replaceDefault(text, "-0.0", "0")
-}
-
 // Normalized returns Text with imports, fields, enum values and reservations sorted.
 func (s *Schema) Normalized() string {
 	text, err := format(s.file, true)
