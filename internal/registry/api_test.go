@@ -501,3 +501,15 @@ func TestANormalizedLookupIgnoresTheSpellingOfFractions(t *testing.T) {
 		"POST /subjects/a?normalize=true "+body(`{"maximum":1.51}`, typeJSON), 40403,
 	)
 }
+
+func TestANormalizedLookupFindsTheIntegersThatKarapaceHasRounded(t *testing.T) {
+	const typeJSON = `"schemaType":"JSON"`
+	script(t,
+		register("a", `{"maximum":7.922816251426434e+28}`, typeJSON), `{"id":1}`,
+		"POST /subjects/a?normalize=true "+body(`{"maximum":79228162514264337593543950335}`, typeJSON), `{"id":1}`,
+		register("b", price(`"type":"double","default":1e+20`)), `{"id":2}`,
+		"POST /subjects/b?normalize=true "+body(price(`"type":"double","default":100000000000000000000`)), `{"id":2}`,
+		register("c", `{"maximum":18446744073709551615}`, typeJSON), `{"id":3}`,
+		"POST /subjects/c?normalize=true "+body(`{"maximum":18446744073709551614}`, typeJSON), 40403,
+	)
+}

@@ -225,6 +225,16 @@ func TestALookupFindsWhatKarapaceHasKept(t *testing.T) {
 	)
 }
 
+func TestALookupFindsTheOptionThatKarapaceHasNumbered(t *testing.T) {
+	const descriptor = "CgdtLnByb3RvIg4KAU0SCQoBYRgBIAEoBUICSAJiBnByb3RvMw==" // has optimize_for = CODE_SIZE
+	script(t,
+		register("a", `syntax = "proto3"; option optimize_for = 2; message M { int32 a = 1; }`, typeProtobuf), `{"id":1}`,
+		lookUpProtobuf("a", descriptor), `{"id":1}`,
+		register("b", `syntax = "proto3"; option optimize_for = 2; message M { int64 a = 1; }`, typeProtobuf), `{"id":2}`,
+		lookUpProtobuf("b", descriptor), 40403,
+	)
+}
+
 func TestALookupFindsTheOptionsThatKarapaceHasQuoted(t *testing.T) {
 	for _, declared := range []string{"", `import "google/protobuf/descriptor.proto"; enum Kind { A = 0; B = 1; }
 		message Text { optional int32 min = 1; optional double max = 2; repeated Kind in = 3; optional string prefix = 4; }

@@ -11,7 +11,7 @@ import (
 )
 
 // SameText reports whether two schemas differ at most in white space, in the order of JSON members, and in the spelling of
-// floating-point numbers. It does not require valid schemas.
+// floating-point numbers, which include integers beyond 64 bits. It does not require valid schemas.
 func SameText(a, b string) bool {
 	if a == b {
 		return true
@@ -27,11 +27,13 @@ func SameText(a, b string) bool {
 // stringOrNumber matches a JSON string, or the sign, the whole part, the fraction and the exponent of a number.
 var stringOrNumber = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d+))?`)
 
-// unifyFloats spells each number with a fraction or an exponent in one way.
+// unifyFloats spells each number in one way, unless it is an integer of 64 bits. Karapace rounds larger ones.
 func unifyFloats(document []byte) []byte {
 	return stringOrNumber.ReplaceAllFunc(document, func(token []byte) []byte {
 		f, err := strconv.ParseFloat(string(token), 64)
-		if err != nil || !bytes.ContainsAny(token, ".eE") {
+		_, errSigned := strconv.ParseInt(string(token), 10, 64)
+		_, errUnsigned := strconv.ParseUint(string(token), 10, 64)
+		if err != nil || errSigned == nil || errUnsigned == nil {
 			return token
 		}
 		return strconv.AppendFloat(nil, f, 'e', -1, 64)

@@ -256,10 +256,7 @@ func (s *State) sameSchema(c *candidate, stored *Schema) bool {
 	}
 	if c.loose && c.Type == stored.Type && slices.Equal(c.References, sortedByName(stored.References)) {
 		parsed, err := s.Parse(stored, nil)
-		if err == nil && c.Type == schema.JSON { // Karapace has rewritten its floating-point numbers
-			return schema.SameText(parsed.Normalized(), c.parsed.Normalized())
-		}
-		return err == nil && parsed.Normalized() == c.parsed.Normalized()
+		return err == nil && schema.SameText(parsed.Normalized(), c.parsed.Normalized()) // Karapace rewrites numbers
 	}
 	return c.Type == stored.Type && c.Text == stored.Text && slices.Equal(c.References, stored.References)
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
@@ -22,7 +23,8 @@ func (w *Writer) MayBeReduced() bool {
 
 // ReducedTo reports whether a stored schema is what Karapace keeps of the writer's. It has the same fields and message indexes,
 // but its enums reserve nothing. Of a descriptor, Karapace also drops the services and most options, so that map entries
-// become ordinary messages. In a text, it puts quotes around all values within an aggregate option, which makes that invalid.
+// become ordinary messages, and it prints optimize_for as a number. In a text, it puts quotes around all values within an
+// aggregate option. Both make the option invalid.
 func (w *Writer) ReducedTo(stored *Schema) bool {
 	indexes := stored.numbering(true)
 	for name, index := range w.indexes {
@@ -33,6 +35,8 @@ func (w *Writer) ReducedTo(stored *Schema) bool {
 	file, theirs := w.schema.descriptor(), stored.descriptor()
 	eachPart(file, func(e *descriptorpb.EnumDescriptorProto) { e.ReservedRange, e.ReservedName = nil, nil })
 	if w.form == descriptorForm {
+		dropOptimizeFor(file)
+		dropOptimizeFor(theirs)
 		dropCustomOptions(file)
 		file.Service, file.Extension = nil, nil
 		eachPart(file, func(m *descriptorpb.DescriptorProto) { m.Options, m.Extension = nil, nil })
@@ -44,6 +48,20 @@ func (w *Writer) ReducedTo(stored *Schema) bool {
 		dropAggregates(theirs)
 	}
 	return bytes.Equal(declarations(file), declarations(theirs))
+}
+
+func dropOptimizeFor(file *descriptorpb.FileDescriptorProto) {
+	options := file.Options
+	if options == nil {
+		return
+	}
+	options.OptimizeFor = nil
+	options.UninterpretedOption = slices.DeleteFunc(options.UninterpretedOption, func(option *descriptorpb.UninterpretedOption) bool {
+		return option.GetName()[0].GetNamePart() == "optimize_for"
+	})
+	if proto.Size(options) == 0 {
+		file.Options = nil
+	}
 }
 
 func hasInvalidAggregate(file *descriptorpb.FileDescriptorProto) (found bool) {
