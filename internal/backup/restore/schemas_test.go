@@ -17,7 +17,9 @@ type oneSchema struct {
 func (r oneSchema) LookUp(schema.Key) (*Schema, error) { return r.schema, nil }
 
 func TestACopiedSchemaMaySpellALiteralInAnotherWay(t *testing.T) {
-	file := func(literal string) string { return "message M {\n  optional T f = 1 [default = " + literal + "];\n}\n" }
+	file := func(literal string) string {
+		return "message M {\n  optional T f = 1 [default = " + literal + "];\n}\n"
+	}
 	for _, shape := range []func(text string) *Schema{
 		func(text string) *Schema { return &Schema{Type: schema.Protobuf, Text: text} },
 		func(text string) *Schema {

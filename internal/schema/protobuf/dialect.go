@@ -25,7 +25,7 @@ var (
 	// extends to the end, which keeps the search linear.
 	tokens = regexp.MustCompile(`(?s)"(?:[^"\\]|\\.)*"?|'(?:[^'\\]|\\.)*'?|//[^\n]*|/\*.*?(?:\*/|$)|` +
 		`\d[\w.]*|\.?[A-Za-z_][\w.-]*|\s+|.`)
-	escapeOrNewline = regexp.MustCompile(`(?s)\\.|\n`)
+	escapeOrControl = regexp.MustCompile(`(?s)\\.|[\n\x00]`)
 	dotBeforeDigit  = regexp.MustCompile(`\.(\d)`)
 	nameToken       = regexp.MustCompile(`^\.?[A-Za-z_]`)
 	paddedDecimal   = regexp.MustCompile(`^0\d*[89]\d*$`)
@@ -135,7 +135,7 @@ func splitReservation(statement []*string) {
 func translateLiteral(token string, isValue bool) string {
 	switch {
 	case isString(token):
-		return escapeOrNewline.ReplaceAllStringFunc(token, translateEscape)
+		return escapeOrControl.ReplaceAllStringFunc(token, translateEscape)
 	case paddedDecimal.MatchString(token):
 		return strings.TrimLeft(token, "0")
 	case !nameToken.MatchString(token):
@@ -152,6 +152,8 @@ func translateEscape(escape string) string {
 	switch {
 	case character == "\n":
 		return `\n`
+	case character == "\x00":
+		return `\000`
 	case strings.ContainsAny(character, `abfnrtvxXuU01234567?'"\`):
 		return escape
 	}

@@ -91,6 +91,18 @@ func TestIrregularTextsAreAccepted(t *testing.T) {
 	}
 }
 
+func TestTheDefaultsThatSerializersSendEqualThoseOfTheFile(t *testing.T) {
+	for sent, file := range map[string]string{
+		`double a = 1 [default = NaN]`:       `double a = 1 [default = nan]`,
+		"string a = 1 [default = \"\x001\"]": `string a = 1 [default = "\0001"]`,
+	} {
+		got, want := mustParse(t, proto2+"message M { optional "+sent+"; }"), mustParse(t, proto2+"message M { optional "+file+"; }")
+		if got.Text() != want.Text() {
+			t.Errorf("%q becomes %s, want %s", sent, got.Text(), want.Text())
+		}
+	}
+}
+
 func TestTextsThatNoClientDecodesAreRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		proto3 + `import "b.proto"; message M { B b = 1; }`:           "unknown type B; cannot import b.proto: the schema has no reference",

@@ -24,7 +24,7 @@ func (c *compiler) parse(name, source string) (parser.Result, error) {
 		return nil, err
 	}
 	entries := takeMapEntryOptions(tree)
-	keepNegativeZeros(tree)
+	respellFloatDefaults(tree)
 	parsed, err := parser.ResultFromAST(tree, false, c.handler())
 	if fatal(err) {
 		return nil, err
@@ -123,15 +123,21 @@ func takeMapEntryOptions(tree *ast.FileNode) map[ast.Node]bool {
 	return entries
 }
 
-// keepNegativeZeros reads a floating-point default of -0 with its sign, as protoc does. Java's and Go's serializers spell it so.
-func keepNegativeZeros(tree *ast.FileNode) {
+// respellFloatDefaults replaces the defaults that serializers send and the compiler misreads: -0, which would lose its sign, and Go's NaN.
+func respellFloatDefaults(tree *ast.FileNode) {
 	_ = ast.Walk(tree, &ast.SimpleVisitor{DoVisitFieldNode: func(field *ast.FieldNode) error { // never fails
 		if kind := field.FldType.AsIdentifier(); kind != "float" && kind != "double" {
 			return nil
 		}
 		for _, option := range field.Options.GetElements() {
-			if zero, ok := option.Val.(*ast.NegativeIntLiteralNode); ok && zero.Val == 0 && option.Name.Parts[0].Value() == "default" {
+			if option.Name.Parts[0].Value() != "default" {
+				continue
+			}
+			if zero, ok := option.Val.(*ast.NegativeIntLiteralNode); ok && zero.Val == 0 {
 				option.Val = ast.NewSignedFloatLiteralNode(zero.Minus, zero.Uint)
+			}
+			if name, ok := option.Val.(*ast.IdentNode); ok && name.Val == "NaN" {
+				name.Val = "nan"
 			}
 		}
 		return nil
