@@ -341,3 +341,19 @@ func TestADefaultOfNegativeZeroKeepsItsSign(t *testing.T) {
 		register("e", file("-0.0"), typeProtobuf, `"id":2`), `{"id":2}`,
 	)
 }
+
+func TestADescriptorWithAnEditionFindsConfluentsText(t *testing.T) {
+	const descriptor = "CgdtLnByb3RvIiQKAU0SCQoBYRgBIAEoBRIUCgFtGAIgASgLMgIuTUIFqgECKAJiCGVkaXRpb25zcOgH"
+	stored := func(options string) string {
+		return `message M { optional int32 a = 1; optional .M m = 2 ` + options + `; }`
+	}
+	script(t,
+		register("a", stored("[features = { message_encoding: DELIMITED }]"), typeProtobuf), `{"id":1}`,
+		lookUpProtobuf("a", descriptor), `{"id":1}`,
+		register("a", descriptor, typeProtobuf), `{"id":1}`,
+		register("b", stored(""), typeProtobuf), `{"id":2}`,
+		lookUpProtobuf("b", descriptor), 40403,
+		register("c", `option features = { field_presence: IMPLICIT }; message M { optional int32 i = 1; }`, typeProtobuf), `{"id":3}`,
+		lookUpProtobuf("c", "CgdtLnByb3RvIg4KAU0SCQoBaRgBIAEoBUIFkgMCCAJiCGVkaXRpb25zcOgH"), `{"id":3}`,
+	)
+}

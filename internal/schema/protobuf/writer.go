@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/bufbuild/protocompile/parser"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
@@ -84,7 +85,7 @@ type Writer struct {
 	countsEntries bool
 	indexes       numbering
 	statements    int
-	// The results of declarations. Confluent drops the custom options of a descriptor, so there can be two.
+	// The results of declarations. Confluent drops the custom options and the edition of a descriptor, so there can be several.
 	declarations [][]byte
 }
 
@@ -98,9 +99,31 @@ func NewWriter(s *Schema, sent string, normalizes bool) *Writer {
 	if w.form == descriptorForm {
 		file := s.descriptor()
 		dropCustomOptions(file)
+		if proto2 := s.withoutEdition(proto.CloneOf(file)); proto2 != nil {
+			w.declarations = append(w.declarations, declarations(proto2.descriptor()))
+		}
 		w.declarations = append(w.declarations, declarations(file))
 	}
 	return w
+}
+
+// withoutEdition returns what Confluent stores for a descriptor of the schema: a proto2 file that has the features as options. It
+// returns nil if there is no edition, or no such file.
+func (s *Schema) withoutEdition(file *descriptorpb.FileDescriptorProto) *Schema {
+	if file.Edition == nil {
+		return nil
+	}
+	linked, err := newCompiler(s.read, s.lenient).link(parser.ResultWithoutAST(file))
+	if err != nil {
+		return nil
+	}
+	file.Syntax, file.Edition = nil, nil // only now, because the linker rejects features in proto2
+	text, err := format(&File{Result: linked}, false)
+	if err != nil {
+		return nil
+	}
+	proto2, _ := compileAndPrint(text, s.read) // nil after an error
+	return proto2
 }
 
 func (w *Writer) sendsMapFields() bool { return w.sendsFile() || w.form == goText }
