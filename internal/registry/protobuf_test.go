@@ -225,6 +225,24 @@ func TestALookupFindsWhatKarapaceHasKept(t *testing.T) {
 	)
 }
 
+func TestAProducerOfAReadOnlySubjectGetsWhatKarapaceHasKept(t *testing.T) {
+	const typeJSON = `"schemaType":"JSON"`
+	for _, freeze := range []func(r *rig){
+		func(r *rig) { r.want(`PUT /mode {"mode":"READONLY"}`, `{}`) },
+		func(r *rig) { r.unwritable = state.Errorf(state.CodeNotPermitted, "a copy") },
+	} {
+		r := newRig(t)
+		r.want(register("a", `enum E { Z = 0; }`, typeProtobuf), `{"id":1}`)
+		r.want(`PUT /config/b {"normalize":true,"compatibility":"NONE"}`, `{}`)
+		r.want(register("b", `{"maximum":1.5}`, typeJSON), `{"id":2}`)
+		freeze(r)
+		r.want(register("a", `enum E { Z = 0; reserved 5; }`, typeProtobuf), `{"id":1}`)
+		r.want(register("a", `enum E { Z = 0; A = 1; }`, typeProtobuf), 42205)
+		r.want(register("b", `{"maximum":1.50}`, typeJSON), `{"id":2}`)
+		r.want(register("b", `{"maximum":1.51}`, typeJSON), 42205)
+	}
+}
+
 func TestALookupFindsTheOptionThatKarapaceHasNumbered(t *testing.T) {
 	const descriptor = "CgdtLnByb3RvIg4KAU0SCQoBYRgBIAEoBUICSAJiBnByb3RvMw==" // has optimize_for = CODE_SIZE
 	script(t,

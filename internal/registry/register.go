@@ -89,8 +89,10 @@ func (c *call) tryRegister(sub *state.Submission) (*entity, error) {
 		return entityOf(r.Existing, c.state.SchemaOf(r.Existing)), nil
 	}
 	e, err := c.commit(sub, r)
-	if r.Superseded != nil && state.IsRejection(err) {
-		return entityOf(r.Superseded, c.state.SchemaOf(r.Superseded)), nil
+	if r.Substitute != nil && state.IsRejection(err) && c.takeTurn() == nil {
+		if v := r.Substitute(c.ctx); v != nil {
+			return entityOf(v, c.state.SchemaOf(v)), nil
+		}
 	}
 	return e, err
 }

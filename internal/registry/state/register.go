@@ -15,8 +15,8 @@ import (
 type Registration struct {
 	// Existing is the version that already has the schema, so that there is nothing to commit. Otherwise it is nil.
 	Existing *Version
-	// Superseded is the version that has the schema in a less reliable text, or nil. It serves the client if the new version is rejected.
-	Superseded *Version
+	// Substitute returns a version that serves the client if the new one is rejected, or nil. It may take long. It is nil for an import.
+	Substitute func(context.Context) *Version
 	// Irregular means that the schema requires metadata.LevelUnparsedSchemas, because earlier releases cannot parse it.
 	Irregular bool
 	// Rewritten means that an import has changed a Protobuf text to keep its message indexes. That requires the same level,
@@ -49,19 +49,23 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 		return &Registration{Existing: v}, err
 	}
 	c := s.completed(sent, &sub)
-	v, err := s.findRegistered(ctx, &sub, sent, c)
+	v, err := s.findRegistered(ctx, &sub, sent, c, false)
 	if err != nil || v != nil && (sub.Version > 0 || !s.supersedes(sent, v)) {
 		return &Registration{Existing: v}, err
 	}
-	r, err := s.prepareVersion(ctx, &sub, c, live)
-	switch {
-	case v != nil && IsRejection(err):
-		return &Registration{Existing: v}, nil
-	case err != nil:
-		return nil, err
+	substitute := func(ctx context.Context) *Version {
+		v, _ := s.findRegistered(ctx, &sub, sent, c, true) // after a timeout, the rejection is still the result
+		return v
 	}
-	r.Superseded = v
-	return r, nil
+	r, err := s.prepareVersion(ctx, &sub, c, live)
+	if err == nil {
+		r.Substitute = substitute
+	} else if IsRejection(err) {
+		if v := substitute(ctx); v != nil {
+			return &Registration{Existing: v}, nil
+		}
+	}
+	return r, err
 }
 
 // prepareVersion checks a completed candidate as the next version after the live ones.
@@ -95,8 +99,9 @@ func (s *State) prepareVersion(ctx context.Context, sub *Submission, c *candidat
 	}, nil
 }
 
-// findRegistered returns the live version that has a schema, as sent or as completed.
-func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, completed *candidate) (*Version, error) {
+// findRegistered returns the live version that has a schema, as sent or as completed. With orInferior, it also returns
+// one that only a lookup would find, such as what Karapace has kept of the schema.
+func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, completed *candidate, orInferior bool) (*Version, error) {
 	versions := s.Versions(sub.Subject, Live)
 	switch {
 	case sub.Version == Latest:
@@ -108,10 +113,15 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	if c.DefaultMetadata != nil || c.OverrideMetadata != nil || c.DefaultRuleSet != nil || c.OverrideRuleSet != nil {
 		candidates = candidates[1:] // a version from before these settings lacks their rules
 	}
-	if sent.normalized && sent.search != nil && sent.search.writer.HidesOrder() {
-		candidates = withLoose(candidates) // a file that was registered without normalization has the order
+	hidesOrder := sent.search != nil && sent.search.writer.HidesOrder() // a file that was registered without normalization has the order
+	if sent.normalized && (hidesOrder || orInferior) {
+		candidates = withLoose(candidates)
 	}
-	return s.find(ctx, versions, sub, withSteps(candidates, doubtful)...)
+	lastStep := doubtful
+	if orInferior {
+		lastStep = reducedByKarapace
+	}
+	return s.find(ctx, versions, sub, withSteps(candidates, lastStep)...)
 }
 
 // assignVersion returns the number for a candidate, and stores it in the metadata if the client uses versionProperty.
