@@ -143,6 +143,10 @@ func (m *Move) Finish(ctx context.Context, l *Log) (*Log, error) {
 	l.maint.Lock()
 	defer l.maint.Unlock()
 	err := l.Err()
+	if err == nil {
+		// Otherwise the recovery of the copy scans for abort markers, and one corrupt batch would invalidate intact indexes.
+		_ = l.saveAborted(l.Flushed(), true)
+	}
 	l.shut()
 	if err == nil {
 		_, err = m.copyFiles(ctx, l, true, func(int) error { return nil })

@@ -94,3 +94,21 @@ func TestAResumedMoveKeepsASegmentThatWasRestored(t *testing.T) {
 		t.Errorf("the moved log has corrupt offsets %v", lost)
 	}
 }
+
+func TestAMoveKeepsTheTransactionIndexesOfACorruptLog(t *testing.T) {
+	l := newCleanable(t, LogOptions{}, CleanerOptions{})
+	for producer := range int64(2) { // only the first checkpoint writes txnindex-checkpoint
+		l.transact(producer+1, 0, "a=1")
+		l.marker(producer+1, false)
+		l.seal()
+		noError(t, l.checkpoint())
+	}
+	noError(t, overwrite(l.mem, l.file(offsetName(2, logSuffix)), func(p []byte) { p[len(p)/2] ^= 1 }))
+	move, err := memDirectory(t, vfstest.NewMem()).BeginMove(l.ID())
+	noError(t, err)
+	moved, err := move.Finish(t.Context(), l.Log)
+	noError(t, err)
+	if aborted, err := moved.collectAborted(*moved.segments.Load(), 0, moved.End()); err != nil || len(aborted) != 2 {
+		t.Errorf("aborted transactions: %v, %v", aborted, err)
+	}
+}
