@@ -22,6 +22,9 @@ import (
 // claimDirectories locks the metadata directory, and checks that the other directories belong to it.
 func (n *Node) claimDirectories() (err error) {
 	path, secondaries := n.layout.Metadata, n.layout.Secondaries()
+	if err := n.checkOverriddenMetadata(); err != nil {
+		return mistake{err}
+	}
 	if n.layout.Found[path] == nil && len(secondaries) > 0 && !n.cfg.ReplaceDisk && !n.cfg.ReplaceDiskAuto {
 		if _, err := datadir.LoadMeta(n.env.FS, path); err != nil { // an import may have written it since
 			return mistake{fmt.Errorf("%s has logs of this node, but its metadata directory is missing (%w); mount that disk. If it is "+
@@ -34,6 +37,22 @@ func (n *Node) claimDirectories() (err error) {
 	for _, path := range secondaries {
 		if err := n.ownsDirectory(path, n.layout.Found[path]); err != nil {
 			return mistake{fmt.Errorf("cannot use the data directory %s: %w; mount the right disk, or remove the path from log.dirs", path, err)}
+		}
+	}
+	return nil
+}
+
+// checkOverriddenMetadata keeps an intact metadata directory from counting as lost. If log.dirs is set outside a properties
+// file, that file's metadata.log.dir names only Kafka's directory.
+func (n *Node) checkOverriddenMetadata() error {
+	other := n.cfg.MetadataLogDir
+	if n.layout.Found[n.layout.Metadata] != nil || other == "" {
+		return nil
+	}
+	for _, path := range n.layout.Secondaries() {
+		if meta, err := datadir.LoadMeta(n.env.FS, other); err == nil && meta.DirectoryID == n.layout.Found[path].Owner {
+			return fmt.Errorf("%s is the metadata directory of %s, but is not configured as such; set metadata.log.dir=%[1]s "+
+				"in the same place as log.dirs", other, path)
 		}
 	}
 	return nil

@@ -11,6 +11,19 @@ import (
 )
 
 // The ID of a new cluster does not distinguish it from the lost one if cluster.id is set.
+// A flag or variable for log.dirs turns the metadata.log.dir of a properties file into kafka.metadata.dir.
+func TestAnOverriddenMetadataDirectoryIsNotReplaced(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Properties: map[string]string{"log.dirs": disk1, "metadata.log.dir": disk2, "data.dir": disk1}}, 1)
+		n := c.Nodes[0]
+		c.Must(n.Stop())
+		n.NewDrive().Mount(disk3)
+		n.Properties = map[string]string{"log.dirs": disk1 + "," + disk3, "metadata.log.dir": disk1, "kafka.metadata.dir": disk2, "replace.disk.auto": "true"}
+		n.Start()
+		c.awaitExit(n, "set metadata.log.dir="+disk2)
+	})
+}
+
 func TestANewClusterWithTheSameIDDoesNotTakeTheLogsOfALostOne(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		properties := map[string]string{"replace.disk.auto": "true", "cluster.id": metadata.FormatID(metadata.ID{7})}
