@@ -35,7 +35,7 @@ var outside = []struct {
 	{"github.com/twmb/franz-go/pkg/kgo", []string{"internal/mirror/", "internal/cli/", "internal/testutil/testcluster", "internal/client", "internal/client/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kadm", []string{"internal/mirror/", "internal/cli/", "internal/testutil/testcluster", "internal/client", "internal/client/", "internal/console", "internal/console/"}},
 	{"github.com/twmb/franz-go/pkg/kerr", []string{"internal/mirror/", "internal/cli/", "internal/client", "internal/client/", "internal/console", "internal/console/"}},
-	{"github.com/twmb/franz-go/pkg/sasl", []string{"internal/cli/", "internal/client/properties"}},
+	{"github.com/twmb/franz-go/pkg/sasl", []string{"internal/mirror/source", "internal/cli/", "internal/client/properties"}},
 	{"github.com/jhump/", []string{"internal/schema/protobuf"}},
 	{"github.com/dlclark/", []string{"internal/schema/jsonschema"}},
 	{"github.com/santhosh-tekuri/", nil}, // its initialization delays every start, so only tests use it
