@@ -45,7 +45,8 @@ func TestReadsIgnoreCorruptionBelowTheLogStart(t *testing.T) {
 			s, err := l.Read(from, l.End(), 1<<20, true)
 			noError(t, err)
 			got, err := s.ReadBytes(nil)
-			if s.Release(); err != nil || !bytes.Equal(got, intact[from/2*size:]) {
+			s.Release()
+			if err != nil || !bytes.Equal(got, intact[from/2*size:]) {
 				t.Errorf("a read from offset %d starts at position %d, want %d: %v", from, s.Off, from/2*size, err)
 			}
 		}
@@ -57,7 +58,8 @@ func TestAReadBeyondVerifiedBatchesStopsAtACorruptHeader(t *testing.T) {
 		for _, batches := range []int64{2, 4, 5} {
 			s, err := l.Read(0, 20, int(batches*size), true)
 			noError(t, err)
-			if s.Release(); s.Next > 6 || int64(s.Len) != s.Next/2*size {
+			s.Release()
+			if s.Next > 6 || int64(s.Len) != s.Next/2*size {
 				t.Errorf("a read of %d batches has %d bytes, and continues at offset %d", batches, s.Len, s.Next)
 			}
 		}

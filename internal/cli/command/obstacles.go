@@ -46,7 +46,8 @@ func (c *Client) recordObstacle(address string, cause error) {
 		}
 		o.byAddress[address] = &obstacle{cause: cause.Error(), since: time.Now()}
 	case !last.noted:
-		if last.cause = cause.Error(); time.Since(last.since) >= noteAfter {
+		last.cause = cause.Error()
+		if time.Since(last.since) >= noteAfter {
 			c.note("chronik-server: " + last.cause)
 		}
 	}

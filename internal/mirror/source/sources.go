@@ -75,7 +75,8 @@ func (s *Sources) Client(mirror string) (*Client, error) {
 	var built *Client
 	p, path, err := s.read(mirror)
 	if err == nil {
-		if fingerprint = p.Fingerprint(); fingerprint == current.fingerprint && !current.client.kerberos.checkFiles() {
+		fingerprint = p.Fingerprint()
+		if fingerprint == current.fingerprint && !current.client.kerberos.checkFiles() {
 			built = current.client
 		} else {
 			built, err = newClient(p, path, s.o.Dial)

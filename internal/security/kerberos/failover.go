@@ -44,7 +44,8 @@ func (id *identity) callKDC(realm string, request kdcRequest) (*ticket, error) {
 			return nil, fmt.Errorf("cannot find a KDC of the realm %s: %s; add one to [realms] in krb5.conf", realm, rootCause(err))
 		}
 	}
-	if addresses = slices.DeleteFunc(slices.Clone(addresses), krb5conf.IsProxy); len(addresses) == 0 {
+	addresses = slices.DeleteFunc(slices.Clone(addresses), krb5conf.IsProxy)
+	if len(addresses) == 0 {
 		return nil, fmt.Errorf("the realm %s has only KDC proxies, which are not supported; add a KDC's host to [realms] in krb5.conf", realm)
 	}
 	attempts := slices.Clone(addresses) // over TCP first, because tickets often exceed a datagram
