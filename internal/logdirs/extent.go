@@ -143,9 +143,6 @@ func (d *disk) checkExtent(recorded, own datadir.Extent) error {
 		var err error
 		switch older := own.Sequence > 0 && own.Sequence < want.Sequence; {
 		case !older:
-			if d.logs.LostRecoveryPoints() && l.Err() == nil && reaches(l, want) {
-				err = d.restoreStart(l, want.Start)
-			}
 		case l.Err() != nil:
 			// Its end is unknown, and a repair must not make it pass as complete. A failed disk has only missed its last number.
 			if own.Sequence < recorded.Peer {

@@ -29,6 +29,7 @@ type checkpointer struct {
 	volumeSync volumeSync // lets checkpointer.saveEpochs sync the epoch files of many logs together
 
 	writing ioMutex // held while the recovery-point file is written
+	starts  trimmedStarts
 
 	mu        sync.Mutex
 	changed   []*Log
@@ -168,6 +169,9 @@ func (c *checkpointer) write() error {
 	}
 	slices.Sort(order)
 	err := d.replaceFile(filepath.Join(d.path, checkpointName), all.encode(order))
+	if err == nil {
+		err = c.starts.save(d, logs)
+	}
 	d.metrics.checkpoint.Observe(time.Since(began).Seconds())
 	return err
 }

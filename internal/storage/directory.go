@@ -172,11 +172,9 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 			return nil, fmt.Errorf("remove %s: %w", filepath.Join(d.path, flushedName), err)
 		}
 	}
+	d.checkpoints.starts.load(d)
 	return d, d.loadCheckpoint()
 }
-
-// LostRecoveryPoints reports whether the logs were recovered without their recovery points, which have their start offsets.
-func (d *Directory) LostRecoveryPoints() bool { return d.pointsLost }
 
 // loadCheckpoint reads the recovery points. In a directory that has neither their file nor any log, it creates
 // the file, because recovery may mistake a torn write for corruption if it finds logs without that file.
@@ -184,8 +182,7 @@ func (d *Directory) loadCheckpoint() error {
 	var err error
 	d.loaded, err = loadCheckpoint(d.fs, d.path)
 	if errors.Is(err, ErrCorrupt) {
-		d.logger.Warn("recovery points are corrupt; scanning all logs", "data_dir", d.path, "error", err,
-			"advice", "records that were deleted from the start of a log may reappear; repeat 'chronik-server topic truncate' if so")
+		d.logger.Warn("recovery points are corrupt; scanning all logs", "data_dir", d.path, "error", err)
 		d.clean, d.pointsLost = false, true
 		return nil
 	}

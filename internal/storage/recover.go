@@ -126,7 +126,9 @@ func (d *Directory) keepRecoveryPoints(err error) {
 }
 
 // checkpointFiles are the files in the data directory whose leftover temporary copies sweep removes.
-var checkpointFiles = []string{checkpointName, cleanPointsName, watermarksName, inheritedPurgesName, importedEndsName, wal.CheckpointName}
+var checkpointFiles = []string{
+	checkpointName, trimmedStartsName, cleanPointsName, watermarksName, inheritedPurgesName, importedEndsName, wal.CheckpointName,
+}
 
 // sweep lists the directory's logs, removes unfinished checkpoint files, and schedules the removal of deleted
 // and stray log directories. It leaves other files alone, because other components may be writing them.

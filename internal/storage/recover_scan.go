@@ -53,7 +53,7 @@ func (r *recovery) scan() error {
 // findStart determines the start of a log that has no recovery point. If the log is newer than the recovery
 // points, it starts at 0: any segments before the first existing one were not flushed, and were lost in the
 // crash. But the recovery points may be lost, or the log may have been restored from a stray directory or a
-// backup. Such a log starts at its first segment, and may have been compacted.
+// backup. Such a log starts at its first segment or its trimmed start, and may have been compacted.
 func (r *recovery) findStart() error {
 	first := r.files[0].base
 	epochs, err := r.savedEpochs()
@@ -65,7 +65,8 @@ func (r *recovery) findStart() error {
 	// indicate that the earlier segments were deleted and not lost in a crash. In that case, and in strict
 	// mode, start the log at that segment and scan it strictly.
 	if r.strict || first > 0 && (slices.Contains(r.snapshots, first) || r.older && epochs[0].Start >= first) {
-		r.entry.start, r.strict = first, true
+		trimmed := r.log.dir.checkpoints.starts.loaded.line(r.log.id)
+		r.entry.start, r.strict = max(first, trimmed.start), true
 	}
 	return nil
 }

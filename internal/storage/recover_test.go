@@ -745,7 +745,7 @@ func TestALogOutOfReachStaysAsItWas(t *testing.T) {
 			if l == nil || l.Err() != nil || l.ID() != id || l.End() != 9 || l.RetentionBound() != 8 {
 				t.Fatalf("%s: at the next start %v to %d, high watermark %d, %v", name, l.ID(), l.End(), l.RetentionBound(), l.Err())
 			}
-			if !pointsLost && l.Start() != 5 || l.Start() > 5 || len(l.Producers()) != 1 || l.Producers()[0].LastSequence != 8 {
+			if l.Start() != 5 || len(l.Producers()) != 1 || l.Producers()[0].LastSequence != 8 {
 				t.Errorf("%s: at the next start from %d, producers %+v", name, l.Start(), l.Producers())
 			}
 		}

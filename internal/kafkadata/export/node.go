@@ -33,7 +33,7 @@ var (
 	// ownFile matches what only Chronik uses in a data directory, and deleted logs. The open suffixes exclude "-", so
 	// that they cannot match the log of a topic such as "shared.wallet".
 	ownFile = regexp.MustCompile(`^(__raft_metadata-0[^-]*|\.pid|clean-shutdown|registration|reserve|recovery-point|flushed-offsets|` +
-		`shared\.wal[^-]*|(purge|import)-offset-checkpoint|remote-cache|object-store\.json|confluent-schemas\.tsv|` +
+		`trimmed-starts|shared\.wal[^-]*|(purge|import)-offset-checkpoint|remote-cache|object-store\.json|confluent-schemas\.tsv|` +
 		`log-directories(\.[0-9a-f]{32})?|.*-\d+\.[0-9a-f]{32}-delete)(\.tmp)?$`)
 	// strayLog matches the directories that both brokers set aside.
 	strayLog = regexp.MustCompile(`-\d+\.[0-9a-f]{32}-stray$`)

@@ -88,8 +88,8 @@ func (t *trial) consume() error {
 	return stuck
 }
 
-// replicasEqual compares the stored batches. Replicas may differ in their segment boundaries, and in the empty batches
-// that compaction leaves there.
+// replicasEqual compares the stored batches. Replicas may differ in their segment boundaries, in the empty batches
+// that compaction leaves there, and below the log start.
 func (t *trial) replicasEqual() error {
 	for _, p := range partitions {
 		var first []byte
@@ -100,7 +100,7 @@ func (t *trial) replicasEqual() error {
 				rest, err := vfs.ReadFile(n.Files(), name)
 				for err == nil && len(rest) > 0 {
 					var b record.Batch
-					if b, rest, err = record.Next(rest); err == nil && b.Count() != 0 {
+					if b, rest, err = record.Next(rest); err == nil && b.Count() != 0 && (p != neighbor || b.LastOffset() >= t.want[p][0].Offset) {
 						stored = append(stored, b...)
 					}
 				}
@@ -148,7 +148,7 @@ func (t *trial) checkReported(symptom error) {
 func (t *trial) checkKept(intact map[string]bool) {
 	kept := t.valuesOnDisk()
 	for value := range intact {
-		if !kept[value] {
+		if !kept[value] && value != t.deleted {
 			t.Errorf("the intact record %s was destroyed", value)
 		}
 	}

@@ -45,6 +45,7 @@ var kinds = []kind{
 		words(`chronik recovery-point `, "version"), words(`boot `, "boot"), words(`crc32c `, "crc"),
 		words(`(?m)^order`, "topic partition topic-id start point segment position index-entries time-entries producers "+
 			"max-timestamp max-timestamp-offset state aborted"))},
+	{glob: "trimmed-starts", fields: slices.Concat(words(`crc32c `, "crc"), words(`(?m)^order`, "topic partition topic-id start"))},
 	{glob: "flushed-offsets.tmp", fields: layout("", at(0), "topic-id:16 partition:4 offset:8 crc:4")},
 	{glob: "cleaner-offset-checkpoint", fields: offsetFile("price")},
 	{glob: "purge-offset-checkpoint", fields: offsetFile("price")},

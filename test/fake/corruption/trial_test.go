@@ -44,6 +44,7 @@ type trial struct {
 
 	written   int
 	want      map[partition][]*kgo.Record // what a read_committed consumer must receive
+	deleted   string                      // the value that DeleteRecords has removed
 	lastEntry uint64                      // of the victim's metadata log
 }
 
@@ -177,9 +178,17 @@ func (t *trial) fill() {
 	testcluster.Must(t, t.move(t.row.role.before))
 	testcluster.Must(t, t.lead(t.row.role.before))
 	testcluster.Must(t, t.produce(2, orders, neighbor))
+	t.deleteFirstRecord(neighbor)
 	time.Sleep(5 * time.Second) // the longest interval in which a node writes a file
 	t.written += 12             // new segments, whose later records are durable only in the WAL
 	testcluster.Must(t, t.produce(6, orders, neighbor))
+}
+
+// deleteFirstRecord makes a log start inside a segment.
+func (t *trial) deleteFirstRecord(p partition) {
+	t.deleted, t.want[p] = string(t.want[p][0].Value), t.want[p][1:]
+	deleted, err := t.admin.DeleteRecords(t.ctx(), kadm.Offsets{p.topic: {p.index: {Topic: p.topic, Partition: p.index, At: t.want[p][0].Offset}}})
+	testcluster.Must(t, errors.Join(err, deleted.Error()))
 }
 
 func (t *trial) abortTransaction() {
