@@ -56,8 +56,11 @@ func (m markedLogin) Authenticate(ctx context.Context, address string) (sasl.Ses
 // show whether the source supports the request.
 func NotConnected(err error) bool {
 	op, _ := errors.AsType[*net.OpError](err)
-	return op != nil && (op.Op == "dial" || op.Op == "remote error") || is[*handshakeError](err) || is[loginError](err) ||
-		errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
+	return op != nil && (op.Op == "dial" || op.Op == "remote error") || is[*handshakeError](err) || notAuthenticated(err)
+}
+
+func notAuthenticated(err error) bool {
+	return is[loginError](err) || errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
 }
 
 // explained is an error with its remedy.

@@ -11,11 +11,17 @@ const (
 	// hedgeDelay is how long a Metadata request waits for one broker before it also goes to the next.
 	hedgeDelay = time.Second
 	maxHedges  = 3
+	// maxSkips is how often a request moves on from a broker to which the client cannot authenticate.
+	maxSkips = 4
 )
 
 // Request implements kmsg.Requestor.
 func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := c.hedged(ctx, req)
+	// One broker may lack its Kerberos principal or have outdated credentials. The library does not try the next one.
+	for skips := 0; skips < maxSkips && c.worked.Load() && notAuthenticated(err); skips++ {
+		resp, err = c.hedged(ctx, req)
+	}
 	return resp, c.Attribute(err)
 }
 
