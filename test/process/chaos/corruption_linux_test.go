@@ -38,11 +38,10 @@ func (m *machines) corrupt(t *testing.T, rng *rand.Rand, events *timeline, topic
 	}
 	for _, dir := range dirs {
 		name := filepath.Join(filepath.Base(dir), "00000000000000000000.log")
-		segment := m.replicatedPart(name)
-		var positions []int
-		for b, rest, err := record.Next(segment); err == nil; b, rest, err = record.Next(rest) {
-			positions = append(positions, len(segment)-len(rest)-1-rng.IntN(len(b)-crcAt))
-		}
+		segment, _ := os.ReadFile(filepath.Join(m.victim().DataDir, name)) // a reassignment may have removed it
+		// The newer half may not be flushed on the other nodes yet.
+		positions, unrepaired := m.replicatedBytes(rng, name, segment[:len(segment)/2])
+		events.add("host %d: %s has %d replicated batches, and unrepaired ones at the bytes %v", m.Host(m.victim()), name, len(positions), unrepaired)
 		if len(positions) == 0 {
 			continue
 		}
@@ -61,19 +60,24 @@ func (m *machines) corrupt(t *testing.T, rng *rand.Rand, events *timeline, topic
 	return flips
 }
 
-// replicatedPart returns the older half of a segment of the victim, as far as another node has the same bytes. The
-// newer half may not be flushed there yet.
-func (m *machines) replicatedPart(name string) []byte {
-	ours, _ := os.ReadFile(filepath.Join(m.victim().DataDir, name)) // a reassignment may have removed it
-	for size := len(ours) / 2; size > 0; size /= 2 {
-		for _, n := range m.Nodes[1:] {
-			theirs, _ := os.ReadFile(filepath.Join(n.DataDir, name))
-			if bytes.HasPrefix(theirs, ours[:size]) {
-				return ours[:size]
-			}
+// replicatedBytes returns a random position in each batch of the victim's segment that another node has too. It also
+// returns where the batches start that are still corrupt, because a follower repairs them only when they are read.
+func (m *machines) replicatedBytes(rng *rand.Rand, name string, segment []byte) (positions, unrepaired []int) {
+	var copies [][]byte
+	for _, n := range m.Nodes[1:] {
+		theirs, _ := os.ReadFile(filepath.Join(n.DataDir, name)) // the node may have no replica
+		copies = append(copies, theirs)
+	}
+	for b, rest, err := record.Next(segment); err == nil; b, rest, err = record.Next(rest) {
+		end := len(segment) - len(rest)
+		switch {
+		case b.Check() != nil:
+			unrepaired = append(unrepaired, end-len(b))
+		case slices.ContainsFunc(copies, func(c []byte) bool { return len(c) >= end && bytes.HasSuffix(c[:end], b) }):
+			positions = append(positions, end-1-rng.IntN(len(b)-crcAt))
 		}
 	}
-	return nil
+	return positions, unrepaired
 }
 
 // slowDiskProbation is how long the controller keeps leadership from a node whose disk was slow.
