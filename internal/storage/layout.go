@@ -34,28 +34,52 @@ func ReadLayout(fsys vfs.FS, logDir string) (*Layout, error) {
 	if err != nil {
 		return nil, err
 	}
-	y, dir, name := &Layout{}, filepath.Join(logDir, ".."), filepath.Base(absolute)
+	return ReadLayouts(fsys, filepath.Join(logDir, "..")).read(filepath.Base(absolute), logDir)
+}
+
+// Layouts has the checkpoint files of a data directory, from which the layouts of all its logs follow.
+type Layouts struct {
+	fs           vfs.FS
+	dir          string
+	points       map[string]checkpointEntry
+	cleanPoints  map[string]int64
+	importedEnds map[string]int64
+	sparse       bool // a corrupt file leaves open which logs have offset gaps
+	kafka        bool
+}
+
+// ReadLayouts reads the checkpoint files of a data directory.
+func ReadLayouts(fsys vfs.FS, dir string) *Layouts {
+	all := &Layouts{fs: fsys, dir: dir, kafka: datadir.IsKafka(fsys, dir)}
 	if points, err := loadCheckpoint(fsys, dir); err == nil && points != nil {
-		y.entry, y.known = points.entries[name]
+		all.points = points.entries
 	}
-	if p, err := vfs.ReadFile(fsys, filepath.Join(dir, cleanPointsName)); !errors.Is(err, fs.ErrNotExist) {
-		cleaned, err := decodeOffsets(p)
-		_, listed := cleaned[name]
-		y.sparse = listed || err != nil
+	offsets := func(name string) map[string]int64 {
+		p, err := vfs.ReadFile(fsys, filepath.Join(dir, name))
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		offsets, err := decodeOffsets(p)
+		all.sparse = all.sparse || err != nil
+		return offsets
 	}
-	if p, err := vfs.ReadFile(fsys, filepath.Join(dir, importedEndsName)); !errors.Is(err, fs.ErrNotExist) {
-		ends, err := decodeOffsets(p)
-		y.importedEnd, y.sparse = ends[name], y.sparse || err != nil
-	}
-	y.kafka = datadir.IsKafka(fsys, dir)
-	y.sparse = y.sparse || y.entry.cleaned || !y.known
-	if p, err := vfs.ReadFile(fsys, filepath.Join(logDir, epochsName)); err == nil {
+	all.cleanPoints = offsets(cleanPointsName)
+	all.importedEnds = offsets(importedEndsName)
+	return all
+}
+
+func (all *Layouts) read(name, logDir string) (y *Layout, err error) {
+	y = &Layout{importedEnd: all.importedEnds[name], kafka: all.kafka}
+	y.entry, y.known = all.points[name]
+	_, cleaned := all.cleanPoints[name]
+	y.sparse = all.sparse || cleaned || y.entry.cleaned || !y.known
+	if p, err := vfs.ReadFile(all.fs, filepath.Join(logDir, epochsName)); err == nil {
 		y.epochs, _ = decodeEpochs(p)
 	}
 	if e := &y.entry; e.epochs != 0 && e.epochs != sumEpochs(y.epochs, e.logStart(), e.point.offset) {
 		y.epochs = nil
 	}
-	y.files, err = listSegments(fsys, logDir)
+	y.files, err = listSegments(all.fs, logDir)
 	return y, err
 }
 

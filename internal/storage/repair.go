@@ -73,12 +73,13 @@ func FindCorruptLogs(fsys vfs.FS, dir string, names ...string) ([]*CorruptLog, e
 		defer flushed.close()
 	}
 	var found []*CorruptLog
+	layouts := ReadLayouts(fsys, dir)
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		e := entries[name]
 		e.id = points.identify(fsys, dir, e.id)
 		d := &CorruptLog{ID: e.id, Start: e.start, edits: map[int64][]edit{}}
 		tail := readMissingTail(fsys, filepath.Join(dir, name))
-		if err := d.scan(fsys, filepath.Join(dir, name), max(e.point.offset, flushed.previous[e.id.flushedKey()].offset, tail.End)); err != nil {
+		if err := d.scan(layouts, filepath.Join(dir, name), max(e.point.offset, flushed.previous[e.id.flushedKey()].offset, tail.End)); err != nil {
 			return nil, fmt.Errorf("read log %s: %w", name, err)
 		}
 		d.OpenEnd = tail.Open
@@ -111,8 +112,9 @@ func allLogs(fsys vfs.FS, dir string, entries map[string]checkpointEntry) error 
 
 // scan verifies the log in dir, and records its defects and the edits that repair them. Offsets between the end
 // of the log and flushed count as lost.
-func (d *CorruptLog) scan(fsys vfs.FS, dir string, flushed int64) (err error) {
-	if d.layout, err = ReadLayout(fsys, dir); err != nil {
+func (d *CorruptLog) scan(layouts *Layouts, dir string, flushed int64) (err error) {
+	d.layout, err = layouts.read(d.ID.String(), dir)
+	if err != nil {
 		return err
 	}
 	d.next, d.epochs = d.Start, cutEpochs(d.layout.epochs, d.layout.entry.point.offset)
@@ -124,7 +126,7 @@ func (d *CorruptLog) scan(fsys vfs.FS, dir string, flushed int64) (err error) {
 	}
 	d.End = d.next
 	for _, s := range d.layout.files {
-		if err := d.scanSegment(fsys, dir, s); err != nil {
+		if err := d.scanSegment(layouts.fs, dir, s); err != nil {
 			return err
 		}
 	}

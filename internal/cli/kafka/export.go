@@ -38,6 +38,7 @@ type exporter struct {
 	readFrom, writeTo string
 	listener, format  string
 	dryRun, yes       bool
+	skipVerify        bool
 }
 
 func exportCommand(g *command.Globals) *cobra.Command {
@@ -60,6 +61,7 @@ func exportCommand(g *command.Globals) *cobra.Command {
 	flags.StringVar(&e.readFrom, "snapshot", "", "use the metadata in a `file` that --write-snapshot wrote")
 	flags.StringVar(&e.listener, "controller-listener", "", "create a dynamic quorum whose controller listener has this `name` (default: a static quorum)")
 	flags.BoolVar(&e.dryRun, "dry-run", false, "check the node and write the snapshot, but do not convert the directory")
+	flags.BoolVar(&e.skipVerify, "skip-verify", false, "do not read all records; use it after a dry run has verified them")
 	flags.BoolVarP(&e.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if (e.readFrom == "") == (e.writeTo == "") {
@@ -119,6 +121,14 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 	}
 	findings = slices.Concat(findings, node.CheckGroups(snapshot, cfg.OffsetsRetention), node.CheckFollowers(snapshot, cfg),
 		export.StaticSettings(cfg, snapshot), node.CheckPaths(cfg))
+	if !e.skipVerify && node.Metadata != nil && export.Blocked(findings) == nil {
+		fmt.Fprintf(e.Err, "verifying all records of node %d\n", node.ID)
+		defects, err := node.Verify(ctx)
+		if err != nil {
+			return err
+		}
+		findings = append(findings, defects...)
+	}
 	blocked := export.Blocked(findings)
 	if err := cmp.Or(printFindings(e.Globals, findings, exportResult{blocked == nil, findings}, e.format), blocked); err != nil {
 		return err

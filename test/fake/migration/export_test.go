@@ -92,6 +92,12 @@ func (s stopped) export(fsys vfs.FS, snapshot *export.Snapshot) error {
 	n.EncodeSchemas = func(records []coordinator.Record, leaderEpoch int32) ([]byte, []string, error) {
 		return fmt.Appendf(nil, "%d records, IDs above %d", len(records), metadata.SchemaIDFloor(leaderEpoch)), nil, nil
 	}
+	if findings, _ := n.Check(snapshot); n.Metadata != nil && export.Blocked(findings) == nil { // Convert repeats the check
+		defects, err := n.Verify(s.Context())
+		if err := errors.Join(err, export.Blocked(defects)); err != nil {
+			return err
+		}
+	}
 	return n.Convert(s.Context(), snapshot)
 }
 

@@ -21,6 +21,24 @@ func TestKafkaExportCommand(t *testing.T) {
 	if out, err := set.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	produce := exec.Command(n.Args()[0], "produce", "orders", "-b", n.Addr())
+	produce.Stdin = strings.NewReader("paid\n")
+	for _, cmd := range []*exec.Cmd{exec.Command(n.Args()[0], "topic", "create", "orders", "--partitions", "1", "-b", n.Addr()), produce} {
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	flipLastBit := func() {
+		name := filepath.Join(n.DataDir, "orders-0", "00000000000000000000.log")
+		p, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p[len(p)-1] ^= 1
+		if err := os.WriteFile(name, p, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
 	file := filepath.Join(t.TempDir(), "cluster.snapshot")
 	export := func(code int, want string, args ...string) {
 		t.Helper()
@@ -39,6 +57,10 @@ func TestKafkaExportCommand(t *testing.T) {
 	export(1, "belongs to node 7", "--write-snapshot", file, "--node-id", "1")
 	export(0, "its defaults for log.retention.ms", "--write-snapshot", file, "--dry-run", "-o", "log.retention.ms=-1")
 	export(0, "dynamic configuration overrides log.flush.interval.messages", "--snapshot", file, "--dry-run") // without node.id
+	flipLastBit()
+	export(1, "cannot read offset 0", "--snapshot", file, "--yes")
+	export(0, "can be exported", "--snapshot", file, "--dry-run", "--skip-verify")
+	flipLastBit()
 	if _, err := os.Stat(filepath.Join(n.DataDir, "clean-shutdown")); err != nil {
 		t.Fatalf("after a dry run: %v", err)
 	}
