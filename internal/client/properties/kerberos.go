@@ -39,12 +39,10 @@ func (p *Properties) kerberosOptions(a *credentials) kerberos.ClientOptions {
 	usesCache := strings.EqualFold(a.options["useTicketCache"], "true")
 	switch {
 	case o.Keytab != "" || !strings.EqualFold(a.options["useKeyTab"], "true"):
-	case !usesCache:
-		o.Keytab = cmp.Or(a.options["keyTab"], "/etc/krb5.keytab")
-	case principal != "": // otherwise Java authenticates as the cache's owner
-		o.Keytab, o.MayUseCache = a.options["keyTab"], true
+	case !usesCache || principal != "": // otherwise Java authenticates as the cache's owner
+		o.Keytab, o.UseKeytab, o.MayUseCache = a.options["keyTab"], true, usesCache
 	}
-	if o.Keytab != "" { // librdkafka uses its principal only to get a ticket with the keytab
+	if o.Keytab != "" || o.UseKeytab { // librdkafka uses its principal only to get a ticket with the keytab
 		o.Principal = principal
 	}
 	return o

@@ -2,6 +2,7 @@ package properties
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -18,7 +19,7 @@ func TestKerberosOptions(t *testing.T) {
 		module + `useTicketCache=true useKeyTab=true;`:                                    "kafka,,,/env/cache,/env/conf",
 		module + `useTicketCache=true useKeyTab=true keyTab="/k";`:                        "kafka,,,/env/cache,/env/conf",
 		module + `useTicketCache=true useKeyTab=true keyTab="/k" principal=a;`:            "kafka,a,/k,/env/cache,/env/conf",
-		module + `useKeyTab=true;`:                                                        "kafka,,/etc/krb5.keytab,/env/cache,/env/conf",
+		module + `useKeyTab=true;`:                                                        "kafka,,,/env/cache,/env/conf",
 		"sasl.kerberos.keytab=/k\nsasl.kerberos.principal=a\nkerberos.config.file=/conf":  "kafka,a,/k,/env/cache,/conf",
 		"sasl.kerberos.service.name=s\nsasl.kerberos.principal=kafkaclient":               "s,,,/env/cache,/env/conf",
 	} {
@@ -37,6 +38,24 @@ func TestKerberosOptions(t *testing.T) {
 		}
 		if hasBoth := o.Keytab != "" && strings.Contains(content, "useTicketCache"); o.MayUseCache != hasBoth {
 			t.Errorf("%q: may use the cache: %t", content, o.MayUseCache)
+		}
+	}
+}
+
+func TestLoginModuleWithoutAPathUsesJavasKeytab(t *testing.T) {
+	home, existing := t.TempDir(), file(t, "not a keytab")
+	t.Setenv("HOME", home)
+	for setting, want := range map[string]string{
+		"":                                    filepath.Join(home, "krb5.keytab"),
+		"default_keytab_name = FILE:/missing": "/missing",
+		"default_keytab_name = /missing FILE:" + existing + " /other": existing + " is corrupt",
+	} {
+		for _, cache := range []string{"", `useTicketCache=true ticketCache="/none"`} {
+			_, err := securityOf(t, "security.protocol=SASL_PLAINTEXT\nkerberos.config.file="+file(t, "[libdefaults]\n"+setting)+
+				"\nsasl.jaas.config="+jaas.Kerberos+" required useKeyTab=true principal=alice "+cache+";")
+			if !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("%q, %q: got %v, want %q", setting, cache, err, want)
+			}
 		}
 	}
 }

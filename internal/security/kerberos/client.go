@@ -23,6 +23,7 @@ type ClientOptions struct {
 	Service     string // the first component of the brokers' principals
 	Principal   string // of the client; the default is the first one in the keytab or the cache
 	Keytab      string // its path; if empty, TicketCache applies
+	UseKeytab   bool   // an empty Keytab selects Java's default keytab instead
 	TicketCache string // its path; if empty, the user's default cache
 	MayUseCache bool   // the keytab applies only if TicketCache has no ticket-granting ticket; it requires Principal
 	ConfigFiles string // as for krb5conf.Load

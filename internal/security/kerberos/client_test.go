@@ -1,11 +1,13 @@
 package kerberos
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"os/user"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -137,6 +139,26 @@ func TestDefaultTicketCache(t *testing.T) {
 	id := &identity{config: &krb5conf.Config{DefaultCache: "KCM:"}}
 	if got := id.defaultCache(vfstest.NewMem()); got != "KCM:" {
 		t.Errorf("without a file, the cache is %s", got)
+	}
+}
+
+func TestDefaultTicketCacheWithAUserName(t *testing.T) {
+	current, err := user.Current()
+	check(t, err)
+	id := &identity{config: &krb5conf.Config{DefaultCache: "/caches/%{username}%{null}"}}
+	if got := id.defaultCache(vfstest.NewMem()); got != "/caches/"+current.Username {
+		t.Errorf("the cache is %s", got)
+	}
+}
+
+func TestClientUsesTheLaterKeyWithoutAVersion(t *testing.T) {
+	o, later := clientOptions(t), newEntry(alice, 0, aes256)
+	o.Keytab = o.TicketCache + ".keytab"
+	check(t, os.WriteFile(o.Keytab, marshalKeytab(t, newEntry(alice, 0, aes256), later), 0o600))
+	id, err := loadIdentity(o, nil)
+	check(t, err)
+	if !bytes.Equal(id.keys[0].KeyValue, later.Key.KeyValue) {
+		t.Error("the client presents the replaced key")
 	}
 }
 

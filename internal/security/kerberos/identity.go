@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"os/user"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/oiweiwei/gokrb5.fork/v9/keytab"
 	"github.com/oiweiwei/gokrb5.fork/v9/messages"
 	"github.com/oiweiwei/gokrb5.fork/v9/types"
 
@@ -41,6 +44,9 @@ func loadIdentity(o ClientOptions, kdcs *failover) (*identity, error) {
 		return nil, fmt.Errorf("cannot read the Kerberos configuration: %w", err)
 	}
 	id := &identity{config: config, failover: kdcs, logins: o.Logins, permitted: permittedEnctypes(config.PermittedEnctypes)}
+	if o.Keytab == "" && o.UseKeytab {
+		o.Keytab = id.defaultKeytab(o.FS)
+	}
 	if o.Keytab == "" {
 		return id, id.loadCache(o)
 	}
@@ -72,6 +78,18 @@ func (id *identity) choosePrincipal(configured string, first principal) (err err
 	return err
 }
 
+// defaultKeytab returns the keytab that Java uses if the login module names none.
+func (id *identity) defaultKeytab(fsys vfs.FS) string {
+	home, _ := os.UserHomeDir() // without one, Java also uses the working directory
+	name := filepath.Join(home, "krb5.keytab")
+	for _, name = range id.config.DefaultKeytabs {
+		if _, err := fsys.Stat(filePath(name)); err == nil {
+			break
+		}
+	}
+	return name
+}
+
 func (id *identity) loadKeytab(o ClientOptions) error {
 	content, err := readKeytab(o.FS, o.Keytab)
 	if err != nil {
@@ -85,8 +103,14 @@ func (id *identity) loadKeytab(o ClientOptions) error {
 		return err
 	}
 	entries, err = keysOf(id.principal, o.Keytab, entries, id.permitted)
-	for _, entry := range entries {
-		id.keys = append(id.keys, entry.Key)
+	for i, entry := range entries {
+		// A service can try several keys with version 0, but a client presents only one. As in Java, it is the last.
+		replaces := func(later keytab.Entry) bool {
+			return later.KVNO == entry.KVNO && later.Key.KeyType == entry.Key.KeyType
+		}
+		if !slices.ContainsFunc(entries[i+1:], replaces) {
+			id.keys = append(id.keys, entry.Key)
+		}
 	}
 	return err
 }
@@ -104,8 +128,11 @@ func cacheType(name string) string {
 func (id *identity) defaultCache(fsys vfs.FS) string {
 	uid := strconv.Itoa(os.Getuid())
 	usual := "/tmp/krb5cc_" + uid
-	expand := strings.NewReplacer("%{uid}", uid, "%{euid}", uid, "%{USERID}", uid, "%{TEMP}", os.TempDir()).Replace
-	configured := expand(id.config.DefaultCache)
+	parameters := []string{"%{uid}", uid, "%{euid}", uid, "%{USERID}", uid, "%{TEMP}", os.TempDir(), "%{null}", ""}
+	if current, err := user.Current(); err == nil {
+		parameters = append(parameters, "%{username}", current.Username)
+	}
+	configured := strings.NewReplacer(parameters...).Replace(id.config.DefaultCache)
 	if _, err := fsys.Stat(usual); err == nil && cacheType(configured) != "" {
 		return usual
 	}

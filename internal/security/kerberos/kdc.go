@@ -30,7 +30,7 @@ func (id *identity) realmsOf(host string) []string {
 }
 
 // findTicket returns a ticket from the first realm that knows a service.
-func (id *identity) findTicket(service, realms []string) (t *ticket, err error) {
+func (id *identity) findTicket(service, realms []string) (*ticket, error) {
 	for _, realm := range realms {
 		if t := id.cachedTicket(principal{service, realm}); id.permits(t) { // other programs may permit other types
 			return t, nil
@@ -40,13 +40,7 @@ func (id *identity) findTicket(service, realms []string) (t *ticket, err error) 
 	if err != nil {
 		return nil, err
 	}
-	for _, realm := range realms {
-		t, err = followTrusts(id.principal.realm, granting, principal{service, realm}, id.exchangeTicket)
-		if err == nil || !strings.Contains(err.Error(), unknownService) {
-			break
-		}
-	}
-	return t, err
+	return searchRealms(id.principal.realm, granting, service, realms, id.exchangeTicket)
 }
 
 // grantingService returns the principal with which the KDC of issuer grants access to a realm.
@@ -90,16 +84,17 @@ func issuedTicket(reply *messages.KDCRepFields) *ticket {
 }
 
 const (
-	unknownService = "KDC_ERR_S_PRINCIPAL_UNKNOWN"
-	wrongKey       = "KDC_ERR_PREAUTH_FAILED"
-	clocksDiffer   = "the clocks of the client and the KDC differ; synchronize them"
+	unknownService   = "KDC_ERR_S_PRINCIPAL_UNKNOWN"
+	wrongKey         = "KDC_ERR_PREAUTH_FAILED"
+	clocksDiffer     = "the clocks of the client and the KDC differ; synchronize them"
+	checkServiceName = "check sasl.kerberos.service.name and [domain_realm] in krb5.conf, and connect with the host name in the broker's principal"
 )
 
 // explainKDCError adds a remedy. The library reports its errors only as text, with the root cause at the end.
 func explainKDCError(err error) error {
 	text := err.Error()
 	for _, known := range []struct{ marker, explanation string }{
-		{unknownService, "the KDC does not know this service; check sasl.kerberos.service.name and [domain_realm] in krb5.conf, and connect with the host name in the broker's principal"},
+		{unknownService, "the KDC does not know this service; " + checkServiceName},
 		{"KDC_ERR_C_PRINCIPAL_UNKNOWN", "the KDC does not know the client's principal; check its name and realm"},
 		{wrongKey, "the KDC rejects the client's key; export the keytab again, to a new file"},
 		{"KDC_ERR_CLIENT_REVOKED", "the KDC has locked or disabled the client's principal; replace any outdated keytabs, and then unlock the principal"},

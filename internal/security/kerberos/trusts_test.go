@@ -1,11 +1,14 @@
 package kerberos
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/oiweiwei/gokrb5.fork/v9/config"
+	"github.com/oiweiwei/gokrb5.fork/v9/iana/flags"
+	"github.com/oiweiwei/gokrb5.fork/v9/iana/nametype"
 	"github.com/oiweiwei/gokrb5.fork/v9/messages"
 )
 
@@ -52,5 +55,44 @@ func TestTicketRequestNamesTheClientsRealm(t *testing.T) {
 	check(t, proof.DecryptAuthenticator(granting.key))
 	if proof.Authenticator.CRealm != realm || proof.Ticket.Realm != "SECOND.COM" {
 		t.Errorf("the authenticator has the realm %s, and the ticket %s", proof.Authenticator.CRealm, proof.Ticket.Realm)
+	}
+}
+
+func TestTicketRequestAllowsAReferral(t *testing.T) {
+	f := newFixture(t, newEntry(broker, 1, aes256))
+	a := f.attempt(alice)
+	granting := &ticket{sealed: f.sealTicket(a), key: a.ticket.Key}
+	request, err := (&identity{principal: alice}).newTicketRequest(config.New(), granting, broker)
+	check(t, err)
+	if body := request.ReqBody; body.KDCOptions.At(flags.Canonicalize) != 1 || body.SName.NameType != nametype.KRB_NT_SRV_HST {
+		t.Errorf("the request has the options %x and the name type %d", body.KDCOptions.Bytes, body.SName.NameType)
+	}
+}
+
+func TestMissingTrustIsNamed(t *testing.T) {
+	for target, want := range map[string]string{
+		"A": "the KDC does not know this service",
+		"B": "the KDC of the realm A has no trust that leads to the realm B",
+	} {
+		_, err := followTrusts("A", &ticket{}, principal{broker.components, target}, func(*ticket, principal) (*ticket, error) {
+			return nil, errors.New(unknownService)
+		})
+		wantError(t, explainKDCError(err), want)
+	}
+}
+
+func TestFailedReferralDoesNotHideTheDefaultRealm(t *testing.T) {
+	got, err := searchRealms("A", &ticket{}, broker.components, []string{"A", "C"}, func(_ *ticket, wanted principal) (*ticket, error) {
+		switch wanted.String() {
+		case "kafka/b1@A":
+			wanted = grantingService("B", "A")
+		case "kafka/b1@B":
+			return nil, errors.New("cannot find a KDC")
+		}
+		return &ticket{service: wanted}, nil
+	})
+	check(t, err)
+	if got.service.String() != "kafka/b1@C" {
+		t.Errorf("got %s", got.service)
 	}
 }

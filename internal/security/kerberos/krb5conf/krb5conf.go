@@ -41,6 +41,7 @@ type Config struct {
 	ClockSkew         time.Duration
 	PermittedEnctypes string              // as written; empty if unset
 	DefaultCache      string              // default_ccache_name as written; empty if unset
+	DefaultKeytabs    []string            // default_keytab_name, which Java reads as a list
 	DNSLookupKDC      bool                // whether DNS locates the KDCs of a realm that lists none
 	KDCs              map[string][]string // host:port or a proxy, in the order of preference, by realm
 
@@ -101,6 +102,7 @@ func (p *parser) interpret() (*Config, error) {
 		return nil, errors.New("permitted_enctypes is empty, which permits no encryption type; list the types, or remove it")
 	}
 	c.DefaultCache = defaults["default_ccache_name"]
+	c.DefaultKeytabs = slices.Collect(strings.FieldsSeq(defaults["default_keytab_name"]))
 	lookup := cmp.Or(defaults["dns_lookup_kdc"], defaults["dns_fallback"])
 	c.DNSLookupKDC = !slices.Contains([]string{"false", "no", "n", "off", "0"}, strings.ToLower(lookup))
 	var err error
