@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
@@ -13,13 +14,14 @@ var (
 	topicsDesc = prometheus.NewDesc("chronik_mirror_topics",
 		"The topics of a mirror in each state. Every node reports all of them.", []string{"mirror", "state"}, nil)
 	lagRecordsDesc = prometheus.NewDesc("chronik_mirror_lag_records",
-		"Offsets that the source was last known to have and the copy lacks, in the partitions that this node leads. Absent while unknown.",
-		[]string{"mirror", "topic"}, nil)
+		"Offsets that the source was last known to have and the copy lacks, in the partitions that this node leads. "+
+			"Absent while unknown, as when a partition of the topic has no leader.", []string{"mirror", "topic"}, nil)
 	lagSecondsDesc = prometheus.NewDesc("chronik_mirror_lag_seconds",
-		"The time since the partitions that this node leads last had all records of the source. It grows while the source is unreachable. "+
-			"Absent until one of them has caught up.", []string{"mirror", "topic"}, nil)
+		"The time since the partitions that this node leads, and those without a leader, last had all records of the source. "+
+			"It grows while the source is unreachable. Absent during a first copy, unless another of them lags.", []string{"mirror", "topic"}, nil)
 	failingDesc = prometheus.NewDesc("chronik_mirror_failing_partitions",
-		"Partitions that this node leads and currently cannot copy, without those of paused and stopped topics.", []string{"mirror"}, nil)
+		"Partitions that this node leads and currently cannot copy, without those of paused and stopped topics. "+
+			"The active controller adds those without a leader.", []string{"mirror"}, nil)
 	notesDesc = prometheus.NewDesc("chronik_mirror_notes",
 		"The notes of 'mirror describe' by kind, such as conflict, late-writes and error. Only the active controller reports them.",
 		[]string{"mirror", "kind"}, nil)
@@ -45,7 +47,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		for _, t := range d.GetTopics() {
 			state := mirrors.StateOf(d.GetMirror(), t)
 			states[state]++
-			records, millis, failed := ledPartitions(t)
+			records, millis, failed := topicMetrics(t, c.s.o.NodeID, d.GetSync() != nil)
 			if records >= 0 {
 				gauge(lagRecordsDesc, float64(records), t.GetName())
 			}
@@ -74,22 +76,29 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// ledPartitions returns the total lag in records, the largest lag in time, and the number of failing partitions.
-func ledPartitions(t *adminv1.MirroredTopic) (records, millis int64, failing int) {
-	led, complete := false, true
+// topicMetrics returns the total lag in records, the largest lag in time, and the number of failing partitions. It covers
+// the partitions that a node leads, and those without a leader. Only the active controller counts the latter as failing,
+// so that the sum over all nodes is correct.
+func topicMetrics(t *adminv1.MirroredTopic, node int32, controller bool) (records, millis int64, failing int) {
+	covered, recordsKnown, millisKnown := false, true, true
 	millis = unknown
 	for _, p := range t.GetPartitions() {
-		if p.GetStatus() == nil {
+		led := p.GetLeader() == node
+		if !isClosed(p) || !led && p.GetLeader() != metadata.NoLeader {
 			continue
 		}
-		led, complete = true, complete && p.GetLagRecords() >= 0
+		covered, recordsKnown, millisKnown = true, recordsKnown && p.GetLagRecords() >= 0, millisKnown && p.GetLagMs() >= 0
 		records, millis = records+p.GetLagRecords(), max(millis, p.GetLagMs())
-		if p.GetStatus().GetError() != "" {
+		// A leader has no status while the partition is truncating, or while its log is not open.
+		if (led || controller) && (p.GetStatus() == nil || p.GetStatus().GetError() != "") {
 			failing++
 		}
 	}
-	if !led || !complete {
+	if !covered || !recordsKnown {
 		records = unknown
+	}
+	if millis == 0 && !millisKnown { // a higher value is a lower bound, which the alert needs
+		millis = unknown
 	}
 	return records, millis, failing
 }
