@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -110,15 +111,18 @@ func (d *decision) rememberDeletion(t *metadata.Topic) {
 	}
 }
 
-// reviveMirrorTopic copies a topic again that was deleted here after its cutover.
+// reviveMirrorTopic copies a topic again that was deleted here after its cutover. The source may have recreated it.
 func (d *decision) reviveMirrorTopic(m *clusterv1.Mirror, from *clusterv1.MirrorSourceTopic) *metadata.Error {
-	if d.img.TopicByName(from.GetName()) != nil || !d.img.DeletedAfterCutover(m.GetName(), from.GetName(), from.GetSourceTopicId()) {
+	deletions := slices.DeleteFunc(slices.Collect(d.img.MirrorEntries(m.GetName())), func(e metadata.MirrorEntry) bool {
+		return e.Topic == "" || e.Topic != from.GetName()
+	})
+	if d.img.TopicByName(from.GetName()) != nil || len(deletions) == 0 {
 		return metadata.Errorf(metadata.CodeInvalidRequest, "topic %q exists, or is not a deleted topic of mirror %q", from.GetName(), m.GetName())
 	}
-	for _, id := range [][]byte{from.GetSourceTopicId(), nil} {
-		if e := metadata.TopicEntry(from.GetName(), id); d.img.EntryClaimant(e) == m.GetName() {
-			d.emitAndApply(metadata.MirrorClaimRecord(m.GetName(), e, metadata.ClaimNone))
-		}
+	slices.SortFunc(deletions, metadata.MirrorEntry.Compare)
+	for _, e := range deletions {
+		d.emitAndApply(metadata.MirrorClaimRecord(m.GetName(), e, metadata.ClaimNone))
 	}
+	d.reopenMirror(m)
 	return d.createMirrorTopic(m, from, &clusterv1.CreateTopics_Topic{ReplicationFactor: -1}, nil)
 }

@@ -61,6 +61,9 @@ func (d *decision) changeMirror(c *clusterv1.ChangeMirror) (*clusterv1.Answer, *
 		if err != nil {
 			return nil, err
 		}
+		if change.to == mirroring && !d.cutoverRemains(m, topics) {
+			d.reopenMirror(m)
+		}
 	}
 	for _, t := range topics {
 		if change.to == failedOver && slices.ContainsFunc(t.Partitions, keepsDiscarded) {
@@ -103,8 +106,11 @@ func (d *decision) changeWholeMirror(m *clusterv1.Mirror, change transition) (to
 	case paused:
 		n.Paused, topics = true, nil
 	case mirroring:
+		cancels := slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return t.Mirror.GetState() == promoting })
+		// Operators pause a mirror around a failover, so that it does not copy the ACLs that lock clients out of the source.
+		followsFailover := m.GetPaused() && d.img.MirrorIsComplete(m)
 		n.Paused = false
-		n.Closed = n.GetClosed() && !slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return t.Mirror.GetState() == promoting })
+		n.Closed = m.GetClosed() && !cancels && (followsFailover || d.cutoverRemains(m, topics))
 	default:
 		n.Closed = true
 	}
@@ -112,6 +118,25 @@ func (d *decision) changeWholeMirror(m *clusterv1.Mirror, change transition) (to
 		d.emit(metadata.MirrorRecord(n))
 	}
 	return topics
+}
+
+// cutoverRemains reports whether a topic of the mirror is cut over or being promoted after some have been resumed.
+func (d *decision) cutoverRemains(m *clusterv1.Mirror, resumed []*metadata.Topic) bool {
+	for t := range d.img.MirrorTopics(m.GetName()) {
+		if !t.Mirroring() || t.Mirror.GetState() == promoting && !slices.Contains(resumed, t) {
+			return true
+		}
+	}
+	return false
+}
+
+// reopenMirror lets a mirror copy new topics again, if a promotion or failover has closed it.
+func (d *decision) reopenMirror(m *clusterv1.Mirror) {
+	if m.GetClosed() {
+		n := proto.CloneOf(m)
+		n.Closed = false
+		d.emit(metadata.MirrorRecord(n))
+	}
 }
 
 // pauseMirrors pauses all mirrors, so that a forked cluster does not read from the original cluster's mirror

@@ -206,11 +206,7 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 	case len(c.GetPoints()) > len(t.Partitions) || slices.ContainsFunc(c.GetPoints(), func(p *clusterv1.MirrorPoint) bool { return p.GetOffset() < 0 }):
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the cutover points do not fit topic %q", t.Name)
 	}
-	if m.GetClosed() { // reopen a mirror that an earlier promotion or failover closed
-		m = proto.CloneOf(m)
-		m.Closed = false
-		d.emit(metadata.MirrorRecord(m))
-	}
+	d.reopenMirror(m)
 	origin := &clusterv1.MirrorTopic{
 		Mirror: m.GetName(), SourceClusterId: m.GetSourceClusterId(), SourceTopicId: sourceTopicID(c.GetSourceTopicId()),
 		State: mirroring, SinceMs: max(c.GetNowMs(), d.img.NowMillis()),

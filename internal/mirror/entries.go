@@ -216,6 +216,14 @@ func (s Selection) Entry(img *metadata.Image, mirror string, e metadata.MirrorEn
 	return t != nil && t.Mirror.GetMirror() == mirror
 }
 
+// GrantsInternalTopic reports whether an ACL allows access to an internal topic. No mirror selects it, because that topic
+// also has the groups, transactions or schemas of this cluster's other applications.
+func GrantsInternalTopic(b acl.Binding) bool {
+	name, literal := literalTopic(b)
+	_, internal := metadata.ReservedBy(name)
+	return literal && internal && b.Permission == acl.Allow
+}
+
 func literalTopic(b acl.Binding) (name string, ok bool) {
 	return b.Name, b.Resource == acl.Topic && b.Pattern == acl.Literal && b.Name != acl.Wildcard
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/text"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
@@ -28,6 +29,8 @@ const (
 	maxReasons     = 10
 	// metadataTolerance covers the interval between two copies of the metadata, and the offset between clocks.
 	metadataTolerance = time.Minute
+	// listingTimeout bounds the wait for a source that may be shut down, because the --timeout of a promotion can be hours.
+	listingTimeout = 10 * time.Second
 )
 
 func (c *connection) promote() *cobra.Command {
@@ -100,7 +103,7 @@ func lagTable(t *command.Table, m mirrors.Mirror) {
 			t.Row(topic.Name, topic.State, topic.RecordsText(), topic.TimeText())
 		}
 	}
-	for _, note := range slices.Concat(m.Unmirrored(), m.OffsetsAhead()) {
+	for _, note := range slices.Concat(m.Unmirrored(), m.DeletedTopics(), m.OffsetsAhead()) {
 		t.Line("%s", note.String())
 	}
 	for _, line := range slices.Concat(unaudited(m.Topics), neverComplete(m.Topics), alreadyFailedOver(m), failoverRisks(m, m)) {
@@ -226,6 +229,9 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		for _, line := range alreadyFailedOver(before) {
 			c.Warn(line)
 		}
+		for _, note := range before.DeletedTopics() {
+			c.Warn(text.Printable(note.String()))
+		}
 		if action == clusterv1.ChangeMirror_ACTION_FAILOVER {
 			c.warnOfFailover(ctx, before, len(topics) > 0)
 		}
@@ -242,6 +248,9 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		}
 		if err := c.Print(command.Result{Value: m, Names: topicNames(m.Topics), Table: func(t *command.Table) { cutoverTable(t, m) }}); err != nil {
 			return err
+		}
+		if action == clusterv1.ChangeMirror_ACTION_PROMOTE && len(topics) == 0 && len(omitted) == 0 {
+			omitted = c.findOmitted(ctx, m)
 		}
 		for _, note := range slices.Concat(omitted, moved) {
 			c.Warn(text.Printable(note.String()))
@@ -267,6 +276,37 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		}
 		return nil
 	})
+}
+
+// checkClosing rejects a promotion that would end the copy of ACLs or quotas while it fails. If a read-only topic is left,
+// its promotion waits for that copy instead.
+func checkClosing(m mirrors.Mirror) error {
+	if m.State != "active" || m.ReadOnlyTopics > 0 || m.HiddenReadOnlyTopics > 0 || !m.Settings.ACLs && !m.Settings.Quotas {
+		return nil
+	}
+	for _, n := range m.Notes {
+		if n.Is(mirrorv1.SyncStatus_Note_KIND_ERROR) && n.Topic == "" && n.Group == "" {
+			return fmt.Errorf("nothing was changed: the ACLs or quotas may be outdated (%s); to close the mirror anyway, "+
+				"first run 'chronik-server mirror alter %s --acls=false --quotas=false'", text.Printable(n.Message), m.Name)
+		}
+	}
+	return nil
+}
+
+// findOmitted compares a mirror with the source's topics. Its notes do not suffice if the last promotion has ended before
+// this command.
+func (c *connection) findOmitted(ctx context.Context, m mirrors.Mirror) (omitted []mirrors.Note) {
+	ctx, cancel := context.WithTimeout(ctx, listingTimeout)
+	defer cancel()
+	listing, err := mirrors.Inspect(ctx, c.Kafka, &adminv1.InspectSourceRequest{Mirror: m.Name})
+	if err != nil {
+		c.Warn(text.Printable(fmt.Sprintf("cannot check whether the source has topics without a copy: %s; if it still runs, repeat the command",
+			client.ErrorText(err, ""))))
+	}
+	for _, name := range m.Lacking(listing.GetTopics()) {
+		omitted = append(omitted, mirrors.Note{Topic: name, Message: "selected at the source, but not mirrored"})
+	}
+	return omitted
 }
 
 // warnOfResets names the groups that do not continue at their offsets. A copy follows the source's log start offset

@@ -32,7 +32,7 @@ func (c *connection) resume() *cobra.Command {
 		Use:   "resume NAME [TOPIC...]",
 		Short: "Resume a mirror, retry stopped topics, or cancel a promotion",
 		Long: "Resumes paused topics, retries stopped ones, and cancels promotions that are still waiting. A topic stops again\n" +
-			"if the cause remains; see 'mirror resync'.\n\n" +
+			"if the cause remains; see 'mirror resync'. A closed mirror reopens if no topic is cut over or being promoted.\n\n" +
 			"It does not apply to topics that are cut over; see 'mirror undo'. The exit code is 3 if it finds only such topics.",
 		Example: "  chronik-server mirror resume legacy",
 		Args:    nameTopicsArgs,
@@ -54,7 +54,12 @@ func pauses(m mirrors.Mirror, whole bool) ([]string, bool) {
 
 func resumes(m mirrors.Mirror, whole bool) ([]string, bool) {
 	topics := inStates(m, mirrors.Paused, mirrors.Stopped, mirrors.Promoting)
-	return topics, len(topics) > 0 || whole && (m.State == mirrors.Paused || m.HiddenReadOnlyTopics > 0)
+	return topics, len(topics) > 0 || whole && (m.State == mirrors.Paused || m.HiddenReadOnlyTopics > 0 || closedWithoutCutover(m))
+}
+
+// closedWithoutCutover reports whether no topic is left of the cutover that has closed a mirror. A resume reopens it.
+func closedWithoutCutover(m mirrors.Mirror) bool {
+	return m.State == "closed" && m.CutOverTopics == 0 && m.HiddenTopics == 0 && len(inStates(m, mirrors.Promoting)) == 0
 }
 
 func inStates(m mirrors.Mirror, states ...string) []string {
@@ -126,6 +131,10 @@ func (c *connection) start(ctx context.Context, name string, action clusterv1.Ch
 		return m, command.NotFoundf("mirror %s has no topics to promote; see 'chronik-server mirror describe %s'", name, name)
 	case action == clusterv1.ChangeMirror_ACTION_RESUME && len(topics) > 0 && len(cutOver) > 0:
 		return m, errors.New("nothing was changed: " + cutOverText(name, cutOver))
+	case action == clusterv1.ChangeMirror_ACTION_PROMOTE && len(topics) == 0:
+		if err := checkClosing(m); err != nil {
+			return m, err
+		}
 	}
 	return m, c.request(ctx, func(ctx context.Context) error { return mirrors.Change(ctx, c.Kafka, name, action, topics...) })
 }

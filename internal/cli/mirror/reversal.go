@@ -161,6 +161,9 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		return nil, err
 	}
 	maps.Copy(result.Skipped, diverged)
+	if err := r.adviseOnExistingMirror(ctx, plan, result); err != nil {
+		return nil, err
+	}
 	for _, t := range plan.GetTopics() {
 		result.Topics = append(result.Topics, t.GetName())
 		for _, change := range t.GetConfigChanges() {
@@ -178,6 +181,28 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 	}
 	result.SkippedPartitions, err = r.findLosses(ctx, clusters, plan.GetStranded(), true, refresh)
 	return result, err
+}
+
+// adviseOnExistingMirror names the steps without which the mirror would not copy a topic: it remembers the deletion of a
+// topic that it has cut over, and only a reversed topic reopens it.
+func (r *reverser) adviseOnExistingMirror(ctx context.Context, plan *adminv1.ReverseMirrorResponse, result *reversal) error {
+	m, err := r.state(ctx, result.Name, nil)
+	if errors.Is(err, kerr.ResourceNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	stranded := topicsByName(plan.GetStranded())
+	for _, topic := range inStates(m, mirrors.Promoted, mirrors.FailedOver) {
+		if stranded[topic] != nil {
+			result.Skipped[topic] += fmt.Sprintf("; after its deletion, run 'chronik-server mirror resync %s %s --accept' if it has no new copy", m.Name, topic)
+		}
+	}
+	if len(plan.GetTopics()) == 0 && closedWithoutCutover(m) {
+		r.Warn(fmt.Sprintf("mirror %s stays closed, and copies no new topics; to reopen it, run 'chronik-server mirror resume %[1]s'", m.Name))
+	}
+	return nil
 }
 
 // skipDiverged removes the topics that differ below the cut from a plan, and returns the reasons.

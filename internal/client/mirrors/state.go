@@ -265,6 +265,25 @@ func (m Mirror) Unmirrored() (notes []Note) {
 	return notes
 }
 
+// DeletedTopics returns a note for each topic that has no copy because it was deleted here.
+func (m Mirror) DeletedTopics() []Note {
+	return slices.DeleteFunc(slices.Clone(m.Notes), func(n Note) bool { return n.Topic == "" || !n.Is(mirrorv1.SyncStatus_Note_KIND_DELETED) })
+}
+
+// Lacking returns those of the source's selected topics that have no copy, and were not deleted here.
+func (m Mirror) Lacking(selected []*adminv1.InspectSourceResponse_Topic) (names []string) {
+	mirrored := map[string]bool{}
+	for _, t := range m.Topics {
+		mirrored[t.Name] = true
+	}
+	for _, t := range selected {
+		if !mirrored[t.GetName()] && !m.Deleted(t.GetName()) {
+			names = append(names, t.GetName())
+		}
+	}
+	return names
+}
+
 // OffsetsAhead returns a note for each topic whose copy may lack results of the input that groups have committed or
 // that holds their offsets back, and for each group whose offsets are not the source's.
 func (m Mirror) OffsetsAhead() (notes []Note) {

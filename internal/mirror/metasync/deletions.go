@@ -20,7 +20,11 @@ const restoredNotice = 24 * time.Hour
 // noteDeletedTopics notes the topics that were deleted here after their cutover, unless the source is known to have
 // deleted them too.
 func (p *pass) noteDeletedTopics() {
-	for _, e := range mirror.DeletedTopics(p.img.Load(), p.name) {
+	img := p.img.Load()
+	for _, e := range mirror.DeletedTopics(img, p.name) {
+		if t := img.TopicByName(e.Topic); t != nil && t.Mirror.GetMirror() == p.name {
+			continue // the source has recreated it
+		}
 		s := p.listed[e.Topic]
 		if p.listed == nil || s != nil && (s.id == e.SourceTopicID || e.SourceTopicID == metadata.ID{}) {
 			p.notes.add(note{kind: kindDeleted, topic: e.Topic, message: "it was deleted here after its cutover, so the source's topic " +

@@ -85,6 +85,9 @@ func (p *pass) syncACLs(ctx context.Context) error {
 			} else if p.validNames(e, r.ResourceName, a.Principal, a.Host) {
 				listed[e] = mirror.Value{}
 			}
+			if mirror.GrantsInternalTopic(e.ACL) && !p.img.Load().ACLs().Has(e.ACL) {
+				p.notCopied(fmt.Sprintf("the %v is not copied, because the topic is internal; create it here if the user needs it", e))
+			}
 		}
 	}
 	if len(listed) > 0 && !p.o.EnforcesACLs {

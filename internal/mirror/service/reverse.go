@@ -169,6 +169,9 @@ func (s *Service) planReverse(img *metadata.Image, req *adminv1.ReverseMirrorReq
 		short := shortened[remote.GetName()]
 		reason := cmp.Or(obstacle(img, local, remote, otherID), short.reason)
 		switch {
+		case local == nil && img.DeletedAfterCutover(name, remote.GetName(), remote.GetTopicId()):
+			reason = fmt.Sprintf("it was deleted here after its cutover, so the mirror does not copy it; "+
+				"delete it in the other cluster too, or run 'chronik-server mirror resync %s %s --accept'", name, remote.GetName())
 		case reason != "":
 		case len(req.GetTopics()) == 0 && !selection.Topic(local.Name):
 			reason = "the patterns do not select it; to reverse it anyway, name it"

@@ -144,14 +144,8 @@ func (v *verifier) addNotes(notes []mirrors.Note) {
 }
 
 func (v *verifier) findMissingTopics(m mirrors.Mirror, selected []*adminv1.InspectSourceResponse_Topic) {
-	mirrored := map[string]bool{}
-	for _, t := range m.Topics {
-		mirrored[t.Name] = true
-	}
-	for _, t := range selected {
-		if !mirrored[t.GetName()] && !m.Deleted(t.GetName()) {
-			v.differ(Finding{Topic: t.GetName()}, "selected at the source, but not mirrored")
-		}
+	for _, name := range m.Lacking(selected) {
+		v.differ(Finding{Topic: name}, "selected at the source, but not mirrored")
 	}
 	if m.HiddenTopics > 0 {
 		v.note(Finding{}, "not compared: %s on which you lack DESCRIBE permission", client.Plural(m.HiddenTopics, "topic"))
@@ -206,7 +200,9 @@ func (v *verifier) topic(ctx context.Context, t mirrors.Topic) error {
 		return nil
 	}
 	count := min(len(original.GetLogStarts()), len(original.GetHighWatermarks()))
-	if !t.Writable() {
+	if t.Writable() {
+		v.latePartitions(t, original, count)
+	} else {
 		if count != len(t.Partitions) {
 			v.differ(about, "%s at the source, but %d here", client.Plural(count, "partition"), len(t.Partitions))
 		}
@@ -218,6 +214,17 @@ func (v *verifier) topic(ctx context.Context, t mirrors.Topic) error {
 		}
 	}
 	return nil
+}
+
+// latePartitions finds the source's records in the partitions that a topic lacked at its cutover.
+func (v *verifier) latePartitions(t mirrors.Topic, original *adminv1.InspectSourceResponse_Topic, count int) {
+	for i := range count {
+		offsets := original.GetHighWatermarks()[i] - original.GetLogStarts()[i]
+		if offsets > 0 && (i >= len(t.Partitions) || t.Partitions[i].End == nil) {
+			v.differ(Finding{Topic: t.Name, Partition: new(int32(i))}, "the source has %s in this partition, which had no copy at the cutover",
+				client.Plural(offsets, "offset"))
+		}
+	}
 }
 
 func (v *verifier) configs(topic string, original *adminv1.InspectSourceResponse_Topic, copied local) {

@@ -1,0 +1,136 @@
+package cli
+
+import "testing"
+
+// startStandby returns a source with the topic orders, and a node that has copied it. Each knows the other as dr.
+func startStandby(t *testing.T, pairs ...string) (source, standby mirroring) {
+	source, standby = startMirroring(t, "PLAINTEXT", pairs...), startMirroring(t, "PLAINTEXT", pairs...)
+	source.expect(0, "", "topic create orders")
+	source.expect(0, "", "produce orders one")
+	source.setSource("dr", standby.at["PLAINTEXT"])
+	standby.setSource("dr", source.at["PLAINTEXT"])
+	standby.expect(0, "", "mirror create dr")
+	standby.await(0, "^one\n$", "consume orders")
+	return source, standby
+}
+
+func expectNewTopicsToFollow(source, standby mirroring) {
+	source.t.Helper()
+	standby.expect(0, ` active `, "mirror list")
+	source.expect(0, "", "topic create later")
+	standby.await(0, "later +mirroring", "mirror describe dr later")
+}
+
+func TestAPromotionThatOnlyClosesNamesTheTopicsWithoutACopy(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t)
+	b.expect(0, "", "topic create taken")
+	a.expect(0, "", "topic create taken")
+	b.expect(0, "", "mirror promote dr orders")
+	for range 2 {
+		b.expect(3, "(?s)topic taken: .*not mirrored: 1 selected topic", "mirror promote dr")
+	}
+	b.expect(0, "", "mirror alter dr --exclude-topics taken")
+	b.expect(0, "", "mirror promote dr")
+
+	b.setSource("dr", b.at["PLAINTEXT"])
+	b.await(0, "cannot check whether the source has topics without a copy", "mirror promote dr")
+}
+
+func TestCancelingTheLastPromotionReopensTheMirror(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t)
+	b.setSource("dr", a.at["PLAINTEXT"], "security.protocol=SSL") // blocks the promotion
+	b.await(3, "  error: ", "mirror describe dr")
+	b.await(1, "not finished", "mirror promote dr --timeout 1s")
+	b.expect(0, ` closed `, "mirror list")
+	b.expect(0, "resumed orders", "mirror resume dr orders")
+	b.setSource("dr", a.at["PLAINTEXT"])
+	expectNewTopicsToFollow(a, b)
+}
+
+func TestResumeReopensAMirrorWithoutTopics(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t)
+	b.expect(0, "", "mirror pause dr")
+	b.expect(0, "", "mirror failover dr --yes")
+	a.expect(0, "", "topic delete orders --yes")
+	b.expect(0, "", "topic delete orders --yes")
+	b.expect(0, "", "mirror resume dr")
+	b.expect(0, "mirror dr stays closed.*mirror resume dr", "mirror undo dr --accept")
+	b.expect(0, "^resumed mirror dr\n$", "mirror resume dr")
+	expectNewTopicsToFollow(a, b)
+}
+
+func TestResyncCopiesATopicThatWasRecreatedDuringADrill(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t)
+	b.expect(0, "", "mirror failover dr --yes")
+	a.expect(0, "", "topic delete orders --yes")
+	a.expect(0, "", "topic create orders")
+	a.expect(0, "", "produce orders new")
+	b.expect(3, "delete this one and run 'chronik-server mirror resync'", "mirror undo dr --accept")
+	b.expect(0, "", "topic delete orders --yes")
+	b.await(0, "deleted: topic orders", "mirror describe dr")
+	b.expect(0, "being copied again", "mirror resync dr orders --accept")
+	b.await(0, "^new\n$", "consume orders")
+	expectNewTopicsToFollow(a, b)
+}
+
+func TestALaterFailbackAdvisesAResyncAfterADeletion(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t)
+	b.expect(0, "", "mirror failover dr --yes")
+	a.expect(0, "", "mirror reverse dr --accept")
+	a.await(0, `orders +mirroring +\S+ +1 +0 +\ds`, "mirror describe dr")
+	a.expect(0, "", "mirror failover dr --yes")
+	a.expect(0, "", "topic alter orders -c cleanup.policy=compact")
+	a.expect(0, "", "topic alter orders -c cleanup.policy=delete")
+
+	const resync = "run 'chronik-server mirror resync dr orders --accept'"
+	b.expect(3, "delete it here to copy it from the start; after its deletion, "+resync, "mirror reverse dr --accept")
+	b.expect(0, "", "topic delete orders --yes")
+	b.expect(3, "orders is not reversed: it was deleted here after its cutover.*"+resync, "mirror reverse dr --accept")
+	b.await(0, "deleted: topic orders", "mirror describe dr")
+	b.expect(0, "warning: topic orders: it was deleted here", "mirror failover dr --yes")
+	b.expect(0, "", "mirror resync dr orders --accept")
+	b.await(0, "^one\n$", "consume orders")
+}
+
+func TestVerifyFindsRecordsInPartitionsWithoutACopy(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t)
+	b.expect(0, "", "mirror failover dr --yes")
+	a.expect(0, "", "topic add-partitions orders --to 3")
+	b.await(0, "no differences", "mirror verify dr")
+	a.expect(0, "", "produce orders -p 1 x y")
+	const missing = "orders-1: the source has 2 offsets in this partition, which had no copy at the cutover\n.*: 1 difference\n"
+	b.await(3, missing, "mirror verify dr")
+	b.expect(0, "", "topic add-partitions orders --to 3")
+	b.await(3, missing, "mirror verify dr")
+}
+
+func TestAMirrorNotesTheACLsOfInternalTopics(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users", "User:ANONYMOUS")
+	const grant = "acl create --allow monitor --operation read --topic __consumer_offsets"
+	a.expect(0, "", grant)
+	b.expect(0, "", "mirror alter dr --acls")
+	b.await(0, "not-copied: the ACL .*__consumer_offsets.* is not copied, because the topic is internal", "mirror describe dr")
+	b.expect(0, "", grant)
+	b.await(0, "^mirror dr .*\ntopics:", "mirror describe dr")
+}
+
+func TestAPromotionDoesNotCloseAMirrorWithOutdatedQuotas(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t)
+	b.expect(0, "", "mirror alter dr --quotas")
+	b.expect(0, "", "mirror promote dr orders")
+	b.setSource("dr", b.at["PLAINTEXT"])
+	b.await(3, "  error: ", "mirror describe dr")
+	a.expect(0, "", "quota set --user shop producer_byte_rate=1000")
+	b.expect(1, "nothing was changed: .*--acls=false --quotas=false", "mirror promote dr")
+	b.setSource("dr", a.at["PLAINTEXT"])
+	b.await(0, "", "mirror promote dr")
+	b.expect(0, "1000", "quota list")
+}
