@@ -134,3 +134,15 @@ func TestAPromotionDoesNotCloseAMirrorWithOutdatedQuotas(t *testing.T) {
 	b.await(0, "", "mirror promote dr")
 	b.expect(0, "1000", "quota list")
 }
+
+func TestLateWritesEndAfterTheLastTopicIsDeleted(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t)
+	b.expect(0, "", "mirror failover dr --yes")
+	a.expect(0, "", "topic create later")
+	a.expect(0, "", "produce later one")
+	b.await(3, "late-writes: topic later", "mirror describe dr")
+	b.expect(0, "", "topic delete orders --yes")
+	a.expect(0, "", "topic delete later --yes")
+	b.await(0, "", "mirror describe dr")
+}

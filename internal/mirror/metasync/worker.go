@@ -156,7 +156,9 @@ func (p *pass) run(ctx context.Context) {
 		p.blockPromotions("the mirror is paused; resume it")
 	case p.img.Load().MirrorIsComplete(p.mirror):
 		// The source is expected to disappear now, so its errors are not reported.
-		if len(p.topics(statePromoted, stateFailedOver)) > 0 && p.connect(ctx) == nil {
+		if len(p.topics(statePromoted, stateFailedOver)) == 0 {
+			p.lateWrites, p.lateTopics = nil, nil
+		} else if p.connect(ctx) == nil {
 			p.findLateWrites(ctx)
 		}
 	default:
