@@ -74,7 +74,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request) (*registryv1.Re
 	if _, _, err := match(r.Method, path); err != nil {
 		return nil, err // also without a leader, because serializers probe for paths
 	}
-	req := &registryv1.Request{Method: r.Method, Path: []byte(path), Query: []byte(r.URL.RawQuery), Caller: caller}
+	req := &registryv1.Request{Method: r.Method, Path: []byte(path), Query: []byte(queryOf(r)), Caller: caller}
 	if r.Method == http.MethodPost || r.Method == http.MethodPut {
 		release, err := s.admitBody(r)
 		if err != nil {
@@ -94,6 +94,18 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request) (*registryv1.Re
 	}
 	defer calls.Give()
 	return s.o.Call(ctx, req)
+}
+
+// javaParameter requests Protobuf texts that Confluent's Java client can parse. No text of an edition suits all clients: Java
+// rejects the edition, and Go rejects its features in proto2.
+const javaParameter = "java"
+
+// queryOf adds javaParameter for Java's HTTP clients. The first value of a parameter applies, so a client can override it.
+func queryOf(r *http.Request) string {
+	if strings.Contains(r.UserAgent(), "Java/") {
+		return r.URL.RawQuery + "&" + javaParameter + "=true"
+	}
+	return r.URL.RawQuery
 }
 
 func (s *Server) identify(r *http.Request) (*registryv1.Caller, error) {

@@ -314,14 +314,17 @@ func TestAWriterThatCountsMapsGetsNoImportThatSkipsThem(t *testing.T) {
 	)
 }
 
-func TestAnImportKeepsTheLiteralsOfRelease040(t *testing.T) {
+func TestTheLiteralsOfRelease040KeepTheirID(t *testing.T) {
 	const text = "syntax = \"proto2\";\nmessage M {\n  optional double d = 1 [default = 1e+21];\n}\n"
 	r := newRigOfRelease040(t)
 	r.store.records["schema/2/"] = []byte(body(text, `"guid":"b962c35a-e92e-7084-60da-506d63d0539c"`, typeProtobuf))
 	r.store.load(t)
 	r.want(register("carts", text, typeProtobuf), `{"id":2}`)
 	r.want(`PUT /mode/a {"mode":"IMPORT"}`, `{}`)
-	r.want(register("a", text, typeProtobuf, `"id":2`), body(text, `"id":2`))
+	served := strings.Replace(text, "1e+21", "1e21", 1) // Java rejects the sign
+	r.want("GET /schemas/ids/2", body(served, `"guid":"b962c35a-e92e-7084-60da-506d63d0539c"`))
+	r.want(register("a", text, typeProtobuf, `"id":2`), body(served, `"id":2`))
+	r.want(register("a", served, typeProtobuf, `"id":2`), `{"id":2}`)
 }
 
 func TestAGroupInAnExtensionShiftsNoMessage(t *testing.T) {

@@ -86,12 +86,12 @@ func (c *call) tryRegister(sub *state.Submission) (*entity, error) {
 	case err != nil:
 		return nil, err
 	case r.Existing != nil:
-		return entityOf(r.Existing, c.state.SchemaOf(r.Existing)), nil
+		return c.entityOf(r.Existing, c.state.SchemaOf(r.Existing))
 	}
 	e, err := c.commit(sub, r)
 	if r.Substitute != nil && state.IsRejection(err) && c.takeTurn() == nil {
 		if v := r.Substitute(c.ctx); v != nil {
-			return entityOf(v, c.state.SchemaOf(v)), nil
+			return c.entityOf(v, c.state.SchemaOf(v))
 		}
 	}
 	return e, err
@@ -115,14 +115,16 @@ func (c *call) commit(sub *state.Submission, r *state.Registration) (_ *entity, 
 	if err != nil {
 		return nil, err
 	}
-	e := new(entity)
-	return e, c.update(action, sub.Subject, func(s *state.State, now int64) ([]coordinator.Record, error) {
-		v, stored, records, err := r.Commit(s, now)
-		if err == nil {
-			*e = *entityOf(v, stored)
-		}
+	var v *state.Version
+	var stored *state.Schema
+	err = c.update(action, sub.Subject, func(s *state.State, now int64) (records []coordinator.Record, err error) {
+		v, stored, records, err = r.Commit(s, now)
 		return records, err
 	}, "version", strconv.Itoa(int(r.Number())))
+	if err != nil {
+		return nil, err
+	}
+	return c.entityOf(v, stored)
 }
 
 func (c *call) checkCompatibility() (any, error) {

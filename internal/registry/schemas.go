@@ -26,16 +26,28 @@ type entity struct {
 	MaxID    int32    `json:"maxId,omitempty"`
 }
 
-func entityOf(v *state.Version, s *state.Schema) *entity {
-	return &entity{
-		Subject: v.Subject, Version: v.Number, ID: s.ID, GUID: s.GUID, Content: s.Content, Millis: v.Millis, Deleted: v.Deleted,
+// entityOf returns a version with a text that the client can parse.
+func (c *call) entityOf(v *state.Version, s *state.Schema) (*entity, error) {
+	e := &entity{
+		Subject: v.Subject, Version: v.Number, ID: s.ID, GUID: s.GUID, Content: s.Served(), Millis: v.Millis, Deleted: v.Deleted,
 		Unparsed: s.Unparsed,
 	}
+	if c.flag(javaParameter) && s.JavaRejects() {
+		if err := c.takeTurn(); err != nil {
+			return nil, err
+		}
+		e.Content = c.state.ForJava(s)
+	}
+	return e, nil
 }
 
 // formatted returns a version in the form that the parameter "format" selects.
 func (c *call) formatted(v *state.Version, stored *state.Schema) (*entity, error) {
-	e, format := entityOf(v, stored), strings.ToLower(c.query.Get("format"))
+	e, err := c.entityOf(v, stored)
+	if err != nil {
+		return nil, err
+	}
+	format := strings.ToLower(c.query.Get("format"))
 	var guard state.Guard
 	switch {
 	case format == "resolved" && stored.Type == schema.Avro:
@@ -194,7 +206,7 @@ func (c *call) matchingSchemas(yield func(*entity) bool) {
 			versions = versions[len(versions)-1:]
 		}
 		for _, v := range versions {
-			e := entityOf(v, c.state.SchemaOf(v))
+			e, _ := c.entityOf(v, c.state.SchemaOf(v)) // page has taken the turn
 			e.Aliases = aliases
 			if (ruleType == "" || e.RuleSet.HasType(ruleType)) && !yield(e) {
 				return

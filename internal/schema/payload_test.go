@@ -50,6 +50,9 @@ var payloadCases = []struct {
 	{Protobuf, groupProto, "\x00\x0b\x10\x01\x0c\x1a\x01\xff", ""},
 	{Protobuf, groupProto, "\x00\x0b\x0c", "required field M.G.a"},
 	{Protobuf, groupProto, "\x00\x0b\x10\x01", "invalid tag"},
+	{Protobuf, `edition = "2023"; message M { string s = 1; }`, "\x00\x0a\x01\xff", "not valid UTF-8"},
+	{Protobuf, `edition = "2023"; message M { string s = 1 [features.utf8_validation = NONE]; }`, "\x00\x0a\x01\xff", ""},
+	{Protobuf, `edition = "2023"; message M { map<string, bool> m = 1 [features.utf8_validation = NONE]; }`, "\x00\x0a\x03\x0a\x01\xff", ""},
 	{Protobuf, `edition = "2023"; message M { M m = 1 [features.message_encoding = DELIMITED]; }`, "\x00" + strings.Repeat("\x0b", 200), "levels deep"},
 
 	{JSON, `{"properties":{"a":{"type":"integer"}}}`, `{"a":"secret"}`, "property a: the value violates type"},

@@ -55,7 +55,7 @@ func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level)
 	var highest int32
 	for subject := range s.Subjects("", state.All) {
 		for _, v := range s.Versions(subject, state.All) {
-			out.version(v, s.SchemaOf(v))
+			out.version(s, v)
 			highest = max(highest, v.ID)
 		}
 	}
@@ -78,9 +78,10 @@ func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level)
 
 type lines struct{ bytes.Buffer }
 
-func (l *lines) version(v *state.Version, stored *state.Schema) {
-	value := schemaValue{Subject: v.Subject, Version: v.Number, ID: v.ID, Content: stored.Content, Deleted: v.Deleted}
-	if !stored.HasDerivedGUID() {
+func (l *lines) version(s *state.State, v *state.Version) {
+	stored := s.SchemaOf(v)
+	value := schemaValue{Subject: v.Subject, Version: v.Number, ID: v.ID, Content: s.ForJava(stored), Deleted: v.Deleted}
+	if !stored.HasDerivedGUID() || value.Text != stored.Text {
 		value.MD5, _ = hex.DecodeString(strings.ReplaceAll(stored.GUID, "-", "")) // loading has validated it
 	}
 	l.schema(value)

@@ -1,6 +1,8 @@
 package confluent
 
 import (
+	"crypto/md5"
+	"encoding/base64"
 	"slices"
 	"strings"
 	"testing"
@@ -79,5 +81,16 @@ func TestUnnormalizedSubjects(t *testing.T) {
 	), 0, "")
 	if err != nil || !slices.Equal(got, []string{"missed"}) {
 		t.Errorf("got %q, error %v", got, err)
+	}
+}
+
+func TestAProtobufTextIsSpelledForJava(t *testing.T) {
+	const stored = `message M { optional double d = 1 [default = 1e+30]; }`
+	guid := md5.Sum([]byte(stored))
+	got, _, err := Encode(records(
+		`schema/1/ {"guid":"`+schema.GUID(guid).String()+`","schemaType":"PROTOBUF","schema":"`+stored+`"}`, version, `counter/0/ {"lastId":1}`,
+	), 0, "")
+	if text := string(got); err != nil || !strings.Contains(text, "= 1e30]") || !strings.Contains(text, base64.StdEncoding.EncodeToString(guid[:])) {
+		t.Errorf("got error %v and\n%s", err, got)
 	}
 }

@@ -40,6 +40,7 @@ const (
 	resolves
 	doubtful
 	equivalentReferences
+	convertedByJava
 	reducedByKarapace
 )
 
@@ -127,6 +128,30 @@ func (c *candidate) checkOrder(subject string) error {
 		"which Go's serializer and Java's plugins do not send; %s", name, remedy)
 }
 
+// Served returns the content of a schema as clients receive it.
+func (s *Schema) Served() Content {
+	content := s.Content
+	if s.Type == schema.Protobuf && !s.Unparsed {
+		content.Text = protobuf.Served(s.Text)
+	}
+	return content
+}
+
+// JavaRejects reports whether Confluent's Java code needs the result of ForJava instead of Served.
+func (s *Schema) JavaRejects() bool { return s.Type == schema.Protobuf && protobuf.JavaRejects(s.Text) }
+
+// ForJava returns a content that Confluent's Java client and its registry can parse. It may take long if JavaRejects is true.
+func (s *State) ForJava(stored *Schema) Content {
+	content := stored.Served()
+	if !stored.JavaRejects() {
+		return content
+	}
+	if parsed := s.parseProtobuf(stored, false); parsed != nil {
+		content.Text = protobuf.Served(parsed.ForJava().Text())
+	}
+	return content
+}
+
 func (s *State) latestProtobuf(subject string) *protobuf.Schema {
 	if v := last(s.Versions(subject, Live)); v != nil {
 		return s.parseProtobuf(s.SchemaOf(v), false)
@@ -210,6 +235,8 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 		return stored.Text == c.Text
 	case resolves:
 		return p.fit(stored, c.loose) == protobuf.Resolves
+	case convertedByJava:
+		return p.isConversion(stored, c.loose)
 	case reducedByKarapace:
 		return p.isReduction(stored, c.loose)
 	}
@@ -222,6 +249,14 @@ func (p *protobufSearch) isReprint(stored *Schema, normalized bool) bool {
 	}
 	parsed := p.state.parseProtobuf(stored, normalized)
 	return parsed != nil && p.writer.Reprints(parsed)
+}
+
+func (p *protobufSearch) isConversion(stored *Schema, normalized bool) bool {
+	if p.contested || !p.writer.MayBeConverted(stored.Text) {
+		return false
+	}
+	parsed := p.state.parseProtobuf(stored, normalized)
+	return parsed != nil && p.writer.Converted(parsed)
 }
 
 func (p *protobufSearch) isReduction(stored *Schema, normalized bool) bool {

@@ -23,9 +23,16 @@ import (
 	_ "google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// Compile compiles a file to encode and decode its messages, and reads its imports with a function.
+// Compile compiles a file to encode and decode its messages, and reads its imports with a function. Like Java, it applies
+// the features in a proto2 file, if they are valid.
 func Compile(name, text string, read func(name string) (string, error)) (*File, error) {
-	return newCompiler(read, true).compile(name, text)
+	c := newCompiler(read, true)
+	c.appliesFeatures = true
+	file, err := c.compile(name, text)
+	if err != nil && !errors.Is(err, input.ErrLimit) {
+		return newCompiler(read, true).compile(name, text)
+	}
+	return file, err
 }
 
 // Imports returns a function that reads imports from the dependencies of a schema.
@@ -48,6 +55,8 @@ type compiler struct {
 	symbols  linker.Symbols
 	imported map[string]linker.File // nil while the file is being compiled
 	missing  map[string]error       // the imports that a lenient compiler has replaced with empty files
+
+	appliesFeatures bool // also in proto2 files, which are then unfit for printing
 }
 
 func newCompiler(read func(name string) (string, error), lenient bool) *compiler {
@@ -63,6 +72,9 @@ func (c *compiler) compile(name, source string) (_ *File, err error) {
 	parsed, err := c.parse(name, source)
 	if err != nil {
 		return nil, err
+	}
+	if c.appliesFeatures {
+		restoreEdition(parsed.FileDescriptorProto())
 	}
 	linked, err := c.link(parsed)
 	if err != nil {

@@ -71,9 +71,9 @@ var (
 	stringEscape     = regexp.MustCompile(`\\(?:u[[:xdigit:]]{4}|U[[:xdigit:]]{8}|.)`)
 )
 
-// SameText reports whether two canonical texts differ at most in the literals that release 0.4.0 prints in another way.
+// SameText reports whether two canonical texts differ at most in what Served or release 0.4.0 spells in another way.
 func SameText(a, b string) bool {
-	return a == b || replaceDefault(spellForJava(a), "-0.0", "0") == replaceDefault(spellForJava(b), "-0.0", "0")
+	return a == b || replaceDefault(Served(a), "-0.0", "0") == replaceDefault(Served(b), "-0.0", "0")
 }
 
 // spellNegativeZeros changes a default of -0 to -0.0, because some parsers read the former as an integer, which has no sign.

@@ -26,11 +26,8 @@ func (w *Writer) MayBeReduced() bool {
 // become ordinary messages, and it prints optimize_for as a number. In a text, it puts quotes around all values within an
 // aggregate option. Both make the option invalid.
 func (w *Writer) ReducedTo(stored *Schema) bool {
-	indexes := stored.numbering(true)
-	for name, index := range w.indexes {
-		if indexes[name] != index {
-			return false
-		}
+	if !w.hasIndexesOf(stored) {
+		return false
 	}
 	file, theirs := w.schema.descriptor(), stored.descriptor()
 	eachPart(file, func(e *descriptorpb.EnumDescriptorProto) { e.ReservedRange, e.ReservedName = nil, nil })

@@ -47,7 +47,6 @@ func Parse(text string, dependencies []input.Dependency) (*Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.layouts = sync.OnceValue(func() layouts { return newLayouts(s.file) })
 	return s, nil
 }
 
@@ -64,7 +63,9 @@ func compileAndPrint(text string, read func(name string) (string, error)) (*Sche
 	if text, err = format(file, false); err != nil {
 		return nil, fmt.Errorf("cannot format the schema: %w", err)
 	}
-	return &Schema{file: file, text: text, read: read, lenient: c.lenient, missing: c.missing}, nil
+	s := &Schema{file: file, text: text, read: read, lenient: c.lenient, missing: c.missing}
+	s.layouts = sync.OnceValue(s.newLayouts)
+	return s, nil
 }
 
 // Irregular reports whether the schema or an import breaks a rule of protoc that Confluent does not enforce.

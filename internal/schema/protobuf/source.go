@@ -82,6 +82,9 @@ func parseDescriptor(name string, serialized []byte) (parser.Result, error) {
 		return nil, errors.New("expected the text of a .proto file, or a FileDescriptorProto in base64")
 	}
 	file.Name, file.SourceCodeInfo = &name, nil
+	if file.GetEdition() == descriptorpb.Edition_EDITION_2024 { // the compiler lacks it, and it changes no encoding
+		file.Edition = descriptorpb.Edition_EDITION_2023.Enum()
+	}
 	err := checkNames(file)
 	eachMessage(file.ProtoReflect(), func(m protoreflect.Message) {
 		switch part := m.Interface().(type) {

@@ -5,8 +5,10 @@ import (
 	"math/bits"
 	"unicode/utf8"
 
+	"github.com/bufbuild/protocompile/protoutil"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/chronik-stream/chronik/internal/schema/input"
 )
@@ -21,14 +23,14 @@ func (s *Schema) Validate(indexes Indexes, data []byte) error {
 		return err
 	}
 	all := s.layouts()
-	if _, err = all[usual].check(data, 0, 0); err == nil {
+	if _, err = all[usual.FullName()].check(data, 0, 0); err == nil {
 		return nil
 	}
 	for _, other := range s.file.Readings(indexes) {
 		if other == usual {
 			continue
 		}
-		if _, otherErr := all[other].check(data, 0, 0); otherErr == nil {
+		if _, otherErr := all[other.FullName()].check(data, 0, 0); otherErr == nil {
 			return nil
 		}
 	}
@@ -51,11 +53,16 @@ type fieldLayout struct {
 	message  *layout
 }
 
-type layouts map[protoreflect.MessageDescriptor]*layout
+type layouts map[protoreflect.FullName]*layout
 
-func newLayouts(file protoreflect.FileDescriptor) layouts {
+func (s *Schema) newLayouts() layouts {
 	all := layouts{}
-	all.addAll(file.Messages())
+	if s.lenient { // only then can a proto2 file have features
+		if file, err := Compile(fileName, s.text, s.read); err == nil {
+			all.addAll(file.Messages())
+		}
+	}
+	all.addAll(s.file.Messages())
 	return all
 }
 
@@ -67,22 +74,32 @@ func (all layouts) addAll(messages protoreflect.MessageDescriptors) {
 }
 
 func (all layouts) add(m protoreflect.MessageDescriptor) *layout {
-	if m == nil || all[m] != nil {
-		return all[m]
+	if m == nil {
+		return nil
+	}
+	if known := all[m.FullName()]; known != nil {
+		return known
 	}
 	l := &layout{name: m.FullName(), fields: map[protowire.Number]*fieldLayout{}}
-	all[m] = l
+	all[l.name] = l
 	for i := range m.Fields().Len() {
 		d := m.Fields().Get(i)
 		f := &fieldLayout{name: d.FullName(), wire: wireType(d.Kind()), required: -1, message: all.add(d.Message())}
 		f.packable = d.IsList() && f.wire != protowire.BytesType && f.wire != protowire.StartGroupType
-		f.text = d.Kind() == protoreflect.StringKind && d.Syntax() != protoreflect.Proto2
+		f.text = d.Kind() == protoreflect.StringKind && verifiesUTF8(d)
 		if d.Cardinality() == protoreflect.Required {
 			f.required, l.required = len(l.required), append(l.required, f)
 		}
 		l.fields[d.Number()] = f
 	}
 	return l
+}
+
+// verifiesUTF8 resolves a feature, which proto2 and proto3 imply.
+func verifiesUTF8(f field) bool {
+	feature := new(descriptorpb.FeatureSet).ProtoReflect().Descriptor().Fields().ByName("utf8_validation")
+	value, err := protoutil.ResolveFeature(f, feature)
+	return err == nil && value.Enum() == descriptorpb.FeatureSet_VERIFY.Number()
 }
 
 func wireType(kind protoreflect.Kind) protowire.Type {

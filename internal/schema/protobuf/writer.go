@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/bufbuild/protocompile/parser"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
@@ -69,7 +68,7 @@ func formOf(sent string) form {
 // same indexes as they did there. Confluent's descriptor of a map<> field has the entry last, and Chronik's has it in place.
 func (s *Schema) ImportedText(sent string) (string, error) {
 	switch form := formOf(sent); {
-	case !s.Ambiguous() || s.file.skipsEntries || spellForJava(sent) == s.text:
+	case !s.Ambiguous() || s.file.skipsEntries || Served(sent) == Served(s.text):
 		return s.text, nil
 	case form == declaredText || form == descriptorForm:
 		return s.rearranged(s.descriptor(), addPlaceholders, false)
@@ -85,7 +84,7 @@ type Writer struct {
 	countsEntries bool
 	indexes       numbering
 	statements    int
-	// The results of declarations. Confluent drops the custom options and the edition of a descriptor, so there can be several.
+	// The results of declarations. Confluent drops some options and the edition of a descriptor, so there can be several.
 	declarations [][]byte
 }
 
@@ -97,33 +96,14 @@ func NewWriter(s *Schema, sent string, normalizes bool) *Writer {
 	w.indexes = s.numbering(w.countsEntries)
 	w.declarations = [][]byte{declarations(s.descriptor())}
 	if w.form == descriptorForm {
-		file := s.descriptor()
-		dropCustomOptions(file)
-		if proto2 := s.withoutEdition(proto.CloneOf(file)); proto2 != nil {
-			w.declarations = append(w.declarations, declarations(proto2.descriptor()))
+		plain, kept := s.descriptor(), s.keptByConfluent()
+		dropCustomOptions(plain)
+		if kept.Edition != nil {
+			kept = s.withoutEdition(kept).descriptor()
 		}
-		w.declarations = append(w.declarations, declarations(file))
+		w.declarations = append(w.declarations, declarations(plain), declarations(kept))
 	}
 	return w
-}
-
-// withoutEdition returns what Confluent stores for a descriptor of the schema: a proto2 file that has the features as options. It
-// returns nil if there is no edition, or no such file.
-func (s *Schema) withoutEdition(file *descriptorpb.FileDescriptorProto) *Schema {
-	if file.Edition == nil {
-		return nil
-	}
-	linked, err := newCompiler(s.read, s.lenient).link(parser.ResultWithoutAST(file))
-	if err != nil {
-		return nil
-	}
-	file.Syntax, file.Edition = nil, nil // only now, because the linker rejects features in proto2
-	text, err := format(&File{Result: linked}, false)
-	if err != nil {
-		return nil
-	}
-	proto2, _ := compileAndPrint(text, s.read) // nil after an error
-	return proto2
 }
 
 func (w *Writer) sendsMapFields() bool { return w.sendsFile() || w.form == goText }
@@ -210,6 +190,17 @@ func (w *Writer) hasDeclarationsOf(stored *Schema) bool {
 	return slices.ContainsFunc(w.declarations, func(own []byte) bool { return bytes.Equal(own, theirs) })
 }
 
+// hasIndexesOf ignores the messages that only the stored schema declares.
+func (w *Writer) hasIndexesOf(stored *Schema) bool {
+	indexes := stored.numbering(true)
+	for name, index := range w.indexes {
+		if indexes[name] != index {
+			return false
+		}
+	}
+	return true
+}
+
 // MayReprint is false only if Reprints is false for every schema that Fit does not find anyway.
 func (w *Writer) MayReprint() bool { return w.form == javaText && w.HidesOrder() }
 
@@ -267,6 +258,10 @@ func oneofRank(f *descriptorpb.FieldDescriptorProto) int32 {
 
 // dropCustomOptions removes the options that are declared outside of descriptor.proto, except Confluent's.
 func dropCustomOptions(file *descriptorpb.FileDescriptorProto) {
+	dropOptions(file, func(option field) bool { return option.IsExtension() && option.ParentFile().Path() != metaFile })
+}
+
+func dropOptions(file *descriptorpb.FileDescriptorProto, drops func(option field) bool) {
 	eachMessage(file.ProtoReflect(), func(part protoreflect.Message) {
 		field := part.Descriptor().Fields().ByName("options")
 		if field == nil || !part.Has(field) {
@@ -274,7 +269,7 @@ func dropCustomOptions(file *descriptorpb.FileDescriptorProto) {
 		}
 		options := part.Mutable(field).Message()
 		for option := range options.Range {
-			if option.IsExtension() && option.ParentFile().Path() != metaFile {
+			if drops(option) {
 				options.Clear(option)
 			}
 		}

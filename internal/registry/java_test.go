@@ -1,0 +1,99 @@
+package registry
+
+import (
+	"encoding/base64"
+	"strings"
+	"testing"
+)
+
+const (
+	editionFile     = "edition = \"2023\";\nmessage M {\n  int32 a = 1;\n  .M m = 2 [features = { message_encoding: DELIMITED }];\n}\n"
+	editionAsProto2 = "syntax = \"proto2\";\nmessage M {\n  optional int32 a = 1;\n" +
+		"  optional .M m = 2 [features = { message_encoding: DELIMITED }];\n}\n"
+)
+
+func TestOnlyJavaGetsAnEditionAsProto2(t *testing.T) {
+	r := newRig(t)
+	for agent, want := range map[string]string{
+		"Java/17.0.15": editionAsProto2, "Apache-HttpClient/5.5 (Java/21)": editionAsProto2, "Go-http-client/1.1": editionFile,
+	} {
+		for _, request := range []string{
+			register("a", editionFile, typeProtobuf), lookUpProtobuf("a", editionAsProto2),
+			"GET /schemas/ids/1?subject=a", "GET /subjects/a/versions/latest", "GET /schemas",
+		} {
+			if got := r.send(request, "User-Agent", agent).Body.String(); !strings.Contains(got, quote(want)) {
+				t.Errorf("%s from %s returns %s", request, agent, got)
+			}
+		}
+	}
+	if got := r.send("GET /schemas/ids/1/schema?java=false", "User-Agent", "Java/17").Body.String(); got != editionFile {
+		t.Errorf("java=false returns %s", got)
+	}
+	r.want(lookUpProtobuf("a", `message M { optional int32 a = 1; optional M m = 2; }`), 40403)
+}
+
+func TestJavaGetsNoOptionWithAnExpandedAny(t *testing.T) {
+	const (
+		header = "syntax = \"proto3\";\nimport \"google/protobuf/descriptor.proto\";\nimport \"google/protobuf/any.proto\";\nmessage M {\n"
+		option = "  option (.o) = { [type.googleapis.com/M]: { a: 1 } };\n"
+		rest   = "  int32 a = 1;\n}\nextend .google.protobuf.MessageOptions {\n  .google.protobuf.Any o = 5000;\n}\n"
+	)
+	script(t,
+		register("a", header+option+rest, typeProtobuf), body(header+option+rest),
+		"GET /schemas/ids/1?java=true", body(header+rest),
+		lookUpProtobuf("a", header+rest), `{"id":1}`,
+	)
+}
+
+func TestAnEmptyParameterKeepsItsKeyAndValue(t *testing.T) {
+	for _, meta := range []string{
+		`{ params: [ { key: "a", value: "" } ] }`,
+		`{ params: [ { key: "", value: "b" } ] }`,
+		`{ params: [ { key: "", value: "" } ] }`,
+		`{ params: [ { key: "a", value: "" }, { key: "b", value: "] { }" }, { key: "c", value: "" } ], rules: [ { } ] }`,
+		`{ params: [ { key: "` + strings.Repeat("long,", 30) + `", value: "" } ] }`,
+		`{ doc: "params: [ { } ]" }`,
+	} {
+		r := newRig(t)
+		r.want(register("a", `syntax = "proto3"; message M { int32 a = 1 [(confluent.field_meta) = `+meta+`]; }`, typeProtobuf), `{"id":1}`)
+		text := r.send("GET /schemas/ids/1/schema").Body.String()
+		if !strings.Contains(strings.Join(strings.Fields(text), " "), meta) {
+			t.Errorf("%s is served as\n%s", meta, text)
+		}
+		r.want(register("b", text, typeProtobuf), `{"id":1}`)
+	}
+}
+
+func TestADescriptorFindsWhatConfluentHasKept(t *testing.T) {
+	descriptor := func(encoded string) string { return base64.StdEncoding.EncodeToString([]byte(encoded)) }
+	var (
+		// message M { optional M m = 1 [lazy = true]; }
+		lazy = descriptor("\x22\x16\x0a\x01M\x12\x11\x0a\x01m\x18\x01\x20\x01\x28\x0b\x32\x02.M\x42\x02\x28\x01")
+		// message M { optional group G = 1 {} }
+		group = descriptor("\x22\x19\x0a\x01M\x12\x0f\x0a\x01g\x18\x01\x20\x01\x28\x0a\x32\x04.M.G\x1a\x03\x0a\x01G")
+		// edition = "2024"; export message M { int32 a = 1; }
+		edition2024 = descriptor("\x22\x10\x0a\x01M\x12\x09\x0a\x01a\x18\x01\x20\x01\x28\x05\x58\x02\x62\x08editions\x70\xe9\x07")
+	)
+	for name, c := range map[string]struct{ sent, kept string }{
+		"lazy":         {lazy, `message M { optional M m = 1; }`},
+		"group":        {group, `message M { optional G g = 1; message G {} }`},
+		"edition 2024": {edition2024, `message M { optional int32 a = 1; }`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			script(t,
+				register("a", c.kept, typeProtobuf), `{"id":1}`,
+				lookUpProtobuf("a", c.sent), `{"id":1}`,
+				register("b", strings.Replace(c.kept, "= 1", "= 2", 1), typeProtobuf), `{"id":2}`,
+				lookUpProtobuf("b", c.sent), 40403,
+				register("c", c.sent, typeProtobuf), `{"id":3}`,
+			)
+		})
+	}
+	script(t,
+		register("a", lazy, typeProtobuf), `{"id":1}`,
+		lookUpProtobuf("a", `message M { optional M m = 1; }`), `{"id":1}`, // as Java's serializer sends it
+		register("a", `message M { optional M m = 1; }`, typeProtobuf), `{"id":2}`,
+		register("b", `message M { optional M m = 1; }`, typeProtobuf), `{"id":2}`,
+		register("b", lazy, typeProtobuf), `{"id":2}`,
+	)
+}
