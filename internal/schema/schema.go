@@ -121,10 +121,19 @@ func (s *Schema) Protobuf() *protobuf.Schema {
 	return p
 }
 
-// Reprints reports whether a Protobuf schema is what a registry may store for another one, which it has received as sent.
+// Reprints reports whether a schema is what a registry may store for another one, which it has received as sent.
 func (s *Schema) Reprints(other *Schema, sent string) bool {
-	ours, theirs := s.Protobuf(), other.Protobuf()
-	return ours != nil && theirs != nil && protobuf.NewWriter(theirs, sent, false).Fit(ours) != protobuf.Unfit
+	switch {
+	case s.kind != other.kind:
+		return false
+	case s.kind == Avro:
+		return s.AvroIdentity(false) == other.AvroIdentity(false)
+	case s.kind == JSON:
+		return EqualJSON(s.Text(), other.Text())
+	}
+	w := protobuf.NewWriter(other.Protobuf(), sent, false)
+	fits := func(p *protobuf.Schema) bool { return w.Fit(p) != protobuf.Unfit || w.MayReprint() && w.Reprints(p) }
+	return fits(s.Protobuf()) || protobuf.JavaRejects(s.Text()) && fits(s.Protobuf().ForJava()) // as an export writes it
 }
 
 // Format returns the schema as the API's parameter "format" selects it. "serialized" is the base64 descriptor of a

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
 
@@ -54,6 +56,30 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 		}
 	}
 	return nil
+}
+
+// keepSpellings adopts the text and the GUID of each ID that the destination has with the same schema. Confluent prints an
+// imported schema anew and derives another GUID, while Chronik accepts an ID only in the form that it has stored.
+func (s *snapshot) keepSpellings(to *snapshot) {
+	byID, otherGUIDs := map[int]subjects.Entry{}, map[string]bool{}
+	for _, v := range to.versions {
+		byID[v.ID] = v
+	}
+	for _, v := range s.ordered() {
+		existing, found := byID[v.ID]
+		if !found || !sameContent(s, v, to, existing) {
+			continue
+		}
+		if hasOtherGUID(v, existing) {
+			otherGUIDs[strconv.Itoa(v.ID)] = true
+		}
+		v.Text, v.GUID = existing.Text, existing.GUID
+		s.replace(v)
+	}
+	if len(otherGUIDs) > 0 {
+		s.warnf("the destination keeps its own GUIDs for the schema IDs %s; records that have the source's GUID instead of the ID "+
+			"do not decode there", client.Some(slices.Sorted(maps.Keys(otherGUIDs))))
+	}
 }
 
 // keepStartupLevel keeps the level of the subjects whose settings have none. Confluent applies its startup level to them, where

@@ -103,6 +103,9 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 	}
 	from.pinReferences(to)
 	from.adaptKarapace(byKarapace)
+	if to.retired != nil && from.retired == nil {
+		from.keepSpellings(to)
+	}
 	if from.fromTopic {
 		if err := from.keepChanges(ctx, destination, to); err != nil {
 			return nil, err

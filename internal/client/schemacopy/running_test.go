@@ -230,12 +230,19 @@ func TestOnlyChronikMustKeepAGUID(t *testing.T) {
 		v.GUID, responses["/subjects"] = schema.GUID{guid}.String(), []string{"a"}
 		return fixedRegistry(t, responses, v)
 	}
+	chronik := func(guid byte) *subjects.Client {
+		return registry(guid, map[string]any{"/chronik/retired-ids": []int{}})
+	}
 	source, confluent := registry(1, map[string]any{}), registry(2, map[string]any{})
 	plan, err := Prepare(t.Context(), source, confluent)
 	if err != nil || len(plan.Conflicts) > 0 || plan.Unchanged != 1 {
 		t.Errorf("a repeated copy to Confluent plans %+v, %v", plan, err)
 	}
-	plan, err = Prepare(t.Context(), source, registry(2, map[string]any{"/chronik/retired-ids": []int{}}))
+	plan, err = Prepare(t.Context(), source, chronik(2))
+	if err != nil || len(plan.Conflicts) > 0 || plan.Unchanged != 1 || !strings.Contains(fmt.Sprint(plan.Warnings), "GUIDs for the schema IDs 7;") {
+		t.Errorf("a copy back from Confluent plans %+v, %v", plan, err)
+	}
+	plan, err = Prepare(t.Context(), chronik(1), chronik(2))
 	if err != nil || len(plan.Conflicts) != 1 {
 		t.Errorf("a copy to Chronik plans %+v, %v", plan, err)
 	}
@@ -243,5 +250,35 @@ func TestOnlyChronikMustKeepAGUID(t *testing.T) {
 	err = plan.verify(t.Context(), confluent)
 	if err != nil || len(plan.Warnings) != 1 || !strings.Contains(plan.Warnings[0], "other GUIDs for the schema IDs 7;") {
 		t.Errorf("after the first copy: %v, warnings %q", err, plan.Warnings)
+	}
+}
+
+func TestACopyRecognizesWhatConfluentHasReprinted(t *testing.T) {
+	const (
+		avro   = `{"type":"record","name":"R","fields":[{"name":"a","type":"double","default":%s}]}`
+		header = "syntax = \"proto3\";\nmessage M {\n"
+		nested = "  message A {\n    int32 a = 1;\n  }\n"
+		fields = "  int32 z = 2;\n  map<string, string> m = 1;\n"
+	)
+	for _, c := range []struct{ kind, ours, theirs string }{
+		{"AVRO", fmt.Sprintf(avro, "1e-7"), fmt.Sprintf(avro, "1.0E-7")},
+		{"AVRO", fmt.Sprintf(avro, `"1.5"`), fmt.Sprintf(avro, "1.5")},
+		{"PROTOBUF", `edition = "2023"; message M { int32 a = 1; }`, `message M { optional int32 a = 1; }`},
+		{"JSON", `{"minimum":1e-7}`, `{"minimum":1E-7}`},
+		{"PROTOBUF", "// Map entries have no index.\n" + header + nested + fields + "}\n", header + fields + "\n" + nested + "}\n"},
+	} {
+		version := func(subject, text string) subjects.Version {
+			return subjects.Version{Subject: subject, ID: 7, Schema: subjects.Schema{Type: c.kind, Text: text}}
+		}
+		chronik := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}, "/chronik/retired-ids": []int{}}, version("a", c.ours))
+		confluent := fixedRegistry(t, map[string]any{"/subjects": []string{"a", "b"}}, version("a", c.theirs), version("b", c.theirs))
+		plan, err := Prepare(t.Context(), chronik, confluent)
+		if err != nil || len(plan.Conflicts) > 0 || plan.Unchanged != 1 {
+			t.Errorf("%s: a repeated copy to Confluent plans %+v, %v", c.kind, plan, err)
+		}
+		plan, err = Prepare(t.Context(), confluent, chronik)
+		if err != nil || len(plan.Conflicts) > 0 || len(plan.Imports) != 1 || plan.Imports[0].Text != c.ours {
+			t.Errorf("%s: a copy back plans %+v, %v", c.kind, plan, err)
+		}
 	}
 }

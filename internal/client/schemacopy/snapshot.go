@@ -243,7 +243,11 @@ func sameContent(from *snapshot, a subjects.Entry, to *snapshot, b subjects.Entr
 	}
 	parsedA, errA := from.parse(a)
 	parsedB, errB := to.parse(b)
-	return errA == nil && errB == nil && (parsedA.Text() == parsedB.Text() || parsedB.Reprints(parsedA, a.Text))
+	if errA != nil || errB != nil {
+		return false
+	}
+	leavesChronik := from.retired != nil && to.retired == nil
+	return parsedA.Text() == parsedB.Text() || parsedB.Reprints(parsedA, a.Text) || leavesChronik && parsedA.Reprints(parsedB, b.Text)
 }
 
 func sameJSON(a, b json.RawMessage) bool {
