@@ -238,6 +238,9 @@ func (d *Directory) HandOver(l *Log) error {
 	if end := max(e.point.offset, d.walEnds[l.id.walKey()], d.flushed.left(l.id)); l.End() < end {
 		return fmt.Errorf("it ends at offset %d instead of %d; stop the node, and move the log's files back to %s", l.End(), end, d.path)
 	}
+	if l.LocalStart() > e.start {
+		return fmt.Errorf("it starts at offset %d instead of %d; stop the node, and move all of the log's files back to %s", l.LocalStart(), e.start, d.path)
+	}
 	if err := l.TrimBefore(min(e.start, l.End())); err != nil {
 		return err
 	}
