@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -191,5 +192,57 @@ func TestUncordonADirectory(t *testing.T) {
 		d.expect("config set --broker 0 drained.log.dirs=@a,@b,@c", true, "changed")
 		d.await("node list", "cordoned", 1)
 		d.expect("node uncordon 0", false, "node uncordon 0 --dir PATH")
+	})
+}
+
+func TestUncordonADirectoryWithAnotherSpelling(t *testing.T) {
+	t.Parallel()
+	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
+	d.options = []string{"-o", d.expand("cordoned.log.dirs=@./b,@/c")}
+	d.serve(0, func() {
+		d.await("cluster disk", "cordoned", 2)
+		d.expect("node drain 0 --dir @a --dry-run", false, "other directories are cordoned")
+		d.expect("node uncordon 0 --dir @b", true, "is active")
+		d.await("cluster disk", "cordoned", 1)
+	})
+}
+
+func TestConcurrentCommandsKeepEachOthersDirectories(t *testing.T) {
+	t.Parallel()
+	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
+	both := func(command, output string, cordoned int) {
+		var commands sync.WaitGroup
+		for _, dir := range []string{"@b", "@c"} {
+			commands.Go(func() { d.expect(command+" 0 --dir "+dir, true, output) })
+		}
+		commands.Wait()
+		d.await("cluster disk", "cordoned", cordoned)
+	}
+	d.serve(0, func() {
+		for range 3 {
+			both("node drain --no-wait", "has started", 2)
+			both("node uncordon", "is active", 0)
+		}
+	})
+}
+
+func TestADrainWaitsForTopicsThatACLsHide(t *testing.T) {
+	t.Parallel()
+	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
+	d.options = strings.Fields("-o authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer -o allow.everyone.if.no.acl.found=true")
+	d.serve(0, func() {
+		d.createInB()
+		d.expect("node uncordon 0 --dir @c", true, "is active")
+		d.await("cluster disk", "cordoned", 1)
+		d.expect("node drain 0 --dir @b --timeout 1m", true, "is drained") // the controller has then recorded the directory
+		d.expect("node uncordon 0 --dir @a", true, "is active")
+		d.expect("acl create --allow shop --producer --topic orders", true, "created")
+	})
+	if err := os.RemoveAll(d.expand("@c")); err != nil {
+		t.Fatal(err)
+	}
+	d.serve(1, func() {
+		d.expect("node drain 0 --dir @c --dry-run", true, "2 replicas to copy")
+		d.await("node drain 0 --dir @c --timeout 1s", "waiting: no other node can supply 2 partitions", 1)
 	})
 }

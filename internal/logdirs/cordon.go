@@ -14,6 +14,15 @@ func listsPath(list []string, path string) bool {
 // Drained reports whether drained.log.dirs has a path.
 func (m *Manager) Drained(path string) bool { return listsPath(m.o.Config().DrainedLogDirs, path) }
 
+// ListedPaths returns the absolute form of each entry of cordoned.log.dirs and drained.log.dirs.
+func (m *Manager) ListedPaths() map[string]string {
+	c, paths := m.o.Config(), map[string]string{}
+	for _, entry := range slices.Concat(c.CordonedLogDirs, c.DrainedLogDirs) {
+		paths[entry] = datadir.Absolute(entry)
+	}
+	return paths
+}
+
 func (m *Manager) cordoned(path string) bool {
 	list := m.o.Config().CordonedLogDirs
 	replaced := !listsPath(m.o.Config().LogDirs, path) && m.members.several() // a separate metadata directory

@@ -268,7 +268,7 @@ func (n *Node) brokerOptions(clientMetrics *telemetry.Receiver) broker.Options {
 			NodeID: c.NodeID, Image: n.cluster.Image, Clock: n.env.Clock,
 			Problems: n.problems, ProblemsOf: n.cluster.ProblemsOf,
 			Tier: n.stores.tier, Restores: n.brokerRestores(), Backups: n.stores.backup, Mirrors: n.mirrors.service,
-			ReplaceDisk: n.dirs.Replace, NeededLogs: n.dirs.NeededLogs, HasMetadata: n.dirs.HasMetadata,
+			ReplaceDisk: n.dirs.Replace, NeededLogs: n.dirs.NeededLogs, HasMetadata: n.dirs.HasMetadata, ListedPaths: n.dirs.ListedPaths,
 		},
 
 		Settings: broker.Settings{

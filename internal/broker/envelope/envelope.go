@@ -52,6 +52,8 @@ type Server struct {
 	NeededLogs func(path string) []string
 	// HasMetadata is logdirs.Manager.HasMetadata.
 	HasMetadata func(path string) bool
+	// ListedPaths is logdirs.Manager.ListedPaths.
+	ListedPaths func() map[string]string
 	// Problems returns the health problems that this node detects.
 	Problems func() []problem.Problem
 	// ProblemsOf returns the health problems that any node detects.

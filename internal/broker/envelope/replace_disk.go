@@ -1,6 +1,7 @@
 package envelope
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -24,6 +25,11 @@ func (s *Server) replaceDisk(c *call, req *adminv1.Request) (*adminv1.Response, 
 
 func (s *Server) listNeededLogs(_ *call, req *adminv1.Request) (*adminv1.Response, error) {
 	path := req.GetListNeededLogs().GetPath()
-	result := &adminv1.ListNeededLogsResponse{Partitions: s.NeededLogs(path), MetadataDirectory: s.HasMetadata(path)}
+	result := &adminv1.ListNeededLogsResponse{Partitions: s.NeededLogs(path), MetadataDirectory: s.HasMetadata(path), ListedPaths: s.ListedPaths()}
+	for t, p := range s.Image().BrokerPartitions(s.NodeID, metadata.RoleReplica) {
+		result.Replicas = append(result.Replicas, &adminv1.ListNeededLogsResponse_Replica{
+			Topic: t.Name, Partition: p.Index, InSync: slices.Contains(p.ISR, s.NodeID), Leaderless: p.Leader == metadata.NoLeader,
+		})
+	}
 	return &adminv1.Response{Result: &adminv1.Response_ListNeededLogs{ListNeededLogs: result}}, nil
 }

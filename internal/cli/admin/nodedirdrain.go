@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -82,7 +81,7 @@ func (c *connection) drainDir(cmd *cobra.Command, f moveFlags, d nodeDir) error 
 		if !f.noWait {
 			waiting, cancel := c.Limit(untimed, cmd)
 			defer cancel()
-			err = c.awaitDirDrain(waiting, d)
+			err = c.awaitDirDrain(waiting, d, plan.Offline)
 			plan.Finished, outcome = err == nil, d.String()+" is drained"
 		}
 		if c.Format != "table" {
@@ -101,31 +100,23 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 	if err != nil {
 		return dirDrain{}, err
 	}
-	closed := dirList{paths: []string{d.Path}}
+	targets := slices.DeleteFunc(dirs.Sorted(), func(o kadm.DescribedLogDir) bool { return o.Err != nil || o.Dir == d.Path })
 	for _, name := range []string{drainedLogDirs, metadata.CordonedLogDirs} {
 		list, err := c.dirList(ctx, d.Node, name)
 		if err != nil {
 			return dirDrain{}, err
 		}
-		if list.all() {
-			list.paths = slices.Collect(maps.Keys(dirs))
-		}
-		closed.paths = append(closed.paths, list.paths...)
+		targets = slices.DeleteFunc(targets, func(o kadm.DescribedLogDir) bool { return list.all() || list.has(nodeDir{d.Node, o.Dir}) })
 	}
-	accepts := func(o kadm.DescribedLogDir) bool { return o.Err == nil && !closed.has(nodeDir{d.Node, o.Dir}) }
-	if !slices.ContainsFunc(dirs.Sorted(), accepts) {
+	if len(targets) == 0 {
 		return dirDrain{}, fmt.Errorf("cannot drain %s: the node's other directories are cordoned, drained or offline; "+
 			"uncordon one of them, or omit --dir to drain the node", d)
-	}
-	topics, err := c.Admin.ListTopicsWithInternal(ctx)
-	if err != nil {
-		return dirDrain{}, err
 	}
 	needed, err := c.listNeededLogs(ctx, d)
 	if err != nil {
 		return dirDrain{}, err
 	}
-	work := dirWork(d, dirs, topics)
+	work := dirWork(d, dirs, needed.GetReplicas(), false)
 	return dirDrain{
 		nodeDir: d, Offline: dirs[d.Path].Err != nil, Metadata: needed.GetMetadataDirectory(), Replicas: work.GetPartitions(), Bytes: work.GetBytes(),
 		Waiting: client.NonNil(work.GetWaiting()),
@@ -133,9 +124,11 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 }
 
 // dirWork returns what a drain still has to do. A node lists no logs of an offline directory, so that drain
-// lasts until each replica of the node is in an online directory, and in sync.
-func dirWork(d nodeDir, dirs kadm.DescribedLogDirs, topics kadm.TopicDetails) *clusterv1.BalanceStatus_Work {
+// lasts until each replica of the node is in an online directory, and in sync. With wasOffline, that also applies if the
+// directory has returned since, or the node has forgotten it, which happens as soon as the new logs are created.
+func dirWork(d nodeDir, dirs kadm.DescribedLogDirs, replicas []*adminv1.ListNeededLogsResponse_Replica, wasOffline bool) *clusterv1.BalanceStatus_Work {
 	work, dir := &clusterv1.BalanceStatus_Work{}, dirs[d.Path]
+	recopies := wasOffline || dir.Err != nil
 	dir.Topics.Each(func(p kadm.DescribedLogDirPartition) {
 		work.Partitions++
 		work.Bytes += p.Size
@@ -152,24 +145,23 @@ func dirWork(d nodeDir, dirs kadm.DescribedLogDirs, topics kadm.TopicDetails) *c
 			}
 		})
 	}
-	if dir.Err == nil && len(offline) > 0 {
+	if !recopies && len(offline) > 0 {
 		return work // the unlisted replicas are in the other directories
 	}
 	var unlisted, leaderless int
-	topics.EachPartition(func(p kadm.PartitionDetail) {
-		switch _, listed := client.CurrentReplica(dirs, p.Topic, p.Partition); {
-		case !slices.Contains(p.Replicas, d.Node):
+	for _, r := range replicas {
+		switch _, listed := client.CurrentReplica(dirs, r.GetTopic(), r.GetPartition()); {
 		case !listed:
 			work.Partitions++
 			unlisted++
-			if p.Leader < 0 {
+			if r.GetLeaderless() {
 				leaderless++
 			}
-		case dir.Err != nil && !slices.Contains(p.ISR, d.Node):
+		case recopies && !r.GetInSync():
 			work.Partitions++
 			work.InProgress++
 		}
-	})
+	}
 	if leaderless > 0 {
 		work.Waiting = append(work.Waiting, "no other node can supply "+client.Plural(leaderless, "partition")+"; see 'chronik-server cluster status'")
 	}
@@ -182,7 +174,8 @@ func dirWork(d nodeDir, dirs kadm.DescribedLogDirs, topics kadm.TopicDetails) *c
 // errUndrained means that a node does not list a directory in drained.log.dirs.
 var errUndrained = errors.New("the node has not applied " + drainedLogDirs)
 
-func (c *connection) pollDirDrain(ctx context.Context, d nodeDir) (*clusterv1.BalanceStatus_Work, error) {
+// pollDirDrain returns the remaining work. It sets wasOffline if the directory is offline.
+func (c *connection) pollDirDrain(ctx context.Context, d nodeDir, wasOffline *bool) (*clusterv1.BalanceStatus_Work, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	dirs, err := c.describeDirs(ctx, d.Node)
@@ -194,13 +187,14 @@ func (c *connection) pollDirDrain(ctx context.Context, d nodeDir) (*clusterv1.Ba
 	} else if !list.has(d) {
 		return nil, errUndrained
 	}
-	topics, err := c.Admin.ListTopicsWithInternal(ctx)
+	needed, err := c.listNeededLogs(ctx, d)
 	if err != nil {
 		return nil, err
 	}
-	work := dirWork(d, dirs, topics)
+	*wasOffline = *wasOffline || dirs[d.Path].Err != nil
+	work := dirWork(d, dirs, needed.GetReplicas(), *wasOffline)
 	if work.GetPartitions() == 0 {
-		return c.neededLogs(ctx, d)
+		return neededLogs(needed.GetPartitions()), nil
 	}
 	// The problems only explain a wait, so an error is ignored.
 	resp, _ := client.Call(ctx, c.Kafka.Broker(int(d.Node)), &adminv1.Request{Operation: &adminv1.Request_ListProblems{ListProblems: &adminv1.ListProblemsRequest{}}})
@@ -213,15 +207,13 @@ func (c *connection) pollDirDrain(ctx context.Context, d nodeDir) (*clusterv1.Ba
 }
 
 // neededLogs returns the work that remains in a directory without replicas.
-func (c *connection) neededLogs(ctx context.Context, d nodeDir) (*clusterv1.BalanceStatus_Work, error) {
-	resp, err := c.listNeededLogs(ctx, d)
-	needed := resp.GetPartitions()
+func neededLogs(needed []string) *clusterv1.BalanceStatus_Work {
 	work := &clusterv1.BalanceStatus_Work{Partitions: int32(len(needed))}
 	if len(needed) > 0 {
 		work.Waiting = []string{"offline or former replicas in the directory may have the last copy of records, so keep its disk until " +
 			"they are repaired or verified; see 'chronik-server cluster status': " + metadata.Clip(strings.Join(needed, " "))}
 	}
-	return work, err
+	return work
 }
 
 func (c *connection) listNeededLogs(ctx context.Context, d nodeDir) (*adminv1.ListNeededLogsResponse, error) {
@@ -232,11 +224,11 @@ func (c *connection) listNeededLogs(ctx context.Context, d nodeDir) (*adminv1.Li
 }
 
 // awaitDirDrain shows the progress until the directory is empty. It outlasts a restart of the node.
-func (c *connection) awaitDirDrain(ctx context.Context, d nodeDir) error {
+func (c *connection) awaitDirDrain(ctx context.Context, d nodeDir, wasOffline bool) error {
 	bar := newProgressBar(c.Err, c.ErrIsTerminal())
 	defer bar.clear()
 	for started := false; ctx.Err() == nil; {
-		switch work, err := c.pollDirDrain(ctx, d); {
+		switch work, err := c.pollDirDrain(ctx, d, &wasOffline); {
 		case errors.Is(err, errUndrained) && started:
 			return fmt.Errorf("%s was uncordoned, which has canceled its drain", d)
 		case errors.Is(err, errUndrained):

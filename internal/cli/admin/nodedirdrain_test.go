@@ -1,10 +1,13 @@
 package admin
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 func TestDirWork(t *testing.T) {
@@ -30,10 +33,20 @@ func TestDirWork(t *testing.T) {
 		{"both are offline", offline, offline, []int32{2}, 1, 0, 1},
 	} {
 		c.drained.Dir, c.other.Dir = "/a", "/b"
-		topics := kadm.TopicDetails{"t": {Partitions: kadm.PartitionDetails{0: {Topic: "t", Leader: 2, Replicas: []int32{1, 2}, ISR: c.isr}}}}
-		work := dirWork(nodeDir{1, "/a"}, kadm.DescribedLogDirs{"/a": c.drained, "/b": c.other}, topics)
+		replicas := []*adminv1.ListNeededLogsResponse_Replica{{Topic: "t", InSync: slices.Contains(c.isr, 1)}}
+		work := dirWork(nodeDir{1, "/a"}, kadm.DescribedLogDirs{"/a": c.drained, "/b": c.other}, replicas, false)
 		if work.GetPartitions() != c.partitions || work.GetBytes() != c.bytes || len(work.GetWaiting()) != c.reasons {
 			t.Errorf("%s: got %v", c.name, work)
+		}
+	}
+}
+
+func TestTheDrainOfAForgottenDirectoryWaitsForTheCopies(t *testing.T) {
+	dirs := kadm.DescribedLogDirs{"/b": {Dir: "/b", Topics: kadm.DescribedLogDirTopics{"t": {0: {Topic: "t"}}}}}
+	for inSync, want := range map[bool]int32{false: 1, true: 0} {
+		replicas := []*adminv1.ListNeededLogsResponse_Replica{{Topic: "t", InSync: inSync}}
+		if got := dirWork(nodeDir{1, "/a"}, dirs, replicas, true).GetPartitions(); got != want {
+			t.Errorf("in sync: %t; %d partitions remain, want %d", inSync, got, want)
 		}
 	}
 }

@@ -1,10 +1,12 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,9 +31,6 @@ type nodeDir struct {
 
 func (d nodeDir) String() string  { return fmt.Sprintf("%s on node %d", d.Path, d.Node) }
 func (d nodeDir) names() []string { return []string{fmt.Sprintf("%d:%s", d.Node, d.Path)} }
-
-// is reports whether a path names the directory. The node may run on another system, so no path is resolved.
-func (d nodeDir) is(path string) bool { return trimSlash(path) == d.Path }
 
 func trimSlash(path string) string {
 	if trimmed := strings.TrimRight(path, "/"); trimmed != "" {
@@ -118,9 +117,11 @@ func (d nodeDir) notAmong(dirs kadm.DescribedLogDirs) error {
 
 // dirList is the value of a node's property that lists directories.
 type dirList struct {
-	name   string
-	paths  []string
-	static bool // the node's configuration sets the property too
+	name     string
+	paths    []string
+	absolute map[string]string // by entry; only the node can resolve a relative path
+	static   bool              // the node's configuration sets the property too
+	dynamic  bool              // the controller stores these entries
 }
 
 func (c *connection) dirList(ctx context.Context, node int32, name string) (dirList, error) {
@@ -138,7 +139,18 @@ func (c *connection) dirList(ctx context.Context, node int32, name string) (dirL
 	list.static = slices.ContainsFunc(entries[0].Synonyms, func(s client.ConfigSynonym) bool {
 		return s.Source == kmsg.ConfigSourceStaticBrokerConfig.String()
 	})
-	return list, nil
+	list.dynamic = entries[0].Source == kmsg.ConfigSourceDynamicBrokerConfig.String()
+	if !slices.ContainsFunc(list.paths, unresolved) {
+		return list, nil
+	}
+	resp, err := c.listNeededLogs(ctx, nodeDir{Node: node})
+	list.absolute = resp.GetListedPaths()
+	return list, err
+}
+
+// unresolved reports whether DescribeLogDirs may spell an entry differently.
+func unresolved(entry string) bool {
+	return entry != "*" && (!path.IsAbs(entry) || path.Clean(entry) != entry)
 }
 
 // all reports whether the list has a wildcard, which only cordoned.log.dirs supports.
@@ -146,12 +158,27 @@ func (l dirList) all() bool {
 	return l.name == metadata.CordonedLogDirs && slices.Contains(l.paths, "*")
 }
 
-func (l dirList) has(d nodeDir) bool { return slices.ContainsFunc(l.paths, d.is) }
+// split separates the entries that name a directory from the others.
+func (l dirList) split(d nodeDir) (own, others []string) {
+	for _, entry := range l.paths {
+		if cmp.Or(l.absolute[entry], entry) == d.Path {
+			own = append(own, entry)
+		} else {
+			others = append(others, entry)
+		}
+	}
+	return own, others
+}
 
-func (c *connection) saveDirList(ctx context.Context, node int32, l dirList) error {
-	change := kadm.AlterConfig{Op: kadm.SetConfig, Name: l.name, Value: new(strings.Join(l.paths, ","))}
-	if len(l.paths) == 0 && !l.static {
-		change.Op, change.Value = kadm.DeleteConfig, nil
+func (l dirList) has(d nodeDir) bool {
+	own, _ := l.split(d)
+	return len(own) > 0
+}
+
+func (c *connection) alterDirList(ctx context.Context, node int32, name string, op kadm.IncrementalOp, paths []string) error {
+	change := kadm.AlterConfig{Op: op, Name: name}
+	if op != kadm.DeleteConfig {
+		change.Value = new(strings.Join(paths, ","))
 	}
 	results, err := c.Admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{change}, node)
 	for _, r := range results {
@@ -162,14 +189,29 @@ func (c *connection) saveDirList(ctx context.Context, node int32, l dirList) err
 	return err
 }
 
-// addToDirList adds a directory to a property, and keeps the directories that are there.
+// addToDirList adds a directory to a property. The controller appends it, so that concurrent commands keep each other's entries.
 func (c *connection) addToDirList(ctx context.Context, d nodeDir, name string) error {
 	list, err := c.dirList(ctx, d.Node, name)
 	if err != nil || list.has(d) || list.all() {
 		return err
 	}
-	list.paths = append(list.paths, d.Path)
-	return c.saveDirList(ctx, d.Node, list)
+	added := []string{d.Path}
+	if !list.dynamic { // the new value overrides the static one
+		added = slices.Concat(list.paths, added)
+	}
+	return c.alterDirList(ctx, d.Node, name, kadm.AppendConfig, added)
+}
+
+// removeFromDirList removes a directory that a property lists.
+func (c *connection) removeFromDirList(ctx context.Context, d nodeDir, list dirList) error {
+	switch own, others := list.split(d); {
+	case len(others) == 0 && !list.static: // an empty value would override a later static one
+		return c.alterDirList(ctx, d.Node, list.name, kadm.DeleteConfig, nil)
+	case list.dynamic:
+		return c.alterDirList(ctx, d.Node, list.name, kadm.SubtractConfig, own)
+	default:
+		return c.alterDirList(ctx, d.Node, list.name, kadm.SetConfig, others)
+	}
 }
 
 func (c *connection) printDirState(d nodeDir, state metadata.NodeState) error {
@@ -205,13 +247,13 @@ func (c *connection) uncordonDir(cmd *cobra.Command, d nodeDir) error {
 				return err
 			}
 			if list.all() {
-				list.paths = slices.Sorted(maps.Keys(dirs))
+				list.paths, list.dynamic = slices.Sorted(maps.Keys(dirs)), false
 			}
 			if !list.has(d) {
 				continue
 			}
-			known, list.paths = true, slices.DeleteFunc(list.paths, d.is)
-			if err := c.saveDirList(ctx, d.Node, list); err != nil {
+			known = true
+			if err := c.removeFromDirList(ctx, d, list); err != nil {
 				return err
 			}
 		}

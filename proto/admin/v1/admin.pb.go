@@ -1413,8 +1413,12 @@ type ListNeededLogsResponse struct {
 	Partitions []string `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
 	// The directory has the node's metadata, which no drain moves.
 	MetadataDirectory bool `protobuf:"varint,2,opt,name=metadata_directory,json=metadataDirectory,proto3" json:"metadata_directory,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The replicas in all directories of the node. Like DescribeLogDirs, it includes the topics that ACLs hide in Metadata.
+	Replicas []*ListNeededLogsResponse_Replica `protobuf:"bytes,3,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	// The path that DescribeLogDirs reports for each entry of cordoned.log.dirs and drained.log.dirs.
+	ListedPaths   map[string]string `protobuf:"bytes,4,rep,name=listed_paths,json=listedPaths,proto3" json:"listed_paths,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListNeededLogsResponse) Reset() {
@@ -1459,6 +1463,20 @@ func (x *ListNeededLogsResponse) GetMetadataDirectory() bool {
 		return x.MetadataDirectory
 	}
 	return false
+}
+
+func (x *ListNeededLogsResponse) GetReplicas() []*ListNeededLogsResponse_Replica {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
+func (x *ListNeededLogsResponse) GetListedPaths() map[string]string {
+	if x != nil {
+		return x.ListedPaths
+	}
+	return nil
 }
 
 // ReplaceDiskRequest gives up an offline data directory of the receiving node. Its replicas are copied from other
@@ -1598,6 +1616,74 @@ func (x *ReplaceDiskResponse) GetFound() []string {
 	return nil
 }
 
+type ListNeededLogsResponse_Replica struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition     int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	InSync        bool                   `protobuf:"varint,3,opt,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
+	Leaderless    bool                   `protobuf:"varint,4,opt,name=leaderless,proto3" json:"leaderless,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListNeededLogsResponse_Replica) Reset() {
+	*x = ListNeededLogsResponse_Replica{}
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListNeededLogsResponse_Replica) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListNeededLogsResponse_Replica) ProtoMessage() {}
+
+func (x *ListNeededLogsResponse_Replica) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListNeededLogsResponse_Replica.ProtoReflect.Descriptor instead.
+func (*ListNeededLogsResponse_Replica) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{12, 0}
+}
+
+func (x *ListNeededLogsResponse_Replica) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *ListNeededLogsResponse_Replica) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *ListNeededLogsResponse_Replica) GetInSync() bool {
+	if x != nil {
+		return x.InSync
+	}
+	return false
+}
+
+func (x *ListNeededLogsResponse_Replica) GetLeaderless() bool {
+	if x != nil {
+		return x.Leaderless
+	}
+	return false
+}
+
 var File_chronik_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_admin_proto_rawDesc = "" +
@@ -1699,12 +1785,24 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x12AdoptStoreResponse\x12\x18\n" +
 	"\aadopted\x18\x01 \x01(\bR\aadopted\"+\n" +
 	"\x15ListNeededLogsRequest\x12\x12\n" +
-	"\x04path\x18\x01 \x01(\tR\x04path\"g\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\"\xcb\x03\n" +
 	"\x16ListNeededLogsResponse\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\tR\n" +
 	"partitions\x12-\n" +
-	"\x12metadata_directory\x18\x02 \x01(\bR\x11metadataDirectory\"n\n" +
+	"\x12metadata_directory\x18\x02 \x01(\bR\x11metadataDirectory\x12L\n" +
+	"\breplicas\x18\x03 \x03(\v20.chronik.admin.v1.ListNeededLogsResponse.ReplicaR\breplicas\x12\\\n" +
+	"\flisted_paths\x18\x04 \x03(\v29.chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntryR\vlistedPaths\x1av\n" +
+	"\aReplica\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x17\n" +
+	"\ain_sync\x18\x03 \x01(\bR\x06inSync\x12\x1e\n" +
+	"\n" +
+	"leaderless\x18\x04 \x01(\bR\n" +
+	"leaderless\x1a>\n" +
+	"\x10ListedPathsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"n\n" +
 	"\x12ReplaceDiskRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\x1f\n" +
@@ -1731,56 +1829,58 @@ func file_chronik_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_admin_proto_rawDescData
 }
 
-var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_chronik_admin_v1_admin_proto_goTypes = []any{
-	(*Request)(nil),                      // 0: chronik.admin.v1.Request
-	(*Response)(nil),                     // 1: chronik.admin.v1.Response
-	(*ListProblemsRequest)(nil),          // 2: chronik.admin.v1.ListProblemsRequest
-	(*ListProblemsResponse)(nil),         // 3: chronik.admin.v1.ListProblemsResponse
-	(*FinishImportRequest)(nil),          // 4: chronik.admin.v1.FinishImportRequest
-	(*Problem)(nil),                      // 5: chronik.admin.v1.Problem
-	(*DescribeTierRequest)(nil),          // 6: chronik.admin.v1.DescribeTierRequest
-	(*DescribeTierResponse)(nil),         // 7: chronik.admin.v1.DescribeTierResponse
-	(*TierUsage)(nil),                    // 8: chronik.admin.v1.TierUsage
-	(*AdoptStoreRequest)(nil),            // 9: chronik.admin.v1.AdoptStoreRequest
-	(*AdoptStoreResponse)(nil),           // 10: chronik.admin.v1.AdoptStoreResponse
-	(*ListNeededLogsRequest)(nil),        // 11: chronik.admin.v1.ListNeededLogsRequest
-	(*ListNeededLogsResponse)(nil),       // 12: chronik.admin.v1.ListNeededLogsResponse
-	(*ReplaceDiskRequest)(nil),           // 13: chronik.admin.v1.ReplaceDiskRequest
-	(*ReplaceDiskResponse)(nil),          // 14: chronik.admin.v1.ReplaceDiskResponse
-	(*BackupStatusRequest)(nil),          // 15: chronik.admin.v1.BackupStatusRequest
-	(*CreateBackupRequest)(nil),          // 16: chronik.admin.v1.CreateBackupRequest
-	(*ListBackupsRequest)(nil),           // 17: chronik.admin.v1.ListBackupsRequest
-	(*DeleteBackupRequest)(nil),          // 18: chronik.admin.v1.DeleteBackupRequest
-	(*RestoreTopicRequest)(nil),          // 19: chronik.admin.v1.RestoreTopicRequest
-	(*DescribeRestoresRequest)(nil),      // 20: chronik.admin.v1.DescribeRestoresRequest
-	(*SkipLostRequest)(nil),              // 21: chronik.admin.v1.SkipLostRequest
-	(*KeepBackupRequest)(nil),            // 22: chronik.admin.v1.KeepBackupRequest
-	(*ReleaseBackupRequest)(nil),         // 23: chronik.admin.v1.ReleaseBackupRequest
-	(*DeleteClusterBackupsRequest)(nil),  // 24: chronik.admin.v1.DeleteClusterBackupsRequest
-	(*CreateMirrorRequest)(nil),          // 25: chronik.admin.v1.CreateMirrorRequest
-	(*AlterMirrorRequest)(nil),           // 26: chronik.admin.v1.AlterMirrorRequest
-	(*DeleteMirrorRequest)(nil),          // 27: chronik.admin.v1.DeleteMirrorRequest
-	(*ChangeMirrorRequest)(nil),          // 28: chronik.admin.v1.ChangeMirrorRequest
-	(*DescribeMirrorsRequest)(nil),       // 29: chronik.admin.v1.DescribeMirrorsRequest
-	(*DescribeCutoversRequest)(nil),      // 30: chronik.admin.v1.DescribeCutoversRequest
-	(*ReverseMirrorRequest)(nil),         // 31: chronik.admin.v1.ReverseMirrorRequest
-	(*ResyncMirrorRequest)(nil),          // 32: chronik.admin.v1.ResyncMirrorRequest
-	(*InspectSourceRequest)(nil),         // 33: chronik.admin.v1.InspectSourceRequest
-	(*ReadSourceRequest)(nil),            // 34: chronik.admin.v1.ReadSourceRequest
-	(*UndoCutoverRequest)(nil),           // 35: chronik.admin.v1.UndoCutoverRequest
-	(*RestoreTopicResponse)(nil),         // 36: chronik.admin.v1.RestoreTopicResponse
-	(*DescribeRestoresResponse)(nil),     // 37: chronik.admin.v1.DescribeRestoresResponse
-	(*BackupStatusResponse)(nil),         // 38: chronik.admin.v1.BackupStatusResponse
-	(*CreateBackupResponse)(nil),         // 39: chronik.admin.v1.CreateBackupResponse
-	(*ListBackupsResponse)(nil),          // 40: chronik.admin.v1.ListBackupsResponse
-	(*DeleteClusterBackupsResponse)(nil), // 41: chronik.admin.v1.DeleteClusterBackupsResponse
-	(*CreateMirrorResponse)(nil),         // 42: chronik.admin.v1.CreateMirrorResponse
-	(*DescribeMirrorsResponse)(nil),      // 43: chronik.admin.v1.DescribeMirrorsResponse
-	(*DescribeCutoversResponse)(nil),     // 44: chronik.admin.v1.DescribeCutoversResponse
-	(*ReverseMirrorResponse)(nil),        // 45: chronik.admin.v1.ReverseMirrorResponse
-	(*InspectSourceResponse)(nil),        // 46: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceResponse)(nil),           // 47: chronik.admin.v1.ReadSourceResponse
+	(*Request)(nil),                        // 0: chronik.admin.v1.Request
+	(*Response)(nil),                       // 1: chronik.admin.v1.Response
+	(*ListProblemsRequest)(nil),            // 2: chronik.admin.v1.ListProblemsRequest
+	(*ListProblemsResponse)(nil),           // 3: chronik.admin.v1.ListProblemsResponse
+	(*FinishImportRequest)(nil),            // 4: chronik.admin.v1.FinishImportRequest
+	(*Problem)(nil),                        // 5: chronik.admin.v1.Problem
+	(*DescribeTierRequest)(nil),            // 6: chronik.admin.v1.DescribeTierRequest
+	(*DescribeTierResponse)(nil),           // 7: chronik.admin.v1.DescribeTierResponse
+	(*TierUsage)(nil),                      // 8: chronik.admin.v1.TierUsage
+	(*AdoptStoreRequest)(nil),              // 9: chronik.admin.v1.AdoptStoreRequest
+	(*AdoptStoreResponse)(nil),             // 10: chronik.admin.v1.AdoptStoreResponse
+	(*ListNeededLogsRequest)(nil),          // 11: chronik.admin.v1.ListNeededLogsRequest
+	(*ListNeededLogsResponse)(nil),         // 12: chronik.admin.v1.ListNeededLogsResponse
+	(*ReplaceDiskRequest)(nil),             // 13: chronik.admin.v1.ReplaceDiskRequest
+	(*ReplaceDiskResponse)(nil),            // 14: chronik.admin.v1.ReplaceDiskResponse
+	(*ListNeededLogsResponse_Replica)(nil), // 15: chronik.admin.v1.ListNeededLogsResponse.Replica
+	nil,                                    // 16: chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
+	(*BackupStatusRequest)(nil),            // 17: chronik.admin.v1.BackupStatusRequest
+	(*CreateBackupRequest)(nil),            // 18: chronik.admin.v1.CreateBackupRequest
+	(*ListBackupsRequest)(nil),             // 19: chronik.admin.v1.ListBackupsRequest
+	(*DeleteBackupRequest)(nil),            // 20: chronik.admin.v1.DeleteBackupRequest
+	(*RestoreTopicRequest)(nil),            // 21: chronik.admin.v1.RestoreTopicRequest
+	(*DescribeRestoresRequest)(nil),        // 22: chronik.admin.v1.DescribeRestoresRequest
+	(*SkipLostRequest)(nil),                // 23: chronik.admin.v1.SkipLostRequest
+	(*KeepBackupRequest)(nil),              // 24: chronik.admin.v1.KeepBackupRequest
+	(*ReleaseBackupRequest)(nil),           // 25: chronik.admin.v1.ReleaseBackupRequest
+	(*DeleteClusterBackupsRequest)(nil),    // 26: chronik.admin.v1.DeleteClusterBackupsRequest
+	(*CreateMirrorRequest)(nil),            // 27: chronik.admin.v1.CreateMirrorRequest
+	(*AlterMirrorRequest)(nil),             // 28: chronik.admin.v1.AlterMirrorRequest
+	(*DeleteMirrorRequest)(nil),            // 29: chronik.admin.v1.DeleteMirrorRequest
+	(*ChangeMirrorRequest)(nil),            // 30: chronik.admin.v1.ChangeMirrorRequest
+	(*DescribeMirrorsRequest)(nil),         // 31: chronik.admin.v1.DescribeMirrorsRequest
+	(*DescribeCutoversRequest)(nil),        // 32: chronik.admin.v1.DescribeCutoversRequest
+	(*ReverseMirrorRequest)(nil),           // 33: chronik.admin.v1.ReverseMirrorRequest
+	(*ResyncMirrorRequest)(nil),            // 34: chronik.admin.v1.ResyncMirrorRequest
+	(*InspectSourceRequest)(nil),           // 35: chronik.admin.v1.InspectSourceRequest
+	(*ReadSourceRequest)(nil),              // 36: chronik.admin.v1.ReadSourceRequest
+	(*UndoCutoverRequest)(nil),             // 37: chronik.admin.v1.UndoCutoverRequest
+	(*RestoreTopicResponse)(nil),           // 38: chronik.admin.v1.RestoreTopicResponse
+	(*DescribeRestoresResponse)(nil),       // 39: chronik.admin.v1.DescribeRestoresResponse
+	(*BackupStatusResponse)(nil),           // 40: chronik.admin.v1.BackupStatusResponse
+	(*CreateBackupResponse)(nil),           // 41: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsResponse)(nil),            // 42: chronik.admin.v1.ListBackupsResponse
+	(*DeleteClusterBackupsResponse)(nil),   // 43: chronik.admin.v1.DeleteClusterBackupsResponse
+	(*CreateMirrorResponse)(nil),           // 44: chronik.admin.v1.CreateMirrorResponse
+	(*DescribeMirrorsResponse)(nil),        // 45: chronik.admin.v1.DescribeMirrorsResponse
+	(*DescribeCutoversResponse)(nil),       // 46: chronik.admin.v1.DescribeCutoversResponse
+	(*ReverseMirrorResponse)(nil),          // 47: chronik.admin.v1.ReverseMirrorResponse
+	(*InspectSourceResponse)(nil),          // 48: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceResponse)(nil),             // 49: chronik.admin.v1.ReadSourceResponse
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	2,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
@@ -1789,53 +1889,55 @@ var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	4,  // 3: chronik.admin.v1.Request.finish_import:type_name -> chronik.admin.v1.FinishImportRequest
 	13, // 4: chronik.admin.v1.Request.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskRequest
 	11, // 5: chronik.admin.v1.Request.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsRequest
-	15, // 6: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
-	16, // 7: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
-	17, // 8: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
-	18, // 9: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
-	19, // 10: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
-	20, // 11: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
-	21, // 12: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
-	22, // 13: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
-	23, // 14: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
-	24, // 15: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
-	25, // 16: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
-	26, // 17: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
-	27, // 18: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
-	28, // 19: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
-	29, // 20: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
-	30, // 21: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
-	31, // 22: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
-	32, // 23: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
-	33, // 24: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
-	34, // 25: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
-	35, // 26: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
+	17, // 6: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
+	18, // 7: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
+	19, // 8: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
+	20, // 9: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
+	21, // 10: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
+	22, // 11: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
+	23, // 12: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
+	24, // 13: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
+	25, // 14: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
+	26, // 15: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
+	27, // 16: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
+	28, // 17: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
+	29, // 18: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
+	30, // 19: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
+	31, // 20: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
+	32, // 21: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
+	33, // 22: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
+	34, // 23: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
+	35, // 24: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
+	36, // 25: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
+	37, // 26: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
 	3,  // 27: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
 	7,  // 28: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
-	36, // 29: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
-	37, // 30: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
+	38, // 29: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
+	39, // 30: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
 	10, // 31: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
 	14, // 32: chronik.admin.v1.Response.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse
 	12, // 33: chronik.admin.v1.Response.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsResponse
-	38, // 34: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
-	39, // 35: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
-	40, // 36: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
-	41, // 37: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
-	42, // 38: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
-	43, // 39: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
-	44, // 40: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
-	45, // 41: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
-	46, // 42: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
-	47, // 43: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
+	40, // 34: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
+	41, // 35: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
+	42, // 36: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
+	43, // 37: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
+	44, // 38: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
+	45, // 39: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
+	46, // 40: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
+	47, // 41: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
+	48, // 42: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
+	49, // 43: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
 	5,  // 44: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
 	8,  // 45: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
-	2,  // 46: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	3,  // 47: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	47, // [47:48] is the sub-list for method output_type
-	46, // [46:47] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	15, // 46: chronik.admin.v1.ListNeededLogsResponse.replicas:type_name -> chronik.admin.v1.ListNeededLogsResponse.Replica
+	16, // 47: chronik.admin.v1.ListNeededLogsResponse.listed_paths:type_name -> chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
+	2,  // 48: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	3,  // 49: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	49, // [49:50] is the sub-list for method output_type
+	48, // [48:49] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -1901,7 +2003,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_admin_proto_rawDesc), len(file_chronik_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
