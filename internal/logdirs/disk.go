@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -41,13 +42,14 @@ type disk struct {
 	registered int64 // the broker epoch that it had recorded when it was opened
 	extent     extent
 
-	joining  atomic.Bool               // it was opened while the node runs, and its replicas are not ready yet
-	unowned  atomic.Bool               // it names an earlier metadata directory, and the node has not registered yet
-	probing  chan struct{}             // a mutex, locked by sending, because it is held across I/O
-	slowAt   atomic.Pointer[time.Time] // when the disk was last slow while another one was not
-	stalls   group                     // detects stalls until release
-	watching group                     // checks the disk and its space
-	serving  group                     // does the background work of the logs
+	recovered atomic.Bool               // all its logs are open
+	joining   atomic.Bool               // it was opened while the node runs, and its replicas are not ready yet
+	unowned   atomic.Bool               // it names an earlier metadata directory, and the node has not registered yet
+	probing   chan struct{}             // a mutex, locked by sending, because it is held across I/O
+	slowAt    atomic.Pointer[time.Time] // when the disk was last slow while another one was not
+	stalls    group                     // detects stalls until release
+	watching  group                     // checks the disk and its space
+	serving   group                     // does the background work of the logs
 }
 
 // group is a set of goroutines that are stopped together. The zero value is empty.
@@ -92,23 +94,6 @@ func (d *disk) mark() (err error) {
 	return err
 }
 
-// mountPoint returns where the file system of the path, or of its closest existing parent, is mounted.
-func (d *disk) mountPoint() string {
-	var top string
-	var device uint64
-	for path := datadir.Absolute(d.path); ; path = filepath.Dir(path) {
-		if info, err := d.fs.Stat(path); err == nil {
-			if top != "" && info.ID.Device != device {
-				return top
-			}
-			top, device = path, info.ID.Device
-		}
-		if path == filepath.Dir(path) {
-			return top
-		}
-	}
-}
-
 // open opens the directory's storage, without its logs.
 func (d *disk) open(metadataOnly bool) (err error) {
 	m := d.m
@@ -124,7 +109,7 @@ func (d *disk) open(metadataOnly bool) (err error) {
 	}
 	d.space = newSpace(d.fs, d.path, m.node, m.o.Logger)
 	d.space.reserve, d.space.setSpace, d.space.reclaim = d.reserve, d.logs.SetSpace, d.logs.Reclaim
-	d.space.onlyMetadata = func() bool { return metadataOnly && len(d.logs.Logs()) == 0 }
+	d.space.noLogs = func() bool { return (metadataOnly || m.set.Several() && d.recovered.Load()) && len(d.logs.Logs()) == 0 }
 	d.space.limitCopies = func(free, reserve int64) { d.logs.LimitCopies(free, reserve, m.o.NoCopyRoom(reserve)) }
 	d.space.mirrorReserve = func() int64 { return m.o.Config().MirrorDiskReserve }
 	return nil
@@ -136,6 +121,7 @@ func (d *disk) startWatching() {
 }
 
 func (d *disk) startServing() {
+	d.recovered.Store(true)
 	d.serving.start(func(ctx context.Context) { _ = d.logs.Run(ctx) }) // it returns no error
 	if d.guard != nil {
 		d.serving.start(d.runExtent)
@@ -221,7 +207,21 @@ func (d *disk) loadMeta() (*datadir.Meta, error) {
 func (d *disk) writeProbe() error {
 	d.probing <- struct{}{}
 	defer func() { <-d.probing }()
-	name := filepath.Join(d.path, probeName)
+	return d.writeProbeIn(d.path)
+}
+
+// checkWritable returns an error unless the directory accepts a file, or could be created.
+func (d *disk) checkWritable() error {
+	for path := datadir.Absolute(d.path); ; path = filepath.Dir(path) {
+		err := d.writeProbeIn(path)
+		if !errors.Is(err, fs.ErrNotExist) || path == filepath.Dir(path) {
+			return err
+		}
+	}
+}
+
+func (d *disk) writeProbeIn(dir string) error {
+	name := filepath.Join(dir, probeName)
 	f, err := d.fs.Create(name)
 	if err != nil {
 		return err

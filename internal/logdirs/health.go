@@ -130,8 +130,10 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 	for _, d := range m.disks() {
 		switch err := d.space.err(); {
 		case err == nil, d.logs.Err() != nil:
-		case d.space.onlyMetadata():
-			add(problem.DiskSpace, false, "on node %d, the disk of the metadata directory %s is full or nearly full; %s", m.node, d.path, metadataRelief)
+		case d.space.noLogs() && d == m.primary:
+			add(problem.DiskSpace, false, "on node %d, the disk of the metadata directory %s is full or nearly full; %s", m.node, d.path, emptyRelief)
+		case d.space.noLogs():
+			add(problem.DiskSpace, false, "on node %d, the disk of %s is full or nearly full; %s", m.node, d.path, emptyRelief)
 		default:
 			add(problem.DiskSpace, false, "on node %d, %v", m.node, err)
 		}

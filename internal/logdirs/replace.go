@@ -2,7 +2,9 @@ package logdirs
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -66,7 +68,11 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 	slices.Sort(result.Emptied)
 	slices.Sort(result.Found)
 	if s := m.slotAt(path); s != nil && len(missing) > 0 {
-		if err := s.requestReplacement(ctx, req.GetValidateOnly()); err != nil {
+		err := s.requestReplacement(ctx, req.GetValidateOnly())
+		switch {
+		case errors.Is(err, fs.ErrPermission):
+			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot use %s on node %d: %v; %s", path, m.node, err, permissionAdvice)
+		case err != nil:
 			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot use %s on node %d: %v; mount an empty disk there, or run "+
 				"'chronik-server node drain %[2]d --dir %[1]s' to copy its replicas to the other directories", path, m.node, err)
 		}

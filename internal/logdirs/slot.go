@@ -6,9 +6,9 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -197,7 +197,10 @@ func (s *slot) replace(ctx context.Context, validateOnly bool) error {
 			return err
 		}
 		defer d.release()
-		return s.checkEmpty(d)
+		if err := s.checkEmpty(d); err != nil {
+			return err
+		}
+		return d.checkWritable()
 	}
 	err := s.open(ctx, true)
 	if err == nil {
@@ -269,6 +272,9 @@ func (s *slot) claim(d *disk, format bool) error {
 	if err := m.checkReturn(d.id); err != nil {
 		return err
 	}
+	if err := s.checkLinks(d); err != nil {
+		return err
+	}
 	if !corrupt {
 		if err := d.mark(); err != nil {
 			return err
@@ -287,6 +293,22 @@ func (s *slot) claim(d *disk, format bool) error {
 		m.o.Logger.Warn("rewrote corrupt or missing meta.properties of data directory; check its disk", "data_dir", s.path)
 	}
 	return m.members.found(d.id, s.path, d.mountPoint())
+}
+
+// checkLinks repeats a check of datadir.Survey, which has not seen a directory that was missing at startup.
+func (s *slot) checkLinks(d *disk) error {
+	if s.m.epoch.Load() == 0 {
+		return nil
+	}
+	for _, name := range datadir.LogNames(d.fs, s.path) {
+		topic, partition, _ := datadir.ParseLogName(name)
+		for _, l := range s.m.set.Copies(topic, partition) {
+			if err := datadir.CheckSeparate(d.fs, name, s.path, l.Directory().Path()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // recognize returns the identity of a directory whose meta.properties is corrupt or missing, or else cause. A secondary
@@ -332,7 +354,7 @@ func (s *slot) checkEmpty(d *disk) error {
 		return err
 	}
 	for _, missing := range s.m.members.missingAt(s.path) {
-		if now := d.mountPoint(); len(now) < len(missing.MountPoint) && strings.HasPrefix(missing.Path, missing.MountPoint) {
+		if unmounted(missing, d.mountPoint()) {
 			return fmt.Errorf("%w: nothing is mounted at %s", errEmpty, missing.MountPoint)
 		}
 	}
@@ -441,6 +463,8 @@ func (s *slot) recover(ctx context.Context, d *disk) error {
 	return err
 }
 
+const permissionAdvice = "make the directory and its files writable for the node's user"
+
 // advice returns the remedy for a path without a usable directory.
 func (s *slot) advice() string {
 	switch cause := s.cause(); {
@@ -448,6 +472,8 @@ func (s *slot) advice() string {
 		return "upgrade all nodes, then run 'chronik-server cluster upgrade'"
 	case errors.Is(cause, errForeign), errors.Is(cause, errOlderMetadata):
 		return "mount the right disk"
+	case errors.Is(cause, fs.ErrPermission):
+		return permissionAdvice
 	case errors.Is(cause, datadir.ErrIdentity) && len(s.m.members.missingAt(s.path)) == 0:
 		return "a new directory must be empty; if you have moved logs into it, move them back while the node is stopped"
 	case s.disk.Load() == nil && len(s.m.members.missingAt(s.path)) == 0:

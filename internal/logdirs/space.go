@@ -39,10 +39,10 @@ type space struct {
 	loggedAt time.Time             // when that was last logged
 
 	// Set before run.
-	reserve      *datadir.Reserve
-	onlyMetadata func() bool // the directory has no logs, and gets none
-	setSpace     func(storage.Space, error)
-	reclaim      func(free int64) // see storage.Directory.Reclaim
+	reserve  *datadir.Reserve
+	noLogs   func() bool // the directory has no logs, and is not the node's only one
+	setSpace func(storage.Space, error)
+	reclaim  func(free int64) // see storage.Directory.Reclaim
 	// limitCopies calls storage.Directory.LimitCopies, and mirrorReserve returns mirror.disk.reserve.bytes. Both may be nil.
 	limitCopies   func(free, reserve int64)
 	mirrorReserve func() int64
@@ -50,7 +50,7 @@ type space struct {
 
 func newSpace(fs vfs.FS, path string, node int32, log *slog.Logger) *space {
 	d := &space{fs: fs, path: path, node: node, log: log, setSpace: func(storage.Space, error) {}, reclaim: func(int64) {}}
-	d.onlyMetadata = func() bool { return false }
+	d.noLogs = func() bool { return false }
 	d.state.Store(new(error))
 	return d
 }
@@ -74,14 +74,14 @@ const (
 	whenFull    = "when it is full, produce requests are rejected; " + relief
 	relief      = "delete topics, lower retention.ms or retention.bytes, or add space"
 	inodeRelief = "delete topics or other files, or enlarge the file system"
-	// metadataRelief replaces the others for a separate metadata directory.
-	metadataRelief = "it has no partitions, so delete other files or add space"
+	// emptyRelief replaces the others for a directory without logs.
+	emptyRelief = "it has no partitions, so delete other files or add space"
 )
 
 // advice returns the remedy for a lack of space, given that for a directory with logs.
 func (d *space) advice(withLogs string) string {
-	if d.onlyMetadata() {
-		return metadataRelief
+	if d.noLogs() {
+		return emptyRelief
 	}
 	return withLogs
 }
@@ -162,8 +162,8 @@ func (d *space) checkReserve() {
 	before := d.released
 	switch d.released = d.reserve.Full(); {
 	case before || !d.released:
-	case d.onlyMetadata():
-		d.log.Error("disk of the metadata directory is full", "data_dir", d.path, "advice", metadataRelief)
+	case d.noLogs():
+		d.log.Error("disk is full", "data_dir", d.path, "advice", emptyRelief)
 	default:
 		d.log.Error("disk is full; rejecting produce requests", "data_dir", d.path, "advice", relief)
 	}

@@ -52,7 +52,7 @@ func Survey(fsys vfs.FS, metadataDir string, logDirs []string, timeout time.Dura
 		return y, nil
 	}
 	var primaries, candidates []string
-	strongest := noClaim
+	strongest, homes := noClaim, logHomes{}
 	for i, s := range surveyAll(fsys, paths, timeout) {
 		path, separate := paths[i], listed < 0 && i == 0
 		switch {
@@ -69,6 +69,9 @@ func Survey(fsys vfs.FS, metadataDir string, logDirs []string, timeout time.Dura
 				if m.DirectoryID == s.meta.DirectoryID {
 					return y, fmt.Errorf("%w: %s and %s have the same directory.id; one is a copy of the other or a link to it, so remove one from log.dirs", ErrIdentity, other, path)
 				}
+			}
+			if err := homes.add(fsys, path, s.logs); err != nil {
+				return y, err
 			}
 			y.Found[path] = s.meta
 		}
@@ -89,6 +92,7 @@ func Survey(fsys vfs.FS, metadataDir string, logDirs []string, timeout time.Dura
 type surveyed struct {
 	meta  *Meta // nil if there is none, or if it cannot be read
 	claim claim
+	logs  []string
 }
 
 // leftToKafka reports whether a separate metadata.log.dir remains Kafka's, as it does after the import of a single log
@@ -115,14 +119,14 @@ func survey(fsys vfs.FS, path string) surveyed {
 	phase, _ := ImportPhase(fsys, path)
 	switch {
 	case phase != NoImport || errors.Is(err, ErrExporting):
-		return surveyed{meta, inConversion}
+		return surveyed{meta, inConversion, LogNames(fsys, path)}
 	case meta != nil || !IsKafka(fsys, path):
-		return surveyed{meta, noClaim}
+		return surveyed{meta, noClaim, LogNames(fsys, path)}
 	}
 	if found, _ := vfs.Exists(fsys, filepath.Join(path, KafkaMetadataLog)); found {
-		return surveyed{nil, kafkaMetadata}
+		return surveyed{claim: kafkaMetadata}
 	}
-	return surveyed{nil, kafkaLogs}
+	return surveyed{claim: kafkaLogs}
 }
 
 // surveyAll reads the directories concurrently. The goroutine of a stalled disk ends when that disk responds.

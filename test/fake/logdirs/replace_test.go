@@ -2,6 +2,7 @@ package logdirs
 
 import (
 	"fmt"
+	"io/fs"
 	"reflect"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 func TestReplaceTheOnlyDiskBesideTheMetadata(t *testing.T) {
@@ -245,6 +247,27 @@ func TestEmptiedPartitionsUseTheNewDisk(t *testing.T) {
 		c.write(1, 1)
 		if got := c.in(n, disk1, false); !slices.Equal(got, lost) {
 			t.Errorf("the new disk has the partitions %v, want %v", got, lost)
+		}
+	})
+}
+
+func TestReplaceRejectsADiskOfAnotherUser(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		drive := n.NewDrive()
+		drive.Faults().Inject(vfstest.Rule{Ops: vfstest.OpCreate, Err: fs.ErrPermission})
+		drive.Mount(disk1)
+		c.awaitOffline(n, disk1, true)
+		dryRun := &adminv1.Request{Operation: &adminv1.Request_ReplaceDisk{ReplaceDisk: &adminv1.ReplaceDiskRequest{Path: disk1, ValidateOnly: true}}}
+		c.Await("the dry run names the remedy", func() bool {
+			_, err := c.call(n, dryRun)
+			return err != nil && strings.Contains(err.Error(), "writable for the node's user")
+		})
+		drive.Heal()
+		_, err := c.call(n, dryRun)
+		c.Must(err)
+		if files, err := drive.Files().ReadDir("/"); err != nil || len(files) > 0 {
+			t.Errorf("the dry run has left %v (%v)", files, err)
 		}
 	})
 }

@@ -64,3 +64,20 @@ func TestAFullMetadataDiskIsNotBlamedOnTopics(t *testing.T) {
 		}
 	})
 }
+
+func TestAFullDiskWhoseReplicasHaveLeftIsNotBlamedOnTopics(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		c.Must(c.move(n, disk2, 0))
+		c.awaitMoved(n, disk2, 0)
+		files := n.Drive(disk1).Files()
+		files.SetCapacity(1<<40, 0)
+		total, free, err := files.Usage("/")
+		c.Must(err)
+		files.SetCapacity((total-free)/100*103, 0)
+		c.Await("the problem is reported", func() bool { return strings.Contains(c.problems(n, problem.DiskSpace), disk1) })
+		if text := c.problems(n, problem.DiskSpace); !strings.Contains(text, "it has no partitions") || strings.Contains(text, "delete topics") {
+			t.Errorf("want the advice for a disk without partitions: %s", text)
+		}
+	})
+}

@@ -1,0 +1,57 @@
+package logdirs
+
+import (
+	"path/filepath"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+)
+
+// up leads to the real parent of a directory, unlike filepath.Dir after a symbolic link.
+const up = string(filepath.Separator) + ".."
+
+// mountPoint returns where the file system of the path, or of its closest existing parent, is mounted. If the path enters
+// that file system through a symbolic link, the result is the link with one up for each level below the mount point.
+func (d *disk) mountPoint() string {
+	var top string
+	var device uint64
+	for path := datadir.Absolute(d.path); ; path = filepath.Dir(path) {
+		if info, err := d.fs.Stat(path); err == nil {
+			if top != "" && info.ID.Device != device {
+				return d.climb(top)
+			}
+			top, device = path, info.ID.Device
+		}
+		if path == filepath.Dir(path) {
+			return top
+		}
+	}
+}
+
+// climb returns a path to the root of the file system into which a symbolic link leads. It returns other paths unchanged.
+func (d *disk) climb(path string) string {
+	info, err := d.fs.Stat(path)
+	if err != nil || !info.Symlink {
+		return path
+	}
+	for {
+		parent, err := d.fs.Stat(path + up)
+		if err != nil || parent.ID.Device != info.ID.Device || parent.ID == info.ID {
+			return path
+		}
+		path, info = path+up, parent
+	}
+}
+
+// unmounted reports whether the path of a missing directory now has a mount point above the one of its disk.
+func unmounted(missing datadir.Member, now string) bool {
+	entry, entryNow := trimUps(missing.MountPoint), trimUps(now)
+	return strings.HasPrefix(missing.Path, entry) && (len(entryNow) < len(entry) || entryNow == entry && len(now) > len(missing.MountPoint))
+}
+
+func trimUps(path string) string {
+	for strings.HasSuffix(path, up) {
+		path = strings.TrimSuffix(path, up)
+	}
+	return path
+}
