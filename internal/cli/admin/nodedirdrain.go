@@ -196,10 +196,13 @@ func (c *connection) pollDirDrain(ctx context.Context, d nodeDir, wasOffline *bo
 	if work.GetPartitions() == 0 {
 		return neededLogs(needed.GetPartitions()), nil
 	}
+	if dir, listed := dirs[d.Path]; !listed || dir.Err != nil {
+		return work, nil
+	}
 	// The problems only explain a wait, so an error is ignored.
 	resp, _ := client.Call(ctx, c.Kafka.Broker(int(d.Node)), &adminv1.Request{Operation: &adminv1.Request_ListProblems{ListProblems: &adminv1.ListProblemsRequest{}}})
 	for _, p := range resp.GetListProblems().GetProblems() {
-		if message := string(p.GetMessage()); dirs[d.Path].Err == nil && strings.Contains(message, d.Path) {
+		if message := string(p.GetMessage()); strings.Contains(message, d.Path) {
 			work.Waiting = append(work.Waiting, message)
 		}
 	}
