@@ -94,6 +94,7 @@ func (p *Plan) checkLogs(ctx context.Context) (err error) {
 		p.Clean = false // the broker then leaves the ISRs, and leads only after a comparison of logs
 	}
 	p.checkFutureTimestamps()
+	p.checkUnsavedDeletions()
 	p.Findings = append(p.Findings, slices.Concat(findings...)...)
 	p.checkRegistryLog()
 	if len(retired) > 0 {

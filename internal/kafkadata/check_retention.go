@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 )
 
@@ -28,6 +29,23 @@ func (p *Plan) checkFutureTimestamps() {
 	for _, topic := range slices.Compact(topics) {
 		p.Findings.note(Kept, "topic "+topic, "it has timestamps in the future, which delay its retention as in Kafka; "+
 			"to count from the time of the write instead, set retention.future.timestamps=ignore after the import")
+	}
+}
+
+// checkUnsavedDeletions reports the records that a crash brings back. Kafka saves the log starts only once a minute, but trims
+// the leader epochs immediately. The import cannot take the start from the epochs, because Kafka writes the same file after an
+// operator has deleted it.
+func (p *Plan) checkUnsavedDeletions() {
+	var logs []string
+	for _, l := range p.logs {
+		_, internal := metadata.ReservedBy(l.ID.Topic) // a coordinator deletes only superseded records
+		if !internal && !l.home.clean && len(l.Epochs) > 0 && max(l.Start, l.Epochs[0].Start) < l.epochsStart {
+			logs = append(logs, fmt.Sprintf("%s below offset %d", l.ID, l.epochsStart))
+		}
+	}
+	if len(logs) > 0 {
+		p.Findings.note(Changed, "deleted records", "Kafka may have an unsaved DeleteRecords in %s; without a clean shutdown those records "+
+			"reappear, as in Kafka; only if you had deleted them, delete them again after the import", strings.Join(logs, ", "))
 	}
 }
 

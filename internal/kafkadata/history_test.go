@@ -1,7 +1,9 @@
 package kafkadata
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,6 +29,29 @@ func TestBrokerMigratedFromZooKeeper(t *testing.T) {
 	stop()
 	must(Undo(f.fs, f.dirs, UndoOptions{}))
 	f.wantTree(before)
+}
+
+func TestUnsavedDeletionIsReported(t *testing.T) {
+	f := newFixture(t)
+	f.threeSegments()
+	wantReported := func(want bool) {
+		t.Helper()
+		findings := f.check(Quick).Findings
+		if strings.Contains(fmt.Sprint(findings), "orders-0 below offset 9") != want {
+			t.Fatalf("the findings are %v", findings)
+		}
+	}
+	f.write("orders-0/leader-epoch-checkpoint", "0\n1\n1 9\n")
+	wantReported(false)
+	f.killed(12)
+	f.checkpoint(logStartsName, 9)
+	wantReported(false)
+	f.remove(logStartsName)
+	wantReported(true)
+
+	f.mustImport()
+	_, l, _ := f.open(storage.DirectoryOptions{Clean: true})
+	f.wantLog(l, wholeLog) // Kafka may only have recreated the file of epochs
 }
 
 // Kafka does not notice the loss of a transaction index while the segment has its offset index.

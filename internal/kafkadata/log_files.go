@@ -42,12 +42,13 @@ type logPlan struct {
 	moveTo      *dirPlan // the destination of a move that Kafka has not completed, or nil
 	unconfirmed bool     // it is a future log whose source is lost, so it may lack the last records
 
-	created    int64 // the modification time of partition.metadata, which Kafka writes once
-	segments   []*segmentPlan
-	fillers    []filler
-	snapshots  []int64 // the offsets of the producer snapshots to keep, ascending
-	replayFrom int64   // the offset of the last of them, or 0
-	lastBatch  int64   // the base offset of the last batch
+	created     int64 // the modification time of partition.metadata, which Kafka writes once
+	segments    []*segmentPlan
+	fillers     []filler
+	snapshots   []int64 // the offsets of the producer snapshots to keep, ascending
+	replayFrom  int64   // the offset of the last of them, or 0
+	epochsStart int64   // the offset at which Kafka's leader epochs start, or 0
+	lastBatch   int64   // the base offset of the last batch
 }
 
 // segmentPlan is one of Kafka's segments.

@@ -45,6 +45,9 @@ func (r *logReader) read(ctx context.Context) error {
 		return err
 	}
 	r.saved, _ = storage.ParseEpochs(content) // without them, every segment is scanned
+	if len(r.saved) > 0 {
+		r.epochsStart = r.saved[0].Start
+	}
 	stateless := r.kafkaLosesProducers()
 	if err := r.readSegments(ctx); err != nil {
 		return err
