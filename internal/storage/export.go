@@ -26,6 +26,8 @@ type ClosedLog struct {
 	Compacted bool `json:",omitempty"`
 	// NoProducers means that the log tracked no producer, and therefore wrote no snapshot at its end.
 	NoProducers bool `json:",omitempty"`
+	// PurgeOffset is the value of Log.PurgeOffset after a restart.
+	PurgeOffset int64 `json:"-"`
 	// Err is why the log cannot be served, or nil.
 	Err error `json:"-"`
 }
@@ -41,13 +43,18 @@ func ReadClosedLogs(fsys vfs.FS, dir string) (logs []ClosedLog, err error) {
 		offsets, _ := decodeOffsets(p) // high watermarks and clean points are lower bounds, so losing them is harmless
 		return offsets
 	}
-	watermarks, cleanPoints := offsets(watermarksName), offsets(cleanPointsName)
+	watermarks, cleanPoints, inherited := offsets(watermarksName), offsets(cleanPointsName), offsets(inheritedPurgesName)
 	for _, name := range slices.Sorted(maps.Keys(points.entries)) {
 		e := points.entries[name]
 		clamp := func(offset int64) int64 { return min(max(offset, e.start), e.point.offset) }
+		purged := cleanPoints[name]
+		if purged == 0 && e.cleaned { // see restorePurges
+			purged = clamp(watermarks[name])
+		}
 		logs = append(logs, ClosedLog{
 			ID: e.id, Start: e.start, End: e.point.offset, HighWatermark: clamp(watermarks[name]), CleanPoint: clamp(cleanPoints[name]),
-			Active: e.point.base, Newest: segment.TimeEntry{Timestamp: e.max, Rel: int32(e.maxAt - e.point.base)},
+			PurgeOffset: min(max(purged, inherited[name]), e.point.offset),
+			Active:      e.point.base, Newest: segment.TimeEntry{Timestamp: e.max, Rel: int32(e.maxAt - e.point.base)},
 			Compacted: e.cleaned, NoProducers: e.noProducers(), Err: e.checkClosed(closedFiles{fs: fsys, dir: filepath.Join(dir, name)}),
 		})
 	}
@@ -65,7 +72,9 @@ func (l ClosedLog) Export(fsys vfs.FS, dir string) error {
 		}
 		return writeFile(fsys, name, bytes.NewReader(nil))
 	}
-	if err := touch(path(l.Active, logSuffix)); err != nil {
+	// Kafka gets an empty active segment. It resizes that segment's indexes to segment.index.bytes, and does not start if
+	// they are longer, as they can be after the setting was lowered.
+	if err := touch(path(l.End, logSuffix)); err != nil {
 		return err
 	}
 	if err := l.completeTimeIndex(fsys, path(l.Active, timeIndexSuffix)); err != nil {

@@ -58,6 +58,9 @@ func removedName(id LogID, suffix string) string {
 	return removedPrefix(id, suffix) + "." + hex.EncodeToString(unique[:]) + suffix
 }
 
+// StrayName returns a unique name for the directory of a log that is set aside.
+func (id LogID) StrayName() string { return removedName(id, strayDirSuffix) }
+
 // removedPrefix returns a removedName up to the last dot.
 func removedPrefix(id LogID, suffix string) string {
 	partition := fmt.Sprintf("-%d", id.Partition)

@@ -119,7 +119,7 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 	if err != nil {
 		return err
 	}
-	findings = slices.Concat(findings, node.CheckGroups(snapshot, cfg.OffsetsRetention), node.CheckFollowers(snapshot, cfg),
+	findings = slices.Concat(findings, node.CheckGroups(snapshot, cfg.OffsetsRetention), node.PlanFollowers(snapshot, cfg),
 		export.StaticSettings(cfg, snapshot), node.CheckPaths(cfg))
 	if !e.skipVerify && node.Metadata != nil && export.Blocked(findings) == nil {
 		fmt.Fprintf(e.Err, "verifying all records of node %d\n", node.ID)
@@ -174,7 +174,12 @@ func (e *exporter) snapshot(node *export.Node, cfg *config.Config) (*export.Snap
 		return nil, fmt.Errorf("%s has newer metadata than this node; pass it with --snapshot, or choose another name", e.writeTo)
 	}
 	node.Metadata.RestorePause = cfg.Backup.RestorePause
-	return export.Translate(node.Metadata, e.listener)
+	snapshot, err := export.Translate(node.Metadata, e.listener)
+	if err != nil {
+		return nil, err
+	}
+	snapshot.Purges = node.Purges(snapshot.Image)
+	return snapshot, nil
 }
 
 // readMetadata works on a copy in memory, because opening the store would write to it.

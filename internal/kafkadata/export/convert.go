@@ -114,6 +114,9 @@ func (n *Node) convertLogs(ctx context.Context) error {
 	g.SetLimit(concurrentLogs)
 	for _, l := range n.Logs {
 		g.Go(func() error {
+			if n.isStale(l.ID) {
+				return n.setAside(l.ID)
+			}
 			err := ctx.Err()
 			if err == nil && l.ID.Topic == metadata.ShareGroupStateTopic {
 				err = resetStateEpochs(n.fs, n.logPath(l.ID))
@@ -134,7 +137,7 @@ func (n *Node) convertLogs(ctx context.Context) error {
 // would purge the later tombstones without the values in that batch.
 func (n *Node) writeCheckpoints(dir string, image *kraft.Image) error {
 	logs := slices.DeleteFunc(n.logsIn(dir), func(l storage.ClosedLog) bool {
-		return !slices.Contains(image.Topics[l.ID.TopicID].Partitions[l.ID.Partition].Replicas, n.ID)
+		return n.isStale(l.ID) || !slices.Contains(image.Topics[l.ID.TopicID].Partitions[l.ID.Partition].Replicas, n.ID)
 	})
 	// A clean point would make a later import tolerate gaps in a log that was never compacted.
 	cleaned := slices.DeleteFunc(slices.Clone(logs), func(l storage.ClosedLog) bool { return l.CleanPoint <= l.Start })

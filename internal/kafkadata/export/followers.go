@@ -1,37 +1,87 @@
 package export
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// CheckFollowers reports the replicas whose leaders may have purged tombstones or markers while this node was down. Chronik
-// would copy such a log again, but Kafka only appends to it. The finding does not block, because only the leader knows what it
-// has purged, and a short delete.retention.ms elapses during any shutdown.
-func (n *Node) CheckFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
-	var stale []string
+// A follower that has missed a purged tombstone or marker must copy its log again. Chronik detects that at the next fetch, but
+// Kafka only appends to the log. An export therefore sets such a log aside. It does not delete the log, because the leader's
+// export can still fail.
+
+// longestShutdown distinguishes a node that was down from one that only stopped first.
+const longestShutdown = time.Hour
+
+// Purges is what the node that writes a snapshot knows about the compaction of its replicas.
+type Purges struct {
+	Node    int32
+	Offsets map[string]int64 // the purge offsets above 0, by log
+}
+
+// Purges returns the value for Snapshot.Purges.
+func (n *Node) Purges(image *kraft.Image) *Purges {
+	purges := &Purges{Node: n.ID, Offsets: map[string]int64{}}
+	for _, l := range n.Logs {
+		if l.PurgeOffset > 0 && image.TopicIDs[l.ID.Topic] == l.ID.TopicID {
+			purges.Offsets[l.ID.String()] = l.PurgeOffset
+		}
+	}
+	return purges
+}
+
+// PlanFollowers selects the logs that Convert sets aside, and reports them. If the snapshot is not from a partition's leader,
+// the length of the node's absence decides too. A short one is only reported, because a low delete.retention.ms elapses
+// during any shutdown.
+func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
+	var doubtful []string
 	c = withDynamic(c, s.Image)
 	for _, l := range n.Logs {
-		p := s.Image.Topics[l.ID.TopicID].Partitions[l.ID.Partition]
-		if n.Millis == 0 || l.End == l.Start || !slices.Contains(p.Replicas, n.ID) || slices.Contains(p.ISR, n.ID) {
+		name, p := l.ID.String(), s.Image.Topics[l.ID.TopicID].Partitions[l.ID.Partition]
+		if l.End == l.Start || !slices.Contains(p.Replicas, n.ID) || slices.Contains(p.ISR, n.ID) || n.isStale(l.ID) {
 			continue
 		}
 		topic := c.Topic(s.Image.Configs[kraft.Resource{Type: int8(config.KindTopic), Name: l.ID.Topic}])
-		if (topic.Compacted() || l.Compacted) && s.Millis-n.Millis > topic.DeleteRetentionMillis {
-			stale = append(stale, l.ID.String())
+		switch down := s.Millis - n.Millis; {
+		case s.Purges != nil && l.HighWatermark < s.Purges.Offsets[name]: // the records above the watermark may be divergent
+			n.Stale = append(n.Stale, name)
+		case s.Purges != nil && slices.Contains(p.ISR, s.Purges.Node), n.Millis == 0, !topic.Compacted() && !l.Compacted:
+		case down > longestShutdown.Milliseconds(): // delete.retention.ms may have been lower in between
+			n.Stale = append(n.Stale, name)
+		case down > topic.DeleteRetentionMillis:
+			doubtful = append(doubtful, name)
 		}
 	}
 	var r report
-	if len(stale) > 0 {
+	for _, name := range n.Stale {
+		r.add(kafkadata.Dropped, "log "+name, "this replica may have missed tombstones or transaction markers, so it is set aside, and Kafka copies it "+
+			"from the leader", "leave room for the copy, and delete the -stray directory when all replicas are in sync")
+	}
+	if len(doubtful) > 0 {
 		r.add(kafkadata.Changed, fmt.Sprint("node ", n.ID),
 			"it was down for longer than delete.retention.ms, so its compacted logs may keep deleted keys and aborted records in Kafka",
 			restartRemedy+"; or, when all nodes are exported and before you start Kafka, remove this node's cleaner-offset-checkpoint and "+
-				"its log directories "+strings.Join(stale, ", "))
+				"its log directories "+strings.Join(doubtful, ", "))
 	}
 	return r.findings()
+}
+
+func (n *Node) isStale(id storage.LogID) bool { return slices.Contains(n.Stale, id.String()) }
+
+// setAside renames a log to a directory that both brokers ignore. writeCheckpoints makes that durable.
+func (n *Node) setAside(id storage.LogID) error {
+	err := n.fs.Rename(n.logPath(id), filepath.Join(n.home(id), id.StrayName()))
+	if errors.Is(err, fs.ErrNotExist) { // an earlier run has renamed it
+		return nil
+	}
+	return err
 }

@@ -7,42 +7,51 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
 func TestAFollowerThatMayHaveMissedTombstonesIsReported(t *testing.T) {
-	cfg, err := config.Load(config.Sources{Environ: []string{"CHRONIK_NODE_ID=1"}})
+	cfg, err := config.Load(config.Sources{Environ: []string{"CHRONIK_NODE_ID=1", "CHRONIK_LOG_CLEANER_DELETE_RETENTION_MS=60000"}})
 	if err != nil {
 		t.Fatal(err)
+	}
+	purged := func(node int32, offset int64) *Purges {
+		return &Purges{Node: node, Offsets: map[string]int64{"prices-0": offset}}
 	}
 	for name, c := range map[string]struct {
 		policy string
 		leader int32
 		end    int64
 		down   time.Duration
-		want   bool
+		purges *Purges
+		want   kafkadata.Outcome
 	}{
-		"down for two days": {"compact", 2, 5, 48 * time.Hour, true},
-		"down for an hour":  {"compact", 2, 5, time.Hour, false},
-		"last leader":       {"compact", 1, 5, 48 * time.Hour, false},
-		"empty log":         {"compact", 2, 0, 48 * time.Hour, false},
-		"not compacted":     {"delete", 2, 5, 48 * time.Hour, false},
+		"down for two hours":      {"compact", 2, 5, 2 * time.Hour, nil, kafkadata.Dropped},
+		"down past the retention": {"compact", 2, 5, 2 * time.Minute, nil, kafkadata.Changed},
+		"stopped first":           {"compact", 2, 5, time.Second, nil, ""},
+		"last leader":             {"compact", 1, 5, 48 * time.Hour, purged(3, 9), ""},
+		"empty log":               {"compact", 2, 0, 48 * time.Hour, purged(2, 9), ""},
+		"not compacted":           {"delete", 2, 5, 48 * time.Hour, nil, ""},
+		"compacted in between":    {"delete", 2, 5, time.Second, purged(3, 6), kafkadata.Dropped},
+		"idle leader":             {"compact", 2, 5, 48 * time.Hour, purged(2, 5), ""},
+		"idle follower":           {"compact", 2, 5, 48 * time.Hour, purged(3, 5), kafkadata.Dropped},
 	} {
 		id := storage.LogID{Topic: "prices", TopicID: [16]byte{1}}
-		n := &Node{ID: 1, Millis: 1000, Logs: []storage.ClosedLog{{ID: id, End: c.end}}}
-		s := &Snapshot{Millis: n.Millis + c.down.Milliseconds(), Image: kraft.NewImage()}
+		n := &Node{ID: 1, Millis: 1000, Logs: []storage.ClosedLog{{ID: id, End: c.end, HighWatermark: c.end}}}
+		s := &Snapshot{Millis: n.Millis + c.down.Milliseconds(), Image: kraft.NewImage(), Purges: c.purges}
 		for _, data := range []any{
 			kraft.Topic{Name: id.Topic, TopicID: id.TopicID},
-			kraft.Partition{TopicID: id.TopicID, Replicas: []int32{1, 2}, ISR: []int32{c.leader}},
+			kraft.Partition{TopicID: id.TopicID, Replicas: []int32{1, 2, 3}, ISR: []int32{c.leader}},
 			kraft.Config{ResourceType: int8(config.KindTopic), ResourceName: id.Topic, Name: "cleanup.policy", Value: &c.policy},
 		} {
 			if err := s.Image.Apply(kraft.Record{Data: data}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		findings := n.CheckFollowers(s, cfg)
-		if strings.Contains(fmt.Sprint(findings), "prices-0") != c.want || Blocked(findings) != nil {
+		findings := n.PlanFollowers(s, cfg)
+		if strings.Contains(fmt.Sprint(findings), "prices-0") != (c.want != "") || len(findings) > 0 && findings[0].Outcome != c.want {
 			t.Errorf("%s: the findings are %v", name, findings)
 		}
 	}

@@ -52,6 +52,7 @@ type Node struct {
 	Position    Position
 	Logs        []storage.ClosedLog
 	Others      []Secondary `json:",omitempty"`
+	Stale       []string    `json:",omitempty"` // the names of those Logs that are set aside
 	Checksum    uint32      // of the other fields
 	// Metadata is nil if an earlier export has started to convert the directory.
 	Metadata *Metadata `json:"-"`
@@ -195,7 +196,7 @@ func (n *Node) Check(s *Snapshot) (kafkadata.Findings, error) {
 func (n *Node) checkLogs(r *report, image *kraft.Image) {
 	present := map[storage.LogID]bool{}
 	for _, l := range n.Logs {
-		present[l.ID] = true
+		present[l.ID] = !n.isStale(l.ID)
 		if l.Err != nil {
 			r.block("log "+l.ID.String(), l.Err.Error(),
 				"run Chronik for a minute, so that it rebuilds or copies the file, and shut it down cleanly; if that fails, see docs/operations/corruption.md")
@@ -238,7 +239,7 @@ func (n *Node) walkLed(topic string, p kraft.Partition, visit func(coordinator.R
 // walk visits the records of this node's replica of a partition, if it has one.
 func (n *Node) walk(topic string, p kraft.Partition, visit func(coordinator.Record) error) (found bool, err error) {
 	id := storage.LogID{Topic: topic, Partition: p.PartitionID, TopicID: p.TopicID}
-	if !slices.ContainsFunc(n.Logs, func(l storage.ClosedLog) bool { return l.ID == id }) {
+	if n.isStale(id) || !slices.ContainsFunc(n.Logs, func(l storage.ClosedLog) bool { return l.ID == id }) {
 		return false, nil
 	}
 	files, err := n.fs.ReadDir(n.logPath(id))

@@ -19,6 +19,10 @@ import (
 // maxDecompressedBytes is the highest limit that Kafka accepts. Chronik caps the limit far below it.
 const maxDecompressedBytes = math.MaxInt32 - 8
 
+// minIndexBytes is the room that Chronik gives a time index at any segment.index.bytes. Kafka accepts lower values, but cannot
+// create an index that has no room for an entry.
+const minIndexBytes = 36
+
 const onlyTiering = "which only tiered storage uses"
 
 // unusable has the dynamic broker settings that could make Kafka reject all others, with the reason. It compares
@@ -147,6 +151,11 @@ func kafkaValue(kind config.Kind, name, value string) string {
 		limit, _ := strconv.Atoi(strings.TrimSpace(value)) // the controller has validated it
 		if accepted := min(max(limit, 1), maxDecompressedBytes); accepted != limit {
 			return strconv.Itoa(accepted)
+		}
+	case name == "segment.index.bytes", name == "log.index.size.max.bytes":
+		limit, _ := strconv.Atoi(strings.TrimSpace(value)) // the controller has validated it
+		if limit < minIndexBytes {
+			return strconv.Itoa(minIndexBytes)
 		}
 	case name == metadata.CordonedLogDirs && strings.TrimSpace(value) != "": // Kafka rejects a path that is not in its log.dirs
 		return "*"

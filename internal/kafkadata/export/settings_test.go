@@ -34,6 +34,8 @@ func TestValuesHaveKafkasForm(t *testing.T) {
 		{config.KindBroker, "log.cleanup.policy", "compact, delete", "compact, delete"},
 		{config.KindBroker, "max.decompressed.message.bytes", "0", "1"},
 		{config.KindBroker, "max.decompressed.message.bytes", "2147483647", "2147483639"},
+		{config.KindBroker, "log.index.size.max.bytes", "4", "36"},
+		{config.KindBroker, "log.index.size.max.bytes", "100", "100"},
 		{config.KindBroker, "metric.reporters", "com.example.Reporter", ""},
 		{config.KindBroker, "log.cleaner.threads", "8", ""},
 		{config.KindBroker, "log.cleaner.dedupe.buffer.size", "1048576", ""},

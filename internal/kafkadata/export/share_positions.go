@@ -48,7 +48,9 @@ func (all shareStates) apply(r coordinator.Record) error {
 func (n *Node) checkShareState(r *report, image *kraft.Image) {
 	logs := map[storage.LogID]storage.ClosedLog{}
 	for _, l := range n.Logs {
-		logs[l.ID] = l
+		if !n.isStale(l.ID) {
+			logs[l.ID] = l
+		}
 	}
 	partitions := image.Topics[image.TopicIDs[metadata.ShareGroupStateTopic]].Partitions
 	for _, index := range slices.Sorted(maps.Keys(partitions)) {

@@ -135,11 +135,12 @@ func TestFilesHaveKafkasForm(t *testing.T) {
 	testcluster.Must(t, s.export(s.disk, s.snapshot))
 	files := s.files("/data")
 	for name, want := range map[string]string{
-		"/data/log-start-offset-checkpoint":      "\norders 0 1\n",
-		"/data/recovery-point-offset-checkpoint": "\norders 0 3\n",
-		"/data/cleaner-offset-checkpoint":        "0\n0\n",
-		ordersSegment + ".timeindex":             string(segment.EncodeTimeEntries([]segment.TimeEntry{{Timestamp: 30, Rel: 1}})),
-		ordersSegment + ".index":                 "",
+		"/data/log-start-offset-checkpoint":       "\norders 0 1\n",
+		"/data/recovery-point-offset-checkpoint":  "\norders 0 3\n",
+		"/data/cleaner-offset-checkpoint":         "0\n0\n",
+		ordersSegment + ".timeindex":              string(segment.EncodeTimeEntries([]segment.TimeEntry{{Timestamp: 30, Rel: 1}})),
+		"/data/orders-0/00000000000000000003.log": "",
+		ordersSegment + ".index":                  "",
 	} {
 		if got, found := files[name]; !found || !strings.HasSuffix(got, want) {
 			t.Errorf("%s (found: %t) is %q, want the end %q", name, found, got, want)

@@ -1,0 +1,86 @@
+package migration
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/export"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
+)
+
+// stopWithStaleFollower returns three nodes. The first has missed a compaction of the topic "prices", but nothing of "idle".
+func stopWithStaleFollower(t *testing.T) (nodes []stopped) {
+	testcluster.Bubble(t, func(inner *testing.T) {
+		c := testcluster.StartFixture(inner, testcluster.Options{Nodes: 3, Properties: map[string]string{"log.cleaner.backoff.ms": "100"}})
+		stop := func(n *testcluster.Node) {
+			c.Must(n.Stop())
+			m, err := n.ReadMetadata()
+			c.Must(err)
+			nodes = append(nodes, stopped{T: t, disk: n.Snapshot(), dirs: kafkadata.Dirs{Data: "/data"}, metadata: m})
+		}
+		produce := func(topic string, value []byte) {
+			c.Must(c.Kafka.ProduceSync(c.Ctx, &kgo.Record{Topic: topic, Key: []byte("tea"), Value: value}).FirstErr())
+		}
+		for _, topic := range []string{"idle", "prices"} {
+			c.CreateTopic(topic, 1, 3, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0.01")
+			produce(topic, []byte("3"))
+		}
+		stop(c.Nodes[0])
+		for range 3 {
+			time.Sleep(time.Second) // each record starts a segment
+			produce("prices", nil)
+		}
+		wait.For(inner, "the compaction", func() error {
+			points, _ := vfs.ReadFile(c.Nodes[2].Snapshot(), "/data/cleaner-offset-checkpoint")
+			if !strings.Contains(string(points), "prices 0 3") {
+				return fmt.Errorf("the clean points are %q", points)
+			}
+			return nil
+		})
+		c.Kafka.Close()
+		stop(c.Nodes[1])
+		stop(c.Nodes[2])
+	})
+	return nodes
+}
+
+func TestAFollowerThatMissedACompactionIsSetAside(t *testing.T) {
+	t.Parallel()
+	nodes := stopWithStaleFollower(t)
+	open := func(s stopped) *export.Node {
+		n, err := export.Open(s.disk, s.dirs, func() (*export.Metadata, error) { return s.metadata, nil })
+		testcluster.Must(t, err)
+		return n
+	}
+	cfg, err := config.Load(config.Sources{Environ: []string{"CHRONIK_NODE_ID=1"}})
+	testcluster.Must(t, err)
+	snapshot, err := export.Translate(nodes[2].metadata, "")
+	testcluster.Must(t, err)
+	snapshot.Purges = open(nodes[2]).Purges(snapshot.Image)
+	for i, s := range nodes {
+		for range 2 { // the repetition reads the manifest
+			n := open(s)
+			findings := n.PlanFollowers(snapshot, cfg)
+			testcluster.Must(t, n.Convert(t.Context(), snapshot))
+			files := s.files("/data")
+			names := fmt.Sprint(slices.Sorted(maps.Keys(files)))
+			got := []bool{
+				len(findings) > 0, strings.Contains(names, "-stray/"), !strings.Contains(names, "/prices-0/"),
+				!strings.Contains(files["/data/recovery-point-offset-checkpoint"], "prices"),
+			}
+			if stale := i == 0; slices.Contains(got, !stale) || !strings.Contains(names, "/idle-0/") {
+				t.Errorf("node %d: reported, set aside, removed and unlisted are %v; the files are %s", n.ID, got, names)
+			}
+		}
+	}
+}
