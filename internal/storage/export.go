@@ -26,7 +26,7 @@ type ClosedLog struct {
 	Compacted bool `json:",omitempty"`
 	// NoProducers means that the log tracked no producer, and therefore wrote no snapshot at its end.
 	NoProducers bool `json:",omitempty"`
-	// PurgeOffset is the value of Log.PurgeOffset after a restart.
+	// PurgeOffset bounds the recorded purges. Unlike Log.PurgeOffset, it assumes none for a clean point of 0.
 	PurgeOffset int64 `json:"-"`
 	// Err is why the log cannot be served, or nil.
 	Err error `json:"-"`
@@ -47,13 +47,9 @@ func ReadClosedLogs(fsys vfs.FS, dir string) (logs []ClosedLog, err error) {
 	for _, name := range slices.Sorted(maps.Keys(points.entries)) {
 		e := points.entries[name]
 		clamp := func(offset int64) int64 { return min(max(offset, e.start), e.point.offset) }
-		purged := cleanPoints[name]
-		if purged == 0 && e.cleaned { // see restorePurges
-			purged = clamp(watermarks[name])
-		}
 		logs = append(logs, ClosedLog{
 			ID: e.id, Start: e.start, End: e.point.offset, HighWatermark: clamp(watermarks[name]), CleanPoint: clamp(cleanPoints[name]),
-			PurgeOffset: min(max(purged, inherited[name]), e.point.offset),
+			PurgeOffset: min(max(cleanPoints[name], inherited[name]), e.point.offset),
 			Active:      e.point.base, Newest: segment.TimeEntry{Timestamp: e.max, Rel: int32(e.maxAt - e.point.base)},
 			Compacted: e.cleaned, NoProducers: e.noProducers(), Err: e.checkClosed(closedFiles{fs: fsys, dir: filepath.Join(dir, name)}),
 		})

@@ -35,6 +35,7 @@ func stopWithStaleFollower(t *testing.T) (nodes []stopped) {
 			c.CreateTopic(topic, 1, 3, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0.01")
 			produce(topic, []byte("3"))
 		}
+		time.Sleep(10 * time.Second) // the followers learn the high watermarks with a later fetch
 		stop(c.Nodes[0])
 		for range 3 {
 			time.Sleep(time.Second) // each record starts a segment
