@@ -24,7 +24,7 @@ import (
 // torn write, and the log ends there. Intact batches after it prove nothing, because unflushed writes reach
 // the disk in any order. This holds even without a reboot: an unmount, a detached device or a volume snapshot
 // loses the page cache too. They count as evidence of corruption only if strict is set: the recovery points
-// are lost, the log was already marked as corrupt, or findStart has found that it starts above offset 0.
+// are lost, the log was already marked as corrupt, or findStart has found that it is a restored or moved copy.
 type recovery struct {
 	log       *Log
 	entry     checkpointEntry

@@ -68,6 +68,14 @@ func (r *recovery) findStart() error {
 		trimmed := r.log.dir.checkpoints.starts.loaded.line(r.log.id)
 		r.entry.start, r.strict = max(first, trimmed.start), true
 	}
+	// A log from another directory has no flushed offset here to protect its records. But a clean shutdown leaves no
+	// torn write, and a sealed segment gets its producer snapshot only after it is synced.
+	r.strict = r.strict || r.log.dir.clean
+	for _, f := range r.files[1:] {
+		if r.older && slices.Contains(r.snapshots, f.base) {
+			r.flushed = max(r.flushed, f.base)
+		}
+	}
 	return nil
 }
 
