@@ -91,8 +91,17 @@ func (g gssapi) Authenticate(ctx context.Context, address string) (sasl.Session,
 		return nil, nil, err
 	}
 	session, token, err := g.client.Begin(ctx, host)
+	if kerberos.IsMissingService(err) {
+		err = skippable{err}
+	}
 	return gssapiSession{session}, token, err
 }
+
+// skippable has the client library try another broker if any broker can serve the request, also in its internal lookups of
+// leaders and coordinators. It does that only after a net.OpError.
+type skippable struct{ error }
+
+func (e skippable) Unwrap() error { return &net.OpError{Op: "authenticate", Err: e.error} }
 
 type gssapiSession struct{ *kerberos.Session }
 

@@ -2,6 +2,7 @@ package source
 
 import (
 	"context"
+	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,8 +19,8 @@ const (
 // Request implements kmsg.Requestor.
 func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := c.hedged(ctx, req)
-	// One broker may lack its Kerberos principal or have outdated credentials. The library does not try the next one.
-	for skips := 0; skips < maxSkips && c.worked.Load() && notAuthenticated(err); skips++ {
+	// One broker may have outdated credentials. The library tries the next one only after a net.OpError.
+	for skips := 0; skips < maxSkips && c.worked.Load() && notAuthenticated(err) && !is[*net.OpError](err); skips++ {
 		resp, err = c.hedged(ctx, req)
 	}
 	return resp, c.Attribute(err)

@@ -85,16 +85,31 @@ func issuedTicket(reply *messages.KDCRepFields) *ticket {
 
 const (
 	unknownService   = "KDC_ERR_S_PRINCIPAL_UNKNOWN"
+	expiredService   = "KDC_ERR_SERVICE_EXP"
 	wrongKey         = "KDC_ERR_PREAUTH_FAILED"
 	clocksDiffer     = "the clocks of the client and the KDC differ; synchronize them"
 	checkServiceName = "check sasl.kerberos.service.name and [domain_realm] in krb5.conf, and connect with the host name in the broker's principal"
 )
 
+// missingService is the error for a broker whose principal is unknown or has expired.
+type missingService struct{ error }
+
+// IsMissingService reports whether an error concerns only one broker's principal, so that tickets for others may be available.
+func IsMissingService(err error) bool {
+	_, ok := errors.AsType[missingService](err)
+	return ok
+}
+
 // explainKDCError adds a remedy. The library reports its errors only as text, with the root cause at the end.
 func explainKDCError(err error) error {
 	text := err.Error()
+	if strings.Contains(text, unknownService) {
+		return missingService{errors.New("the KDC does not know this service; " + checkServiceName)}
+	}
+	if strings.Contains(text, expiredService) {
+		return missingService{errors.New("the broker's principal has expired; extend it in the KDC")}
+	}
 	for _, known := range []struct{ marker, explanation string }{
-		{unknownService, "the KDC does not know this service; " + checkServiceName},
 		{"KDC_ERR_C_PRINCIPAL_UNKNOWN", "the KDC does not know the client's principal; check its name and realm"},
 		{wrongKey, "the KDC rejects the client's key; export the keytab again, to a new file"},
 		{"KDC_ERR_CLIENT_REVOKED", "the KDC has locked or disabled the client's principal; replace any outdated keytabs, and then unlock the principal"},

@@ -45,8 +45,8 @@ func followTrusts(realm string, t *ticket, service principal, exchange exchangeF
 		}
 		t, err = exchange(t, wanted)
 		if err != nil && !arrived && strings.Contains(err.Error(), unknownService) {
-			return nil, fmt.Errorf("the KDC of the realm %s has no trust that leads to the realm %s; if the broker is in that "+
-				"realm, create the trust, and otherwise %s", realm, service.realm, checkServiceName)
+			return nil, missingService{fmt.Errorf("the KDC of the realm %s has no trust that leads to the realm %s; if the broker is in that "+
+				"realm, create the trust, and otherwise %s", realm, service.realm, checkServiceName)}
 		}
 		if err != nil {
 			return nil, err

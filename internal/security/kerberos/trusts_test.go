@@ -77,7 +77,19 @@ func TestMissingTrustIsNamed(t *testing.T) {
 		_, err := followTrusts("A", &ticket{}, principal{broker.components, target}, func(*ticket, principal) (*ticket, error) {
 			return nil, errors.New(unknownService)
 		})
-		wantError(t, explainKDCError(err), want)
+		err = explainKDCError(err)
+		wantError(t, err, want)
+		if !IsMissingService(err) {
+			t.Errorf("not a missing service: %v", err)
+		}
+	}
+}
+
+func TestOnlyErrorsOfTheServiceCountAsMissing(t *testing.T) {
+	for code, want := range map[string]bool{unknownService: true, expiredService: true, wrongKey: false, serviceUnavailable: false} {
+		if got := IsMissingService(explainKDCError(errors.New(code))); got != want {
+			t.Errorf("%s: got %t, want %t", code, got, want)
+		}
 	}
 }
 

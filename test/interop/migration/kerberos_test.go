@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/client/properties"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	"github.com/chronik-stream/chronik/test/harness/kdc"
 	"github.com/chronik-stream/chronik/test/harness/proctest"
@@ -37,7 +39,7 @@ func TestKerberizedKafka(t *testing.T) {
 	acls := kadm.NewACLs().Allow("User:app").Topics(events).Groups("app").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll)
 	_, err := w.adm.CreateACLs(w.ctx, acls)
 	check(t, err)
-	properties := func(principal string) []string {
+	settings := func(principal string) []string {
 		return []string{
 			"bootstrap.servers=" + address, "security.protocol=SASL_PLAINTEXT", "sasl.kerberos.service.name=kafka",
 			"sasl.jaas.config=" + realm.LoginModule(principal),
@@ -45,14 +47,14 @@ func TestKerberizedKafka(t *testing.T) {
 	}
 
 	dir := t.TempDir()
-	file := strings.Join(append(properties("mirror"), "kerberos.config.file="+realm.ConfigFile()), "\n")
+	file := strings.Join(append(settings("mirror"), "kerberos.config.file="+realm.ConfigFile()), "\n")
 	check(t, os.WriteFile(filepath.Join(dir, mirrorName+".properties"), []byte(file), 0o600))
 	m := &mirrored{t: t, source: source, destination: newCluster(t, latest, 1)}
 	m.destination.startChronik("-o", "mirror.source.dir="+dir)
 	m.create()
 	firstTicketUseless := time.After(ticketLifetime + clockSkew + 5*time.Second) // including the session that it began
 
-	cmd := application(t, "Piped", append([]string{events, "group.id=app", "auto.offset.reset=earliest"}, properties("app")...)...)
+	cmd := application(t, "Piped", append([]string{events, "group.id=app", "auto.offset.reset=earliest"}, settings("app")...)...)
 	input, err := cmd.StdinPipe()
 	check(t, err)
 	app := proctest.Start(t, "app", cmd)
@@ -76,6 +78,35 @@ func TestKerberizedKafka(t *testing.T) {
 	source.stop(syscall.SIGTERM)
 	source.startImport()
 	roundTrip(t, app, input, "03")
+}
+
+// The node's IP address stands for a broker without a principal. ListGroups starts with the library's own Metadata request
+// to any broker.
+func TestKerberosClientSkipsABrokerWithoutAPrincipal(t *testing.T) {
+	realm := kdc.Start(t, kdc.Config{})
+	realm.Add("kafka/localhost", "mirror")
+	ports, err := proctest.FreePorts(2)
+	check(t, err)
+	const listener = "SASL_PLAINTEXT"
+	known, unknown := fmt.Sprint("localhost:", ports[1]), fmt.Sprint("127.0.0.1:", ports[1])
+	config := "kerberos.config.file=" + realm.ConfigFile()
+	place := proctest.Place{KafkaPort: ports[0], Ports: map[string]int{listener: ports[1]}}
+	proctest.Run(t, proctest.Config{Nodes: 1, Listeners: []string{listener}, Places: []proctest.Place{place}, Args: []string{
+		"-o", fmt.Sprintf("advertised.listeners=PLAINTEXT://127.0.0.1:%d,%s://%s", ports[0], listener, known),
+		"-o", "gssapi.sasl.jaas.config=" + realm.LoginModule("kafka/localhost"), "-o", config,
+	}})
+
+	var p properties.Properties
+	check(t, p.Options("-X", []string{"security.protocol=" + listener, "sasl.kerberos.keytab=" + realm.Keytab("mirror"), config}))
+	security, err := p.Security(nil)
+	check(t, err)
+	client, err := kgo.NewClient(kgo.SeedBrokers(unknown, known), kgo.SASL(security.Logins...))
+	check(t, err)
+	defer client.Close()
+	for range 8 {
+		_, err := kadm.NewClient(client).ListGroups(t.Context())
+		check(t, err)
+	}
 }
 
 // startKerberizedKafka configures Kerberos through variables, which both Kafka and Chronik inherit.
