@@ -191,4 +191,9 @@ func TestChartKerberos(t *testing.T) {
 	rendered := helm.run(t, "install", "chronik", chart, imageValues, "--dry-run=client", "--set=sasl.secretName=s,kerberos.secretName=keytab,kerberos.realm=R")
 	contains(t, rendered, `{secretName: "keytab", defaultMode: 0440}`)
 	contains(t, rendered, "Kerberos clients must connect to the nodes instead, such as chronik-0.chronik-nodes.")
+
+	rendered = helm.run(t, "template", "chronik", chart, imageValues, "--namespace=kafka", "--set=sasl.secretName=s,"+kerberos,
+		"--set=clusterDomain=Cluster.Local.,external.enabled=true,external.host=Kafka-{id}.Example.com.")
+	contains(t, rendered, "kafka/kafka-$(CHRONIK_NODE_ID).example.com@EXAMPLE.COM",
+		"kafka/chronik-$(CHRONIK_NODE_ID).chronik-nodes.kafka.svc.cluster.local@EXAMPLE.COM")
 }

@@ -32,10 +32,14 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{ if .Values.sasl.secretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end -}}
 
-{{/* The login module of a listener. The arguments are the values under "kerberos", and the advertised host. */}}
+{{/*
+The login module of a listener. The arguments are the values under "kerberos", and the advertised host with {id}.
+Clients request a ticket for the host in lower case and without a final dot.
+*/}}
 {{- define "chronik.kerberosModule" -}}
 {{- $kerberos := first . -}}
-{{- $principal := printf "%s/%s@%s" ($kerberos.serviceName | default "kafka") (last .) $kerberos.realm -}}
+{{- $host := last . | lower | trimSuffix "." | replace "{id}" "$(CHRONIK_NODE_ID)" -}}
+{{- $principal := printf "%s/%s@%s" ($kerberos.serviceName | default "kafka") $host $kerberos.realm -}}
 com.sun.security.auth.module.Krb5LoginModule required keyTab="/etc/chronik/kerberos/kafka.keytab" principal="{{ $principal }}";
 {{- end -}}
 

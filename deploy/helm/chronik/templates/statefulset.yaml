@@ -120,10 +120,10 @@ spec:
             {{- end }}
             {{- if (.Values.kerberos).secretName }}
             - name: CHRONIK_GSSAPI_SASL_JAAS_CONFIG
-              value: {{ include "chronik.kerberosModule" (list .Values.kerberos (print $name "-$(CHRONIK_NODE_ID)." (include "chronik.domain" .))) | quote }}
+              value: {{ include "chronik.kerberosModule" (list .Values.kerberos (print $name "-{id}." (include "chronik.domain" .))) | quote }}
             {{- if .Values.external.enabled }}
             - name: CHRONIK_LISTENER_NAME_EXTERNAL_GSSAPI_SASL_JAAS_CONFIG
-              value: {{ include "chronik.kerberosModule" (list .Values.kerberos "$(EXTERNAL_HOST)") | quote }}
+              value: {{ include "chronik.kerberosModule" (list .Values.kerberos .Values.external.host) | quote }}
             {{- end }}
             {{- end }}
             {{- include "chronik.clientCredentials" . | trim | nindent 12 }}
