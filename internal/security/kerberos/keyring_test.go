@@ -209,7 +209,7 @@ func TestUnusableKeytabs(t *testing.T) {
 	valid := newEntry(broker, 1, aes256)
 	options, whole := newFixture(t, valid).options, marshalKeytab(t, valid)
 	for want, content := range map[string][]byte{
-		"corrupt or not a keytab": whole[:len(whole)-1],
+		"corrupt or not a keytab; restore it":                                 whole[:len(whole)-1],
 		"no key for kafka/b1@EXAMPLE.COM, but has keys for alice@EXAMPLE.COM": marshalKeytab(t, newEntry(alice, 1, aes256)),
 		"unsupported encryption type rc4-hmac":                                marshalKeytab(t, newEntry(broker, 1, etypeID.RC4_HMAC)),
 	} {

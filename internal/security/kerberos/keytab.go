@@ -43,7 +43,7 @@ func parseKeytab(path string, content []byte) ([]keytab.Entry, error) {
 	var table keytab.Keytab
 	content, isWhole := withoutGaps(content)
 	if !isWhole || len(content) > len(keytabVersion) && decode(table.Unmarshal, content) != nil {
-		return nil, fmt.Errorf("%s is corrupt or not a keytab; check it with 'klist -k'", path)
+		return nil, fmt.Errorf("%s is corrupt or not a keytab; restore it, or export the keys to a new file", path)
 	}
 	if len(table.Entries) == 0 {
 		return nil, fmt.Errorf("the keytab %s %w", path, errNoKeys)
