@@ -16,6 +16,8 @@ type cacheEntry struct {
 	key     types.EncryptionKey
 	expires time.Time
 	sealed  []byte
+	// requested is the service as the client has named it. After a referral, the ticket has another realm.
+	requested principal
 	// userToUser marks a ticket that the keytab of its service cannot decrypt.
 	userToUser bool
 }
@@ -77,7 +79,7 @@ func (r *cacheReader) principal() (p principal) {
 
 func (r *cacheReader) entry() (e cacheEntry) {
 	e.client = r.principal()
-	r.principal()       // the service, which the ticket names too
+	e.requested = r.principal()
 	if r.version == 3 { // it repeats the type
 		r.uint16()
 	}

@@ -63,3 +63,28 @@ func TestUnusableEntriesDoNotHideATicket(t *testing.T) {
 	check(t, connect(slices.Concat(usable, usable[entryAt:len(usable)-1])))
 	wantError(t, connect(excluded), "no unexpired ticket-granting ticket") // with one, the client would request another ticket
 }
+
+func TestCachedTicketFromAReferral(t *testing.T) {
+	service := principal{broker.components, "OTHER.COM"}
+	for _, tt := range []struct {
+		requested, mapping string
+		found              bool
+	}{
+		{"", "", true},
+		{realm, "b1 = " + realm, true},
+		{"", "b1 = " + realm, false},
+		{service.realm, "", false},
+	} {
+		f, o := newFixture(t, newEntry(broker, 1, aes256)), clientOptions(t)
+		check(t, os.WriteFile(o.ConfigFiles, []byte("[libdefaults]\ndns_lookup_kdc = false\n[domain_realm]\n"+tt.mapping), 0o600))
+		a := f.attempt(alice)
+		a.entry = newEntry(service, 1, aes256)
+		f.writeCacheAs(o.TicketCache, a, principal{broker.components, tt.requested})
+		c, err := NewClient(o)
+		check(t, err)
+		held, err := c.ticketFor("b1")
+		if found := err == nil && held.service.equal(service); found != tt.found {
+			t.Errorf("%+v: found: %t, error: %v", tt, found, err)
+		}
+	}
+}

@@ -26,7 +26,10 @@ import (
 // The tests in test/interop cover the exchanges with a real KDC. These use ticket caches, and a realm without a KDC.
 
 // writeCache writes a ticket cache in format version 4, with one ticket for the broker.
-func (f *fixture) writeCache(path string, a *attempt) {
+func (f *fixture) writeCache(path string, a *attempt) { f.writeCacheAs(path, a, broker) }
+
+// writeCacheAs stores the ticket under the name that its client has requested.
+func (f *fixture) writeCacheAs(path string, a *attempt, requested principal) {
 	sealed := f.sealTicket(a)
 	encoded, err := sealed.Marshal()
 	check(f, err)
@@ -36,7 +39,7 @@ func (f *fixture) writeCache(path string, a *attempt) {
 		number(int64(len(s)))
 		cache = append(cache, s...)
 	}
-	for _, p := range []principal{alice, alice, broker} {
+	for _, p := range []principal{alice, alice, requested} {
 		number(1)
 		number(int64(len(p.components)))
 		for _, part := range append([]string{p.realm}, p.components...) {

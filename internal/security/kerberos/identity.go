@@ -22,6 +22,7 @@ import (
 // ticket is a ticket as its client holds it.
 type ticket struct {
 	client, service principal
+	requested       principal // only from a cache; see cacheEntry
 	sealed          messages.Ticket
 	key             types.EncryptionKey
 	expires         time.Time
@@ -157,7 +158,7 @@ func (id *identity) loadCache(o ClientOptions) error {
 		return err
 	}
 	for _, entry := range entries {
-		t := &ticket{client: entry.client, key: entry.key, expires: entry.expires}
+		t := &ticket{client: entry.client, requested: entry.requested, key: entry.key, expires: entry.expires}
 		if t.client.equal(id.principal) && !entry.userToUser && time.Now().Before(t.expires) && decode(t.sealed.Unmarshal, entry.sealed) == nil {
 			t.service = principal{t.sealed.SName.NameString, t.sealed.Realm}
 			id.cached = append(id.cached, t)
@@ -172,7 +173,8 @@ func (id *identity) loadCache(o ClientOptions) error {
 // cachedTicket returns the cache's latest ticket for a service, or nil. It prefers a session key of a permitted type.
 func (id *identity) cachedTicket(service principal) (latest *ticket) {
 	for _, t := range id.cached {
-		if t.service.equal(service) && (id.permits(t) || !id.permits(latest)) {
+		referred := t.requested.equal(service) && slices.Equal(t.service.components, service.components)
+		if (t.service.equal(service) || referred) && (id.permits(t) || !id.permits(latest)) {
 			latest = t
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 // serviceTicket returns a ticket for a service on a host, from the cache or else from the KDC.
 func (id *identity) serviceTicket(name, host string) (*ticket, error) {
-	t, err := id.findTicket([]string{name, host}, id.realmsOf(host))
+	t, err := id.findTicket(name, host)
 	if err != nil {
 		return nil, explainKDCError(err)
 	}
@@ -30,8 +30,10 @@ func (id *identity) realmsOf(host string) []string {
 }
 
 // findTicket returns a ticket from the first realm that knows a service.
-func (id *identity) findTicket(service, realms []string) (*ticket, error) {
-	for _, realm := range realms {
+func (id *identity) findTicket(name, host string) (*ticket, error) {
+	service, realms := []string{name, host}, id.realmsOf(host)
+	// Without an entry in [domain_realm], MIT Kerberos stores the ticket under the empty realm.
+	for _, realm := range append(slices.Clone(realms), id.config.RealmOf(host)) {
 		if t := id.cachedTicket(principal{service, realm}); id.permits(t) { // other programs may permit other types
 			return t, nil
 		}
