@@ -59,6 +59,14 @@ func (g *Groups) readProgress(ctx context.Context, groupID string, t *metadata.T
 // used reports whether this cluster has served or reset the group since the partition last became a copy.
 func (p shareProgress) used() bool { return p.Replaced.Since(p.partition.Mirror().GetTruncatedEpoch()) }
 
+// copied reports whether the mirror has stored a start offset.
+func (p shareProgress) copied() bool {
+	if p.Replaced != nil {
+		return p.Replaced.StartOffset >= 0
+	}
+	return p.StartOffset >= 0
+}
+
 // moved reports whether the group's progress in this cluster has replaced a copied start offset.
 func (p shareProgress) moved() bool {
 	return p.used() && p.Replaced.StartOffset >= 0 && (p.StartOffset != p.Replaced.StartOffset || p.Completed > 0)
@@ -133,15 +141,27 @@ func (g *Groups) copiedStarts(ctx context.Context, copied group.CopiedGroup, dri
 		if err != nil {
 			return nil, err
 		}
-		offsets := map[int32]int64{}
-		for _, p := range progress {
-			if p.drilled() {
-				offsets[p.key.Partition] = p.Replaced.StartOffset
-			}
-		}
-		if len(offsets) > 0 {
+		if offsets := revertedStarts(progress); len(offsets) > 0 {
 			starts[id] = offsets
 		}
 	}
 	return starts, nil
+}
+
+// revertedStarts returns the start offsets that an undo restores in the ascending partitions of one topic.
+//
+// A partition without a copied offset that follows a partition with one was added while the group was idle at the source.
+// The group reads it from its start there, whereas share.auto.offset.reset could skip its records.
+func revertedStarts(progress []shareProgress) map[int32]int64 {
+	offsets, followsCopied := map[int32]int64{}, false
+	for _, p := range progress {
+		switch {
+		case followsCopied && p.used():
+			offsets[p.key.Partition] = max(p.Replaced.StartOffset, 0)
+		case p.drilled():
+			offsets[p.key.Partition] = p.Replaced.StartOffset
+		}
+		followsCopied = followsCopied || p.copied()
+	}
+	return offsets
 }

@@ -2,6 +2,7 @@ package mirror_test
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -181,6 +183,32 @@ func TestASecondUndoKeepsTheProgressOfTheStandbysShareGroup(t *testing.T) {
 			awaitCopied(src, dst, "jobs")
 			dst.receiveJob(value, kgo.AckAccept)
 			dst.failOver("jobs")
+		}
+	})
+}
+
+func TestAQueueReadsAnAddedPartitionFromItsStartAfterADrill(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.CreateTopic("jobs", 1, -1)
+		src.setOffsetReset("workers", "earliest")
+		src.Produce("jobs", 0, "done")
+		src.receiveJob("done", kgo.AckAccept)
+		src.setOffsetReset("workers", "latest")
+		_, err := src.Admin.UpdatePartitions(src.Ctx, 2, "jobs") // the idle group gets no start offset in it
+		src.Must(err)
+		src.ProduceWith(src.NewClient(), "jobs", 1, "open")
+		dst.mirrorAll()
+		dst.awaitShareStart(1)
+		for range 3 {
+			awaitCopied(src, dst, "jobs")
+			dst.failOver("jobs")
+			dst.receiveJob("open", kgo.AckAccept)
+			_, err = dst.undo(true)
+			dst.Must(err)
+			dst.AwaitImage("the truncation", func(img *metadata.Image) bool {
+				return !slices.ContainsFunc(img.TopicByName("jobs").Partitions, (*metadata.Partition).Truncating)
+			})
 		}
 	})
 }
