@@ -43,7 +43,7 @@ type reversal struct {
 	Deletions []string `json:"deletions"`
 	// ConfigChanges describes the topic properties, quotas and group properties that the other cluster's replace.
 	ConfigChanges []string `json:"configChanges"`
-	// SchemaChanges describes the versions that leave their subjects, or return to them.
+	// SchemaChanges describes the versions that leave their subjects or return to them, and the replaced settings.
 	SchemaChanges []string `json:"schemaChanges"`
 	// RevertedGroups lose the commits of a drill. ActiveGroups must stop before an undo.
 	RevertedGroups []string `json:"revertedGroups"`

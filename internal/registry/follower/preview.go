@@ -10,8 +10,8 @@ import (
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
-// Preview returns the versions that leave their subjects or return to them if some topics become copies again. It changes
-// nothing, and succeeds only on the registry's leader.
+// Preview returns the versions that leave their subjects or return to them, and the settings that are replaced, if some
+// topics become copies again. It changes nothing, and succeeds only on the registry's leader.
 func (f *Follower) Preview(ctx context.Context, req *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error) {
 	img := f.image.Load()
 	if requireLevels(img) != nil {

@@ -48,7 +48,8 @@ type Merge struct {
 	Subjects, Versions int
 	// Conflicts describe the source's IDs that cannot be read here, and Notes the other differences.
 	Conflicts, Notes []string
-	// Changes describes the local versions that Records take out of their subjects, and the deleted ones that they revive.
+	// Changes describes the local versions that Records take out of their subjects, the deleted ones that they revive, and
+	// the settings that they replace.
 	Changes []string
 }
 
@@ -189,11 +190,32 @@ func (m *merger) mergeSettings(before *State, subject string) {
 		return
 	}
 	if m.local.checkAlias(subject, m.from.Config(subject).Alias, true) == nil { // other registries let an alias redirect references
-		m.write(Key{Kind: KindConfig, Subject: subject}.replace(m.local.configs.get(subject), m.from.configs.get(subject))...)
+		m.replaceSetting(before, Key{Kind: KindConfig, Subject: subject}, "configuration", m.local.configs.get(subject), m.from.configs.get(subject))
 	}
 	if subject != Global {
-		m.write(Key{Kind: KindMode, Subject: subject}.replace(m.local.modes.get(subject), m.from.modes.get(subject))...)
+		m.replaceSetting(before, Key{Kind: KindMode, Subject: subject}, "mode", m.local.modes.get(subject), m.from.modes.get(subject))
 	}
+}
+
+// replaceSetting writes the result of Key.replace, and describes the change unless the subject is new here.
+func (m *merger) replaceSetting(before *State, k Key, name string, old, wanted any) {
+	records := k.replace(old, wanted)
+	m.write(records...)
+	if len(records) == 0 || m.More || !before.has(k.Subject) {
+		return
+	}
+	setting := fmt.Sprintf("%s of subject %q", name, k.Subject)
+	if k.Subject == Global {
+		setting = "global " + name
+	}
+	m.Changes = append(m.Changes, fmt.Sprintf("the %s changes from %s to %s", setting, k.settingText(old), k.settingText(wanted)))
+}
+
+func (k Key) settingText(value any) string {
+	if text := string(k.record(value).Value); text != "null" {
+		return text
+	}
+	return "the default"
 }
 
 // review counts a subject or notes how it differs, and releases it if the source no longer has it.

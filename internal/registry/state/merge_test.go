@@ -394,6 +394,29 @@ func TestAFailbackNamesTheVersionsThatItRevives(t *testing.T) {
 	}
 }
 
+func TestAFailbackNamesSoftDeletionsAndReplacedSettings(t *testing.T) {
+	a, b := newSites(t)
+	a.register("soft", "x")
+	a.register("strict", "y")
+	b.mirror(a, SourceClaim, false)
+	a.configure("strict", schema.Full)
+	b.remove("soft", 1, false)
+	b.configure(Global, schema.None)
+	b.register("new", "z")
+	b.configure("new", schema.Full)
+
+	merge, err := a.Merge(b.State, MergeOptions{Pair: Pair{a.cluster, b.cluster}, Claim: func(string) Claim { return SourceClaim }, Failback: true})
+	a.write(nil, err)
+	want := []string{
+		`version 1 of subject "soft" (ID 1) is soft-deleted, as in the other cluster`,
+		`the global configuration changes from the default to {"compatibilityLevel":"NONE"}`,
+		`the configuration of subject "strict" changes from {"compatibilityLevel":"FULL"} to the default`,
+	}
+	if !slices.Equal(merge.Changes, want) {
+		t.Errorf("the changes are %q, want %q", merge.Changes, want)
+	}
+}
+
 // otherRegistry is a site whose state is translated from the topic of another registry.
 type otherRegistry struct {
 	*site

@@ -138,6 +138,9 @@ func (m *merger) addVersion(v *Version, diverged bool) (conflict string) {
 		if m.follows[v.Subject] && old.Deleted != v.Deleted {
 			m.write(v.record())
 			m.noteRevived(v)
+			if v.Deleted {
+				m.noteChange(v, "is soft-deleted, as in the other cluster")
+			}
 		}
 		return ""
 	case !m.follows[v.Subject] && !m.isWanted(v):
