@@ -146,3 +146,38 @@ func TestLateWritesEndAfterTheLastTopicIsDeleted(t *testing.T) {
 	a.expect(0, "", "topic delete later --yes")
 	b.await(0, "", "mirror describe dr")
 }
+
+func TestAPromotionThatOnlyClosesCopiesTheLatestChanges(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t, "mirror.sync.interval.ms", "3000")
+	a.expect(0, "", "quota set --user shop producer_byte_rate=1000")
+	b.expect(0, "", "mirror promote dr orders")
+	b.expect(0, "", "mirror alter dr --quotas")
+	b.await(0, "1000", "quota list")
+	a.expect(0, "", "quota set --user shop producer_byte_rate=2000")
+	b.expect(0, "", "mirror promote dr")
+	b.expect(0, "2000", "quota list")
+}
+
+func TestACutoverNamesAGroupSettingBeyondTheLocalLimits(t *testing.T) {
+	t.Parallel()
+	a, b := startMirroring(t, "PLAINTEXT", "group.share.max.delivery.count.limit", "20"), startMirroring(t, "PLAINTEXT")
+	a.expect(0, "", "topic create orders")
+	a.expect(0, "", "config set --group workers share.delivery.count.limit=20")
+	b.setSource("dr", a.at["PLAINTEXT"])
+	b.expect(0, "", "mirror create dr")
+	b.await(0, "orders +mirroring", "mirror describe dr")
+	b.expect(0, "warning: group workers: .*group.share.max.delivery.count.limit", "mirror promote dr")
+}
+
+func TestAFailoverNamesWhatWasNotCopiedBeforeTheOutage(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found", "true")
+	a.expect(0, "", "acl create --allow ANONYMOUS --operation read --group workers")
+	a.expect(0, "", "group reset workers --share --topic orders --to-earliest --execute")
+	const denied = "group workers: the group's configuration is not copied"
+	b.await(0, denied, "mirror describe dr")
+	b.setSource("dr", b.at["PLAINTEXT"])
+	b.await(3, "  error: the source's addresses", "mirror describe dr")
+	b.expect(0, "warning: "+denied, "mirror failover dr --yes")
+}

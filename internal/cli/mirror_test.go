@@ -24,7 +24,10 @@ func startMirroring(t *testing.T, listener string, pairs ...string) mirroring {
 		t.Skip("runs two nodes")
 	}
 	sources := t.TempDir()
-	pairs = append(pairs, "mirror.source.dir", sources, "mirror.sync.interval.ms", "200", "transaction.state.log.num.partitions", "1")
+	if !slices.Contains(pairs, "mirror.sync.interval.ms") {
+		pairs = append(pairs, "mirror.sync.interval.ms", "200")
+	}
+	pairs = append(pairs, "mirror.source.dir", sources, "transaction.state.log.num.partitions", "1")
 	return mirroring{startBackedUp(t, t.TempDir(), listener, pairs...), sources}
 }
 

@@ -72,6 +72,7 @@ func (n *Node) buildMirrorSync() {
 			return binding.CreateTopic(ctx, n.cluster, n.groups.NewTopic())
 		},
 		Interval:     func() time.Duration { return n.live.Config().MirrorSyncInterval },
+		CheckGroup:   n.live.CheckGroup,
 		EnforcesACLs: n.authorization != nil,
 		Clock:        n.env.Clock, Logger: n.loggers.Logger("mirror"),
 	})

@@ -103,7 +103,7 @@ func lagTable(t *command.Table, m mirrors.Mirror) {
 			t.Row(topic.Name, topic.State, topic.RecordsText(), topic.TimeText())
 		}
 	}
-	for _, note := range slices.Concat(m.Unmirrored(), m.DeletedTopics(), m.OffsetsAhead()) {
+	for _, note := range slices.Concat(m.Unmirrored(), m.DeletedTopics(), m.Omissions(), m.OffsetsAhead()) {
 		t.Line("%s", note.String())
 	}
 	for _, line := range slices.Concat(unaudited(m.Topics), neverComplete(m.Topics), alreadyFailedOver(m), failoverRisks(m, m)) {
@@ -222,6 +222,11 @@ func neverComplete(topics []mirrors.Topic) []string {
 func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, action clusterv1.ChangeMirror_Action) error {
 	c.Alters = true
 	return c.run(cmd, true, func(ctx context.Context) error {
+		if action == clusterv1.ChangeMirror_ACTION_PROMOTE && len(topics) == 0 {
+			if err := c.awaitFinalCopy(ctx, cmd, name); err != nil {
+				return err
+			}
+		}
 		before, err := c.start(ctx, name, action, topics)
 		if err != nil {
 			return err
@@ -232,6 +237,8 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		for _, note := range before.DeletedTopics() {
 			c.Warn(text.Printable(note.String()))
 		}
+		warned := map[string]bool{}
+		c.warnOfOmissions(before, warned)
 		if action == clusterv1.ChangeMirror_ACTION_FAILOVER {
 			c.warnOfFailover(ctx, before, len(topics) > 0)
 		}
@@ -240,6 +247,7 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		var omitted, moved []mirrors.Note
 		m, err := c.await(ctx, name, topics, func(m mirrors.Mirror) {
 			if slices.ContainsFunc(m.Topics, func(t mirrors.Topic) bool { return t.State == mirrors.Promoting }) {
+				c.warnOfOmissions(m, warned)
 				omitted, moved = m.Unmirrored(), slices.DeleteFunc(m.MovedGroups(), m.AwaitsGroup) // these notes end with the last promotion
 			}
 		}, mirrors.Promoting, mirrors.Opening)
@@ -278,19 +286,14 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 	})
 }
 
-// checkClosing rejects a promotion that would end the copy of ACLs or quotas while it fails. If a read-only topic is left,
-// its promotion waits for that copy instead.
-func checkClosing(m mirrors.Mirror) error {
-	if m.State != "active" || m.ReadOnlyTopics > 0 || m.HiddenReadOnlyTopics > 0 || !m.Settings.ACLs && !m.Settings.Quotas {
-		return nil
-	}
-	for _, n := range m.Notes {
-		if n.Is(mirrorv1.SyncStatus_Note_KIND_ERROR) && n.Topic == "" && n.Group == "" {
-			return fmt.Errorf("nothing was changed: the ACLs or quotas may be outdated (%s); to close the mirror anyway, "+
-				"first run 'chronik-server mirror alter %s --acls=false --quotas=false'", text.Printable(n.Message), m.Name)
+// warnOfOmissions repeats the notes about what is not copied, because they end with the cutover. It skips those in warned.
+func (c *connection) warnOfOmissions(m mirrors.Mirror, warned map[string]bool) {
+	for _, note := range m.Omissions() {
+		if !warned[note.Group+note.Message] {
+			warned[note.Group+note.Message] = true
+			c.Warn(text.Printable(note.String()))
 		}
 	}
-	return nil
 }
 
 // findOmitted compares a mirror with the source's topics. Its notes do not suffice if the last promotion has ended before

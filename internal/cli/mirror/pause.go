@@ -131,10 +131,6 @@ func (c *connection) start(ctx context.Context, name string, action clusterv1.Ch
 		return m, command.NotFoundf("mirror %s has no topics to promote; see 'chronik-server mirror describe %s'", name, name)
 	case action == clusterv1.ChangeMirror_ACTION_RESUME && len(topics) > 0 && len(cutOver) > 0:
 		return m, errors.New("nothing was changed: " + cutOverText(name, cutOver))
-	case action == clusterv1.ChangeMirror_ACTION_PROMOTE && len(topics) == 0:
-		if err := checkClosing(m); err != nil {
-			return m, err
-		}
 	}
 	return m, c.request(ctx, func(ctx context.Context) error { return mirrors.Change(ctx, c.Kafka, name, action, topics...) })
 }

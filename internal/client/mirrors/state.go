@@ -265,6 +265,27 @@ func (m Mirror) Unmirrored() (notes []Note) {
 	return notes
 }
 
+// Omissions returns the notes about what a cutover lacks, except whole topics. Topics with the same message share a note.
+func (m Mirror) Omissions() (notes []Note) {
+	mirrored, affected := map[string]bool{}, map[string][]string{}
+	for _, t := range m.Topics {
+		mirrored[t.Name] = true
+	}
+	for _, n := range m.Notes {
+		switch {
+		case !n.Is(mirrorv1.SyncStatus_Note_KIND_NOT_COPIED) && !n.Is(mirrorv1.SyncStatus_Note_KIND_MISSING_USER):
+		case n.Topic == "":
+			notes = append(notes, n)
+		case mirrored[n.Topic]:
+			affected[n.Message] = append(affected[n.Message], n.Topic)
+		}
+	}
+	for _, message := range slices.Sorted(maps.Keys(affected)) {
+		notes = append(notes, Note{Kind: KindName(mirrorv1.SyncStatus_Note_KIND_NOT_COPIED), Topic: strings.Join(affected[message], ", "), Message: message})
+	}
+	return notes
+}
+
 // DeletedTopics returns a note for each topic that has no copy because it was deleted here.
 func (m Mirror) DeletedTopics() []Note {
 	return slices.DeleteFunc(slices.Clone(m.Notes), func(n Note) bool { return n.Topic == "" || !n.Is(mirrorv1.SyncStatus_Note_KIND_DELETED) })

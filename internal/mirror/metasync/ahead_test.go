@@ -3,6 +3,7 @@ package metasync
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -22,6 +23,8 @@ func (p *pipeline) holdOffsets() {
 
 // purgeInput deletes the records of "in" below an offset.
 func (p *pipeline) purgeInput(start int64) {
+	_, err := p.admin.DeleteRecords(p.t.Context(), kadm.Offsets{"in": {0: {Topic: "in", At: start}}})
+	p.must(err)
 	in, status := p.image().TopicByName("in").ID, p.status
 	p.status = func(s *mirrorv1.PartitionStatus) {
 		status(s)

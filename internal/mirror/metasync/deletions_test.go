@@ -206,3 +206,47 @@ func TestAPromotionWaitsForEntriesThatCannotBeCopied(t *testing.T) {
 		}, kfake.SeedTopics(1, "a"))
 	}
 }
+
+func TestGroupConfigurationsFollowAfterTheLastNamedCutover(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.pass()
+		r.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "a")
+		r.configureGroup("read_committed", 0)
+		r.pass()
+		r.want(r.groupIsolation(), "read_committed")
+	}, kfake.SeedTopics(1, "a"))
+}
+
+func TestAPromotionWaitsForAnUnreadGroupConfiguration(t *testing.T) {
+	for _, cause := range []*kerr.Error{kerr.GroupAuthorizationFailed, kerr.RequestTimedOut} {
+		onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+			r.configureGroup("", cause.Code)
+			r.pass()
+			r.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+			r.wantNote(r.passes(), "PROMOTION_BLOCKED workers: the group's configuration is not copied")
+			r.want(r.state("a"), statePromoting.String())
+
+			r.configureGroup("read_committed", 0)
+			time.Sleep(deniedRetry)
+			r.passes()
+			r.want(r.state("a"), statePromoted.String())
+			r.want(r.groupIsolation(), "read_committed")
+		}, kfake.SeedTopics(1, "a"))
+	}
+}
+
+func TestACopyThatStartsAfterItsSourceIsNoted(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.produce("a", 5)
+		r.status = func(s *mirrorv1.PartitionStatus) { s.LogStart = 3 }
+		const lacking = "NOT_COPIED a: the copy lacks 3 offsets at the start"
+		r.wantNote(r.pass(), lacking)
+		r.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		r.wantNote(r.pass(), lacking)
+
+		r.change(clusterv1.ChangeMirror_ACTION_RESUME)
+		_, err := r.admin.DeleteRecords(r.t.Context(), kadm.Offsets{"a": {0: {Topic: "a", At: 4}}})
+		r.must(err)
+		r.want(r.pass(), "")
+	}, kfake.SeedTopics(1, "a"))
+}

@@ -16,13 +16,25 @@ import (
 	"github.com/chronik-stream/chronik/internal/mirror"
 )
 
-const groupResource = kmsg.ConfigResourceTypeGroupConfig
+const (
+	groupResource      = kmsg.ConfigResourceTypeGroupConfig
+	groupConfigMissing = "the group's configuration is not copied: "
+)
 
 // groupDenials are the requests for group configurations that the source has recently denied.
 type groupDenials struct {
 	listing bool
 	groups  map[string]bool
 	until   time.Time
+}
+
+// copyGroupConfigs is the last step of a pass that can find an omission.
+func (p *pass) copyGroupConfigs(ctx context.Context, groups *sourceGroups) {
+	err := p.syncGroupConfigs(ctx, groups)
+	if err != nil {
+		p.failEntries(fmt.Errorf("cannot copy the configurations of the source's groups: %w", err), "")
+	}
+	p.foundOmissions = err == nil && len(groups.errs) == 0
 }
 
 // syncGroupConfigs copies the properties that the source's groups set. A group that cannot be read keeps its properties.
@@ -43,7 +55,9 @@ func (p *pass) syncGroupConfigs(ctx context.Context, groups *sourceGroups) error
 	}
 	img := p.img.Load()
 	if img.SharesEntries() {
-		return p.storeEntries(ctx, "group configurations", mirror.CompareGroups(img, p.name, read, listed))
+		err = p.storeEntries(ctx, "group configurations", mirror.CompareGroups(img, p.name, read, listed))
+		p.noteGroupLimits(names)
+		return err
 	}
 	for _, e := range slices.SortedFunc(maps.Keys(listed), metadata.MirrorEntry.Compare) {
 		p.groupNotCopied(e.Group, fmt.Sprintf(
@@ -52,8 +66,32 @@ func (p *pass) syncGroupConfigs(ctx context.Context, groups *sourceGroups) error
 	return nil
 }
 
+// noteGroupLimits notes the copied properties that exceed this cluster's bounds. Brokers use the bound instead.
+func (p *pass) noteGroupLimits(names []string) {
+	img := p.img.Load()
+	for _, name := range names {
+		settings := img.Config(metadata.ResourceGroup, name)
+		if len(settings) == 0 {
+			continue
+		}
+		if err := p.o.CheckGroup(settings); err != nil {
+			p.notes.add(note{kind: kindNotCopied, group: name, message: fmt.Sprintf(
+				"the group's configuration does not fully apply here (%v); give all nodes the source's limits for groups", err)})
+		}
+	}
+}
+
 func (p *pass) groupNotCopied(group, why string) {
-	p.notes.add(note{kind: kindNotCopied, group: group, message: "the group's configuration is not copied: " + why})
+	p.notes.add(note{kind: kindNotCopied, group: group, message: groupConfigMissing + why})
+}
+
+// groupUnread is groupNotCopied for a cause that can end, so promotions wait for it.
+func (p *pass) groupUnread(group, why string) {
+	p.groupNotCopied(group, why)
+	if p.img.Load().SharesEntries() { // otherwise no configuration is copied
+		p.unreadGroups = append(p.unreadGroups, note{kind: kindBlocked, group: group, message: groupConfigMissing + why +
+			"; to promote without the group and its latest offsets, exclude it from the mirror"})
+	}
 }
 
 // configuredGroups returns the selected groups that may have a configuration on either side.
@@ -121,6 +159,8 @@ func (p *pass) readGroupConfigs(ctx context.Context, names []string) (listed mir
 			switch err := addGroupConfig(listed, r); {
 			case errors.Is(err, kerr.GroupAuthorizationFailed):
 				p.denials.groups[r.ResourceName] = true
+			case kerr.IsRetriable(err):
+				p.groupUnread(r.ResourceName, err.Error())
 			case err != nil:
 				p.groupNotCopied(r.ResourceName, err.Error())
 			case r.ResourceName != "":
@@ -130,7 +170,7 @@ func (p *pass) readGroupConfigs(ctx context.Context, names []string) (listed mir
 	}
 	for _, name := range names {
 		if p.denials.groups[name] {
-			p.groupNotCopied(name, "the source denies it; grant DESCRIBE_CONFIGS on the group")
+			p.groupUnread(name, "the source denies it; grant DESCRIBE_CONFIGS on the group, which takes effect within a minute")
 		}
 	}
 	return listed, read, nil

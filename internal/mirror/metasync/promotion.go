@@ -126,9 +126,12 @@ func (p *pass) unblocked(ctx context.Context, r *reading, topics []*metadata.Top
 		for _, why := range blockers {
 			p.block(t, why)
 		}
-		if len(blockers) == 0 {
+		if len(blockers) == 0 && len(p.unreadGroups) == 0 {
 			ready = append(ready, t)
 		}
+	}
+	for _, n := range p.unreadGroups {
+		p.notes.add(n)
 	}
 	return ready, ends, nil
 }

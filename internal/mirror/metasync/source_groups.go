@@ -71,6 +71,9 @@ func (p *pass) readGroups(ctx context.Context, topics []*metadata.Topic, stable 
 		s.topics[t.Name] = t
 	}
 	p.listGroups(ctx, s)
+	if len(topics) == 0 {
+		return s
+	}
 	var consumers, shares []*sourceGroup
 	for _, g := range s.sorted() {
 		if g.typ == typeShare {

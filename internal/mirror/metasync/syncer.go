@@ -46,6 +46,8 @@ type Options struct {
 	CreateOffsetsTopic func(context.Context) (*metadata.Topic, error)
 	// Interval returns the pause between two passes.
 	Interval func() time.Duration
+	// CheckGroup returns an error if the properties of a group exceed this node's bounds.
+	CheckGroup func(settings map[string]string) error
 	// EnforcesACLs is set if this node has an authorizer.
 	EnforcesACLs bool
 	Clock        clock.Clock

@@ -57,6 +57,7 @@ type worker struct {
 	unstored    map[metadata.ID]ahead // replaces the image's field below metadata.LevelStandby
 	skipped     []copyFailure         // the groups that kept local offsets in the last copy of offsets
 	unmirrored  []note                // about the selected topics without a copy, when the source last listed them
+	omissions   []note                // about what is not copied, from the last pass that has found all of that
 	restored    map[metadata.MirrorEntry]time.Time
 	lastError   string
 }
@@ -147,7 +148,9 @@ type pass struct {
 	compared  bool                    // the offsets of all groups were compared with the source's
 	notes     notes
 
-	entryFailures []string // why ACLs, quotas or group configurations are outdated
+	entryFailures  []string // why ACLs, quotas or group configurations are outdated
+	unreadGroups   []note   // about the group configurations that promotions wait for
+	foundOmissions bool     // the notes name everything that is not copied
 }
 
 func (p *pass) run(ctx context.Context) {
@@ -179,6 +182,7 @@ func (p *pass) noteLocal(ctx context.Context) {
 	p.noteHeld()
 	p.noteSkipped(ctx)
 	p.noteUnmirrored()
+	p.noteOmissions()
 }
 
 func (p *pass) connect(ctx context.Context) (err error) {
@@ -223,6 +227,11 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 	p.findLateWrites(ctx)
 	topics := p.topics(stateMirroring, statePromoting)
 	if len(topics) == 0 {
+		groups := p.readGroups(ctx, nil, false)
+		for _, err := range groups.errs {
+			p.notes.fail(err)
+		}
+		p.copyGroupConfigs(ctx, groups)
 		return nil
 	}
 	r, err := p.read(ctx, topics, false)
@@ -240,10 +249,9 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 			p.notes.add(note{kind: kindError, topic: t.Name, message: err.Error()})
 		}
 	}
+	p.noteMissingHistory(ctx, r)
 	// A group's configuration precedes its offsets, because it decides which records the group receives.
-	if err := p.syncGroupConfigs(ctx, r.groups); err != nil {
-		p.failEntries(fmt.Errorf("cannot copy the configurations of the source's groups: %w", err), "")
-	}
+	p.copyGroupConfigs(ctx, r.groups)
 	for _, f := range p.copyReachedOffsets(ctx, r) {
 		p.notes.add(f.note())
 	}
