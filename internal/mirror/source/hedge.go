@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -19,11 +20,26 @@ const (
 // Request implements kmsg.Requestor.
 func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := c.hedged(ctx, req)
-	// One broker may have outdated credentials. The library tries the next one only after a net.OpError.
-	for skips := 0; skips < maxSkips && c.worked.Load() && notAuthenticated(err) && !is[*net.OpError](err); skips++ {
+	for skips := 0; skips < maxSkips && c.mustSkip(err); skips++ {
 		resp, err = c.hedged(ctx, req)
 	}
 	return resp, c.Attribute(err)
+}
+
+// RequestSharded sends a request to each broker that it concerns. The library looks them up at any broker, and returns a
+// failed lookup as one shard without a broker.
+func (c *Client) RequestSharded(ctx context.Context, req kmsg.Request) []kgo.ResponseShard {
+	shards := c.Client.RequestSharded(ctx, req)
+	for skips := 0; skips < maxSkips && len(shards) == 1 && shards[0].Meta.NodeID < 0 && c.mustSkip(shards[0].Err); skips++ {
+		shards = c.Client.RequestSharded(ctx, req)
+	}
+	return shards
+}
+
+// mustSkip reports whether only one broker may have outdated credentials. The library tries the next one only after a
+// net.OpError.
+func (c *Client) mustSkip(err error) bool {
+	return c.worked.Load() && notAuthenticated(err) && !is[*net.OpError](err)
 }
 
 // hedged sends a request. Any broker can serve Metadata, so a hung one delays it only by hedgeDelay.

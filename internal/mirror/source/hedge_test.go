@@ -48,6 +48,11 @@ func TestRequestsSkipABrokerWithoutATicket(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	for range 12 {
+		if shards := c.RequestSharded(t.Context(), kmsg.NewPtrListGroupsRequest()); len(shards) != len(brokers) {
+			t.Fatalf("got %+v, want a result for each broker", shards)
+		}
+	}
 	if login.failures.Load() == 0 {
 		t.Error("no request has selected the broker without a ticket")
 	}

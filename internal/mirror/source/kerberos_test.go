@@ -12,10 +12,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/security/kerberos"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
 
@@ -146,4 +148,14 @@ func TestAnotherPrincipalReplacesTheClient(t *testing.T) {
 			t.Error("another principal has not replaced the client exactly once")
 		}
 	})
+}
+
+func TestRejectedTicketDoesNotBlameTheMirrorsCredentials(t *testing.T) {
+	for want, client := range map[string]*kerberos.Client{checkKeytab: {}, "check the credentials": nil} {
+		c := &Client{kerberos: newKerberosState(client)}
+		err := Explain(c.Attribute(c.Attribute(kerr.SaslAuthenticationFailed)))
+		if strings.Count(err.Error(), want) != 1 || !NotConnected(err) {
+			t.Errorf("got %v, want %q once", err, want)
+		}
+	}
 }
