@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -109,10 +110,18 @@ func (d *disk) open(metadataOnly bool) (err error) {
 	}
 	d.space = newSpace(d.fs, d.path, m.node, m.o.Logger)
 	d.space.reserve, d.space.setSpace, d.space.reclaim = d.reserve, d.logs.SetSpace, d.logs.Reclaim
-	d.space.noLogs = func() bool { return (metadataOnly || m.set.Several() && d.recovered.Load()) && len(d.logs.Logs()) == 0 }
+	d.space.noLogs = func() bool { return (metadataOnly || m.set.Several()) && !d.hasLogs() }
 	d.space.limitCopies = func(free, reserve int64) { d.logs.LimitCopies(free, reserve, m.o.NoCopyRoom(reserve)) }
 	d.space.mirrorReserve = func() int64 { return m.o.Config().MirrorDiskReserve }
 	return nil
+}
+
+// hasLogs also works during the recovery, which has not opened the logs yet.
+func (d *disk) hasLogs() bool {
+	if d.recovered.Load() {
+		return len(d.logs.Logs()) > 0
+	}
+	return slices.ContainsFunc(datadir.LogNames(d.fs, d.path), func(name string) bool { return name != "__raft_metadata-0" })
 }
 
 func (d *disk) startWatching() {
