@@ -145,6 +145,7 @@ func (m *Manager) Recover(ctx context.Context) error {
 	if err := m.checkMetadataAge(); err != nil {
 		return err
 	}
+	m.findRelocated()
 	m.primary.startWatching()
 	errs := make([]error, len(m.slots)+1)
 	var opening sync.WaitGroup
@@ -169,6 +170,26 @@ func (m *Manager) Recover(ctx context.Context) error {
 	m.formatIfNoneOnline(ctx)
 	m.applyCordons()
 	return m.checkAnyOnline()
+}
+
+// findRelocated gives each directory the recovery points of the logs that an operator has moved there.
+func (m *Manager) findRelocated() {
+	if len(m.slots) == 0 {
+		return
+	}
+	dirs := []storage.Inventory{storage.TakeInventory(m.primary.fs, m.primary.path)}
+	for _, path := range m.o.Layout.Secondaries() {
+		d := newSecondary(m, path)
+		defer d.release()
+		dirs = append(dirs, storage.TakeInventory(d.fs, path))
+	}
+	for path, relocated := range storage.FindRelocated(dirs) {
+		if s := m.slotAt(path); s != nil {
+			s.relocated = relocated
+		} else if path == m.primary.path {
+			m.primary.logs.Expect(relocated)
+		}
+	}
 }
 
 // formatIfNoneOnline lets a node with a separate metadata directory start after the loss of all other disks. Replace

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
@@ -48,6 +49,8 @@ type slot struct {
 	last     *vfs.Detachable // of the last attempt, whose calls must end before the next one
 	pause    time.Duration
 	failedAt time.Time
+
+	relocated storage.Relocated // applies only at startup
 }
 
 // replacement asks a slot to format its path.
@@ -442,6 +445,9 @@ func (s *slot) recover(ctx context.Context, d *disk) error {
 	}
 	if err := d.open(false); err != nil {
 		return err
+	}
+	if epoch == 0 {
+		d.logs.Expect(s.relocated)
 	}
 	d.check(true)
 	d.startWatching()

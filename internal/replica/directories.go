@@ -104,6 +104,9 @@ func (m *Manager) locate(p *Partition) bool {
 		p.mu.Unlock()
 	}
 	m.removeObsolete(p, &w, log, move != nil)
+	if home := m.dirs.Online(w.directory); home != nil && home.Log(p.Topic, p.Index) != nil {
+		m.dirs.ForgetMissing(storage.LogID{Topic: p.Topic, Partition: p.Index})
+	}
 	return true
 }
 

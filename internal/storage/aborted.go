@@ -163,6 +163,9 @@ func (l *Log) describeAborted(offset int64) error {
 			c.Digests[s.base] = digest
 		}
 	}
+	if l.provisional.Load() { // it must not cover the offsets of segments that arrive later
+		c = txnindex.Checkpoint{}
+	}
 	// Set before the write, because after an error either the old or the new file may exist.
 	files.offset, l.maint.renamed = max(files.offset, c.Offset), true
 	if err := l.dir.replaceFile(l.file(txnCheckpointName), c.Encode()); err != nil {

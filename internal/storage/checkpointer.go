@@ -157,6 +157,9 @@ func (c *checkpointer) write() error {
 	all := checkpoint{boot: d.bootID, entries: make(map[string]checkpointEntry, len(logs))}
 	order := make([]string, 0, len(logs))
 	for _, l := range logs {
+		if l.provisional.Load() && l.recovered.unopened == nil { // repair-log needs the entry of a corrupt log
+			continue
+		}
 		name := l.id.String()
 		all.entries[name] = l.checkpointEntry()
 		order = append(order, name)

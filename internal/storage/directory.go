@@ -51,6 +51,7 @@ type Directory struct {
 	walEnds    map[wal.Key]int64 // where the WAL entries end that Recover could not replay
 	loaded     *checkpoint       // the recovery points of the previous process; nil if missing or corrupt
 	pointsLost bool              // at startup, the recovery-point file was corrupt, or missing although logs existed
+	relocated  Relocated         // the entries of loaded that come from other directories
 
 	// recovered is set once Recover has finished. Until then, Close must not write the recovery points, because
 	// those of the logs that are not open yet exist only in the file.
@@ -305,6 +306,7 @@ func (d *Directory) ForgetMissing(id LogID) {
 		delete(d.missing, id.String())
 		d.deletions++
 		d.deleted[id.String()] = d.deletions
+		d.checkpoints.signal()
 	}
 }
 

@@ -38,6 +38,9 @@ type Log struct {
 	replicated atomic.Bool                 // other brokers have replicas, so the high watermark is checkpointed
 	skipped    atomic.Pointer[skippedRuns] // ranges that BatchTimestamp need not read again
 	evictions  evictions
+	// provisional is set while no replica uses a log whose start recovery has inferred from its files. The earlier
+	// segments may still be copied from another disk, so no checkpoint may record that start.
+	provisional atomic.Bool
 
 	offsets struct {
 		tieredStart  atomic.Int64 // the first offset in the object store, or notTiered; see SetTiered
@@ -217,9 +220,11 @@ func (l *Log) String() string { return l.id.String() }
 func (l *Log) Options() LogOptions { return *l.options.Load() }
 
 // SetOptions replaces the log's options. If write caching is off, it requests a flush of any unflushed records.
+// A replica calls it before it uses a log, so it also ends the provisional state.
 func (l *Log) SetOptions(o LogOptions) {
 	o = o.withDefaults()
 	l.options.Store(&o)
+	l.claim()
 	if !o.WriteCaching && l.offsets.flushed.Load() < l.offsets.end.Load() {
 		l.dir.committer.enqueue(l)
 	}

@@ -241,6 +241,7 @@ func (d *Directory) HandOver(l *Log) error {
 	if l.LocalStart() > e.start {
 		return fmt.Errorf("it starts at offset %d instead of %d; stop the node, and move all of the log's files back to %s", l.LocalStart(), e.start, d.path)
 	}
+	l.claim()
 	if err := l.TrimBefore(min(e.start, l.End())); err != nil {
 		return err
 	}
@@ -250,6 +251,8 @@ func (d *Directory) HandOver(l *Log) error {
 	if err := l.dir.imports.ends.save(); err != nil {
 		return err
 	}
-	d.ForgetMissing(l.id)
+	if err := l.dir.checkpoints.save(true); err != nil {
+		return err
+	}
 	return d.forgetWAL(l.id)
 }

@@ -55,7 +55,8 @@ func (d *Directory) restorePurges(l *Log, known bool) {
 		purged = l.RetentionBound()
 	}
 	inherited := d.inheritedPurges.stored(l.id.String())
-	if l.cleaning.point.Load() == 0 && inherited < 0 && !known {
+	_, relocated := d.relocated.points[l.id.String()]
+	if l.cleaning.point.Load() == 0 && inherited < 0 && (!known || relocated) {
 		// The log's files were moved or restored without the directory's offsets, so any gap may be a purge.
 		inherited = l.End()
 	}

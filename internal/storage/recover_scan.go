@@ -67,6 +67,7 @@ func (r *recovery) findStart() error {
 	if r.strict || first > 0 && (slices.Contains(r.snapshots, first) || r.older && epochs[0].Start >= first) {
 		trimmed := r.log.dir.checkpoints.starts.loaded.line(r.log.id)
 		r.entry.start, r.strict = max(first, trimmed.start), true
+		r.log.provisional.Store(r.log.dir.set.Several() && !r.log.dir.pointsLost)
 	}
 	// A log from another directory has no flushed offset here to protect its records. But a clean shutdown leaves no
 	// torn write, and a sealed segment gets its producer snapshot only after it is synced.

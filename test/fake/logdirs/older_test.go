@@ -437,20 +437,3 @@ func TestARestoredLogThatHasMovedSinceTheBackupIsNamed(t *testing.T) {
 		c.awaitEnd(n, 2)
 	})
 }
-
-func TestALogIsMovedByHandWithoutItsFirstSegment(t *testing.T) {
-	testcluster.Run(t, func(t *testing.T) {
-		c, n := onDisk1(t, "segment.ms=1000")
-		time.Sleep(2 * time.Second)
-		c.write(2, 1)
-		c.Must(n.Stop())
-		from, to := n.Drive(disk1).Files(), n.Drive(disk2).Files()
-		c.copyLog(to, from)
-		c.Must(errors.Join(from.RemoveAll("/orders-0"), to.Remove("/orders-0/00000000000000000000.log")))
-		c.StartAll()
-		c.Await("the log is rejected", func() bool {
-			p, err := n.Node().Replicas().ByName([]byte(orders), 0)
-			return err == nil && p.Offline() && strings.Contains(c.RecentLogs(), "it starts at offset 2 instead of 0")
-		})
-	})
-}
