@@ -226,6 +226,32 @@ func TestConcurrentCommandsKeepEachOthersDirectories(t *testing.T) {
 	})
 }
 
+func TestAnUncordonKeepsAConcurrentChange(t *testing.T) {
+	t.Parallel()
+	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
+	d.options = []string{"-o", d.expand("cordoned.log.dirs=@b,@c")}
+	d.serve(0, func() {
+		for _, c := range []struct {
+			setUp, other  string
+			before, after int
+		}{
+			{"config set --broker 0 cordoned.log.dirs=*", "node uncordon", 3, 1},
+			{"config unset --broker 0 cordoned.log.dirs", "node uncordon", 2, 0},
+			{"config set --broker 0 drained.log.dirs=@b", "node drain --no-wait", 1, 1},
+		} {
+			for range 3 {
+				d.expect(c.setUp, true, "")
+				d.await("cluster disk", "cordoned", c.before)
+				var commands sync.WaitGroup
+				commands.Go(func() { d.expect(c.other+" 0 --dir @c", true, "") })
+				commands.Go(func() { d.expect("node uncordon 0 --dir @b", true, "is active") })
+				commands.Wait()
+				d.await("cluster disk", "cordoned", c.after)
+			}
+		}
+	})
+}
+
 func TestADrainWaitsForTopicsThatACLsHide(t *testing.T) {
 	t.Parallel()
 	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}

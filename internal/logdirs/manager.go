@@ -75,6 +75,7 @@ type Manager struct {
 	epoch   atomic.Int64  // the broker epoch; 0 before the registration
 	changed chan struct{} // capacity 1: wakes the reporter
 	report  report
+	listing chan struct{} // a mutex for SetState, locked by sending
 
 	stopKeeping context.CancelFunc // nil before Start
 	keepers     sync.WaitGroup
@@ -83,7 +84,7 @@ type Manager struct {
 // New opens the metadata directory, and starts no goroutine.
 func New(o Options) (*Manager, error) {
 	c := o.Config()
-	m := &Manager{o: o, node: c.NodeID, timeout: c.DiskStallTimeout, changed: make(chan struct{}, 1)}
+	m := &Manager{o: o, node: c.NodeID, timeout: c.DiskStallTimeout, changed: make(chan struct{}, 1), listing: make(chan struct{}, 1)}
 	for _, path := range c.LogDirs {
 		if !datadir.SamePath(path, o.Primary.Path) {
 			m.slots = append(m.slots, newSlot(m, path))

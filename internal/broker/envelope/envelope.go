@@ -48,6 +48,8 @@ type Server struct {
 	Mirrors  Mirrors
 	// ReplaceDisk is logdirs.Manager.Replace.
 	ReplaceDisk func(context.Context, *adminv1.ReplaceDiskRequest) (*adminv1.ReplaceDiskResponse, error)
+	// SetDirectoryState is logdirs.Manager.SetState.
+	SetDirectoryState func(context.Context, *adminv1.SetDirectoryStateRequest, func(context.Context, *clusterv1.Command) (*clusterv1.Answer, error)) error
 	// NeededLogs is logdirs.Manager.NeededLogs.
 	NeededLogs func(path string) []string
 	// HasMetadata is logdirs.Manager.HasMetadata.
@@ -76,8 +78,9 @@ var Operations = map[string]Operation{
 	"adopt_store":   {Needs: acl.Alter, handle: (*Server).adoptStore},
 	"finish_import": {Needs: acl.Alter, handle: (*Server).finishImport},
 
-	"replace_disk":     {Needs: acl.Alter, handle: (*Server).replaceDisk},
-	"list_needed_logs": {Needs: acl.Describe, handle: (*Server).listNeededLogs, local: true},
+	"replace_disk":        {Needs: acl.Alter, handle: (*Server).replaceDisk},
+	"set_directory_state": {Needs: acl.AlterConfigs, handle: (*Server).setDirectoryState},
+	"list_needed_logs":    {Needs: acl.Describe, handle: (*Server).listNeededLogs, local: true},
 
 	"restore_topic":     {Needs: acl.Alter, handle: (*Server).restoreTopic},
 	"skip_lost":         {Needs: acl.Alter, handle: (*Server).skipLost, local: true},

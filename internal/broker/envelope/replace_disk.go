@@ -33,3 +33,7 @@ func (s *Server) listNeededLogs(_ *call, req *adminv1.Request) (*adminv1.Respons
 	}
 	return &adminv1.Response{Result: &adminv1.Response_ListNeededLogs{ListNeededLogs: result}}, nil
 }
+
+func (s *Server) setDirectoryState(c *call, req *adminv1.Request) (*adminv1.Response, error) {
+	return &adminv1.Response{}, s.SetDirectoryState(c.ctx, req.GetSetDirectoryState(), c.Submit)
+}

@@ -74,7 +74,7 @@ func (c *connection) drainDir(cmd *cobra.Command, f moveFlags, d nodeDir) error 
 		}
 		ctx, cancel = context.WithTimeout(untimed, c.Timeout)
 		defer cancel()
-		if err := c.addToDirList(ctx, d, drainedLogDirs); err != nil {
+		if err := c.setDirState(ctx, d, adminv1.SetDirectoryStateRequest_STATE_DRAINED); err != nil {
 			return err
 		}
 		outcome := "the drain has started; 'chronik-server cluster disk' shows the progress"

@@ -19,6 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 const drainedLogDirs = "drained.log.dirs"
@@ -120,8 +121,6 @@ type dirList struct {
 	name     string
 	paths    []string
 	absolute map[string]string // by entry; only the node can resolve a relative path
-	static   bool              // the node's configuration sets the property too
-	dynamic  bool              // the controller stores these entries
 }
 
 func (c *connection) dirList(ctx context.Context, node int32, name string) (dirList, error) {
@@ -136,10 +135,6 @@ func (c *connection) dirList(ctx context.Context, node int32, name string) (dirL
 			list.paths = append(list.paths, path)
 		}
 	}
-	list.static = slices.ContainsFunc(entries[0].Synonyms, func(s client.ConfigSynonym) bool {
-		return s.Source == kmsg.ConfigSourceStaticBrokerConfig.String()
-	})
-	list.dynamic = entries[0].Source == kmsg.ConfigSourceDynamicBrokerConfig.String()
 	if !slices.ContainsFunc(list.paths, unresolved) {
 		return list, nil
 	}
@@ -158,60 +153,15 @@ func (l dirList) all() bool {
 	return l.name == metadata.CordonedLogDirs && slices.Contains(l.paths, "*")
 }
 
-// split separates the entries that name a directory from the others.
-func (l dirList) split(d nodeDir) (own, others []string) {
-	for _, entry := range l.paths {
-		if cmp.Or(l.absolute[entry], entry) == d.Path {
-			own = append(own, entry)
-		} else {
-			others = append(others, entry)
-		}
-	}
-	return own, others
-}
-
 func (l dirList) has(d nodeDir) bool {
-	own, _ := l.split(d)
-	return len(own) > 0
+	return slices.ContainsFunc(l.paths, func(entry string) bool { return cmp.Or(l.absolute[entry], entry) == d.Path })
 }
 
-func (c *connection) alterDirList(ctx context.Context, node int32, name string, op kadm.IncrementalOp, paths []string) error {
-	change := kadm.AlterConfig{Op: op, Name: name}
-	if op != kadm.DeleteConfig {
-		change.Value = new(strings.Join(paths, ","))
-	}
-	results, err := c.Admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{change}, node)
-	for _, r := range results {
-		if r.Err != nil {
-			return errors.New(c.KafkaErrorText(r.Err, r.ErrMessage))
-		}
-	}
+func (c *connection) setDirState(ctx context.Context, d nodeDir, state adminv1.SetDirectoryStateRequest_State) error {
+	_, err := client.Call(ctx, c.Kafka.Broker(int(d.Node)), &adminv1.Request{Operation: &adminv1.Request_SetDirectoryState{
+		SetDirectoryState: &adminv1.SetDirectoryStateRequest{Path: d.Path, State: state},
+	}})
 	return err
-}
-
-// addToDirList adds a directory to a property. The controller appends it, so that concurrent commands keep each other's entries.
-func (c *connection) addToDirList(ctx context.Context, d nodeDir, name string) error {
-	list, err := c.dirList(ctx, d.Node, name)
-	if err != nil || list.has(d) || list.all() {
-		return err
-	}
-	added := []string{d.Path}
-	if !list.dynamic { // the new value overrides the static one
-		added = slices.Concat(list.paths, added)
-	}
-	return c.alterDirList(ctx, d.Node, name, kadm.AppendConfig, added)
-}
-
-// removeFromDirList removes a directory that a property lists.
-func (c *connection) removeFromDirList(ctx context.Context, d nodeDir, list dirList) error {
-	switch own, others := list.split(d); {
-	case len(others) == 0 && !list.static: // an empty value would override a later static one
-		return c.alterDirList(ctx, d.Node, list.name, kadm.DeleteConfig, nil)
-	case list.dynamic:
-		return c.alterDirList(ctx, d.Node, list.name, kadm.SubtractConfig, own)
-	default:
-		return c.alterDirList(ctx, d.Node, list.name, kadm.SetConfig, others)
-	}
 }
 
 func (c *connection) printDirState(d nodeDir, state metadata.NodeState) error {
@@ -226,7 +176,7 @@ func (c *connection) cordonDir(cmd *cobra.Command, d nodeDir) error {
 		if _, err := c.findDir(ctx, d); err != nil {
 			return err
 		}
-		if err := c.addToDirList(ctx, d, metadata.CordonedLogDirs); err != nil {
+		if err := c.setDirState(ctx, d, adminv1.SetDirectoryStateRequest_STATE_CORDONED); err != nil {
 			return err
 		}
 		return c.printDirState(d, metadata.NodeCordoned)
@@ -246,19 +196,13 @@ func (c *connection) uncordonDir(cmd *cobra.Command, d nodeDir) error {
 			if err != nil {
 				return err
 			}
-			if list.all() {
-				list.paths, list.dynamic = slices.Sorted(maps.Keys(dirs)), false
-			}
-			if !list.has(d) {
-				continue
-			}
-			known = true
-			if err := c.removeFromDirList(ctx, d, list); err != nil {
-				return err
-			}
+			known = known || list.has(d)
 		}
 		if !known {
 			return d.notAmong(dirs)
+		}
+		if err := c.setDirState(ctx, d, adminv1.SetDirectoryStateRequest_STATE_ACTIVE); err != nil {
+			return err
 		}
 		return c.printDirState(d, metadata.NodeActive)
 	})

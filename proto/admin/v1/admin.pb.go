@@ -28,6 +28,58 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type SetDirectoryStateRequest_State int32
+
+const (
+	SetDirectoryStateRequest_STATE_UNSPECIFIED SetDirectoryStateRequest_State = 0
+	SetDirectoryStateRequest_STATE_ACTIVE      SetDirectoryStateRequest_State = 1
+	SetDirectoryStateRequest_STATE_CORDONED    SetDirectoryStateRequest_State = 2
+	SetDirectoryStateRequest_STATE_DRAINED     SetDirectoryStateRequest_State = 3
+)
+
+// Enum value maps for SetDirectoryStateRequest_State.
+var (
+	SetDirectoryStateRequest_State_name = map[int32]string{
+		0: "STATE_UNSPECIFIED",
+		1: "STATE_ACTIVE",
+		2: "STATE_CORDONED",
+		3: "STATE_DRAINED",
+	}
+	SetDirectoryStateRequest_State_value = map[string]int32{
+		"STATE_UNSPECIFIED": 0,
+		"STATE_ACTIVE":      1,
+		"STATE_CORDONED":    2,
+		"STATE_DRAINED":     3,
+	}
+)
+
+func (x SetDirectoryStateRequest_State) Enum() *SetDirectoryStateRequest_State {
+	p := new(SetDirectoryStateRequest_State)
+	*p = x
+	return p
+}
+
+func (x SetDirectoryStateRequest_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SetDirectoryStateRequest_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_chronik_admin_v1_admin_proto_enumTypes[0].Descriptor()
+}
+
+func (SetDirectoryStateRequest_State) Type() protoreflect.EnumType {
+	return &file_chronik_admin_v1_admin_proto_enumTypes[0]
+}
+
+func (x SetDirectoryStateRequest_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SetDirectoryStateRequest_State.Descriptor instead.
+func (SetDirectoryStateRequest_State) EnumDescriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{13, 0}
+}
+
 type Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Operation:
@@ -38,6 +90,7 @@ type Request struct {
 	//	*Request_FinishImport
 	//	*Request_ReplaceDisk
 	//	*Request_ListNeededLogs
+	//	*Request_SetDirectoryState
 	//	*Request_BackupStatus
 	//	*Request_CreateBackup
 	//	*Request_ListBackups
@@ -150,6 +203,15 @@ func (x *Request) GetListNeededLogs() *ListNeededLogsRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*Request_ListNeededLogs); ok {
 			return x.ListNeededLogs
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetSetDirectoryState() *SetDirectoryStateRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_SetDirectoryState); ok {
+			return x.SetDirectoryState
 		}
 	}
 	return nil
@@ -372,6 +434,10 @@ type Request_ListNeededLogs struct {
 	ListNeededLogs *ListNeededLogsRequest `protobuf:"bytes,6,opt,name=list_needed_logs,json=listNeededLogs,proto3,oneof"`
 }
 
+type Request_SetDirectoryState struct {
+	SetDirectoryState *SetDirectoryStateRequest `protobuf:"bytes,7,opt,name=set_directory_state,json=setDirectoryState,proto3,oneof"`
+}
+
 type Request_BackupStatus struct {
 	BackupStatus *BackupStatusRequest `protobuf:"bytes,69,opt,name=backup_status,json=backupStatus,proto3,oneof"`
 }
@@ -467,6 +533,8 @@ func (*Request_FinishImport) isRequest_Operation() {}
 func (*Request_ReplaceDisk) isRequest_Operation() {}
 
 func (*Request_ListNeededLogs) isRequest_Operation() {}
+
+func (*Request_SetDirectoryState) isRequest_Operation() {}
 
 func (*Request_BackupStatus) isRequest_Operation() {}
 
@@ -1479,6 +1547,60 @@ func (x *ListNeededLogsResponse) GetListedPaths() map[string]string {
 	return nil
 }
 
+// SetDirectoryStateRequest adds a data directory of the receiving node to cordoned.log.dirs or drained.log.dirs, or
+// removes it from both.
+type SetDirectoryStateRequest struct {
+	state         protoimpl.MessageState         `protogen:"open.v1"`
+	Path          string                         `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	State         SetDirectoryStateRequest_State `protobuf:"varint,2,opt,name=state,proto3,enum=chronik.admin.v1.SetDirectoryStateRequest_State" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetDirectoryStateRequest) Reset() {
+	*x = SetDirectoryStateRequest{}
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetDirectoryStateRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetDirectoryStateRequest) ProtoMessage() {}
+
+func (x *SetDirectoryStateRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetDirectoryStateRequest.ProtoReflect.Descriptor instead.
+func (*SetDirectoryStateRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *SetDirectoryStateRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *SetDirectoryStateRequest) GetState() SetDirectoryStateRequest_State {
+	if x != nil {
+		return x.State
+	}
+	return SetDirectoryStateRequest_STATE_UNSPECIFIED
+}
+
 // ReplaceDiskRequest gives up an offline data directory of the receiving node. Its replicas are copied from other
 // nodes. If the path is in log.dirs, it must be empty, and becomes a new directory.
 type ReplaceDiskRequest struct {
@@ -1494,7 +1616,7 @@ type ReplaceDiskRequest struct {
 
 func (x *ReplaceDiskRequest) Reset() {
 	*x = ReplaceDiskRequest{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1506,7 +1628,7 @@ func (x *ReplaceDiskRequest) String() string {
 func (*ReplaceDiskRequest) ProtoMessage() {}
 
 func (x *ReplaceDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1519,7 +1641,7 @@ func (x *ReplaceDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceDiskRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceDiskRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReplaceDiskRequest) GetPath() string {
@@ -1560,7 +1682,7 @@ type ReplaceDiskResponse struct {
 
 func (x *ReplaceDiskResponse) Reset() {
 	*x = ReplaceDiskResponse{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1572,7 +1694,7 @@ func (x *ReplaceDiskResponse) String() string {
 func (*ReplaceDiskResponse) ProtoMessage() {}
 
 func (x *ReplaceDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1585,7 +1707,7 @@ func (x *ReplaceDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceDiskResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceDiskResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReplaceDiskResponse) GetReplicas() int32 {
@@ -1628,7 +1750,7 @@ type ListNeededLogsResponse_Replica struct {
 
 func (x *ListNeededLogsResponse_Replica) Reset() {
 	*x = ListNeededLogsResponse_Replica{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1640,7 +1762,7 @@ func (x *ListNeededLogsResponse_Replica) String() string {
 func (*ListNeededLogsResponse_Replica) ProtoMessage() {}
 
 func (x *ListNeededLogsResponse_Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1688,7 +1810,7 @@ var File_chronik_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\xf0\x10\n" +
+	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\xce\x11\n" +
 	"\aRequest\x12L\n" +
 	"\rlist_problems\x18\x01 \x01(\v2%.chronik.admin.v1.ListProblemsRequestH\x00R\flistProblems\x12L\n" +
 	"\rdescribe_tier\x18\x02 \x01(\v2%.chronik.admin.v1.DescribeTierRequestH\x00R\fdescribeTier\x12F\n" +
@@ -1696,7 +1818,8 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"adoptStore\x12L\n" +
 	"\rfinish_import\x18\x14 \x01(\v2%.chronik.admin.v1.FinishImportRequestH\x00R\ffinishImport\x12I\n" +
 	"\freplace_disk\x18\x15 \x01(\v2$.chronik.admin.v1.ReplaceDiskRequestH\x00R\vreplaceDisk\x12S\n" +
-	"\x10list_needed_logs\x18\x06 \x01(\v2'.chronik.admin.v1.ListNeededLogsRequestH\x00R\x0elistNeededLogs\x12L\n" +
+	"\x10list_needed_logs\x18\x06 \x01(\v2'.chronik.admin.v1.ListNeededLogsRequestH\x00R\x0elistNeededLogs\x12\\\n" +
+	"\x13set_directory_state\x18\a \x01(\v2*.chronik.admin.v1.SetDirectoryStateRequestH\x00R\x11setDirectoryState\x12L\n" +
 	"\rbackup_status\x18E \x01(\v2%.chronik.admin.v1.BackupStatusRequestH\x00R\fbackupStatus\x12L\n" +
 	"\rcreate_backup\x18F \x01(\v2%.chronik.admin.v1.CreateBackupRequestH\x00R\fcreateBackup\x12I\n" +
 	"\flist_backups\x18G \x01(\v2$.chronik.admin.v1.ListBackupsRequestH\x00R\vlistBackups\x12L\n" +
@@ -1802,7 +1925,15 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"leaderless\x1a>\n" +
 	"\x10ListedPathsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"n\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcf\x01\n" +
+	"\x18SetDirectoryStateRequest\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12F\n" +
+	"\x05state\x18\x02 \x01(\x0e20.chronik.admin.v1.SetDirectoryStateRequest.StateR\x05state\"W\n" +
+	"\x05State\x12\x15\n" +
+	"\x11STATE_UNSPECIFIED\x10\x00\x12\x10\n" +
+	"\fSTATE_ACTIVE\x10\x01\x12\x12\n" +
+	"\x0eSTATE_CORDONED\x10\x02\x12\x11\n" +
+	"\rSTATE_DRAINED\x10\x03\"n\n" +
 	"\x12ReplaceDiskRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\x1f\n" +
@@ -1829,115 +1960,120 @@ func file_chronik_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_admin_proto_rawDescData
 }
 
-var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_chronik_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_chronik_admin_v1_admin_proto_goTypes = []any{
-	(*Request)(nil),                        // 0: chronik.admin.v1.Request
-	(*Response)(nil),                       // 1: chronik.admin.v1.Response
-	(*ListProblemsRequest)(nil),            // 2: chronik.admin.v1.ListProblemsRequest
-	(*ListProblemsResponse)(nil),           // 3: chronik.admin.v1.ListProblemsResponse
-	(*FinishImportRequest)(nil),            // 4: chronik.admin.v1.FinishImportRequest
-	(*Problem)(nil),                        // 5: chronik.admin.v1.Problem
-	(*DescribeTierRequest)(nil),            // 6: chronik.admin.v1.DescribeTierRequest
-	(*DescribeTierResponse)(nil),           // 7: chronik.admin.v1.DescribeTierResponse
-	(*TierUsage)(nil),                      // 8: chronik.admin.v1.TierUsage
-	(*AdoptStoreRequest)(nil),              // 9: chronik.admin.v1.AdoptStoreRequest
-	(*AdoptStoreResponse)(nil),             // 10: chronik.admin.v1.AdoptStoreResponse
-	(*ListNeededLogsRequest)(nil),          // 11: chronik.admin.v1.ListNeededLogsRequest
-	(*ListNeededLogsResponse)(nil),         // 12: chronik.admin.v1.ListNeededLogsResponse
-	(*ReplaceDiskRequest)(nil),             // 13: chronik.admin.v1.ReplaceDiskRequest
-	(*ReplaceDiskResponse)(nil),            // 14: chronik.admin.v1.ReplaceDiskResponse
-	(*ListNeededLogsResponse_Replica)(nil), // 15: chronik.admin.v1.ListNeededLogsResponse.Replica
-	nil,                                    // 16: chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
-	(*BackupStatusRequest)(nil),            // 17: chronik.admin.v1.BackupStatusRequest
-	(*CreateBackupRequest)(nil),            // 18: chronik.admin.v1.CreateBackupRequest
-	(*ListBackupsRequest)(nil),             // 19: chronik.admin.v1.ListBackupsRequest
-	(*DeleteBackupRequest)(nil),            // 20: chronik.admin.v1.DeleteBackupRequest
-	(*RestoreTopicRequest)(nil),            // 21: chronik.admin.v1.RestoreTopicRequest
-	(*DescribeRestoresRequest)(nil),        // 22: chronik.admin.v1.DescribeRestoresRequest
-	(*SkipLostRequest)(nil),                // 23: chronik.admin.v1.SkipLostRequest
-	(*KeepBackupRequest)(nil),              // 24: chronik.admin.v1.KeepBackupRequest
-	(*ReleaseBackupRequest)(nil),           // 25: chronik.admin.v1.ReleaseBackupRequest
-	(*DeleteClusterBackupsRequest)(nil),    // 26: chronik.admin.v1.DeleteClusterBackupsRequest
-	(*CreateMirrorRequest)(nil),            // 27: chronik.admin.v1.CreateMirrorRequest
-	(*AlterMirrorRequest)(nil),             // 28: chronik.admin.v1.AlterMirrorRequest
-	(*DeleteMirrorRequest)(nil),            // 29: chronik.admin.v1.DeleteMirrorRequest
-	(*ChangeMirrorRequest)(nil),            // 30: chronik.admin.v1.ChangeMirrorRequest
-	(*DescribeMirrorsRequest)(nil),         // 31: chronik.admin.v1.DescribeMirrorsRequest
-	(*DescribeCutoversRequest)(nil),        // 32: chronik.admin.v1.DescribeCutoversRequest
-	(*ReverseMirrorRequest)(nil),           // 33: chronik.admin.v1.ReverseMirrorRequest
-	(*ResyncMirrorRequest)(nil),            // 34: chronik.admin.v1.ResyncMirrorRequest
-	(*InspectSourceRequest)(nil),           // 35: chronik.admin.v1.InspectSourceRequest
-	(*ReadSourceRequest)(nil),              // 36: chronik.admin.v1.ReadSourceRequest
-	(*UndoCutoverRequest)(nil),             // 37: chronik.admin.v1.UndoCutoverRequest
-	(*RestoreTopicResponse)(nil),           // 38: chronik.admin.v1.RestoreTopicResponse
-	(*DescribeRestoresResponse)(nil),       // 39: chronik.admin.v1.DescribeRestoresResponse
-	(*BackupStatusResponse)(nil),           // 40: chronik.admin.v1.BackupStatusResponse
-	(*CreateBackupResponse)(nil),           // 41: chronik.admin.v1.CreateBackupResponse
-	(*ListBackupsResponse)(nil),            // 42: chronik.admin.v1.ListBackupsResponse
-	(*DeleteClusterBackupsResponse)(nil),   // 43: chronik.admin.v1.DeleteClusterBackupsResponse
-	(*CreateMirrorResponse)(nil),           // 44: chronik.admin.v1.CreateMirrorResponse
-	(*DescribeMirrorsResponse)(nil),        // 45: chronik.admin.v1.DescribeMirrorsResponse
-	(*DescribeCutoversResponse)(nil),       // 46: chronik.admin.v1.DescribeCutoversResponse
-	(*ReverseMirrorResponse)(nil),          // 47: chronik.admin.v1.ReverseMirrorResponse
-	(*InspectSourceResponse)(nil),          // 48: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceResponse)(nil),             // 49: chronik.admin.v1.ReadSourceResponse
+	(SetDirectoryStateRequest_State)(0),    // 0: chronik.admin.v1.SetDirectoryStateRequest.State
+	(*Request)(nil),                        // 1: chronik.admin.v1.Request
+	(*Response)(nil),                       // 2: chronik.admin.v1.Response
+	(*ListProblemsRequest)(nil),            // 3: chronik.admin.v1.ListProblemsRequest
+	(*ListProblemsResponse)(nil),           // 4: chronik.admin.v1.ListProblemsResponse
+	(*FinishImportRequest)(nil),            // 5: chronik.admin.v1.FinishImportRequest
+	(*Problem)(nil),                        // 6: chronik.admin.v1.Problem
+	(*DescribeTierRequest)(nil),            // 7: chronik.admin.v1.DescribeTierRequest
+	(*DescribeTierResponse)(nil),           // 8: chronik.admin.v1.DescribeTierResponse
+	(*TierUsage)(nil),                      // 9: chronik.admin.v1.TierUsage
+	(*AdoptStoreRequest)(nil),              // 10: chronik.admin.v1.AdoptStoreRequest
+	(*AdoptStoreResponse)(nil),             // 11: chronik.admin.v1.AdoptStoreResponse
+	(*ListNeededLogsRequest)(nil),          // 12: chronik.admin.v1.ListNeededLogsRequest
+	(*ListNeededLogsResponse)(nil),         // 13: chronik.admin.v1.ListNeededLogsResponse
+	(*SetDirectoryStateRequest)(nil),       // 14: chronik.admin.v1.SetDirectoryStateRequest
+	(*ReplaceDiskRequest)(nil),             // 15: chronik.admin.v1.ReplaceDiskRequest
+	(*ReplaceDiskResponse)(nil),            // 16: chronik.admin.v1.ReplaceDiskResponse
+	(*ListNeededLogsResponse_Replica)(nil), // 17: chronik.admin.v1.ListNeededLogsResponse.Replica
+	nil,                                    // 18: chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
+	(*BackupStatusRequest)(nil),            // 19: chronik.admin.v1.BackupStatusRequest
+	(*CreateBackupRequest)(nil),            // 20: chronik.admin.v1.CreateBackupRequest
+	(*ListBackupsRequest)(nil),             // 21: chronik.admin.v1.ListBackupsRequest
+	(*DeleteBackupRequest)(nil),            // 22: chronik.admin.v1.DeleteBackupRequest
+	(*RestoreTopicRequest)(nil),            // 23: chronik.admin.v1.RestoreTopicRequest
+	(*DescribeRestoresRequest)(nil),        // 24: chronik.admin.v1.DescribeRestoresRequest
+	(*SkipLostRequest)(nil),                // 25: chronik.admin.v1.SkipLostRequest
+	(*KeepBackupRequest)(nil),              // 26: chronik.admin.v1.KeepBackupRequest
+	(*ReleaseBackupRequest)(nil),           // 27: chronik.admin.v1.ReleaseBackupRequest
+	(*DeleteClusterBackupsRequest)(nil),    // 28: chronik.admin.v1.DeleteClusterBackupsRequest
+	(*CreateMirrorRequest)(nil),            // 29: chronik.admin.v1.CreateMirrorRequest
+	(*AlterMirrorRequest)(nil),             // 30: chronik.admin.v1.AlterMirrorRequest
+	(*DeleteMirrorRequest)(nil),            // 31: chronik.admin.v1.DeleteMirrorRequest
+	(*ChangeMirrorRequest)(nil),            // 32: chronik.admin.v1.ChangeMirrorRequest
+	(*DescribeMirrorsRequest)(nil),         // 33: chronik.admin.v1.DescribeMirrorsRequest
+	(*DescribeCutoversRequest)(nil),        // 34: chronik.admin.v1.DescribeCutoversRequest
+	(*ReverseMirrorRequest)(nil),           // 35: chronik.admin.v1.ReverseMirrorRequest
+	(*ResyncMirrorRequest)(nil),            // 36: chronik.admin.v1.ResyncMirrorRequest
+	(*InspectSourceRequest)(nil),           // 37: chronik.admin.v1.InspectSourceRequest
+	(*ReadSourceRequest)(nil),              // 38: chronik.admin.v1.ReadSourceRequest
+	(*UndoCutoverRequest)(nil),             // 39: chronik.admin.v1.UndoCutoverRequest
+	(*RestoreTopicResponse)(nil),           // 40: chronik.admin.v1.RestoreTopicResponse
+	(*DescribeRestoresResponse)(nil),       // 41: chronik.admin.v1.DescribeRestoresResponse
+	(*BackupStatusResponse)(nil),           // 42: chronik.admin.v1.BackupStatusResponse
+	(*CreateBackupResponse)(nil),           // 43: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsResponse)(nil),            // 44: chronik.admin.v1.ListBackupsResponse
+	(*DeleteClusterBackupsResponse)(nil),   // 45: chronik.admin.v1.DeleteClusterBackupsResponse
+	(*CreateMirrorResponse)(nil),           // 46: chronik.admin.v1.CreateMirrorResponse
+	(*DescribeMirrorsResponse)(nil),        // 47: chronik.admin.v1.DescribeMirrorsResponse
+	(*DescribeCutoversResponse)(nil),       // 48: chronik.admin.v1.DescribeCutoversResponse
+	(*ReverseMirrorResponse)(nil),          // 49: chronik.admin.v1.ReverseMirrorResponse
+	(*InspectSourceResponse)(nil),          // 50: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceResponse)(nil),             // 51: chronik.admin.v1.ReadSourceResponse
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
-	2,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
-	6,  // 1: chronik.admin.v1.Request.describe_tier:type_name -> chronik.admin.v1.DescribeTierRequest
-	9,  // 2: chronik.admin.v1.Request.adopt_store:type_name -> chronik.admin.v1.AdoptStoreRequest
-	4,  // 3: chronik.admin.v1.Request.finish_import:type_name -> chronik.admin.v1.FinishImportRequest
-	13, // 4: chronik.admin.v1.Request.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskRequest
-	11, // 5: chronik.admin.v1.Request.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsRequest
-	17, // 6: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
-	18, // 7: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
-	19, // 8: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
-	20, // 9: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
-	21, // 10: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
-	22, // 11: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
-	23, // 12: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
-	24, // 13: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
-	25, // 14: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
-	26, // 15: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
-	27, // 16: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
-	28, // 17: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
-	29, // 18: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
-	30, // 19: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
-	31, // 20: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
-	32, // 21: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
-	33, // 22: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
-	34, // 23: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
-	35, // 24: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
-	36, // 25: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
-	37, // 26: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
-	3,  // 27: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
-	7,  // 28: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
-	38, // 29: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
-	39, // 30: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
-	10, // 31: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
-	14, // 32: chronik.admin.v1.Response.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse
-	12, // 33: chronik.admin.v1.Response.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsResponse
-	40, // 34: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
-	41, // 35: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
-	42, // 36: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
-	43, // 37: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
-	44, // 38: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
-	45, // 39: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
-	46, // 40: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
-	47, // 41: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
-	48, // 42: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
-	49, // 43: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
-	5,  // 44: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
-	8,  // 45: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
-	15, // 46: chronik.admin.v1.ListNeededLogsResponse.replicas:type_name -> chronik.admin.v1.ListNeededLogsResponse.Replica
-	16, // 47: chronik.admin.v1.ListNeededLogsResponse.listed_paths:type_name -> chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
-	2,  // 48: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	3,  // 49: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	49, // [49:50] is the sub-list for method output_type
-	48, // [48:49] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	3,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
+	7,  // 1: chronik.admin.v1.Request.describe_tier:type_name -> chronik.admin.v1.DescribeTierRequest
+	10, // 2: chronik.admin.v1.Request.adopt_store:type_name -> chronik.admin.v1.AdoptStoreRequest
+	5,  // 3: chronik.admin.v1.Request.finish_import:type_name -> chronik.admin.v1.FinishImportRequest
+	15, // 4: chronik.admin.v1.Request.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskRequest
+	12, // 5: chronik.admin.v1.Request.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsRequest
+	14, // 6: chronik.admin.v1.Request.set_directory_state:type_name -> chronik.admin.v1.SetDirectoryStateRequest
+	19, // 7: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
+	20, // 8: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
+	21, // 9: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
+	22, // 10: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
+	23, // 11: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
+	24, // 12: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
+	25, // 13: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
+	26, // 14: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
+	27, // 15: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
+	28, // 16: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
+	29, // 17: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
+	30, // 18: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
+	31, // 19: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
+	32, // 20: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
+	33, // 21: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
+	34, // 22: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
+	35, // 23: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
+	36, // 24: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
+	37, // 25: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
+	38, // 26: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
+	39, // 27: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
+	4,  // 28: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
+	8,  // 29: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
+	40, // 30: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
+	41, // 31: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
+	11, // 32: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
+	16, // 33: chronik.admin.v1.Response.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse
+	13, // 34: chronik.admin.v1.Response.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsResponse
+	42, // 35: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
+	43, // 36: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
+	44, // 37: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
+	45, // 38: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
+	46, // 39: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
+	47, // 40: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
+	48, // 41: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
+	49, // 42: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
+	50, // 43: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
+	51, // 44: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
+	6,  // 45: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
+	9,  // 46: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
+	17, // 47: chronik.admin.v1.ListNeededLogsResponse.replicas:type_name -> chronik.admin.v1.ListNeededLogsResponse.Replica
+	18, // 48: chronik.admin.v1.ListNeededLogsResponse.listed_paths:type_name -> chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
+	0,  // 49: chronik.admin.v1.SetDirectoryStateRequest.state:type_name -> chronik.admin.v1.SetDirectoryStateRequest.State
+	3,  // 50: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	4,  // 51: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	51, // [51:52] is the sub-list for method output_type
+	50, // [50:51] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -1955,6 +2091,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Request_FinishImport)(nil),
 		(*Request_ReplaceDisk)(nil),
 		(*Request_ListNeededLogs)(nil),
+		(*Request_SetDirectoryState)(nil),
 		(*Request_BackupStatus)(nil),
 		(*Request_CreateBackup)(nil),
 		(*Request_ListBackups)(nil),
@@ -2002,13 +2139,14 @@ func file_chronik_admin_v1_admin_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_admin_proto_rawDesc), len(file_chronik_admin_v1_admin_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   17,
+			NumEnums:      1,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_chronik_admin_v1_admin_proto_goTypes,
 		DependencyIndexes: file_chronik_admin_v1_admin_proto_depIdxs,
+		EnumInfos:         file_chronik_admin_v1_admin_proto_enumTypes,
 		MessageInfos:      file_chronik_admin_v1_admin_proto_msgTypes,
 	}.Build()
 	File_chronik_admin_v1_admin_proto = out.File
