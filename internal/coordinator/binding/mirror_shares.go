@@ -148,20 +148,20 @@ func (g *Groups) copiedStarts(ctx context.Context, copied group.CopiedGroup, dri
 	return starts, nil
 }
 
-// revertedStarts returns the start offsets that an undo restores in the ascending partitions of one topic.
+// revertedStarts returns the start offsets that an undo restores in the partitions of one topic.
 //
-// A partition without a copied offset that follows a partition with one was added while the group was idle at the source.
-// The group reads it from its start there, whereas share.auto.offset.reset could skip its records.
+// A group with start offsets in only some partitions, as after partitions were added while it was idle, reads the others from
+// their start. share.auto.offset.reset could skip their records.
 func revertedStarts(progress []shareProgress) map[int32]int64 {
-	offsets, followsCopied := map[int32]int64{}, false
+	offsets, anyCopied := map[int32]int64{}, slices.ContainsFunc(progress, shareProgress.copied)
 	for _, p := range progress {
 		switch {
-		case followsCopied && p.used():
+		case !p.drilled():
+		case anyCopied:
 			offsets[p.key.Partition] = max(p.Replaced.StartOffset, 0)
-		case p.drilled():
+		default:
 			offsets[p.key.Partition] = p.Replaced.StartOffset
 		}
-		followsCopied = followsCopied || p.copied()
 	}
 	return offsets
 }

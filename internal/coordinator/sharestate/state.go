@@ -78,6 +78,8 @@ func (s *State) keepCopied(m Mirror) {
 	switch {
 	case s.Replaced.Since(m.TruncatedEpoch):
 	case m.LeaderEpoch <= m.TruncatedEpoch: // the truncation is cutting the state
+	case !m.Copying && s.StartOffset == 0 && s.End() == 0: // an undo may have restarted the partition, and the next one must too
+		s.Replaced = &Replaced{StartOffset: 0, LeaderEpoch: m.LeaderEpoch}
 	case s.Replaced != nil && s.Replaced.StartOffset == delivery.NoOffset && s.StartOffset != delivery.NoOffset:
 		// The mirror has still copied none, so the group has been reading here since before the truncation.
 		s.Replaced = &Replaced{StartOffset: delivery.NoOffset, LeaderEpoch: m.TruncatedEpoch + 1}
