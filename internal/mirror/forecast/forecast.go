@@ -105,8 +105,7 @@ func (p *Plan) Risks() (risks []*adminv1.MirrorRisk) {
 func (p *Plan) mirrorRisks() (risks []string) {
 	space := p.Space()
 	if space == nil {
-		return []string{fmt.Sprintf("the sizes of the topics are unknown, so check the free disk space yourself, "+
-			"or grant DESCRIBE on the source cluster: %v", p.SizeError)}
+		return []string{fmt.Sprintf("the sizes of the topics are unknown, so check the free disk space yourself: %v", p.SizeError)}
 	}
 	if space.RoomBytes != nil && space.GetDiskBytes() > space.GetRoomBytes() {
 		risks = append(risks, fmt.Sprintf("the copy needs %s of disk space, and pauses after %s; add space, exclude topics, or tier them here",

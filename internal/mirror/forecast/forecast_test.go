@@ -40,7 +40,7 @@ func TestRisks(t *testing.T) {
 		"just fits":          {func(*Plan) {}, nil},
 		"one byte too large": {func(p *Plan) { p.Topics[0].PartitionBytes[0]++ }, []string{": the copy needs 12"}},
 		"unknown room":       {func(p *Plan) { p.Topics[0].PartitionBytes[0], p.Rooms[1] = 1<<40, nil }, nil},
-		"unknown sizes":      {func(p *Plan) { p.SizeError = errors.New("denied") }, []string{": the sizes of the topics are unknown"}},
+		"unknown sizes":      {func(p *Plan) { p.SizeError = errors.New("denied") }, []string{": the sizes of the topics are unknown, so check the free disk space yourself: denied"}},
 		"no store":           {tierLarge, []string{": the copy needs 3", "a: tiered at the source", "a: a partition is larger"}},
 		"small disks":        {func(p *Plan) { p.DiskRooms = []*int64{new(int64(1<<30 - 1))} }, []string{"a b: a partition is larger"}},
 		"a store": {func(p *Plan) {
