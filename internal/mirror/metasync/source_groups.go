@@ -82,8 +82,13 @@ func (p *pass) readGroups(ctx context.Context, topics []*metadata.Topic, stable 
 			consumers = append(consumers, g)
 		}
 	}
+	names := make(map[metadata.ID]string, len(p.listed))
+	for name, t := range p.listed {
+		names[t.id] = name
+	}
+	delete(names, metadata.ID{})
 	for batch := range slices.Chunk(consumers, batchSize) {
-		s.checkRead(batch, s.readCommitted(ctx, p.client, batch, stable))
+		s.checkRead(batch, s.readCommitted(ctx, p.client, batch, names, stable))
 	}
 	for batch := range slices.Chunk(shares, batchSize) {
 		s.checkRead(batch, s.readStarts(ctx, p.client, batch))
@@ -152,7 +157,11 @@ func (s *sourceGroups) add(g *sourceGroup, topic string, o sourceOffset, code in
 	}
 }
 
-func (s *sourceGroups) readCommitted(ctx context.Context, client kmsg.Requestor, groups []*sourceGroup, stable bool) error {
+// readCommitted falls back on names for the source's topic IDs, because the library's own lookup goes to any broker, and
+// fails silently.
+func (s *sourceGroups) readCommitted(ctx context.Context, client kmsg.Requestor, groups []*sourceGroup,
+	names map[metadata.ID]string, stable bool,
+) error {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.RequireStable = stable
 	for _, g := range groups {
@@ -170,7 +179,8 @@ func (s *sourceGroups) readCommitted(ctx context.Context, client kmsg.Requestor,
 			continue
 		}
 		for _, rt := range rg.Topics {
-			if rt.Topic == "" { // the client cannot resolve the ID, so the topic may be any
+			rt.Topic = cmp.Or(rt.Topic, names[rt.TopicID])
+			if rt.Topic == "" { // the topic may be any
 				s.errs = append(s.errs, offsetsError(g, kerr.UnknownTopicID))
 			}
 			for _, rp := range rt.Partitions {
