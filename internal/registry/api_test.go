@@ -235,6 +235,29 @@ func TestDeletion(t *testing.T) {
 	)
 }
 
+func TestAPermanentDeletionDoesNotGuessTheLatestVersion(t *testing.T) {
+	script(t,
+		register("a", record("x")), `{"id":1}`,
+		register("a", record("x", "y?")), `{"id":2}`,
+		"DELETE /subjects/a/versions/latest", `2`,
+		"DELETE /subjects/a/versions/latest", `1`,
+		"DELETE /subjects/a/versions/latest?permanent=true", 40402,
+		"GET /subjects/a/versions/latest?deleted=true", `{"id":2}`,
+		"DELETE /subjects/a/versions/1?permanent=true", `1`,
+		"DELETE /subjects/a/versions/latest?permanent=true", `2`,
+	)
+}
+
+func TestALookupPrefersADeletedVersionToOneWithOtherMetadata(t *testing.T) {
+	script(t,
+		register("a", `"int"`), `{"id":1}`,
+		register("a", `"int"`, `"metadata":{"properties":{"k":"v"}}`), `{"id":2}`,
+		"DELETE /subjects/a/versions/1", `1`,
+		"POST /subjects/a?deleted=true "+body(`"int"`), `{"id":1}`,
+		"POST /subjects/a "+body(`"int"`), `{"id":2}`,
+	)
+}
+
 func TestIDsAreNeverReused(t *testing.T) {
 	script(t,
 		register("a", `"string"`), `{"id":1}`,

@@ -97,3 +97,93 @@ func TestADescriptorFindsWhatConfluentHasKept(t *testing.T) {
 		register("b", lazy, typeProtobuf), `{"id":2}`,
 	)
 }
+
+func fromJava(request string) string { return strings.Replace(request, " {", "?java=true {", 1) }
+
+func TestJavaGetsThePackingOfAnEdition(t *testing.T) {
+	const served = "syntax = \"proto2\";\nmessage M {\n  repeated int32 a = 1 [packed = true];\n  repeated string b = 2;\n" +
+		"  repeated int32 c = 3 [features = { repeated_field_encoding: EXPANDED }];\n}\n"
+	script(t,
+		register("a", `edition = "2023"; message M { repeated int32 a = 1; repeated string b = 2;
+			repeated int32 c = 3 [features.repeated_field_encoding = EXPANDED]; }`, typeProtobuf), `{"id":1}`,
+		"GET /schemas/ids/1?java=true", body(served),
+		fromJava(register("a", served, typeProtobuf)), `{"id":1}`,
+	)
+}
+
+func TestJavaRegistersNoVersionThatHidesAKnownEncoding(t *testing.T) {
+	for file, sent := range map[string]string{
+		`edition = "2023"; message M { repeated int32 a = 1; }`:                         `message M { repeated int32 a = 1; }`,
+		`syntax = "proto2"; message M { optional group G = 1 {} message N {} } // file`: `message M { optional G g = 1; message G {} message N {} }`,
+	} {
+		script(t,
+			`PUT /config {"compatibility":"NONE"}`, `{}`,
+			register("a", file, typeProtobuf), `{"id":1}`,
+			fromJava(lookUpProtobuf("a", sent)), `{"id":1}`,
+			fromJava(register("a", sent, typeProtobuf)), `{"id":1}`,
+			fromJava(lookUpProtobuf("a", `message M { optional G g = 1; message N {} message G {} }`)), 40403,
+			register("a", sent, typeProtobuf), `{"id":2}`,
+			fromJava(register("a", sent, typeProtobuf)), `{"id":2}`,
+		)
+	}
+}
+
+func TestOnlyJavaFindsAVersionWithoutItsCustomOptions(t *testing.T) {
+	const plain = `syntax = "proto3"; import "google/protobuf/descriptor.proto"; message M { int32 a = 1; }
+		extend google.protobuf.FieldOptions { int32 o = 5000; }`
+	script(t,
+		register("a", strings.Replace(plain, "= 1", "= 1 [(o) = 7]", 1), typeProtobuf), `{"id":1}`,
+		fromJava(lookUpProtobuf("a", plain)), `{"id":1}`,
+		lookUpProtobuf("a", plain), 40403,
+		fromJava(register("a", plain, typeProtobuf)), `{"id":2}`,
+	)
+}
+
+func TestALookupNeedsNoReferenceToJavasFeatures(t *testing.T) {
+	const file = `import "google/protobuf/java_features.proto"; message M { optional int32 a = 1; }`
+	script(t,
+		register("f", `package pb; message JavaFeatures {}`, typeProtobuf), `{"id":1}`,
+		register("a", file, typeProtobuf, `"references":[{"name":"google/protobuf/java_features.proto","subject":"f","version":1}]`), `{"id":2}`,
+		lookUpProtobuf("a", file), `{"id":2}`,
+	)
+}
+
+func TestANormalizingClientFindsWhatConfluentHasNormalized(t *testing.T) {
+	withType := func(rest string) string {
+		return `{"type":"record","name":"n.R","fields":[{"name":"a","type":` + rest + `}]}`
+	}
+	const nested = `{"type":"record","name":"N","fields":[{"name":"m","type":{"type":"map","values":{"type":"array","items":"double"}}}]}`
+	for sent, kept := range map[string]string{
+		`{"type":"error","name":"E","fields":[]}`:             `{"type":"record","name":"E","fields":[]}`,
+		`"double","default":0`:                                `"double","default":0.0`,
+		`["float","null"],"default":3.14159265359`:            `["float","null"],"default":3.1415927`,
+		`["null","string"],"default":""`:                      `["null","string"]`,
+		nested + `,"default":{"m":{"k":[1]}}`:                 nested + `,"default":{"m":{"k":[1.0]}}`,
+		`{"type":"fixed","name":"F","size":1,"doc":""}`:       `{"type":"fixed","name":"F","size":1}`,
+		`{"type":"fixed","name":"F","namespace":"","size":1}`: `{"type":"fixed","name":"F","size":1}`,
+	} {
+		script(t,
+			register("a", withType(kept)), `{"id":1}`,
+			"POST /subjects/a?normalize=true "+body(withType(sent)), `{"id":1}`,
+			"POST /subjects/a/versions?normalize=true "+body(withType(sent)), `{"id":1}`,
+			"POST /subjects/a "+body(withType(sent)), 40403,
+			"POST /subjects/a?normalize=true "+body(withType(`"double","default":1`)), 40403,
+		)
+	}
+}
+
+func TestANormalizingClientFindsWhatConfluentHasSorted(t *testing.T) {
+	const extended = `message M { extensions 1 to 9; } extend M `
+	for sent, kept := range map[string]string{
+		`syntax = "proto3"; enum E { Z = 0; N = -1; }`:               `syntax = "proto3"; enum E { N = -1; Z = 0; }`,
+		`enum E { option allow_alias = true; Z = 0; B = 1; A = 1; }`: `enum E { option allow_alias = true; Z = 0; A = 1; B = 1; }`,
+		extended + `{ optional int32 b = 2; optional int32 a = 1; }`: extended + `{ optional int32 a = 1; optional int32 b = 2; }`,
+	} {
+		script(t,
+			register("a", kept, typeProtobuf), `{"id":1}`,
+			"POST /subjects/a?normalize=true "+body(sent, typeProtobuf), `{"id":1}`,
+			"POST /subjects/a/versions?normalize=true "+body(sent, typeProtobuf), `{"id":1}`,
+			lookUpProtobuf("a", sent), 40403,
+		)
+	}
+}

@@ -378,3 +378,10 @@ func TestADescriptorWithAnEditionFindsConfluentsText(t *testing.T) {
 		lookUpProtobuf("c", "CgdtLnByb3RvIg4KAU0SCQoBaRgBIAEoBUIFkgMCCAJiCGVkaXRpb25zcOgH"), `{"id":3}`,
 	)
 }
+
+func TestGosSerializerCanSendInfiniteDefaults(t *testing.T) {
+	script(t,
+		register("a", `message M { optional float a = 1 [default = -inf]; optional double b = 2 [default = inf]; }`, typeProtobuf), `{"id":1}`,
+		register("a", `message M { optional float a = 1 [default = -Inf]; optional double b = 2 [default = +Inf]; }`, typeProtobuf), `{"id":1}`,
+	)
+}

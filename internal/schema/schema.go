@@ -115,6 +115,14 @@ func (s *Schema) AvroIdentity(inline bool) string {
 	return ""
 }
 
+// CoercedAvroIdentity returns avro.Schema.CoercedIdentity, or "" for the other formats.
+func (s *Schema) CoercedAvroIdentity() string {
+	if p, ok := s.parsed.(*avro.Schema); ok {
+		return p.CoercedIdentity()
+	}
+	return ""
+}
+
 // Protobuf returns the compiled file of a Protobuf schema, and nil for the other formats.
 func (s *Schema) Protobuf() *protobuf.Schema {
 	p, _ := s.parsed.(*protobuf.Schema)
@@ -133,7 +141,11 @@ func (s *Schema) Reprints(other *Schema, sent string) bool {
 	}
 	w := protobuf.NewWriter(other.Protobuf(), sent, false)
 	fits := func(p *protobuf.Schema) bool { return w.Fit(p) != protobuf.Unfit || w.MayReprint() && w.Reprints(p) }
-	return fits(s.Protobuf()) || protobuf.JavaRejects(s.Text()) && fits(s.Protobuf().ForJava()) // as an export writes it
+	if fits(s.Protobuf()) {
+		return true
+	}
+	exported := s.Protobuf().ForJava()
+	return fits(exported) || fits(exported.ForReprint())
 }
 
 // Format returns the schema as the API's parameter "format" selects it. "serialized" is the base64 descriptor of a

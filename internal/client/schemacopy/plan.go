@@ -148,6 +148,9 @@ func newPlan(from, to *snapshot) *Plan {
 		}
 	}
 	p.omitShadowed()
+	if leavesChronik(from, to) {
+		p.adaptProtobuf()
+	}
 	if mode := to.subjects[subjects.Global].mode; strings.HasPrefix(mode, subjects.ReadOnly) && !p.Empty() {
 		p.Conflicts = append(p.Conflicts, "the destination is in the mode "+mode)
 	}

@@ -246,8 +246,7 @@ func sameContent(from *snapshot, a subjects.Entry, to *snapshot, b subjects.Entr
 	if errA != nil || errB != nil {
 		return false
 	}
-	leavesChronik := from.retired != nil && to.retired == nil
-	return parsedA.Text() == parsedB.Text() || parsedB.Reprints(parsedA, a.Text) || leavesChronik && parsedA.Reprints(parsedB, b.Text)
+	return parsedA.Text() == parsedB.Text() || parsedB.Reprints(parsedA, a.Text) || leavesChronik(from, to) && parsedA.Reprints(parsedB, b.Text)
 }
 
 func sameJSON(a, b json.RawMessage) bool {

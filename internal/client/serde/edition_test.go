@@ -18,6 +18,10 @@ func TestFeaturesApplyInJavasProto2Text(t *testing.T) {
 			message M { optional int32 a = 1; repeated int32 r = 2; optional E e = 3; }`,
 			`{"a":0,"r":[1,2],"e":7}`, "\x12\x02\x01\x02\x18\x07",
 		},
+		{
+			`option features = { message_encoding: DELIMITED }; message M { repeated int32 r = 1 [packed = true]; optional M n = 2; }`,
+			`{"r":[1],"n":{"r":[]}}`, "\x0a\x01\x01\x13\x14",
+		},
 		{`option features = { unknown: 1 }; message M { repeated int32 r = 2; }`, `{"r":[1]}`, "\x10\x01"},
 	} {
 		s := &Schema{Name: "schema", Source: c.text}

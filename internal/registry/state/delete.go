@@ -15,6 +15,9 @@ func (s *State) DeleteVersion(subject string, n int32, permanent bool) (int32, [
 	case v.Deleted && !permanent:
 		return 0, nil, Errorf(CodeVersionSoftDeleted,
 			"Subject '%s' Version %d was soft deleted. Set permanent=true to delete it permanently.", subject, v.Number)
+	case v.Deleted && n == Latest && s.subjects.get(subject).versions > 1: // the client may have just soft-deleted a lower one
+		return 0, nil, Errorf(CodeVersionNotFound,
+			"Subject '%s' has no latest version, because all its versions are soft-deleted; specify the version by its number.", subject)
 	case !v.Deleted && permanent:
 		return 0, nil, cmp.Or(s.checkWritable(subject), Errorf(CodeVersionNotSoftDeleted,
 			"Subject '%s' Version %d was not deleted first. Delete it without permanent=true, and retry.", subject, v.Number))

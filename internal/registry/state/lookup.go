@@ -24,6 +24,8 @@ type Submission struct {
 	Version int32
 	// Guard sees the versions that the schema references directly.
 	Guard Guard
+	// Java means that the client is written in Java, and so cannot send every Protobuf schema as it is.
+	Java bool
 	// FirstLevel means that the cluster may have nodes whose lookups do not know the placeholders of Protobuf texts.
 	FirstLevel bool
 
@@ -185,7 +187,23 @@ func (s *State) find(ctx context.Context, versions []*Version, sub *Submission, 
 	for i, c := range candidates {
 		equal[i] = &candidate{Content: c.Content, equal: true, identity: identity}
 	}
+	if candidates[0].normalized {
+		equal = withIdentity(equal, candidates[0].parsed.CoercedAvroIdentity())
+	}
 	return s.findFirst(ctx, versions, wanted, equal)
+}
+
+// withIdentity returns the candidates, and then a copy of each that matches the Avro schemas with another identity.
+func withIdentity(candidates []*candidate, identity string) []*candidate {
+	all := slices.Clone(candidates)
+	for _, c := range candidates {
+		if c.identity != identity {
+			other := *c
+			other.Text, other.identity = identity, identity
+			all = append(all, &other)
+		}
+	}
+	return all
 }
 
 // byPreference moves the versions with exactly the content of a candidate to the end, as Confluent prefers them. Otherwise, a later
@@ -211,28 +229,34 @@ func (s *State) byPreference(versions []*Version, sub *Submission, c *candidate)
 	return slices.Concat(others, canonical, verbatim)
 }
 
-// findFirst returns the last version that has the first candidate, or else the next. It prefers live versions. Unless
-// wanted is empty, it must be the version's versionProperty, or its number if it has none.
+// findFirst returns the last version that has the first candidate, or else the next. It prefers live versions, unless
+// only a soft-deleted one has the metadata and the rules as they were sent. If wanted is not empty, it must be the
+// version's versionProperty, or its number if it has none.
 func (s *State) findFirst(ctx context.Context, versions []*Version, wanted string, candidates []*candidate) (deleted *Version, _ error) {
 	for _, c := range candidates {
-		metadata := c.Metadata.withVersion("")
 		for _, v := range slices.Backward(versions) {
 			if err := ctx.Err(); err != nil {
 				return nil, err
 			}
 			stored := s.SchemaOf(v)
 			switch {
-			case !s.sameSchema(c, stored):
-			case !reflect.DeepEqual(c.RuleSet, stored.RuleSet) || !reflect.DeepEqual(metadata, stored.Metadata.withVersion("")):
+			case !s.sameSchema(c, stored) || !c.hasContractOf(stored):
 			case wanted != "" && wanted != cmp.Or(stored.Metadata.property(versionProperty), strconv.Itoa(int(v.Number))):
 			case v.Deleted:
 				deleted = cmp.Or(deleted, v)
+			case deleted != nil && candidates[0].hasContractOf(s.SchemaOf(deleted)) && !candidates[0].hasContractOf(stored):
+				return deleted, nil
 			default:
 				return v, nil
 			}
 		}
 	}
 	return deleted, nil
+}
+
+// hasContractOf compares the metadata and the rules.
+func (c *candidate) hasContractOf(stored *Schema) bool {
+	return reflect.DeepEqual(c.RuleSet, stored.RuleSet) && reflect.DeepEqual(c.Metadata.withVersion(""), stored.Metadata.withVersion(""))
 }
 
 func (s *State) sameSchema(c *candidate, stored *Schema) bool {

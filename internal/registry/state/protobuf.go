@@ -39,6 +39,7 @@ const (
 	sameStoredText
 	resolves
 	doubtful
+	encodingHiddenByJava
 	equivalentReferences
 	convertedByJava
 	reducedByKarapace
@@ -60,6 +61,10 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 		c.Text, err = parsed.ImportedText(sub.Text)
 	} else {
 		writer := protobuf.NewWriter(parsed, sub.Text, sub.Normalize)
+		writer.Java = sub.Java
+		if c.normalized {
+			writer.AcceptConfluentsOrder()
+		}
 		c.search = &protobufSearch{state: s, writer: writer, printed: c.Text, fits: map[fitKey]protobuf.Fit{}, equal: map[[2]int32]bool{}}
 		c.search.normalized = c.normalized
 		if writer.HidesOrder() {
@@ -223,6 +228,9 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 		return false
 	case c.step == equivalentReferences:
 		return p.fit(stored, c.loose) != protobuf.Unfit && p.sameReferences(c.References, references)
+	case c.step == convertedByJava:
+		return slices.Equal(withoutFeatureFiles(c.References), withoutFeatureFiles(references)) &&
+			(p.fit(stored, c.loose) == protobuf.Resolves || p.isConversion(stored, c.loose))
 	case !slices.Equal(c.References, references):
 		return false
 	}
@@ -235,8 +243,8 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 		return stored.Text == c.Text
 	case resolves:
 		return p.fit(stored, c.loose) == protobuf.Resolves
-	case convertedByJava:
-		return p.isConversion(stored, c.loose)
+	case encodingHiddenByJava:
+		return p.hidesEncodingOf(stored, c.loose)
 	case reducedByKarapace:
 		return p.isReduction(stored, c.loose)
 	}
@@ -249,6 +257,23 @@ func (p *protobufSearch) isReprint(stored *Schema, normalized bool) bool {
 	}
 	parsed := p.state.parseProtobuf(stored, normalized)
 	return parsed != nil && p.writer.Reprints(parsed)
+}
+
+// withoutFeatureFiles drops the imports that Java's serializer registers, and that Python's treats as built in.
+func withoutFeatureFiles(references []Reference) []Reference {
+	return slices.DeleteFunc(slices.Clone(references), func(r Reference) bool {
+		return strings.HasPrefix(r.Name, "google/protobuf/") && strings.HasSuffix(r.Name, "_features.proto")
+	})
+}
+
+// hidesEncodingOf reports whether the submission is Java's text of a stored edition, or of a file with groups. As a new version,
+// that text would give other clients the wrong encoding.
+func (p *protobufSearch) hidesEncodingOf(stored *Schema, normalized bool) bool {
+	if !p.writer.Java || p.contested || !protobuf.JavaHidesEncoding(stored.Text) {
+		return false
+	}
+	parsed := p.state.parseProtobuf(stored, normalized)
+	return parsed != nil && p.writer.Prints(parsed)
 }
 
 func (p *protobufSearch) isConversion(stored *Schema, normalized bool) bool {

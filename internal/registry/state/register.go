@@ -117,7 +117,7 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	if sent.normalized && (hidesOrder || orInferior) {
 		candidates = withLoose(candidates)
 	}
-	lastStep := doubtful
+	lastStep := encodingHiddenByJava
 	if orInferior {
 		lastStep = reducedByKarapace
 	}

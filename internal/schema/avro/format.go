@@ -14,6 +14,7 @@ type style struct {
 	// outline writes only what two definitions of a name must agree on: no docs, no aliases, and other named types by name.
 	outline  bool
 	identity bool // see Schema.Identity
+	coerced  bool // see Schema.CoercedIdentity
 }
 
 type printer struct {
@@ -121,16 +122,21 @@ func (p *printer) named(t *Type, enclosing string) {
 	}
 	p.defined[t.Name] = true
 	p.raw("{")
-	if t.isError {
+	if t.isError && !p.coerced {
 		p.text("type", "error")
 	} else {
 		p.text("type", t.Kind.String())
 	}
 	p.text("name", name)
+	if p.coerced && namespace == "" {
+		namespace = enclosing
+	}
 	if namespace != enclosing {
 		p.text("namespace", namespace)
 	}
-	p.doc(t.doc)
+	if !p.coerced || t.doc.Text() != "" {
+		p.doc(t.doc)
+	}
 	switch t.Kind {
 	case Record:
 		p.fields(t.Fields, namespace)

@@ -46,7 +46,7 @@ func (p *printer) identityValue(v *input.Value) {
 		}
 		p.raw("}")
 	default:
-		if v.Kind() != input.Number || !strings.ContainsAny(v.Literal(), ".eE") || !p.float(v.Literal()) {
+		if v.Kind() != input.Number || !strings.ContainsAny(v.Literal(), ".eE") || !p.float(v.Literal(), Double) {
 			p.out = v.Append(p.out, false)
 		}
 	}
@@ -54,22 +54,30 @@ func (p *printer) identityValue(v *input.Value) {
 
 // fieldDefault writes the default of a field. Java reads a quoted default of a floating-point field as a number.
 func (p *printer) fieldDefault(f Field) {
-	if f.Default == nil {
+	if f.Default == nil || p.coerced && !coercible(f) {
 		return
 	}
 	p.key("default")
 	text := f.Default.Text()
-	isQuotedNumber := p.identity && (f.Type.Kind == Float || f.Type.Kind == Double) && json.Valid([]byte(text))
-	if !isQuotedNumber || !p.float(text) {
+	isQuotedNumber := p.identity && f.Type.Kind.floating() && json.Valid([]byte(text))
+	switch {
+	case isQuotedNumber && p.float(text, f.Type.Kind):
+	case p.coerced:
+		p.coercedValue(f.Default, f.Type)
+	default:
 		p.json(f.Default)
 	}
 }
 
 // float writes a number with an exponent, which tells it from an integer. It reports whether the text is such a number.
-func (p *printer) float(text string) bool {
-	f, err := strconv.ParseFloat(text, 64)
+func (p *printer) float(text string, kind Kind) bool {
+	bits := 64
+	if p.coerced && kind == Float {
+		bits = 32
+	}
+	f, err := strconv.ParseFloat(text, bits)
 	if err == nil {
-		p.out = strconv.AppendFloat(p.out, f, 'e', -1, 64)
+		p.out = strconv.AppendFloat(p.out, f, 'e', -1, bits)
 	}
 	return err == nil
 }

@@ -79,9 +79,11 @@ func translate(text string) string {
 	translateStatements(code)
 	previous := ""
 	var closers []string // for each open bracket
-	for _, token := range code {
+	for i, token := range code {
 		original := *token
 		switch {
+		case original == "Inf" && (previous == "+" || previous == "-"): // as Go's serializer prints it
+			*code[i-1], *token = strings.TrimPrefix(previous, "+"), "inf"
 		case original == "[" && previous == "=":
 			*token, closers = "{"+listEscape+"[", append(closers, "]}")
 		case original == "[":

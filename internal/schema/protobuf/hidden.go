@@ -39,10 +39,15 @@ func (s *Schema) SameIndexes(other *Schema) bool {
 // AmbiguousRecordType returns a message with ambiguous indexes that no field of the file uses, and that is therefore likely
 // to be the type of records. It returns "" if there is none.
 func (w *Writer) AmbiguousRecordType() protoreflect.FullName {
-	file, used := w.schema.file, map[string]bool{}
+	return w.schema.likelyRecordType(AmbiguousIndexes)
+}
+
+// likelyRecordType returns a selected message that has fields, and that no field of the file uses, or "".
+func (s *Schema) likelyRecordType(selects func(message) bool) protoreflect.FullName {
+	file, used := s.file, map[string]bool{}
 	eachPart(file.FileDescriptorProto(), func(f *descriptorpb.FieldDescriptorProto) { used[f.GetTypeName()] = true })
 	for _, m := range file.RecordTypes() {
-		if !used["."+string(m.FullName())] && m.Fields().Len() > 0 && AmbiguousIndexes(m) {
+		if !used["."+string(m.FullName())] && m.Fields().Len() > 0 && selects(m) {
 			return m.FullName()
 		}
 	}

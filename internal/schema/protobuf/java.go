@@ -2,10 +2,15 @@ package protobuf
 
 import (
 	"bytes"
+	"cmp"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/walk"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
@@ -16,6 +21,8 @@ var (
 	stringOrParams = regexp.MustCompile(stringPattern + `|\(\.confluent\.\w+_meta\) = \{\s+(?:doc: ` + stringPattern + `,\s+)?` +
 		`params: \[(?:` + stringPattern + `|[^"\]])*\]`)
 	stringOrPartialParam = regexp.MustCompile(stringPattern + `|\{\s*(?:(?:key|value): ` + stringPattern + `\s*)?\}`)
+	groupField           = regexp.MustCompile(` group [A-Z]\w* = `)
+	syntaxStatement      = regexp.MustCompile(`\b(?:syntax|edition)\s*=\s*["']`)
 	expandedAny          = regexp.MustCompile(`\[[\w./-]+/[\w.]+\]: \{`)
 )
 
@@ -48,8 +55,13 @@ func completeParam(token string) string {
 }
 
 // JavaRejects reports whether a canonical text has syntax that the parser of Confluent's Java client lacks.
-func JavaRejects(text string) bool {
-	return strings.HasPrefix(strings.TrimPrefix(text, skipsEntriesComment), "edition") || hasExpandedAny(text)
+func JavaRejects(text string) bool { return hasEdition(text) || hasExpandedAny(text) }
+
+// JavaHidesEncoding reports whether Java's serializer may print a canonical text as a schema with another encoding.
+func JavaHidesEncoding(text string) bool { return hasEdition(text) || groupField.MatchString(text) }
+
+func hasEdition(text string) bool {
+	return strings.HasPrefix(strings.TrimPrefix(text, skipsEntriesComment), "edition")
 }
 
 func hasExpandedAny(text string) bool {
@@ -57,7 +69,34 @@ func hasExpandedAny(text string) bool {
 }
 
 // ForJava returns the schema without the syntax that JavaRejects finds. Java derives the same encoding and message indexes from it.
-func (s *Schema) ForJava() *Schema { return s.withoutEdition(s.javaDescriptor()) }
+func (s *Schema) ForJava() *Schema {
+	if !JavaRejects(s.text) {
+		return s
+	}
+	return s.withoutEdition(s.javaDescriptor(), s.markPacked)
+}
+
+// markPacked adds the option to the fields that an edition packs without it. Java ignores that feature in proto2, and would write
+// keys with other bytes than generated classes do.
+func (s *Schema) markPacked(file *descriptorpb.FileDescriptorProto) {
+	s.eachField(file, func(f *descriptorpb.FieldDescriptorProto, own field) {
+		if own.IsPacked() {
+			f.Options = cmp.Or(f.Options, &descriptorpb.FieldOptions{})
+			f.Options.Packed = new(true)
+		}
+	})
+}
+
+// eachField visits the fields and extensions of a file that the schema also declares.
+func (s *Schema) eachField(file *descriptorpb.FileDescriptorProto, visit func(f *descriptorpb.FieldDescriptorProto, own field)) {
+	_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, part proto.Message) error { // never fails
+		f, isField := part.(*descriptorpb.FieldDescriptorProto)
+		if own, found := s.file.FindDescriptorByName(name).(field); found && isField {
+			visit(f, own)
+		}
+		return nil
+	})
+}
 
 func (s *Schema) javaDescriptor() *descriptorpb.FileDescriptorProto {
 	file := s.descriptor()
@@ -68,14 +107,17 @@ func (s *Schema) javaDescriptor() *descriptorpb.FileDescriptorProto {
 }
 
 // withoutEdition compiles a changed copy of the descriptor. Like Confluent, it turns an edition into a proto2 file that has the features
-// as options. It returns s if the result would be invalid.
-func (s *Schema) withoutEdition(file *descriptorpb.FileDescriptorProto) *Schema {
+// as options, and applies further changes to that file. It returns s if the result would be invalid.
+func (s *Schema) withoutEdition(file *descriptorpb.FileDescriptorProto, changes ...func(*descriptorpb.FileDescriptorProto)) *Schema {
 	linked, err := newCompiler(s.read, s.lenient).link(parser.ResultWithoutAST(file))
 	if err != nil {
 		return s
 	}
 	if file.Edition != nil {
 		file.Syntax, file.Edition = nil, nil // only now, because the linker rejects features in proto2
+		for _, change := range changes {
+			change(file)
+		}
 	}
 	text, err := format(&File{Result: linked, skipsEntries: s.file.skipsEntries}, false)
 	if err != nil {
@@ -100,7 +142,10 @@ const legacyJSONOption = "deprecated_legacy_json_field_conflicts"
 // MayBeConverted is false only if Converted finds nothing that Fit would not. It spares parsing the stored text.
 func (w *Writer) MayBeConverted(stored string) bool {
 	if w.form == descriptorForm {
-		return strings.Contains(w.schema.text, " group ")
+		return groupField.MatchString(w.schema.text)
+	}
+	if w.omitsSyntax && groupField.MatchString(stored) || w.Java && strings.Contains(stored, "(.") && w.MayFit(stored) {
+		return true
 	}
 	return JavaRejects(stored) || strings.Contains(stored, "lazy = ") || strings.Contains(stored, legacyJSONOption)
 }
@@ -111,10 +156,41 @@ func (w *Writer) Converted(stored *Schema) bool {
 	if w.form == descriptorForm {
 		return w.hasGroupsAsMessages(stored)
 	}
-	fits := func(s *Schema) bool { return w.Fit(s) >= Resolves || w.MayReprint() && w.Reprints(s) }
+	// Java omits the custom options whose extensions the application has not loaded.
+	return w.Prints(stored) || w.Java && w.fitsPrinted(stored.withoutEdition(stored.keptByConfluent()))
+}
+
+// Prints reports whether Java's client sends the writer's text for a stored schema, or for the result of ForJava.
+func (w *Writer) Prints(stored *Schema) bool {
 	file := stored.javaDescriptor()
 	dropUnprintedOptions(file)
-	return fits(stored.withoutEdition(file)) || fits(stored.ForJava())
+	return w.fitsPrinted(stored.withoutEdition(file)) || w.fitsPrinted(stored.ForJava())
+}
+
+func (w *Writer) fitsPrinted(s *Schema) bool {
+	return w.Fit(s) >= Resolves || w.MayReprint() && w.Reprints(s) || w.omitsSyntax && w.hasMessagesForGroups(s)
+}
+
+// hasMessagesForGroups reports whether the writer's schema is a stored one, with a message field in place of each group.
+func (w *Writer) hasMessagesForGroups(stored *Schema) bool {
+	for name, index := range stored.numbering(true) {
+		if w.indexes[name] != index {
+			return false
+		}
+	}
+	file := w.schema.descriptor()
+	stored.eachField(file, func(f *descriptorpb.FieldDescriptorProto, theirs field) {
+		if theirs.Kind() == protoreflect.GroupKind {
+			f.Type = descriptorpb.FieldDescriptorProto_TYPE_GROUP.Enum()
+		}
+	})
+	return !stored.Ambiguous() && bytes.Equal(declarations(file), declarations(stored.descriptor()))
+}
+
+// mayBeGroup reports whether a message field looks exactly like a group that Java has printed.
+func mayBeGroup(f field) bool {
+	m := f.Message()
+	return m != nil && f.Syntax() == protoreflect.Proto2 && m.Parent() == f.Parent() && string(f.Name()) == strings.ToLower(string(m.Name()))
 }
 
 // hasGroupsAsMessages reports whether a stored schema is the writer's, with a message field in place of each group.
@@ -144,5 +220,13 @@ func restoreEdition(file *descriptorpb.FileDescriptorProto) {
 	})
 	if hasFeatures && file.Edition == nil && file.GetSyntax() != "proto3" {
 		file.Syntax, file.Edition = new("editions"), descriptorpb.Edition_EDITION_2023.Enum()
+		eachPart(file, unmarkPacked)
 	}
+}
+
+// unmarkPacked removes the option that markPacked adds, because an edition forbids it.
+func unmarkPacked(options *descriptorpb.FieldOptions) {
+	options.UninterpretedOption = slices.DeleteFunc(options.UninterpretedOption, func(option *descriptorpb.UninterpretedOption) bool {
+		return optionName(option) == "packed" && option.GetIdentifierValue() == "true"
+	})
 }

@@ -48,6 +48,7 @@ type fieldLayout struct {
 	name     protoreflect.FullName
 	wire     protowire.Type
 	packable bool
+	group    bool // may be encoded as a group
 	text     bool // must be UTF-8
 	required int  // the index into layout.required, or -1
 	message  *layout
@@ -86,6 +87,7 @@ func (all layouts) add(m protoreflect.MessageDescriptor) *layout {
 		d := m.Fields().Get(i)
 		f := &fieldLayout{name: d.FullName(), wire: wireType(d.Kind()), required: -1, message: all.add(d.Message())}
 		f.packable = d.IsList() && f.wire != protowire.BytesType && f.wire != protowire.StartGroupType
+		f.group = f.wire == protowire.StartGroupType || mayBeGroup(d)
 		f.text = d.Kind() == protoreflect.StringKind && verifiesUTF8(d)
 		if d.Cardinality() == protoreflect.Required {
 			f.required, l.required = len(l.required), append(l.required, f)
@@ -160,10 +162,10 @@ func (f *fieldLayout) check(data []byte, number protowire.Number, wire protowire
 	var value []byte
 	var n int
 	switch {
+	case wire == protowire.StartGroupType && f.group:
+		return f.message.check(data, number, depth+1)
 	case wire != f.wire && (wire != protowire.BytesType || !f.packable):
 		return nil, fmt.Errorf("field %s has wire type %d instead of %d", f.name, wire, f.wire)
-	case wire == protowire.StartGroupType:
-		return f.message.check(data, number, depth+1)
 	case wire == protowire.BytesType:
 		value, n = protowire.ConsumeBytes(data)
 	default:

@@ -78,9 +78,13 @@ func (s *Schema) ImportedText(sent string) (string, error) {
 
 // Writer is a client that registers or looks up a schema, and then writes message indexes.
 type Writer struct {
+	// Java means that the request comes from a Java client.
+	Java bool
+
 	schema        *Schema
 	form          form
 	normalizes    bool
+	omitsSyntax   bool // as Java's serializer does for proto2 and for editions
 	countsEntries bool
 	indexes       numbering
 	statements    int
@@ -92,6 +96,7 @@ type Writer struct {
 // normalizes means that the client itself has requested normalization.
 func NewWriter(s *Schema, sent string, normalizes bool) *Writer {
 	w := &Writer{schema: s, form: formOf(sent), normalizes: normalizes, statements: countStatements(s.text)}
+	w.omitsSyntax = !syntaxStatement.MatchString(sent)
 	w.countsEntries = !s.file.skipsEntries && (w.form != declaredText || !normalizes)
 	w.indexes = s.numbering(w.countsEntries)
 	w.declarations = [][]byte{declarations(s.descriptor())}
@@ -104,6 +109,34 @@ func NewWriter(s *Schema, sent string, normalizes bool) *Writer {
 		w.declarations = append(w.declarations, declarations(plain), declarations(kept))
 	}
 	return w
+}
+
+// AcceptConfluentsOrder lets the writer also fit the normal form of Confluent's registry. Unlike Normalized, that sorts extensions,
+// the aliases in an enum, and its first value.
+func (w *Writer) AcceptConfluentsOrder() {
+	file := w.schema.descriptor()
+	if w.form == descriptorForm {
+		file = w.schema.keptByConfluent()
+	}
+	eachPart(file, func(e *descriptorpb.EnumDescriptorProto) {
+		slices.SortFunc(e.Value, func(a, b *descriptorpb.EnumValueDescriptorProto) int {
+			return cmp.Or(cmp.Compare(a.GetNumber(), b.GetNumber()), cmp.Compare(a.GetName(), b.GetName()))
+		})
+	})
+	sortExtensions(file.Extension)
+	eachPart(file, func(m *descriptorpb.DescriptorProto) { sortExtensions(m.Extension) })
+	w.declarations = append(w.declarations, declarations(file))
+}
+
+// sortExtensions groups extensions by the extended message, in the order of first appearance, and sorts each group by number.
+func sortExtensions(extensions []*descriptorpb.FieldDescriptorProto) {
+	first := map[string]int{}
+	for i, f := range slices.Backward(extensions) {
+		first[f.GetExtendee()] = i
+	}
+	slices.SortFunc(extensions, func(a, b *descriptorpb.FieldDescriptorProto) int {
+		return cmp.Or(cmp.Compare(first[a.GetExtendee()], first[b.GetExtendee()]), cmp.Compare(a.GetNumber(), b.GetNumber()))
+	})
 }
 
 func (w *Writer) sendsMapFields() bool { return w.sendsFile() || w.form == goText }

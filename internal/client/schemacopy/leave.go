@@ -1,0 +1,63 @@
+package schemacopy
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/protobuf"
+)
+
+// What a Protobuf schema can lose in another registry.
+const (
+	lacksSyntax     = "are copied as Java clients receive them, without an edition or options with an Any value"
+	losesMaps       = "get repeated messages in place of maps, which keeps their message indexes, but is incompatible with their producers' files"
+	shiftsIndexes   = "can get other indexes for nested messages, so Go consumers can read a record of such a message as another type"
+	hasPlaceholders = "have placeholder messages, so the destination can reject their producers' files as incompatible"
+)
+
+// leavesChronik reports whether a copy leads from Chronik to another product.
+func leavesChronik(from, to *snapshot) bool { return from.retired != nil && to.retired == nil }
+
+// adaptProtobuf gives the imports texts that Confluent's registry accepts, and whose meaning survives its printer.
+func (p *Plan) adaptProtobuf() {
+	stored := map[int]string{}
+	for _, v := range p.to.versions {
+		stored[v.ID] = v.Text
+	}
+	affected := map[string][]string{} // IDs by warning
+	for i, v := range p.Imports {
+		if schema.Type(v.Type) != schema.Protobuf {
+			continue
+		}
+		if text, found := stored[v.ID]; found { // an ID keeps its text
+			p.Imports[i].Text = text
+			continue
+		}
+		parsed, err := p.from.parse(v)
+		if err != nil { // newPlan has warned
+			continue
+		}
+		original := parsed.Protobuf()
+		accepted := original.ForJava()
+		sent := accepted.ForReprint()
+		if sent != original {
+			p.Imports[i].Text = protobuf.Served(sent.Text())
+		}
+		stored[v.ID] = p.Imports[i].Text
+		for warning, applies := range map[string]bool{
+			lacksSyntax: accepted != original, losesMaps: sent != accepted, shiftsIndexes: sent.ShiftsInReprint(), hasPlaceholders: sent.HasPlaceholders(),
+		} {
+			if applies {
+				affected[warning] = append(affected[warning], strconv.Itoa(v.ID))
+			}
+		}
+	}
+	for _, warning := range slices.Sorted(maps.Keys(affected)) {
+		p.Warnings = append(p.Warnings, fmt.Sprintf(`the schema IDs %s %s; see "Move to Confluent's registry" in docs/applications/protobuf.md`,
+			client.Some(affected[warning]), warning))
+	}
+}
