@@ -269,7 +269,7 @@ func withoutFeatureFiles(references []Reference) []Reference {
 // hidesEncodingOf reports whether the submission is Java's text of a stored edition, or of a file with groups. As a new version,
 // that text would give other clients the wrong encoding.
 func (p *protobufSearch) hidesEncodingOf(stored *Schema, normalized bool) bool {
-	if !p.writer.Java || p.contested || !protobuf.JavaHidesEncoding(stored.Text) {
+	if !p.writer.Java || p.contested || !p.writer.MayBeConverted(stored.Text) || !protobuf.JavaHidesEncoding(stored.Text) {
 		return false
 	}
 	parsed := p.state.parseProtobuf(stored, normalized)

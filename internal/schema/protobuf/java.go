@@ -141,6 +141,9 @@ const legacyJSONOption = "deprecated_legacy_json_field_conflicts"
 
 // MayBeConverted is false only if Converted finds nothing that Fit would not. It spares parsing the stored text.
 func (w *Writer) MayBeConverted(stored string) bool {
+	if sumOfFields(stored) != w.fieldSum {
+		return false
+	}
 	if w.form == descriptorForm {
 		return groupField.MatchString(w.schema.text)
 	}
@@ -148,6 +151,21 @@ func (w *Writer) MayBeConverted(stored string) bool {
 		return true
 	}
 	return JavaRejects(stored) || strings.Contains(stored, "lazy = ") || strings.Contains(stored, legacyJSONOption)
+}
+
+// sumOfFields is a checksum of the field names in a canonical text. It ignores their order and their case, which differs for a group.
+func sumOfFields(text string) (sum int) {
+	for line := range strings.Lines(text) {
+		left, _, assigns := strings.Cut(strings.TrimSpace(line), " = ")
+		space := strings.LastIndexByte(left, ' ')
+		if !assigns || space < 0 || strings.HasPrefix(left, "option ") || strings.ContainsAny(left, `"(:}`) {
+			continue
+		}
+		for _, letter := range strings.ToLower(left[space:]) {
+			sum += int(letter)
+		}
+	}
+	return sum
 }
 
 // Converted reports whether the writer's schema and a stored one differ only because Java has printed one of them. Confluent's

@@ -20,3 +20,16 @@ func TestValidationAcceptsAGroupThatJavaHasPrintedAsAMessage(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEditionWithOtherFieldsIsNotParsedForJava(t *testing.T) {
+	const sent = `message M { optional int32 a = 1; }`
+	s, err := Parse(sent, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for field, want := range map[string]bool{"int32 a = 1 [(.o) = 7];": true, "int32 b = 1;": false, "": false} {
+		if got := NewWriter(s, sent, false).MayBeConverted("edition = \"2023\";\nmessage M {\n  " + field + "\n}\n"); got != want {
+			t.Errorf("with the field %q: got %t, want %t", field, got, want)
+		}
+	}
+}

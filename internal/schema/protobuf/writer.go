@@ -88,6 +88,7 @@ type Writer struct {
 	countsEntries bool
 	indexes       numbering
 	statements    int
+	fieldSum      int
 	// The results of declarations. Confluent drops some options and the edition of a descriptor, so there can be several.
 	declarations [][]byte
 }
@@ -95,7 +96,7 @@ type Writer struct {
 // NewWriter describes the client that has sent a text. s is the result of parsing it, and of normalizing it if that applies.
 // normalizes means that the client itself has requested normalization.
 func NewWriter(s *Schema, sent string, normalizes bool) *Writer {
-	w := &Writer{schema: s, form: formOf(sent), normalizes: normalizes, statements: countStatements(s.text)}
+	w := &Writer{schema: s, form: formOf(sent), normalizes: normalizes, statements: countStatements(s.text), fieldSum: sumOfFields(s.text)}
 	w.omitsSyntax = !syntaxStatement.MatchString(sent)
 	w.countsEntries = !s.file.skipsEntries && (w.form != declaredText || !normalizes)
 	w.indexes = s.numbering(w.countsEntries)
