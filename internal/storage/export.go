@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
-	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
@@ -83,28 +82,48 @@ func (l ClosedLog) Export(fsys vfs.FS, dir string) error {
 			return err
 		}
 	}
+	c := closedFiles{fs: fsys, dir: logDir}
 	files, err := listSegments(fsys, logDir)
 	if err == nil && l.Compacted {
-		err = closedFiles{fs: fsys, dir: logDir}.clearUnmarked(files)
+		err = c.clearUnmarked(files)
 	}
 	if err != nil {
 		return err
 	}
-	obsolete := []string{txnCheckpointName}
 	for _, s := range files {
-		// Kafka rebuilds both indexes if the offset index is missing, and otherwise trusts both. So remove the
-		// indexes if they are unusable, and create a missing offset index where no rebuild is needed.
-		usable, checkErr := closedFiles{fs: fsys, dir: logDir}.indexesUsable(s)
-		if checkErr != nil {
-			return checkErr
+		// Kafka rebuilds both indexes if the offset index is missing, and does not start if they then exceed
+		// segment.index.bytes. So every segment gets one.
+		usable, err := c.indexesUsable(s)
+		switch {
+		case err != nil:
+		case usable:
+			err = touch(path(s.base, indexSuffix))
+		default:
+			err = c.rebuildIndexes(s)
 		}
-		if !usable {
-			obsolete = append(obsolete, offsetName(s.base, timeIndexSuffix), offsetName(s.base, indexSuffix))
-		} else if s.size <= record.HeaderSize || s.timeIndex > 0 {
-			err = errors.Join(err, touch(path(s.base, indexSuffix)))
+		if err != nil {
+			return err
 		}
 	}
-	return errors.Join(err, removeFiles(fsys, logDir, obsolete...))
+	return removeFiles(fsys, logDir, txnCheckpointName)
+}
+
+// rebuildIndexes indexes a segment's batches up to the first corrupt header. It removes the time index first and writes it
+// last, so that an export repeats an interrupted rebuild.
+func (c closedFiles) rebuildIndexes(s segmentFiles) error {
+	x := NewIndexBuilder(s.base)
+	err := c.walkHeaders(s, 0, func(b *segment.Batch) { x.Add(b.Header, b.Pos) })
+	if err != nil && !segment.IsCorrupt(err) {
+		return err
+	}
+	offsets, times, files := offsetName(s.base, indexSuffix), offsetName(s.base, timeIndexSuffix), x.Files()
+	if err := removeFiles(c.fs, c.dir, times); err != nil {
+		return err
+	}
+	if err := vfs.ReplaceFileDurable(c.fs, filepath.Join(c.dir, offsets), files[offsets]); err != nil {
+		return err
+	}
+	return vfs.ReplaceFile(c.fs, filepath.Join(c.dir, times), files[times])
 }
 
 // completeTimeIndex adds the active segment's greatest timestamp to its time index, if the index lacks it. Kafka
@@ -115,8 +134,13 @@ func (l ClosedLog) completeTimeIndex(fsys vfs.FS, name string) error {
 		return err
 	}
 	entries := segment.DecodeTimeEntries(p)
-	if n := len(entries); l.End == l.Active || l.Newest.Timestamp < 0 || n > 0 && entries[n-1].Timestamp >= l.Newest.Timestamp {
+	if !l.lacksNewest(entries) {
 		return nil
 	}
 	return vfs.ReplaceFile(fsys, name, segment.EncodeTimeEntries(append(entries, l.Newest)))
+}
+
+// lacksNewest reports whether the active segment's time index needs the entry Newest. An empty index is rebuilt instead.
+func (l ClosedLog) lacksNewest(entries []segment.TimeEntry) bool {
+	return l.End > l.Active && len(entries) > 0 && entries[len(entries)-1].Timestamp < l.Newest.Timestamp
 }

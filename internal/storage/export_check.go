@@ -157,11 +157,11 @@ func (c closedFiles) checkProducers(e *checkpointEntry) error {
 // Kafka starts a read at an entry without verifying it, and its retention takes the age of the segment from the time index.
 func (c closedFiles) indexesUsable(s segmentFiles) (bool, error) {
 	if s.size == 0 || s.timeIndex <= 0 {
-		return s.size == 0 || s.index <= 0, nil
+		return s.size == 0, nil
 	}
 	tail, err := c.readTail(s)
 	if segment.IsCorrupt(err) {
-		return true, nil // Kafka's rebuild would truncate the segment
+		return true, nil // a rebuild would end at the corrupt batch
 	}
 	offsets, offsetsErr := c.read(c.path(s.base, indexSuffix))
 	p, timesErr := c.read(c.path(s.base, timeIndexSuffix))
@@ -197,7 +197,7 @@ func (c closedFiles) readTail(s segmentFiles) (segmentTail, error) {
 func (c closedFiles) scanTail(s segmentFiles, pos int64) (segmentTail, error) {
 	tail := segmentTail{end: s.base, newest: record.NoTimestamp}
 	err := c.walkHeaders(s, pos, func(b *segment.Batch) {
-		tail.end, tail.newest = b.NextOffset(), max(tail.newest, greatestOf(b.Header))
+		tail.end, tail.newest = b.NextOffset(), max(tail.newest, greatestInKafka(b.Header))
 	})
 	return tail, err
 }

@@ -110,7 +110,7 @@ func TestACleanShutdownAfterACrashLeavesASnapshot(t *testing.T) {
 }
 
 // Kafka would skip the records between the entry's offset and its position.
-func TestAnExportRemovesAnIndexThatIsOutOfOrder(t *testing.T) {
+func TestAnExportRebuildsAnIndexThatIsOutOfOrder(t *testing.T) {
 	for suffix, pos := range map[string]int64{indexSuffix: 5, timeIndexSuffix: 9, "": 0} {
 		fsys := vfstest.NewMem()
 		d := memDirectory(t, fsys)
@@ -133,26 +133,24 @@ func TestAnExportRemovesAnIndexThatIsOutOfOrder(t *testing.T) {
 		if err := closedLog(t, fsys).Export(fsys, dataDir); err != nil {
 			t.Fatal(err)
 		}
-		if found, err := vfs.Exists(fsys, at(0, indexSuffix)); found != (suffix == "") || err != nil {
-			t.Errorf("with a corrupt %q, the offset index exists: %t, error %v", suffix, found, err)
+		// The segment is shorter than the interval of a rebuilt index.
+		if p := fileContent(t, fsys, at(0, indexSuffix)); (len(p) > 0) != (suffix == "") {
+			t.Errorf("with a corrupt %q, the offset index is %x", suffix, p)
 		}
 	}
 }
 
 // Kafka's retention would delete a segment early if its time index were too old.
-func TestAnExportRemovesAWrongTimeIndex(t *testing.T) {
+func TestAnExportRebuildsAWrongTimeIndex(t *testing.T) {
 	fsys := abortedSegments(t)
 	p := fileContent(t, fsys, at(2, timeIndexSuffix))
+	want := string(p)
 	p[2] = 0
 	if err := cmp.Or(vfs.ReplaceFile(fsys, at(2, timeIndexSuffix), p), closedLog(t, fsys).Export(fsys, dataDir)); err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[string]bool{
-		at(0, timeIndexSuffix): true, at(0, indexSuffix): true, at(2, timeIndexSuffix): false, at(2, indexSuffix): false,
-	} {
-		if found, err := vfs.Exists(fsys, name); found != want || err != nil {
-			t.Errorf("%s exists: %t, error %v", name, found, err)
-		}
+	if got := fileContent(t, fsys, at(2, timeIndexSuffix)); string(got) != want {
+		t.Errorf("the time index is %x, want %x", got, want)
 	}
 }
 

@@ -2,9 +2,12 @@ package storage
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
@@ -66,6 +69,63 @@ func TestVerifyClosedFindsMisleadingIndexEntries(t *testing.T) {
 			}
 			if err := errors.Join(fsys.Remove(at(0, indexSuffix)), fsys.Remove(at(0, timeIndexSuffix)), verifyClosed(t, fsys)); err != nil {
 				t.Errorf("without the indexes: %v", err)
+			}
+		})
+	}
+}
+
+// Kafka expires a segment by its last time entry, and skips it in a lookup of any later time.
+func TestAnExportLeavesTheGreatestTimestampInTheTimeIndex(t *testing.T) {
+	want := segment.TimeEntry{Timestamp: 900, Rel: 2}
+	for name, c := range map[string]struct {
+		index   []segment.TimeEntry // replaces that of the sealed segment
+		kafkaJS []int64             // the offsets of its batches
+		active  bool
+		blocks  bool
+	}{
+		"intact":                     {},
+		"intact and active":          {active: true},
+		"truncated":                  {index: []segment.TimeEntry{{Timestamp: 200, Rel: 1}}, blocks: true},
+		"too early":                  {index: []segment.TimeEntry{{Timestamp: 800, Rel: 2}}, blocks: true},
+		"too late":                   {index: []segment.TimeEntry{{Timestamp: 1900, Rel: 2}}, blocks: true},
+		"lower offset":               {index: []segment.TimeEntry{{Timestamp: 900, Rel: 0}}, blocks: true},
+		"KafkaJS at the end":         {kafkaJS: []int64{1, 2, 3, 4}},
+		"KafkaJS inside":             {kafkaJS: []int64{2}, blocks: true},
+		"KafkaJS inside, and active": {kafkaJS: []int64{2}, active: true, blocks: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fsys := vfstest.NewMem()
+			d := memDirectory(t, fsys)
+			l := createLog(t, d, "orders", LogOptions{IndexIntervalBytes: 1})
+			for i, timestamp := range []int64{100, 200, 900, 150, 150} {
+				b := record.NewBuilder()
+				if slices.Contains(c.kafkaJS, int64(i)) {
+					b.ProducerEpoch = 0
+				}
+				b.Add(timestamp, nil, []byte("value"))
+				batch, err := b.Build()
+				if err != nil {
+					t.Fatal(err)
+				}
+				mustAppend(t, l, 1, batch)
+			}
+			l.seal(l.active(), 0, func() bool { return !c.active })
+			err := d.Close(t.Context())
+			if c.index != nil {
+				err = errors.Join(err, vfs.ReplaceFile(fsys, at(0, timeIndexSuffix), segment.EncodeTimeEntries(c.index)))
+			}
+			if c.blocks {
+				if err := verifyClosed(t, fsys); !errors.Is(err, ErrMisleadingIndex) {
+					t.Errorf("got %v, want %v", err, ErrMisleadingIndex)
+				}
+				err = errors.Join(err, fsys.Remove(at(0, indexSuffix)), fsys.Remove(at(0, timeIndexSuffix)))
+			}
+			if err := errors.Join(err, verifyClosed(t, fsys), closedLog(t, fsys).Export(fsys, dataDir)); err != nil {
+				t.Fatal(err)
+			}
+			got := segment.DecodeTimeEntries(fileContent(t, fsys, at(0, timeIndexSuffix)))
+			if len(got) == 0 || got[len(got)-1] != want {
+				t.Errorf("the time index is %v, want the last entry %v", got, want)
 			}
 		})
 	}

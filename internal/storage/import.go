@@ -93,7 +93,16 @@ func NewIndexBuilder(base int64) *IndexBuilder { return &IndexBuilder{base: base
 // Add accounts for the next batch, given its header and position.
 func (x *IndexBuilder) Add(h record.Batch, pos int64) {
 	const interval = 4096 // the default of index.interval.bytes
-	x.index.add(interval, int32(h.LastOffset()-x.base), int32(pos), h.Length(), greatestOf(h))
+	x.index.add(interval, int32(h.LastOffset()-x.base), int32(pos), h.Length(), greatestInKafka(h))
+}
+
+// greatestInKafka returns the greatest timestamp of a batch's records as Kafka reads it. Unlike greatestOf, it trusts
+// every header. Kafka corrects the timestamp, but keeps the producer epoch by which Chronik recognizes KafkaJS.
+func greatestInKafka(h record.Batch) int64 {
+	if h.Count() == 0 {
+		return record.NoTimestamp
+	}
+	return h.MaxTimestamp()
 }
 
 // Files returns the index files by name.

@@ -34,7 +34,7 @@ func (n *Node) Verify(ctx context.Context) (kafkadata.Findings, error) {
 	for i, l := range n.Logs {
 		switch subject, err := "log "+l.ID.String(), defects[i]; {
 		case errors.Is(err, storage.ErrMisleadingIndex):
-			r.block(subject, err.Error(), "delete the .index and .timeindex files of that segment")
+			r.block(subject, err.Error(), "delete the .index and .timeindex files of those segments; the export rebuilds them")
 		case err != nil:
 			r.block(subject, err.Error(), fmt.Sprintf("if the log passes on another node of its ISR, move its directory out of %s, %s; "+
 				"otherwise see 'Handle lost records' in docs/operations/corruption.md", n.home(l.ID), restartRemedy))
