@@ -159,7 +159,7 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 	_, hasTransactions := image.TopicIDs[metadata.TransactionStateTopic]
 	state := l.partitionIn(image)
 	r := &logReader{
-		logPlan: l, verify: p.options.Depth == Full, flushed: recoveryPoint,
+		logPlan: l, verify: p.options.Depth == Full, flushed: recoveryPoint, confirmed: max(recoveryPoint, l.Watermark),
 		transactional: p.options.Depth >= Thorough && hasTransactions,
 		checkpointed:  len(points[recoveryPointsName]) > 0,
 		replicated:    len(state.Replicas) > 1,
@@ -180,6 +180,8 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 		f.block(name, err.Error(), foreignEpochsRemedy)
 	case errors.Is(err, errTransactionIndex), errors.Is(err, errForgottenTransaction):
 		f.block(name, err.Error(), "stop Kafka, and delete the log's .index files; Kafka and the import then rebuild its transactions from the records")
+	case errors.Is(err, errBaseOffset):
+		f.block(name, err.Error(), baseOffsetRemedy)
 	case segment.IsCorrupt(err):
 		f.block(name, err.Error(), corruptRemedy)
 	case err != nil:

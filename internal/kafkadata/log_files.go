@@ -58,6 +58,7 @@ type segmentPlan struct {
 	size      int64                   // of the intact batches
 	files     map[string]vfs.FileInfo // by their suffix in a complete segment
 
+	active       bool // it is the last one, so this replica has not compacted it
 	torn         bool // the file is longer than size
 	indexed      bool // Kafka's offset and time indexes are usable
 	abortsListed bool // Kafka's transaction index is usable

@@ -25,6 +25,7 @@ var errOldFormat = errors.New("message formats 0 and 1 are not supported")
 type logReader struct {
 	*logPlan
 	flushed       int64 // Kafka's recovery point
+	confirmed     int64 // the higher of its recovery point and high watermark, or -1
 	checkpointed  bool  // the directory has recovery points, so a log without one is new
 	replicated    bool
 	replaceable   bool // another replica is known to be complete
@@ -90,6 +91,7 @@ func (r *logReader) readSegments(ctx context.Context) error {
 			r.tornBytes += s.size
 			continue
 		}
+		s.active = i == len(rest)-1 && !s.swapped()
 		flushed := r.flushed == segment.NoEnd || s.swapped() || i+1 < len(rest) && rest[i+1].base <= r.flushed
 		if err := cmp.Or(ctx.Err(), r.readSegment(s, flushed)); err != nil {
 			return fmt.Errorf("%s: %w", s.files[logSuffix].Name, err)
@@ -166,6 +168,9 @@ func (r *logReader) sample(s *segmentPlan, f io.ReaderAt) bool {
 		last, end = b.Header.LeaderEpoch(), b.NextOffset()
 		r.transactional = r.transactional || b.Header.IsTransactional()
 	}
+	if r.endsInDoubt(s, end) {
+		return false
+	}
 	// The zeros of a preallocated index fail these checks.
 	timeEntries := segment.DecodeTimeEntries(times)
 	if end-1-s.base > math.MaxInt32 || segment.CheckOffsetEntries(entries, end-s.base, s.size) != nil ||
@@ -208,25 +213,28 @@ func (r *logReader) agrees(h record.Batch) bool {
 func (r *logReader) scan(s *segmentPlan, f io.ReaderAt) error {
 	w := segment.NewScanner(f, 0, s.size, segment.Checksums)
 	defer w.Close()
+	var last numbering
 	for w.Remaining() > 0 {
 		pos := w.Pos
 		b, err := w.Next()
-		if err == nil && (b.Header.BaseOffset() < s.end || b.Header.LastOffset()-s.base > math.MaxInt32) {
-			err = fmt.Errorf("%w: base offset %d, expected %d", record.ErrCorrupt, b.Header.BaseOffset(), s.end)
-		}
 		switch {
 		case err != nil && isOldFormat(f, pos):
 			return fmt.Errorf("position %d: %w", pos, errOldFormat)
 		case segment.IsCorrupt(err) && s.end >= r.flushed:
 			r.tornBytes += s.size - pos
 			s.size, s.torn = pos, true
-			return nil
+			return r.checkLastBatch(s, last)
 		case err != nil:
 			return fmt.Errorf("position %d: %w", pos, err)
+		case b.Header.BaseOffset() < s.end && last.raisedPast(b.Header.BaseOffset()):
+			return last.corrupt()
+		case b.Header.BaseOffset() < s.end || b.Header.LastOffset()-s.base > math.MaxInt32:
+			return r.numberingOf(s, &b).corrupt()
 		case b.Header.LeaderEpoch() < r.lastEpoch():
 			return fmt.Errorf("position %d: %w: epoch %d follows %d", pos, errEpochOrder, b.Header.LeaderEpoch(), r.lastEpoch())
 		}
 		h := b.Header
+		last = r.numberingOf(s, &b)
 		r.compacted = r.compacted || h.BaseOffset() > s.end || h.Count() <= h.LastOffsetDelta()
 		s.hasMarkers = s.hasMarkers || h.IsControl()
 		s.newest = max(s.newest, h.MaxTimestamp())
@@ -235,7 +243,7 @@ func (r *logReader) scan(s *segmentPlan, f io.ReaderAt) error {
 		r.noteEpoch(h.LeaderEpoch(), h.BaseOffset())
 		s.end, r.End, r.lastBatch = b.NextOffset(), b.NextOffset(), h.BaseOffset()
 	}
-	return nil
+	return r.checkLastBatch(s, last)
 }
 
 // isOldFormat distinguishes a message in format 0 or 1 from zeros and garbage by its checksum.
