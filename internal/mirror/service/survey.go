@@ -18,7 +18,7 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-var errNoLogDirs = errors.New("the source reports no log directories")
+var errNoLogDirs = errors.New("the source reports no log directories; grant DESCRIBE on the source cluster")
 
 // forecast compares the named topics of a new mirror with this cluster. What it cannot find out is a risk, and no
 // error. It uses at most half of the time that ctx has left, so that the mirror can still be created.
