@@ -103,12 +103,17 @@ func (m *Manager) QueueFetched(list []Fetched, flushed func()) (waiting bool) {
 		if act == takeRecords && first >= 0 && mayLackStart(log, &f.Leader, f.Batches[0]) {
 			act, at = resetLog, f.Leader.Start
 		}
+		if act == truncate && f.Partition.truncationLeavesGaps(log, at) {
+			act, at = resetLog, f.Leader.Start
+			m.noteRecopy(f, "replica may have compacted records in favor of lost ones; copying the log again")
+		}
 		switch {
 		case act != takeRecords:
 			invariant.Sometimes(at < log.End(), "a follower removes records that its leader does not have")
 			invariant.Sometimes(f.Leader.Prefix != nil, "a follower restarts with the state of remote records")
 			if f.Leader.recopies() {
-				m.noteRecopy(f)
+				invariant.Sometimes(true, "a replica that may have missed a tombstone copies the log again")
+				m.noteRecopy(f, "replica may have missed a tombstone or transaction marker; copying the log again")
 			}
 			cuts = append(cuts, storage.Truncation{Log: log, Offset: at, Reset: act == resetLog, Prefix: f.Leader.Prefix, LeaderEpoch: f.LeaderEpoch})
 			cutOf = append(cutOf, f)

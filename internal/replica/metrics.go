@@ -53,7 +53,7 @@ func newMetrics(r prometheus.Registerer, m *Manager) *metrics {
 		deleted:    counter("chronik_replica_logs_deleted_total", "Logs deleted with their partitions."),
 		lost:       counter("chronik_replica_logs_lost_total", "Partitions whose log should be on this broker but is missing."),
 		renewed:    counter("chronik_replica_logs_renewed_total", "Failed logs that were recovered, or recreated to be copied from the partition leader."),
-		recopied:   counter("chronik_replica_logs_recopied_total", "Logs discarded and copied again because the replica may have missed a tombstone or transaction marker."),
+		recopied:   counter("chronik_replica_logs_recopied_total", "Logs discarded and copied again because the replica may have missed a tombstone or transaction marker, or compacted records in favor of lost ones."),
 		isrShrinks: counter("chronik_replica_isr_shrinks_total", "ISR changes in which this broker, as leader, removed replicas."),
 		isrExpands: counter("chronik_replica_isr_expands_total", "ISR changes in which this broker, as leader, added replicas."),
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage"
 )
 
 // This file ensures that no replica misses a tombstone or a transaction marker. Each replica's cleaner purges
@@ -35,11 +35,23 @@ func recopy(l LeaderLog) LeaderLog {
 // recopies reports whether l is the response that makes a follower discard its log; see recopy.
 func (l *LeaderLog) recopies() bool { return l.Diverges && l.Epoch < 0 }
 
-func (m *Manager) noteRecopy(f *Fetched) {
-	invariant.Sometimes(true, "a replica that may have missed a tombstone copies the log again")
+func (m *Manager) noteRecopy(f *Fetched, message string) {
 	m.metrics.recopied.Inc()
-	m.opts.Logger.Warn("replica may have missed a tombstone or transaction marker; copying the log again",
+	m.opts.Logger.Warn(message,
 		"topic", f.Partition.Topic, "partition", f.Partition.Index, "log_end", f.FetchOffset, "leader_log_end", f.Leader.End)
+}
+
+// truncationLeavesGaps reports whether a follower must discard its log instead of truncating it at an offset. After an
+// unclean election, it may have compacted records that the leader still has. A replica that can be elected keeps its
+// log, and so does a tiered one, whose uploaded records a reset would not replace.
+func (p *Partition) truncationLeavesGaps(log *storage.Log, offset int64) bool {
+	if log.Options().Tiered || !log.CompactedBeyond(offset) {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	state, id := p.want.state, p.manager.opts.NodeID
+	return !slices.Contains(state.ISR, id) && !slices.Contains(state.ELR, id)
 }
 
 // missedPurge reports whether a follower must discard its log because it ends below the leader's purge offset,

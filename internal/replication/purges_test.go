@@ -147,6 +147,26 @@ func TestAReplicaThatMissedAMarkerCopiesTheLogAgain(t *testing.T) {
 	})
 }
 
+func TestAReplicaThatCompactedForLostRecordsCopiesTheLogAgain(t *testing.T) {
+	for name, value := range map[string][]byte{"replaced": []byte("2"), "deleted": nil} {
+		t.Run(name, func(t *testing.T) {
+			threeBrokers(t, func(t *testing.T, b *brokers) {
+				a := newAccounts(b)
+				disk2, disk3 := b.kill(2), b.kill(3)
+				a.put("closed", value)
+				a.age()
+				disk1 := b.kill(1)
+				b.start(2, disk2)
+				b.electUncleanly(a.id, 2)
+				b.start(1, disk1)
+				b.start(3, disk3)
+				a.wantRecopies(1, 1, "closed,open")
+				a.wantRecopies(3, 0, "closed,open")
+			})
+		})
+	}
+}
+
 // Compaction alone is no reason to copy the log again, and neither is a purge that the replica has seen.
 func TestAReplicaThatMissedNoTombstoneKeepsItsLog(t *testing.T) {
 	threeBrokers(t, func(t *testing.T, b *brokers) {

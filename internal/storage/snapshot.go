@@ -277,3 +277,10 @@ func (f *snapshotFile) ReadAt(p []byte, pos int64) (int, error) {
 	}
 	return n, err
 }
+
+// CompactedBeyond reports whether compaction, here or on an earlier leader, may have removed records below an offset
+// because of records at or above it. A truncation to that offset does not bring them back.
+func (l *Log) CompactedBeyond(offset int64) bool {
+	point := l.cleaning.point.Load()
+	return offset < l.CompactionReach() || point >= 0 && offset < max(point, l.RetentionBound())
+}
