@@ -37,6 +37,8 @@ type Progress struct {
 	Unaudited int64
 	// The copy has passed a gap at gapStart. The records that replace the compacted ones are below gapFilled.
 	gapStart, gapFilled int64
+	// lostEnd is an offset that the copy had reached before it lost records, or 0.
+	lostEnd int64
 
 	// Under steady load the copy never reaches the latest observation, so it also keeps the oldest unreached one.
 	oldest, latest Observation
@@ -90,8 +92,15 @@ func (p *Progress) Restart() {
 // that an earlier leader had, and their age is unknown.
 func (p *Progress) Open(end int64) {
 	if end < p.Synced.Offset {
+		p.lostEnd = max(p.lostEnd, p.Synced.Offset)
 		p.Synced = Observation{Offset: min(p.Began.Offset, end), Millis: min(max(p.Began.Millis, 1), p.Synced.Millis)}
 	}
+}
+
+// MayMove reports whether an empty log with this end may continue at the source's log start. It may if the copy began
+// there, or if it has lost its records and so has nothing to keep.
+func (p *Progress) MayMove(end, sourceStart int64) bool {
+	return sourceStart <= p.Began.Offset || end < p.lostEnd
 }
 
 // Observe records the source's high watermark, with the time at which it was requested.

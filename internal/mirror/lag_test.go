@@ -70,3 +70,19 @@ func TestALogThatHasLostRecordsLagsAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyALostLogMovesToTheSourcesStart(t *testing.T) {
+	p := Progress{Synced: Observation{Offset: 1000, Millis: 9}, Began: Observation{Millis: 1}}
+	p.Open(1000)
+	if p.MayMove(1000, 1500) {
+		t.Error("a complete copy may skip expired records")
+	}
+	p.Open(0)
+	p.Open(0) // in the next leader epoch
+	if !p.MayMove(0, 1500) {
+		t.Error("a lost log may not restart")
+	}
+	if p.MayMove(1500, 2000) {
+		t.Error("the restarted copy may skip expired records")
+	}
+}

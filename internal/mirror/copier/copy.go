@@ -227,7 +227,7 @@ func (p *partition) mayStartAt(sourceStart int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.progress.Commit(log.HighWatermark)
-	complete := !p.progress.FirstCopy() && (log.Start < log.End || sourceStart > p.progress.Began.Offset)
+	complete := !p.progress.FirstCopy() && (log.Start < log.End || !p.progress.MayMove(log.End, sourceStart))
 	if complete { // at least the expired records are missing, which the lag and the report of a failover must show
 		p.progress.SourceEnd = max(p.progress.SourceEnd, sourceStart)
 	}
