@@ -78,7 +78,7 @@ func TestVerifyClosedFindsMisleadingIndexEntries(t *testing.T) {
 func TestAnExportLeavesTheGreatestTimestampInTheTimeIndex(t *testing.T) {
 	want := segment.TimeEntry{Timestamp: 900, Rel: 2}
 	for name, c := range map[string]struct {
-		index   []segment.TimeEntry // replaces that of the sealed segment
+		index   []segment.TimeEntry // replaces the index of the sealed segment
 		kafkaJS []int64             // the offsets of its batches
 		active  bool
 		blocks  bool

@@ -59,7 +59,7 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 }
 
 // keepSpellings adopts the text and the GUID of each ID that the destination has with the same schema. Confluent prints an
-// imported schema anew and derives another GUID, while Chronik accepts an ID only in the form that it has stored.
+// imported schema again and derives another GUID, while Chronik accepts an ID only in the form that it has stored.
 func (s *snapshot) keepSpellings(to *snapshot) {
 	byID, otherGUIDs := map[int]subjects.Entry{}, map[string]bool{}
 	for _, v := range to.versions {

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// Confluent's registry prints an imported text anew, with all fields before the nested messages. Go's deserializer counts the
+// Confluent's registry reformats an imported text, with all fields before the nested messages. Go's deserializer counts the
 // maps and groups among those fields, and so resolves the index of a nested message as another type.
 
 // ShiftsInReprint reports whether such a print changes the index of any message.
