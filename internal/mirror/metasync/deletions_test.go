@@ -78,10 +78,18 @@ func TestDeletionsThatAreNotCopiedAreNoted(t *testing.T) {
 
 // configureGroup gives the source one share group, "workers". An empty level is the default.
 func (r *rig) configureGroup(level string, code int16) {
+	r.configureGroupOfType(typeShare, level, code)
+}
+
+func (r *rig) configureGroupOfType(typ, level string, code int16) {
 	on(r, func(req kmsg.Request) kmsg.Response {
 		switch req := req.(type) {
 		case *kmsg.ListGroupsRequest:
-			return &kmsg.ListGroupsResponse{Version: req.Version, Groups: []kmsg.ListGroupsResponseGroup{{Group: "workers", GroupType: "share"}}}
+			return &kmsg.ListGroupsResponse{Version: req.Version, Groups: []kmsg.ListGroupsResponseGroup{{Group: "workers", GroupType: typ}}}
+		case *kmsg.ListConfigResourcesRequest:
+			if code == kerr.GroupAuthorizationFailed.Code {
+				return &kmsg.ListConfigResourcesResponse{Version: req.Version, ErrorCode: kerr.ClusterAuthorizationFailed.Code}
+			}
 		case *kmsg.DescribeConfigsRequest:
 			if req.Resources[0].ResourceType != groupResource {
 				return nil
@@ -233,6 +241,17 @@ func TestAPromotionWaitsForAnUnreadGroupConfiguration(t *testing.T) {
 			r.want(r.groupIsolation(), "read_committed")
 		}, kfake.SeedTopics(1, "a"))
 	}
+}
+
+// The ACLs that release 0.4.0 documents lack DESCRIBE_CONFIGS on groups.
+func TestAPromotionNeedsNoConfigurationOfAConsumerGroup(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.configureGroupOfType(typeConsumer, "", kerr.GroupAuthorizationFailed.Code)
+		r.wantNote(r.passes(), "NOT_COPIED workers: the group's configuration is not copied")
+		r.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		r.passes()
+		r.want(r.state("a"), statePromoted.String())
+	}, kfake.SeedTopics(1, "a"))
 }
 
 func TestACopyThatStartsAfterItsSourceIsNoted(t *testing.T) {

@@ -34,6 +34,11 @@ func (p *pass) copyGroupConfigs(ctx context.Context, groups *sourceGroups) {
 	if err != nil {
 		p.failEntries(fmt.Errorf("cannot copy the configurations of the source's groups: %w", err), "")
 	}
+	// Only a share group's configuration decides which records it receives. An unlisted group may become one.
+	p.unreadGroups = slices.DeleteFunc(p.unreadGroups, func(n note) bool {
+		g := groups.byID[n.group]
+		return g != nil && g.typ != typeShare
+	})
 	p.foundOmissions = err == nil && len(groups.errs) == 0
 }
 
