@@ -200,8 +200,11 @@ func (b *brokers) start(id int32, fsys *vfstest.Mem) {
 		synctest.Wait()
 	}
 	dir := directory(id)
+	b.mu.Lock()
+	incarnation := []byte{byte(id), 8: byte(b.index), 15: 1}
+	b.mu.Unlock()
 	b.do(&clusterv1.Command{Kind: &clusterv1.Command_RegisterBroker{RegisterBroker: &clusterv1.RegisterBroker{Request: &clusterv1.RegisterRequest{
-		NodeId: id, Incarnation: []byte{byte(id), 8: byte(b.index), 15: 1}, Directories: [][]byte{dir[:]}, ClusterId: "cluster", Generation: 1, BootId: "boot", PreviousBrokerEpoch: -1, Rack: fmt.Sprint("rack", id),
+		NodeId: id, Incarnation: incarnation, Directories: [][]byte{dir[:]}, ClusterId: "cluster", Generation: 1, BootId: "boot", PreviousBrokerEpoch: -1, Rack: fmt.Sprint("rack", id),
 		Listeners: []*clusterv1.Listener{{Host: "h", Port: 1}}, Features: metadata.AnnouncedFeatures(),
 	}}}})
 	b.mu.Lock()
