@@ -94,6 +94,7 @@ func (r *recovery) open(clean bool) (there bool, err error) {
 	if there, err := r.identify(); !there || err != nil {
 		return there, err
 	}
+	r.known = r.known && !r.startWasInferred()
 	if !r.known { // discard an entry with another topic id, or none: it may describe an earlier log
 		r.entry = checkpointEntry{}
 		r.log.beginAt(0)
@@ -131,7 +132,7 @@ func (r *recovery) line(err error) *checkpointEntry {
 		if len(r.files) > 0 {
 			first = r.files[0].base
 		}
-		e = checkpointEntry{id: r.log.id, start: r.log.offsets.start.Load(), point: point{offset: first, base: first}, producers: first, max: -1, maxAt: -1}
+		e = untrustedEntry(r.log.id, r.log.offsets.start.Load(), first)
 		if !errors.Is(err, ErrCorrupt) {
 			e.id.TopicID = [16]byte{} // the ID is unverified, so the next startup must read it from partition.metadata
 		}
@@ -142,6 +143,11 @@ func (r *recovery) line(err error) *checkpointEntry {
 	e.corrupt = r.strict || errors.Is(err, ErrCorrupt)
 	e.failed = !e.corrupt
 	return &e
+}
+
+// untrustedEntry makes recovery read a log from the segment at the offset first.
+func untrustedEntry(id LogID, start, first int64) checkpointEntry {
+	return checkpointEntry{id: id, start: start, point: point{offset: first, base: first}, producers: first, max: -1, maxAt: -1}
 }
 
 // removeDeleted removes the files of deleted segments. Freeing large files is slow, so a log that needs no scan
@@ -284,6 +290,10 @@ func (r *recovery) identify() (bool, error) {
 		return true, fmt.Errorf("cannot determine the log's topic: %w; write its topic id to %s, or restore that file from a backup", err, l.file(partitionName))
 	case !r.known && r.others != "":
 		return false, r.leave()
+	case !r.known && l.dir.set.Several() && (l.dir.clean || r.hasEpochs): // not the result of a crash
+		l.dir.logger.Warn("ignoring log without partition.metadata", "directory", l.dirPath(), "error", err,
+			"advice", "if you are moving it from another data directory, stop the node and move its remaining files")
+		return false, nil
 	case !r.known: // probably never flushed, but keep the segments for a while in case an operator needs them
 		l.dir.logger.Warn("moving aside log without partition.metadata", "log", l.id.String(), "error", err)
 		path := filepath.Join(l.dir.path, removedName(l.id, strayDirSuffix))

@@ -109,3 +109,12 @@ func (l *Log) claim() {
 		l.dir.checkpoints.enqueue(l)
 	}
 }
+
+// startWasInferred reports whether the log's entry only marks it as corrupt, as for an unfinished copy with a gap. Such an
+// entry starts at the first segment that had arrived, so it must not cause the deletion of earlier ones.
+func (r *recovery) startWasInferred() bool {
+	e := r.entry
+	untrusted := untrustedEntry(e.id, e.start, e.start)
+	untrusted.corrupt = true
+	return r.log.dir.set.Several() && e == untrusted && e.start > 0 && len(r.files) > 0 && r.files[0].base <= e.start
+}

@@ -45,26 +45,28 @@ func (c *cluster) startTooEarly(n *testcluster.Node) {
 	c.Must(n.Stop())
 }
 
-// stoppedWithAbort returns a stopped node whose log on disk1 has an aborted transaction in the first of two segments.
-func stoppedWithAbort(t *testing.T) (*cluster, *testcluster.Node) {
+// stoppedWithAbort returns a stopped node whose log on disk1 has an aborted transaction in its first segment.
+func stoppedWithAbort(t *testing.T, segments int) (*cluster, *testcluster.Node) {
 	c, n := onDisk1(t, "segment.ms=60000")
 	k := c.Client("shop", kgo.TransactionalID("shop"))
 	c.Must(k.BeginTransaction())
 	c.Must(k.ProduceSync(c.Ctx, &kgo.Record{Topic: orders}).FirstErr())
 	c.Must(k.EndTransaction(c.Ctx, kgo.TryAbort))
 	k.Close()
-	time.Sleep(61 * time.Second)
-	c.write(2, 1)
+	for range segments - 1 {
+		time.Sleep(61 * time.Second)
+		c.write(2, 1)
+	}
 	c.Must(n.Stop())
 	return c, n
 }
 
 // startWhole demands the log of stoppedWithAbort.
-func (c *cluster) startWhole(n *testcluster.Node) {
+func (c *cluster) startWhole(n *testcluster.Node, end int64) {
 	c.T.Helper()
 	c.StartAll()
-	c.awaitEnd(n, 6)
-	records, aborted, err := n.Node().Replicas().Directories().Log(orders, 0).ReadCommitted(0, 6, 1<<20, true)
+	c.awaitEnd(n, end)
+	records, aborted, err := n.Node().Replicas().Directories().Log(orders, 0).ReadCommitted(0, end, 1<<20, true)
 	c.Must(err)
 	records.Release()
 	if len(aborted) != 1 || aborted[0].First != 2 {
@@ -76,7 +78,7 @@ func TestALogIsMovedByHandWithoutItsFirstSegment(t *testing.T) {
 	for _, x := range []struct{ back, unmounted bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
 		t.Run(fmt.Sprintf("%+v", x), func(t *testing.T) {
 			testcluster.Run(t, func(t *testing.T) {
-				c, n := stoppedWithAbort(t)
+				c, n := stoppedWithAbort(t, 2)
 				from, to := n.Drive(disk1), n.Drive(disk2)
 				put := c.withhold(from.Files(), firstSegment)
 				c.carry(to.Files(), from.Files())
@@ -91,7 +93,7 @@ func TestALogIsMovedByHandWithoutItsFirstSegment(t *testing.T) {
 				if x.back {
 					c.carry(from.Files(), to.Files())
 				}
-				c.startWhole(n)
+				c.startWhole(n, 6)
 			})
 		})
 	}
@@ -101,12 +103,12 @@ func TestAMoveByHandIsInterruptedAfterAnySegment(t *testing.T) {
 	for _, name := range []string{firstSegment, "/orders-0/00000000000000000004.log"} {
 		t.Run(name, func(t *testing.T) {
 			testcluster.Run(t, func(t *testing.T) {
-				c, n := stoppedWithAbort(t)
+				c, n := stoppedWithAbort(t, 2)
 				from, to := n.Drive(disk1), n.Drive(disk2)
 				c.withhold(from.Files(), name)(to.Files())
 				c.startTooEarly(n)
 				c.carry(to.Files(), from.Files())
-				c.startWhole(n)
+				c.startWhole(n, 6)
 			})
 		})
 	}
@@ -130,4 +132,32 @@ func TestTheRecoveryPointFollowsALogThatIsMovedByHand(t *testing.T) {
 		}
 		c.Await("the former directory no longer misses the log", func() bool { return !lists(disk1) })
 	})
+}
+
+func TestAMoveByHandIsFinishedInStepsWhileTheFormerDiskIsUnmounted(t *testing.T) {
+	const third = "/orders-0/00000000000000000006.log"
+	for name, late := range map[string][]string{
+		"topic ID":       {"/orders-0/partition.metadata"},
+		"gap, then head": {third, firstSegment},
+		"head, then gap": {firstSegment, third},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c, n := stoppedWithAbort(t, 4)
+				from, to := n.Drive(disk1), n.Drive(disk2)
+				var steps []func(vfs.FS)
+				for _, file := range late {
+					steps = append(steps, c.withhold(from.Files(), file))
+				}
+				c.carry(to.Files(), from.Files())
+				from.Unmount()
+				for _, put := range steps {
+					c.startTooEarly(n)
+					put(to.Files())
+				}
+				from.Mount(disk1)
+				c.startWhole(n, 10)
+			})
+		})
+	}
 }
