@@ -54,6 +54,8 @@ type Survivor struct {
 	// term, and then the highest index.
 	LastTerm  uint64
 	LastIndex uint64
+	// ConfigIndex is an upper bound of the last entry after which a broker may have had other settings.
+	ConfigIndex uint64
 	// Image is the metadata after the last entry.
 	Image *metadata.Image
 
@@ -99,7 +101,7 @@ func (s *Survivor) read() error {
 		return err
 	}
 	members := snapshot.Configuration
-	s.Image, s.LastTerm, s.LastIndex = image, snapshot.Term, snapshot.Index
+	s.Image, s.LastTerm, s.LastIndex, s.ConfigIndex = image, snapshot.Term, snapshot.Index, snapshot.Index
 	last, err := s.stores.Log.LastIndex()
 	if err != nil {
 		return fmt.Errorf("read the metadata log: %w", err)
@@ -121,9 +123,17 @@ func (s *Survivor) read() error {
 			if e.GetTerm() == l.Term { // see errFenced
 				s.Image, _ = s.Image.ApplyEntry(l.Index, e)
 			}
+			if slices.ContainsFunc(e.GetRecords(), mayChangeSettings) {
+				s.ConfigIndex = l.Index
+			}
 		}
 	}
 	return s.takeMembers(members)
+}
+
+// mayChangeSettings includes registrations, because a restarted broker may have other static settings.
+func mayChangeSettings(r *metadatav1.Record) bool {
+	return r.GetConfig() != nil || r.GetBroker() != nil
 }
 
 // newestSnapshot reads the newest intact snapshot. If there is none, or on an error, the image is empty.

@@ -201,5 +201,7 @@ func readMetadata(fsys vfs.FS, dataDir string) (*export.Metadata, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &export.Metadata{Image: log.Image, Term: log.LastTerm, Index: log.LastIndex, Voters: log.Voters, InitialVoters: meta.InitialVoters}, log.Close()
+	return &export.Metadata{
+		Image: log.Image, Term: log.LastTerm, Index: log.LastIndex, ConfigIndex: log.ConfigIndex, Voters: log.Voters, InitialVoters: meta.InitialVoters,
+	}, log.Close()
 }

@@ -26,11 +26,13 @@ const longestShutdown = time.Hour
 type Purges struct {
 	Node    int32
 	Offsets map[string]int64 // the purge offsets above 0, by log
+	// ConfigIndex is that of Metadata. A node that stopped earlier may have missed a period with a lower delete.retention.ms.
+	ConfigIndex uint64 `json:",omitempty"`
 }
 
 // Purges returns the value for Snapshot.Purges.
 func (n *Node) Purges(image *kraft.Image) *Purges {
-	purges := &Purges{Node: n.ID, Offsets: map[string]int64{}}
+	purges := &Purges{Node: n.ID, Offsets: map[string]int64{}, ConfigIndex: n.Metadata.ConfigIndex}
 	for _, l := range n.Logs {
 		if l.PurgeOffset > 0 && image.TopicIDs[l.ID.Topic] == l.ID.TopicID {
 			purges.Offsets[l.ID.String()] = l.PurgeOffset
@@ -40,8 +42,8 @@ func (n *Node) Purges(image *kraft.Image) *Purges {
 }
 
 // PlanFollowers selects the logs that Convert sets aside, and reports them. If the snapshot is not from a partition's leader,
-// the length of the node's absence decides too. A short one is only reported, because a low delete.retention.ms elapses
-// during any shutdown.
+// the node's absence decides too. A short one with unchanged settings is only reported, because a low delete.retention.ms
+// elapses during any shutdown.
 func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 	var doubtful []string
 	c = withDynamic(c, s.Image)
@@ -55,7 +57,7 @@ func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 		case s.Purges != nil && l.HighWatermark < s.Purges.Offsets[name]: // the records above the watermark may be divergent
 			n.Stale = append(n.Stale, name)
 		case s.Purges != nil && slices.Contains(p.ISR, s.Purges.Node), n.Millis == 0, !topic.Compacted() && !l.Compacted:
-		case down > longestShutdown.Milliseconds(): // delete.retention.ms may have been lower in between
+		case down > longestShutdown.Milliseconds(), s.Purges != nil && n.Position.Index < s.Purges.ConfigIndex:
 			n.Stale = append(n.Stale, name)
 		case down > topic.DeleteRetentionMillis:
 			doubtful = append(doubtful, name)

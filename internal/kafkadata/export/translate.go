@@ -29,6 +29,7 @@ var sharedFeatures = []string{metadata.GroupVersion, metadata.StreamsVersion, me
 type Metadata struct {
 	Image       *metadata.Image
 	Term, Index uint64 // of the last entry
+	ConfigIndex uint64 // no later entry has changed a setting or registered a broker
 	Voters      []int32
 	// InitialVoters are from the node's identity. Unlike the image, it keeps those that were removed.
 	InitialVoters []datadir.InitialVoter

@@ -16,5 +16,7 @@ func (n *Node) ReadMetadata() (*export.Metadata, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &export.Metadata{Image: s.Image, Term: s.LastTerm, Index: s.LastIndex, Voters: s.Voters, InitialVoters: meta.InitialVoters}, s.Close()
+	return &export.Metadata{
+		Image: s.Image, Term: s.LastTerm, Index: s.LastIndex, ConfigIndex: s.ConfigIndex, Voters: s.Voters, InitialVoters: meta.InitialVoters,
+	}, s.Close()
 }

@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
@@ -18,16 +20,25 @@ import (
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
 
+// stopNode returns a node's files for use outside the cluster's bubble, in t.
+func stopNode(t *testing.T, c *testcluster.Fixture, n *testcluster.Node) stopped {
+	c.Must(n.Stop())
+	m, err := n.ReadMetadata()
+	c.Must(err)
+	return stopped{T: t, disk: n.Snapshot(), dirs: kafkadata.Dirs{Data: "/data"}, metadata: m}
+}
+
+func (s stopped) mustOpen() *export.Node {
+	n, err := export.Open(s.disk, s.dirs, func() (*export.Metadata, error) { return s.metadata, nil })
+	testcluster.Must(s.T, err)
+	return n
+}
+
 // stopWithStaleFollower returns three nodes. The first has missed a compaction of the topic "prices", but nothing of "idle".
 func stopWithStaleFollower(t *testing.T) (nodes []stopped) {
 	testcluster.Bubble(t, func(inner *testing.T) {
 		c := testcluster.StartFixture(inner, testcluster.Options{Nodes: 3, Properties: map[string]string{"log.cleaner.backoff.ms": "100"}})
-		stop := func(n *testcluster.Node) {
-			c.Must(n.Stop())
-			m, err := n.ReadMetadata()
-			c.Must(err)
-			nodes = append(nodes, stopped{T: t, disk: n.Snapshot(), dirs: kafkadata.Dirs{Data: "/data"}, metadata: m})
-		}
+		stop := func(n *testcluster.Node) { nodes = append(nodes, stopNode(t, c, n)) }
 		produce := func(topic string, value []byte) {
 			c.Must(c.Kafka.ProduceSync(c.Ctx, &kgo.Record{Topic: topic, Key: []byte("tea"), Value: value}).FirstErr())
 		}
@@ -58,19 +69,14 @@ func stopWithStaleFollower(t *testing.T) (nodes []stopped) {
 func TestAFollowerThatMissedACompactionIsSetAside(t *testing.T) {
 	t.Parallel()
 	nodes := stopWithStaleFollower(t)
-	open := func(s stopped) *export.Node {
-		n, err := export.Open(s.disk, s.dirs, func() (*export.Metadata, error) { return s.metadata, nil })
-		testcluster.Must(t, err)
-		return n
-	}
 	cfg, err := config.Load(config.Sources{Environ: []string{"CHRONIK_NODE_ID=1"}})
 	testcluster.Must(t, err)
 	snapshot, err := export.Translate(nodes[2].metadata, "")
 	testcluster.Must(t, err)
-	snapshot.Purges = open(nodes[2]).Purges(snapshot.Image)
+	snapshot.Purges = nodes[2].mustOpen().Purges(snapshot.Image)
 	for i, s := range nodes {
 		for range 2 { // the repetition reads the manifest
-			n := open(s)
+			n := s.mustOpen()
 			findings := n.PlanFollowers(snapshot, cfg)
 			testcluster.Must(t, n.Convert(t.Context(), snapshot))
 			files := s.files("/data")
@@ -84,4 +90,45 @@ func TestAFollowerThatMissedACompactionIsSetAside(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestAFollowerThatMissedATemporarySettingIsSetAside(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ retentions, stale []string }{{nil, nil}, {[]string{"1", "86400000"}, []string{"prices-0"}}} {
+		follower, bystander := stopAroundRetentions(t, c.retentions)
+		cfg, err := config.Load(config.Sources{Environ: []string{"CHRONIK_NODE_ID=1"}})
+		testcluster.Must(t, err)
+		snapshot, err := export.Translate(bystander.metadata, "")
+		testcluster.Must(t, err)
+		snapshot.Purges = bystander.mustOpen().Purges(snapshot.Image)
+		n := follower.mustOpen()
+		n.PlanFollowers(snapshot, cfg)
+		if !slices.Equal(n.Stale, c.stale) {
+			t.Errorf("after the retentions %v, the stale logs are %v, want %v", c.retentions, n.Stale, c.stale)
+		}
+	}
+}
+
+// stopAroundRetentions stops a follower of "prices", sets delete.retention.ms to each value, and stops a node without a replica.
+func stopAroundRetentions(t *testing.T, retentions []string) (follower, bystander stopped) {
+	testcluster.Bubble(t, func(inner *testing.T) {
+		c := testcluster.StartFixture(inner, testcluster.Options{Nodes: 3})
+		create := kmsg.NewPtrCreateTopicsRequest()
+		create.Topics = []kmsg.CreateTopicsRequestTopic{{
+			Topic: "prices", NumPartitions: -1, ReplicationFactor: -1,
+			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{2, 1}}},
+			Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "cleanup.policy", Value: new("compact")}},
+		}}
+		_, err := create.RequestWith(c.Ctx, c.Kafka)
+		c.Must(err)
+		c.Must(c.Kafka.ProduceSync(c.Ctx, &kgo.Record{Topic: "prices", Key: []byte("tea")}).FirstErr())
+		follower = stopNode(t, c, c.Nodes[0])
+		for _, value := range retentions {
+			_, err := c.Admin.AlterTopicConfigs(c.Ctx, []kadm.AlterConfig{{Name: "delete.retention.ms", Value: &value}}, "prices")
+			c.Must(err)
+		}
+		c.Kafka.Close()
+		bystander = stopNode(t, c, c.Nodes[2])
+	})
+	return follower, bystander
 }
