@@ -107,9 +107,10 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 		return fmt.Errorf("%s belongs to node %d, but the configuration has node.id=%d; pass the configuration of node %[2]d", dirs.Data, node.ID, cfg.NodeID)
 	}
 	cfg.NodeID = node.ID // selects the dynamic settings; the command does not require node.id
-	node.EncodeSchemas = func(records []coordinator.Record, leaderEpoch int32) ([]byte, []string, error) {
+	node.EncodeSchemas = func(records []coordinator.Record, leaderEpoch int32) ([]byte, export.SchemaDifferences, error) {
 		level, _ := schema.ParseLevel(cfg.RegistryCompatibility) // the configuration has checked it
-		return confluent.Encode(records, leaderEpoch, level)
+		content, differences, err := confluent.Encode(records, leaderEpoch, level)
+		return content, export.SchemaDifferences(differences), err
 	}
 	snapshot, err := e.snapshot(node, cfg)
 	if err != nil {

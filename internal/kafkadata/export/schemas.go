@@ -21,9 +21,11 @@ const schemasName = "confluent-schemas.tsv"
 
 const registryLog = metadata.SchemaRegistryTopic + "-0"
 
-// SchemaEncoder converts all records of the registry's topic, whose partition is in a leader epoch. It also returns the
-// subjects in which Confluent's lookups miss a version, because they normalize and its text is not normalized.
-type SchemaEncoder func(records []coordinator.Record, leaderEpoch int32) (content []byte, unnormalized []string, err error)
+// SchemaEncoder converts all records of the registry's topic, whose partition is in a leader epoch.
+type SchemaEncoder func(records []coordinator.Record, leaderEpoch int32) ([]byte, SchemaDifferences, error)
+
+// SchemaDifferences lists the subjects in which Confluent's registry treats producers differently; see checkSchemas.
+type SchemaDifferences struct{ Unnormalized, Placeholders []string }
 
 // registryPartition returns the zero value, whose ISR is empty, if the registry was never used.
 func registryPartition(image *kraft.Image) kraft.Partition {
@@ -75,8 +77,12 @@ func (n *Node) checkSchemas(r *report, image *kraft.Image) {
 		r.add(kafkadata.Translated, subject, fmt.Sprintf("Kafka has none, so node %d writes the schemas to %s in its data directory", id, schemasName),
 			"load it into a new topic for Confluent's registry, as in docs/migration/export.md")
 	}
-	_, unnormalized, err := n.schemas(image)
-	for _, name := range unnormalized {
+	_, differences, err := n.schemas(image)
+	for _, name := range differences.Placeholders {
+		r.add(kafkadata.Changed, "subject "+name, "a version has placeholder messages, so Confluent can reject the producers' file as incompatible",
+			"after the load, soft-delete the versions that contain MapEntryPlaceholder, and register the file; their records stay decodable")
+	}
+	for _, name := range differences.Unnormalized {
 		r.add(kafkadata.Changed, "subject "+name, "it has normalize=true, so Confluent's lookups miss its versions that are not normalized",
 			"if producers have auto.register.schemas=false, register their schemas again after the load")
 	}
@@ -94,19 +100,19 @@ func (n *Node) writeSchemas(image *kraft.Image) error {
 }
 
 // schemas returns nil unless this node has the replica of the registry's topic that is sure to be complete.
-func (n *Node) schemas(image *kraft.Image) (content []byte, unnormalized []string, err error) {
+func (n *Node) schemas(image *kraft.Image) ([]byte, SchemaDifferences, error) {
 	p := registryPartition(image)
 	if !slices.Contains(p.ISR, n.ID) {
-		return nil, nil, nil
+		return nil, SchemaDifferences{}, nil
 	}
 	var records []coordinator.Record
 	// A topic from lostRegistry has no log yet. checkLogs rejects a log that is missing.
-	_, err = n.walk(metadata.SchemaRegistryTopic, p, func(r coordinator.Record) error {
+	_, err := n.walk(metadata.SchemaRegistryTopic, p, func(r coordinator.Record) error {
 		records = append(records, coordinator.Record{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)})
 		return nil
 	})
 	if err != nil {
-		return nil, nil, err
+		return nil, SchemaDifferences{}, err
 	}
 	return n.EncodeSchemas(records, p.LeaderEpoch)
 }

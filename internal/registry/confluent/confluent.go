@@ -45,11 +45,10 @@ type modeValue struct {
 
 // Encode converts all records of the registry's topic, whose partition is in a leader epoch. level applies unless the
 // records set one. Each line of the result is a key, a tab and a value, as kafka-console-producer.sh reads them.
-// See unnormalizedSubjects for the second result.
-func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level) (content []byte, unnormalized []string, err error) {
+func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level) ([]byte, Differences, error) {
 	s, err := state.Replay(records, metadata.SchemaIDFloor(leaderEpoch), level)
 	if err != nil {
-		return nil, nil, err
+		return nil, Differences{}, err
 	}
 	var out lines
 	var highest int32
@@ -73,7 +72,7 @@ func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level)
 	for _, subject := range s.ConfiguredSubjects() {
 		out.settings(s, &subject)
 	}
-	return out.Bytes(), unnormalizedSubjects(s), nil
+	return out.Bytes(), Differences{Unnormalized: unnormalizedSubjects(s), Placeholders: subjectsWithPlaceholders(s)}, nil
 }
 
 type lines struct{ bytes.Buffer }

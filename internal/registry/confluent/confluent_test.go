@@ -79,7 +79,19 @@ func TestUnnormalizedSubjects(t *testing.T) {
 		`version/1/missed {"id":1}`, `version/1/sorted {"id":2}`, `version/1/deleted {"id":1,"deleted":true}`, `version/1/literal {"id":1}`,
 		`config/0/missed {"normalize":true}`, `config/0/sorted {"normalize":true}`, `config/0/deleted {"normalize":true}`, `counter/0/ {"lastId":2}`,
 	), 0, "")
-	if err != nil || !slices.Equal(got, []string{"missed"}) {
+	if err != nil || !slices.Equal(got.Unnormalized, []string{"missed"}) {
+		t.Errorf("got %q, error %v", got, err)
+	}
+}
+
+func TestSubjectsWithPlaceholders(t *testing.T) {
+	_, got, err := Encode(records(
+		`schema/1/ {"guid":"00000000-0000-0000-0000-000000000001","schemaType":"PROTOBUF","schema":`+
+			`"message Order { message MapEntryPlaceholder0 {} message Paid {} map<string, string> labels = 1; }"}`,
+		`schema/2/ {"guid":"00000000-0000-0000-0000-000000000002","schemaType":"PROTOBUF","schema":"message Order {}"}`,
+		`version/1/rejected {"id":1}`, `version/1/plain {"id":2}`, `version/1/deleted {"id":1,"deleted":true}`, `counter/0/ {"lastId":2}`,
+	), 0, "")
+	if err != nil || !slices.Equal(got.Placeholders, []string{"rejected"}) {
 		t.Errorf("got %q, error %v", got, err)
 	}
 }

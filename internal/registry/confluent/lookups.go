@@ -5,7 +5,31 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/registry/state"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
+
+// Differences lists the subjects in which Confluent's registry treats producers differently.
+type Differences struct {
+	Unnormalized []string // its lookups miss a version
+	Placeholders []string // it can reject the producers' Protobuf file, which lacks a version's placeholder messages
+}
+
+func subjectsWithPlaceholders(s *state.State) (subjects []string) {
+	hasPlaceholders := func(v *state.Version) bool {
+		stored := s.SchemaOf(v)
+		if stored.Type != schema.Protobuf {
+			return false
+		}
+		parsed, err := s.Parse(stored, nil)
+		return err == nil && parsed.Protobuf().HasPlaceholders()
+	}
+	for subject := range s.Subjects("", state.Live) {
+		if slices.ContainsFunc(s.Versions(subject, state.Live), hasPlaceholders) {
+			subjects = append(subjects, subject)
+		}
+	}
+	return subjects
+}
 
 // unnormalizedSubjects returns the subjects that normalize, but have a live version that is not in normal form. Chronik's
 // lookups find such a version. Confluent's do not, because they normalize only the schema in the request. Exporting the

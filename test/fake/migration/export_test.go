@@ -89,8 +89,8 @@ func (s stopped) export(fsys vfs.FS, snapshot *export.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	n.EncodeSchemas = func(records []coordinator.Record, leaderEpoch int32) ([]byte, []string, error) {
-		return fmt.Appendf(nil, "%d records, IDs above %d", len(records), metadata.SchemaIDFloor(leaderEpoch)), nil, nil
+	n.EncodeSchemas = func(records []coordinator.Record, leaderEpoch int32) ([]byte, export.SchemaDifferences, error) {
+		return fmt.Appendf(nil, "%d records, IDs above %d", len(records), metadata.SchemaIDFloor(leaderEpoch)), export.SchemaDifferences{}, nil
 	}
 	if findings, _ := n.Check(snapshot); n.Metadata != nil && export.Blocked(findings) == nil { // Convert repeats the check
 		defects, err := n.Verify(s.Context())
