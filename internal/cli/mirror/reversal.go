@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -360,13 +359,8 @@ func (r *reverser) checkReplicas(ctx context.Context, topics []string) error {
 
 // apply reverses the topics of the preview, and no others.
 func (r *reverser) apply(ctx context.Context, result *reversal) error {
-	if r.saveDir != "" {
-		if err := r.request(ctx, func(ctx context.Context) error { return r.checkIdle(ctx, result) }); err != nil {
-			return err
-		}
-		if err := r.request(ctx, func(ctx context.Context) error { return r.checkUploads(ctx, result) }); err != nil {
-			return err
-		}
+	if err := r.request(ctx, func(ctx context.Context) error { return r.recheck(ctx, result) }); err != nil {
+		return err
 	}
 	err := r.request(ctx, func(ctx context.Context) error {
 		_, err := r.send(ctx, result.Topics, true)
@@ -377,51 +371,4 @@ func (r *reverser) apply(ctx context.Context, result *reversal) error {
 	}
 	result.Accepted = err == nil
 	return err
-}
-
-// checkIdle fails if a partition has records that the saved files lack.
-func (r *reverser) checkIdle(ctx context.Context, result *reversal) error {
-	ends, err := mirrors.LogEnds(ctx, r.Admin, result.Topics...)
-	if err != nil {
-		return err
-	}
-	return checkSaved(result.Partitions, ends)
-}
-
-func checkSaved(partitions []loss, logEnds kadm.ListedOffsets) error {
-	var unreplicated, written []string
-	for _, l := range partitions {
-		if l.Unreplicated > 0 {
-			unreplicated = append(unreplicated, l.name())
-		} else if logEnds[l.Topic][l.Partition].Offset != l.End {
-			written = append(written, l.name())
-		}
-	}
-	if len(unreplicated) > 0 {
-		return fmt.Errorf("nothing was discarded, because the last records of %s are not replicated yet, and cannot be saved; "+
-			"stop the producers, start all replicas or lower min.insync.replicas, and repeat the command", client.Some(unreplicated))
-	}
-	if len(written) > 0 {
-		return fmt.Errorf("nothing was discarded, because %s received records during the save; stop the producers, and repeat the command", client.Some(written))
-	}
-	return nil
-}
-
-// checkUploads fails if an upload since the preview makes a tiered partition drop records that were not compared.
-func (r *reverser) checkUploads(ctx context.Context, result *reversal) error {
-	if len(result.tiered) == 0 {
-		return nil
-	}
-	plan, err := r.send(ctx, result.tiered, false)
-	if err != nil {
-		return err
-	}
-	byName := topicsByName(plan.GetTopics())
-	for _, l := range result.Partitions {
-		starts := byName[l.Topic].GetRecopyStarts()
-		if int(l.Partition) < len(starts) && max(starts[l.Partition], l.Start) < l.Cut-l.Replaced {
-			return fmt.Errorf("nothing was discarded, because %s was uploaded to the object store during the save; repeat the command", l.name())
-		}
-	}
-	return nil
 }

@@ -56,8 +56,13 @@ func TestAnUploadAfterTheSaveStopsTheReversal(t *testing.T) {
 		r := planning(func() *adminv1.ReverseMirrorResponse_Topic {
 			return &adminv1.ReverseMirrorResponse_Topic{Name: "t", RecopyStarts: []int64{start}}
 		})
-		if err := r.checkUploads(t.Context(), result); (err != nil) != fails {
-			t.Errorf("with objects that are dropped from offset %d on, the error is %v", start, err)
+		uploaded, err := r.findUploads(t.Context(), result)
+		if err != nil {
+			t.Fatal(err)
+		}
+		u := unread{uploaded: uploaded}
+		if (u.rejection() != nil) != fails || (len(u.warnings()) > 0) != fails {
+			t.Errorf("with objects that are dropped from offset %d on, the error is %v, and the warnings are %q", start, u.rejection(), u.warnings())
 		}
 	}
 }
@@ -68,9 +73,19 @@ func TestRecordsThatAreNotSavedStopTheReversal(t *testing.T) {
 		want                 string
 	}{{0, 5, "<nil>"}, {0, 6, "t-0 received records"}, {2, 7, "the last records of t-0 are not replicated"}} {
 		partitions := []loss{{Discard: mirrors.Discard{Topic: "t", End: 5, Unreplicated: tt.unreplicated}}}
-		err := checkSaved(partitions, kadm.ListedOffsets{"t": {0: {Offset: tt.logEnd}}})
+		err := findWrites(partitions, kadm.ListedOffsets{"t": {0: {Offset: tt.logEnd}}}).rejection()
 		if !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("with the log end %d, the error is %v, want %q", tt.logEnd, err, tt.want)
+		}
+	}
+}
+
+func TestWritesAfterThePreviewAreReportedWithoutASave(t *testing.T) {
+	partitions := []loss{{Discard: mirrors.Discard{Topic: "t", End: 5, Unreplicated: 2}}}
+	for logEnd, want := range map[int64]string{7: "[]", 8: "[t-0 received records after the preview"} {
+		warnings := findWrites(partitions, kadm.ListedOffsets{"t": {0: {Offset: logEnd}}}).warnings()
+		if !strings.HasPrefix(fmt.Sprint(warnings), want) {
+			t.Errorf("with the log end %d, the warnings are %q, want %q", logEnd, warnings, want)
 		}
 	}
 }
