@@ -69,7 +69,11 @@ func (d *Decoder) Key(ctx context.Context, r *kgo.Record) Payload {
 	if d.keyAs != "" {
 		return d.keyAs.apply(r.Key)
 	}
-	return d.decode(ctx, d.Keys, origin{r.Topic, schema.KeyHeader}, r.Key, r.Headers)
+	p := d.decode(ctx, d.Keys, origin{r.Topic, schema.KeyHeader}, r.Key, r.Headers)
+	if p.exact != nil { // partitioning and compaction compare the bytes of keys
+		p.Data, p.Unwrapped = p.exact, &Payload{Data: p.Data}
+	}
+	return p
 }
 
 // Value decodes the value of a record.

@@ -96,6 +96,10 @@ func (d protoDecoder) decodeIndexed(payload []byte, index protobuf.Indexes) (Pay
 // decodeNamed adds typeMember if the output could also be encoded as another message of the file.
 func (d protoDecoder) decodeNamed(payload []byte, descriptor protoreflect.MessageDescriptor) (Payload, error) {
 	p, err := d.decode(payload, descriptor)
+	if err == nil && hasSpecialForm(descriptor) {
+		p.Data = d.nameSpecial(p.Data, descriptor)
+		return p, nil
+	}
 	if err != nil || p.Data[0] != '{' {
 		return p, err
 	}
@@ -104,13 +108,20 @@ func (d protoDecoder) decodeNamed(payload []byte, descriptor protoreflect.Messag
 			continue
 		}
 		if _, err := d.read(p.Data, other); err == nil {
-			w := jsonWriter{out: p.Data}
-			w.insertType(0, string(descriptor.FullName()))
-			p.Data = w.out
+			p.Data, p.exact = withType(p.Data, descriptor), withType(p.exact, descriptor)
 			break
 		}
 	}
 	return p, nil
+}
+
+// withType adds typeMember to an object, unless that is nil.
+func withType(object []byte, descriptor protoreflect.MessageDescriptor) []byte {
+	w := jsonWriter{out: object}
+	if object != nil {
+		w.insertType(0, string(descriptor.FullName()))
+	}
+	return w.out
 }
 
 // mayFit is false if another message lacks a field that every output of a message has. It is far cheaper than reading the output.
@@ -136,7 +147,11 @@ func (d protoDecoder) decode(payload []byte, descriptor protoreflect.MessageDesc
 	}
 	w := protoWriter{protoDecoder: d}
 	w.message(m)
-	return Payload{Data: w.out, Warning: w.warning}, nil
+	exact := protoWriter{protoDecoder: d, exact: true}
+	if w.inexact {
+		exact.message(m)
+	}
+	return Payload{Data: w.out, Warning: w.warning, exact: exact.out}, nil
 }
 
 func (d protoDecoder) merge(data []byte, m protoreflect.Message) error {

@@ -30,7 +30,22 @@ type protoReader struct {
 }
 
 func newProtoReader(file *protobuf.File) protoReader {
-	return protoReader{file, withWellKnown{linker.ResolverFromFile(file.Result)}}
+	return protoReader{file, withWellKnown{withImports(file.Result).AsResolver()}}
+}
+
+// withImports returns a file with its direct and indirect imports. An Any or an extension can have a type from any of them.
+func withImports(root linker.File) linker.Files {
+	files, seen := linker.Files{root}, map[string]bool{}
+	for next := 0; next < len(files); next++ {
+		imports := files[next].Imports()
+		for i := range imports.Len() {
+			path := imports.Get(i).Path()
+			if imported := files[next].FindImportByPath(path); imported != nil && !seen[path] {
+				files, seen[path] = append(files, imported), true
+			}
+		}
+	}
+	return files
 }
 
 // withWellKnown also resolves the well-known types that a schema does not import, because an Any can hold them anyway.
@@ -46,6 +61,9 @@ func (r withWellKnown) FindMessageByURL(url string) (protoreflect.MessageType, e
 
 // read returns the message that a document names, or else a message of the usual type.
 func (r protoReader) read(document []byte, usual protoreflect.MessageDescriptor) (*dynamicpb.Message, error) {
+	if named, form := r.namedSpecial(document); named != nil {
+		return r.readStandard(form, named)
+	}
 	m, standardErr := r.readStandard(document, usual)
 	if standardErr == nil {
 		return m, nil
@@ -68,7 +86,8 @@ func (r protoReader) read(document []byte, usual protoreflect.MessageDescriptor)
 	return r.readStandard(rewriter.out, descriptor)
 }
 
-func (r protoReader) readStandard(document []byte, descriptor protoreflect.MessageDescriptor) (*dynamicpb.Message, error) {
+func (r protoReader) readStandard(document []byte, descriptor protoreflect.MessageDescriptor) (_ *dynamicpb.Message, err error) {
+	defer recoverRedefinition(&err)
 	m := dynamicpb.NewMessage(descriptor)
 	return m, protojson.UnmarshalOptions{Resolver: r.types, RecursionLimit: maxProtoDepth}.Unmarshal(document, m)
 }
@@ -98,10 +117,20 @@ func (w *protoRewriter) message(v *input.Value, of protoreflect.MessageDescripto
 	for _, m := range v.Members() {
 		if !isRoot || m.Name != typeMember {
 			w.key(m.Name)
-			w.field(m.Value, cmp.Or(of.Fields().ByJSONName(m.Name), of.Fields().ByTextName(m.Name)))
+			w.field(m.Value, w.fieldByName(of, m.Name))
 		}
 	}
 	w.raw("}")
+}
+
+// fieldByName returns the field or the extension of a member, or nil.
+func (w *protoRewriter) fieldByName(of protoreflect.MessageDescriptor, name string) protoreflect.FieldDescriptor {
+	if strings.HasPrefix(name, "[") {
+		if extension, err := w.types.FindExtensionByName(protoreflect.FullName(strings.Trim(name, "[]"))); err == nil {
+			return extension.TypeDescriptor()
+		}
+	}
+	return cmp.Or(of.Fields().ByJSONName(name), of.Fields().ByTextName(name))
 }
 
 func (w *protoRewriter) field(v *input.Value, field protoreflect.FieldDescriptor) {

@@ -9,9 +9,7 @@ import (
 	"maps"
 	"math/big"
 	"slices"
-	"strings"
 
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -23,6 +21,8 @@ type protoWriter struct {
 	protoDecoder
 	unpacking int  // the number of enclosing Any messages
 	plain     bool // an enclosing well-known type is invalid
+	exact     bool // a decimal appears as its fields if its number would be encoded with other bytes
+	inexact   bool // there is such a decimal
 }
 
 func (w *protoWriter) message(m protoreflect.Message) {
@@ -31,9 +31,7 @@ func (w *protoWriter) message(m protoreflect.Message) {
 	switch name := descriptor.FullName(); {
 	case w.plain || len(m.GetUnknown()) > 0:
 	case name == confluentDecimal:
-		unscaled, hasValue := fieldOf[[]byte](m, "value")
-		if scale, hasScale := fieldOf[int32](m, "scale"); hasValue && hasScale && !exceedsPrecision(m, unscaled) {
-			w.decimal(unscaled, int64(scale))
+		if w.decimalNumber(m) {
 			return
 		}
 	case hasSpecialForm(descriptor):
@@ -51,11 +49,29 @@ func (w *protoWriter) message(m protoreflect.Message) {
 	w.raw("}")
 }
 
-// exceedsPrecision reports whether a decimal has more digits than its precision. Java rounds such a value and other clients do
-// not, so no number represents it.
-func exceedsPrecision(decimal protoreflect.Message, unscaled []byte) bool {
-	precision, _ := fieldOf[uint32](decimal, "precision")
-	return precision > 0 && len(unscaled) <= maxDecimalSize && int64(len(new(big.Int).Abs(signedInteger(unscaled)).String())) > int64(precision)
+// decimalNumber writes a decimal as a number. It reports false, and writes nothing, if no number represents the decimal.
+func (w *protoWriter) decimalNumber(m protoreflect.Message) bool {
+	unscaled, hasValue := fieldOf[[]byte](m, "value")
+	scale, hasScale := fieldOf[int32](m, "scale")
+	if !hasValue || !hasScale {
+		return false
+	}
+	if len(unscaled) <= maxDecimalSize {
+		n := signedInteger(unscaled)
+		precision, _ := fieldOf[uint32](m, "precision")
+		digits := uint32(len(new(big.Int).Abs(n).String()))
+		if precision > 0 && digits > precision { // Java rounds such a value, and other clients do not
+			return false
+		}
+		if precision != digits || !bytes.Equal(unscaled, twosComplement(n)) {
+			w.inexact = true
+			if w.exact {
+				return false
+			}
+		}
+	}
+	w.decimal(unscaled, int64(scale))
+	return true
 }
 
 func fieldOf[T any](m protoreflect.Message, name protoreflect.Name) (value T, ok bool) {
@@ -65,18 +81,12 @@ func fieldOf[T any](m protoreflect.Message, name protoreflect.Name) (value T, ok
 	return value, ok
 }
 
-// hasSpecialForm reports whether the JSON mapping of a type is not the object of its fields.
-func hasSpecialForm(m protoreflect.MessageDescriptor) bool {
-	file, ok := strings.CutPrefix(m.ParentFile().Path(), "google/protobuf/")
-	return ok && slices.Contains([]string{"any.proto", "duration.proto", "field_mask.proto", "struct.proto", "timestamp.proto", "wrappers.proto"}, file)
-}
-
 // wellKnown writes nothing if it fails.
 func (w *protoWriter) wellKnown(m protoreflect.Message) error {
 	if m.Descriptor().Name() == "Any" {
 		return w.unpack(m)
 	}
-	spaced, err := protojson.Marshal(m.Interface())
+	spaced, err := marshalSpecial(m)
 	if err != nil {
 		return fmt.Errorf("invalid %s", m.Descriptor().FullName())
 	}

@@ -75,13 +75,14 @@ type Payload struct {
 	// union. It is nil if it would equal Data.
 	Readable []byte
 	// Unwrapped has Data and Readable without the objects that name the branches of Avro unions, so that a condition on a
-	// field applies to all of its values. It is nil if there are no such objects.
+	// field applies to all of its values. In a Protobuf key, it has the decimals as numbers. It is nil if nothing differs.
 	Unwrapped *Payload
 	Schema    *Schema // nil if none applies, or if it is unavailable
 	Err       error   // why Data holds the original bytes, although a decoder applies
 	Warning   error   // why the decoded Data is incomplete or uncertain
 
 	chosen Format
+	exact  []byte // if not nil, a less readable form of Data that keeps the encoding of Protobuf decimals
 }
 
 // Format returns the format of the original bytes.
