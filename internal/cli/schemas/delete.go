@@ -3,6 +3,7 @@ package schemas
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -59,12 +60,40 @@ func (c connection) delete() *cobra.Command {
 
 // selectVersions resolves "latest" once, so that both steps of a permanent deletion affect the same version.
 func selectVersions(ctx context.Context, registry *subjects.Client, subject string, number int, permanent bool) (*deletion, error) {
+	if err := rejectAlias(ctx, registry, subject); err != nil {
+		return nil, err
+	}
 	if number == 0 {
 		numbers, err := registry.Versions(ctx, subject, permanent)
 		return &deletion{subject, numbers, permanent}, err
 	}
 	v, err := registry.Version(ctx, subject, number, permanent && number != subjects.Latest)
+	if err == nil && permanent && number == subjects.Latest {
+		err = rejectAmbiguousLatest(ctx, registry, subject, v.Number)
+	}
 	return &deletion{subject, []int{v.Number}, permanent}, err
+}
+
+// rejectAlias keeps an operator who wants to remove an alias from deleting the versions of its target, as the API would.
+func rejectAlias(ctx context.Context, registry *subjects.Client, subject string) error {
+	config, err := registry.Config(ctx, subject, false)
+	if subjects.Status(err) == http.StatusForbidden { // other registries grant deletions without access to settings
+		return nil
+	}
+	if target, _ := config["alias"].(string); target != "" && target != subject {
+		return command.Usagef("%q is an alias of %q; name that subject to delete its versions, "+
+			"or remove the alias with 'chronik-server schema config SUBJECT --reset'", subject, target)
+	}
+	return err
+}
+
+// rejectAmbiguousLatest protects the live version from an operator who has soft-deleted "latest", and repeats that permanently.
+func rejectAmbiguousLatest(ctx context.Context, registry *subjects.Client, subject string, live int) error {
+	numbers, err := registry.Versions(ctx, subject, true)
+	if highest := slices.Max(append(numbers, live)); highest > live {
+		return command.Usagef("--version latest can mean the soft-deleted version %d or the live version %d; specify the number", highest, live)
+	}
+	return err
 }
 
 // apply soft-deletes first, which the API requires before a permanent deletion.
