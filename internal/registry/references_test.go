@@ -252,3 +252,16 @@ func TestALookupDistinguishesEmptyMetadata(t *testing.T) {
 		lookup("d"), `{"id":13}`,
 	)
 }
+
+func TestDefaultMetadataKeepsTheIDOfANormalizingProducer(t *testing.T) {
+	script(t,
+		`PUT /config/a {"normalize":true}`, `{}`,
+		register("a", record("a")), `{"id":1}`,
+		register("b", record("b")), `{"id":2}`,
+		`PUT /config {"defaultMetadata":{"properties":{"owner":"shop"}}}`, `{}`,
+		register("a", record("a")), `{"id":1}`,
+		register("b", record("b")), `{"id":3}`,
+		`PUT /config {"defaultRuleSet":{"domainRules":[{"name":"r","type":"ENCRYPT"}]}}`, `{}`,
+		register("a", record("a")), `{"id":4}`,
+	)
+}

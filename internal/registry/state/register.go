@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // Registration is a submission that has passed all slow checks against one State.
@@ -112,6 +113,10 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	c, candidates := s.Config(sub.Subject), []*candidate{sent, completed}
 	if c.DefaultMetadata != nil || c.OverrideMetadata != nil || c.DefaultRuleSet != nil || c.OverrideRuleSet != nil {
 		candidates = candidates[1:] // a version from before these settings lacks their rules
+		// Confluent's normalization of these formats drops the metadata, so their producers keep an ID without any.
+		if sent.normalized && sent.Type != schema.Protobuf && sent.Metadata == nil && completed.RuleSet == nil {
+			candidates = append(candidates, sent)
+		}
 	}
 	hidesOrder := sent.search != nil && sent.search.writer.HidesOrder() // a file that was registered without normalization has the order
 	if sent.normalized && (hidesOrder || orInferior) {

@@ -52,6 +52,8 @@ func (c *comparer) compare(reader, writer shape) bool {
 	switch {
 	case reader.aspect == anything || writer.aspect == nothing:
 		return true
+	case r.resource != nil && r.resource.draft >= draft2019 && c.coversRegrouped(reader, writer):
+		return true
 	case reader.criterion() != "" && writer.criterion() != "":
 		return c.combinations(reader, writer)
 	case c.coversPart(reader, writer):
@@ -83,6 +85,32 @@ func (c *comparer) compare(reader, writer shape) bool {
 		return c.tryAt("not", c.shapeOf(w.not), c.shapeOf(r.not)) || c.narrows("not", "NOT_TYPE_EXTENDED")
 	}
 	return true
+}
+
+// coversRegrouped accepts a typed enum that becomes an alternative, and an enum that gains the type of its values. From draft
+// 2019-09 on, Confluent accepts these changes, because it treats each aspect of an alternative as a separate alternative. The same
+// method would also accept readers that reject old documents.
+func (c *comparer) coversRegrouped(reader, writer shape) bool {
+	if reader.aspect == "anyOf" && writer.aspect == aspects {
+		return c.coversPart(reader, writer)
+	}
+	if reader.aspect != aspects || writer.aspect != "enum" && writer.aspect != "const" {
+		return false
+	}
+	return !slices.ContainsFunc(c.partsOf(reader), func(part shape) bool {
+		return !c.isTypeOfValues(part, writer) && !c.tryAt("allOf", part, writer)
+	})
+}
+
+// isTypeOfValues reports whether a shape only requires a type, which all values of an enum or a const have.
+func (c *comparer) isTypeOfValues(part, listed shape) bool {
+	values := []*input.Value{listed.node.source.Get(listed.aspect)}
+	if listed.aspect == "enum" {
+		values = values[0].Items()
+	}
+	n := part.node
+	return n.stringRules == nil && n.numberRules == nil && n.arrayRules == nil && n.objectRules == nil && c.Spend(len(values)) &&
+		!slices.ContainsFunc(values, func(v *input.Value) bool { return !hasType(v, part.aspect) })
 }
 
 // coversPart handles a pair of which one side is a combination. One alternative of the reader, or one condition of the writer,
