@@ -114,6 +114,8 @@ func TestRunningClients(t *testing.T) {
 			p := startPipeline(c)
 			p.advance()
 			p.advance() // the backlog of the start is gone, so every stage is active
+			// After a long outage, franz-go rejoins its group, and continues from the committed offset.
+			check(t, p.consumer.CommitUncommittedOffsets(c.ctx))
 
 			w := c.workload("")
 			w.create(ledger, 2)
