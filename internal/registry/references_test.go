@@ -265,3 +265,29 @@ func TestDefaultMetadataKeepsTheIDOfANormalizingProducer(t *testing.T) {
 		register("a", record("a")), `{"id":4}`,
 	)
 }
+
+// In Confluent, a subject with settings inherits none, so its copied versions lack the effects of the global ones.
+func TestInheritedSettingsKeepAProducersID(t *testing.T) {
+	const typeJSON = `"schemaType":"JSON"`
+	document := register("json", `{"type":"object","title":"T"}`, typeJSON)
+	message := register("proto", `syntax = "proto3"; message M { int32 b = 2; int32 a = 1; }`, typeProtobuf)
+	unconfigured := register("plain", `{"type":"object","title":"U"}`, typeJSON)
+	script(t,
+		`PUT /config/json {"compatibility":"FULL"}`, `{}`,
+		`PUT /config/proto {"compatibility":"FULL"}`, `{}`,
+		document, `{"id":1}`, message, `{"id":2}`, unconfigured, `{"id":3}`,
+		`PUT /config {"normalize":true}`, `{}`,
+		document, `{"id":1}`, message, `{"id":2}`, unconfigured, `{"id":4}`,
+		`PUT /config {"defaultMetadata":{"properties":{"owner":"shop"}}}`, `{}`,
+		document, `{"id":1}`, message, `{"id":2}`,
+		`PUT /config {"defaultRuleSet":{"domainRules":[{"name":"r","type":"ENCRYPT"}]}}`, `{}`,
+		message, `{"id":5}`,
+	)
+	script(t,
+		`PUT /config/a {"defaultMetadata":{"properties":{"team":"a"}}}`, `{}`,
+		register("a", record("a")), `{"id":1}`,
+		`PUT /config {"overrideMetadata":{"properties":{"owner":"shop"}}}`, `{}`,
+		"POST /subjects/a "+body(record("a")), `{"id":1}`,
+		register("a", record("a")), `{"id":1}`,
+	)
+}

@@ -137,11 +137,15 @@ func sortedByName(references []Reference) []Reference {
 
 // completed returns the candidate with the metadata and rules that a new version would get.
 func (s *State) completed(c *candidate, sub *Submission) *candidate {
+	return s.completedWith(c, sub, s.Config(sub.Subject))
+}
+
+func (s *State) completedWith(c *candidate, sub *Submission, config Config) *candidate {
 	metadata, rules := sub.Metadata, sub.RuleSet
 	if v := last(s.Versions(sub.Subject, Live)); v != nil {
 		metadata, rules = cmp.Or(metadata, s.SchemaOf(v).Metadata), cmp.Or(rules, s.SchemaOf(v).RuleSet)
 	}
-	config, full := s.Config(sub.Subject), *c
+	full := *c
 	full.Metadata = mergeMetadata(config.DefaultMetadata, metadata, config.OverrideMetadata)
 	full.RuleSet = mergeRuleSets(config.DefaultRuleSet, rules, config.OverrideRuleSet)
 	return &full
@@ -167,6 +171,11 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 		if completed := s.completed(&loose, sub); !reflect.DeepEqual(completed.Content, loose.Content) {
 			candidates = append(candidates, completed)
 		}
+	}
+	if own := s.configs.get(sub.Subject); own != nil && s.Config(Global).addsToContracts() { // see contractsToKeep
+		uninherited := s.completedWith(c, sub, *own)
+		uninherited.loose = c.normalized
+		candidates = append(candidates, uninherited)
 	}
 	v, err := s.find(ctx, s.Versions(sub.Subject, f), sub, withSteps(candidates, reducedByKarapace)...)
 	if v == nil && err == nil {

@@ -110,16 +110,11 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	case sub.Version > 0:
 		versions = slices.DeleteFunc(versions, func(v *Version) bool { return v.Number != sub.Version })
 	}
-	c, candidates := s.Config(sub.Subject), []*candidate{sent, completed}
-	if c.DefaultMetadata != nil || c.OverrideMetadata != nil || c.DefaultRuleSet != nil || c.OverrideRuleSet != nil {
-		candidates = candidates[1:] // a version from before these settings lacks their rules
-		// Confluent's normalization of these formats drops the metadata, so their producers keep an ID without any.
-		if sent.normalized && sent.Type != schema.Protobuf && sent.Metadata == nil && completed.RuleSet == nil {
-			candidates = append(candidates, sent)
-		}
-	}
+	candidates := s.contractsToKeep(sub, sent, completed)
+	own := s.configs.get(sub.Subject)
+	inherited := !sub.Normalize && own != nil && own.Normalize == nil   // Confluent has then stored the text as it was sent
 	hidesOrder := sent.search != nil && sent.search.writer.HidesOrder() // a file that was registered without normalization has the order
-	if sent.normalized && (hidesOrder || orInferior) {
+	if sent.normalized && (hidesOrder || inherited || orInferior) {
 		candidates = withLoose(candidates)
 	}
 	lastStep := encodingHiddenByJava
@@ -127,6 +122,27 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 		lastStep = reducedByKarapace
 	}
 	return s.find(ctx, versions, sub, withSteps(candidates, lastStep)...)
+}
+
+// contractsToKeep returns a candidate for each set of metadata and rules with which an existing version serves a registration.
+func (s *State) contractsToKeep(sub *Submission, sent, completed *candidate) []*candidate {
+	if !s.Config(sub.Subject).addsToContracts() {
+		return []*candidate{sent, completed}
+	}
+	candidates := []*candidate{completed}
+	if completed.RuleSet != nil { // a version from before these settings lacks their rules
+		return candidates
+	}
+	// Producers keep the IDs that they have in Confluent. There, a subject with settings inherits none, and the normalization of
+	// Avro and JSON schemas drops their metadata.
+	own := s.configs.get(sub.Subject)
+	if own != nil && !own.addsToContracts() || sent.normalized && sent.Type != schema.Protobuf && sent.Metadata == nil {
+		candidates = append(candidates, sent)
+	}
+	if own != nil {
+		candidates = append(candidates, s.completedWith(sent, sub, *own))
+	}
+	return candidates
 }
 
 // assignVersion returns the number for a candidate, and stores it in the metadata if the client uses versionProperty.

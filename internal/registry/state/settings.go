@@ -29,6 +29,11 @@ type Config struct {
 	size    int // of the record's value
 }
 
+// addsToContracts reports whether new versions get metadata or rules from the settings.
+func (c Config) addsToContracts() bool {
+	return c.DefaultMetadata != nil || c.OverrideMetadata != nil || c.DefaultRuleSet != nil || c.OverrideRuleSet != nil
+}
+
 // Policy determines how strictly JSON schemas are compared.
 type Policy string
 
