@@ -43,6 +43,9 @@ func (p *Plan) Apply(ctx context.Context, destination *subjects.Client) error {
 			p.Omitted = append(p.Omitted, fmt.Errorf("%s: %w", describe(name), err))
 			p.omit(name)
 		}
+		if err := p.suspendNormalization(ctx, destination, name); err != nil {
+			return fmt.Errorf("cannot configure %s: %w", describe(name), err)
+		}
 	}
 	if err := p.writeVersions(ctx, destination); err != nil {
 		return err
@@ -207,6 +210,9 @@ func (p *Plan) writeSettings(ctx context.Context, destination *subjects.Client, 
 	if !included {
 		return nil
 	}
+	if err := p.resumeNormalization(ctx, destination, name); err != nil {
+		return err
+	}
 	if err := p.configure(ctx, destination, name, source.config); err != nil {
 		return err
 	}
@@ -275,7 +281,7 @@ func (p *Plan) importReservation(ctx context.Context, destination *subjects.Clie
 
 // verify detects a destination that accepts an import, but stores something else.
 func (p *Plan) verify(ctx context.Context, destination *subjects.Client) error {
-	to, err := read(ctx, destination)
+	to, err := readDestination(ctx, destination, p.from)
 	if err != nil {
 		return err
 	}

@@ -25,6 +25,6 @@ func (s *snapshot) adaptKarapace(byKarapace func(id int) bool) {
 			return strings.Compare(a.Name, b.Name)
 		})
 		s.replace(v)
-		s.subjects[v.Subject].config["normalize"] = true
+		s.subjects[v.Subject].config[normalizeSetting] = true
 	}
 }

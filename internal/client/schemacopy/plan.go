@@ -86,7 +86,7 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 }
 
 func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, destination *subjects.Client) (*Plan, error) {
-	to, err := read(ctx, destination)
+	to, err := readDestination(ctx, destination, from)
 	if err != nil {
 		return nil, err
 	}
@@ -100,6 +100,10 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 		for _, name := range from.inheriting {
 			delete(from.subjects[name].config, levelSetting)
 		}
+	}
+	if leavesChronik(from, to) {
+		from.spellOutInheritance()
+		from.warnOfUnnormalized()
 	}
 	from.pinReferences(to)
 	from.adaptKarapace(byKarapace)

@@ -1,0 +1,107 @@
+package schemacopy
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
+)
+
+const normalizeSetting = "normalize"
+
+// readDestination also reads the settings of the source's names that have no versions in the destination. Only Chronik lists those.
+func readDestination(ctx context.Context, destination *subjects.Client, from *snapshot) (*snapshot, error) {
+	to, err := read(ctx, destination)
+	if err != nil || to.retired != nil {
+		return to, err
+	}
+	unlisted := slices.DeleteFunc(slices.Clone(from.names), func(name string) bool { return to.subjects[name].name == name })
+	found, err := subjects.Each(ctx, unlisted, func(ctx context.Context, name string) (subject, error) {
+		one, err := readSubject(ctx, destination, name)
+		if isRejection(err) { // Apply reports the name
+			return subject{}, nil
+		}
+		return one, err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the registry at %s: %w", destination.Host(), err)
+	}
+	for _, one := range found {
+		if len(one.config) > 0 || one.mode != "" {
+			to.put(one)
+		}
+	}
+	return to, nil
+}
+
+// spellOutInheritance adds the global settings to each subject that has others, because it would inherit none in Confluent.
+func (s *snapshot) spellOutInheritance() {
+	for _, name := range s.names {
+		if one := s.subjects[name]; len(one.config) > 0 && !one.isAlias() {
+			own := maps.Clone(one.config)
+			maps.Copy(one.config, s.subjects[subjects.Global].config)
+			maps.Copy(one.config, own)
+		}
+	}
+}
+
+// normalizesImports reports whether the destination would change the texts that a subject imports, as Confluent does.
+func (p *Plan) normalizesImports(name string) bool {
+	if p.to.retired != nil || len(p.from.subjects[name].versions) == 0 {
+		return false
+	}
+	if own := p.to.subjects[name].config; len(own) > 0 {
+		return own[normalizeSetting] == true
+	}
+	return p.from.subjects[subjects.Global].config[normalizeSetting] == true || p.to.subjects[subjects.Global].config[normalizeSetting] == true
+}
+
+func (p *Plan) suspendNormalization(ctx context.Context, destination *subjects.Client, name string) error {
+	if !p.normalizesImports(name) {
+		return nil
+	}
+	err := destination.UpdateConfig(ctx, name, subjects.Config{normalizeSetting: false})
+	if isRejection(err) { // the destination has no such setting
+		return nil
+	}
+	return err
+}
+
+// resumeNormalization reverses suspendNormalization, also that of an interrupted copy.
+func (p *Plan) resumeNormalization(ctx context.Context, destination *subjects.Client, name string) error {
+	existing := p.to.subjects[name]
+	others := maps.Clone(existing.config)
+	delete(others, levelSetting) // Confluent reports one with any settings
+	interrupted := p.to.retired == nil && existing.mode == subjects.Import && len(others) == 1 && others[normalizeSetting] == false
+	switch suspended := p.normalizesImports(name); {
+	case suspended && len(existing.config) > 0:
+		return destination.UpdateConfig(ctx, name, subjects.Config{normalizeSetting: true})
+	case suspended || interrupted:
+		return destination.DeleteConfig(ctx, name)
+	}
+	return nil
+}
+
+// warnOfUnnormalized reports the subjects in which Confluent's lookups, unlike Chronik's, miss a version.
+func (s *snapshot) warnOfUnnormalized() {
+	isUnnormalized := func(v subjects.Entry) bool {
+		parsed, err := s.parse(v)
+		return !v.Deleted && err == nil && parsed.Normalized() != parsed.Text()
+	}
+	var names []string
+	for _, name := range s.names {
+		one := s.subjects[name]
+		normalize := cmp.Or(one.config[normalizeSetting], s.subjects[subjects.Global].config[normalizeSetting])
+		if normalize == true && slices.ContainsFunc(one.versions, isUnnormalized) {
+			names = append(names, name)
+		}
+	}
+	if len(names) > 0 {
+		s.warnf("the subjects %s have normalize=true, so Confluent's lookups can miss their versions that are not normalized; "+
+			"if producers have auto.register.schemas=false, register their schemas again", client.Some(names))
+	}
+}
