@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -151,10 +152,14 @@ func (c *Client) NewKafkaClient(opts []kgo.Opt) (*kgo.Client, error) {
 		kgo.MetadataMinAge(RetryPause),                                               // a command must see the topics that it has just made
 		kgo.DisableFetchSessions(),                                                   // a command is over before one pays, and ending it would take one more request
 		kgo.DisableClientMetrics(),
-		kgo.WithHooks(&c.observer, hangUpHook{c}),
+		kgo.WithHooks(&c.observer, obstacleHook{c}),
 	}, opts...)
-	if c.security.TLS != nil {
-		all = append(all, kgo.Dialer(c.dialTLS))
+	switch {
+	case c.security.TLS != nil:
+		all = append(all, kgo.Dialer(c.security.WatchTickets(c.dialTLS)))
+	case c.security.Kerberos != nil:
+		dial := func(ctx context.Context, _, address string) (net.Conn, error) { return c.dial(ctx, address) }
+		all = append(all, kgo.Dialer(c.security.WatchTickets(dial)))
 	}
 	if len(c.security.Logins) > 0 {
 		all = append(all, kgo.SASL(observedLogin{c.security.Logins[c.mechanism.Load()], c}))

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,11 +13,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/chronik-stream/chronik/internal/client/properties"
 )
 
-// This file reports why a command cannot authenticate to a node that has not rejected it: the command lacks a ticket or
-// a token, or the node is undecided. The client library may retry both silently and forever. An obstacle does not end
-// the command, because kinit or a new keytab removes it.
+// This file reports why a command cannot authenticate to a node: the command lacks a ticket or a token, or the node
+// is undecided or rejects a ticket. The client library may retry these silently and forever. An obstacle does not end
+// the command, because kinit or a new keytab removes it, and because the command may not need that node.
 
 // noteAfter is how long an obstacle may last before a running command reports it.
 const noteAfter = 2 * time.Second
@@ -93,15 +96,17 @@ func (m observedLogin) Authenticate(ctx context.Context, address string) (sasl.S
 	return session, token, err
 }
 
-// hangUpHook records the nodes that close the connection during an authentication.
-type hangUpHook struct{ client *Client }
+// obstacleHook records the nodes that close the connection during an authentication, or reject a ticket.
+type obstacleHook struct{ client *Client }
 
 // OnBrokerRead implements kgo.HookBrokerRead.
-func (h hangUpHook) OnBrokerRead(from kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
+func (h obstacleHook) OnBrokerRead(from kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
 	switch {
 	case kmsg.Key(key) != kmsg.SASLAuthenticate:
 	case err == nil:
 		h.client.recordObstacle(addressOf(from), nil)
+	case errors.As(err, new(*properties.RejectedTicketError)):
+		h.client.recordObstacle(addressOf(from), err)
 	case isHangUp(err):
 		_, mechanism := h.client.Login()
 		h.client.recordObstacle(addressOf(from), undecidedCause(addressOf(from), mechanism))

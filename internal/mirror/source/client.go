@@ -59,7 +59,7 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 	c.Client, err = kgo.NewClient(
 		kgo.SeedBrokers(seeds...),
 		kgo.ClientID(ClientID),
-		kgo.Dialer(secured(dial, security.TLS)),
+		kgo.Dialer(security.WatchTickets(secured(dial, security.TLS))),
 		kgo.SASL(security.Logins...),
 		kgo.WithHooks(hooks{c.observer}, c.kerberos),
 		kgo.BrokerMaxReadBytes(maxResponse),

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/chronik-stream/chronik/internal/client/properties"
 )
 
 const checkNetwork = "check that the source is running, and that this node can reach its bootstrap servers and advertised addresses"
@@ -60,7 +62,8 @@ func NotConnected(err error) bool {
 }
 
 func notAuthenticated(err error) bool {
-	return is[loginError](err) || errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
+	return is[loginError](err) || is[*properties.RejectedTicketError](err) ||
+		errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
 }
 
 // explained is an error with its remedy.

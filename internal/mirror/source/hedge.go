@@ -2,7 +2,6 @@ package source
 
 import (
 	"context"
-	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -37,9 +36,9 @@ func (c *Client) RequestSharded(ctx context.Context, req kmsg.Request) []kgo.Res
 }
 
 // mustSkip reports whether only one broker may have outdated credentials. The library tries the next one only after a
-// net.OpError.
+// net.OpError, and not if a concurrent response has changed its order so that the next broker is the same.
 func (c *Client) mustSkip(err error) bool {
-	return c.worked.Load() && notAuthenticated(err) && !is[*net.OpError](err)
+	return c.worked.Load() && notAuthenticated(err)
 }
 
 // hedged sends a request. Any broker can serve Metadata, so a hung one delays it only by hedgeDelay.

@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -106,10 +105,6 @@ func (e *blocked) Unwrap() []error { return []error{e.err, e.cause} }
 // Attribute keeps the error of a request from blaming the source or the network for a current Kerberos failure. Request
 // applies it, so it is needed only with the library's other ways to send one.
 func (c *Client) Attribute(err error) error {
-	if errors.Is(err, kerr.SaslAuthenticationFailed) && c.kerberos.client != nil && !is[*explained](err) {
-		// The KDC has issued the ticket, so the mirror's credentials are valid.
-		return &explained{err, checkKeytab + ", the clocks agree, and a rule maps the principal"}
-	}
 	if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, io.EOF) || is[*blocked](err) {
 		return err
 	}

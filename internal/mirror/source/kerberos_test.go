@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/security/kerberos"
+	"github.com/chronik-stream/chronik/internal/client/properties"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
 
@@ -151,9 +151,8 @@ func TestAnotherPrincipalReplacesTheClient(t *testing.T) {
 }
 
 func TestRejectedTicketDoesNotBlameTheMirrorsCredentials(t *testing.T) {
-	for want, client := range map[string]*kerberos.Client{checkKeytab: {}, "check the credentials": nil} {
-		c := &Client{kerberos: newKerberosState(client)}
-		err := Explain(c.Attribute(c.Attribute(kerr.SaslAuthenticationFailed)))
+	for want, cause := range map[string]error{checkKeytab: &properties.RejectedTicketError{}, "check the credentials": kerr.SaslAuthenticationFailed} {
+		err := Explain(Explain(cause))
 		if strings.Count(err.Error(), want) != 1 || !NotConnected(err) {
 			t.Errorf("got %v, want %q once", err, want)
 		}

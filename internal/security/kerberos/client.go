@@ -49,6 +49,8 @@ type heldTicket struct {
 	renewAt time.Time
 	// unconfirmed is when the ticket was first sent after a broker last accepted it. It is zero if it was not.
 	unconfirmed time.Time
+	accepted    bool      // by its broker, which has not rejected it since
+	discarded   time.Time // when the broker last rejected a ticket that it had accepted before
 }
 
 const (
@@ -56,6 +58,8 @@ const (
 	renewalPoint = 0.8
 	// retryInterval is how long a ticket stays in use although its broker rejects it, or its renewal has failed.
 	retryInterval = 30 * time.Second
+	// rejectionWindow is how long after a rejection other connections may still report one for the same ticket.
+	rejectionWindow = 2 * time.Second
 )
 
 // NewClient checks the files, but does not contact the KDC.
@@ -79,7 +83,7 @@ func (c *Client) CheckFiles() (otherPrincipal bool, _ error) {
 
 // Begin starts an authentication to the broker on a host, and returns the first token.
 func (c *Client) Begin(ctx context.Context, host string) (*Session, []byte, error) {
-	host = strings.ToLower(strings.TrimSuffix(host, "."))
+	host = canonicalHost(host)
 	var result singleflight.Result
 	select {
 	case result = <-c.requests.DoChan(host, func() (any, error) { return c.ticketFor(host) }):
@@ -101,6 +105,23 @@ func (c *Client) Begin(ctx context.Context, host string) (*Session, []byte, erro
 	}
 	message, err := request.Marshal()
 	return &Session{client: c, held: held, sequence: uint32(proof.SeqNumber)}, frame(requestToken, message), err
+}
+
+func canonicalHost(host string) string { return strings.ToLower(strings.TrimSuffix(host, ".")) }
+
+// Rejected records that the broker on a host has rejected a ticket, and reports whether an immediate retry may succeed. If
+// the broker has accepted the ticket before, it may have lost the key, so the next authentication requests a new ticket.
+func (c *Client) Rejected(host string) (retry bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	held, now := c.tickets[canonicalHost(host)], time.Now()
+	if held == nil {
+		return false
+	}
+	if held.accepted {
+		held.accepted, held.renewAt, held.discarded = false, now, now
+	}
+	return now.Sub(held.discarded) < rejectionWindow
 }
 
 func (c *Client) noTicket(host string, cause error) error {
@@ -156,6 +177,9 @@ func (c *Client) ticketFor(host string) (*heldTicket, error) {
 	held.unconfirmed = now
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if previous := c.tickets[host]; previous != nil {
+		held.discarded = previous.discarded
+	}
 	c.tickets[host] = held
 	return held, nil
 }
@@ -189,7 +213,7 @@ func (s *Session) Finish(token []byte) ([]byte, error) {
 		return nil, fmt.Errorf("the broker has not proved its Kerberos identity: %w", err)
 	}
 	s.client.mu.Lock()
-	s.held.unconfirmed = time.Time{}
+	s.held.unconfirmed, s.held.accepted = time.Time{}, true
 	s.client.mu.Unlock()
 	if offer[0]&layerNone == 0 {
 		return nil, errors.New("the broker requires a SASL security layer, which is not supported")

@@ -266,3 +266,23 @@ func TestLibraryErrorsGetARemedy(t *testing.T) {
 		wantError(t, explainKDCError(errors.New(text)), want)
 	}
 }
+
+func TestRejectedTicketIsReplacedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, o := newFixture(t, newEntry(broker, 1, aes256)), clientOptions(t)
+		f.writeCache(o.TicketCache, f.attempt(alice))
+		c, err := NewClient(o)
+		check(t, err)
+		check(t, f.connect(c))
+
+		f.entry = newEntry(broker, 2, aes256)
+		f.writeCache(o.TicketCache, f.attempt(alice))
+		first := c.Rejected("B1.")
+		wantError(t, f.connect(c), "key with version 2")
+		concurrent := c.Rejected("b1")
+		time.Sleep(rejectionWindow)
+		if later := c.Rejected("b1"); !first || !concurrent || later {
+			t.Errorf("the first, a concurrent and a later rejection are retried: %t, %t, %t", first, concurrent, later)
+		}
+	})
+}

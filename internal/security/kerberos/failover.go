@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/oiweiwei/gokrb5.fork/v9/client"
@@ -84,7 +85,33 @@ func (id *identity) locateKDCs(realm string, lookup srvLookup) (addresses []stri
 
 // failover remembers the KDC of each realm that has issued the last ticket, so that a silent KDC delays only the first
 // request. The zero value is empty.
-type failover struct{ last sync.Map }
+type failover struct {
+	last     sync.Map
+	timedOut atomic.Pointer[time.Time] // when tryBriefly last abandoned a request
+}
+
+// tryBriefly returns nil unless a request succeeds in about the time of one failover. After a timeout it skips further
+// requests for a while, so that the delay does not recur for each broker.
+func (f *failover) tryBriefly(request func() (*ticket, error)) *ticket {
+	if at := f.timedOut.Load(); at != nil && time.Since(*at) < retryInterval {
+		return nil
+	}
+	result := make(chan *ticket, 1)
+	go func() {
+		defer close(result)
+		t, err := request()
+		if err == nil {
+			result <- t
+		}
+	}()
+	select {
+	case t := <-result:
+		return t
+	case now := <-time.After(failoverDelay * 3 / 2):
+		f.timedOut.Store(&now)
+		return nil
+	}
+}
 
 // call starts with the last KDC. After a failure it returns to the listed order, because a replica may have old keys.
 func (f *failover) call(realm string, addresses []string, call func(address string) (*ticket, error)) (*ticket, error) {

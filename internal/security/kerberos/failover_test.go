@@ -144,3 +144,20 @@ func TestKDCProxiesAreSkipped(t *testing.T) {
 		wantError(t, err, want)
 	}
 }
+
+func TestSilentKDCDelaysOnlyOneCachedTicket(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var kdcs failover
+		issues := func(delay time.Duration, err error) bool {
+			return kdcs.tryBriefly(func() (*ticket, error) {
+				time.Sleep(delay)
+				return &ticket{}, err
+			}) != nil
+		}
+		got := fmt.Sprint(issues(0, errors.New("rejected")), issues(failoverDelay, nil), issues(10*time.Second, nil), issues(0, nil))
+		time.Sleep(retryInterval)
+		if got != "false true false false" || !issues(0, nil) {
+			t.Errorf("got %s, or no ticket after the interval", got)
+		}
+	})
+}

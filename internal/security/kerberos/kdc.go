@@ -11,7 +11,7 @@ import (
 	"github.com/oiweiwei/gokrb5.fork/v9/messages"
 )
 
-// serviceTicket returns a ticket for a service on a host, from the cache or else from the KDC.
+// serviceTicket returns a ticket for a service on a host, from the KDC or else from the cache.
 func (id *identity) serviceTicket(name, host string) (*ticket, error) {
 	t, err := id.findTicket(name, host)
 	if err != nil {
@@ -29,20 +29,35 @@ func (id *identity) realmsOf(host string) []string {
 	return slices.Compact([]string{home, cmp.Or(id.config.DefaultRealm, home)})
 }
 
-// findTicket returns a ticket from the first realm that knows a service.
+// findTicket returns a ticket from the first realm that knows a service. Like Java, it prefers a new ticket to a cached
+// one, whose key the broker may have lost.
 func (id *identity) findTicket(name, host string) (*ticket, error) {
 	service, realms := []string{name, host}, id.realmsOf(host)
-	// Without an entry in [domain_realm], MIT Kerberos stores the ticket under the empty realm.
-	for _, realm := range append(slices.Clone(realms), id.config.RealmOf(host)) {
-		if t := id.cachedTicket(principal{service, realm}); id.permits(t) { // other programs may permit other types
-			return t, nil
-		}
-	}
+	cached := id.cachedServiceTicket(service, host)
 	granting, err := id.grantingTicket()
-	if err != nil {
+	request := func() (*ticket, error) {
+		return searchRealms(id.principal.realm, granting, service, realms, id.exchangeTicket)
+	}
+	switch {
+	case cached != nil && err != nil:
+		return cached, nil
+	case cached != nil:
+		return cmp.Or(id.failover.tryBriefly(request), cached), nil
+	case err != nil:
 		return nil, err
 	}
-	return searchRealms(id.principal.realm, granting, service, realms, id.exchangeTicket)
+	return request()
+}
+
+// cachedServiceTicket returns nil unless the cache has a usable ticket for a service on a host.
+func (id *identity) cachedServiceTicket(service []string, host string) *ticket {
+	// Without an entry in [domain_realm], MIT Kerberos stores the ticket under the empty realm.
+	for _, realm := range append(id.realmsOf(host), id.config.RealmOf(host)) {
+		if t := id.cachedTicket(principal{service, realm}); id.permits(t) { // other programs may permit other types
+			return t
+		}
+	}
+	return nil
 }
 
 // grantingService returns the principal with which the KDC of issuer grants access to a realm.

@@ -130,6 +130,21 @@ func (k *KDC) Rotate(principal string) {
 	k.run("kadmin.local", "ktadd", "-k", k.Keytab(principal), principal)
 }
 
+// Replace gives a principal a new key, and removes its other keys from the keytab.
+func (k *KDC) Replace(principal string) {
+	k.t.Helper()
+	k.check(os.Remove(k.Keytab(principal)))
+	k.Rotate(principal)
+}
+
+// CacheTicket adds a ticket for a service to the cache that Kinit has filled.
+func (k *KDC) CacheTicket(principal, service string) {
+	k.t.Helper()
+	k.run("kvno", "-c", k.cache(principal), service)
+}
+
+func (k *KDC) cache(principal string) string { return "FILE:" + k.Keytab(principal) + ".cache" }
+
 // ReadKeytab returns the content of a principal's keytab.
 func (k *KDC) ReadKeytab(principal string) []byte {
 	content, err := os.ReadFile(k.Keytab(principal))
@@ -152,7 +167,7 @@ func (k *KDC) LoginModule(principal string) string {
 // Kinit fills a ticket cache, and returns the environment variables with which a client uses it.
 func (k *KDC) Kinit(principal string) []string {
 	k.t.Helper()
-	cache := "FILE:" + k.Keytab(principal) + ".cache"
+	cache := k.cache(principal)
 	k.run("kinit", "-k", "-t", k.Keytab(principal), "-c", cache, principal)
 	return []string{"KRB5_CONFIG=" + k.ConfigFile(), "KRB5CCNAME=" + cache}
 }

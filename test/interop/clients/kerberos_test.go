@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	"github.com/chronik-stream/chronik/test/harness/kdc"
+	"github.com/chronik-stream/chronik/test/harness/proctest"
 )
 
 func TestKerberos(t *testing.T) {
@@ -23,6 +25,8 @@ func TestKerberos(t *testing.T) {
 	t.Run("commands", k.testCommands)
 	t.Run("rejections", k.testRejections)
 	t.Run("rotation", k.testRotation)
+	t.Run("lost key of a cached ticket", k.testCachedTicketWithLostKey)
+	t.Run("lost key of a running command", k.testRunningCommandWithLostKey)
 }
 
 // .ci/release runs this test, which starts twelve JVMs.
@@ -111,6 +115,49 @@ func (k *kerberized) testCommands(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", properties, err, want)
 		}
 	}
+}
+
+func (k *kerberized) testCachedTicketWithLostKey(t *testing.T) {
+	k.kdc.CacheTicket("Alice", servicePrincipal)
+	k.kdc.Replace(servicePrincipal)
+	if err := k.command(k.address("SASL_PLAINTEXT"), "topic", "list", "-X", "security.protocol=SASL_PLAINTEXT"); err != nil {
+		t.Error(err)
+	}
+}
+
+// The command presents its ticket again when it reauthenticates.
+func (k *kerberized) testRunningCommandWithLostKey(t *testing.T) {
+	k.administer(t, "topic", "create", "running")
+	bin, err := proctest.Binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(k.ctx, bin, "consume", "running", "--follow", "-b", k.address(renewingListener),
+		"-X", "security.protocol=SASL_SSL", "-X", "ssl.ca.location="+k.trust.ca, "-X", "sasl.kerberos.keytab="+k.kdc.Keytab("Alice"))
+	consumer := proctest.Start(t, "consume", cmd)
+	deliver := func(record string) {
+		k.administer(t, "produce", "running", record)
+		wait.For(t, record, func() error {
+			if !consumer.Running() {
+				t.Fatal("the command has exited")
+			}
+			if log := consumer.Log(); !strings.Contains(log, record) {
+				return fmt.Errorf("the command has printed %q", log)
+			}
+			return nil
+		})
+	}
+	deliver("the first record")
+	rejections := func() int { return sum(k.ctx, t, k.cluster, "chronik_logins_total", `result="refused"`) }
+	before := rejections()
+	k.kdc.Replace(servicePrincipal)
+	wait.For(t, "a rejection", func() error {
+		if rejections() == before {
+			return errors.New("there is none")
+		}
+		return nil
+	})
+	deliver("the second record")
 }
 
 // repeating sends the same first token on every connection.
