@@ -108,6 +108,7 @@ func (c *Client) Run(cmd *cobra.Command, endless bool, do func(ctx context.Conte
 		return err
 	}
 	defer c.Kafka.Close()
+	c.prefetchTickets(limited)
 	err = do(ctx)
 	c.noteObstacles(err)
 	if at := c.observer.lost.Load(); at != nil {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/oiweiwei/gokrb5.fork/v9/messages"
@@ -37,6 +38,7 @@ type Client struct {
 	initial  principal          // that the files selected when the client was created
 	requests singleflight.Group // by host
 	kdcs     failover
+	slow     atomic.Bool
 
 	mu      sync.Mutex
 	tickets map[string]*heldTicket // by host
@@ -58,6 +60,8 @@ const (
 	renewalPoint = 0.8
 	// retryInterval is how long a ticket stays in use although its broker rejects it, or its renewal has failed.
 	retryInterval = 30 * time.Second
+	// slowRequest is the wait for a ticket that may exhaust the shortest timeouts of requests to brokers.
+	slowRequest = 500 * time.Millisecond
 	// rejectionWindow is how long after a rejection other connections may still report one for the same ticket.
 	rejectionWindow = 2 * time.Second
 )
@@ -84,16 +88,10 @@ func (c *Client) CheckFiles() (otherPrincipal bool, _ error) {
 // Begin starts an authentication to the broker on a host, and returns the first token.
 func (c *Client) Begin(ctx context.Context, host string) (*Session, []byte, error) {
 	host = canonicalHost(host)
-	var result singleflight.Result
-	select {
-	case result = <-c.requests.DoChan(host, func() (any, error) { return c.ticketFor(host) }):
-	case <-ctx.Done():
-		result.Err = fmt.Errorf("the KDC has not responded: %w", ctx.Err())
+	held, err := c.awaitTicket(ctx, host)
+	if err != nil {
+		return nil, nil, c.noTicket(host, err)
 	}
-	if result.Err != nil {
-		return nil, nil, c.noTicket(host, result.Err)
-	}
-	held := result.Val.(*heldTicket)
 	proof, err := types.NewAuthenticator(held.client.realm, held.client.name())
 	if err != nil {
 		return nil, nil, err
@@ -105,6 +103,44 @@ func (c *Client) Begin(ctx context.Context, host string) (*Session, []byte, erro
 	}
 	message, err := request.Marshal()
 	return &Session{client: c, held: held, sequence: uint32(proof.SeqNumber)}, frame(requestToken, message), err
+}
+
+// awaitTicket waits for the ticket of a host. A slow renewal continues in the background while the previous ticket is valid.
+func (c *Client) awaitTicket(ctx context.Context, host string) (*heldTicket, error) {
+	results, slow := c.requests.DoChan(host, func() (any, error) { return c.ticketFor(host) }), time.After(slowRequest)
+	for {
+		select {
+		case result := <-results:
+			if result.Err != nil && len(c.workingTickets()) > 0 {
+				return nil, missingService{result.Err}
+			}
+			return result.Val.(*heldTicket), result.Err
+		case <-slow:
+			c.slow.Store(true)
+			if held := c.workingTickets()[host]; held != nil {
+				return held, nil
+			}
+		case <-ctx.Done():
+			return nil, fmt.Errorf("the KDC has not responded: %w", ctx.Err())
+		}
+	}
+}
+
+// workingTickets returns, by host, the unexpired tickets that their brokers have accepted.
+func (c *Client) workingTickets() map[string]*heldTicket {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	working := maps.Clone(c.tickets)
+	maps.DeleteFunc(working, func(_ string, t *heldTicket) bool { return !t.accepted || !time.Now().Before(t.expires) })
+	return working
+}
+
+// Slow reports whether a connection has had to wait noticeably for its ticket.
+func (c *Client) Slow() bool { return c.slow.Load() }
+
+// Prefetch gets the ticket for a host. If that fails, the next authentication tries again, and reports the error.
+func (c *Client) Prefetch(ctx context.Context, host string) {
+	_, _ = c.awaitTicket(ctx, canonicalHost(host))
 }
 
 func canonicalHost(host string) string { return strings.ToLower(strings.TrimSuffix(host, ".")) }
@@ -178,7 +214,7 @@ func (c *Client) ticketFor(host string) (*heldTicket, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if previous := c.tickets[host]; previous != nil {
-		held.discarded = previous.discarded
+		held.discarded, held.accepted = previous.discarded, previous.accepted && previous.ticket == held.ticket
 	}
 	c.tickets[host] = held
 	return held, nil

@@ -286,3 +286,56 @@ func TestRejectedTicketIsReplacedOnce(t *testing.T) {
 		}
 	})
 }
+
+// slowFS delays the requests for tickets, which start by looking for krb5.conf.
+type slowFS struct {
+	vfs.OS
+	released chan struct{}
+}
+
+func (s slowFS) Stat(name string) (vfs.FileInfo, error) {
+	<-s.released
+	return s.OS.Stat(name)
+}
+
+func TestValidTicketServesDuringASlowRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, o := newFixture(t, newEntry(broker, 1, aes256)), clientOptions(t)
+		f.writeCache(o.TicketCache, f.attempt(alice))
+		c, err := NewClient(o)
+		check(t, err)
+		check(t, f.connect(c))
+		check(t, os.Remove(o.TicketCache))
+
+		time.Sleep(50 * time.Minute)
+		for range 2 { // also after a failed renewal
+			slow := slowFS{released: make(chan struct{})}
+			c.options.FS = slow
+			release := time.AfterFunc(time.Minute, func() { close(slow.released) })
+			check(t, f.connect(c))
+			if !release.Stop() {
+				t.Fatal("the connection has waited for the renewal")
+			}
+			close(slow.released)
+			time.Sleep(retryInterval)
+			synctest.Wait()
+		}
+	})
+}
+
+func TestMissingTicketConcernsOneBrokerWhileOthersHaveOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, o := newFixture(t, newEntry(broker, 1, aes256)), clientOptions(t)
+		f.writeCache(o.TicketCache, f.attempt(alice))
+		c, err := NewClient(o)
+		check(t, err)
+		check(t, f.connect(c))
+		for _, want := range []bool{true, false} {
+			_, _, err := c.Begin(t.Context(), "b2")
+			if err == nil || IsMissingService(err) != want {
+				t.Errorf("got %v, want an error that concerns only one broker: %t", err, want)
+			}
+			time.Sleep(time.Hour)
+		}
+	})
+}

@@ -131,7 +131,7 @@ func (f *failover) call(realm string, addresses []string, call func(address stri
 }
 
 // inRounds repeats firstResponse if no KDC is available, as after a dropped connection. It does not repeat a slow round,
-// because connections wait for a renewal although their ticket is still valid.
+// because the waiting connections would time out without the cause.
 func inRounds(addresses []string, call func(address string) (*ticket, error)) (t *ticket, err error) {
 	start := time.Now()
 	for range maxRounds {

@@ -108,10 +108,11 @@ const (
 	checkServiceName = "check sasl.kerberos.service.name and [domain_realm] in krb5.conf, and connect with the host name in the broker's principal"
 )
 
-// missingService is the error for a broker whose principal is unknown or has expired.
+// missingService is the error for a broker whose principal is unknown or has expired, or that lacks a ticket while
+// other brokers have one.
 type missingService struct{ error }
 
-// IsMissingService reports whether an error concerns only one broker's principal, so that tickets for others may be available.
+// IsMissingService reports whether an error concerns only one broker, so that tickets for others may be available.
 func IsMissingService(err error) bool {
 	_, ok := errors.AsType[missingService](err)
 	return ok

@@ -6,6 +6,7 @@ package kdc
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -34,8 +35,9 @@ type Config struct {
 
 // KDC is a running KDC. It stops when the test ends.
 type KDC struct {
-	t   testing.TB
-	dir string
+	t       testing.TB
+	dir     string
+	address string
 }
 
 const clientConfig = `[libdefaults]
@@ -80,6 +82,7 @@ func Start(t testing.TB, c Config) *KDC {
 	ports, err := proctest.FreePorts(1)
 	k.check(err)
 	address, enctype := fmt.Sprint("127.0.0.1:", ports[0]), cmp.Or(c.Enctype, Enctypes[0])
+	k.address = address
 	skew := cmp.Or(c.ClockSkew, 5*time.Minute) / time.Second
 	k.check(os.WriteFile(k.ConfigFile(), fmt.Appendf(nil, clientConfig, Realm, address, enctype, skew), 0o600))
 	server := fmt.Appendf(nil, serverConfig, Realm, address, enctype, k.dir, k.pluginDir())
@@ -105,6 +108,35 @@ func (k *KDC) pluginDir() string {
 		k.t.Fatal("found no database plugin for ", program)
 	}
 	return dirs[0]
+}
+
+// SlowConfigFile returns a krb5.conf with which each request reaches the KDC after a delay.
+func (k *KDC) SlowConfigFile(delay time.Duration) string {
+	relay, err := net.Listen("tcp", "127.0.0.1:0")
+	k.check(err)
+	k.t.Cleanup(func() { relay.Close() })
+	go func() {
+		for conn, err := relay.Accept(); err == nil; conn, err = relay.Accept() {
+			time.AfterFunc(delay, func() { k.forward(conn) })
+		}
+	}()
+	config, err := os.ReadFile(k.ConfigFile())
+	k.check(err)
+	path := k.ConfigFile() + ".slow"
+	k.check(os.WriteFile(path, []byte(strings.ReplaceAll(string(config), k.address, relay.Addr().String())), 0o600))
+	return path
+}
+
+// forward ignores errors, which the client reports.
+func (k *KDC) forward(client net.Conn) {
+	defer client.Close()
+	server, err := net.Dial("tcp", k.address)
+	if err != nil {
+		return
+	}
+	defer server.Close()
+	go func() { _, _ = io.Copy(client, server) }()
+	_, _ = io.Copy(server, client)
 }
 
 // ConfigFile returns the path of the realm's krb5.conf.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -27,6 +28,31 @@ func TestKerberos(t *testing.T) {
 	t.Run("rotation", k.testRotation)
 	t.Run("lost key of a cached ticket", k.testCachedTicketWithLostKey)
 	t.Run("lost key of a running command", k.testRunningCommandWithLostKey)
+}
+
+// Each node has its own host name, and its ticket takes longer than "cluster status" waits for a node.
+func TestKerberosWithASlowKDC(t *testing.T) {
+	const listener = "SASL_PLAINTEXT"
+	k := &kerberized{ctx: t.Context(), kdc: kdc.Start(t, kdc.Config{})}
+	k.kdc.Add("Alice")
+	var places []proctest.Place
+	for _, host := range []string{"localhost", "127.0.0.1"} {
+		ports, err := proctest.FreePorts(2)
+		if err != nil {
+			t.Fatal(err)
+		}
+		k.kdc.Add("kafka/" + host)
+		places = append(places, proctest.Place{KafkaPort: ports[0], Ports: map[string]int{listener: ports[1]}, Args: []string{
+			"-o", fmt.Sprintf("advertised.listeners=PLAINTEXT://127.0.0.1:%d,%s://%s:%d", ports[0], listener, host, ports[1]),
+			"-o", "gssapi.sasl.jaas.config=" + k.kdc.LoginModule("kafka/"+host), "-o", "kerberos.config.file=" + k.kdc.ConfigFile(),
+		}})
+	}
+	k.cluster = proctest.Run(t, proctest.Config{Nodes: len(places), Listeners: []string{listener}, Places: places})
+	config := k.kdc.SlowConfigFile(2500 * time.Millisecond)
+	wait.For(t, "a healthy status", func() error {
+		return k.command(k.address(listener), "cluster", "status", "--timeout", "1m", "-X", "security.protocol="+listener,
+			"-X", "sasl.kerberos.keytab="+k.kdc.Keytab("Alice"), "-X", "kerberos.config.file="+config)
+	})
 }
 
 // .ci/release runs this test, which starts twelve JVMs.
@@ -120,7 +146,7 @@ func (k *kerberized) testCommands(t *testing.T) {
 func (k *kerberized) testCachedTicketWithLostKey(t *testing.T) {
 	k.kdc.CacheTicket("Alice", servicePrincipal)
 	k.kdc.Replace(servicePrincipal)
-	if err := k.command(k.address("SASL_PLAINTEXT"), "topic", "list", "-X", "security.protocol=SASL_PLAINTEXT"); err != nil {
+	if err := k.command(k.address("SASL_PLAINTEXT"), "topic", "list", "-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.mechanism=GSSAPI"); err != nil {
 		t.Error(err)
 	}
 }
