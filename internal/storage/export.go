@@ -83,7 +83,13 @@ func (l ClosedLog) Export(fsys vfs.FS, dir string) error {
 		}
 	}
 	c := closedFiles{fs: fsys, dir: logDir}
+	if err := c.removeRecordless(); err != nil {
+		return err
+	}
 	files, err := listSegments(fsys, logDir)
+	if err == nil {
+		err = c.assignFirstEpochs(files)
+	}
 	if err == nil && l.Compacted {
 		err = c.clearUnmarked(files)
 	}
