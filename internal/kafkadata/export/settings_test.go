@@ -193,7 +193,7 @@ func TestSettingsOfAPropertiesFileAreNamed(t *testing.T) {
 
 func TestHostsOfACLsHaveJavasForm(t *testing.T) {
 	var records []*metadata.Record
-	for _, host := range []string{"2001:DB8::5", "2001:db8:0:0:0:0:0:5", "::ffff:10.0.0.1", "2001:db8::/32", "*"} {
+	for _, host := range []string{"2001:DB8::5", "2001:db8:0:0:0:0:0:5", "::ffff:10.0.0.1", "::ffff:10.1.0.0/112", "2001:db8::/32", "*"} {
 		records = append(records, metadata.ACLRecord(acl.Binding{
 			Resource: acl.Topic, Pattern: acl.Literal, Name: "t", Principal: "User:ann", Host: host, Operation: acl.Read, Permission: acl.Deny,
 		}))
@@ -204,7 +204,7 @@ func TestHostsOfACLsHaveJavasForm(t *testing.T) {
 		got = append(got, entry.Host)
 	}
 	slices.Sort(got)
-	want := []string{"*", "10.0.0.1", "2001:db8:0:0:0:0:0:5", "2001:db8::/32"}
+	want := []string{"*", "10.0.0.1", "10.1.0.0/16", "2001:db8:0:0:0:0:0:5", "2001:db8::/32"}
 	if !slices.Equal(got, want) || !strings.Contains(fmt.Sprint(s.Findings), "the host becomes 10.0.0.1") {
 		t.Errorf("the hosts are %q, want %q; findings %v", got, want, s.Findings)
 	}

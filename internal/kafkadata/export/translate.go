@@ -194,7 +194,7 @@ func (t *translation) access() {
 			Principal: b.Principal, Host: kraft.MatchingHost(b.Host), Operation: int8(b.Operation), PermissionType: int8(b.Permission),
 		}
 		if e.Host != b.Host {
-			t.add(kafkadata.Translated, "ACLs from "+b.Host, "the host becomes "+e.Host+", because Kafka compares it as text", "")
+			t.add(kafkadata.Translated, "ACLs from "+b.Host, "the host becomes "+e.Host+", because Kafka matches no client with the other spelling", "")
 		}
 		sum := sha256.Sum256(fmt.Appendf(nil, "%#v", e))
 		copy(e.ID[:], sum[:])

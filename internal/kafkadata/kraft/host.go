@@ -7,9 +7,14 @@ import (
 )
 
 // MatchingHost returns the spelling in which Kafka matches the host of an ACL. Kafka compares it as text with Java's form
-// of the client's address, which has all eight groups of an IPv6 address and no IPv4-mapped prefix. A wildcard or a
-// network stays unchanged.
+// of the client's address, which has all eight groups of an IPv6 address and no IPv4-mapped prefix. Kafka parses a
+// network, unless it has that prefix.
 func MatchingHost(host string) string {
+	const mappedBits = 96
+	network, err := netip.ParsePrefix(host)
+	if err == nil && network.Addr().Is4In6() && network.Bits() >= mappedBits {
+		return netip.PrefixFrom(network.Addr().Unmap(), network.Bits()-mappedBits).String()
+	}
 	address, err := netip.ParseAddr(host)
 	if err != nil {
 		return host
