@@ -95,8 +95,17 @@ func (r *roster[K, S]) create(now coordinator.Now, h *heartbeat[K, S], retry coo
 		epoch, res.Records = max(epoch, g.generation), g.tombstones()
 		r.m.resetClassic(now, g, &res)
 	}
-	res.Records = append(res.Records, r.epochRecord(epoch), r.targetEpochRecord(now, epoch))
+	res.Records = append(res.Records, r.firstRecords(now, epoch)...)
 	return res
+}
+
+// firstRecords returns the records that create the group. In Kafka, any earlier offset of that name implies a classic group
+// until its tombstone. Kafka converts such a group to the other types, but fails to load a share group after it.
+func (r *roster[K, S]) firstRecords(now coordinator.Now, epoch int32) (records []coordinator.Record) {
+	if r.format.typ == Share {
+		records = append(records, groupTombstone(r.id))
+	}
+	return append(records, r.epochRecord(epoch), r.targetEpochRecord(now, epoch))
 }
 
 // heartbeat lets a member join, stay or leave.

@@ -18,7 +18,7 @@ func (m *Machine) ResetShare(now coordinator.Now, id string, offsets StartOffset
 	var creation []coordinator.Record
 	if id != "" && m.groups[id] == nil {
 		s, err = newShareGroup(m, id), nil
-		creation = append(creation, s.epochRecord(1), s.targetEpochRecord(now, 1))
+		creation = s.firstRecords(now, 1)
 	}
 	if err != nil || len(offsets) == 0 {
 		return reject(id, err, answer)

@@ -20,6 +20,17 @@ func TestShareJoinReceivesItsAssignment(t *testing.T) {
 	r.want([]any{r.work(50, a), r.starts("u")}, "[[{u3}] [-1 -1 0]]")
 }
 
+// Kafka fails to load a share group that follows an offset of the same name without that tombstone.
+func TestAShareGroupStartsWithAClassicTombstone(t *testing.T) {
+	joined, reset := newShareRig(t), newShareRig(t)
+	joined.worker("a", "u").step()
+	reset.reset("u", 0, 5)
+	for _, r := range []*shareRig{joined, reset} {
+		key, err := ParseKey(r.log[0].Key)
+		r.want([]any{err, key.Group, key.Kind == KeyGroup, r.log[0].Value == nil}, "[<nil> g true true]")
+	}
+}
+
 func TestOnlyInitializedPartitionsAreAssigned(t *testing.T) {
 	r := newShareRig(t)
 	attempts := 0

@@ -39,6 +39,7 @@ func earlierStart(g group.Stored) (millis int64, found bool) {
 func (n *Node) CheckGroups(s *Snapshot, retention time.Duration) kafkadata.Findings {
 	var r report
 	n.checkOffsets(&r, s, retention)
+	n.checkGroupTypes(&r, s.Image)
 	n.checkShareState(&r, s.Image)
 	n.checkTransactions(&r, s.Image)
 	return r.findings()

@@ -192,3 +192,27 @@ func TestALeaderChecksItsFollowerCopyOfTheShareState(t *testing.T) {
 		t.Errorf("the export is not blocked; error %v", err)
 	}
 }
+
+func TestAShareGroupAfterAnImpliedClassicGroupBlocks(t *testing.T) {
+	commit := group.OffsetRecord("g", group.Committed{ExpireMillis: -1})
+	deleted := coordinator.Record{Key: commit.Key}
+	share := coordinator.Record{Key: []byte{0, 11, 0, 1, 'g'}, Value: []byte{0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0}} // epoch 1
+	consumer := coordinator.Record{Key: []byte{0, 3, 0, 1, 'g'}, Value: []byte{0, 0, 0, 0, 0, 1, 0}}
+	for name, c := range map[string]struct {
+		records []coordinator.Record
+		blocks  bool
+	}{
+		"deleted offset":         {[]coordinator.Record{commit, deleted, share}, true},
+		"deleted share group":    {[]coordinator.Record{commit, deleted, share, {Key: share.Key}}, true},
+		"compacted":              {[]coordinator.Record{deleted, share, share}, false},
+		"deleted classic group":  {[]coordinator.Record{commit, deleted, {Key: []byte{0, 2, 0, 1, 'g'}}, share}, false},
+		"deleted consumer group": {[]coordinator.Record{commit, consumer, deleted, {Key: consumer.Key}, share}, false},
+	} {
+		n, image := leaderOf(t, metadata.OffsetsTopic, c.records...)
+		n.Metadata = &Metadata{Image: metadata.Empty()}
+		err := Blocked(n.CheckGroups(&Snapshot{Image: image}, time.Hour))
+		if (err != nil) != c.blocks || c.blocks && !strings.Contains(err.Error(), "share group g") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
