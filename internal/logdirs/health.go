@@ -54,31 +54,50 @@ func (m *Manager) LacksSpace() bool {
 	return slices.ContainsFunc(m.disks(), func(d *disk) bool { return d.space.err() != nil })
 }
 
-// volumes returns one online directory of each file system that holds log.dirs. It omits the cordoned directories, unless no
+// volume is a file system, which its first directory represents.
+type volume struct {
+	*disk
+	ids [][]byte // of all its directories
+}
+
+// volumes returns the file systems of the online directories in log.dirs. It omits the cordoned directories, unless no
 // other one is left, because new replicas and moves cannot use their space.
-func (m *Manager) volumes() (disks []*disk) {
+func (m *Manager) volumes() (volumes []volume) {
 	online := m.logDisks()
 	if open := slices.DeleteFunc(slices.Clone(online), func(d *disk) bool { return d.logs.Cordoned() }); len(open) > 0 {
 		online = open
 	}
-	seen := map[uint64]bool{}
+	seen := map[uint64]int{}
 	for _, d := range online {
-		if info, err := d.fs.Stat(d.path); err != nil || info.ID.Device == 0 || !seen[info.ID.Device] {
-			seen[info.ID.Device], disks = true, append(disks, d)
+		info, err := d.fs.Stat(d.path)
+		if at, shared := seen[info.ID.Device]; shared && err == nil && info.ID.Device != 0 {
+			volumes[at].ids = append(volumes[at].ids, d.id[:])
+			continue
 		}
+		seen[info.ID.Device] = len(volumes)
+		volumes = append(volumes, volume{d, [][]byte{d.id[:]}})
 	}
-	return disks
+	return volumes
 }
 
 // Usage returns the total and the free bytes of the file systems that receive new replicas; zeros where unknown.
-func (m *Manager) Usage() (total, free int64) {
-	for _, d := range m.volumes() {
-		if t, f, err := d.logs.Usage(); err == nil {
-			total += int64(min(t, uint64(math.MaxInt64-total)))
-			free += int64(min(f, uint64(math.MaxInt64-free)))
+func (m *Manager) Usage() *clusterv1.DiskUsageResponse_Volume {
+	sum := &clusterv1.DiskUsageResponse_Volume{}
+	for _, v := range m.volumes() {
+		total, free, err := v.logs.Usage()
+		if err != nil {
+			continue
 		}
+		part := &clusterv1.DiskUsageResponse_Disk{
+			Capacity: int64(min(total, uint64(math.MaxInt64-sum.Capacity))), Free: int64(min(free, uint64(math.MaxInt64-sum.Free))),
+			DirectoryIds: v.ids,
+		}
+		sum.Capacity, sum.Free, sum.Disks = sum.Capacity+part.Capacity, sum.Free+part.Free, append(sum.Disks, part)
 	}
-	return total, free
+	if len(sum.Disks) == 1 {
+		sum.Disks = nil
+	}
+	return sum
 }
 
 // MirrorRoom returns the free bytes that mirrored topics may use on all disks, and on the one with the most. Both are nil if that

@@ -17,8 +17,7 @@ func (n *Node) diskUsage(req *clusterv1.DiskUsageRequest) (*clusterv1.DiskUsageR
 	if !n.life.reconciled.Load() {
 		return nil, errors.New("the node is still opening its logs")
 	}
-	resp := &clusterv1.DiskUsageResponse{Volume: &clusterv1.DiskUsageResponse_Volume{}}
-	resp.Volume.Capacity, resp.Volume.Free = n.dirs.Usage()
+	resp := &clusterv1.DiskUsageResponse{Volume: n.dirs.Usage()}
 	type key struct {
 		topic string
 		index int32

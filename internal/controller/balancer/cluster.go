@@ -132,6 +132,7 @@ func planFor(img *metadata.Image, u usage) planner.Plan {
 // clusterOf describes the cluster as it will be when the reassignments in progress have finished.
 func clusterOf(img *metadata.Image, u usage) (c planner.Cluster) {
 	pending := map[int32]int64{} // by how much those reassignments change each node's usage
+	adding := map[int32][]replicaCopy{}
 	unregistered := map[int32]bool{}
 	for t := range img.Topics() {
 		topic := planner.Topic{Name: t.Name, Partitions: make([]planner.Partition, len(t.Partitions))}
@@ -140,6 +141,7 @@ func clusterOf(img *metadata.Image, u usage) (c planner.Cluster) {
 			topic.Partitions[i] = planner.Partition{Replicas: p.Target(), Size: size, Pinned: p.Pinned}
 			for _, node := range p.Adding {
 				pending[node] += size - u.log(node, t.ID, p.Index)
+				adding[node] = append(adding[node], replicaCopy{partition{t, p}, node})
 			}
 			for _, node := range p.Removing {
 				pending[node] -= u.log(node, t.ID, p.Index)
@@ -156,6 +158,7 @@ func clusterOf(img *metadata.Image, u usage) (c planner.Cluster) {
 		node := planner.Node{ID: n.id, Rack: n.rack, Mode: n.mode, Down: n.down, Impaired: img.Broker(n.id).DiskProblem() != ""}
 		if v := u[n.id].volume; v.GetCapacity() > 0 {
 			node.Used, node.Capacity = v.GetCapacity()-v.GetFree()+pending[n.id], v.GetCapacity()
+			node.Rooms = u.rooms(n.id, adding[n.id])
 		}
 		c.Nodes = append(c.Nodes, node)
 	}

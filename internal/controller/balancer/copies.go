@@ -59,9 +59,9 @@ func headroomOf(now activity, u usage) headroom {
 }
 
 // reserve returns the bytes that plans leave free on a node's disk.
-func (n nodeUsage) reserve() int64 {
-	return n.volume.GetCapacity() - planner.HardLimit(n.volume.GetCapacity())
-}
+func (n nodeUsage) reserve() int64 { return reserveOf(n.volume.GetCapacity()) }
+
+func reserveOf(capacity int64) int64 { return capacity - planner.HardLimit(capacity) }
 
 func (h headroom) take(node int32, size int64) {
 	if _, known := h[node]; known {
@@ -110,13 +110,46 @@ func overflowing(img *metadata.Image, now activity, u usage) (excess []replicaCo
 			return cmp.Compare(u.remaining(y), u.remaining(x))
 		})
 		for _, c := range largestFirst {
-			if c.Balancing && (full || room[b.ID] < -u[b.ID].reserve()/4) {
+			if c.Balancing && (full || room[b.ID] < -u[b.ID].reserve()/4 || u.fitsNoDisk(c)) {
 				excess = append(excess, c)
 				room.take(b.ID, -u.remaining(c))
 			}
 		}
 	}
 	return excess
+}
+
+// diskOf returns the index of a copy's disk among the several of its node, or -1.
+func (u usage) diskOf(c replicaCopy) int {
+	dir, _ := c.Directory(c.node)
+	return slices.IndexFunc(u[c.node].volume.GetDisks(), func(d *clusterv1.DiskUsageResponse_Disk) bool {
+		return slices.ContainsFunc(d.GetDirectoryIds(), func(id []byte) bool { return slices.Equal(id, dir[:]) })
+	})
+}
+
+// rooms returns the room on each of a node's several disks after some copies have finished.
+func (u usage) rooms(node int32, copies []replicaCopy) (rooms planner.Rooms) {
+	for _, d := range u[node].volume.GetDisks() {
+		rooms = append(rooms, d.GetFree()-reserveOf(d.GetCapacity()))
+	}
+	for _, c := range copies {
+		if at := u.diskOf(c); at >= 0 && u.remaining(c) <= rooms[at] {
+			rooms[at] -= u.remaining(c)
+		} else { // the node has yet to place or move the log
+			rooms.Take(u.remaining(c))
+		}
+	}
+	return rooms
+}
+
+// fitsNoDisk reports whether a copy would fill its disk, and the node has no other disk to move it to.
+func (u usage) fitsNoDisk(c replicaCopy) bool {
+	at := u.diskOf(c)
+	if at < 0 {
+		return false
+	}
+	rooms, reserve := u.rooms(c.node, nil), reserveOf(u[c.node].volume.GetDisks()[at].GetCapacity())
+	return u.remaining(c) > rooms[at]+reserve/4 && !rooms.Fit(u.size(c.topic, c.Partition))
 }
 
 // progress is an immutable record of how the copies advance.

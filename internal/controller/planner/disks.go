@@ -46,9 +46,24 @@ func (s *state) setLimits() {
 	}
 }
 
-// fits reports whether the disk's usage stays within limit after size bytes are added. A disk of unknown
+// Rooms has the bytes that each disk of a node has left below its HardLimit. It is empty for a node with one disk.
+type Rooms []int64
+
+// Fit reports whether one of the disks has room for a whole replica.
+func (r Rooms) Fit(size int64) bool { return len(r) == 0 || size <= max(slices.Max(r), 0) }
+
+// Take adds a replica to the disk with the most room, which the node would choose too.
+func (r Rooms) Take(size int64) {
+	if len(r) > 0 {
+		r[slices.Index(r, slices.Max(r))] -= size
+	}
+}
+
+// fits reports whether the node can store a replica of a size, and its usage then stays within limit. A disk of unknown
 // capacity always fits.
-func (n *node) fits(size, limit int64) bool { return n.Capacity == 0 || n.Used+size <= limit }
+func (n *node) fits(size, limit int64) bool {
+	return n.Capacity == 0 || n.Used+size <= limit && n.Rooms.Fit(size)
+}
 
 // relieveDisks moves the largest replicas off each disk that is near its limit, to the emptiest disks.
 func (s *state) relieveDisks() (changed bool) {

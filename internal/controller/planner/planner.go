@@ -53,6 +53,7 @@ type Node struct {
 	Impaired bool
 	// Used and Capacity are the bytes of the node's volume. A Capacity of 0 means that neither is known.
 	Used, Capacity int64
+	Rooms          Rooms
 }
 
 // Topic has its partitions in the order of their indexes.

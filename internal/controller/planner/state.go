@@ -56,6 +56,7 @@ func newState(c Cluster) *state {
 		if _, ok := racks[n.Rack]; !ok {
 			racks[n.Rack] = len(racks)
 		}
+		n.Rooms = slices.Clone(n.Rooms)
 		s.nodes[i], index[n.ID] = node{Node: n, rack: racks[n.Rack]}, int32(i)
 	}
 	s.racks = len(racks)
@@ -113,6 +114,7 @@ func (s *state) move(p *partition, from, to int32, why Reason) {
 	s.nodes[from].Used -= p.Size
 	dst := &s.nodes[to]
 	dst.Used += p.Size
+	dst.Rooms.Take(p.Size) // the source gains no room, because its disk is unknown
 	if dst.held != nil && !p.Pinned {
 		dst.held = append(dst.held, p)
 	}

@@ -1128,7 +1128,9 @@ type DiskUsageResponse_Volume struct {
 	Capacity int64 `protobuf:"varint,1,opt,name=capacity,proto3" json:"capacity,omitempty"`
 	Free     int64 `protobuf:"varint,2,opt,name=free,proto3" json:"free,omitempty"`
 	// Of all partition logs.
-	LogBytes      int64 `protobuf:"varint,3,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"`
+	LogBytes int64 `protobuf:"varint,3,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"`
+	// The parts of capacity and free, if the node has several disks. Each log must fit on one of them.
+	Disks         []*DiskUsageResponse_Disk `protobuf:"bytes,4,rep,name=disks,proto3" json:"disks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1184,6 +1186,73 @@ func (x *DiskUsageResponse_Volume) GetLogBytes() int64 {
 	return 0
 }
 
+func (x *DiskUsageResponse_Volume) GetDisks() []*DiskUsageResponse_Disk {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+type DiskUsageResponse_Disk struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Capacity      int64                  `protobuf:"varint,1,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	Free          int64                  `protobuf:"varint,2,opt,name=free,proto3" json:"free,omitempty"`
+	DirectoryIds  [][]byte               `protobuf:"bytes,3,rep,name=directory_ids,json=directoryIds,proto3" json:"directory_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskUsageResponse_Disk) Reset() {
+	*x = DiskUsageResponse_Disk{}
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskUsageResponse_Disk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskUsageResponse_Disk) ProtoMessage() {}
+
+func (x *DiskUsageResponse_Disk) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskUsageResponse_Disk.ProtoReflect.Descriptor instead.
+func (*DiskUsageResponse_Disk) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{7, 1}
+}
+
+func (x *DiskUsageResponse_Disk) GetCapacity() int64 {
+	if x != nil {
+		return x.Capacity
+	}
+	return 0
+}
+
+func (x *DiskUsageResponse_Disk) GetFree() int64 {
+	if x != nil {
+		return x.Free
+	}
+	return 0
+}
+
+func (x *DiskUsageResponse_Disk) GetDirectoryIds() [][]byte {
+	if x != nil {
+		return x.DirectoryIds
+	}
+	return nil
+}
+
 // The logs of one topic, as parallel lists that are sorted by index. A log that is not open is left out.
 type DiskUsageResponse_Topic struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1196,7 +1265,7 @@ type DiskUsageResponse_Topic struct {
 
 func (x *DiskUsageResponse_Topic) Reset() {
 	*x = DiskUsageResponse_Topic{}
-	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1208,7 +1277,7 @@ func (x *DiskUsageResponse_Topic) String() string {
 func (*DiskUsageResponse_Topic) ProtoMessage() {}
 
 func (x *DiskUsageResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_balance_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1221,7 +1290,7 @@ func (x *DiskUsageResponse_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUsageResponse_Topic.ProtoReflect.Descriptor instead.
 func (*DiskUsageResponse_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{7, 1}
+	return file_chronik_cluster_v1_balance_proto_rawDescGZIP(), []int{7, 2}
 }
 
 func (x *DiskUsageResponse_Topic) GetId() []byte {
@@ -1326,14 +1395,19 @@ const file_chronik_cluster_v1_balance_proto_rawDesc = "" +
 	"partitions\x1a<\n" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x05R\x05index\"\xbe\x02\n" +
+	"\x05index\x18\x02 \x01(\x05R\x05index\"\xde\x03\n" +
 	"\x11DiskUsageResponse\x12D\n" +
 	"\x06volume\x18\x01 \x01(\v2,.chronik.cluster.v1.DiskUsageResponse.VolumeR\x06volume\x12C\n" +
-	"\x06topics\x18\x02 \x03(\v2+.chronik.cluster.v1.DiskUsageResponse.TopicR\x06topics\x1aU\n" +
+	"\x06topics\x18\x02 \x03(\v2+.chronik.cluster.v1.DiskUsageResponse.TopicR\x06topics\x1a\x97\x01\n" +
 	"\x06Volume\x12\x1a\n" +
 	"\bcapacity\x18\x01 \x01(\x03R\bcapacity\x12\x12\n" +
 	"\x04free\x18\x02 \x01(\x03R\x04free\x12\x1b\n" +
-	"\tlog_bytes\x18\x03 \x01(\x03R\blogBytes\x1aG\n" +
+	"\tlog_bytes\x18\x03 \x01(\x03R\blogBytes\x12@\n" +
+	"\x05disks\x18\x04 \x03(\v2*.chronik.cluster.v1.DiskUsageResponse.DiskR\x05disks\x1a[\n" +
+	"\x04Disk\x12\x1a\n" +
+	"\bcapacity\x18\x01 \x01(\x03R\bcapacity\x12\x12\n" +
+	"\x04free\x18\x02 \x01(\x03R\x04free\x12#\n" +
+	"\rdirectory_ids\x18\x03 \x03(\fR\fdirectoryIds\x1aG\n" +
 	"\x05Topic\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\aindexes\x18\x02 \x03(\x05R\aindexes\x12\x14\n" +
@@ -1364,7 +1438,7 @@ func file_chronik_cluster_v1_balance_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_cluster_v1_balance_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_chronik_cluster_v1_balance_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_chronik_cluster_v1_balance_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_chronik_cluster_v1_balance_proto_goTypes = []any{
 	(AdminState)(0),                    // 0: chronik.cluster.v1.AdminState
 	(SetRebalancing_Action)(0),         // 1: chronik.cluster.v1.SetRebalancing.Action
@@ -1383,7 +1457,8 @@ var file_chronik_cluster_v1_balance_proto_goTypes = []any{
 	(*BalanceStatus_Work)(nil),         // 14: chronik.cluster.v1.BalanceStatus.Work
 	(*DiskUsageRequest_Partition)(nil), // 15: chronik.cluster.v1.DiskUsageRequest.Partition
 	(*DiskUsageResponse_Volume)(nil),   // 16: chronik.cluster.v1.DiskUsageResponse.Volume
-	(*DiskUsageResponse_Topic)(nil),    // 17: chronik.cluster.v1.DiskUsageResponse.Topic
+	(*DiskUsageResponse_Disk)(nil),     // 17: chronik.cluster.v1.DiskUsageResponse.Disk
+	(*DiskUsageResponse_Topic)(nil),    // 18: chronik.cluster.v1.DiskUsageResponse.Topic
 }
 var file_chronik_cluster_v1_balance_proto_depIdxs = []int32{
 	0,  // 0: chronik.cluster.v1.SetNodeStates.state:type_name -> chronik.cluster.v1.AdminState
@@ -1397,23 +1472,24 @@ var file_chronik_cluster_v1_balance_proto_depIdxs = []int32{
 	14, // 8: chronik.cluster.v1.BalanceStatus.all:type_name -> chronik.cluster.v1.BalanceStatus.Work
 	15, // 9: chronik.cluster.v1.DiskUsageRequest.partitions:type_name -> chronik.cluster.v1.DiskUsageRequest.Partition
 	16, // 10: chronik.cluster.v1.DiskUsageResponse.volume:type_name -> chronik.cluster.v1.DiskUsageResponse.Volume
-	17, // 11: chronik.cluster.v1.DiskUsageResponse.topics:type_name -> chronik.cluster.v1.DiskUsageResponse.Topic
+	18, // 11: chronik.cluster.v1.DiskUsageResponse.topics:type_name -> chronik.cluster.v1.DiskUsageResponse.Topic
 	0,  // 12: chronik.cluster.v1.BalancePlan.Node.state:type_name -> chronik.cluster.v1.AdminState
 	10, // 13: chronik.cluster.v1.BalancePlan.Node.before:type_name -> chronik.cluster.v1.BalancePlan.Load
 	10, // 14: chronik.cluster.v1.BalancePlan.Node.after:type_name -> chronik.cluster.v1.BalancePlan.Load
 	0,  // 15: chronik.cluster.v1.BalanceStatus.Node.state:type_name -> chronik.cluster.v1.AdminState
 	16, // 16: chronik.cluster.v1.BalanceStatus.Node.volume:type_name -> chronik.cluster.v1.DiskUsageResponse.Volume
-	6,  // 17: chronik.cluster.v1.Balance.Status:input_type -> chronik.cluster.v1.BalanceStatusRequest
-	4,  // 18: chronik.cluster.v1.Balance.Preview:input_type -> chronik.cluster.v1.BalanceChange
-	8,  // 19: chronik.cluster.v1.Balance.DiskUsage:input_type -> chronik.cluster.v1.DiskUsageRequest
-	7,  // 20: chronik.cluster.v1.Balance.Status:output_type -> chronik.cluster.v1.BalanceStatus
-	5,  // 21: chronik.cluster.v1.Balance.Preview:output_type -> chronik.cluster.v1.BalancePlan
-	9,  // 22: chronik.cluster.v1.Balance.DiskUsage:output_type -> chronik.cluster.v1.DiskUsageResponse
-	20, // [20:23] is the sub-list for method output_type
-	17, // [17:20] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	17, // 17: chronik.cluster.v1.DiskUsageResponse.Volume.disks:type_name -> chronik.cluster.v1.DiskUsageResponse.Disk
+	6,  // 18: chronik.cluster.v1.Balance.Status:input_type -> chronik.cluster.v1.BalanceStatusRequest
+	4,  // 19: chronik.cluster.v1.Balance.Preview:input_type -> chronik.cluster.v1.BalanceChange
+	8,  // 20: chronik.cluster.v1.Balance.DiskUsage:input_type -> chronik.cluster.v1.DiskUsageRequest
+	7,  // 21: chronik.cluster.v1.Balance.Status:output_type -> chronik.cluster.v1.BalanceStatus
+	5,  // 22: chronik.cluster.v1.Balance.Preview:output_type -> chronik.cluster.v1.BalancePlan
+	9,  // 23: chronik.cluster.v1.Balance.DiskUsage:output_type -> chronik.cluster.v1.DiskUsageResponse
+	21, // [21:24] is the sub-list for method output_type
+	18, // [18:21] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_balance_proto_init() }
@@ -1431,7 +1507,7 @@ func file_chronik_cluster_v1_balance_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_balance_proto_rawDesc), len(file_chronik_cluster_v1_balance_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

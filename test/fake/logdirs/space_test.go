@@ -6,9 +6,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/chronik-stream/chronik/internal/client/health"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/test/harness/operator"
 )
 
 func TestADirectoryWithoutInodesHasNoUsableBytes(t *testing.T) {
@@ -80,4 +84,45 @@ func TestAFullDiskWhoseReplicasHaveLeftIsNotBlamedOnTopics(t *testing.T) {
 			t.Errorf("want the advice for a disk without partitions: %s", text)
 		}
 	})
+}
+
+func TestADrainOfANodeNeedsRoomOnOneDisk(t *testing.T) {
+	for _, copying := range []bool{false, true} {
+		t.Run(fmt.Sprint("copying=", copying), func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				o := testcluster.Options{Nodes: 2, Drives: 3, Capacity: 64 << 20, Properties: map[string]string{"replica.copy.rate": "1048576"}}
+				c := &cluster{Fixture: testcluster.StartFixture(t, o), written: make([]int, 1)}
+				c.Reconnect(kgo.ProducerBatchCompression(kgo.NoCompression()))
+				c.CreateTopic(orders, 1, 1)
+				c.write(24, 500<<10)
+				from := c.Node(c.partitions()[0].Leader)
+				to := c.Node(3 - from.ID)
+				c.setConfig(to, "cordoned.log.dirs", disk0)
+				leave := func(room uint64, paths ...string) {
+					for _, path := range paths {
+						total, free, err := to.Drive(path).Files().Usage("/")
+						c.Must(err)
+						to.Drive(path).Files().SetCapacity(total-free+room, 0)
+					}
+				}
+				if !copying {
+					leave(8<<20, disk1, disk2, disk3)
+				}
+				time.Sleep(time.Minute)
+				err := operator.SetState(c.Ctx, c.Kafka, metadata.NodeDraining, from.ID)
+				if !copying {
+					if err == nil || !strings.Contains(err.Error(), "disk space") {
+						t.Errorf("the drain returned %v", err)
+					}
+					return
+				}
+				c.Must(err)
+				c.Await("the copy starts", func() bool { return len(c.partitions()[0].Adding) > 0 })
+				leave(8<<20, disk1, disk2, disk3)
+				c.Await("the copy is canceled", func() bool { return len(c.partitions()[0].Adding) == 0 })
+				leave(32<<20, disk2)
+				c.Await("the drain finishes", func() bool { return c.partitions()[0].Leader == to.ID })
+			})
+		})
+	}
 }
