@@ -61,7 +61,7 @@ type Directory struct {
 	flushThreads    int
 	retentionEvery  time.Duration
 	expiration      atomic.Int64 // milliseconds after which idle producers are forgotten
-	maxProducers    int64        // soft limit on the producers that all logs track; see maxAllProducers
+	maxProducers    int64        // soft limit on the producers that all logs of the node track; see maxAllProducers
 	producers       atomic.Int64 // approximate number of producers that all logs track
 	cleanerOptions  atomic.Pointer[CleanerOptions]
 	strayDelay      time.Duration
@@ -133,7 +133,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 		recoveryThreads: cmp.Or(o.RecoveryThreads, 8), flushThreads: cmp.Or(o.FlushThreads, 8),
 		retentionEvery: cmp.Or(o.RetentionInterval, 5*time.Minute),
 		strayDelay:     cmp.Or(o.StrayDelay, 10*time.Minute),
-		maxProducers:   maxAllProducers / int64(set.shares),
+		maxProducers:   maxAllProducers,
 		logs:           map[logKey]*Log{}, missing: map[string]checkpointEntry{}, deleted: map[string]uint64{},
 	}
 	d.SetProducerExpiration(cmp.Or(o.ProducerExpiration, 24*time.Hour))

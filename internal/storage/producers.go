@@ -11,7 +11,7 @@ import (
 )
 
 // A producer id costs a client nothing, but costs the log about 300 bytes until it expires. A log therefore
-// evicts producers when it has more than maxProducers. When the logs of a directory together exceed
+// evicts producers when it has more than maxProducers. When the logs of a node together exceed
 // maxAllProducers, each log that gains producers is gradually reduced to about an equal share of that limit.
 // Producers with an open transaction are not evicted. A live producer that is evicted continues as an unknown
 // one, so a retry of its last batches may be appended again.
@@ -42,12 +42,23 @@ func (l *Log) limitProducersLocked() {
 	}
 	l.mu.producers.Limit(maxProducers)
 	l.countProducersLocked()
-	if d := l.dir; d.producers.Load() > d.maxProducers {
+	if tracked, logs := l.dir.nodeProducers(); tracked > l.dir.maxProducers {
 		// Lower the limit by at most an eighth of the log's producers per append, so that the log does not
 		// evict many live producers together.
-		l.mu.producers.Limit(max(int(d.maxProducers)/max(1, d.count()), l.mu.producers.Len()*7/8))
+		l.mu.producers.Limit(max(int(l.dir.maxProducers)/max(1, logs), l.mu.producers.Len()*7/8))
 		l.countProducersLocked()
 	}
+}
+
+// nodeProducers counts the producers and the logs in all directories of the node.
+func (d *Directory) nodeProducers() (tracked int64, logs int) {
+	tracked, logs = d.producers.Load(), d.count()
+	for _, other := range d.set.All() {
+		if other != d {
+			tracked, logs = tracked+other.producers.Load(), logs+other.count()
+		}
+	}
+	return tracked, logs
 }
 
 // countProducersLocked updates this log's part of Directory.producers. A closed log counts as 0.

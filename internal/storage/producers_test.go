@@ -217,3 +217,22 @@ func TestATruncationWaitsForTheProducers(t *testing.T) {
 		}
 	})
 }
+
+func TestDirectoriesShareTheLimitOfProducers(t *testing.T) {
+	set := NewDirectories(2, nil)
+	var logs []*Log
+	for range 2 {
+		d := memDirectory(t, vfstest.NewMem(), func(o *DirectoryOptions) { o.Set = set })
+		d.maxProducers /= maxAllProducers / 100
+		set.Add(d)
+		logs = append(logs, createLog(t, d, "orders", LogOptions{}))
+	}
+	for _, l := range logs {
+		for i := range 90 {
+			mustAppend(t, l, 0, makeBatch(batchSpec{records: 1, pid: int64(1 + i)}))
+		}
+	}
+	if first, second := len(logs[0].Producers()), len(logs[1].Producers()); first != 90 || second > 50 {
+		t.Errorf("the logs track %d and %d producers, want 90 and at most 50", first, second)
+	}
+}
