@@ -93,17 +93,9 @@ func (l *Log) closeClean() error {
 	if err := l.active().writeIndex(true); err != nil {
 		return err
 	}
-	l.mu.Lock()
-	var state []byte
-	end := l.offsets.end.Load()
-	if l.mu.producers.Len() > 0 {
-		state = l.mu.producers.Encode()
-	}
-	l.mu.Unlock()
-	if state != nil {
-		if err := l.writeSnapshot(end, state); err != nil {
-			return err
-		}
+	end := l.End()
+	if err := l.saveLastSnapshot(); err != nil {
+		return err
 	}
 	if err := l.saveAborted(end, true); err != nil {
 		return err
@@ -118,6 +110,20 @@ func (l *Log) closeClean() error {
 		return fmt.Errorf("%w: flushed only to offset %d of %d", ErrStorage, l.mu.checkpoint.recovery.offset, end)
 	}
 	return nil
+}
+
+// saveLastSnapshot writes the producer state at the end of a stopped log, unless it is empty. The caller holds maint.
+func (l *Log) saveLastSnapshot() error {
+	l.mu.Lock()
+	var state []byte
+	if l.mu.producers.Len() > 0 {
+		state = l.mu.producers.Encode()
+	}
+	l.mu.Unlock()
+	if state == nil {
+		return nil
+	}
+	return l.writeSnapshot(l.End(), state)
 }
 
 // shut marks the log as closed and closes its files. Readers' slices stay valid.

@@ -112,3 +112,20 @@ func TestAMoveKeepsTheTransactionIndexesOfACorruptLog(t *testing.T) {
 		t.Errorf("aborted transactions: %v, %v", aborted, err)
 	}
 }
+
+func TestAMoveKeepsALogWithACorruptBatchInService(t *testing.T) {
+	mem := vfstest.NewMem()
+	l := createLog(t, memDirectory(t, mem), "orders", LogOptions{})
+	for i := range 3 {
+		mustAppend(t, l, 0, makeBatch(batchSpec{records: 1, pid: int64(1 + i)}))
+	}
+	noError(t, l.dir.Flush(t.Context()))
+	noError(t, overwrite(mem, at(0, logSuffix), func(p []byte) { p[l.Size()/3-1] ^= 1 }))
+	move, err := memDirectory(t, vfstest.NewMem()).BeginMove(l.ID())
+	noError(t, err)
+	moved, err := move.Finish(t.Context(), l)
+	noError(t, err)
+	if moved.Err() != nil || len(moved.Producers()) != 3 {
+		t.Errorf("the moved log has the error %v and %d producers", moved.Err(), len(moved.Producers()))
+	}
+}
