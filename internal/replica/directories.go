@@ -86,7 +86,7 @@ func (m *Manager) locate(p *Partition) bool {
 		m.release(p, log)
 		log = nil
 	}
-	if log != nil && log.Directory().Blocked() { // the partitions on other disks must not wait for this one
+	if m.blocked(p, log) { // the partitions on other disks must not wait for this one
 		m.postponed[p] = struct{}{}
 		return false
 	}
@@ -108,6 +108,16 @@ func (m *Manager) locate(p *Partition) bool {
 		m.dirs.ForgetMissing(storage.LogID{Topic: p.Topic, Partition: p.Index})
 	}
 	return true
+}
+
+// blocked reports whether a disk that does not respond has the open log of a partition, or that of an earlier topic with its name.
+func (m *Manager) blocked(p *Partition, log *storage.Log) bool {
+	if log != nil {
+		return log.Directory().Blocked()
+	}
+	return slices.ContainsFunc(m.dirs.Copies(p.Topic, p.Index), func(l *storage.Log) bool {
+		return l.ID().TopicID != p.TopicID && l.Directory().Blocked()
+	})
 }
 
 // forgetAbandoned clears the failure of a sole replica whose loss the operator has accepted. It stands in for locate

@@ -120,7 +120,9 @@ func (m *Manager) releaseRetained() (remain bool) {
 		switch {
 		case m.assigned(img, log.ID()): // the replica has returned, and continues with this log
 			m.retained.Delete(log)
-		case m.checkDiscard(img, log) == nil:
+		case log.Directory().Err() != nil: // DirectoryAdded finds the log if its disk returns
+			m.retained.Delete(log)
+		case !log.Directory().Blocked() && m.checkDiscard(img, log) == nil:
 			m.retained.Delete(log)
 			m.deleteLog(log)
 		default:

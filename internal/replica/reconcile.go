@@ -155,7 +155,11 @@ func (m *Manager) delete(p *Partition) {
 	}
 	// An earlier run of the broker may have left a log that this one has not opened.
 	for _, log := range m.dirs.Copies(p.Topic, p.Index) {
-		if ours := !log.ID().Known() || log.ID().TopicID == p.TopicID; ours && !m.retain(m.img.Load(), log) {
+		switch {
+		case log.ID().Known() && log.ID().TopicID != p.TopicID:
+		case log.Directory().Blocked(): // the partitions on other disks must not wait for this one
+			m.retained.Store(log, nil)
+		case !m.retain(m.img.Load(), log):
 			m.deleteLog(log)
 		}
 	}
