@@ -15,7 +15,7 @@ func (m *Mover) start(p *replica.Partition, to *storage.Directory) {
 	if p == nil {
 		return
 	}
-	if err := m.begin(p, to); err != nil {
+	if err := m.begin(p, to, false); err != nil {
 		m.o.Logger.Warn("cannot start to move log; retrying", "to", to.Path(), "error", err, "retry_in", failurePause)
 		m.failedAt = time.Now()
 	}

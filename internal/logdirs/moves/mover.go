@@ -96,6 +96,9 @@ type Mover struct {
 type job struct {
 	move *storage.Move
 	lag  atomic.Pointer[string] // a warning, while the passes get no shorter or the destination is slow
+	// chosen is set if an operator has requested the move, or may have. Otherwise drains is the directory for whose drain it runs.
+	chosen atomic.Bool
+	drains atomic.Pointer[storage.Directory]
 	// running is held while the move copies or finishes. It is locked by sending.
 	running  chan struct{}
 	ctx      context.Context // ends when the move is canceled
@@ -127,8 +130,9 @@ func (m *Mover) find(id storage.MoveID) *job {
 	return nil
 }
 
-func (m *Mover) add(move *storage.Move) {
+func (m *Mover) add(move *storage.Move, chosen bool) {
 	j := &job{move: move, running: make(chan struct{}, 1)}
+	j.chosen.Store(chosen)
 	j.ctx, j.cancel = context.WithCancel(context.Background())
 	m.mu.Lock()
 	m.jobs = append(m.jobs, j)
@@ -175,16 +179,17 @@ func (m *Mover) Request(p *replica.Partition, to *storage.Directory) error {
 	if m.o.Replicas.Directories().Several() {
 		m.pins.set(false, p.LocalLog().ID().MoveID())
 	}
-	return m.begin(p, to)
+	return m.begin(p, to, true)
 }
 
-func (m *Mover) begin(p *replica.Partition, to *storage.Directory) error {
+func (m *Mover) begin(p *replica.Partition, to *storage.Directory, chosen bool) error {
 	m.changing <- struct{}{}
 	defer func() { <-m.changing }()
 	id := p.LocalLog().ID().MoveID()
 	m.requested[id] = to.ID()
 	if j := m.find(id); j != nil {
 		if j.move.Destination() == to && j.ctx.Err() == nil {
+			j.chosen.CompareAndSwap(false, chosen)
 			return nil
 		}
 		if err := m.endLocked(j); err != nil {
@@ -198,7 +203,7 @@ func (m *Mover) begin(p *replica.Partition, to *storage.Directory) error {
 	move, err := to.BeginMove(log.ID())
 	if err == nil {
 		m.o.Logger.Info("moving log to another data directory", "log", log.String(), "from", log.Directory().Path(), "to", to.Path(), "bytes", log.Size())
-		m.add(move)
+		m.add(move, chosen)
 	}
 	return err
 }
@@ -212,7 +217,7 @@ func (m *Mover) Resume(dir *storage.Directory) {
 		to, requested := m.requested[move.ID]
 		switch j := m.find(move.ID); {
 		case j == nil && (!requested || to == dir.ID()):
-			m.add(move)
+			m.add(move, m.pinned(move.ID))
 		case j == nil || j.move.Destination() != dir: // a later request has replaced it
 			err = errors.Join(err, move.End())
 		}
@@ -269,9 +274,12 @@ func (m *Mover) Run(ctx context.Context) error {
 	}
 }
 
-// obsolete reports whether a move must not continue: it was canceled, its replica is gone, or its destination has
-// failed or is being drained.
+// obsolete reports whether a move must not continue: it or its drain was canceled, its replica is gone, or its destination
+// has failed or is being drained.
 func (m *Mover) obsolete(j *job) bool {
+	if from := j.drains.Load(); from != nil && !j.chosen.Load() && !m.o.Drained(from.Path()) {
+		return true
+	}
 	to := j.move.Destination()
 	return m.gone(j.move.ID) || j.ctx.Err() != nil || to.Err() != nil || m.o.Drained(to.Path())
 }
@@ -325,6 +333,8 @@ func (m *Mover) step(ctx context.Context, j *job) (ran, again bool) {
 	case log.Directory() == to:
 		m.end(j)
 		return false, true
+	case m.o.Drained(log.Directory().Path()):
+		j.drains.Store(log.Directory())
 	}
 	finished, err := m.advance(ctx, j, p, log)
 	switch {

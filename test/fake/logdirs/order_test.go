@@ -145,3 +145,25 @@ func TestABurstDuringAShortPassIsCopiedUnderTheThrottle(t *testing.T) {
 		c.verify()
 	})
 }
+
+func TestAnUncordonCancelsOnlyTheMoveOfTheDrain(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := longMove(t)
+		drainBriefly := func() {
+			c.setConfig(n, "drained.log.dirs", disk3)
+			time.Sleep(3 * time.Second)
+			c.setConfig(n, "drained.log.dirs", "")
+			time.Sleep(3 * time.Second)
+		}
+		drainBriefly()
+		if len(c.in(n, disk1, true)) != 1 {
+			t.Error("the requested move has ended")
+		}
+		c.Must(c.move(n, disk3, 0))
+		drainBriefly()
+		time.Sleep(time.Minute)
+		if len(c.in(n, disk3, false)) != 1 {
+			t.Error("the canceled drain has moved the log")
+		}
+	})
+}
