@@ -49,6 +49,12 @@ func unmounted(missing datadir.Member, now string) bool {
 	return strings.HasPrefix(missing.Path, entry) && (len(entryNow) < len(entry) || entryNow == entry && len(now) > len(missing.MountPoint))
 }
 
+// covered reports whether the path of a missing directory now has a mount point below the one of its disk.
+func covered(missing datadir.Member, now string) bool {
+	entry := trimUps(missing.MountPoint)
+	return entry != "" && strings.HasPrefix(missing.Path, entry) && len(trimUps(now)) > len(entry)
+}
+
 func trimUps(path string) string {
 	for strings.HasSuffix(path, up) {
 		path = strings.TrimSuffix(path, up)

@@ -72,6 +72,9 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 		switch {
 		case errors.Is(err, fs.ErrPermission):
 			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot use %s on node %d: %v; %s", path, m.node, err, permissionAdvice)
+		case err != nil && len(discards.Assignments) > 0: // a drain would wait for these partitions
+			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot use %s on node %d: %v; mount an empty disk there, or "+
+				"restart the node without that path in log.dirs, and repeat this command", path, m.node, err)
 		case err != nil:
 			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot use %s on node %d: %v; mount an empty disk there, or run "+
 				"'chronik-server node drain %[2]d --dir %[1]s' to copy its replicas to the other directories", path, m.node, err)

@@ -29,6 +29,7 @@ const (
 var (
 	errForeign   = errors.New("the directory does not belong to this node")
 	errEmpty     = errors.New("the directory is empty, so its disk is not mounted or was replaced")
+	errCovered   = errors.New("they may be hidden by the disk that is now mounted")
 	errNoLevel   = errors.New("the directory is new, and the cluster does not support several directories yet")
 	errNotOpened = errors.New("the directory has not been opened yet")
 	errStalled   = errors.New("the disk has still not completed an earlier call")
@@ -259,7 +260,7 @@ func (s *slot) claim(d *disk, format bool) error {
 	case errors.Is(err, datadir.ErrNoMeta) && format:
 		return s.format(d)
 	case errors.Is(err, datadir.ErrNoMeta) && len(m.members.missingAt(s.path)) > 0:
-		return errEmpty
+		return s.whyEmpty(d)
 	case errors.Is(err, datadir.ErrNoMeta):
 		return errNoLevel
 	case errors.Is(err, datadir.ErrIdentity), errors.Is(err, datadir.ErrExporting):
@@ -296,6 +297,17 @@ func (s *slot) claim(d *disk, format bool) error {
 		m.o.Logger.Warn("rewrote corrupt or missing meta.properties of data directory; check its disk", "data_dir", s.path)
 	}
 	return m.members.found(d.id, s.path, d.mountPoint())
+}
+
+// whyEmpty returns the error for the empty path of a missing directory.
+func (s *slot) whyEmpty(d *disk) error {
+	now := d.mountPoint()
+	for _, missing := range s.m.members.missingAt(s.path) {
+		if covered(missing, now) {
+			return fmt.Errorf("%w; its files were on the file system of %s, so %w at %s", errEmpty, missing.MountPoint, errCovered, now)
+		}
+	}
+	return errEmpty
 }
 
 // checkLinks repeats a check of datadir.Survey, which has not seen a directory that was missing at startup.
@@ -478,6 +490,9 @@ func (s *slot) advice() string {
 		return "upgrade all nodes, then run 'chronik-server cluster upgrade'"
 	case errors.Is(cause, errForeign), errors.Is(cause, errOlderMetadata):
 		return "mount the right disk"
+	case errors.Is(cause, errCovered):
+		return fmt.Sprintf("stop the node, unmount that disk, move the files onto it, and mount it again; if they are lost, run "+
+			"'chronik-server node replace-disk %d %s'", s.m.node, datadir.Absolute(s.path))
 	case errors.Is(cause, fs.ErrPermission):
 		return permissionAdvice
 	case errors.Is(cause, datadir.ErrIdentity) && len(s.m.members.missingAt(s.path)) == 0:

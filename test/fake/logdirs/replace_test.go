@@ -271,3 +271,37 @@ func TestReplaceRejectsADiskOfAnotherUser(t *testing.T) {
 		}
 	})
 }
+
+func TestAcceptALossWithoutASpareDisk(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		n.Drive(disk1).Unmount()
+		time.Sleep(5 * time.Second)
+		accept := &adminv1.Request{Operation: &adminv1.Request_ReplaceDisk{ReplaceDisk: &adminv1.ReplaceDiskRequest{Path: disk1, AcceptLoss: true}}}
+		_, err := c.call(n, accept)
+		if err == nil || !strings.Contains(err.Error(), "restart the node without that path") {
+			t.Fatalf("replace-disk returned %v", err)
+		}
+		c.Must(n.Stop())
+		n.Properties = map[string]string{"log.dirs": disk0 + "," + disk2}
+		c.StartAll()
+		c.Reconnect()
+		_, err = c.call(n, accept)
+		c.Must(err)
+		c.awaitHealthy()
+	})
+}
+
+func TestADiskThatHidesADirectoryIsNamed(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Properties: map[string]string{"log.dirs": disk0 + "," + disk1 + "," + disk3}}, 3)
+		n := c.Nodes[0]
+		for _, path := range []string{disk1, disk3} {
+			n.NewDrive().Mount(path)
+			time.Sleep(time.Minute)
+			if text := c.problems(n, problem.Logs); strings.Contains(text, "unmount that disk") != (path == disk3) {
+				t.Errorf("after a mount at %s, the problems are: %s", path, text)
+			}
+		}
+	})
+}
