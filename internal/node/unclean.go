@@ -69,7 +69,7 @@ func (u *uncleanElections) texts() []string {
 	defer u.mu.Unlock()
 	lines := make([]string, 0, len(u.list))
 	for _, e := range u.list {
-		lines = append(lines, fmt.Sprintf("%s: node %d has been the leader since %s", e.partition, e.leader, e.at.Format(time.RFC3339)))
+		lines = append(lines, fmt.Sprintf("%s: node %d was elected at %s", e.partition, e.leader, e.at.Format(time.RFC3339)))
 	}
 	return lines
 }

@@ -19,9 +19,9 @@ func TestUncleanElectionsAreToldOnce(t *testing.T) {
 	u.note("orders-1", 2, false)
 	u.note("orders-1", 1, true)
 	want := []string{
-		"orders-0: node 2 has been the leader since 1970-01-01T00:00:00Z", "orders-1: node 1 has been the leader since 1970-01-01T00:00:00Z",
-		"orders-0: node 3 has been the leader since 1970-01-01T00:00:00Z", "orders-0: node 2 has been the leader since 1970-01-01T00:00:00Z",
-		"orders-1: node 1 has been the leader since 1970-01-01T00:00:00Z",
+		"orders-0: node 2 was elected at 1970-01-01T00:00:00Z", "orders-1: node 1 was elected at 1970-01-01T00:00:00Z",
+		"orders-0: node 3 was elected at 1970-01-01T00:00:00Z", "orders-0: node 2 was elected at 1970-01-01T00:00:00Z",
+		"orders-1: node 1 was elected at 1970-01-01T00:00:00Z",
 	}
 	if got := u.texts(); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
