@@ -181,3 +181,27 @@ func TestAFailoverNamesWhatWasNotCopiedBeforeTheOutage(t *testing.T) {
 	b.await(3, "  error: the source's addresses", "mirror describe dr")
 	b.expect(0, "warning: "+denied, "mirror failover dr --yes")
 }
+
+func TestAFailoverOfOneTopicNamesAnotherThatHoldsItsOffsets(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t)
+	a.expect(0, "", "topic create results")
+	b.await(0, `results +mirroring +\S+ +1 +0 +\ds`, "mirror describe dr")
+	b.expect(0, "", "mirror pause dr results")
+	a.expect(0, "", "topic add-partitions results --to 2")
+	a.expect(0, "", "produce results -p 1 one")
+	a.expect(0, "", "group reset shop --topic orders --to-earliest --execute")
+	b.await(0, "offsets-held: topic results", "mirror describe dr")
+	b.expect(0, "warning: topic results: the offsets of all groups wait", "mirror failover dr orders --yes")
+}
+
+func TestAFailoverNamesACopyThatWasDeletedWithoutTheSource(t *testing.T) {
+	t.Parallel()
+	_, b := startStandby(t)
+	b.setSource("dr", b.at["PLAINTEXT"])
+	b.await(3, "  error: the source's addresses", "mirror describe dr")
+	b.expect(0, "", "topic delete orders --yes")
+	const deleted = "topic orders: its copy was deleted here"
+	b.await(3, deleted, "mirror describe dr")
+	b.expect(0, "warning: "+deleted, "mirror failover dr --yes")
+}

@@ -76,8 +76,9 @@ var commands = map[reflect.Type]Traits{
 	kind[clusterv1.Command_SyncMirrorTopic]():             {Class: ClassClient, Forwarded: true},
 
 	// Requests of brokers.
-	kind[clusterv1.Command_FinishPromotion](): {Class: ClassBroker, Forwarded: true},
-	kind[clusterv1.Command_SetOffsetsAhead](): {Class: ClassBroker, Forwarded: true},
+	kind[clusterv1.Command_FinishPromotion]():   {Class: ClassBroker, Forwarded: true},
+	kind[clusterv1.Command_SetMirrorFindings](): {Class: ClassBroker, Forwarded: true},
+	kind[clusterv1.Command_SetOffsetsAhead]():   {Class: ClassBroker, Forwarded: true},
 	kind[clusterv1.Command_ReportMirror](): {
 		Class: ClassBroker, Forwarded: true,
 		sender: func(c *clusterv1.Command) int32 { return c.GetReportMirror().GetBrokerId() },

@@ -257,6 +257,8 @@ func (d *decision) decideMirroring(cmd *clusterv1.Command) (*clusterv1.Answer, *
 		return d.syncMirrorTopic(k.SyncMirrorTopic)
 	case *clusterv1.Command_FinishPromotion:
 		return d.finishPromotion(k.FinishPromotion)
+	case *clusterv1.Command_SetMirrorFindings:
+		return d.setMirrorFindings(k.SetMirrorFindings)
 	case *clusterv1.Command_SetOffsetsAhead:
 		return d.setOffsetsAhead(k.SetOffsetsAhead)
 	case *clusterv1.Command_ReportMirror:

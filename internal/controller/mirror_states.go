@@ -233,3 +233,18 @@ func (d *decision) setOffsetsAhead(c *clusterv1.SetOffsetsAhead) (*clusterv1.Ans
 	d.emit(recs...)
 	return d.ok(), nil
 }
+
+// setMirrorFindings stores what a cutover would lack, for the same reason as setOffsetsAhead.
+func (d *decision) setMirrorFindings(c *clusterv1.SetMirrorFindings) (*clusterv1.Answer, *metadata.Error) {
+	if err := d.img.RequireFeature("stored notes of mirrors", metadata.MirrorVersion, metadata.LevelStandby); err != nil {
+		return nil, err
+	}
+	if _, term := d.img.Controller(); term != c.GetTerm() {
+		return nil, metadata.Errorf(metadata.CodeInvalidUpdateVersion, "the controller has changed since the source was checked")
+	}
+	if _, err := d.findMirror(c.GetFindings().GetMirror()); err != nil {
+		return nil, err
+	}
+	d.emit(metadata.MirrorFindingsRecord(c.GetFindings()))
+	return d.ok(), nil
+}

@@ -133,8 +133,9 @@ func (d *Draft) apply(r *Record) {
 	case *metadatav1.Record_Mirror:
 		d.putMirror(k.Mirror)
 	case *metadatav1.Record_MirrorRemoved:
-		d.removeMirror(k.MirrorRemoved.GetName())
-		d.disownAll(k.MirrorRemoved.GetName())
+		d.deleteMirror(k.MirrorRemoved.GetName())
+	case *metadatav1.Record_MirrorFindings:
+		d.setFindings(k.MirrorFindings)
 	case *metadatav1.Record_MirrorTopic:
 		d.setMirrorTopic(k.MirrorTopic)
 	case *metadatav1.Record_MirrorPartition:

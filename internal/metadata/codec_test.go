@@ -25,6 +25,17 @@ import (
 // sample is an image in which every field of every kind is set.
 func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 	tb.Helper()
+	_, recs := sampleWithoutFindings(tb)
+	recs = append(recs, metadata.MirrorFindingsRecord(&clusterv1.MirrorFindings{Mirror: "m", Notes: []*clusterv1.MirrorFindings_Note{
+		{Check: clusterv1.MirrorFindings_CHECK_HISTORY, Kind: 2, Topic: "t", Group: "g", Message: "why"},
+	}}))
+	img, _ := metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})
+	return img, recs
+}
+
+// sampleWithoutFindings lacks the findings of mirrors.
+func sampleWithoutFindings(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
+	tb.Helper()
 	_, recs := sampleWithoutDirectories(tb)
 	recs = append(recs, metadata.BrokerRecord(&metadata.Broker{
 		ID: 6, Directories: []metadata.ID{{6}, {7}}, MetadataDirectory: metadata.ID{7}, Listeners: []metadata.Listener{{Host: "h6", Port: 9092}},
@@ -504,6 +515,8 @@ func TestSizes(t *testing.T) {
 // those with number 4 all disks are well; those with number 5 have no users; those with number 6 have no ACLs; those with number 7 have no node states.
 func TestGolden(t *testing.T) {
 	img, recs := sample(t)
+	testGolden(t, "12", img, recs)
+	img, recs = sampleWithoutFindings(t)
 	testGolden(t, "11", img, recs)
 	img, recs = sampleWithoutDirectories(t)
 	testGolden(t, "10", img, recs)

@@ -227,6 +227,7 @@ func (i *Image) clusterDigest() uint64 {
 	}
 	for _, m := range i.mirrors {
 		c.message(90, m)
+		c.num(94, int64(i.findings[m.GetName()].digest))
 	}
 	return c.sum()
 }

@@ -32,7 +32,8 @@ type Image struct {
 	backup      BackupState
 
 	restoreOrigin *metadatav1.RestoreOrigin
-	mirrors       []*clusterv1.Mirror // sorted by name
+	mirrors       []*clusterv1.Mirror       // sorted by name
+	findings      map[string]mirrorFindings // by mirror
 
 	controller int32
 	term       uint64

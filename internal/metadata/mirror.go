@@ -119,6 +119,13 @@ func (d *Draft) removeMirror(name string) {
 	d.delta.Mirrors = true
 }
 
+// deleteMirror also removes what putMirror keeps when it replaces a mirror.
+func (d *Draft) deleteMirror(name string) {
+	d.removeMirror(name)
+	d.disownAll(name)
+	d.removeFindings(name)
+}
+
 func (d *Draft) setMirrorTopic(r *metadatav1.MirrorTopic) {
 	t := d.img.TopicByID(toID(r.GetTopicId()))
 	if t == nil {
@@ -144,7 +151,8 @@ func (d *Draft) setMirrorPartition(r *metadatav1.MirrorPartition) {
 
 func (i *Image) mirrorRecords(yield func(*Record) bool) bool {
 	for _, m := range i.mirrors {
-		if !yield(MirrorRecord(m)) {
+		findings := i.MirrorFindings(m.GetName())
+		if !yield(MirrorRecord(m)) || findings != nil && !yield(MirrorFindingsRecord(findings)) {
 			return false
 		}
 	}

@@ -73,7 +73,7 @@ func (t *translator) cluster() {
 	for r := range t.image.Records() {
 		switch r.GetKind().(type) {
 		case *metadatav1.Record_FeatureLevel, *metadatav1.Record_ClientQuota, *metadatav1.Record_ScramCredential, *metadatav1.Record_Acl,
-			*metadatav1.Record_Mirror, *metadatav1.Record_RetiredTopic, *metadatav1.Record_MirrorOwner:
+			*metadatav1.Record_Mirror, *metadatav1.Record_MirrorFindings, *metadatav1.Record_RetiredTopic, *metadatav1.Record_MirrorOwner:
 			t.emit(r)
 		}
 	}

@@ -78,11 +78,15 @@ func (c *connection) failover() *cobra.Command {
 func (c *connection) confirmFailover(cmd *cobra.Command, name string, topics []string) error {
 	if c.AtTerminal() { // otherwise Confirm fails
 		err := c.run(cmd, false, func(ctx context.Context) error {
-			m, err := c.state(ctx, name, topics)
+			all, err := c.state(ctx, name, nil)
 			if err != nil {
 				return err
 			}
-			return command.Result{Table: func(t *command.Table) { lagTable(t, m) }}.Print(c.Err, "table")
+			m, err := all.Only(topics)
+			if err != nil {
+				return err
+			}
+			return command.Result{Table: func(t *command.Table) { lagTable(t, m, all) }}.Print(c.Err, "table")
 		})
 		if err != nil {
 			return err
@@ -95,19 +99,22 @@ func (c *connection) confirmFailover(cmd *cobra.Command, name string, topics []s
 	return c.Confirm(cmd.Context(), fmt.Sprintf("fail over %s of mirror %q, without the records that are not copied yet?", what, name))
 }
 
-// lagTable shows what a failover is known to lose.
-func lagTable(t *command.Table, m mirrors.Mirror) {
+// lagTable shows what a failover of the topics in m is known to lose. Their offsets depend on all topics of the mirror.
+func lagTable(t *command.Table, m, all mirrors.Mirror) {
 	t.Head("TOPIC", "STATE", "LAST KNOWN LAG", "LAG TIME")
 	for _, topic := range m.Topics {
 		if !topic.Writable() {
 			t.Row(topic.Name, topic.State, topic.RecordsText(), topic.TimeText())
 		}
 	}
-	for _, note := range slices.Concat(m.Unmirrored(), m.DeletedTopics(), m.Omissions(), m.OffsetsAhead()) {
+	for _, note := range slices.Concat(m.Unmirrored(), m.DeletedTopics(), m.Omissions(), all.OffsetsAhead()) {
 		t.Line("%s", note.String())
 	}
-	for _, line := range slices.Concat(unaudited(m.Topics), neverComplete(m.Topics), alreadyFailedOver(m), failoverRisks(m, m)) {
+	for _, line := range slices.Concat(unaudited(m.Topics), neverComplete(m.Topics), alreadyFailedOver(m), failoverRisks(m, all)) {
 		t.Line("%s", line)
+	}
+	if m.Schemas.Exist() {
+		schemaLines(t, m.Schemas)
 	}
 }
 
@@ -196,14 +203,10 @@ func alreadyFailedOver(m mirrors.Mirror) []string {
 		formatTime(first.Since), client.Some(topicNames(topics)))}
 }
 
-// warnOfFailover repeats the notes that end with a failover. before is the earlier state of its topics.
-func (c *connection) warnOfFailover(ctx context.Context, before mirrors.Mirror, named bool) {
-	for _, note := range slices.Concat(before.Unmirrored(), before.OffsetsAhead()) {
+// warnOfFailover repeats the notes that end with a failover. It takes the earlier state of its topics, and of all topics.
+func (c *connection) warnOfFailover(before, all mirrors.Mirror) {
+	for _, note := range slices.Concat(before.Unmirrored(), all.OffsetsAhead()) {
 		c.Warn(text.Printable(note.String()))
-	}
-	all := before
-	if named {
-		all, _ = c.state(ctx, before.Name, nil) // the wait for the failover reports a cluster that does not respond
 	}
 	for _, line := range failoverRisks(before, all) {
 		c.Warn(line)
@@ -227,7 +230,7 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 				return err
 			}
 		}
-		before, err := c.start(ctx, name, action, topics)
+		before, all, err := c.start(ctx, name, action, topics)
 		if err != nil {
 			return err
 		}
@@ -240,7 +243,7 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		warned := map[string]bool{}
 		c.warnOfOmissions(before, warned)
 		if action == clusterv1.ChangeMirror_ACTION_FAILOVER {
-			c.warnOfFailover(ctx, before, len(topics) > 0)
+			c.warnOfFailover(before, all)
 		}
 		ctx, cancel := c.Limit(ctx, cmd)
 		defer cancel()

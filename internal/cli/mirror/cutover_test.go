@@ -15,7 +15,8 @@ func TestAFailoverNamesTheIncompleteCopies(t *testing.T) {
 		{Name: "complete", State: mirrors.FailedOver, MirrorLag: health.MirrorLag{Seconds: new(int64(3))}},
 		{Name: "emptied", State: mirrors.FailedOver},
 	}}
-	for _, table := range []func(*command.Table, mirrors.Mirror){lagTable, cutoverTable} {
+	prompt := func(t *command.Table, m mirrors.Mirror) { lagTable(t, m, m) }
+	for _, table := range []func(*command.Table, mirrors.Mirror){prompt, cutoverTable} {
 		var out strings.Builder
 		err := command.Result{Table: func(t *command.Table) { table(t, m) }}.Print(&out, "table")
 		if err != nil || !strings.Contains(out.String(), "No complete copy of emptied is known") {
@@ -59,7 +60,7 @@ func TestAFailoverWarnsOfTheOffsetsOfSourceConnectors(t *testing.T) {
 	} {
 		var out strings.Builder
 		m := mirrors.Mirror{Topics: []mirrors.Topic{{Name: topic, State: mirrors.Mirroring}}}
-		err := command.Result{Table: func(t *command.Table) { lagTable(t, m) }}.Print(&out, "table")
+		err := command.Result{Table: func(t *command.Table) { lagTable(t, m, m) }}.Print(&out, "table")
 		if err != nil || strings.Contains(out.String(), "source connectors in "+topic) != want {
 			t.Errorf("the report is\n%s, with the error %v; want a warning: %t", out.String(), err, want)
 		}
@@ -90,7 +91,7 @@ func TestAFailoverWarnsOfMetadataThatIsOlderThanTheRecords(t *testing.T) {
 			{Name: "t", State: mirrors.Mirroring, MirrorLag: health.MirrorLag{Seconds: new(int64(lag.Seconds()))}},
 			{Name: "drilled", State: mirrors.FailedOver, MirrorLag: health.MirrorLag{Seconds: new(int64(0))}},
 		}}
-		err := command.Result{Table: func(t *command.Table) { lagTable(t, m) }}.Print(&out, "table")
+		err := command.Result{Table: func(t *command.Table) { lagTable(t, m, m) }}.Print(&out, "table")
 		if err != nil || strings.Contains(out.String(), "last copied without errors") != want {
 			t.Errorf("the report is\n%s, with the error %v; want a warning: %t", out.String(), err, want)
 		}
@@ -105,8 +106,22 @@ func TestACutoverNamesTheTopicsOfAForgottenDrill(t *testing.T) {
 		{Name: "moved", State: mirrors.Promoted},
 		{Name: "oldest", State: mirrors.FailedOver, Since: time.Unix(3600, 0).UTC()},
 	}}
-	err := command.Result{Table: func(t *command.Table) { lagTable(t, m) }}.Print(&out, "table")
+	err := command.Result{Table: func(t *command.Table) { lagTable(t, m, m) }}.Print(&out, "table")
 	if err != nil || !strings.Contains(out.String(), "already failed over, first at 1970-01-01T01:00:00Z: later, oldest;") {
 		t.Errorf("the report is\n%s, with the error %v", out.String(), err)
+	}
+}
+
+func TestThePromptOfAFailoverShowsSchemaConflictsAndEarlierDrills(t *testing.T) {
+	all := mirrors.Mirror{
+		Settings: mirrors.Settings{Groups: []string{".*"}}, Schemas: &mirrors.Schemas{Topic: "_schemas", Conflicts: []string{"ID 1"}},
+		Topics: []mirrors.Topic{{Name: "in", State: mirrors.Mirroring}, {Name: "out", State: mirrors.FailedOver}},
+	}
+	named := all
+	named.Topics = all.Topics[:1]
+	var out strings.Builder
+	err := command.Result{Table: func(t *command.Table) { lagTable(t, named, all) }}.Print(&out, "table")
+	if err != nil || !strings.Contains(out.String(), "conflict: ID 1") || !strings.Contains(out.String(), "waited for out since") {
+		t.Errorf("the prompt is\n%s, with the error %v", out.String(), err)
 	}
 }

@@ -71,7 +71,7 @@ func (c *connection) change(action clusterv1.ChangeMirror_Action, done string, e
 		name, topics := args[0], args[1:]
 		c.Alters = true
 		return c.run(cmd, false, func(ctx context.Context) error {
-			before, err := c.start(ctx, name, action, topics)
+			before, _, err := c.start(ctx, name, action, topics)
 			if err != nil {
 				return err
 			}
@@ -119,18 +119,21 @@ func cutOverText(mirror string, topics []string) string {
 	return fmt.Sprintf("topics are not copied after their cutover (%s); 'chronik-server mirror undo %s' makes them copies again", client.Some(topics), mirror)
 }
 
-// start requests a change, and returns the previous state. It first describes the topics, for a clear error if one
-// does not exist.
-func (c *connection) start(ctx context.Context, name string, action clusterv1.ChangeMirror_Action, topics []string) (mirrors.Mirror, error) {
-	m, err := c.state(ctx, name, topics)
+// start requests a change, and returns the previous state of the named topics and of all topics. Describing them first
+// gives a clear error if one does not exist.
+func (c *connection) start(ctx context.Context, name string, action clusterv1.ChangeMirror_Action, topics []string) (m, all mirrors.Mirror, err error) {
+	all, err = c.state(ctx, name, nil)
+	if err == nil {
+		m, err = all.Only(topics)
+	}
 	cutOver := inStates(m, mirrors.Opening, mirrors.Promoted, mirrors.FailedOver)
 	switch {
 	case err != nil:
-		return m, err
+		return m, all, err
 	case action == clusterv1.ChangeMirror_ACTION_PROMOTE && len(m.Topics) == 0 && m.HiddenTopics == 0: // it would close the mirror
-		return m, command.NotFoundf("mirror %s has no topics to promote; see 'chronik-server mirror describe %s'", name, name)
+		return m, all, command.NotFoundf("mirror %s has no topics to promote; see 'chronik-server mirror describe %s'", name, name)
 	case action == clusterv1.ChangeMirror_ACTION_RESUME && len(topics) > 0 && len(cutOver) > 0:
-		return m, errors.New("nothing was changed: " + cutOverText(name, cutOver))
+		return m, all, errors.New("nothing was changed: " + cutOverText(name, cutOver))
 	}
-	return m, c.request(ctx, func(ctx context.Context) error { return mirrors.Change(ctx, c.Kafka, name, action, topics...) })
+	return m, all, c.request(ctx, func(ctx context.Context) error { return mirrors.Change(ctx, c.Kafka, name, action, topics...) })
 }

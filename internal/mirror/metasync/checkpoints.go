@@ -37,9 +37,10 @@ type obstacle struct {
 
 // copyReachedOffsets copies the offsets of the newest checkpoint that the topics have reached.
 func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) []copyFailure {
+	defer p.noteHeld()
 	noOffsets := !r.groups.hasOffsets() && len(r.groups.errs) == 0
 	if noOffsets && !p.anyAhead() {
-		p.held, p.waits, p.skipped, p.compared = nil, nil, nil, true
+		p.held, p.skipped, p.compared = nil, nil, true
 		return nil
 	}
 	current := &checkpoint{groups: r.groups, ends: p.readAllEnds(ctx, r)}
@@ -70,7 +71,7 @@ func (p *pass) advance(ctx context.Context, current *checkpoint, r *reading) *ch
 		obstacles = p.obstacles(current, r)
 	}
 	obstacles = append(obstacles, p.uncreated(r)...)
-	p.lagging, p.waits = obstacles, nil
+	p.lagging = obstacles
 	if len(obstacles) == 0 {
 		p.held = nil
 		return current
@@ -78,7 +79,7 @@ func (p *pass) advance(ctx context.Context, current *checkpoint, r *reading) *ch
 	held := p.held
 	p.held = current
 	if held == nil {
-		if unreachable(obstacles) {
+		if unreachable(obstacles) || len(p.findings[check{kind: checkOffsets}]) > 0 { // an earlier controller has waited already
 			p.waits = obstacles
 		}
 		return nil
@@ -211,15 +212,13 @@ func (c *checkpoint) forget(topics []*metadata.Topic) {
 	}
 }
 
-// noteHeld notes what the offsets waited for when they were last read. Like noteAhead, it needs no source.
+// noteHeld notes what the offsets wait for.
 func (p *pass) noteHeld() {
-	img := p.img.Load()
+	var notes []note
 	for _, o := range p.waits {
-		if t := img.TopicByName(o.topic); t == nil || !t.Mirroring() {
-			continue
-		}
-		p.notes.add(note{kind: kindOffsetsHeld, topic: o.topic, message: "the offsets of all groups wait for this topic, because " + o.why})
+		notes = append(notes, note{kind: kindOffsetsHeld, topic: o.topic, message: "the offsets of all groups wait for this topic, because " + o.why})
 	}
+	p.found(check{kind: checkOffsets}, notes...)
 }
 
 // noteSkipped repeats the notes of the groups that keep local offsets. Like noteAhead, it needs no source.

@@ -25,14 +25,12 @@ var errDenied = errors.New("the source denies the listing")
 // syncEntries copies ACLs and quotas. A failed listing changes nothing.
 func (p *pass) syncEntries(ctx context.Context) {
 	if p.mirror.GetAcls() {
-		if err := p.syncACLs(ctx); errors.Is(err, kerr.SecurityDisabled) {
-			p.notCopied("ACLs are not copied, because the source has no authorizer")
-		} else if err != nil {
+		if err := p.runCheck(ctx, checkACLs, p.syncACLs); err != nil {
 			p.failEntries(fmt.Errorf("cannot copy the source's ACLs: %w", err), p.disablingRemedy("--acls"))
 		}
 	}
 	if p.mirror.GetQuotas() {
-		if err := p.syncQuotas(ctx); err != nil {
+		if err := p.runCheck(ctx, checkQuotas, p.syncQuotas); err != nil {
 			p.failEntries(fmt.Errorf("cannot copy the source's quotas: %w", err), p.disablingRemedy("--quotas"))
 		}
 	}
@@ -69,6 +67,10 @@ func (p *pass) syncACLs(ctx context.Context) error {
 	})
 	if err != nil {
 		return err
+	}
+	if resp.ErrorCode == kerr.SecurityDisabled.Code {
+		p.notCopied("ACLs are not copied, because the source has no authorizer")
+		return nil
 	}
 	if err := listingError(resp.ErrorCode, "DESCRIBE"); err != nil {
 		return err

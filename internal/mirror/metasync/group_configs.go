@@ -28,9 +28,8 @@ type groupDenials struct {
 	until   time.Time
 }
 
-// copyGroupConfigs is the last step of a pass that can find an omission.
 func (p *pass) copyGroupConfigs(ctx context.Context, groups *sourceGroups) {
-	err := p.syncGroupConfigs(ctx, groups)
+	omissions, err := p.omissionsOf(ctx, func(ctx context.Context) error { return p.syncGroupConfigs(ctx, groups) })
 	if err != nil {
 		p.failEntries(fmt.Errorf("cannot copy the configurations of the source's groups: %w", err), "")
 	}
@@ -39,7 +38,9 @@ func (p *pass) copyGroupConfigs(ctx context.Context, groups *sourceGroups) {
 		g := groups.byID[n.group]
 		return g != nil && g.typ != typeShare
 	})
-	p.foundOmissions = err == nil && len(groups.errs) == 0
+	if err == nil && len(groups.errs) == 0 {
+		p.found(check{kind: checkGroupConfigs}, omissions...)
+	}
 }
 
 // syncGroupConfigs copies the properties that the source's groups set. A group that cannot be read keeps its properties.
@@ -60,9 +61,7 @@ func (p *pass) syncGroupConfigs(ctx context.Context, groups *sourceGroups) error
 	}
 	img := p.img.Load()
 	if img.SharesEntries() {
-		err = p.storeEntries(ctx, "group configurations", mirror.CompareGroups(img, p.name, read, listed))
-		p.noteGroupLimits(names)
-		return err
+		return p.storeEntries(ctx, "group configurations", mirror.CompareGroups(img, p.name, read, listed))
 	}
 	for _, e := range slices.SortedFunc(maps.Keys(listed), metadata.MirrorEntry.Compare) {
 		p.groupNotCopied(e.Group, fmt.Sprintf(
@@ -72,9 +71,16 @@ func (p *pass) syncGroupConfigs(ctx context.Context, groups *sourceGroups) error
 }
 
 // noteGroupLimits notes the copied properties that exceed this cluster's bounds. Brokers use the bound instead.
-func (p *pass) noteGroupLimits(names []string) {
+func (p *pass) noteGroupLimits() {
 	img := p.img.Load()
-	for _, name := range names {
+	if img.MirrorIsComplete(p.mirror) {
+		return
+	}
+	groups := map[string]bool{}
+	for e := range img.MirrorEntries(p.name) {
+		groups[e.Group] = true
+	}
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
 		settings := img.Config(metadata.ResourceGroup, name)
 		if len(settings) == 0 {
 			continue

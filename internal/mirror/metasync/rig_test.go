@@ -43,6 +43,7 @@ type rig struct {
 	// behind is how many offsets each local partition lacks, and status may change its status further.
 	behind  int64
 	status  func(*mirrorv1.PartitionStatus)
+	schemas *mirrorv1.SchemaStatus
 	copies  []*mirrorv1.CopyRequest
 	failure *mirrorv1.CopyResponse_Failure
 	groups  []*mirrorv1.ListResponse_Group // with copied offsets
@@ -165,7 +166,7 @@ func (r *rig) change(action clusterv1.ChangeMirror_Action, topics ...string) {
 
 // Status implements Nodes.
 func (r *rig) Status(_ context.Context, img *metadata.Image, mirror string) (*mirrorv1.StatusResponse, []int32) {
-	resp := &mirrorv1.StatusResponse{}
+	resp := &mirrorv1.StatusResponse{Schemas: r.schemas}
 	for t := range img.MirrorTopics(mirror) {
 		for _, p := range r.source.PartitionInfos(t.Name) {
 			end := p.HighWatermark - r.behind

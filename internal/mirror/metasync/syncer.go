@@ -3,7 +3,7 @@
 // source for later writes.
 //
 // It runs on the controller's node. A pass compares the source with the image and repairs the difference, so a new
-// controller needs only the image, which also has the warnings about offsets. The controller and the group coordinators
+// controller needs only the image, which also has the warnings of a failover. The controller and the group coordinators
 // check each change again, because the pass that decided it may be outdated.
 //
 // # Concurrency

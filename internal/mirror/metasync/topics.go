@@ -48,7 +48,8 @@ func (p *pass) syncTopics(ctx context.Context) error {
 			p.notes.add(note{kind: kindError, topic: name, message: err.Error()})
 		}
 	}
-	p.noteConfigs()
+	p.recordFed()
+	p.found(check{kind: checkTopics}, slices.Concat(p.notes.byKind[kindConflict], p.notes.byKind[kindError], p.notes.byKind[kindNotCopied])...)
 	return nil
 }
 
@@ -138,7 +139,11 @@ func (p *pass) accept(topic string, c sourceConfig, failed map[string]error) boo
 		return false
 	}
 	img := p.img.Load()
-	p.configNotes[topic] = slices.Concat(c.notes, c.tieringNotes(img, topic), mirror.AdaptValidation(c.values, img.ServesRegistry()))
+	var notes []note
+	for _, message := range slices.Concat(c.notes, c.tieringNotes(img, topic), mirror.AdaptValidation(c.values, img.ServesRegistry())) {
+		notes = append(notes, note{kind: kindNotCopied, topic: topic, message: message})
+	}
+	p.found(check{checkTopicConfig, topic}, notes...)
 	return true
 }
 
@@ -153,39 +158,5 @@ func (p *pass) storeTopics(ctx context.Context, topics []*clusterv1.MirrorSource
 		} else {
 			p.log.Info("copied topic metadata", "topic", t.GetName(), "partitions", len(t.GetLeaderEpochs()), "properties", len(t.GetConfigs()))
 		}
-	}
-}
-
-// noteConfigs repeats the notes of each topic's last configuration until its cutover.
-func (p *pass) noteConfigs() {
-	img := p.img.Load()
-	maps.DeleteFunc(p.configNotes, func(name string, _ []string) bool {
-		t := img.TopicByName(name)
-		return t == nil || !t.Mirroring()
-	})
-	for _, name := range slices.Sorted(maps.Keys(p.configNotes)) {
-		for _, message := range p.configNotes[name] {
-			p.notes.add(note{kind: kindNotCopied, topic: name, message: message})
-		}
-	}
-}
-
-// noteUnmirrored repeats the notes about selected topics that have no copy while the source is unavailable, because a
-// failover lacks those topics.
-func (p *pass) noteUnmirrored() {
-	img := p.img.Load()
-	if p.listed != nil {
-		p.unmirrored = slices.Concat(p.notes.byKind[kindConflict], p.notes.byKind[kindError], p.notes.byKind[kindNotCopied])
-	}
-	selection, err := mirror.NewSelection(p.mirror)
-	p.unmirrored = slices.DeleteFunc(p.unmirrored, func(n note) bool {
-		t := img.TopicByName(n.topic)
-		return err != nil || n.topic == "" || !selection.Topic(n.topic) || t != nil && t.Mirror.GetMirror() == p.name
-	})
-	if len(p.unmirrored) == 0 || img.MirrorIsComplete(p.mirror) {
-		return
-	}
-	for _, n := range p.unmirrored {
-		p.notes.add(n)
 	}
 }

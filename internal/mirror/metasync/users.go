@@ -28,7 +28,8 @@ type sourceUsers struct {
 // be copied. Only a mirror that copies ACLs needs the permission for the listing, so others do not report its failure.
 func (p *pass) listMissingUsers(ctx context.Context) {
 	if !time.Now().Before(p.users.notBefore) {
-		if p.users.err = p.noteMissingUsers(ctx); errors.Is(p.users.err, errDenied) {
+		p.users.err = p.runCheck(ctx, checkUsers, p.noteMissingUsers)
+		if errors.Is(p.users.err, errDenied) {
 			p.users.notBefore = time.Now().Add(deniedRetry)
 		}
 	}

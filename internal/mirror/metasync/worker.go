@@ -44,8 +44,10 @@ type worker struct {
 	status          atomic.Pointer[mirrorv1.SyncStatus]
 
 	// The remaining fields belong to the worker's goroutine.
-	configNotes map[string][]string // by topic
-	nextConfigs string              // the topic whose configuration is read next
+	findings    findings
+	storedAt    time.Time         // when the findings were last stored
+	fed         map[string][]byte // the source's topic ID of each copy, by name
+	nextConfigs string            // the topic whose configuration is read next
 	promotions  map[promotionKey]*mirror.Promotion
 	lateWrites  map[metadata.ID]lateWrites
 	lateTopics  map[string]int64 // the offsets of the source's topics that had no copy in the failover
@@ -53,11 +55,8 @@ type worker struct {
 	denials     groupDenials
 	loop        loopCheck
 	held        *checkpoint           // the oldest one that the topics have not reached, or nil
-	waits       []obstacle            // that held back the offsets when they were last read
 	unstored    map[metadata.ID]ahead // replaces the image's field below metadata.LevelStandby
 	skipped     []copyFailure         // the groups that kept local offsets in the last copy of offsets
-	unmirrored  []note                // about the selected topics without a copy, when the source last listed them
-	omissions   []note                // about what is not copied, from the last pass that has found all of that
 	restored    map[metadata.MirrorEntry]time.Time
 	lastError   string
 }
@@ -65,8 +64,8 @@ type worker struct {
 func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelFunc) *worker {
 	w := &worker{
 		Syncer: s, name: m.GetName(), clusterID: m.GetSourceClusterId(), term: term, log: s.o.Logger.With("mirror", m.GetName()),
-		stop: stop, wake: make(chan struct{}, 1), configNotes: map[string][]string{}, restored: map[metadata.MirrorEntry]time.Time{},
-		unstored: map[metadata.ID]ahead{},
+		stop: stop, wake: make(chan struct{}, 1), restored: map[metadata.MirrorEntry]time.Time{},
+		unstored: map[metadata.ID]ahead{}, findings: findingsOf(s.img.Load().MirrorFindings(m.GetName())),
 	}
 	w.status.Store(&mirrorv1.SyncStatus{})
 	return w
@@ -145,12 +144,13 @@ type pass struct {
 	client    *source.Client
 	listed    map[string]*sourceTopic // nil until the source has listed its topics
 	lagging   []obstacle              // to the offsets that this pass has read
+	waits     []obstacle              // that hold back the offsets
 	compared  bool                    // the offsets of all groups were compared with the source's
 	notes     notes
 
-	entryFailures  []string // why ACLs, quotas or group configurations are outdated
-	unreadGroups   []note   // about the group configurations that promotions wait for
-	foundOmissions bool     // the notes name everything that is not copied
+	entryFailures []string       // why ACLs, quotas or group configurations are outdated
+	unreadGroups  []note         // about the group configurations that promotions wait for
+	checked       map[check]bool // the checks that have succeeded
 }
 
 func (p *pass) run(ctx context.Context) {
@@ -171,6 +171,7 @@ func (p *pass) run(ctx context.Context) {
 		}
 	}
 	p.noteLocal(ctx)
+	p.storeFindings(ctx)
 }
 
 // noteLocal adds the notes that need no source.
@@ -179,10 +180,10 @@ func (p *pass) noteLocal(ctx context.Context) {
 	p.noteDeletedTopics()
 	p.noteRestored()
 	p.noteAhead()
-	p.noteHeld()
 	p.noteSkipped(ctx)
-	p.noteUnmirrored()
-	p.noteOmissions()
+	p.noteGroupLimits()
+	p.noteDeletedCopies()
+	p.noteFindings()
 }
 
 func (p *pass) connect(ctx context.Context) (err error) {
@@ -232,6 +233,9 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 			p.notes.fail(err)
 		}
 		p.copyGroupConfigs(ctx, groups)
+		local, schemas := p.readLocal(ctx)
+		p.noteSchemaConflicts(schemas)
+		p.noteMissingHistory(ctx, &reading{local: local, listed: p.listed})
 		return nil
 	}
 	r, err := p.read(ctx, topics, false)
@@ -249,6 +253,7 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 			p.notes.add(note{kind: kindError, topic: t.Name, message: err.Error()})
 		}
 	}
+	p.noteSchemaConflicts(r.schemas)
 	p.noteMissingHistory(ctx, r)
 	// A group's configuration precedes its offsets, because it decides which records the group receives.
 	p.copyGroupConfigs(ctx, r.groups)

@@ -258,6 +258,80 @@ func (ChangeMirror_Action) EnumDescriptor() ([]byte, []int) {
 	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{11, 0}
 }
 
+// The comparisons with the source. If there are too many notes, those of the last ones are not stored.
+type MirrorFindings_Check int32
+
+const (
+	MirrorFindings_CHECK_UNSPECIFIED MirrorFindings_Check = 0
+	MirrorFindings_CHECK_SCHEMAS     MirrorFindings_Check = 1
+	// A copy starts after its source.
+	MirrorFindings_CHECK_HISTORY MirrorFindings_Check = 2
+	// A selected topic has no copy.
+	MirrorFindings_CHECK_TOPICS MirrorFindings_Check = 3
+	// The offsets of groups wait for a topic.
+	MirrorFindings_CHECK_OFFSETS       MirrorFindings_Check = 4
+	MirrorFindings_CHECK_GROUP_CONFIGS MirrorFindings_Check = 5
+	MirrorFindings_CHECK_ACLS          MirrorFindings_Check = 6
+	MirrorFindings_CHECK_USERS         MirrorFindings_Check = 7
+	MirrorFindings_CHECK_QUOTAS        MirrorFindings_Check = 8
+	MirrorFindings_CHECK_TOPIC_CONFIG  MirrorFindings_Check = 9
+)
+
+// Enum value maps for MirrorFindings_Check.
+var (
+	MirrorFindings_Check_name = map[int32]string{
+		0: "CHECK_UNSPECIFIED",
+		1: "CHECK_SCHEMAS",
+		2: "CHECK_HISTORY",
+		3: "CHECK_TOPICS",
+		4: "CHECK_OFFSETS",
+		5: "CHECK_GROUP_CONFIGS",
+		6: "CHECK_ACLS",
+		7: "CHECK_USERS",
+		8: "CHECK_QUOTAS",
+		9: "CHECK_TOPIC_CONFIG",
+	}
+	MirrorFindings_Check_value = map[string]int32{
+		"CHECK_UNSPECIFIED":   0,
+		"CHECK_SCHEMAS":       1,
+		"CHECK_HISTORY":       2,
+		"CHECK_TOPICS":        3,
+		"CHECK_OFFSETS":       4,
+		"CHECK_GROUP_CONFIGS": 5,
+		"CHECK_ACLS":          6,
+		"CHECK_USERS":         7,
+		"CHECK_QUOTAS":        8,
+		"CHECK_TOPIC_CONFIG":  9,
+	}
+)
+
+func (x MirrorFindings_Check) Enum() *MirrorFindings_Check {
+	p := new(MirrorFindings_Check)
+	*p = x
+	return p
+}
+
+func (x MirrorFindings_Check) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (MirrorFindings_Check) Descriptor() protoreflect.EnumDescriptor {
+	return file_chronik_cluster_v1_mirror_proto_enumTypes[4].Descriptor()
+}
+
+func (MirrorFindings_Check) Type() protoreflect.EnumType {
+	return &file_chronik_cluster_v1_mirror_proto_enumTypes[4]
+}
+
+func (x MirrorFindings_Check) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use MirrorFindings_Check.Descriptor instead.
+func (MirrorFindings_Check) EnumDescriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14, 0}
+}
+
 // Mirror selects what is copied from a source cluster. The source's addresses and credentials are node settings.
 type Mirror struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -1305,6 +1379,115 @@ func (x *SetOffsetsAhead) GetTopics() []*SetOffsetsAhead_Topic {
 	return nil
 }
 
+// MirrorFindings is what a cutover would lack, as far as only the source can show that. A new controller repeats it
+// while the source is unavailable. From chronik.mirror.version 2 on.
+type MirrorFindings struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mirror        string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	Notes         []*MirrorFindings_Note `protobuf:"bytes,2,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorFindings) Reset() {
+	*x = MirrorFindings{}
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorFindings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorFindings) ProtoMessage() {}
+
+func (x *MirrorFindings) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorFindings.ProtoReflect.Descriptor instead.
+func (*MirrorFindings) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *MirrorFindings) GetMirror() string {
+	if x != nil {
+		return x.Mirror
+	}
+	return ""
+}
+
+func (x *MirrorFindings) GetNotes() []*MirrorFindings_Note {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+// SetMirrorFindings replaces the findings of a mirror. It fails if the controller has changed, and requires
+// chronik.mirror.version 2.
+type SetMirrorFindings struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The controller's term.
+	Term          uint64          `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
+	Findings      *MirrorFindings `protobuf:"bytes,2,opt,name=findings,proto3" json:"findings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetMirrorFindings) Reset() {
+	*x = SetMirrorFindings{}
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetMirrorFindings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetMirrorFindings) ProtoMessage() {}
+
+func (x *SetMirrorFindings) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetMirrorFindings.ProtoReflect.Descriptor instead.
+func (*SetMirrorFindings) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *SetMirrorFindings) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *SetMirrorFindings) GetFindings() *MirrorFindings {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
 // ReverseMirrorTopic makes an existing topic a mirrored one. Its replicas first discard the records above the points.
 type ReverseMirrorTopic struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1324,7 +1507,7 @@ type ReverseMirrorTopic struct {
 
 func (x *ReverseMirrorTopic) Reset() {
 	*x = ReverseMirrorTopic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1336,7 +1519,7 @@ func (x *ReverseMirrorTopic) String() string {
 func (*ReverseMirrorTopic) ProtoMessage() {}
 
 func (x *ReverseMirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1349,7 +1532,7 @@ func (x *ReverseMirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReverseMirrorTopic.ProtoReflect.Descriptor instead.
 func (*ReverseMirrorTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReverseMirrorTopic) GetMirror() string {
@@ -1413,7 +1596,7 @@ type ReportMirror struct {
 
 func (x *ReportMirror) Reset() {
 	*x = ReportMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1425,7 +1608,7 @@ func (x *ReportMirror) String() string {
 func (*ReportMirror) ProtoMessage() {}
 
 func (x *ReportMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1438,7 +1621,7 @@ func (x *ReportMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror.ProtoReflect.Descriptor instead.
 func (*ReportMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReportMirror) GetBrokerId() int32 {
@@ -1473,7 +1656,7 @@ type MirrorSourceTopic_Config struct {
 
 func (x *MirrorSourceTopic_Config) Reset() {
 	*x = MirrorSourceTopic_Config{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1485,7 +1668,7 @@ func (x *MirrorSourceTopic_Config) String() string {
 func (*MirrorSourceTopic_Config) ProtoMessage() {}
 
 func (x *MirrorSourceTopic_Config) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1527,7 +1710,7 @@ type SetOffsetsAhead_Topic struct {
 
 func (x *SetOffsetsAhead_Topic) Reset() {
 	*x = SetOffsetsAhead_Topic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1539,7 +1722,7 @@ func (x *SetOffsetsAhead_Topic) String() string {
 func (*SetOffsetsAhead_Topic) ProtoMessage() {}
 
 func (x *SetOffsetsAhead_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1576,6 +1759,83 @@ func (x *SetOffsetsAhead_Topic) GetOffsetsAhead() *MirrorOffsetsAhead {
 	return nil
 }
 
+type MirrorFindings_Note struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Check MirrorFindings_Check   `protobuf:"varint,1,opt,name=check,proto3,enum=chronik.cluster.v1.MirrorFindings_Check" json:"check,omitempty"`
+	// A chronik.mirror.v1.SyncStatus.Note.Kind.
+	Kind          int32  `protobuf:"varint,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	Topic         string `protobuf:"bytes,3,opt,name=topic,proto3" json:"topic,omitempty"`
+	Group         string `protobuf:"bytes,4,opt,name=group,proto3" json:"group,omitempty"`
+	Message       string `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorFindings_Note) Reset() {
+	*x = MirrorFindings_Note{}
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorFindings_Note) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorFindings_Note) ProtoMessage() {}
+
+func (x *MirrorFindings_Note) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorFindings_Note.ProtoReflect.Descriptor instead.
+func (*MirrorFindings_Note) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14, 0}
+}
+
+func (x *MirrorFindings_Note) GetCheck() MirrorFindings_Check {
+	if x != nil {
+		return x.Check
+	}
+	return MirrorFindings_CHECK_UNSPECIFIED
+}
+
+func (x *MirrorFindings_Note) GetKind() int32 {
+	if x != nil {
+		return x.Kind
+	}
+	return 0
+}
+
+func (x *MirrorFindings_Note) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *MirrorFindings_Note) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *MirrorFindings_Note) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
 type ReportMirror_Partition struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	TopicId     []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
@@ -1599,7 +1859,7 @@ type ReportMirror_Partition struct {
 
 func (x *ReportMirror_Partition) Reset() {
 	*x = ReportMirror_Partition{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1611,7 +1871,7 @@ func (x *ReportMirror_Partition) String() string {
 func (*ReportMirror_Partition) ProtoMessage() {}
 
 func (x *ReportMirror_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1624,7 +1884,7 @@ func (x *ReportMirror_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror_Partition.ProtoReflect.Descriptor instead.
 func (*ReportMirror_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17, 0}
 }
 
 func (x *ReportMirror_Partition) GetTopicId() []byte {
@@ -1763,7 +2023,7 @@ type ReportMirror_Aborting struct {
 
 func (x *ReportMirror_Aborting) Reset() {
 	*x = ReportMirror_Aborting{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1775,7 +2035,7 @@ func (x *ReportMirror_Aborting) String() string {
 func (*ReportMirror_Aborting) ProtoMessage() {}
 
 func (x *ReportMirror_Aborting) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1788,7 +2048,7 @@ func (x *ReportMirror_Aborting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror_Aborting.ProtoReflect.Descriptor instead.
 func (*ReportMirror_Aborting) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15, 1}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17, 1}
 }
 
 func (x *ReportMirror_Aborting) GetTransactions() []*MirrorTransaction {
@@ -1911,7 +2171,31 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x05Topic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12K\n" +
-	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\x8d\x02\n" +
+	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\xda\x03\n" +
+	"\x0eMirrorFindings\x12\x16\n" +
+	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12=\n" +
+	"\x05notes\x18\x02 \x03(\v2'.chronik.cluster.v1.MirrorFindings.NoteR\x05notes\x1a\xa0\x01\n" +
+	"\x04Note\x12>\n" +
+	"\x05check\x18\x01 \x01(\x0e2(.chronik.cluster.v1.MirrorFindings.CheckR\x05check\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\x05R\x04kind\x12\x14\n" +
+	"\x05topic\x18\x03 \x01(\tR\x05topic\x12\x14\n" +
+	"\x05group\x18\x04 \x01(\tR\x05group\x12\x18\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\"\xcd\x01\n" +
+	"\x05Check\x12\x15\n" +
+	"\x11CHECK_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rCHECK_SCHEMAS\x10\x01\x12\x11\n" +
+	"\rCHECK_HISTORY\x10\x02\x12\x10\n" +
+	"\fCHECK_TOPICS\x10\x03\x12\x11\n" +
+	"\rCHECK_OFFSETS\x10\x04\x12\x17\n" +
+	"\x13CHECK_GROUP_CONFIGS\x10\x05\x12\x0e\n" +
+	"\n" +
+	"CHECK_ACLS\x10\x06\x12\x0f\n" +
+	"\vCHECK_USERS\x10\a\x12\x10\n" +
+	"\fCHECK_QUOTAS\x10\b\x12\x16\n" +
+	"\x12CHECK_TOPIC_CONFIG\x10\t\"g\n" +
+	"\x11SetMirrorFindings\x12\x12\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04term\x12>\n" +
+	"\bfindings\x18\x02 \x01(\v2\".chronik.cluster.v1.MirrorFindingsR\bfindings\"\x8d\x02\n" +
 	"\x12ReverseMirrorTopic\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12&\n" +
@@ -1969,60 +2253,67 @@ func file_chronik_cluster_v1_mirror_proto_rawDescGZIP() []byte {
 	return file_chronik_cluster_v1_mirror_proto_rawDescData
 }
 
-var file_chronik_cluster_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_chronik_cluster_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_chronik_cluster_v1_mirror_proto_goTypes = []any{
 	(MirrorState)(0),                  // 0: chronik.cluster.v1.MirrorState
 	(MirrorPhase)(0),                  // 1: chronik.cluster.v1.MirrorPhase
 	(MirrorOffsetsAhead_Exemption)(0), // 2: chronik.cluster.v1.MirrorOffsetsAhead.Exemption
 	(ChangeMirror_Action)(0),          // 3: chronik.cluster.v1.ChangeMirror.Action
-	(*Mirror)(nil),                    // 4: chronik.cluster.v1.Mirror
-	(*MirrorTopic)(nil),               // 5: chronik.cluster.v1.MirrorTopic
-	(*MirrorOffsetsAhead)(nil),        // 6: chronik.cluster.v1.MirrorOffsetsAhead
-	(*MirrorPoint)(nil),               // 7: chronik.cluster.v1.MirrorPoint
-	(*MirrorProgress)(nil),            // 8: chronik.cluster.v1.MirrorProgress
-	(*MirrorTransaction)(nil),         // 9: chronik.cluster.v1.MirrorTransaction
-	(*MirrorPartition)(nil),           // 10: chronik.cluster.v1.MirrorPartition
-	(*PutMirror)(nil),                 // 11: chronik.cluster.v1.PutMirror
-	(*DeleteMirror)(nil),              // 12: chronik.cluster.v1.DeleteMirror
-	(*MirrorSourceTopic)(nil),         // 13: chronik.cluster.v1.MirrorSourceTopic
-	(*SyncMirrorTopic)(nil),           // 14: chronik.cluster.v1.SyncMirrorTopic
-	(*ChangeMirror)(nil),              // 15: chronik.cluster.v1.ChangeMirror
-	(*FinishPromotion)(nil),           // 16: chronik.cluster.v1.FinishPromotion
-	(*SetOffsetsAhead)(nil),           // 17: chronik.cluster.v1.SetOffsetsAhead
-	(*ReverseMirrorTopic)(nil),        // 18: chronik.cluster.v1.ReverseMirrorTopic
-	(*ReportMirror)(nil),              // 19: chronik.cluster.v1.ReportMirror
-	(*MirrorSourceTopic_Config)(nil),  // 20: chronik.cluster.v1.MirrorSourceTopic.Config
-	(*SetOffsetsAhead_Topic)(nil),     // 21: chronik.cluster.v1.SetOffsetsAhead.Topic
-	(*ReportMirror_Partition)(nil),    // 22: chronik.cluster.v1.ReportMirror.Partition
-	(*ReportMirror_Aborting)(nil),     // 23: chronik.cluster.v1.ReportMirror.Aborting
+	(MirrorFindings_Check)(0),         // 4: chronik.cluster.v1.MirrorFindings.Check
+	(*Mirror)(nil),                    // 5: chronik.cluster.v1.Mirror
+	(*MirrorTopic)(nil),               // 6: chronik.cluster.v1.MirrorTopic
+	(*MirrorOffsetsAhead)(nil),        // 7: chronik.cluster.v1.MirrorOffsetsAhead
+	(*MirrorPoint)(nil),               // 8: chronik.cluster.v1.MirrorPoint
+	(*MirrorProgress)(nil),            // 9: chronik.cluster.v1.MirrorProgress
+	(*MirrorTransaction)(nil),         // 10: chronik.cluster.v1.MirrorTransaction
+	(*MirrorPartition)(nil),           // 11: chronik.cluster.v1.MirrorPartition
+	(*PutMirror)(nil),                 // 12: chronik.cluster.v1.PutMirror
+	(*DeleteMirror)(nil),              // 13: chronik.cluster.v1.DeleteMirror
+	(*MirrorSourceTopic)(nil),         // 14: chronik.cluster.v1.MirrorSourceTopic
+	(*SyncMirrorTopic)(nil),           // 15: chronik.cluster.v1.SyncMirrorTopic
+	(*ChangeMirror)(nil),              // 16: chronik.cluster.v1.ChangeMirror
+	(*FinishPromotion)(nil),           // 17: chronik.cluster.v1.FinishPromotion
+	(*SetOffsetsAhead)(nil),           // 18: chronik.cluster.v1.SetOffsetsAhead
+	(*MirrorFindings)(nil),            // 19: chronik.cluster.v1.MirrorFindings
+	(*SetMirrorFindings)(nil),         // 20: chronik.cluster.v1.SetMirrorFindings
+	(*ReverseMirrorTopic)(nil),        // 21: chronik.cluster.v1.ReverseMirrorTopic
+	(*ReportMirror)(nil),              // 22: chronik.cluster.v1.ReportMirror
+	(*MirrorSourceTopic_Config)(nil),  // 23: chronik.cluster.v1.MirrorSourceTopic.Config
+	(*SetOffsetsAhead_Topic)(nil),     // 24: chronik.cluster.v1.SetOffsetsAhead.Topic
+	(*MirrorFindings_Note)(nil),       // 25: chronik.cluster.v1.MirrorFindings.Note
+	(*ReportMirror_Partition)(nil),    // 26: chronik.cluster.v1.ReportMirror.Partition
+	(*ReportMirror_Aborting)(nil),     // 27: chronik.cluster.v1.ReportMirror.Aborting
 }
 var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	0,  // 0: chronik.cluster.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorState
-	6,  // 1: chronik.cluster.v1.MirrorTopic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
+	7,  // 1: chronik.cluster.v1.MirrorTopic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
 	2,  // 2: chronik.cluster.v1.MirrorOffsetsAhead.exemption:type_name -> chronik.cluster.v1.MirrorOffsetsAhead.Exemption
 	1,  // 3: chronik.cluster.v1.MirrorPartition.phase:type_name -> chronik.cluster.v1.MirrorPhase
-	8,  // 4: chronik.cluster.v1.MirrorPartition.progress:type_name -> chronik.cluster.v1.MirrorProgress
-	7,  // 5: chronik.cluster.v1.MirrorPartition.point:type_name -> chronik.cluster.v1.MirrorPoint
-	9,  // 6: chronik.cluster.v1.MirrorPartition.aborted:type_name -> chronik.cluster.v1.MirrorTransaction
-	4,  // 7: chronik.cluster.v1.PutMirror.mirror:type_name -> chronik.cluster.v1.Mirror
-	20, // 8: chronik.cluster.v1.MirrorSourceTopic.configs:type_name -> chronik.cluster.v1.MirrorSourceTopic.Config
-	13, // 9: chronik.cluster.v1.SyncMirrorTopic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	9,  // 4: chronik.cluster.v1.MirrorPartition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	8,  // 5: chronik.cluster.v1.MirrorPartition.point:type_name -> chronik.cluster.v1.MirrorPoint
+	10, // 6: chronik.cluster.v1.MirrorPartition.aborted:type_name -> chronik.cluster.v1.MirrorTransaction
+	5,  // 7: chronik.cluster.v1.PutMirror.mirror:type_name -> chronik.cluster.v1.Mirror
+	23, // 8: chronik.cluster.v1.MirrorSourceTopic.configs:type_name -> chronik.cluster.v1.MirrorSourceTopic.Config
+	14, // 9: chronik.cluster.v1.SyncMirrorTopic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
 	3,  // 10: chronik.cluster.v1.ChangeMirror.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
-	7,  // 11: chronik.cluster.v1.FinishPromotion.source_ends:type_name -> chronik.cluster.v1.MirrorPoint
-	21, // 12: chronik.cluster.v1.SetOffsetsAhead.topics:type_name -> chronik.cluster.v1.SetOffsetsAhead.Topic
-	7,  // 13: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	22, // 14: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
-	6,  // 15: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
-	8,  // 16: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
-	23, // 17: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
-	7,  // 18: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
-	9,  // 19: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	8,  // 11: chronik.cluster.v1.FinishPromotion.source_ends:type_name -> chronik.cluster.v1.MirrorPoint
+	24, // 12: chronik.cluster.v1.SetOffsetsAhead.topics:type_name -> chronik.cluster.v1.SetOffsetsAhead.Topic
+	25, // 13: chronik.cluster.v1.MirrorFindings.notes:type_name -> chronik.cluster.v1.MirrorFindings.Note
+	19, // 14: chronik.cluster.v1.SetMirrorFindings.findings:type_name -> chronik.cluster.v1.MirrorFindings
+	8,  // 15: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	26, // 16: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
+	7,  // 17: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
+	4,  // 18: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
+	9,  // 19: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	27, // 20: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
+	8,  // 21: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
+	10, // 22: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_mirror_proto_init() }
@@ -2031,8 +2322,8 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 		return
 	}
 	file_chronik_cluster_v1_mirror_proto_msgTypes[6].OneofWrappers = []any{}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[16].OneofWrappers = []any{}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[18].OneofWrappers = []any{
+	file_chronik_cluster_v1_mirror_proto_msgTypes[18].OneofWrappers = []any{}
+	file_chronik_cluster_v1_mirror_proto_msgTypes[21].OneofWrappers = []any{
 		(*ReportMirror_Partition_RaiseEpoch)(nil),
 		(*ReportMirror_Partition_Stop)(nil),
 		(*ReportMirror_Partition_Aborting)(nil),
@@ -2044,8 +2335,8 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_mirror_proto_rawDesc), len(file_chronik_cluster_v1_mirror_proto_rawDesc)),
-			NumEnums:      4,
-			NumMessages:   20,
+			NumEnums:      5,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

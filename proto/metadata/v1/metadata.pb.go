@@ -350,6 +350,7 @@ type Record struct {
 	//	*Record_MirrorRemoved
 	//	*Record_MirrorTopic
 	//	*Record_MirrorPartition
+	//	*Record_MirrorFindings
 	//	*Record_RetiredTopic
 	Kind          isRecord_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
@@ -690,6 +691,15 @@ func (x *Record) GetMirrorPartition() *MirrorPartition {
 	return nil
 }
 
+func (x *Record) GetMirrorFindings() *v1.MirrorFindings {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_MirrorFindings); ok {
+			return x.MirrorFindings
+		}
+	}
+	return nil
+}
+
 func (x *Record) GetRetiredTopic() *RetiredTopic {
 	if x != nil {
 		if x, ok := x.Kind.(*Record_RetiredTopic); ok {
@@ -851,6 +861,11 @@ type Record_MirrorPartition struct {
 	MirrorPartition *MirrorPartition `protobuf:"bytes,93,opt,name=mirror_partition,json=mirrorPartition,proto3,oneof"`
 }
 
+type Record_MirrorFindings struct {
+	// Written from chronik.mirror.version 2 on.
+	MirrorFindings *v1.MirrorFindings `protobuf:"bytes,94,opt,name=mirror_findings,json=mirrorFindings,proto3,oneof"`
+}
+
 type Record_RetiredTopic struct {
 	// Written only in snapshots, from chronik.mirror.version 2 on.
 	RetiredTopic *RetiredTopic `protobuf:"bytes,60,opt,name=retired_topic,json=retiredTopic,proto3,oneof"`
@@ -921,6 +936,8 @@ func (*Record_MirrorRemoved) isRecord_Kind() {}
 func (*Record_MirrorTopic) isRecord_Kind() {}
 
 func (*Record_MirrorPartition) isRecord_Kind() {}
+
+func (*Record_MirrorFindings) isRecord_Kind() {}
 
 func (*Record_RetiredTopic) isRecord_Kind() {}
 
@@ -3551,7 +3568,7 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x15\n" +
 	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\x125\n" +
-	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xa2\x12\n" +
+	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xf1\x12\n" +
 	"\x06Record\x12K\n" +
 	"\x0ecluster_formed\x18\x01 \x01(\v2\".chronik.metadata.v1.ClusterFormedH\x00R\rclusterFormed\x12T\n" +
 	"\x11controller_active\x18\x02 \x01(\v2%.chronik.metadata.v1.ControllerActiveH\x00R\x10controllerActive\x12H\n" +
@@ -3589,7 +3606,8 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x06mirror\x18Z \x01(\v2\x1a.chronik.cluster.v1.MirrorH\x00R\x06mirror\x12K\n" +
 	"\x0emirror_removed\x18[ \x01(\v2\".chronik.metadata.v1.MirrorRemovedH\x00R\rmirrorRemoved\x12E\n" +
 	"\fmirror_topic\x18\\ \x01(\v2 .chronik.metadata.v1.MirrorTopicH\x00R\vmirrorTopic\x12Q\n" +
-	"\x10mirror_partition\x18] \x01(\v2$.chronik.metadata.v1.MirrorPartitionH\x00R\x0fmirrorPartition\x12H\n" +
+	"\x10mirror_partition\x18] \x01(\v2$.chronik.metadata.v1.MirrorPartitionH\x00R\x0fmirrorPartition\x12M\n" +
+	"\x0fmirror_findings\x18^ \x01(\v2\".chronik.cluster.v1.MirrorFindingsH\x00R\x0emirrorFindings\x12H\n" +
 	"\rretired_topic\x18< \x01(\v2!.chronik.metadata.v1.RetiredTopicH\x00R\fretiredTopicB\x06\n" +
 	"\x04kind\"\x87\x01\n" +
 	"\rClusterFormed\x12\x1d\n" +
@@ -3895,23 +3913,24 @@ var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(*v1.Acl)(nil),                      // 43: chronik.cluster.v1.Acl
 	(*v1.BackupState)(nil),              // 44: chronik.cluster.v1.BackupState
 	(*v1.Mirror)(nil),                   // 45: chronik.cluster.v1.Mirror
-	(*v1.Founder)(nil),                  // 46: chronik.cluster.v1.Founder
-	(*v1.Listener)(nil),                 // 47: chronik.cluster.v1.Listener
-	(*v1.FeatureRange)(nil),             // 48: chronik.cluster.v1.FeatureRange
-	(v1.Storage)(0),                     // 49: chronik.cluster.v1.Storage
-	(v1.Roles)(0),                       // 50: chronik.cluster.v1.Roles
-	(*v1.DirectoryState)(nil),           // 51: chronik.cluster.v1.DirectoryState
-	(v1.AdminState)(0),                  // 52: chronik.cluster.v1.AdminState
-	(*v1.KafkaPosition)(nil),            // 53: chronik.cluster.v1.KafkaPosition
-	(*v1.BackupPoint)(nil),              // 54: chronik.cluster.v1.BackupPoint
-	(*v1.MirrorTopic)(nil),              // 55: chronik.cluster.v1.MirrorTopic
-	(*v1.MirrorPartition)(nil),          // 56: chronik.cluster.v1.MirrorPartition
-	(*v1.TierPointer)(nil),              // 57: chronik.cluster.v1.TierPointer
-	(*v1.QuotaEntity)(nil),              // 58: chronik.cluster.v1.QuotaEntity
-	(*v1.QuotaValue)(nil),               // 59: chronik.cluster.v1.QuotaValue
-	(*v1.MirrorEntry)(nil),              // 60: chronik.cluster.v1.MirrorEntry
-	(*v1.RequestId)(nil),                // 61: chronik.cluster.v1.RequestId
-	(*v1.Answer)(nil),                   // 62: chronik.cluster.v1.Answer
+	(*v1.MirrorFindings)(nil),           // 46: chronik.cluster.v1.MirrorFindings
+	(*v1.Founder)(nil),                  // 47: chronik.cluster.v1.Founder
+	(*v1.Listener)(nil),                 // 48: chronik.cluster.v1.Listener
+	(*v1.FeatureRange)(nil),             // 49: chronik.cluster.v1.FeatureRange
+	(v1.Storage)(0),                     // 50: chronik.cluster.v1.Storage
+	(v1.Roles)(0),                       // 51: chronik.cluster.v1.Roles
+	(*v1.DirectoryState)(nil),           // 52: chronik.cluster.v1.DirectoryState
+	(v1.AdminState)(0),                  // 53: chronik.cluster.v1.AdminState
+	(*v1.KafkaPosition)(nil),            // 54: chronik.cluster.v1.KafkaPosition
+	(*v1.BackupPoint)(nil),              // 55: chronik.cluster.v1.BackupPoint
+	(*v1.MirrorTopic)(nil),              // 56: chronik.cluster.v1.MirrorTopic
+	(*v1.MirrorPartition)(nil),          // 57: chronik.cluster.v1.MirrorPartition
+	(*v1.TierPointer)(nil),              // 58: chronik.cluster.v1.TierPointer
+	(*v1.QuotaEntity)(nil),              // 59: chronik.cluster.v1.QuotaEntity
+	(*v1.QuotaValue)(nil),               // 60: chronik.cluster.v1.QuotaValue
+	(*v1.MirrorEntry)(nil),              // 61: chronik.cluster.v1.MirrorEntry
+	(*v1.RequestId)(nil),                // 62: chronik.cluster.v1.RequestId
+	(*v1.Answer)(nil),                   // 63: chronik.cluster.v1.Answer
 }
 var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	5,  // 0: chronik.metadata.v1.Envelope.records:type_name -> chronik.metadata.v1.Record
@@ -3948,49 +3967,50 @@ var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	24, // 31: chronik.metadata.v1.Record.mirror_removed:type_name -> chronik.metadata.v1.MirrorRemoved
 	25, // 32: chronik.metadata.v1.Record.mirror_topic:type_name -> chronik.metadata.v1.MirrorTopic
 	26, // 33: chronik.metadata.v1.Record.mirror_partition:type_name -> chronik.metadata.v1.MirrorPartition
-	19, // 34: chronik.metadata.v1.Record.retired_topic:type_name -> chronik.metadata.v1.RetiredTopic
-	46, // 35: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
-	47, // 36: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
-	48, // 37: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
-	49, // 38: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
-	50, // 39: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
-	51, // 40: chronik.metadata.v1.Broker.impaired:type_name -> chronik.cluster.v1.DirectoryState
-	49, // 41: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
-	52, // 42: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
-	53, // 43: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
-	8,  // 44: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
-	37, // 45: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
-	38, // 46: chronik.metadata.v1.RestoreOrigin.lowered:type_name -> chronik.metadata.v1.RestoreOrigin.Lowered
-	39, // 47: chronik.metadata.v1.RestoreOrigin.ends:type_name -> chronik.metadata.v1.RestoreOrigin.Ends
-	0,  // 48: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
-	21, // 49: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
-	54, // 50: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
-	40, // 51: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	41, // 52: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
-	40, // 53: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	40, // 54: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	0,  // 55: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
-	40, // 56: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	40, // 57: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	40, // 58: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	21, // 59: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
-	55, // 60: chronik.metadata.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorTopic
-	56, // 61: chronik.metadata.v1.MirrorPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
-	57, // 62: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
-	1,  // 63: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
-	42, // 64: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
-	58, // 65: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	59, // 66: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
-	60, // 67: chronik.metadata.v1.MirrorOwner.entry:type_name -> chronik.cluster.v1.MirrorEntry
-	3,  // 68: chronik.metadata.v1.MirrorOwner.claim:type_name -> chronik.metadata.v1.MirrorOwner.Claim
-	2,  // 69: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
-	61, // 70: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
-	62, // 71: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
-	72, // [72:72] is the sub-list for method output_type
-	72, // [72:72] is the sub-list for method input_type
-	72, // [72:72] is the sub-list for extension type_name
-	72, // [72:72] is the sub-list for extension extendee
-	0,  // [0:72] is the sub-list for field type_name
+	46, // 34: chronik.metadata.v1.Record.mirror_findings:type_name -> chronik.cluster.v1.MirrorFindings
+	19, // 35: chronik.metadata.v1.Record.retired_topic:type_name -> chronik.metadata.v1.RetiredTopic
+	47, // 36: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
+	48, // 37: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
+	49, // 38: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
+	50, // 39: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
+	51, // 40: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
+	52, // 41: chronik.metadata.v1.Broker.impaired:type_name -> chronik.cluster.v1.DirectoryState
+	50, // 42: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
+	53, // 43: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
+	54, // 44: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
+	8,  // 45: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
+	37, // 46: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
+	38, // 47: chronik.metadata.v1.RestoreOrigin.lowered:type_name -> chronik.metadata.v1.RestoreOrigin.Lowered
+	39, // 48: chronik.metadata.v1.RestoreOrigin.ends:type_name -> chronik.metadata.v1.RestoreOrigin.Ends
+	0,  // 49: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
+	21, // 50: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	55, // 51: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
+	40, // 52: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	41, // 53: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
+	40, // 54: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	40, // 55: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	0,  // 56: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
+	40, // 57: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	40, // 58: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	40, // 59: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	21, // 60: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	56, // 61: chronik.metadata.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorTopic
+	57, // 62: chronik.metadata.v1.MirrorPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	58, // 63: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
+	1,  // 64: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
+	42, // 65: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
+	59, // 66: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	60, // 67: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
+	61, // 68: chronik.metadata.v1.MirrorOwner.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	3,  // 69: chronik.metadata.v1.MirrorOwner.claim:type_name -> chronik.metadata.v1.MirrorOwner.Claim
+	2,  // 70: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
+	62, // 71: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
+	63, // 72: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
+	73, // [73:73] is the sub-list for method output_type
+	73, // [73:73] is the sub-list for method input_type
+	73, // [73:73] is the sub-list for extension type_name
+	73, // [73:73] is the sub-list for extension extendee
+	0,  // [0:73] is the sub-list for field type_name
 }
 
 func init() { file_chronik_metadata_v1_metadata_proto_init() }
@@ -4032,6 +4052,7 @@ func file_chronik_metadata_v1_metadata_proto_init() {
 		(*Record_MirrorRemoved)(nil),
 		(*Record_MirrorTopic)(nil),
 		(*Record_MirrorPartition)(nil),
+		(*Record_MirrorFindings)(nil),
 		(*Record_RetiredTopic)(nil),
 	}
 	file_chronik_metadata_v1_metadata_proto_msgTypes[6].OneofWrappers = []any{}

@@ -1,0 +1,43 @@
+package metadata
+
+import (
+	"maps"
+
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
+)
+
+// mirrorFindings is not a part of the Mirror message, because clients receive that whatever topics they may describe.
+type mirrorFindings struct {
+	message *clusterv1.MirrorFindings
+	digest  uint64
+}
+
+// MirrorFindings returns nil if a mirror has none.
+func (i *Image) MirrorFindings(mirror string) *clusterv1.MirrorFindings {
+	return i.findings[mirror].message
+}
+
+// MirrorFindingsRecord returns the record that replaces the findings of a mirror.
+func MirrorFindingsRecord(f *clusterv1.MirrorFindings) *Record {
+	return &Record{Kind: &metadatav1.Record_MirrorFindings{MirrorFindings: f}}
+}
+
+func (d *Draft) setFindings(f *clusterv1.MirrorFindings) {
+	if len(f.GetNotes()) == 0 || d.img.Mirror(f.GetMirror()) == nil {
+		d.removeFindings(f.GetMirror())
+		return
+	}
+	var c hashInput
+	c.kind("mirror findings")
+	c.message(1, f)
+	findings := map[string]mirrorFindings{}
+	maps.Copy(findings, d.img.findings)
+	findings[f.GetMirror()] = mirrorFindings{f, c.sum()}
+	d.img.findings = findings
+}
+
+func (d *Draft) removeFindings(mirror string) {
+	d.img.findings = maps.Clone(d.img.findings)
+	delete(d.img.findings, mirror)
+}

@@ -1,0 +1,212 @@
+package metasync
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+// This file keeps the notes about what a cutover would lack. Only the source can show that, but the notes matter most
+// in a failover. A source often fails in parts, so the notes of each check remain until that check succeeds again. The
+// metadata has them, because the disaster may also replace the controller.
+
+const (
+	checkSchemas      = clusterv1.MirrorFindings_CHECK_SCHEMAS
+	checkHistory      = clusterv1.MirrorFindings_CHECK_HISTORY
+	checkTopics       = clusterv1.MirrorFindings_CHECK_TOPICS
+	checkOffsets      = clusterv1.MirrorFindings_CHECK_OFFSETS
+	checkGroupConfigs = clusterv1.MirrorFindings_CHECK_GROUP_CONFIGS
+	checkACLs         = clusterv1.MirrorFindings_CHECK_ACLS
+	checkUsers        = clusterv1.MirrorFindings_CHECK_USERS
+	checkQuotas       = clusterv1.MirrorFindings_CHECK_QUOTAS
+	checkTopicConfig  = clusterv1.MirrorFindings_CHECK_TOPIC_CONFIG
+
+	// maxFindingsBytes keeps the stored findings well below the size of a metadata entry.
+	maxFindingsBytes = 256 << 10
+	// rewordInterval limits the writes of findings whose numbers change in every pass.
+	rewordInterval = time.Minute
+)
+
+// check is one comparison with the source.
+type check struct {
+	kind  clusterv1.MirrorFindings_Check
+	topic string // set if the comparison succeeds separately for each topic
+}
+
+// findings has the notes of each check from its last success.
+type findings map[check][]note
+
+func findingsOf(stored *clusterv1.MirrorFindings) findings {
+	f := findings{}
+	for _, n := range stored.GetNotes() {
+		c := check{kind: n.GetCheck()}
+		if c.kind == checkHistory || c.kind == checkTopicConfig {
+			c.topic = n.GetTopic()
+		}
+		f[c] = append(f[c], note{mirrorv1.SyncStatus_Note_Kind(n.GetKind()), n.GetTopic(), n.GetGroup(), n.GetMessage()})
+	}
+	return f
+}
+
+func (f findings) checks() []check {
+	return slices.SortedFunc(maps.Keys(f), func(a, b check) int { return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.topic, b.topic)) })
+}
+
+func (f findings) message(mirror string) *clusterv1.MirrorFindings {
+	m, size := &clusterv1.MirrorFindings{Mirror: mirror}, 0
+	for _, c := range f.checks() {
+		for _, n := range f[c] {
+			stored := &clusterv1.MirrorFindings_Note{
+				Check: c.kind, Kind: int32(n.kind), Topic: metadata.Clip(n.topic), Group: metadata.Clip(n.group), Message: metadata.Clip(n.message),
+			}
+			size += proto.Size(stored)
+			if size > maxFindingsBytes {
+				return m
+			}
+			m.Notes = append(m.Notes, stored)
+		}
+	}
+	return m
+}
+
+// found replaces the notes of a check that has succeeded.
+func (p *pass) found(c check, notes ...note) {
+	if p.checked == nil {
+		p.checked = map[check]bool{}
+	}
+	p.findings[c], p.checked[c] = notes, true
+}
+
+// omissionsOf runs a step of the pass, and returns its notes about what is not copied.
+func (p *pass) omissionsOf(ctx context.Context, step func(context.Context) error) ([]note, error) {
+	notCopied, users := len(p.notes.byKind[kindNotCopied]), len(p.notes.byKind[kindMissingUser])
+	err := step(ctx)
+	return slices.Concat(p.notes.byKind[kindNotCopied][notCopied:], p.notes.byKind[kindMissingUser][users:]), err
+}
+
+// runCheck keeps the omissions of a step if it succeeds.
+func (p *pass) runCheck(ctx context.Context, kind clusterv1.MirrorFindings_Check, step func(context.Context) error) error {
+	notes, err := p.omissionsOf(ctx, step)
+	if err == nil {
+		p.found(check{kind: kind}, notes...)
+	}
+	return err
+}
+
+// noteSchemaConflicts keeps what the registry's leader knows only in memory. The note names no subject.
+func (p *pass) noteSchemaConflicts(s *mirrorv1.SchemaStatus) {
+	switch {
+	case len(s.GetConflicts()) > 0:
+		p.found(check{kind: checkSchemas}, note{kind: kindNotCopied, message: "some schemas are not copied because of conflicts, " +
+			`so their records can decode with the wrong schema; see "Resolve conflicts" in docs/operations/mirrored-schemas.md`})
+	case s != nil && s.GetLagMs() >= 0:
+		p.found(check{kind: checkSchemas})
+	}
+}
+
+// noteDeletedCopies adds the copies that were deleted since the source last listed its topics to those without a copy.
+func (p *pass) noteDeletedCopies() {
+	img, c := p.img.Load(), check{kind: checkTopics}
+	if p.checked[c] {
+		return
+	}
+	for name, sourceID := range p.fed {
+		if img.TopicByName(name) == nil && !img.DeletedAfterCutover(p.name, name, sourceID) {
+			p.findings[c] = append(p.findings[c], note{kind: kindNotCopied, topic: name, message: "its copy was deleted here, so only the source has it"})
+		}
+	}
+	p.recordFed()
+}
+
+// recordFed omits the stopped topics, which the source may have deleted.
+func (w *worker) recordFed() {
+	w.fed = map[string][]byte{}
+	for _, t := range w.topics(stateMirroring, statePromoting, statePaused) {
+		w.fed[t.Name] = t.Mirror.GetSourceTopicId()
+	}
+}
+
+// noteFindings drops the findings that changes in this cluster have ended, and notes the others.
+func (p *pass) noteFindings() {
+	img := p.img.Load()
+	selection, err := mirror.NewSelection(p.mirror)
+	if err != nil || img.MirrorIsComplete(p.mirror) {
+		clear(p.findings)
+	}
+	for _, c := range p.findings.checks() {
+		p.findings[c] = slices.DeleteFunc(p.findings[c], func(n note) bool { return !p.applies(img, selection, c, n) })
+		if len(p.findings[c]) == 0 {
+			delete(p.findings, c)
+		}
+		current := p.checked[c] || c.kind == checkTopicConfig && p.listed != nil // configurations take turns
+		for _, n := range p.findings[c] {
+			if !current && !p.notes.seen[n] {
+				n.message += " (as of the last contact with the source)"
+			}
+			p.notes.add(n)
+		}
+	}
+}
+
+func (p *pass) applies(img *metadata.Image, selection mirror.Selection, c check, n note) bool {
+	switch t := img.TopicByName(n.topic); c.kind {
+	case checkTopics:
+		return n.topic != "" && selection.Topic(n.topic) && (t == nil || t.Mirror.GetMirror() != p.name || t.Mirror.GetSourceClusterId() != p.clusterID)
+	case checkSchemas:
+		return selection.Schemas()
+	case checkACLs:
+		return p.mirror.GetAcls()
+	case checkQuotas:
+		return p.mirror.GetQuotas()
+	case checkGroupConfigs:
+		return n.group == "" || selection.Group(n.group)
+	default:
+		return n.topic == "" || t != nil && t.Mirroring()
+	}
+}
+
+// storeFindings writes changed findings to the metadata. After a failure, the next pass tries again.
+func (p *pass) storeFindings(ctx context.Context) {
+	img := p.img.Load()
+	if img.FeatureLevel(metadata.MirrorVersion) < metadata.LevelStandby {
+		return
+	}
+	stored, current := cmp.Or(img.MirrorFindings(p.name), &clusterv1.MirrorFindings{Mirror: p.name}), p.findings.message(p.name)
+	if proto.Equal(stored, current) || time.Since(p.storedAt) < rewordInterval && maps.Equal(subjects(stored), subjects(current)) {
+		return
+	}
+	set := &clusterv1.SetMirrorFindings{Term: p.term, Findings: current}
+	_, err := p.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_SetMirrorFindings{SetMirrorFindings: set}})
+	if err != nil {
+		p.log.Debug("cannot store the notes of the mirror; retrying", "error", err)
+		return
+	}
+	p.storedAt = time.Now()
+}
+
+// subjects returns the notes without the parts that can change in every pass.
+func subjects(f *clusterv1.MirrorFindings) map[note]bool {
+	set := map[note]bool{}
+	for c, notes := range findingsOf(f) {
+		for _, n := range notes {
+			switch c.kind {
+			case checkOffsets:
+				set[note{kind: n.kind}] = true
+			case checkHistory, checkTopics:
+				set[note{kind: n.kind, topic: n.topic}] = true
+			default:
+				set[n] = true
+			}
+		}
+	}
+	return set
+}

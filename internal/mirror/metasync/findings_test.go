@@ -1,0 +1,150 @@
+package metasync
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+const historyNote = "NOT_COPIED a: the copy lacks 3 offsets at the start"
+
+func (r *rig) startCopiesAt(offset int64) {
+	r.status = func(s *mirrorv1.PartitionStatus) { s.LogStart = offset }
+}
+
+// onTrimmedCopy starts with a copy of "a" that lacks the first three of five records.
+func onTrimmedCopy(t *testing.T, test func(*rig)) {
+	t.Helper()
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.produce("a", 5)
+		r.startCopiesAt(3)
+		r.wantNote(r.pass(), historyNote)
+		test(r)
+	}, kfake.SeedTopics(1, "a"))
+}
+
+// electControllerWithoutSource leaves the mirror paused.
+func (r *rig) electControllerWithoutSource() {
+	r.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+	r.electController()
+}
+
+func TestMissingHistoryStaysNoted(t *testing.T) {
+	for name, event := range map[string]func(*rig){
+		"paused topic":    func(r *rig) { r.change(clusterv1.ChangeMirror_ACTION_PAUSE, "a") },
+		"new controller":  (*rig).electControllerWithoutSource,
+		"no local leader": func(r *rig) { r.status = func(s *mirrorv1.PartitionStatus) { s.TopicId = nil } },
+		"no leader at the source": func(r *rig) {
+			on(r, func(req *kmsg.ListOffsetsRequest) kmsg.Response { return req.ResponseKind() })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onTrimmedCopy(t, func(r *rig) {
+				event(r)
+				r.wantNote(r.passes(), historyNote)
+			})
+		})
+	}
+}
+
+func TestMissingHistoryIsFoundInAPausedTopic(t *testing.T) {
+	onTrimmedCopy(t, func(r *rig) {
+		r.change(clusterv1.ChangeMirror_ACTION_PAUSE, "a")
+		r.startCopiesAt(4)
+		r.wantNote(r.pass(), "the copy lacks 4 offsets")
+	})
+}
+
+func TestANewControllerRepeatsNoFindingThatHasEnded(t *testing.T) {
+	onTrimmedCopy(t, func(r *rig) {
+		r.electController()
+		r.startCopiesAt(0)
+		r.want(r.pass(), "")
+		r.electControllerWithoutSource()
+		r.want(r.pass(), "")
+	})
+}
+
+func TestChangingNumbersAreStoredInIntervals(t *testing.T) {
+	onTrimmedCopy(t, func(r *rig) {
+		index := r.image().Index()
+		r.startCopiesAt(4)
+		r.passes()
+		r.want(r.image().Index()-index, "0")
+		time.Sleep(time.Hour)
+		r.pass()
+		r.electControllerWithoutSource()
+		r.wantNote(r.pass(), "the copy lacks 4 offsets")
+	})
+}
+
+func TestFindingsAreNotStoredBeforeTheUpgrade(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.apply(metadata.FeatureRecord(metadata.MirrorVersion, 1))
+		r.startCopiesAt(3)
+		r.wantNote(r.pass(), historyNote)
+		r.electControllerWithoutSource()
+		r.want(r.pass(), "")
+	}, kfake.SeedTopics(1, "a"))
+}
+
+func TestANewControllerKnowsConflictsAndHeldOffsets(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.command(&clusterv1.Command{Kind: &clusterv1.Command_CreateTopics{CreateTopics: &clusterv1.CreateTopics{
+			Topics: []*clusterv1.CreateTopics_Topic{{Name: "taken", NumPartitions: 1, ReplicationFactor: 1}},
+		}}})
+		_, err := p.admin.CreateTopic(p.t.Context(), 1, 1, nil, "taken")
+		p.must(err)
+		p.holdOffsets()
+		p.passes()
+		p.electController()
+		p.wantNote(p.pass(), "OFFSETS_HELD out")
+		p.electControllerWithoutSource()
+		p.wantNote(p.pass(), "OFFSETS_HELD out")
+		p.wantNote(p.pass(), "CONFLICT taken")
+	})
+}
+
+func TestAFailedListingKeepsTheMissingUsers(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		on(r, func(req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
+			return &kmsg.DescribeUserSCRAMCredentialsResponse{Version: req.Version, Results: []kmsg.DescribeUserSCRAMCredentialsResponseResult{{
+				User: "shop", CredentialInfos: []kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{{Mechanism: 1}},
+			}}}
+		})
+		r.pass()
+		on(r, func(req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
+			return &kmsg.DescribeUserSCRAMCredentialsResponse{Version: req.Version, ErrorCode: kerr.UnknownServerError.Code}
+		})
+		r.wantNote(r.passes(), `user "shop" has no`)
+	})
+}
+
+func TestANewControllerKnowsTheGroupSettingsBeyondTheLimits(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.configureGroupOfType(typeShare, "read_committed", 0)
+		r.w.o.CheckGroup = func(map[string]string) error { return kerr.InvalidConfig }
+		r.pass()
+		r.electControllerWithoutSource()
+		r.wantNote(r.pass(), "NOT_COPIED workers: the group's configuration does not fully apply")
+	}, kfake.SeedTopics(1, "a"))
+}
+
+func TestSchemaConflictsStayNotedUntilTheSchemasAreComparedAgain(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.schemas = &mirrorv1.SchemaStatus{State: mirrorv1.SchemaStatus_STATE_COPYING, Conflicts: [][]byte{[]byte("ID 1")}}
+		p.pass()
+		p.electController()
+		p.schemas = &mirrorv1.SchemaStatus{State: mirrorv1.SchemaStatus_STATE_COPYING, LagMs: -1}
+		p.wantNote(p.pass(), "NOT_COPIED : some schemas are not copied because of conflicts")
+		p.schemas.LagMs = 0
+		p.want(p.pass(), "")
+	})
+}
