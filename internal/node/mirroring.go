@@ -87,7 +87,7 @@ func (n *Node) buildMirrorService() {
 			return &mirrorv1.StatusResponse{Partitions: n.mirrors.records.Status(mirror), Sync: n.mirrors.metadata.Status(mirror)}
 		},
 		Gather: n.mirrors.nodes.Status, RevertOffsets: n.mirrors.nodes.RevertOffsets, PreviewSchemas: n.mirrors.nodes.PreviewSchemas,
-		KeptTierEnd: n.keptTierEnd, Clock: n.env.Clock, Registerer: n.env.Registry,
+		StoredStatus: n.mirrors.metadata.StoredStatus, KeptTierEnd: n.keptTierEnd, Clock: n.env.Clock, Registerer: n.env.Registry,
 	})
 	adminv1.RegisterMirrorSourcesServer(n.cluster, n.mirrors.service.Server())
 }

@@ -148,3 +148,10 @@ func TestSchemaConflictsStayNotedUntilTheSchemasAreComparedAgain(t *testing.T) {
 		p.want(p.pass(), "")
 	})
 }
+
+func TestANewControllerHasTheNotesBeforeItsFirstPass(t *testing.T) {
+	onTrimmedCopy(t, func(r *rig) {
+		r.electController()
+		r.wantNote(r.w.status.Load().String(), "the copy lacks 3 offsets")
+	})
+}

@@ -98,6 +98,11 @@ func (s *Syncer) Status(mirror string) *mirrorv1.SyncStatus {
 	return nil
 }
 
+// StoredStatus returns the notes with which a new controller would start. Any node can call it.
+func (s *Syncer) StoredStatus(m *clusterv1.Mirror) *mirrorv1.SyncStatus {
+	return newWorker(s, m, 0, nil).status.Load()
+}
+
 // Run copies metadata until ctx is done.
 func (s *Syncer) Run(ctx context.Context) error {
 	var running sync.WaitGroup

@@ -67,7 +67,9 @@ func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelF
 		stop: stop, wake: make(chan struct{}, 1), restored: map[metadata.MirrorEntry]time.Time{},
 		unstored: map[metadata.ID]ahead{}, findings: findingsOf(s.img.Load().MirrorFindings(m.GetName())),
 	}
-	w.status.Store(&mirrorv1.SyncStatus{})
+	initial := &pass{worker: w, mirror: m}
+	initial.noteStored()
+	w.status.Store(&mirrorv1.SyncStatus{Notes: initial.notes.list()})
 	return w
 }
 
@@ -177,12 +179,17 @@ func (p *pass) run(ctx context.Context) {
 // noteLocal adds the notes that need no source.
 func (p *pass) noteLocal(ctx context.Context) {
 	p.noteLateWrites()
-	p.noteDeletedTopics()
-	p.noteRestored()
-	p.noteAhead()
 	p.noteSkipped(ctx)
-	p.noteGroupLimits()
 	p.noteDeletedCopies()
+	p.noteStored()
+	p.noteRestored()
+}
+
+// noteStored adds the notes that need no other node.
+func (p *pass) noteStored() {
+	p.noteDeletedTopics()
+	p.noteAhead()
+	p.noteGroupLimits()
 	p.noteFindings()
 }
 

@@ -37,6 +37,9 @@ func (s *Service) Describe(ctx context.Context, name string) ([]*adminv1.MirrorD
 			status, unreachable := s.o.Gather(ctx, img, m.GetName())
 			list[i] = describe(img, m, status, s.o.Clock.NowMillis())
 			list[i].UnreachableNodes = unreachable
+			if status.GetSync() == nil { // a failover also needs the notes while the controller changes
+				list[i].Sync = s.o.StoredStatus(m)
+			}
 		})
 	}
 	all.Wait()

@@ -1,11 +1,14 @@
 package service
 
 import (
+	"context"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
 func TestUnknownLagIsNotZero(t *testing.T) {
@@ -32,5 +35,30 @@ func TestUnknownLagIsNotZero(t *testing.T) {
 		if records, millis := lag(topic, &adminv1.MirroredPartition{State: tt.partition}, now); records != tt.records || millis != tt.millis {
 			t.Errorf("%s: %d records and %d ms, want %d and %d", name, records, millis, tt.records, tt.millis)
 		}
+	}
+}
+
+type fixedCluster struct {
+	Cluster
+	img *metadata.Image
+}
+
+func (c fixedCluster) Image() *metadata.Image { return c.img }
+
+func (fixedCluster) Sync(context.Context) error { return nil }
+
+func TestTheStoredNotesAreShownWithoutAController(t *testing.T) {
+	img, _ := metadata.Empty().Apply(1, []*metadata.Record{metadata.MirrorRecord(&clusterv1.Mirror{Name: "m"})})
+	stored := &mirrorv1.SyncStatus{Notes: []*mirrorv1.SyncStatus_Note{{Topic: "orders"}}}
+	s := &Service{o: Options{
+		Cluster: fixedCluster{img: img}, Clock: clock.Wall{},
+		Gather: func(context.Context, *metadata.Image, string) (*mirrorv1.StatusResponse, []int32) {
+			return nil, []int32{1}
+		},
+		StoredStatus: func(*clusterv1.Mirror) *mirrorv1.SyncStatus { return stored },
+	}}
+	list, err := s.Describe(t.Context(), "m")
+	if err != nil || list[0].GetSync() != stored {
+		t.Errorf("the description is %v, with the error %v", list, err)
 	}
 }

@@ -46,6 +46,8 @@ type Options struct {
 	Local func(mirror string) *mirrorv1.StatusResponse
 	// Gather merges what all nodes know of a mirror.
 	Gather func(ctx context.Context, img *metadata.Image, mirror string) (status *mirrorv1.StatusResponse, unreachable []int32)
+	// StoredStatus returns the notes of a mirror that the metadata has.
+	StoredStatus func(*clusterv1.Mirror) *mirrorv1.SyncStatus
 	// RevertOffsets calls all group coordinators, and PreviewSchemas the node that copies the schemas.
 	RevertOffsets  func(context.Context, *metadata.Image, *mirrorv1.RevertRequest) (*mirrorv1.RevertResponse, error)
 	PreviewSchemas func(context.Context, *metadata.Image, *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error)
