@@ -38,6 +38,9 @@ func (c connection) delete() *cobra.Command {
 	cmd.Flags().BoolVar(&permanent, "permanent", false, "delete permanently")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	return c.withRegistry(cmd, func(ctx context.Context, registry *subjects.Client, args []string) error {
+		if err := c.checkAlias(ctx, registry, args[0], permanent); err != nil {
+			return err
+		}
 		d, err := selectVersions(ctx, registry, args[0], int(version), permanent)
 		if err == nil && permanent && !yes {
 			err = c.Confirm(ctx, fmt.Sprintf("Permanently delete %s? Records that use these schemas may become undecodable.", d))
@@ -60,9 +63,6 @@ func (c connection) delete() *cobra.Command {
 
 // selectVersions resolves "latest" once, so that both steps of a permanent deletion affect the same version.
 func selectVersions(ctx context.Context, registry *subjects.Client, subject string, number int, permanent bool) (*deletion, error) {
-	if err := rejectAlias(ctx, registry, subject); err != nil {
-		return nil, err
-	}
 	if number == 0 {
 		numbers, err := registry.Versions(ctx, subject, permanent)
 		return &deletion{subject, numbers, permanent}, err
@@ -74,17 +74,23 @@ func selectVersions(ctx context.Context, registry *subjects.Client, subject stri
 	return &deletion{subject, []int{v.Number}, permanent}, err
 }
 
-// rejectAlias keeps an operator who wants to remove an alias from deleting the versions of its target, as the API would.
-func rejectAlias(ctx context.Context, registry *subjects.Client, subject string) error {
+// checkAlias protects an operator who wants to remove an alias, because the API deletes the versions of its target. A soft
+// deletion keeps the records decodable, so scripts may continue to use an alias for it.
+func (c connection) checkAlias(ctx context.Context, registry *subjects.Client, subject string, permanent bool) error {
 	config, err := registry.Config(ctx, subject, false)
 	if subjects.Status(err) == http.StatusForbidden { // other registries grant deletions without access to settings
 		return nil
 	}
-	if target, _ := config["alias"].(string); target != "" && target != subject {
-		return command.Usagef("%q is an alias of %q; name that subject to delete its versions, "+
-			"or remove the alias with 'chronik-server schema config SUBJECT --reset'", subject, target)
+	target, _ := config["alias"].(string)
+	if err != nil || target == "" || target == subject {
+		return err
 	}
-	return err
+	const remedy = "to remove the alias, run 'chronik-server schema config SUBJECT --reset'"
+	if permanent {
+		return command.Usagef("%q is an alias of %q; name that subject to delete its versions; %s", subject, target, remedy)
+	}
+	c.Warn(fmt.Sprintf("%q is an alias, so the deletion applies to %q; %s", subject, target, remedy))
+	return nil
 }
 
 // rejectAmbiguousLatest protects the live version from an operator who has soft-deleted "latest", and repeats that permanently.
