@@ -146,8 +146,8 @@ func (m *Move) Finish(ctx context.Context, l *Log) (*Log, error) {
 	if err == nil {
 		// Otherwise the recovery of the copy scans for abort markers, and one corrupt batch would invalidate intact indexes.
 		_ = l.saveAborted(l.Flushed(), true)
-		// It would also replay batches for the producer state, and one corrupt header would take the log offline.
-		if l.Flushed() == l.End() && l.saveLastSnapshot() == nil && l.maint.renamed {
+		// It would also replay batches for the index and the producer state, and one corrupt header would take the log offline.
+		if l.Flushed() == l.End() && l.active().writeIndex(true) == nil && l.saveLastSnapshot() == nil {
 			_ = l.syncNames()
 		}
 	}

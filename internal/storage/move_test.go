@@ -115,12 +115,13 @@ func TestAMoveKeepsTheTransactionIndexesOfACorruptLog(t *testing.T) {
 
 func TestAMoveKeepsALogWithACorruptBatchInService(t *testing.T) {
 	mem := vfstest.NewMem()
-	l := createLog(t, memDirectory(t, mem), "orders", LogOptions{})
+	l := createLog(t, memDirectory(t, mem), "orders", LogOptions{IndexIntervalBytes: 1})
 	for i := range 3 {
 		mustAppend(t, l, 0, makeBatch(batchSpec{records: 1, pid: int64(1 + i)}))
 	}
 	noError(t, l.dir.Flush(t.Context()))
-	noError(t, overwrite(mem, at(0, logSuffix), func(p []byte) { p[l.Size()/3-1] ^= 1 }))
+	const lastOffsetDelta = 26
+	noError(t, overwrite(mem, at(0, logSuffix), func(p []byte) { p[lastOffsetDelta] ^= 1 }))
 	move, err := memDirectory(t, vfstest.NewMem()).BeginMove(l.ID())
 	noError(t, err)
 	moved, err := move.Finish(t.Context(), l)
