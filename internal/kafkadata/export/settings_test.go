@@ -210,6 +210,17 @@ func TestHostsOfACLsHaveJavasForm(t *testing.T) {
 	}
 }
 
+func TestAnACLOnALinkLocalAddressIsReported(t *testing.T) {
+	for host, want := range map[string]bool{"fe80::1": true, "169.254.0.1": false, "2001:db8::5": false} {
+		s := translate(t, metadata.ACLRecord(acl.Binding{
+			Resource: acl.Topic, Pattern: acl.Literal, Name: "t", Principal: "User:ann", Host: host, Operation: acl.Read, Permission: acl.Deny,
+		}))
+		if strings.Contains(fmt.Sprint(s.Findings), "compares the IPv6 zone") != want {
+			t.Errorf("%s: findings %v", host, s.Findings)
+		}
+	}
+}
+
 func TestAQuotaThatKafkaMayNotResolveIsReported(t *testing.T) {
 	for ip, want := range map[string]bool{"": false, "10.0.0.1": false, "::1": false, "fe80::1%eth7": true, "app.example.com": true} {
 		entity := metadata.QuotaEntity{IP: metadata.QuotaName{Set: true, Name: ip}}

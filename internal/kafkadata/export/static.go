@@ -26,6 +26,7 @@ func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	r.saslSettings(c, readByKafka(c))
 	r.dynamicMechanisms(c, moved)
 	r.replicationDefaults(c, s.Image)
+	r.replicaPairs(s.Image)
 	r.staticUncleanElections(c, s.Image)
 	if tiering, _ := c.Lookup(config.TieringEnable); strings.EqualFold(strings.TrimSpace(tiering.Text), "true") && !c.Given(config.StoragePlugin) {
 		r.add(kafkadata.Dropped, "tiered storage", "Kafka does not start with "+config.TieringEnable+"=true unless it has a storage plugin",
@@ -144,6 +145,21 @@ func (r *report) replicationDefaults(c *config.Config, image *kraft.Image) {
 		kafka, value := config.KindBroker.Lookup(d.name).Kafka, strconv.Itoa(d.value)
 		if kafka != value && !c.Given(d.name) && clusterDefaults(image)[d.name] == "" {
 			r.changedDefault(fmt.Sprintf("the default of %s changes from %s to %s", d.name, value, kafka), d.name, value)
+		}
+	}
+}
+
+// replicaPairs names the topics for which the advised minimum ISR is stricter than Chronik's default, which depends on the
+// number of replicas.
+func (r *report) replicaPairs(image *kraft.Image) {
+	if len(image.Brokers) < 3 || clusterDefaults(image)[minISR] != "" {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(image.TopicIDs)) {
+		configs := image.Configs[kraft.Resource{Type: int8(config.KindTopic), Name: name}]
+		if configs[minISR] == "" && len(image.Topics[image.TopicIDs[name]].Partitions[0].Replicas) == 2 {
+			r.add(kafkadata.Changed, "topic "+name, "it has two replicas, so with "+minISR+"=2, one stopped broker blocks its writes",
+				"set "+minISR+"=1 on the topic")
 		}
 	}
 }

@@ -196,6 +196,10 @@ func (t *translation) access() {
 		if e.Host != b.Host {
 			t.add(kafkadata.Translated, "ACLs from "+b.Host, "the host becomes "+e.Host+", because Kafka matches no client with the other spelling", "")
 		}
+		if kraft.DependsOnZone(b.Host) {
+			t.add(kafkadata.Changed, "ACLs from "+b.Host, "Kafka also compares the IPv6 zone, so they may match no client",
+				"create them again with the host that Kafka's authorizer logs")
+		}
 		sum := sha256.Sum256(fmt.Appendf(nil, "%#v", e))
 		copy(e.ID[:], sum[:])
 		if _, exists := t.to.ACLs[e.ID]; !exists { // another ACL may differ only in the spelling of its host

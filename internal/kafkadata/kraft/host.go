@@ -34,3 +34,9 @@ func MatchingHost(host string) string {
 	}
 	return text
 }
+
+// DependsOnZone reports whether the match of an ACL's host depends on an IPv6 zone, which Java appends to link-local addresses.
+func DependsOnZone(host string) bool {
+	address, err := netip.ParseAddr(host)
+	return err == nil && (address.Zone() != "" || address.Unmap().Is6() && address.IsLinkLocalUnicast())
+}

@@ -32,6 +32,9 @@ func (t *translator) acls() {
 			t.add(kafkadata.Changed, subject, "it takes effect, whereas Kafka matches no client with this spelling of the address; "+
 				"delete it to keep Kafka's behavior")
 		}
+		if kraft.DependsOnZone(from.Host) {
+			t.add(kafkadata.Changed, subject, "it takes effect on all network interfaces, whereas Kafka also compares the IPv6 zone")
+		}
 		if strings.Contains(from.Host, "/") && t.from.Features[metadata.MetadataVersion] < levelNetworkACLs {
 			t.add(kafkadata.Changed, subject, "it takes effect, whereas Kafka matches no client with a network before release 4.4; "+
 				"delete it to keep that behavior")

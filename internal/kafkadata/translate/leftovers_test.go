@@ -66,7 +66,9 @@ func TestAStaticTimestampLimitThatKafka4IgnoresIsReported(t *testing.T) {
 }
 
 func TestAnACLThatKafkaNeverMatchesIsReported(t *testing.T) {
-	for host, want := range map[string]bool{"2001:db8::5": true, "2001:db8:0:0:0:0:0:5": false, "10.0.0.1": false, "2001:db8::/32": false} {
+	for host, want := range map[string]bool{
+		"2001:db8::5": true, "2001:db8:0:0:0:0:0:5": false, "10.0.0.1": false, "2001:db8::/32": false, "fe80:0:0:0:0:0:0:1%2": true,
+	} {
 		entry := kraft.AccessControlEntry{
 			ID: kraft.UUID{1}, ResourceType: 2, ResourceName: "t", PatternType: 3, Principal: "User:ann", Host: host, Operation: 3, PermissionType: 3,
 		}
