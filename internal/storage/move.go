@@ -187,6 +187,9 @@ func (m *Move) install(old *Log) (*Log, error) {
 	l.SetRetentionBound(old.RetentionBound())
 	l.cleaning.purged.Store(old.cleaning.purged.Load())
 	l.cleaning.inherited.Store(old.cleaning.inherited.Load())
+	old.mu.Lock()
+	l.mu.producers.Inherit(old.mu.producers) // l is not shared yet
+	old.mu.Unlock()
 	if !d.register(l) {
 		l.shut()
 		return nil, ErrExists

@@ -113,20 +113,42 @@ func TestAMoveKeepsTheTransactionIndexesOfACorruptLog(t *testing.T) {
 	}
 }
 
-func TestAMoveKeepsALogWithACorruptBatchInService(t *testing.T) {
-	mem := vfstest.NewMem()
-	l := createLog(t, memDirectory(t, mem), "orders", LogOptions{IndexIntervalBytes: 1})
-	for i := range 3 {
-		mustAppend(t, l, 0, makeBatch(batchSpec{records: 1, pid: int64(1 + i)}))
-	}
-	noError(t, l.dir.Flush(t.Context()))
-	const lastOffsetDelta = 26
-	noError(t, overwrite(mem, at(0, logSuffix), func(p []byte) { p[lastOffsetDelta] ^= 1 }))
+// moveAway moves a log to a new directory.
+func moveAway(t *testing.T, l *Log) *Log {
+	t.Helper()
 	move, err := memDirectory(t, vfstest.NewMem()).BeginMove(l.ID())
 	noError(t, err)
 	moved, err := move.Finish(t.Context(), l)
 	noError(t, err)
-	if moved.Err() != nil || len(moved.Producers()) != 3 {
-		t.Errorf("the moved log has the error %v and %d producers", moved.Err(), len(moved.Producers()))
+	return moved
+}
+
+func TestAMoveKeepsALogWithACorruptBatchInService(t *testing.T) {
+	const batches, lastOffsetDelta = 3, 26
+	for _, options := range []LogOptions{{IndexIntervalBytes: 1}, {}} {
+		for corrupt := range batches {
+			mem := vfstest.NewMem()
+			l := createLog(t, memDirectory(t, mem), "orders", options)
+			for i := range batches {
+				mustAppend(t, l, 0, makeBatch(batchSpec{records: 1, pid: int64(1 + i)}))
+			}
+			noError(t, l.dir.Flush(t.Context()))
+			noError(t, overwrite(mem, at(0, logSuffix), func(p []byte) { p[corrupt*int(l.Size())/batches+lastOffsetDelta] ^= 1 }))
+			moved := moveAway(t, l)
+			if moved.Err() != nil || len(moved.Producers()) != batches {
+				t.Errorf("batch %d: the moved log has the error %v and %d producers", corrupt, moved.Err(), len(moved.Producers()))
+			}
+		}
+	}
+}
+
+func TestAMoveKeepsTheSuspicionOfALostMarker(t *testing.T) {
+	l := createLog(t, memDirectory(t, vfstest.NewMem()), "orders", LogOptions{})
+	mustAppend(t, l, 0, keyedBatch(7, "k", 0))
+	noError(t, l.BeginEpoch(1))
+	l.LostTail()
+	open, _ := moveAway(t, l).mu.producers.UnmarkedBelow(7, 1)
+	if open == nil || !open.LostTail {
+		t.Errorf("the open transaction is %+v", open)
 	}
 }

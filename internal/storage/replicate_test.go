@@ -287,6 +287,10 @@ func TestAnEpochWithoutRecordsGivesWay(t *testing.T) {
 
 // The number of syncs does not grow with the logs that are truncated together. One that cannot be truncated has an error of its own.
 func TestTruncationOfManyLogs(t *testing.T) {
+	synctest.Test(t, truncateManyLogs) // in real time, a slow sync of the volume would select syncs of single files
+}
+
+func truncateManyLogs(t *testing.T) {
 	mem := vfstest.NewMem()
 	fsys := vfstest.NewFaults(mem)
 	d := memDirectory(t, fsys)

@@ -53,6 +53,10 @@ func TestVolumeSync(t *testing.T) {
 
 // When many logs have begun a new leader epoch, the next checkpoint syncs the volume twice, and few files. A crash loses no epoch.
 func TestEpochsOfManyLogs(t *testing.T) {
+	synctest.Test(t, saveEpochsOfManyLogs) // in real time, a slow sync of the volume would select syncs of single files
+}
+
+func saveEpochsOfManyLogs(t *testing.T) {
 	for _, n := range []int{defaultVolumeSyncLogs - 1, defaultVolumeSyncLogs} {
 		mem := vfstest.NewMem()
 		fsys := vfstest.NewFaults(mem)

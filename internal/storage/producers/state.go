@@ -89,6 +89,11 @@ func (s *State) HasOpen() bool { return s.txns.count() > 0 }
 // was created. Such a producer cannot have written to an earlier topic with the same name.
 func (s *State) NewFrom(id int64) { s.newFrom = id }
 
+// Inherit takes what no snapshot has from the state of the same log in another directory.
+func (s *State) Inherit(old *State) {
+	s.limited, s.newFrom, s.lostFrom = old.limited, old.newFrom, old.lostFrom
+}
+
 // isNew reports whether this cluster issued an id after the topic was created. An id far above NewFrom is from
 // another cluster, whose producer was redirected here.
 func (s *State) isNew(id int64) bool { return id >= s.newFrom && id-s.newFrom < 1<<24 }
