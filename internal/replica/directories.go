@@ -116,7 +116,7 @@ func (m *Manager) blocked(p *Partition, log *storage.Log) bool {
 		return log.Directory().Blocked()
 	}
 	return slices.ContainsFunc(m.dirs.Copies(p.Topic, p.Index), func(l *storage.Log) bool {
-		return l.ID().TopicID != p.TopicID && l.Directory().Blocked()
+		return l.ID().TopicID != p.TopicID && l.RemovalWaits()
 	})
 }
 

@@ -122,7 +122,7 @@ func (m *Manager) releaseRetained() (remain bool) {
 			m.retained.Delete(log)
 		case log.Directory().Err() != nil: // DirectoryAdded finds the log if its disk returns
 			m.retained.Delete(log)
-		case !log.Directory().Blocked() && m.checkDiscard(img, log) == nil:
+		case !log.RemovalWaits() && m.checkDiscard(img, log) == nil:
 			m.retained.Delete(log)
 			m.deleteLog(log)
 		default:

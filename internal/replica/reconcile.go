@@ -157,7 +157,7 @@ func (m *Manager) delete(p *Partition) {
 	for _, log := range m.dirs.Copies(p.Topic, p.Index) {
 		switch {
 		case log.ID().Known() && log.ID().TopicID != p.TopicID:
-		case log.Directory().Blocked(): // the partitions on other disks must not wait for this one
+		case log.RemovalWaits(): // the partitions on other disks must not wait for this one
 			m.retained.Store(log, nil)
 		case !m.retain(m.img.Load(), log):
 			m.deleteLog(log)

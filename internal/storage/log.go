@@ -178,6 +178,8 @@ func newIOMutex() ioMutex { return make(ioMutex, 1) }
 func (m ioMutex) Lock()   { m <- struct{}{} }
 func (m ioMutex) Unlock() { <-m }
 
+func (m ioMutex) held() bool { return len(m) > 0 }
+
 // point is a batch boundary: an offset, and its segment and byte position.
 type point struct {
 	offset int64

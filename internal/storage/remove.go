@@ -210,6 +210,11 @@ func (d *Directory) Freeing() bool {
 // are removed after StrayDelay, or later if DirectoryOptions.Needed reports that they are still needed.
 func (d *Directory) Stray(l *Log) error { return d.removeLog(l, strayDirSuffix, d.strayDelay) }
 
+// RemovalWaits reports whether the removal of the log would wait for its disk, although the node has others.
+func (l *Log) RemovalWaits() bool {
+	return l.dir.Blocked() || l.dir.set.Several() && l.maint.held()
+}
+
 // removeLog closes the log and renames its directory. The rename is not synced: if a crash undoes it, the next
 // start finds the log, and the caller removes it again.
 func (d *Directory) removeLog(l *Log, suffix string, keep time.Duration) error {

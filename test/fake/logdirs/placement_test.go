@@ -128,6 +128,26 @@ func TestADrainedDiskGetsNoReplicasAfterItsMountPointChanges(t *testing.T) {
 	})
 }
 
+func TestADeletionDuringAStalledCheckpointDelaysNoOtherTopic(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t, "segment.ms=1000")
+		dir := n.Node().Replicas().Directories().Log(orders, 0).Directory()
+		time.Sleep(2 * time.Second) // the next record seals the segment
+		stalled := n.Drive(disk1).Faults().Inject(vfstest.Rule{Ops: vfstest.OpSync, Path: "orders-0/*index", Stall: true})
+		c.write(2, 1)
+		<-stalled.First()
+		_, err := c.Admin.DeleteTopic(c.Ctx, orders)
+		c.Must(err)
+		c.CreateTopic("payments", 1, 1)
+		c.Produce("payments", 0, "x")
+		if dir.Err() != nil {
+			t.Fatal("the new topic has waited until the disk went offline")
+		}
+		n.Drive(disk1).Heal()
+		c.Await("the log is deleted", func() bool { return dir.Log(orders, 0) == nil })
+	})
+}
+
 func TestADeletionOnABlockedDiskDelaysNoOtherTopic(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		c, n := onDisk1(t)
