@@ -28,13 +28,16 @@ func (p *Plan) Apply(ctx context.Context, destination *subjects.Client) error {
 		return fmt.Errorf("cannot reserve ID %d: %w", p.ReservedID, err)
 	}
 	if p.Empty() {
-		return p.finishIncomplete(ctx, destination)
+		return cmp.Or(p.closeJournal(ctx, destination, nil), p.finishIncomplete(ctx, destination))
 	}
 	// These come first, because a copy from a topic keeps the global level once the destination has some of its versions.
 	if err := p.writeSettings(ctx, destination, subjects.Global); err != nil {
 		return fmt.Errorf("cannot configure %s: %w", describe(subjects.Global), err)
 	}
 	changed := p.changedSubjects()
+	if err := p.openJournal(ctx, destination, changed); err != nil {
+		return err
+	}
 	for _, name := range changed {
 		if err := destination.SetMode(ctx, name, subjects.Import, true); err != nil {
 			if !isRejection(err) {
@@ -54,6 +57,9 @@ func (p *Plan) Apply(ctx context.Context, destination *subjects.Client) error {
 		if err := p.writeSettings(ctx, destination, name); err != nil {
 			return fmt.Errorf("cannot configure %s: %w", describe(name), err)
 		}
+	}
+	if err := p.closeJournal(ctx, destination, changed); err != nil {
+		return err
 	}
 	p.Settings = slices.DeleteFunc(p.Settings, func(s Setting) bool { return len(s.Config) == 0 && s.Mode == "" })
 	if err := p.finishIncomplete(ctx, destination); err != nil {
@@ -253,6 +259,16 @@ func (p *Plan) reserveID(ctx context.Context, destination *subjects.Client) erro
 			return err
 		}
 	}
+	if remains := p.to.subjects[schema.ReservedSubject]; remains.mode == subjects.Import {
+		for _, v := range remains.versions {
+			if err := hideReservation(ctx, destination, v.Number); err != nil {
+				return err
+			}
+		}
+		if err := destination.SetMode(ctx, schema.ReservedSubject, "", false); err != nil {
+			return err
+		}
+	}
 	if p.ReservedID == 0 {
 		return nil
 	}
@@ -263,10 +279,20 @@ func (p *Plan) reserveID(ctx context.Context, destination *subjects.Client) erro
 	if err := p.importReservation(ctx, destination, schema.ReservedSubject); err != nil {
 		return err
 	}
-	if _, err := destination.DeleteSubject(ctx, schema.ReservedSubject, false); err != nil && !subjects.IsNotFound(err) {
+	if err := hideReservation(ctx, destination, p.ReservedID); err != nil {
 		return err
 	}
 	return destination.SetMode(ctx, schema.ReservedSubject, "", false)
+}
+
+// hideReservation soft-deletes a version of the reserved subject. To delete a whole subject, Confluent visits each number up to the
+// highest version, which can block it for minutes, also at each later start.
+func hideReservation(ctx context.Context, destination *subjects.Client, number int) error {
+	_, err := destination.DeleteVersion(ctx, schema.ReservedSubject, number, false)
+	if subjects.IsNotFound(err) {
+		return nil
+	}
+	return err
 }
 
 // importReservation adds the reserved ID to a subject. The ID is also the version's number, which no earlier reservation has.

@@ -49,7 +49,7 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 		}
 		s.keepSettings(name, existing)
 		// An interrupted copy leaves the mode IMPORT on each subject whose settings it has not written.
-		interrupted := name != subjects.Global && existing.mode == subjects.Import
+		interrupted := name != subjects.Global && existing.mode == subjects.Import && !existing.original.Settled
 		onlySettings := len(s.subjects[name].versions) == 0 && !referenced[name] // a new version may need an alias
 		if !interrupted && (copied[name] || repeated && onlySettings) {
 			s.keepRemovals(name, existing)
@@ -120,9 +120,8 @@ func (s *snapshot) keepSettings(name string, existing subject) {
 			one.config[setting] = value
 		}
 	}
-	hasMode := existing.mode != "" && existing.mode != subjects.Import // which an interrupted copy leaves behind
-	if name != subjects.Global && hasMode && one.mode != "" && one.mode != existing.mode {
-		s.warnf("keeping the mode %s of %s; the topic has %s", existing.mode, describe(name), one.mode)
+	if mode := existing.ownMode(); name != subjects.Global && mode != "" && one.mode != "" && one.mode != mode {
+		s.warnf("keeping the mode %s of %s; the topic has %s", mode, describe(name), one.mode)
 		one.mode = ""
 	}
 	s.subjects[name] = one
@@ -132,13 +131,14 @@ func (s *snapshot) keepSettings(name string, existing subject) {
 // destination does not record whether they were removed there, or were added to the topic later.
 func (s *snapshot) keepRemovals(name string, existing subject) {
 	one := s.subjects[name]
+	one.settled = true
 	for _, setting := range slices.Sorted(maps.Keys(one.config)) {
 		if _, isSet := existing.config[setting]; !isSet {
 			s.warnf("not repeating the copy of %s=%v for %s; if you need it, set it with 'schema config'", setting, one.config[setting], describe(name))
 			delete(one.config, setting)
 		}
 	}
-	if name != subjects.Global && one.mode != "" && existing.mode == "" {
+	if name != subjects.Global && one.mode != "" && existing.ownMode() == "" {
 		s.warnf("not repeating the copy of the mode %s for %s; if you need it, set it with 'schema config'", one.mode, describe(name))
 		one.mode = ""
 	}

@@ -283,7 +283,7 @@ func (p *Plan) compareSettings(name string) {
 		p.checkAlias(name)
 	}
 	// The global mode is left alone, because it is how an operator freezes the source.
-	if mode := p.finalMode(name); name != subjects.Global && mode != destination.mode {
+	if mode := p.finalMode(name); name != subjects.Global && (mode != destination.mode || destination.original != original{}) {
 		if change.Mode = mode; mode == "" {
 			change.Mode = Inherited
 		}
@@ -303,10 +303,7 @@ func (p *Plan) finalMode(name string) string {
 	if mode != "" && (p.from.fromTopic || mode != global || mode != subjects.ReadWrite && mode != subjects.ReadOnlyOverride) {
 		return mode
 	}
-	if mode = p.to.subjects[name].mode; mode != subjects.Import { // which an interrupted copy leaves behind
-		return mode
-	}
-	return ""
+	return p.to.subjects[name].ownMode()
 }
 
 // ordered returns all versions, each after those that it references, and otherwise in the order of subjects and numbers.

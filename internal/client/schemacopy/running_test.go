@@ -177,7 +177,7 @@ func TestAReservationInConfluentsRegistryIsOnlySoftDeleted(t *testing.T) {
 	for len(writes) > 0 {
 		got += strings.ReplaceAll(<-writes, schema.ReservedSubject, "S") + "; "
 	}
-	if want := "PUT /mode/S?force=true; POST /subjects/S/versions; DELETE /subjects/S?permanent=false; DELETE /mode/S; "; got != want {
+	if want := "PUT /mode/S?force=true; POST /subjects/S/versions; DELETE /subjects/S/versions/100000?permanent=false; DELETE /mode/S; "; got != want {
 		t.Errorf("sends %s, want %s", got, want)
 	}
 }

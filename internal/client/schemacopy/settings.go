@@ -13,13 +13,26 @@ import (
 
 const normalizeSetting = "normalize"
 
-// readDestination also reads the settings of the source's names that have no versions in the destination. Only Chronik lists those.
 func readDestination(ctx context.Context, destination *subjects.Client, from *snapshot) (*snapshot, error) {
 	to, err := read(ctx, destination)
-	if err != nil || to.retired != nil {
-		return to, err
+	if err != nil {
+		return nil, err
 	}
-	unlisted := slices.DeleteFunc(slices.Clone(from.names), func(name string) bool { return to.subjects[name].name == name })
+	if to.retired == nil {
+		err = to.readUnlisted(ctx, destination, from.names)
+	}
+	if err == nil {
+		err = to.readJournal(ctx, destination)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the registry at %s: %w", destination.Host(), err)
+	}
+	return to, nil
+}
+
+// readUnlisted reads the settings of the names that have no versions in the destination. Only Chronik lists those.
+func (s *snapshot) readUnlisted(ctx context.Context, destination *subjects.Client, names []string) error {
+	unlisted := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return s.subjects[name].name == name })
 	found, err := subjects.Each(ctx, unlisted, func(ctx context.Context, name string) (subject, error) {
 		one, err := readSubject(ctx, destination, name)
 		if isRejection(err) { // Apply reports the name
@@ -27,15 +40,12 @@ func readDestination(ctx context.Context, destination *subjects.Client, from *sn
 		}
 		return one, err
 	})
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the registry at %s: %w", destination.Host(), err)
-	}
 	for _, one := range found {
 		if len(one.config) > 0 || one.mode != "" {
-			to.put(one)
+			s.put(one)
 		}
 	}
-	return to, nil
+	return err
 }
 
 // spellOutInheritance adds the global settings to each subject that has others, because it would inherit none in Confluent.
@@ -74,9 +84,7 @@ func (p *Plan) suspendNormalization(ctx context.Context, destination *subjects.C
 // resumeNormalization reverses suspendNormalization, also that of an interrupted copy.
 func (p *Plan) resumeNormalization(ctx context.Context, destination *subjects.Client, name string) error {
 	existing := p.to.subjects[name]
-	others := maps.Clone(existing.config)
-	delete(others, levelSetting) // Confluent reports one with any settings
-	interrupted := p.to.retired == nil && existing.mode == subjects.Import && len(others) == 1 && others[normalizeSetting] == false
+	interrupted := p.to.retired == nil && existing.hasOnlySuspension()
 	switch suspended := p.normalizesImports(name); {
 	case suspended && len(existing.config) > 0:
 		return destination.UpdateConfig(ctx, name, subjects.Config{normalizeSetting: true})
@@ -84,6 +92,13 @@ func (p *Plan) resumeNormalization(ctx context.Context, destination *subjects.Cl
 		return destination.DeleteConfig(ctx, name)
 	}
 	return nil
+}
+
+// hasOnlySuspension reports whether an interrupted copy has created the subject's settings, to suspend the global normalization.
+func (s subject) hasOnlySuspension() bool {
+	others := maps.Clone(s.config)
+	delete(others, levelSetting) // Confluent reports one with any settings
+	return s.mode == subjects.Import && s.original.Normalize == nil && len(others) == 1 && others[normalizeSetting] == false
 }
 
 // warnOfUnnormalized reports the subjects in which Confluent's lookups, unlike Chronik's, miss a version.

@@ -31,6 +31,8 @@ func (n *normalizingRegistry) ServeHTTP(w http.ResponseWriter, r *http.Request) 
 	name, rest, _ := strings.Cut(strings.TrimPrefix(path, "/subjects/"), "/")
 	var response any
 	switch {
+	case r.Method == http.MethodDelete && n.versions[name] != nil:
+		n.versions[name]["deleted"] = true
 	case r.Method == http.MethodDelete:
 		delete(n.settings, path)
 	case r.Method == http.MethodPut && n.settings[path] == nil:
@@ -48,6 +50,7 @@ func (n *normalizingRegistry) ServeHTTP(w http.ResponseWriter, r *http.Request) 
 		response = slices.Sorted(maps.Keys(n.versions))
 	case n.settings[path] != nil:
 		response = n.settings[path]
+	case n.versions[name]["deleted"] == true && rest == "versions" && r.FormValue("deleted") != "true":
 	case n.versions[name] != nil && rest == "versions":
 		response = []any{n.versions[name]["version"]}
 	case n.versions[name] != nil:

@@ -33,6 +33,8 @@ type subject struct {
 	config   subjects.Config
 	mode     string
 	versions []subjects.Entry
+	original original // in a destination, if an interrupted copy has recorded it
+	settled  bool     // in a topic, if an earlier copy has written its settings
 }
 
 // snapshot is the content of a registry's default context.
@@ -60,6 +62,8 @@ type snapshot struct {
 	withoutLevel []string
 	// inheriting lists the subjects of a Chronik registry whose settings have the level only from the global ones.
 	inheriting []string
+	// journal has the encoded original of subjects, as a destination stores it.
+	journal map[string]any
 }
 
 func newSnapshot() *snapshot {
@@ -129,7 +133,7 @@ func (s *snapshot) load(ctx context.Context, c *subjects.Client) error {
 	for _, name := range names {
 		if strings.HasPrefix(name, ":.") {
 			s.skipped = append(s.skipped, name)
-		} else if name != subjects.Global {
+		} else if name != subjects.Global && name != journalName {
 			s.names = append(s.names, name)
 		}
 	}
