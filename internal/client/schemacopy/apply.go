@@ -113,7 +113,9 @@ func (p *Plan) omit(name string) {
 func (p *Plan) omitVersion(v subjects.Entry, cause error) {
 	p.absent[keyOf(v)] = true
 	p.Omitted = append(p.Omitted, fmt.Errorf("%v (ID %d): %w", keyOf(v), v.ID, cause))
-	p.Deletions = slices.DeleteFunc(p.Deletions, func(other subjects.Entry) bool { return keyOf(other) == keyOf(v) })
+	p.Deletions = slices.DeleteFunc(p.Deletions, func(other subjects.Entry) bool { // also of the versions that it replaces
+		return other.Subject == v.Subject && other.ID == v.ID && other.Number <= v.Number
+	})
 }
 
 func (p *Plan) changedSubjects() []string {

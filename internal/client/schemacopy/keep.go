@@ -26,9 +26,9 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 				copied[v.Subject] = true
 				s.purge(v)
 			}
-		} else if existing := to.versions[keyOf(v)]; existing.ID == v.ID {
+		} else if existing := to.versions[keyOf(v)]; existing.ID == v.ID || to.hasReplaced(v, s) {
 			copied[v.Subject] = true
-			if existing.Deleted && !v.Deleted {
+			if (existing.Deleted || existing.ID == 0) && !v.Deleted {
 				s.warnf("%v stays soft-deleted in the destination", keyOf(v))
 				v.Deleted = true
 				s.replace(v)

@@ -17,6 +17,7 @@ const (
 	losesMaps       = "get repeated messages in place of maps, which keeps their message indexes, but is incompatible with their producers' files"
 	shiftsIndexes   = "can get other indexes for nested messages, so Go consumers can read a record of such a message as another type"
 	hasPlaceholders = "have placeholder messages, so the destination can reject their producers' files as incompatible"
+	missesLookups   = "can be spelled differently by their producers, which then get a new ID, or fail with auto.register.schemas=false"
 )
 
 // leavesChronik reports whether a copy leads from Chronik to another product.
@@ -50,6 +51,7 @@ func (p *Plan) adaptProtobuf() {
 		stored[v.ID] = p.Imports[i].Text
 		for warning, applies := range map[string]bool{
 			lacksSyntax: accepted != original, losesMaps: sent != accepted, shiftsIndexes: sent.ShiftsInReprint(), hasPlaceholders: sent.HasPlaceholders(),
+			missesLookups: true, // the source has not stored the spelling
 		} {
 			if applies {
 				affected[warning] = append(affected[warning], strconv.Itoa(v.ID))

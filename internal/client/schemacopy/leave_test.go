@@ -22,13 +22,16 @@ func TestACopyToConfluentKeepsTheMeaningOfProtobufSchemas(t *testing.T) {
 		{used, used, "7 can get other indexes"},
 		{used, used, "7 have placeholder messages"},
 		{`edition = "2023"; message M { repeated int32 a = 1; }`, `syntax = "proto2"; message M { repeated int32 a = 1 [packed = true]; }`, "without an edition"},
-		{header + `map<string, string> m = 1; }`, header + `map<string, string> m = 1; }`, "[]"},
+		{header + `map<string, string> m = 1; }`, header + `map<string, string> m = 1; }`, "[the schema IDs 7 can be spelled differently"},
 	} {
 		v := subjects.Version{Subject: "a", ID: 7, Schema: subjects.Schema{Type: "PROTOBUF", Text: c.ours}}
 		chronik := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}, "/chronik/retired-ids": []int{}}, v)
 		plan, err := Prepare(t.Context(), chronik, fixedRegistry(t, map[string]any{"/subjects": []string{}}))
 		if err != nil {
 			t.Fatal(err)
+		}
+		if !strings.Contains(c.ours, nested) && strings.HasPrefix(c.ours, header) && len(plan.Warnings) != 1 {
+			t.Errorf("%s has the warnings %q", c.ours, plan.Warnings)
 		}
 		v.Text = plan.Imports[0].Text
 		if strings.Join(strings.Fields(v.Text), " ") != c.sent || !strings.Contains(fmt.Sprint(plan.Warnings), c.warning) {

@@ -13,7 +13,7 @@ import (
 )
 
 // Plan holds the writes that give a destination the content of a source. It never removes a version or a setting that
-// only the destination has.
+// only the destination has, except that it soft-deletes a version that the source has replaced.
 type Plan struct {
 	// Imports are the missing versions, each after those that it references.
 	Imports []subjects.Entry
@@ -130,9 +130,10 @@ func newPlan(from, to *snapshot) *Plan {
 			byID[v.ID], byGUID[v.GUID] = v, v
 		}
 	}
-	highest := to.maxID
+	highest, replaced := to.maxID, replacedVersions(from, to)
 	for _, v := range from.ordered() {
 		highest = max(highest, v.ID)
+		p.Deletions = append(p.Deletions, replaced[keyOf(v)]...)
 		if existing, ok := to.versions[keyOf(v)]; ok {
 			p.compare(v, existing)
 		} else {

@@ -1,0 +1,47 @@
+package schemacopy
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/client/subjects"
+)
+
+func TestACopyRepeatsTheSoftDeletionOfAVersionThatWasRegisteredAgain(t *testing.T) {
+	from, to := newSnapshot(), newSnapshot()
+	for _, name := range []string{"again", "local", "later", "used"} {
+		putVersion(from, name, 2, 7)
+	}
+	putVersion(to, "again", 1, 7)
+	putVersion(to, "local", 1, 8)
+	putVersion(to, "later", 3, 7)
+	putVersion(to, "used", 1, 7)
+	putVersion(to, "user", 1, 9, subjects.Reference{Name: "n", Subject: "used", Version: 1})
+	var deleted []key
+	for _, v := range newPlan(from, to).Deletions {
+		deleted = append(deleted, keyOf(v))
+	}
+	if got, want := fmt.Sprint(deleted), `[version 1 of "again"]`; got != want {
+		t.Errorf("soft-deletes %s, want %s", got, want)
+	}
+}
+
+func TestACopyFromATopicKeepsTheSoftDeletionOfAVersionThatWasRegisteredAgain(t *testing.T) {
+	from, to := newSnapshot(), newSnapshot()
+	putVersion(from, "again", 1, 7)
+	putVersion(to, "again", 2, 7)
+	from.subjects["again"].config[levelSetting] = "NONE"
+	if err := from.keepChanges(t.Context(), nil, to); err != nil {
+		t.Fatal(err)
+	}
+	plan := newPlan(from, to)
+	if len(plan.Imports) != 1 || !plan.Imports[0].Deleted || len(plan.Settings) > 0 {
+		t.Errorf("imports %+v, and sets %v", plan.Imports, plan.Settings)
+	}
+}
+
+func putVersion(s *snapshot, name string, number, id int, references ...subjects.Reference) {
+	v := avroVersion(name, id, `"int"`, references...)
+	v.Type, v.Number = "AVRO", number
+	s.put(subject{name: name, config: subjects.Config{}, versions: []subjects.Entry{{Version: v}}})
+}
