@@ -284,13 +284,13 @@ func (r *recovery) identify() (bool, error) {
 	}
 	r.known = r.known && r.entry.id.Known()
 	switch {
-	case !r.known && len(r.files) == 0 && r.others == "":
+	case !r.known && len(r.files) == 0 && r.others == "" && !r.partlyMoved():
 		return false, r.removeCreated()
 	case !r.known && r.strict && len(r.files) > 0:
 		return true, fmt.Errorf("cannot determine the log's topic: %w; write its topic id to %s, or restore that file from a backup", err, l.file(partitionName))
 	case !r.known && r.others != "":
 		return false, r.leave()
-	case !r.known && l.dir.set.Several() && (l.dir.clean || r.hasEpochs): // not the result of a crash
+	case !r.known && r.partlyMoved():
 		l.dir.logger.Warn("ignoring log without partition.metadata", "directory", l.dirPath(), "error", err,
 			"advice", "if you are moving it from another data directory, stop the node and move its remaining files")
 		return false, nil

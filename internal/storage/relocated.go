@@ -118,3 +118,9 @@ func (r *recovery) startWasInferred() bool {
 	untrusted.corrupt = true
 	return r.log.dir.set.Several() && e == untrusted && e.start > 0 && len(r.files) > 0 && r.files[0].base <= e.start
 }
+
+// partlyMoved reports whether a log without a topic ID or a recovery point may be the first part of a move by hand. A crash
+// hardly explains it: on a node with several directories, a new replica gets records only after its recovery point is durable.
+func (r *recovery) partlyMoved() bool {
+	return r.log.dir.set.Several() && len(r.files)+len(r.snapshots)+len(r.aborts.files) > 0
+}

@@ -161,3 +161,18 @@ func TestAMoveByHandIsFinishedInStepsWhileTheFormerDiskIsUnmounted(t *testing.T)
 		})
 	}
 }
+
+func TestTheFirstPartOfAMoveByHandOutlastsACrash(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := stoppedWithAbort(t, 2)
+		from, to := n.Drive(disk1), n.Drive(disk2)
+		c.withhold(from.Files(), firstSegment)(to.Files())
+		from.Unmount()
+		c.StartNodes(n)
+		n.Kill()
+		c.startTooEarly(n)
+		from.Mount(disk1)
+		c.carry(to.Files(), from.Files())
+		c.startWhole(n, 6)
+	})
+}
