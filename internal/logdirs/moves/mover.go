@@ -96,9 +96,8 @@ type Mover struct {
 type job struct {
 	move *storage.Move
 	lag  atomic.Pointer[string] // a warning, while the passes get no shorter or the destination is slow
-	// chosen is set if an operator has requested the move, or may have. Otherwise drains is the directory for whose drain it runs.
-	chosen atomic.Bool
-	drains atomic.Pointer[storage.Directory]
+	// forDrain is set if a drain has started the move, and no operator has requested it.
+	forDrain atomic.Bool
 	// running is held while the move copies or finishes. It is locked by sending.
 	running  chan struct{}
 	ctx      context.Context // ends when the move is canceled
@@ -130,9 +129,9 @@ func (m *Mover) find(id storage.MoveID) *job {
 	return nil
 }
 
-func (m *Mover) add(move *storage.Move, chosen bool) {
+func (m *Mover) add(move *storage.Move) {
 	j := &job{move: move, running: make(chan struct{}, 1)}
-	j.chosen.Store(chosen)
+	j.forDrain.Store(move.ForDrain())
 	j.ctx, j.cancel = context.WithCancel(context.Background())
 	m.mu.Lock()
 	m.jobs = append(m.jobs, j)
@@ -189,7 +188,9 @@ func (m *Mover) begin(p *replica.Partition, to *storage.Directory, chosen bool) 
 	m.requested[id] = to.ID()
 	if j := m.find(id); j != nil {
 		if j.move.Destination() == to && j.ctx.Err() == nil {
-			j.chosen.CompareAndSwap(false, chosen)
+			if chosen && j.forDrain.Swap(false) {
+				return j.move.SetForDrain(false)
+			}
 			return nil
 		}
 		if err := m.endLocked(j); err != nil {
@@ -201,11 +202,17 @@ func (m *Mover) begin(p *replica.Partition, to *storage.Directory, chosen bool) 
 		return nil
 	}
 	move, err := to.BeginMove(log.ID())
-	if err == nil {
-		m.o.Logger.Info("moving log to another data directory", "log", log.String(), "from", log.Directory().Path(), "to", to.Path(), "bytes", log.Size())
-		m.add(move, chosen)
+	if err != nil {
+		return err
 	}
-	return err
+	if !chosen && m.o.Drained(log.Directory().Path()) {
+		if err := move.SetForDrain(true); err != nil {
+			return errors.Join(err, move.End())
+		}
+	}
+	m.o.Logger.Info("moving log to another data directory", "log", log.String(), "from", log.Directory().Path(), "to", to.Path(), "bytes", log.Size())
+	m.add(move)
+	return nil
 }
 
 // Resume continues the moves into a directory that was just opened.
@@ -217,7 +224,7 @@ func (m *Mover) Resume(dir *storage.Directory) {
 		to, requested := m.requested[move.ID]
 		switch j := m.find(move.ID); {
 		case j == nil && (!requested || to == dir.ID()):
-			m.add(move, m.pinned(move.ID))
+			m.add(move)
 		case j == nil || j.move.Destination() != dir: // a later request has replaced it
 			err = errors.Join(err, move.End())
 		}
@@ -277,11 +284,18 @@ func (m *Mover) Run(ctx context.Context) error {
 // obsolete reports whether a move must not continue: it or its drain was canceled, its replica is gone, or its destination
 // has failed or is being drained.
 func (m *Mover) obsolete(j *job) bool {
-	if from := j.drains.Load(); from != nil && !j.chosen.Load() && !m.o.Drained(from.Path()) {
-		return true
-	}
 	to := j.move.Destination()
-	return m.gone(j.move.ID) || j.ctx.Err() != nil || to.Err() != nil || m.o.Drained(to.Path())
+	return m.gone(j.move.ID) || j.ctx.Err() != nil || to.Err() != nil || m.o.Drained(to.Path()) || m.drainCanceled(j)
+}
+
+// drainCanceled reports whether the log of a drain's move is in a directory that is not drained.
+func (m *Mover) drainCanceled(j *job) bool {
+	p, err := m.o.Replicas.ByID(j.move.ID.TopicID, j.move.ID.Partition)
+	if err != nil || !j.forDrain.Load() {
+		return false
+	}
+	log := p.LocalLog()
+	return log != nil && log.Directory() != j.move.Destination() && !m.o.Drained(log.Directory().Path())
 }
 
 // gone reports whether the node no longer has a replica.
@@ -333,8 +347,6 @@ func (m *Mover) step(ctx context.Context, j *job) (ran, again bool) {
 	case log.Directory() == to:
 		m.end(j)
 		return false, true
-	case m.o.Drained(log.Directory().Path()):
-		j.drains.Store(log.Directory())
 	}
 	finished, err := m.advance(ctx, j, p, log)
 	switch {

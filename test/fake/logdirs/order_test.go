@@ -1,6 +1,7 @@
 package logdirs
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -166,4 +167,30 @@ func TestAnUncordonCancelsOnlyTheMoveOfTheDrain(t *testing.T) {
 			t.Error("the canceled drain has moved the log")
 		}
 	})
+}
+
+func TestAMoveKeepsItsPurposeAfterARestart(t *testing.T) {
+	for _, requested := range []bool{false, true} {
+		t.Run(fmt.Sprint("requested=", requested), func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c, n := longMove(t)
+				c.Must(c.move(n, disk3, 0)) // cancels the move, and leaves the partition pinned
+				c.setConfig(n, "cordoned.log.dirs", disk0+","+disk2)
+				c.setConfig(n, "drained.log.dirs", disk3)
+				time.Sleep(3 * time.Second)
+				if requested {
+					c.Must(c.move(n, disk1, 0))
+				}
+				n.Kill()
+				n.Start()
+				c.awaitHealthy()
+				c.Await("the move resumes", func() bool { return len(c.in(n, disk1, true)) == 1 })
+				c.setConfig(n, "drained.log.dirs", "")
+				time.Sleep(3 * time.Second)
+				if moving := len(c.in(n, disk1, true)) == 1; moving != requested {
+					t.Errorf("after the uncordon, the move continues: %t", moving)
+				}
+			})
+		})
+	}
 }
