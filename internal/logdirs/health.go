@@ -58,24 +58,24 @@ func (m *Manager) LacksSpace() bool {
 type volume struct {
 	*disk
 	ids [][]byte // of all its directories
+	// cordoned is set if new replicas and moves cannot use its space: its directories are cordoned, and another one is not.
+	cordoned bool
 }
 
-// volumes returns the file systems of the online directories in log.dirs. It omits the cordoned directories, unless no
-// other one is left, because new replicas and moves cannot use their space.
+// volumes returns the file systems of the online directories in log.dirs.
 func (m *Manager) volumes() (volumes []volume) {
 	online := m.logDisks()
-	if open := slices.DeleteFunc(slices.Clone(online), func(d *disk) bool { return d.logs.Cordoned() }); len(open) > 0 {
-		online = open
-	}
+	anyOpen := slices.ContainsFunc(online, func(d *disk) bool { return !d.logs.Cordoned() })
 	seen := map[uint64]int{}
 	for _, d := range online {
+		cordoned := anyOpen && d.logs.Cordoned()
 		info, err := d.fs.Stat(d.path)
 		if at, shared := seen[info.ID.Device]; shared && err == nil && info.ID.Device != 0 {
-			volumes[at].ids = append(volumes[at].ids, d.id[:])
+			volumes[at].ids, volumes[at].cordoned = append(volumes[at].ids, d.id[:]), volumes[at].cordoned && cordoned
 			continue
 		}
 		seen[info.ID.Device] = len(volumes)
-		volumes = append(volumes, volume{d, [][]byte{d.id[:]}})
+		volumes = append(volumes, volume{d, [][]byte{d.id[:]}, cordoned})
 	}
 	return volumes
 }
@@ -90,9 +90,12 @@ func (m *Manager) Usage() *clusterv1.DiskUsageResponse_Volume {
 		}
 		part := &clusterv1.DiskUsageResponse_Disk{
 			Capacity: int64(min(total, uint64(math.MaxInt64-sum.Capacity))), Free: int64(min(free, uint64(math.MaxInt64-sum.Free))),
-			DirectoryIds: v.ids,
+			DirectoryIds: v.ids, Cordoned: v.cordoned,
 		}
-		sum.Capacity, sum.Free, sum.Disks = sum.Capacity+part.Capacity, sum.Free+part.Free, append(sum.Disks, part)
+		sum.Disks = append(sum.Disks, part)
+		if !v.cordoned {
+			sum.Capacity, sum.Free = sum.Capacity+part.Capacity, sum.Free+part.Free
+		}
 	}
 	if len(sum.Disks) == 1 {
 		sum.Disks = nil
@@ -104,7 +107,7 @@ func (m *Manager) Usage() *clusterv1.DiskUsageResponse_Volume {
 // is unknown.
 func (m *Manager) MirrorRoom() (room, largest *int64) {
 	for _, d := range m.volumes() {
-		if own := d.space.copyRoom.Load(); own != nil {
+		if own := d.space.copyRoom.Load(); own != nil && !d.cordoned {
 			room = new(*cmp.Or(room, new(int64)) + *own)
 			largest = new(max(*cmp.Or(largest, own), *own))
 		}

@@ -110,10 +110,11 @@ func (u usage) size(t *metadata.Topic, p *metadata.Partition) (size int64) {
 	return size
 }
 
-// nearLimit returns the sorted ids of the nodes whose disks are near their limit.
+// nearLimit returns the sorted ids of the nodes that have a disk near its limit.
 func (u usage) nearLimit() (nodes []int32) {
 	for id, n := range u {
-		if capacity := n.volume.GetCapacity(); planner.NearLimit(capacity-n.volume.GetFree(), capacity) {
+		anyDisk := slices.ContainsFunc(u.disks(id, nil), func(d planner.Disk) bool { return planner.NearLimit(d.Used, d.Capacity) })
+		if capacity := n.volume.GetCapacity(); anyDisk || planner.NearLimit(capacity-n.volume.GetFree(), capacity) {
 			nodes = append(nodes, id)
 		}
 	}
@@ -131,20 +132,18 @@ func planFor(img *metadata.Image, u usage) planner.Plan {
 
 // clusterOf describes the cluster as it will be when the reassignments in progress have finished.
 func clusterOf(img *metadata.Image, u usage) (c planner.Cluster) {
-	pending := map[int32]int64{} // by how much those reassignments change each node's usage
-	adding := map[int32][]replicaCopy{}
+	adding, removing := map[int32][]replicaCopy{}, map[int32][]replicaCopy{}
 	unregistered := map[int32]bool{}
 	for t := range img.Topics() {
 		topic := planner.Topic{Name: t.Name, Partitions: make([]planner.Partition, len(t.Partitions))}
 		for i, p := range t.Partitions {
-			size := u.size(t, p)
-			topic.Partitions[i] = planner.Partition{Replicas: p.Target(), Size: size, Pinned: p.Pinned}
+			target := p.Target()
+			topic.Partitions[i] = planner.Partition{Replicas: target, Size: u.size(t, p), Disks: u.disksOf(partition{t, p}, target), Pinned: p.Pinned}
 			for _, node := range p.Adding {
-				pending[node] += size - u.log(node, t.ID, p.Index)
 				adding[node] = append(adding[node], replicaCopy{partition{t, p}, node})
 			}
 			for _, node := range p.Removing {
-				pending[node] -= u.log(node, t.ID, p.Index)
+				removing[node] = append(removing[node], replicaCopy{partition{t, p}, node})
 			}
 			for _, node := range p.Replicas {
 				if img.Broker(node) == nil { // an initial voter that has not started yet
@@ -156,10 +155,7 @@ func clusterOf(img *metadata.Image, u usage) (c planner.Cluster) {
 	}
 	for _, n := range viewNodes(img) {
 		node := planner.Node{ID: n.id, Rack: n.rack, Mode: n.mode, Down: n.down, Impaired: img.Broker(n.id).DiskProblem() != ""}
-		if v := u[n.id].volume; v.GetCapacity() > 0 {
-			node.Used, node.Capacity = v.GetCapacity()-v.GetFree()+pending[n.id], v.GetCapacity()
-			node.Rooms = u.rooms(n.id, adding[n.id])
-		}
+		u.describe(&node, adding[n.id], removing[n.id])
 		c.Nodes = append(c.Nodes, node)
 	}
 	for id := range unregistered {
@@ -169,6 +165,25 @@ func clusterOf(img *metadata.Image, u usage) (c planner.Cluster) {
 	slices.SortFunc(c.Nodes, func(a, b planner.Node) int { return cmp.Compare(a.ID, b.ID) })
 	slices.SortFunc(c.Topics, func(a, b planner.Topic) int { return cmp.Compare(a.Name, b.Name) })
 	return c
+}
+
+// describe sets the disk usage that a node will have after it has gained and lost some replicas.
+func (u usage) describe(n *planner.Node, adding, removing []replicaCopy) {
+	v := u[n.ID].volume
+	if v.GetCapacity() <= 0 {
+		return
+	}
+	n.Used, n.Capacity, n.Disks = v.GetCapacity()-v.GetFree(), v.GetCapacity(), u.disks(n.ID, adding)
+	for _, c := range adding {
+		n.Used += u.remaining(c)
+	}
+	for _, c := range removing {
+		var disk *planner.Disk
+		if at := u.diskOf(c); at >= 0 {
+			disk = &n.Disks[at]
+		}
+		n.Release(disk, u.log(n.ID, c.topic.ID, c.Index))
+	}
 }
 
 // copiesOf returns how many replicas the moves copy, and their size.

@@ -127,19 +127,30 @@ func (u usage) diskOf(c replicaCopy) int {
 	})
 }
 
-// rooms returns the room on each of a node's several disks after some copies have finished.
-func (u usage) rooms(node int32, copies []replicaCopy) (rooms planner.Rooms) {
+// disksOf returns planner.Partition.Disks for some replicas of a partition.
+func (u usage) disksOf(p partition, replicas []int32) (disks []int) {
+	if !slices.ContainsFunc(replicas, func(node int32) bool { return len(u[node].volume.GetDisks()) > 0 }) {
+		return nil
+	}
+	for _, node := range replicas {
+		disks = append(disks, u.diskOf(replicaCopy{p, node}))
+	}
+	return disks
+}
+
+// disks describes a node's several disks after some copies have finished.
+func (u usage) disks(node int32, copies []replicaCopy) (disks planner.Disks) {
 	for _, d := range u[node].volume.GetDisks() {
-		rooms = append(rooms, d.GetFree()-reserveOf(d.GetCapacity()))
+		disks = append(disks, planner.Disk{Used: d.GetCapacity() - d.GetFree(), Capacity: d.GetCapacity(), Cordoned: d.GetCordoned()})
 	}
 	for _, c := range copies {
-		if at := u.diskOf(c); at >= 0 && u.remaining(c) <= rooms[at] {
-			rooms[at] -= u.remaining(c)
+		if at := u.diskOf(c); at >= 0 && u.remaining(c) <= disks[at].Room() {
+			disks[at].Used += u.remaining(c)
 		} else { // the node has yet to place or move the log
-			rooms.Take(u.remaining(c))
+			disks.Take(u.remaining(c))
 		}
 	}
-	return rooms
+	return disks
 }
 
 // fitsNoDisk reports whether a copy would fill its disk, and the node has no other disk to move it to.
@@ -148,8 +159,8 @@ func (u usage) fitsNoDisk(c replicaCopy) bool {
 	if at < 0 {
 		return false
 	}
-	rooms, reserve := u.rooms(c.node, nil), reserveOf(u[c.node].volume.GetDisks()[at].GetCapacity())
-	return u.remaining(c) > rooms[at]+reserve/4 && !rooms.Fit(u.size(c.topic, c.Partition))
+	disks := u.disks(c.node, nil)
+	return u.remaining(c) > disks[at].Room()+reserveOf(disks[at].Capacity)/4 && !disks.Fit(u.size(c.topic, c.Partition))
 }
 
 // progress is an immutable record of how the copies advance.

@@ -46,52 +46,55 @@ func (s *state) setLimits() {
 	}
 }
 
-// Rooms has the bytes that each disk of a node has left below its HardLimit. It is empty for a node with one disk.
-type Rooms []int64
-
-// Fit reports whether one of the disks has room for a whole replica.
-func (r Rooms) Fit(size int64) bool { return len(r) == 0 || size <= max(slices.Max(r), 0) }
-
-// Take adds a replica to the disk with the most room, which the node would choose too.
-func (r Rooms) Take(size int64) {
-	if len(r) > 0 {
-		r[slices.Index(r, slices.Max(r))] -= size
-	}
-}
-
-// fits reports whether the node can store a replica of a size, and its usage then stays within limit. A disk of unknown
-// capacity always fits.
+// fits reports whether the node can store a replica of a size, and its usage then stays within limit. If it has several disks,
+// so must the usage of one of them. A disk of unknown capacity always fits.
 func (n *node) fits(size, limit int64) bool {
-	return n.Capacity == 0 || n.Used+size <= limit && n.Rooms.Fit(size)
+	return n.Capacity == 0 || n.Used+size <= limit && n.Disks.fit(size, n.shareOf(limit))
 }
+
+func (n *node) shareOf(limit int64) float64 { return float64(limit) / float64(n.Capacity) }
 
 // relieveDisks moves the largest replicas off each disk that is near its limit, to the emptiest disks.
 func (s *state) relieveDisks() (changed bool) {
 	for i := range s.nodes {
 		from, src := int32(i), &s.nodes[i]
-		if src.fits(0, src.high) {
+		for at := range src.Disks {
+			changed = s.relieveOneOfSeveral(from, &src.Disks[at]) || changed
+		}
+		if !src.fits(0, src.high) {
+			counted := s.largestFirst(from, func(d *Disk) bool { return d == nil || !d.Cordoned })
+			changed = s.shed(from, counted, func() bool { return src.fits(0, src.fill) }) || changed
+		}
+	}
+	return changed
+}
+
+// largestFirst returns the partitions that would free space on some of a node's disks. An unknown disk is nil.
+func (s *state) largestFirst(node int32, wanted func(*Disk) bool) []*partition {
+	list := slices.DeleteFunc(slices.Clone(s.held(node)), func(p *partition) bool { return p.Size == 0 || !wanted(s.nodes[node].diskOf(p)) })
+	slices.SortStableFunc(list, func(a, b *partition) int { return cmp.Compare(b.Size, a.Size) })
+	return list
+}
+
+// shed moves replicas to the emptiest nodes until their node is relieved.
+func (s *state) shed(from int32, candidates []*partition, relieved func() bool) (changed bool) {
+	for _, p := range candidates {
+		if relieved() {
+			break
+		}
+		if !slices.Contains(p.on, from) {
 			continue
 		}
-		largest := slices.Clone(s.held(from))
-		slices.SortStableFunc(largest, func(a, b *partition) int { return cmp.Compare(b.Size, a.Size) })
-		for _, p := range largest {
-			if p.Size == 0 || src.fits(0, src.fill) {
-				break
+		to := s.bestNode(func(i int32, n *node) (rank, bool) {
+			if !n.receives() || n.Capacity == 0 || !s.mayMove(p, from, i) {
+				return rank{}, false
 			}
-			if !slices.Contains(p.on, from) {
-				continue
-			}
-			to := s.bestNode(func(i int32, n *node) (rank, bool) {
-				if !n.receives() || n.Capacity == 0 || !s.mayMove(p, from, i) {
-					return rank{}, false
-				}
-				percent := 100 * float64(n.Used+p.Size) / float64(n.Capacity)
-				return rank{int64(percent), int64(n.replicas)}, true
-			})
-			if to >= 0 {
-				s.move(p, from, to, ForDisk)
-				changed = true
-			}
+			percent := 100 * float64(n.Used+p.Size) / float64(n.Capacity)
+			return rank{int64(percent), int64(n.replicas)}, true
+		})
+		if to >= 0 {
+			s.move(p, from, to, ForDisk)
+			changed = true
 		}
 	}
 	return changed

@@ -7,7 +7,7 @@
 //
 //  1. No replica is on a draining node (drain.go).
 //  2. The replicas of each partition are spread over the racks (racks.go).
-//  3. No disk is near its limit (disks.go).
+//  3. No disk is near its limit (disks.go, several_disks.go).
 //  4. Nodes have equal numbers of replicas (replicas.go).
 //  5. Nodes lead equal numbers of partitions, of each topic and in total (leaders.go).
 //
@@ -15,7 +15,8 @@
 //
 // Every step strictly improves one goal and worsens no earlier one, so planning terminates. It ends only when no
 // step is left, and whether a step exists depends on the cluster alone, not on the steps that led there. A plan for
-// the result of a plan is therefore empty. All steps of one partition are merged into one Move.
+// the result of a plan is therefore empty, unless it can use space that the first one has freed on a node with several disks.
+// All steps of one partition are merged into one Move.
 package planner
 
 import (
@@ -53,7 +54,7 @@ type Node struct {
 	Impaired bool
 	// Used and Capacity are the bytes of the node's volume. A Capacity of 0 means that neither is known.
 	Used, Capacity int64
-	Rooms          Rooms
+	Disks          Disks
 }
 
 // Topic has its partitions in the order of their indexes.
@@ -66,6 +67,8 @@ type Topic struct {
 type Partition struct {
 	Replicas []int32 // the preferred leader first
 	Size     int64   // bytes of one replica
+	// Disks has the index of each replica's disk in Node.Disks, or -1 if it is unknown. It may be nil if all are.
+	Disks []int
 	// Pinned partitions were placed by an operator. Only a drain moves them.
 	Pinned bool
 }

@@ -56,7 +56,7 @@ func newState(c Cluster) *state {
 		if _, ok := racks[n.Rack]; !ok {
 			racks[n.Rack] = len(racks)
 		}
-		n.Rooms = slices.Clone(n.Rooms)
+		n.Disks = slices.Clone(n.Disks)
 		s.nodes[i], index[n.ID] = node{Node: n, rack: racks[n.Rack]}, int32(i)
 	}
 	s.racks = len(racks)
@@ -65,6 +65,7 @@ func newState(c Cluster) *state {
 		for j := range in.Partitions {
 			p := &t.partitions[j]
 			p.Partition, p.topic, p.on = in.Partitions[j], t, p.room[:0]
+			p.Disks = slices.Clone(p.Disks)
 			for slot, id := range p.Replicas {
 				p.on = append(p.on, index[id])
 				s.count(p, slot, 1)
@@ -111,10 +112,10 @@ func (s *state) move(p *partition, from, to int32, why Reason) {
 	s.count(p, slot, -1)
 	p.on[slot] = to
 	s.count(p, slot, 1)
-	s.nodes[from].Used -= p.Size
+	s.nodes[from].release(p)
 	dst := &s.nodes[to]
 	dst.Used += p.Size
-	dst.Rooms.Take(p.Size) // the source gains no room, because its disk is unknown
+	dst.Disks.Take(p.Size)
 	if dst.held != nil && !p.Pinned {
 		dst.held = append(dst.held, p)
 	}

@@ -1129,7 +1129,7 @@ type DiskUsageResponse_Volume struct {
 	Free     int64 `protobuf:"varint,2,opt,name=free,proto3" json:"free,omitempty"`
 	// Of all partition logs.
 	LogBytes int64 `protobuf:"varint,3,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"`
-	// The parts of capacity and free, if the node has several disks. Each log must fit on one of them.
+	// The disks, if the node has several. Each log must fit on one of them.
 	Disks         []*DiskUsageResponse_Disk `protobuf:"bytes,4,rep,name=disks,proto3" json:"disks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1194,10 +1194,12 @@ func (x *DiskUsageResponse_Volume) GetDisks() []*DiskUsageResponse_Disk {
 }
 
 type DiskUsageResponse_Disk struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Capacity      int64                  `protobuf:"varint,1,opt,name=capacity,proto3" json:"capacity,omitempty"`
-	Free          int64                  `protobuf:"varint,2,opt,name=free,proto3" json:"free,omitempty"`
-	DirectoryIds  [][]byte               `protobuf:"bytes,3,rep,name=directory_ids,json=directoryIds,proto3" json:"directory_ids,omitempty"`
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Capacity     int64                  `protobuf:"varint,1,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	Free         int64                  `protobuf:"varint,2,opt,name=free,proto3" json:"free,omitempty"`
+	DirectoryIds [][]byte               `protobuf:"bytes,3,rep,name=directory_ids,json=directoryIds,proto3" json:"directory_ids,omitempty"`
+	// The disk gets no new replicas, and is not a part of the volume's capacity and free.
+	Cordoned      bool `protobuf:"varint,4,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1251,6 +1253,13 @@ func (x *DiskUsageResponse_Disk) GetDirectoryIds() [][]byte {
 		return x.DirectoryIds
 	}
 	return nil
+}
+
+func (x *DiskUsageResponse_Disk) GetCordoned() bool {
+	if x != nil {
+		return x.Cordoned
+	}
+	return false
 }
 
 // The logs of one topic, as parallel lists that are sorted by index. A log that is not open is left out.
@@ -1395,7 +1404,7 @@ const file_chronik_cluster_v1_balance_proto_rawDesc = "" +
 	"partitions\x1a<\n" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x05R\x05index\"\xde\x03\n" +
+	"\x05index\x18\x02 \x01(\x05R\x05index\"\xfa\x03\n" +
 	"\x11DiskUsageResponse\x12D\n" +
 	"\x06volume\x18\x01 \x01(\v2,.chronik.cluster.v1.DiskUsageResponse.VolumeR\x06volume\x12C\n" +
 	"\x06topics\x18\x02 \x03(\v2+.chronik.cluster.v1.DiskUsageResponse.TopicR\x06topics\x1a\x97\x01\n" +
@@ -1403,11 +1412,12 @@ const file_chronik_cluster_v1_balance_proto_rawDesc = "" +
 	"\bcapacity\x18\x01 \x01(\x03R\bcapacity\x12\x12\n" +
 	"\x04free\x18\x02 \x01(\x03R\x04free\x12\x1b\n" +
 	"\tlog_bytes\x18\x03 \x01(\x03R\blogBytes\x12@\n" +
-	"\x05disks\x18\x04 \x03(\v2*.chronik.cluster.v1.DiskUsageResponse.DiskR\x05disks\x1a[\n" +
+	"\x05disks\x18\x04 \x03(\v2*.chronik.cluster.v1.DiskUsageResponse.DiskR\x05disks\x1aw\n" +
 	"\x04Disk\x12\x1a\n" +
 	"\bcapacity\x18\x01 \x01(\x03R\bcapacity\x12\x12\n" +
 	"\x04free\x18\x02 \x01(\x03R\x04free\x12#\n" +
-	"\rdirectory_ids\x18\x03 \x03(\fR\fdirectoryIds\x1aG\n" +
+	"\rdirectory_ids\x18\x03 \x03(\fR\fdirectoryIds\x12\x1a\n" +
+	"\bcordoned\x18\x04 \x01(\bR\bcordoned\x1aG\n" +
 	"\x05Topic\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\aindexes\x18\x02 \x03(\x05R\aindexes\x12\x14\n" +

@@ -2,6 +2,7 @@ package logdirs
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -124,5 +125,83 @@ func TestADrainOfANodeNeedsRoomOnOneDisk(t *testing.T) {
 				c.Await("the drain finishes", func() bool { return c.partitions()[0].Leader == to.ID })
 			})
 		})
+	}
+}
+
+// Node 1 has partition 0 with 12 MiB on disk2, and partition 1 with 8 MiB on disk1. All disks have 64 MiB.
+func TestARebalanceConsidersEachDisk(t *testing.T) {
+	for _, tc := range []struct {
+		name     string
+		used     [2][3]uint64 // percent, by node, of disk1 to disk3
+		cordoned []string
+		uneven   bool    // node 2 has no partition
+		leave    []int32 // the partitions that must move to node 2
+	}{
+		{name: "no other disk of the node has room", used: [2][3]uint64{{88, 80, 80}}, leave: []int32{1}},
+		{name: "another disk has room", used: [2][3]uint64{{88, 80, 40}}},
+		{name: "a cordoned disk has the largest log", used: [2][3]uint64{{88, 0, 88}}, cordoned: []string{disk2}, leave: []int32{1}},
+		{name: "a cordoned disk is full", used: [2][3]uint64{{80, 88, 80}}, cordoned: []string{disk2}, leave: []int32{0}},
+		{name: "equal counts would crowd a disk", used: [2][3]uint64{1: {68, 68, 68}}, uneven: true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				o := testcluster.Options{Nodes: 2, Drives: 3, Capacity: 64 << 20, ClientOptions: uncompressed()}
+				c := &cluster{Fixture: testcluster.StartFixture(t, o), written: make([]int, 2)}
+				n := c.Node(1)
+				c.createOn(1, orders, 2)
+				if !tc.uneven {
+					c.createOn(2, "other", 1)
+				}
+				for p, path := range []string{disk2, disk1} {
+					c.Await("the move starts", func() bool { return c.move(n, path, int32(p)) == nil })
+					c.Await("it finishes", func() bool { return slices.Contains(c.in(n, path, false), int32(p)) })
+					for range 24 - 8*p {
+						c.Must(c.writeNext(c.Kafka, p, 512<<10))
+					}
+				}
+				c.setConfig(n, "cordoned.log.dirs", strings.Join(append(tc.cordoned, disk0), ","))
+				c.setConfig(c.Node(2), "cordoned.log.dirs", disk0)
+				time.Sleep(time.Minute)
+				c.fill(c.Node(2), tc.used[1])
+				c.fill(n, tc.used[0])
+				c.unpin()
+				time.Sleep(3 * time.Minute)
+				var left []int32
+				for _, p := range c.partitions() {
+					if p.Leader == 2 {
+						left = append(left, p.Index)
+					}
+				}
+				if !slices.Equal(left, tc.leave) {
+					t.Errorf("partitions %v have moved to node 2, want %v", left, tc.leave)
+				}
+			})
+		})
+	}
+}
+
+// createOn creates a topic with one replica on one of two nodes.
+func (c *cluster) createOn(node int32, topic string, partitions int32) {
+	c.T.Helper()
+	c.Must(operator.SetState(c.Ctx, c.Kafka, metadata.NodeCordoned, 3-node))
+	c.CreateTopic(topic, partitions, 1)
+	c.Must(operator.SetState(c.Ctx, c.Kafka, metadata.NodeActive, 3-node))
+}
+
+// fill raises the use of disk1 to disk3 to percentages, except where they are 0.
+func (c *cluster) fill(n *testcluster.Node, percents [3]uint64) {
+	c.T.Helper()
+	for i, percent := range percents {
+		if percent == 0 {
+			continue
+		}
+		files := n.Drive(testcluster.DrivePath(i + 1)).Files()
+		total, free, err := files.Usage("/")
+		c.Must(err)
+		f, err := files.Create("/filler")
+		c.Must(err)
+		_, err = f.WriteAt(make([]byte, free-total/100*(100-percent)), 0)
+		c.Must(err)
+		c.Must(f.Close())
 	}
 }
