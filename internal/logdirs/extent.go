@@ -125,7 +125,8 @@ func (d *disk) checkWhole(recorded datadir.Extent) error {
 	return nil
 }
 
-// checkExtent marks the recovered logs that lack records as incomplete, and gives the disk a new sequence number.
+// checkExtent marks the recovered logs that lack records or have discarded ones as incomplete, and gives the disk
+// a new sequence number.
 func (d *disk) checkExtent(recorded, own datadir.Extent) error {
 	x := &d.extent
 	x.stamped, x.issued, x.peer = own.Sequence, max(own.Sequence, recorded.Sequence), recorded.Sequence
@@ -150,6 +151,10 @@ func (d *disk) checkExtent(recorded, own datadir.Extent) error {
 			}
 		case want.Exact && reaches(l, want):
 			err = d.restoreStart(l, want.Start)
+			// A failed disk may have unflushed records beyond the recorded end, but those of an older copy were truncated.
+			if err == nil && l.End() > want.Offset && own.Sequence < recorded.Peer {
+				err = markLonger(l, want)
+			}
 		case !want.Exact || accepted[id].Offset < want.Offset:
 			err = markOlder(l, want)
 		}
@@ -193,6 +198,13 @@ func (d *disk) restoreStart(l *storage.Log, start int64) error {
 	d.m.o.Logger.Warn("disk returned with records that were deleted; deleting them again", "log", l.String(), "data_dir", d.path,
 		"from", l.LocalStart(), "log_start_offset", start)
 	return l.TrimBefore(start)
+}
+
+// markLonger takes a log offline that has discarded records, such as those of an undone failover. It does not truncate
+// the log, because the operator may have mounted the copy to get them back.
+func markLonger(l *storage.Log, want datadir.LogEnd) error {
+	return l.MarkIncomplete(fmt.Sprintf("its disk is an older copy with offsets %d to %d, which were removed from it since; "+
+		"repair-log would keep them", want.Offset, l.End()-1), storage.MissingTail{})
 }
 
 func markOlder(l *storage.Log, want datadir.LogEnd) error {

@@ -47,7 +47,7 @@ func (p *Partition) appendProblems(problems []problem.Problem) []problem.Problem
 func (p *Partition) offlineProblem() problem.Problem {
 	offline := problem.OfflineLog(p.Topic, p.Index)
 	if errors.Is(p.view.Load().err, storage.ErrIncomplete) {
-		offline.Message = fmt.Sprintf("offline because node %d has lost records, in its write-ahead log or with an older copy of a disk; "+
+		offline.Message = fmt.Sprintf("offline because node %d has lost records in its write-ahead log, or has an older copy of a disk; "+
 			"stop that node and run 'chronik-server repair-log DATA-DIR' to list the offsets", p.manager.opts.NodeID)
 		if state := p.manager.img.Load().Partition(p.TopicID, p.Index); state != nil && len(state.Replicas) > 1 {
 			offline.Message += "; if another replica has them, elect it with 'chronik-server partition elect --unclean' instead of accepting the loss"

@@ -78,14 +78,14 @@ func (d *Directory) abandonTail(l *Log) error {
 	return clearIncomplete(d.fs, l.dirPath())
 }
 
-// MarkIncomplete durably takes a log offline that was just recovered, because it is known to lack records.
+// MarkIncomplete durably takes a log offline that was just recovered, because it is known to be outdated.
 func (l *Log) MarkIncomplete(reason string, lost MissingTail) error {
 	text := reason + missingTailPrefix + fmt.Sprintf(missingTailFormat, lost.End, lost.Open)
 	if err := l.dir.reserve.Room(func() error { return markIncomplete(l.dir.fs, l.dirPath(), text) }); err != nil {
 		return fmt.Errorf("mark log %s as incomplete: %w", l.id, err)
 	}
 	l.health.announced.Store(true) // as after a failed recovery, the caller checks Err
-	l.dir.logger.Error("log is offline: it lacks records", "log", l.id.String(), "data_dir", l.dir.path, "error", reason,
+	l.dir.logger.Error("log is offline: it is outdated", "log", l.id.String(), "data_dir", l.dir.path, "error", reason,
 		"advice", "if the node cannot copy it from other replicas, mount the current disk, or stop the node and run 'chronik-server repair-log DATA-DIR'")
 	_ = l.fence("recovery", fmt.Errorf("%w: %s", ErrIncomplete, reason))
 	return nil

@@ -437,3 +437,28 @@ func TestARestoredLogThatHasMovedSinceTheBackupIsNamed(t *testing.T) {
 		c.awaitEnd(n, 2)
 	})
 }
+
+// The accepted loss stands for any truncation, such as the undo of a failover.
+func TestAnOlderCopyDoesNotReviveDiscardedRecords(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		longer, shorter := n.Drive(disk1), n.Drive(disk1).Snapshot()
+		c.write(3, 1)
+		c.Must(n.Stop())
+		shorter.Mount(disk1)
+		c.StartNodes(n)
+		c.Must(n.Stop())
+		c.acceptLoss(shorter)
+		c.StartNodes(n)
+		c.awaitEnd(n, 2)
+		c.Must(n.Stop())
+		longer.Mount(disk1)
+		c.StartNodes(n)
+		c.Must(n.Stop())
+		if x := c.acceptLoss(longer); !strings.Contains(x.Reason.Error(), "older copy with offsets 2 to 4") {
+			t.Errorf("the log is offline because %v", x.Reason)
+		}
+		c.StartNodes(n)
+		c.awaitEnd(n, 5)
+	})
+}
