@@ -279,6 +279,8 @@ var compatibilityCases = []struct {
 	{JSON, `{` + modern + `,"anyOf":[{"type":"string","enum":["b"]},{"type":"null"}]}`, `{"type":"string","enum":["a"]}`, "COMBINED_TYPE_SUBSCHEMAS_CHANGED"},
 	{JSON, `{` + modern + `,"oneOf":[{"type":"string","const":"a"},{"type":"null"}]}`, `{"oneOf":[{"const":"a"},{"type":"null"}]}`, ""},
 	{JSON, `{` + modern + `,"oneOf":[{"type":"string","const":1},{"type":"null"}]}`, `{"oneOf":[{"const":1},{"type":"null"}]}`, "COMBINED_TYPE_SUBSCHEMAS_CHANGED"},
+	{JSON, `{` + modern + `,"anyOf":[{"type":["string","null"],"enum":["a"]},{"type":"null"}]}`, `{"enum":["a"]}`, ""},
+	{JSON, `{` + modern + `,"type":"string","oneOf":[{},{"const":"a"}]}`, `{"const":"a"}`, "TYPE_CHANGED"},
 	{JSON, `{"multipleOf":0.1}`, `{"multipleOf":0.3}`, ""},
 	{JSON, `{"properties":{"n":{"$ref":"#"},"a":{"type":"number"}}}`, `{"properties":{"n":{"$ref":"#"},"a":{"type":"integer"}}}`, ""},
 	{JSON, `{"properties":{"n":{"$ref":"#"},"a":{"type":"integer"}}}`, `{"properties":{"n":{"$ref":"#"},"a":{"type":"number"}}}`, "TYPE_NARROWED"},

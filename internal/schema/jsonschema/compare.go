@@ -94,23 +94,20 @@ func (c *comparer) coversRegrouped(reader, writer shape) bool {
 	if reader.aspect == "anyOf" && writer.aspect == aspects {
 		return c.coversPart(reader, writer)
 	}
-	if reader.aspect != aspects || writer.aspect != "enum" && writer.aspect != "const" {
-		return false
-	}
-	return !slices.ContainsFunc(c.partsOf(reader), func(part shape) bool {
-		return !c.isTypeOfValues(part, writer) && !c.tryAt("allOf", part, writer)
-	})
+	return reader.aspect == aspects && (writer.aspect == "enum" || writer.aspect == "const") && c.acceptsValues(reader.node, writer)
 }
 
-// isTypeOfValues reports whether a shape only requires a type, which all values of an enum or a const have.
-func (c *comparer) isTypeOfValues(part, listed shape) bool {
+// acceptsValues reports whether a schema accepts all values of an enum or a const.
+func (c *comparer) acceptsValues(reader *node, listed shape) bool {
 	values := []*input.Value{listed.node.source.Get(listed.aspect)}
 	if listed.aspect == "enum" {
 		values = values[0].Items()
 	}
-	n := part.node
-	return n.stringRules == nil && n.numberRules == nil && n.arrayRules == nil && n.objectRules == nil && c.Spend(len(values)) &&
-		!slices.ContainsFunc(values, func(v *input.Value) bool { return !hasType(v, part.aspect) })
+	budget := input.PayloadSteps(len(values))
+	v := validator{matcher: c.matcher, steps: budget}
+	rejects := slices.ContainsFunc(values, func(value *input.Value) bool { return !v.accepts(reader, value, nil) })
+	c.matcher = v.matcher // its limit applies to the whole comparison
+	return c.Spend(budget-v.steps) && v.err == nil && !rejects
 }
 
 // coversPart handles a pair of which one side is a combination. One alternative of the reader, or one condition of the writer,
