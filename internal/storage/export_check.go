@@ -123,8 +123,8 @@ func (c closedFiles) checkAborted(files []segmentFiles, e *checkpointEntry) erro
 	if err != nil {
 		return err
 	}
-	described, _ := txnindex.DecodeCheckpoint(p) // an unusable file describes nothing
-	if e.abortEnd > max(e.start, described.Offset) {
+	described, _ := txnindex.DecodeCheckpoint(p)                          // an unusable file describes nothing
+	if min(e.abortEnd, e.point.offset) > max(e.start, described.Offset) { // a truncation does not lower abortEnd
 		return fmt.Errorf("%s is missing, corrupt or outdated, so the aborted transactions are unknown", txnCheckpointName)
 	}
 	for _, s := range files {

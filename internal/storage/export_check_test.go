@@ -168,3 +168,12 @@ func TestAnExportKeepsProducersForgotten(t *testing.T) {
 		t.Errorf("the snapshot at the log end is %v, error %v", state, err)
 	}
 }
+
+func TestALogWhoseAbortMarkerWasTruncatedPassesTheCheck(t *testing.T) {
+	fsys := abortedSegments(t)
+	d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.Clean = true })
+	err := d.Log("orders", 0).TruncateTo(3)
+	if err := cmp.Or(err, d.Close(t.Context()), closedLog(t, fsys).Err); err != nil {
+		t.Error(err)
+	}
+}
