@@ -83,7 +83,7 @@ func (l ClosedLog) Export(fsys vfs.FS, dir string) error {
 		}
 	}
 	c := closedFiles{fs: fsys, dir: logDir}
-	if err := c.removeRecordless(); err != nil {
+	if err := c.convertRecordless(l.Start, l.End); err != nil {
 		return err
 	}
 	files, err := listSegments(fsys, logDir)
