@@ -56,6 +56,9 @@ type Survivor struct {
 	LastIndex uint64
 	// ConfigIndex is an upper bound of the last entry after which a broker may have had other settings.
 	ConfigIndex uint64
+	// Divergent has the replicas that may have missed an unclean election, by the name of their log. They have not been in sync
+	// since such an election, or since the snapshot, before which the elections are unknown.
+	Divergent map[string][]int32
 	// Image is the metadata after the last entry.
 	Image *metadata.Image
 
@@ -102,6 +105,12 @@ func (s *Survivor) read() error {
 	}
 	members := snapshot.Configuration
 	s.Image, s.LastTerm, s.LastIndex, s.ConfigIndex = image, snapshot.Term, snapshot.Index, snapshot.Index
+	s.Divergent = map[string][]int32{}
+	for t := range image.Topics() {
+		for _, p := range t.Partitions {
+			s.trackDivergent(t.Name, p, true)
+		}
+	}
 	last, err := s.stores.Log.LastIndex()
 	if err != nil {
 		return fmt.Errorf("read the metadata log: %w", err)
@@ -121,7 +130,7 @@ func (s *Survivor) read() error {
 				return fmt.Errorf("entry %d of the metadata log: %w", index, err)
 			}
 			if e.GetTerm() == l.Term { // see errFenced
-				s.Image, _ = s.Image.ApplyEntry(l.Index, e)
+				s.apply(l.Index, e)
 			}
 			if slices.ContainsFunc(e.GetRecords(), mayChangeSettings) {
 				s.ConfigIndex = l.Index
@@ -129,6 +138,29 @@ func (s *Survivor) read() error {
 		}
 	}
 	return s.takeMembers(members)
+}
+
+func (s *Survivor) apply(index uint64, e *metadatav1.Envelope) {
+	image, delta := s.Image.ApplyEntry(index, e)
+	s.Image = image
+	for _, t := range delta.Topics() {
+		for p := range t.Partitions(image.TopicByID(t.ID)) {
+			s.trackDivergent(t.Name, p, p.Recovering)
+		}
+	}
+}
+
+// trackDivergent updates Divergent for a partition, whose leader may have been elected uncleanly.
+func (s *Survivor) trackDivergent(topic string, p *metadata.Partition, unclean bool) {
+	name := fmt.Sprintf("%s-%d", topic, p.Index)
+	replicas := s.Divergent[name]
+	if unclean {
+		replicas = slices.Clone(p.Replicas)
+	}
+	s.Divergent[name] = slices.DeleteFunc(replicas, func(id int32) bool { return slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id) })
+	if len(s.Divergent[name]) == 0 {
+		delete(s.Divergent, name)
+	}
 }
 
 // mayChangeSettings includes registrations, because a restarted broker may have other static settings.

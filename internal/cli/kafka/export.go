@@ -203,6 +203,7 @@ func readMetadata(fsys vfs.FS, dataDir string) (*export.Metadata, error) {
 		return nil, err
 	}
 	return &export.Metadata{
-		Image: log.Image, Term: log.LastTerm, Index: log.LastIndex, ConfigIndex: log.ConfigIndex, Voters: log.Voters, InitialVoters: meta.InitialVoters,
+		Image: log.Image, Term: log.LastTerm, Index: log.LastIndex, ConfigIndex: log.ConfigIndex, Divergent: log.Divergent,
+		Voters: log.Voters, InitialVoters: meta.InitialVoters,
 	}, log.Close()
 }

@@ -28,11 +28,13 @@ type Purges struct {
 	Offsets map[string]int64 // the purge offsets above 0, by log
 	// ConfigIndex is that of Metadata. A node that stopped earlier may have missed a period with a lower delete.retention.ms.
 	ConfigIndex uint64 `json:",omitempty"`
+	// Divergent is that of Metadata. Such a replica may have compacted a record in favor of one that Kafka will truncate.
+	Divergent map[string][]int32 `json:",omitempty"`
 }
 
 // Purges returns the value for Snapshot.Purges.
 func (n *Node) Purges(image *kraft.Image) *Purges {
-	purges := &Purges{Node: n.ID, Offsets: map[string]int64{}, ConfigIndex: n.Metadata.ConfigIndex}
+	purges := &Purges{Node: n.ID, Offsets: map[string]int64{}, ConfigIndex: n.Metadata.ConfigIndex, Divergent: n.Metadata.Divergent}
 	for _, l := range n.Logs {
 		if l.PurgeOffset > 0 && image.TopicIDs[l.ID.Topic] == l.ID.TopicID {
 			purges.Offsets[l.ID.String()] = l.PurgeOffset
@@ -56,6 +58,8 @@ func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 		switch down := s.Millis - n.Millis; {
 		case s.Purges != nil && l.HighWatermark < s.Purges.Offsets[name]: // the records above the watermark may be divergent
 			n.Stale = append(n.Stale, name)
+		case s.Purges != nil && l.Compacted && slices.Contains(s.Purges.Divergent[name], n.ID):
+			n.Stale = append(n.Stale, name)
 		case s.Purges != nil && slices.Contains(p.ISR, s.Purges.Node), n.Millis == 0, !topic.Compacted() && !l.Compacted:
 		case down > longestShutdown.Milliseconds(), s.Purges != nil && n.Position.Index < s.Purges.ConfigIndex:
 			n.Stale = append(n.Stale, name)
@@ -65,8 +69,8 @@ func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 	}
 	var r report
 	for _, name := range n.Stale {
-		r.add(kafkadata.Dropped, "log "+name, "this replica may have missed tombstones or transaction markers, so it is set aside, and Kafka copies it "+
-			"from the leader", "leave room for the copy, and delete the -stray directory when all replicas are in sync")
+		r.add(kafkadata.Dropped, "log "+name, "this replica may have missed tombstones, transaction markers or an unclean election, so it is set aside, "+
+			"and Kafka copies it from the leader", "leave room for the copy, and delete the -stray directory when all replicas are in sync")
 	}
 	if len(doubtful) > 0 {
 		r.add(kafkadata.Changed, fmt.Sprint("node ", n.ID),

@@ -31,6 +31,8 @@ type Metadata struct {
 	Term, Index uint64 // of the last entry
 	ConfigIndex uint64 // no later entry has changed a setting or registered a broker
 	Voters      []int32
+	// Divergent has the replicas that may have missed an unclean election, by log.
+	Divergent map[string][]int32
 	// InitialVoters are from the node's identity. Unlike the image, it keeps those that were removed.
 	InitialVoters []datadir.InitialVoter
 	// RestorePause is restore.retention.pause.ms, which is not in the log.
@@ -158,6 +160,11 @@ func (t *translation) topic(topic *metadata.Topic) {
 		if p.Barrier.Offset > 0 { // a replica that copies the log rebuilds the state of the restored batches
 			t.add(kafkadata.Changed, subject, "it has restored records, so a new Kafka replica may drop the first batches of their producers as duplicates",
 				"restart the producers that have been running since before the restore")
+		}
+		if p.Recovering { // the state lasts until the transactions that were open at the election have ended
+			t.block(fmt.Sprintf("partition %s-%d", topic.Name, p.Index),
+				"an unclean election may have lost a transaction's marker, so in Kafka the producer's next commit could cover aborted records",
+				"start Chronik, let open transactions end, and abort those that 'chronik-server txn find-hanging --min-age 0' lists")
 		}
 		isr := completeReplicas(p)
 		if len(isr) == 0 {

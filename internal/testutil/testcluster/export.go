@@ -17,6 +17,7 @@ func (n *Node) ReadMetadata() (*export.Metadata, error) {
 		return nil, err
 	}
 	return &export.Metadata{
-		Image: s.Image, Term: s.LastTerm, Index: s.LastIndex, ConfigIndex: s.ConfigIndex, Voters: s.Voters, InitialVoters: meta.InitialVoters,
+		Image: s.Image, Term: s.LastTerm, Index: s.LastIndex, ConfigIndex: s.ConfigIndex, Divergent: s.Divergent,
+		Voters: s.Voters, InitialVoters: meta.InitialVoters,
 	}, s.Close()
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/export"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
@@ -96,15 +97,9 @@ func TestAFollowerThatMissedATemporarySettingIsSetAside(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ retentions, stale []string }{{nil, nil}, {[]string{"1", "86400000"}, []string{"prices-0"}}} {
 		follower, bystander := stopAroundRetentions(t, c.retentions)
-		cfg, err := config.Load(config.Sources{Environ: []string{"CHRONIK_NODE_ID=1"}})
-		testcluster.Must(t, err)
-		snapshot, err := export.Translate(bystander.metadata, "")
-		testcluster.Must(t, err)
-		snapshot.Purges = bystander.mustOpen().Purges(snapshot.Image)
-		n := follower.mustOpen()
-		n.PlanFollowers(snapshot, cfg)
-		if !slices.Equal(n.Stale, c.stale) {
-			t.Errorf("after the retentions %v, the stale logs are %v, want %v", c.retentions, n.Stale, c.stale)
+		got := staleLogs(t, follower, bystander)
+		if !slices.Equal(got, c.stale) {
+			t.Errorf("after the retentions %v, the stale logs are %v, want %v", c.retentions, got, c.stale)
 		}
 	}
 }
@@ -113,14 +108,7 @@ func TestAFollowerThatMissedATemporarySettingIsSetAside(t *testing.T) {
 func stopAroundRetentions(t *testing.T, retentions []string) (follower, bystander stopped) {
 	testcluster.Bubble(t, func(inner *testing.T) {
 		c := testcluster.StartFixture(inner, testcluster.Options{Nodes: 3})
-		create := kmsg.NewPtrCreateTopicsRequest()
-		create.Topics = []kmsg.CreateTopicsRequestTopic{{
-			Topic: "prices", NumPartitions: -1, ReplicationFactor: -1,
-			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{2, 1}}},
-			Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "cleanup.policy", Value: new("compact")}},
-		}}
-		_, err := create.RequestWith(c.Ctx, c.Kafka)
-		c.Must(err)
+		createPrices(c)
 		c.Must(c.Kafka.ProduceSync(c.Ctx, &kgo.Record{Topic: "prices", Key: []byte("tea")}).FirstErr())
 		follower = stopNode(t, c, c.Nodes[0])
 		for _, value := range retentions {
@@ -131,4 +119,85 @@ func stopAroundRetentions(t *testing.T, retentions []string) (follower, bystande
 		bystander = stopNode(t, c, c.Nodes[2])
 	})
 	return follower, bystander
+}
+
+// createPrices creates a compacted topic that node 2 leads and node 1 follows.
+func createPrices(c *testcluster.Fixture) {
+	create := kmsg.NewPtrCreateTopicsRequest()
+	create.Topics = []kmsg.CreateTopicsRequestTopic{{
+		Topic: "prices", NumPartitions: -1, ReplicationFactor: -1,
+		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{2, 1}}},
+		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "cleanup.policy", Value: new("compact")}},
+	}}
+	_, err := create.RequestWith(c.Ctx, c.Kafka)
+	c.Must(err)
+}
+
+// staleLogs returns the logs that a follower sets aside with the snapshot of another node.
+func staleLogs(t *testing.T, follower, source stopped) []string {
+	n := follower.mustOpen()
+	cfg, err := config.Load(config.Sources{Environ: []string{fmt.Sprint("CHRONIK_NODE_ID=", n.ID)}})
+	testcluster.Must(t, err)
+	snapshot, err := export.Translate(source.metadata, "")
+	testcluster.Must(t, err)
+	snapshot.Purges = source.mustOpen().Purges(snapshot.Image)
+	n.PlanFollowers(snapshot, cfg)
+	return n.Stale
+}
+
+func TestAFollowerThatMissedAnUncleanElectionIsSetAside(t *testing.T) {
+	t.Parallel()
+	for rejoins, want := range map[bool][]string{false: {"prices-0"}, true: nil} {
+		follower, leader := stopAfterUncleanElection(t, rejoins)
+		if got := staleLogs(t, follower, leader); !slices.Equal(got, want) {
+			t.Errorf("rejoins is %v: the stale logs are %v, want %v", rejoins, got, want)
+		}
+	}
+}
+
+// stopAfterUncleanElection lets node 2 compact a record in favor of later ones, which node 1 lacks when it is elected.
+func stopAfterUncleanElection(t *testing.T, rejoins bool) (follower, leader stopped) {
+	testcluster.Bubble(t, func(inner *testing.T) {
+		c := testcluster.StartFixture(inner, testcluster.Options{Nodes: 3, Properties: map[string]string{
+			"log.cleaner.backoff.ms": "100", "log.roll.ms": "100", "log.cleaner.min.cleanable.ratio": "0.01",
+			"unclean.leader.election.enable": "true",
+		}})
+		produce := func() {
+			c.Must(c.Kafka.ProduceSync(c.Ctx, &kgo.Record{Topic: "prices", Key: []byte("tea"), Value: []byte("3")}).FirstErr())
+		}
+		compact := func() {
+			for range 2 {
+				time.Sleep(time.Second) // each record starts a segment
+				produce()
+			}
+			c.Await("the compaction", func() bool {
+				points, _ := vfs.ReadFile(c.Nodes[1].Snapshot(), "/data/cleaner-offset-checkpoint")
+				return strings.Contains(string(points), "prices 0 3")
+			})
+		}
+		awaitISR := func(want ...int32) {
+			c.AwaitImage("the ISR", func(image *metadata.Image) bool {
+				p := image.TopicByName("prices").Partitions[0]
+				return slices.Equal(p.ISR, want) && !p.Recovering
+			})
+		}
+		createPrices(c)
+		produce()
+		c.Must(c.Nodes[0].Stop())
+		compact()
+		follower = stopNode(t, c, c.Nodes[1])
+		c.StartNodes(c.Nodes[0])
+		awaitISR(1)
+		if rejoins {
+			c.StartNodes(c.Nodes[1])
+			awaitISR(2, 1)
+			c.Reconnect()
+			compact()
+			follower = stopNode(t, c, c.Nodes[1])
+			awaitISR(1)
+		}
+		c.Kafka.Close()
+		leader = stopNode(t, c, c.Nodes[0])
+	})
+	return follower, leader
 }
