@@ -35,6 +35,7 @@ func (n *Node) Convert(ctx context.Context, s *Snapshot) error {
 		n.guardMetadataDir,
 		func() error { return n.eachDir(n.removeOwnFiles) },
 		func() error { return n.convertLogs(ctx) },
+		func() error { return n.eachDir(n.hideStrays) },
 		func() error { return n.createRegistryLog(s.Image) },
 		func() error { return n.writeSchemas(s.Image) },
 		func() error { return n.eachDir(func(dir string) error { return n.writeCheckpoints(dir, s.Image) }) },
@@ -128,6 +129,31 @@ func (n *Node) convertLogs(ctx context.Context) error {
 		})
 	}
 	return g.Wait()
+}
+
+// hideStrays moves the files of each stray log into a subdirectory. They are neither checked nor converted, but Kafka opens
+// a stray log like any other, and does not start if that fails.
+func (n *Node) hideStrays(dir string) error {
+	entries, err := n.fs.ReadDir(dir)
+	for _, e := range entries {
+		if e.IsDir && strayLog.MatchString(e.Name) {
+			err = cmp.Or(err, n.moveFiles(filepath.Join(dir, e.Name), filepath.Join(dir, e.Name, "files")))
+		}
+	}
+	return err
+}
+
+func (n *Node) moveFiles(from, to string) error {
+	if err := vfs.MkdirAllDurable(n.fs, to); err != nil {
+		return err
+	}
+	entries, err := n.fs.ReadDir(from)
+	for _, e := range entries {
+		if !e.IsDir {
+			err = cmp.Or(err, n.fs.Rename(filepath.Join(from, e.Name), filepath.Join(to, e.Name)))
+		}
+	}
+	return cmp.Or(err, n.fs.SyncDir(to), n.fs.SyncDir(from))
 }
 
 // writeCheckpoints omits the logs that Kafka will set aside, because it would apply their offsets to later logs with the

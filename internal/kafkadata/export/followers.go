@@ -83,7 +83,7 @@ func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 
 func (n *Node) isStale(id storage.LogID) bool { return slices.Contains(n.Stale, id.String()) }
 
-// setAside renames a log to a directory that both brokers ignore. writeCheckpoints makes that durable.
+// setAside renames a log to a directory that neither broker serves. writeCheckpoints makes that durable.
 func (n *Node) setAside(id storage.LogID) error {
 	err := n.fs.Rename(n.logPath(id), filepath.Join(n.home(id), id.StrayName()))
 	if errors.Is(err, fs.ErrNotExist) { // an earlier run has renamed it
