@@ -128,6 +128,9 @@ func uncopied(end int64, s *mirrorv1.PartitionStatus, stalled bool) string {
 		return "is being compared with the source, which may have purged tombstones during the first copy"
 	case s.GetStoreError() != "":
 		return "may be incomplete in this cluster: " + s.GetStoreError()
+	case s.GetUnreadable() != "": // the cutover ends repairs from the source
+		return fmt.Sprintf("has unreadable records (%s), and waits for their repair; if that fails although the source has them, "+
+			"cancel the promotion with 'chronik-server mirror resume' and delete the topic here, so that it is copied again", s.GetUnreadable())
 	}
 	return ""
 }

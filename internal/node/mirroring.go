@@ -52,8 +52,8 @@ func (n *Node) buildMirrorFetch() {
 	n.mirrors.records = copier.New(copier.Options{
 		NodeID: n.cfg.NodeID, Cluster: n.cluster, Replicas: n.replicas, Sources: n.mirrors.sources, Memory: n.memory,
 		RewindOffsets: func(ctx context.Context) error { return n.mirrors.nodes.RewindOffsets(ctx, n.cluster.Image()) },
-		CheckStored:   n.checkStored,
-		Registerer:    n.env.Registry, Clock: n.env.Clock, Logger: n.loggers.Logger("mirror"),
+		CheckStored:   n.checkStored, StoreLoss: n.storeLoss,
+		Registerer: n.env.Registry, Clock: n.env.Clock, Logger: n.loggers.Logger("mirror"),
 	})
 }
 

@@ -163,6 +163,15 @@ func (n *Node) checkStored(topic metadata.ID, index int32, occasion int64) error
 	return n.stores.tier.CheckStored(manifest.Partition{Topic: topic, Index: index}, occasion)
 }
 
+// storeLoss is tier.Manager.Loss on any broker.
+func (n *Node) storeLoss(topic metadata.ID, index int32) string {
+	if n.stores.tier == nil {
+		return ""
+	}
+	loss, _ := n.stores.tier.Loss(manifest.Partition{Topic: topic, Index: index}) // an unfinished repair is not a loss
+	return loss
+}
+
 func (n *Node) keptTierEnd(ctx context.Context, topic metadata.ID, p *metadata.Partition, end int64, lastEpoch int32) (int64, error) {
 	if n.stores.tier == nil {
 		return 0, errors.New("the broker has no object store; set remote.storage.url on all brokers")

@@ -110,7 +110,7 @@ func lagTable(t *command.Table, m, all mirrors.Mirror) {
 	for _, note := range slices.Concat(m.Unmirrored(), m.DeletedTopics(), m.Omissions(), all.OffsetsAhead()) {
 		t.Line("%s", note.String())
 	}
-	for _, line := range slices.Concat(unaudited(m.Topics), neverComplete(m.Topics), alreadyFailedOver(m), failoverRisks(m, all)) {
+	for _, line := range slices.Concat(neverComplete(m.Topics), alreadyFailedOver(m), failoverRisks(m, all)) {
 		t.Line("%s", line)
 	}
 	if m.Schemas.Exist() {
@@ -187,7 +187,7 @@ func earlierFailovers(selected, all mirrors.Mirror) []string {
 // failoverRisks returns what the lag of the selected topics does not show.
 func failoverRisks(selected, all mirrors.Mirror) []string {
 	return slices.Concat(earlierFailovers(selected, all), unknownNotes(selected), outdatedMetadata(selected, time.Now()), connectOffsets(selected),
-		expiringCopies(selected))
+		expiringCopies(selected), unaudited(selected.Topics), mirrors.Unreadable(selected.Topics))
 }
 
 // alreadyFailedOver returns a line about the topics that a cutover leaves as they are. Its report would otherwise
@@ -291,11 +291,14 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 
 // warnOfOmissions repeats the notes about what is not copied, because they end with the cutover. It skips those in warned.
 func (c *connection) warnOfOmissions(m mirrors.Mirror, warned map[string]bool) {
-	for _, note := range m.Omissions() {
-		if !warned[note.Group+note.Message] {
-			warned[note.Group+note.Message] = true
-			c.Warn(text.Printable(note.String()))
+	m.Notes = slices.DeleteFunc(slices.Clone(m.Notes), func(n mirrors.Note) bool { return warned[n.String()] })
+	for _, note := range m.Notes {
+		if note.IsOmission() {
+			warned[note.String()] = true
 		}
+	}
+	for _, note := range m.Omissions() {
+		c.Warn(text.Printable(note.String()))
 	}
 }
 

@@ -80,6 +80,16 @@ func TestADescriptionDoesNotOverstateTheAgeOfOffsets(t *testing.T) {
 	check(false) // after the cutover
 	m.ReadOnlyTopics = 1
 	check(true)
+	for _, topic := range []mirrors.Topic{
+		{State: mirrors.Paused},
+		{State: mirrors.Stopped},
+		{State: mirrors.Truncating},
+		{State: mirrors.Mirroring, Partitions: []mirrors.Partition{{Error: "the local disk is full"}}},
+	} {
+		m.Topics[0] = topic
+		check(false)
+	}
+	m.Topics[0] = mirrors.Topic{}
 	m.Notes = []mirrors.Note{{Kind: "offsets-held"}}
 	check(false)
 }
@@ -123,5 +133,34 @@ func TestThePromptOfAFailoverShowsSchemaConflictsAndEarlierDrills(t *testing.T) 
 	err := command.Result{Table: func(t *command.Table) { lagTable(t, named, all) }}.Print(&out, "table")
 	if err != nil || !strings.Contains(out.String(), "conflict: ID 1") || !strings.Contains(out.String(), "waited for out since") {
 		t.Errorf("the prompt is\n%s, with the error %v", out.String(), err)
+	}
+}
+
+func TestAFailoverWarnsOfUnreadableRecords(t *testing.T) {
+	m := mirrors.Mirror{Topics: []mirrors.Topic{
+		{Name: "t", State: mirrors.Paused, Partitions: []mirrors.Partition{{}, {Partition: 1, Unreadable: "cannot read offset 7"}}},
+	}}
+	if risks := strings.Join(failoverRisks(m, m), "\n"); !strings.Contains(risks, "t-1 has unreadable records (cannot read offset 7)") || m.Healthy() {
+		t.Errorf("the warnings are %q; healthy: %t", risks, m.Healthy())
+	}
+}
+
+func TestAFailoverWithoutAPromptWarnsOfUnauditedCopies(t *testing.T) {
+	m := mirrors.Mirror{Topics: []mirrors.Topic{{Name: "t", State: mirrors.Mirroring, Partitions: []mirrors.Partition{{Unaudited: true}}}}}
+	if risks := strings.Join(failoverRisks(m, m), "\n"); !strings.Contains(risks, "topic t: the first copy is not audited") {
+		t.Errorf("the warnings are %q", risks)
+	}
+}
+
+func TestAPromotionWarnsOnceOfEachTopicWithAnOmission(t *testing.T) {
+	var stderr strings.Builder
+	c := &connection{&command.Client{Globals: &command.Globals{Env: &command.Env{Err: &stderr}}}}
+	m, warned := mirrors.Mirror{Topics: []mirrors.Topic{{Name: "a"}, {Name: "b"}}}, map[string]bool{}
+	for _, topic := range m.Topics {
+		m.Notes = append(m.Notes, mirrors.Note{Kind: "not-copied", Topic: topic.Name, Message: "why"})
+		c.warnOfOmissions(m, warned)
+	}
+	if want := "chronik-server: warning: topic a: why\nchronik-server: warning: topic b: why\n"; stderr.String() != want {
+		t.Errorf("the warnings are %q, want %q", stderr.String(), want)
 	}
 }

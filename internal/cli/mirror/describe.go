@@ -75,12 +75,21 @@ func (c *connection) describe() *cobra.Command {
 
 // metadataLine shows the age of the copied metadata. A pass also succeeds if it holds the offsets back, or has nothing
 // left to copy.
+// copiesOffsets reports whether the mirror stores the source's group offsets in all partitions of a topic.
+func copiesOffsets(t mirrors.Topic) bool {
+	return !slices.Contains([]string{mirrors.Paused, mirrors.Stopped, mirrors.Truncating}, t.State) &&
+		!slices.ContainsFunc(t.Partitions, func(p mirrors.Partition) bool { return p.Error != "" })
+}
+
 func metadataLine(t *command.Table, m mirrors.Mirror) {
 	held := slices.ContainsFunc(m.Notes, func(n mirrors.Note) bool { return n.Is(mirrorv1.SyncStatus_Note_KIND_OFFSETS_HELD) })
+	behind := topicNames(slices.DeleteFunc(slices.Clone(m.Topics), copiesOffsets))
 	switch {
 	case m.ReadOnlyTopics == 0 && len(m.Topics) > 0:
 	case m.MetadataCopied != nil && held:
 		t.Line("metadata: as of %s; the group offsets are older, because they wait for records", formatTime(*m.MetadataCopied))
+	case m.MetadataCopied != nil && len(behind) > 0:
+		t.Line("metadata: as of %s; the group offsets in %s may be older", formatTime(*m.MetadataCopied), client.Some(behind))
 	case m.MetadataCopied != nil:
 		t.Line("metadata and group offsets: as of %s", formatTime(*m.MetadataCopied))
 	case m.ReadOnlyTopics > 0:
@@ -90,10 +99,7 @@ func metadataLine(t *command.Table, m mirrors.Mirror) {
 
 func describeTable(t *command.Table, m mirrors.Mirror, partitions bool) {
 	t.Line("mirror %s of cluster %s: %s", m.Name, m.SourceClusterID, m.Mirror.String())
-	for _, line := range mirrors.Errors(m.Topics) {
-		t.Line("  %s", line)
-	}
-	for _, line := range unaudited(m.Topics) {
+	for _, line := range slices.Concat(mirrors.Errors(m.Topics), mirrors.Unreadable(m.Topics), unaudited(m.Topics)) {
 		t.Line("  %s", line)
 	}
 	for _, n := range m.Notes {

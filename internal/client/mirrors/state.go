@@ -91,8 +91,9 @@ type Partition struct {
 	End       *int64 `json:"endOffset"`       // of the mirrored records
 	SourceEnd *int64 `json:"sourceEndOffset"` // the last known one
 	health.MirrorLag
-	Error               string        `json:"error,omitempty"`     // why it makes no progress
-	Unaudited           bool          `json:"unaudited,omitempty"` // its first copy may have missed tombstones
+	Error               string        `json:"error,omitempty"`      // why it makes no progress
+	Unaudited           bool          `json:"unaudited,omitempty"`  // its first copy may have missed tombstones
+	Unreadable          string        `json:"unreadable,omitempty"` // describes copied records that are corrupt or lost
 	AbortedTransactions int32         `json:"abortedTransactions"`
 	Aborted             []Transaction `json:"aborted"` // the first 100
 }
@@ -196,7 +197,8 @@ func partitionOf(index int32, p *adminv1.MirroredPartition) Partition {
 	state, status := p.GetState(), p.GetStatus()
 	partition := Partition{
 		Partition: index, Leader: p.GetLeader(), Phase: enumName(state.GetPhase(), "MIRROR_PHASE_"), MirrorLag: health.MirrorLagOf(p),
-		Error: status.GetError(), Unaudited: status.GetUnaudited(), AbortedTransactions: state.GetAbortedCount(), Aborted: []Transaction{},
+		Error: status.GetError(), Unaudited: status.GetUnaudited(), Unreadable: status.GetUnreadable(),
+		AbortedTransactions: state.GetAbortedCount(), Aborted: []Transaction{},
 	}
 	if progress := state.GetProgress(); progress != nil && progress.GetSourceEnd() >= 0 {
 		partition.SourceEnd = new(progress.GetSourceEnd())
@@ -246,9 +248,23 @@ func Errors(topics []Topic) (lines []string) {
 	return lines
 }
 
-// Healthy reports whether nothing is stopped, failing, in conflict or written to at the source after its cutover.
+// Unreadable returns a line for each copy that has corrupt or lost records.
+func Unreadable(topics []Topic) (lines []string) {
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if p.Unreadable != "" {
+				lines = append(lines, fmt.Sprintf("%s-%d has unreadable records (%s), which the source cannot replace after a cutover; "+
+					"see 'chronik-server cluster status'", t.Name, p.Partition, p.Unreadable))
+			}
+		}
+	}
+	return lines
+}
+
+// Healthy reports whether nothing is stopped, failing, unreadable, in conflict or written to at the source after its cutover.
 func (m Mirror) Healthy() bool {
-	return len(Errors(m.Topics)) == 0 && !slices.ContainsFunc(m.Notes, Note.Serious) && len(m.Schemas.Failures()) == 0
+	return len(Errors(m.Topics)) == 0 && len(Unreadable(m.Topics)) == 0 &&
+		!slices.ContainsFunc(m.Notes, Note.Serious) && len(m.Schemas.Failures()) == 0
 }
 
 // Unmirrored returns a note for each selected topic of the source that has no copy.
@@ -273,7 +289,7 @@ func (m Mirror) Omissions() (notes []Note) {
 	}
 	for _, n := range m.Notes {
 		switch {
-		case !n.Is(mirrorv1.SyncStatus_Note_KIND_NOT_COPIED) && !n.Is(mirrorv1.SyncStatus_Note_KIND_MISSING_USER):
+		case !n.IsOmission():
 		case n.Topic == "":
 			notes = append(notes, n)
 		case mirrored[n.Topic]:
@@ -344,6 +360,11 @@ func (m Mirror) Deleted(topic string) bool {
 // Serious reports whether records or metadata are missing from the copy because of the note's cause.
 func (n Note) Serious() bool {
 	return n.Is(mirrorv1.SyncStatus_Note_KIND_CONFLICT) || n.Is(mirrorv1.SyncStatus_Note_KIND_LATE_WRITES) || n.Is(mirrorv1.SyncStatus_Note_KIND_ERROR)
+}
+
+// IsOmission reports whether the note names something that is not copied.
+func (n Note) IsOmission() bool {
+	return n.Is(mirrorv1.SyncStatus_Note_KIND_NOT_COPIED) || n.Is(mirrorv1.SyncStatus_Note_KIND_MISSING_USER)
 }
 
 // Is reports whether the note is of a kind.

@@ -53,6 +53,8 @@ type Options struct {
 	// CheckStored returns nil if no tiered records of a partition are lost, according to a check during the promotion that
 	// has started at a time. It does not block.
 	CheckStored func(topic metadata.ID, index int32, sinceMs int64) error
+	// StoreLoss describes the tiered records of a partition that are known to be lost, or returns "". It does no I/O.
+	StoreLoss func(topic metadata.ID, index int32) string
 
 	Registerer prometheus.Registerer
 	Clock      clock.Clock

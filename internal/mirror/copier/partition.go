@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
@@ -216,7 +217,22 @@ func (p *partition) status() *mirrorv1.PartitionStatus {
 	if err := p.checkStoredLocked(); err != nil {
 		s.StoreError = metadata.Clip(err.Error())
 	}
+	s.Unreadable = metadata.Clip(p.unreadableLocked())
 	return s
+}
+
+// unreadableLocked describes the copied records that are known to be corrupt or lost, or returns "".
+func (p *partition) unreadableLocked() string {
+	err := p.replica.Unreadable()
+	switch corrupt, isRange := errors.AsType[*segment.RangeError](err); {
+	case isRange:
+		return "cannot read " + corrupt.Offsets()
+	case err != nil:
+		return "a read has failed; see the leader's log"
+	case p.replica.TierPointer().Empty():
+		return ""
+	}
+	return p.m.o.StoreLoss(p.topic, p.index)
 }
 
 var errNotPromoting = errors.New("its leader has not started to check the tiered records")

@@ -36,6 +36,12 @@ const (
 	rewordInterval = time.Minute
 )
 
+// These findings come from changes in this cluster, which can be later than the last contact with the source.
+const (
+	copyDeleted    = "its copy was deleted here, so only the source has it"
+	uploadsDeleted = "its tiered records were deleted here, so the copy may lack the start of the source's log; " + historyRemedy
+)
+
 // check is one comparison with the source.
 type check struct {
 	kind  clusterv1.MirrorFindings_Check
@@ -121,7 +127,7 @@ func (p *pass) noteDeletedCopies() {
 	}
 	for name, sourceID := range p.fed {
 		if img.TopicByName(name) == nil && !img.DeletedAfterCutover(p.name, name, sourceID) {
-			p.findings[c] = append(p.findings[c], note{kind: kindNotCopied, topic: name, message: "its copy was deleted here, so only the source has it"})
+			p.findings[c] = append(p.findings[c], note{kind: kindNotCopied, topic: name, message: copyDeleted})
 		}
 	}
 	p.recordFed()
@@ -139,17 +145,21 @@ func (w *worker) recordFed() {
 func (p *pass) noteFindings() {
 	img := p.img.Load()
 	selection, err := mirror.NewSelection(p.mirror)
-	if err != nil || img.MirrorIsComplete(p.mirror) {
+	if err != nil {
 		clear(p.findings)
 	}
+	complete := img.MirrorIsComplete(p.mirror)
 	for _, c := range p.findings.checks() {
 		p.findings[c] = slices.DeleteFunc(p.findings[c], func(n note) bool { return !p.applies(img, selection, c, n) })
 		if len(p.findings[c]) == 0 {
 			delete(p.findings, c)
 		}
+		if complete { // the findings apply again if the cutover is undone
+			continue
+		}
 		current := p.checked[c] || c.kind == checkTopicConfig && p.listed != nil // configurations take turns
 		for _, n := range p.findings[c] {
-			if !current && !p.notes.seen[n] {
+			if !current && !p.notes.seen[n] && n.message != copyDeleted && n.message != uploadsDeleted {
 				n.message += " (as of the last contact with the source)"
 			}
 			p.notes.add(n)

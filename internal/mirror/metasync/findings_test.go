@@ -155,3 +155,51 @@ func TestANewControllerHasTheNotesBeforeItsFirstPass(t *testing.T) {
 		r.wantNote(r.w.status.Load().String(), "the copy lacks 3 offsets")
 	})
 }
+
+func TestHistoryThatIsDeletedWithoutTheSourceIsNoted(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.produce("a", 5)
+		r.pass()
+		a, expired := r.image().TopicByName("a").ID, r.image().TopicByName("expired").ID
+		uploaded := metadata.TierPointer{Version: 1, End: 3, UploadedEnd: 3, Manifest: metadata.ObjectName{Cluster: "c", Version: 1}}
+		r.apply(metadata.TierRecord(a, 0, uploaded), metadata.TierRecord(expired, 0, uploaded))
+		r.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		r.want(r.pass(), "")
+
+		r.apply(metadata.TierRemovedRecord(a), metadata.TierRecord(expired, 0, uploaded.Cleared(3)))
+		r.startCopiesAt(3)
+		r.pass()
+		r.electController()
+		r.wantNote(r.pass(), "NOT_COPIED a: its tiered records were deleted here")
+		r.wantNoNote(r.pass(), "expired")
+		r.wantNoNote(r.pass(), "last contact")
+
+		r.change(clusterv1.ChangeMirror_ACTION_RESUME)
+		r.wantNote(r.pass(), historyNote)
+		r.wantNoNote(r.pass(), "tiered records")
+	}, kfake.SeedTopics(1, "a", "expired"))
+}
+
+func TestAConflictOutlastsADrill(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.command(&clusterv1.Command{Kind: &clusterv1.Command_CreateTopics{CreateTopics: &clusterv1.CreateTopics{
+			Topics: []*clusterv1.CreateTopics_Topic{{Name: "taken", NumPartitions: 1, ReplicationFactor: 1}},
+		}}})
+		r.pass()
+		r.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		r.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		a := r.image().TopicByName("a").ID
+		r.apply(metadata.MirrorPartitionRecord(a, 0, &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_OPEN}))
+		r.want(r.pass(), "")
+		r.command(&clusterv1.Command{Kind: &clusterv1.Command_ReverseMirrorTopic{ReverseMirrorTopic: &clusterv1.ReverseMirrorTopic{Mirror: "m", TopicId: a[:]}}})
+		r.wantNote(r.pass(), "CONFLICT taken")
+	}, kfake.SeedTopics(1, "a", "taken"))
+}
+
+func TestTheRemedyForAMovedGroupNamesItsCondition(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		p.groups = []*mirrorv1.ListResponse_Group{{Id: []byte("g"), Moved: true}}
+		p.wantNote(p.pass(), "delete the group here, but only while the mirror copies offsets")
+	})
+}

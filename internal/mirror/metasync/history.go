@@ -10,6 +10,8 @@ import (
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
+const historyRemedy = `see "Copy deleted history again" in docs/operations/mirror-storage.md`
+
 // noteMissingHistory notes the copies that have deleted records which the source keeps, as in a drill or when tiering was
 // disabled. That blocks no promotion, because the retention of a former source causes it in ordinary failbacks.
 func (p *pass) noteMissingHistory(ctx context.Context, r *reading) {
@@ -39,8 +41,22 @@ func (p *pass) noteMissingHistory(ctx context.Context, r *reading) {
 		delete(p.findings, check{checkHistory, t.Name})
 		if missing > 0 {
 			p.found(check{checkHistory, t.Name}, note{kind: kindNotCopied, topic: t.Name, message: fmt.Sprintf(
-				"the copy lacks %s at the start of the source's log, which this cluster has deleted; "+
-					`see "Copy deleted history again" in docs/operations/mirror-storage.md`, client.Plural(missing, "offset"))})
+				"the copy lacks %s at the start of the source's log, which this cluster has deleted; "+historyRemedy, client.Plural(missing, "offset"))})
 		}
 	}
+}
+
+// noteDeletedUploads notes the copies whose tiering was disabled since the last pass. It needs no source, and the next
+// comparison with the source replaces its finding.
+func (p *pass) noteDeletedUploads() {
+	uploaded := map[metadata.ID]bool{}
+	for _, t := range p.copies() {
+		c := check{checkHistory, t.Name}
+		// A tiered end remains when its records expire.
+		uploaded[t.ID] = slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Tier().End > 0 })
+		if p.uploaded[t.ID] && !uploaded[t.ID] && !t.Tiered() && !p.checked[c] {
+			p.findings[c] = []note{{kind: kindNotCopied, topic: t.Name, message: uploadsDeleted}}
+		}
+	}
+	p.uploaded = uploaded
 }

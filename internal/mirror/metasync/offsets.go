@@ -111,7 +111,7 @@ type copyFailure struct {
 
 // errKept is a copyFailure that concerns no topic, because the group's own offsets are the right ones.
 var errKept = errors.New("the group has consumed in this cluster, so it keeps those offsets instead of the source's; " +
-	"to follow the source again, delete the group here")
+	"to follow the source again, delete the group here, but only while the mirror copies offsets, or the group has none in a failover")
 
 func (f copyFailure) note() note {
 	if f.skipped {

@@ -45,9 +45,10 @@ type worker struct {
 
 	// The remaining fields belong to the worker's goroutine.
 	findings    findings
-	storedAt    time.Time         // when the findings were last stored
-	fed         map[string][]byte // the source's topic ID of each copy, by name
-	nextConfigs string            // the topic whose configuration is read next
+	storedAt    time.Time            // when the findings were last stored
+	fed         map[string][]byte    // the source's topic ID of each copy, by name
+	uploaded    map[metadata.ID]bool // the copies that had tiered records in the last pass
+	nextConfigs string               // the topic whose configuration is read next
 	promotions  map[promotionKey]*mirror.Promotion
 	lateWrites  map[metadata.ID]lateWrites
 	lateTopics  map[string]int64 // the offsets of the source's topics that had no copy in the failover
@@ -181,6 +182,7 @@ func (p *pass) noteLocal(ctx context.Context) {
 	p.noteLateWrites()
 	p.noteSkipped(ctx)
 	p.noteDeletedCopies()
+	p.noteDeletedUploads()
 	p.noteStored()
 	p.noteRestored()
 }

@@ -511,7 +511,9 @@ type PartitionStatus struct {
 	// The first copy of this compacted partition may lack a tombstone, until it has been compared with the source.
 	Unaudited bool `protobuf:"varint,59,opt,name=unaudited,proto3" json:"unaudited,omitempty"`
 	// During a promotion, why this cluster's object store is not known to have the partition's tiered records.
-	StoreError    string `protobuf:"bytes,60,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
+	StoreError string `protobuf:"bytes,60,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
+	// Describes copied records that the leader knows to be corrupt or lost, on its disk or in the object store.
+	Unreadable    string `protobuf:"bytes,61,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -633,6 +635,13 @@ func (x *PartitionStatus) GetUnaudited() bool {
 func (x *PartitionStatus) GetStoreError() string {
 	if x != nil {
 		return x.StoreError
+	}
+	return ""
+}
+
+func (x *PartitionStatus) GetUnreadable() string {
+	if x != nil {
+		return x.Unreadable
 	}
 	return ""
 }
@@ -804,7 +813,7 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"STATE_NONE\x10\x02\x12\r\n" +
 	"\tSTATE_OFF\x10\x03\x12\x10\n" +
 	"\fSTATE_PAUSED\x10\x04\x12\x12\n" +
-	"\x0eSTATE_CUT_OVER\x10\x05\"\x99\x03\n" +
+	"\x0eSTATE_CUT_OVER\x10\x05\"\xb9\x03\n" +
 	"\x0fPartitionStatus\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
@@ -824,7 +833,10 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\x05error\x18\v \x01(\tR\x05error\x12\x1c\n" +
 	"\tunaudited\x18; \x01(\bR\tunaudited\x12\x1f\n" +
 	"\vstore_error\x18< \x01(\tR\n" +
-	"storeError\"\x92\x04\n" +
+	"storeError\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18= \x01(\tR\n" +
+	"unreadable\"\x92\x04\n" +
 	"\n" +
 	"SyncStatus\x12\x1b\n" +
 	"\tsynced_ms\x18\x01 \x01(\x03R\bsyncedMs\x128\n" +

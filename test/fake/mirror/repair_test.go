@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -68,6 +69,31 @@ func TestACorruptCopyIsRepairedFromItsSource(t *testing.T) {
 		wantCorrupt("^cut-over$")
 		dst.awaitLog("plain", 0, logs["plain"].batches...)
 		dst.awaitLog("compacted", 0, logs["compacted"].batches...)
+	})
+}
+
+// unreadable returns what the description of the mirror reports about its first partition.
+func (c *cluster) unreadable() string {
+	return mirrors.Of(c.describe()).Topics[0].Partitions[0].Unreadable
+}
+
+func TestAPromotionWaitsForTheRepairOfACorruptCopy(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startScripted(t, 1, 13)
+		log := src.create("t", batch(0, 5, "a"), batch(1, 5, "b"), batch(2, 5, "c"))
+		dst.mirrorAll()
+		dst.awaitLog("t", 0, log.batches...)
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		time.Sleep(time.Minute) // the records leave the caches
+		dst.corrupt("t", log.batches)
+		time.Sleep(70 * time.Second) // the next attempt to repair them is later than the quiet period
+		wantText(t, dst.unreadable(), "cannot read offset 1")
+
+		dst.change(clusterv1.ChangeMirror_ACTION_RESUME)
+		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		dst.awaitWritable("t")
+		dst.Must(dst.Node(1).Node().Replicas().Directories().Log("t", 0).Unreadable())
+		dst.awaitLog("t", 0, log.batches...)
 	})
 }
 

@@ -422,6 +422,7 @@ func TestAPromotionWaitsForLostTieredRecords(t *testing.T) {
 				dst.awaitSyncNote("PROMOTION_BLOCKED t: partition 0 may be incomplete in this cluster: the object store has lost", true)
 				time.Sleep(10 * time.Second)
 				dst.awaitSyncNote("delete the topic here", true)
+				wantText(t, dst.unreadable(), "the object store has lost")
 				if remedy == "restore the object" {
 					dst.Must(objectstore.PutBytes(dst.Ctx, store, lost, content))
 				} else {
