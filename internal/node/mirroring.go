@@ -64,7 +64,7 @@ func (n *Node) buildMirrorSync() {
 		Sync:        func(mirror string) *mirrorv1.SyncStatus { return n.mirrors.metadata.Status(mirror) },
 		Schemas:     n.registry.follower.Status,
 		CopyOffsets: n.groups.CopyOffsets, RewindOffsets: n.groups.RewindOffsets, ListGroups: n.groups.ListCopied,
-		RevertOffsets: n.groups.RevertOffsets, PreviewSchemas: n.registry.follower.Preview,
+		RevertOffsets: n.groups.RevertOffsets, PreviewSchemas: n.registry.follower.Preview, FormerlyCompacted: n.formerlyCompacted,
 	})
 	n.mirrors.metadata = metasync.New(metasync.Options{
 		NodeID: n.cfg.NodeID, Client: n.mirrors.sources.Client, Nodes: n.mirrors.nodes, Submit: n.cluster.Submit,
@@ -78,6 +78,13 @@ func (n *Node) buildMirrorSync() {
 	})
 }
 
+func (n *Node) formerlyCompacted() (logs []*mirrorv1.FormerlyCompactedResponse_Log) {
+	for _, p := range n.replicas.FormerlyCompacted() {
+		logs = append(logs, &mirrorv1.FormerlyCompactedResponse_Log{Topic: p.Topic, Partition: p.Index})
+	}
+	return logs
+}
+
 // buildMirrorService creates the part that administers mirrors.
 func (n *Node) buildMirrorService() {
 	n.mirrors.service = service.New(service.Options{
@@ -87,7 +94,8 @@ func (n *Node) buildMirrorService() {
 			return &mirrorv1.StatusResponse{Partitions: n.mirrors.records.Status(mirror), Sync: n.mirrors.metadata.Status(mirror)}
 		},
 		Gather: n.mirrors.nodes.Status, RevertOffsets: n.mirrors.nodes.RevertOffsets, PreviewSchemas: n.mirrors.nodes.PreviewSchemas,
-		StoredStatus: n.mirrors.metadata.StoredStatus, KeptTierEnd: n.keptTierEnd, Clock: n.env.Clock, Registerer: n.env.Registry,
+		FormerlyCompacted: n.mirrors.nodes.FormerlyCompacted, StoredStatus: n.mirrors.metadata.StoredStatus, KeptTierEnd: n.keptTierEnd,
+		Clock: n.env.Clock, Registerer: n.env.Registry,
 	})
 	adminv1.RegisterMirrorSourcesServer(n.cluster, n.mirrors.service.Server())
 }

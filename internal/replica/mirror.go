@@ -270,6 +270,16 @@ func wasCompacted(log *storage.Log) bool {
 	return !log.Options().Tiered && max(log.CleanPoint(), log.CompactionReach()) > log.Start()
 }
 
+// FormerlyCompacted returns the replicas whose logs a failback empties although their topics are no longer compacted.
+func (m *Manager) FormerlyCompacted() (partitions []*Partition) {
+	for _, p := range m.all() {
+		if log := p.LocalLog(); log != nil && wasCompacted(log) && !p.Config().Compacted() {
+			partitions = append(partitions, p)
+		}
+	}
+	return partitions
+}
+
 // outdatesLog reports whether a new replica of a mirrored partition must not use a log that it finds. After the
 // deletion of a topic, a mirror can create it again with the same ID, and a broker may have missed both steps. The
 // new topic starts with a truncation to offset 0, which does not reach the replicas that are added later. These

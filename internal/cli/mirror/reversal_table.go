@@ -139,6 +139,8 @@ func (l loss) note() string {
 	switch {
 	case l.Recopied:
 		return "compacted, so it is copied from the start"
+	case l.FormerlyCompacted:
+		return "formerly compacted, so it is copied from the start"
 	case l.Expired:
 		return "the other cluster has deleted the next records, so the copy continues at its log start"
 	}
@@ -162,7 +164,11 @@ func (l loss) lossLines() (lines []string) {
 			client.Plural(l.Keys.Removed, "key")))
 	}
 	if l.Removed > 0 {
-		lines = append(lines, fmt.Sprintf("the loss includes %s below the cut, which the other cluster has lost", client.Plural(l.Removed, "record")))
+		cause := "lost"
+		if l.FormerlyCompacted {
+			cause = "lost or compacted"
+		}
+		lines = append(lines, fmt.Sprintf("the loss includes %s below the cut, which the other cluster has %s", client.Plural(l.Removed, "record"), cause))
 	}
 	for _, txn := range l.Records.Transactions {
 		if txn.Here == losses.Committed && txn.Records > 0 {

@@ -35,7 +35,10 @@ type Discard struct {
 	Unreplicated int64 `json:"unreplicatedOffsets"`
 	// Recopied means that the log is compacted, so that all of it is replaced with the other cluster's.
 	Recopied bool `json:"recopied"`
-	// Replaced counts the last offsets below the cut that a tiered log drops and copies again. The other cluster may lack some.
+	// FormerlyCompacted means that an earlier compaction has the same effect, although records with equal keys now remain.
+	FormerlyCompacted bool `json:"formerlyCompacted,omitempty"`
+	// Replaced counts the last offsets below the cut that a tiered or formerly compacted log drops and copies again.
+	// The other cluster may lack some.
 	Replaced int64 `json:"-"`
 	// Expired means that the other cluster no longer has the records after the cut, so that the log is emptied.
 	Expired bool `json:"expired"`
@@ -89,6 +92,9 @@ func Discards(ctx context.Context, admin *kadm.Client, topics []*adminv1.Reverse
 			if i < len(t.GetRecopyStarts()) {
 				d.Replaced = max(0, d.Cut-t.GetRecopyStarts()[i])
 			}
+			if slices.Contains(t.GetFormerlyCompacted(), index) {
+				d.FormerlyCompacted, d.Replaced = true, d.Cut
+			}
 			var stable int64
 			if i < len(t.GetTransactionStarts()) {
 				stable = t.GetTransactionStarts()[i]
@@ -129,12 +135,12 @@ func (d *Discard) count(point, stable int64) {
 	d.Returning = max(0, point-max(d.Cut, d.SourceStart))
 	deletedHere := max(0, min(d.Start, d.Cut)-d.SourceStart)
 	// The replicas empty such a log, and copy it from the other cluster's start. A tiered log keeps no object above stable.
-	if d.Recopied || d.Cut <= d.Start || d.Replaced > 0 && stable <= d.Start {
+	if d.Recopied || d.FormerlyCompacted || d.Cut <= d.Start || d.Replaced > 0 && stable <= d.Start {
 		d.Returning += deletedHere
 	} else {
 		d.Missing = deletedHere
 	}
-	d.Expired = !d.Recopied && d.Cut > d.Start && d.SourceStart > d.Cut
+	d.Expired = !d.Recopied && !d.FormerlyCompacted && d.Cut > d.Start && d.SourceStart > d.Cut
 }
 
 // CompactedTopics reports for each topic whether it is compacted.

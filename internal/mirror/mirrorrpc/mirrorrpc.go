@@ -33,6 +33,8 @@ type Local struct {
 	Schemas func(mirror string) *mirrorv1.SchemaStatus
 	// PreviewSchemas fails unless the node copies schemas.
 	PreviewSchemas func(context.Context, *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error)
+	// FormerlyCompacted returns the node's logs that a failback empties because of an earlier compaction.
+	FormerlyCompacted func() []*mirrorv1.FormerlyCompactedResponse_Log
 	// CopyOffsets stores offsets in the groups that the node coordinates.
 	CopyOffsets func(context.Context, *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error)
 	// RewindOffsets lowers offsets to the points of failbacks, in partitions of __consumer_offsets that the node leads.
@@ -119,6 +121,15 @@ func (g *Gatherer) statusOf(ctx context.Context, node int32, req *mirrorv1.Statu
 		return g.local.Status(ctx, req)
 	}
 	return mirrorv1.NewMirrorsClient(g.network.Conn(node)).Status(ctx, req)
+}
+
+// FormerlyCompacted returns the logs of a node that a failback empties because of an earlier compaction.
+func (g *Gatherer) FormerlyCompacted(ctx context.Context, node int32) ([]*mirrorv1.FormerlyCompactedResponse_Log, error) {
+	if node == g.self {
+		return g.local.local.FormerlyCompacted(), nil
+	}
+	resp, err := mirrorv1.NewMirrorsClient(g.network.Conn(node)).FormerlyCompacted(ctx, &mirrorv1.FormerlyCompactedRequest{})
+	return resp.GetLogs(), err
 }
 
 // PreviewSchemas calls the node that copies the schemas.
@@ -258,6 +269,11 @@ func (s *server) Status(_ context.Context, req *mirrorv1.StatusRequest) (*mirror
 // PreviewSchemas implements mirrorv1.MirrorsServer.
 func (s *server) PreviewSchemas(ctx context.Context, req *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error) {
 	return s.local.PreviewSchemas(ctx, req)
+}
+
+// FormerlyCompacted implements mirrorv1.MirrorsServer.
+func (s *server) FormerlyCompacted(context.Context, *mirrorv1.FormerlyCompactedRequest) (*mirrorv1.FormerlyCompactedResponse, error) {
+	return &mirrorv1.FormerlyCompactedResponse{Logs: s.local.FormerlyCompacted()}, nil
 }
 
 // Copy implements mirrorv1.OffsetsServer.

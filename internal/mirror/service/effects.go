@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/chronik-stream/chronik/internal/client"
@@ -64,6 +65,9 @@ func (s *Service) addPreview(ctx context.Context, client *source.Client, img *me
 		return sourceError(plan.GetMirror().GetName(), err)
 	}
 	if err := s.addRecopyStarts(ctx, img, plan.GetTopics()); err != nil {
+		return err
+	}
+	if err := s.addFormerlyCompacted(ctx, img, plan.GetTopics()); err != nil {
 		return err
 	}
 	s.addSchemaChanges(ctx, img, plan)
@@ -157,6 +161,39 @@ func (s *Service) addRecopyStarts(ctx context.Context, img *metadata.Image, topi
 		}
 	}
 	return reads.Wait()
+}
+
+// addFormerlyCompacted finds the logs that are emptied although the metadata does not show it. Only the leaders matter,
+// because an emptied follower copies its leader's records.
+func (s *Service) addFormerlyCompacted(ctx context.Context, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) error {
+	byName, leaders := map[string]*adminv1.ReverseMirrorResponse_Topic{}, map[int32]bool{}
+	for _, shown := range topics {
+		byName[shown.GetName()] = shown
+		for _, p := range img.TopicByName(shown.GetName()).Partitions {
+			if p.Leader == metadata.NoLeader {
+				return invalidf("a partition has no leader, so its lost records are unknown, and nothing was changed; " +
+					"start all replicas, check 'chronik-server cluster status', and repeat the command")
+			}
+			leaders[p.Leader] = true
+		}
+	}
+	for node := range leaders {
+		logs, err := s.o.FormerlyCompacted(ctx, node)
+		if err != nil && status.Code(err) != codes.Unimplemented { // release 0.4.0 keeps such logs
+			return metadata.Errorf(metadata.CodeRequestTimedOut,
+				"cannot check the logs of node %d: %s; check 'chronik-server cluster status', and repeat the command", node, status.Convert(err).Message())
+		}
+		for _, log := range logs {
+			shown := byName[log.GetTopic()]
+			if shown == nil {
+				continue
+			}
+			if p := img.Partition(img.TopicByName(log.GetTopic()).ID, log.GetPartition()); p != nil && p.Leader == node {
+				shown.FormerlyCompacted = append(shown.FormerlyCompacted, p.Index)
+			}
+		}
+	}
+	return nil
 }
 
 // addSchemaChanges reports a failure as a change, because a registry that is unavailable must not prevent a failback.

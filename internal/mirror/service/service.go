@@ -51,6 +51,8 @@ type Options struct {
 	// RevertOffsets calls all group coordinators, and PreviewSchemas the node that copies the schemas.
 	RevertOffsets  func(context.Context, *metadata.Image, *mirrorv1.RevertRequest) (*mirrorv1.RevertResponse, error)
 	PreviewSchemas func(context.Context, *metadata.Image, *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error)
+	// FormerlyCompacted returns the logs of a node that a failback empties because of an earlier compaction.
+	FormerlyCompacted func(ctx context.Context, node int32) ([]*mirrorv1.FormerlyCompactedResponse_Log, error)
 	// KeptTierEnd returns where a partition's objects end after a failback has dropped those above an offset or leader epoch.
 	KeptTierEnd func(ctx context.Context, topic metadata.ID, p *metadata.Partition, end int64, lastEpoch int32) (int64, error)
 	Clock       clock.Clock

@@ -1844,8 +1844,10 @@ type ReverseMirrorResponse_Topic struct {
 	RecopyStarts []int64 `protobuf:"varint,43,rep,packed,name=recopy_starts,json=recopyStarts,proto3" json:"recopy_starts,omitempty"`
 	// Describes each property whose effective value the other cluster's replaces. Only without accept.
 	ConfigChanges []string `protobuf:"bytes,44,rep,name=config_changes,json=configChanges,proto3" json:"config_changes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The partitions that are copied from the start because of an earlier compaction. Only without accept.
+	FormerlyCompacted []int32 `protobuf:"varint,45,rep,packed,name=formerly_compacted,json=formerlyCompacted,proto3" json:"formerly_compacted,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *ReverseMirrorResponse_Topic) Reset() {
@@ -1930,6 +1932,13 @@ func (x *ReverseMirrorResponse_Topic) GetRecopyStarts() []int64 {
 func (x *ReverseMirrorResponse_Topic) GetConfigChanges() []string {
 	if x != nil {
 		return x.ConfigChanges
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse_Topic) GetFormerlyCompacted() []int32 {
+	if x != nil {
+		return x.FormerlyCompacted
 	}
 	return nil
 }
@@ -2353,7 +2362,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xa4\t\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xd3\t\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
@@ -2367,7 +2376,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x0eschema_changes\x18+ \x03(\fR\rschemaChanges\x12'\n" +
 	"\x0freverted_groups\x18, \x03(\fR\x0erevertedGroups\x12#\n" +
 	"\ractive_groups\x18- \x03(\fR\factiveGroups\x12X\n" +
-	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\xc1\x02\n" +
+	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\xf0\x02\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x06points\x18\x02 \x03(\v2\x1f.chronik.cluster.v1.MirrorPointR\x06points\x12#\n" +
@@ -2376,7 +2385,8 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\rcommit_limits\x18) \x03(\x03R\fcommitLimits\x12&\n" +
 	"\x0fsource_topic_id\x18* \x01(\fR\rsourceTopicId\x12#\n" +
 	"\rrecopy_starts\x18+ \x03(\x03R\frecopyStarts\x12%\n" +
-	"\x0econfig_changes\x18, \x03(\tR\rconfigChanges\x1a:\n" +
+	"\x0econfig_changes\x18, \x03(\tR\rconfigChanges\x12-\n" +
+	"\x12formerly_compacted\x18- \x03(\x05R\x11formerlyCompacted\x1a:\n" +
 	"\fSkippedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1af\n" +

@@ -81,7 +81,7 @@ func (x SchemaStatus_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SchemaStatus_State.Descriptor instead.
 func (SchemaStatus_State) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{6, 0}
 }
 
 type SyncStatus_Note_Kind int32
@@ -164,7 +164,87 @@ func (x SyncStatus_Note_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SyncStatus_Note_Kind.Descriptor instead.
 func (SyncStatus_Note_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{6, 0, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{8, 0, 0}
+}
+
+type FormerlyCompactedRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerlyCompactedRequest) Reset() {
+	*x = FormerlyCompactedRequest{}
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerlyCompactedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerlyCompactedRequest) ProtoMessage() {}
+
+func (x *FormerlyCompactedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerlyCompactedRequest.ProtoReflect.Descriptor instead.
+func (*FormerlyCompactedRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{0}
+}
+
+type FormerlyCompactedResponse struct {
+	state         protoimpl.MessageState           `protogen:"open.v1"`
+	Logs          []*FormerlyCompactedResponse_Log `protobuf:"bytes,1,rep,name=logs,proto3" json:"logs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerlyCompactedResponse) Reset() {
+	*x = FormerlyCompactedResponse{}
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerlyCompactedResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerlyCompactedResponse) ProtoMessage() {}
+
+func (x *FormerlyCompactedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerlyCompactedResponse.ProtoReflect.Descriptor instead.
+func (*FormerlyCompactedResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *FormerlyCompactedResponse) GetLogs() []*FormerlyCompactedResponse_Log {
+	if x != nil {
+		return x.Logs
+	}
+	return nil
 }
 
 type PreviewSchemasRequest struct {
@@ -179,7 +259,7 @@ type PreviewSchemasRequest struct {
 
 func (x *PreviewSchemasRequest) Reset() {
 	*x = PreviewSchemasRequest{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -191,7 +271,7 @@ func (x *PreviewSchemasRequest) String() string {
 func (*PreviewSchemasRequest) ProtoMessage() {}
 
 func (x *PreviewSchemasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -204,7 +284,7 @@ func (x *PreviewSchemasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewSchemasRequest.ProtoReflect.Descriptor instead.
 func (*PreviewSchemasRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PreviewSchemasRequest) GetMirror() string {
@@ -238,7 +318,7 @@ type PreviewSchemasResponse struct {
 
 func (x *PreviewSchemasResponse) Reset() {
 	*x = PreviewSchemasResponse{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -250,7 +330,7 @@ func (x *PreviewSchemasResponse) String() string {
 func (*PreviewSchemasResponse) ProtoMessage() {}
 
 func (x *PreviewSchemasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -263,7 +343,7 @@ func (x *PreviewSchemasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewSchemasResponse.ProtoReflect.Descriptor instead.
 func (*PreviewSchemasResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{1}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PreviewSchemasResponse) GetChanges() [][]byte {
@@ -282,7 +362,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -294,7 +374,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -307,7 +387,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{2}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StatusRequest) GetMirror() string {
@@ -331,7 +411,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -343,7 +423,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -356,7 +436,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{3}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StatusResponse) GetPartitions() []*PartitionStatus {
@@ -404,7 +484,7 @@ type SchemaStatus struct {
 
 func (x *SchemaStatus) Reset() {
 	*x = SchemaStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -416,7 +496,7 @@ func (x *SchemaStatus) String() string {
 func (*SchemaStatus) ProtoMessage() {}
 
 func (x *SchemaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -429,7 +509,7 @@ func (x *SchemaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaStatus.ProtoReflect.Descriptor instead.
 func (*SchemaStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SchemaStatus) GetState() SchemaStatus_State {
@@ -520,7 +600,7 @@ type PartitionStatus struct {
 
 func (x *PartitionStatus) Reset() {
 	*x = PartitionStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -532,7 +612,7 @@ func (x *PartitionStatus) String() string {
 func (*PartitionStatus) ProtoMessage() {}
 
 func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -545,7 +625,7 @@ func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStatus.ProtoReflect.Descriptor instead.
 func (*PartitionStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{5}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PartitionStatus) GetTopicId() []byte {
@@ -660,7 +740,7 @@ type SyncStatus struct {
 
 func (x *SyncStatus) Reset() {
 	*x = SyncStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -672,7 +752,7 @@ func (x *SyncStatus) String() string {
 func (*SyncStatus) ProtoMessage() {}
 
 func (x *SyncStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -685,7 +765,7 @@ func (x *SyncStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncStatus.ProtoReflect.Descriptor instead.
 func (*SyncStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{6}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SyncStatus) GetSyncedMs() int64 {
@@ -709,6 +789,58 @@ func (x *SyncStatus) GetFailingSinceMs() int64 {
 	return 0
 }
 
+type FormerlyCompactedResponse_Log struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition     int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerlyCompactedResponse_Log) Reset() {
+	*x = FormerlyCompactedResponse_Log{}
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerlyCompactedResponse_Log) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerlyCompactedResponse_Log) ProtoMessage() {}
+
+func (x *FormerlyCompactedResponse_Log) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerlyCompactedResponse_Log.ProtoReflect.Descriptor instead.
+func (*FormerlyCompactedResponse_Log) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{1, 0}
+}
+
+func (x *FormerlyCompactedResponse_Log) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *FormerlyCompactedResponse_Log) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
 type SyncStatus_Note struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  SyncStatus_Note_Kind   `protobuf:"varint,1,opt,name=kind,proto3,enum=chronik.mirror.v1.SyncStatus_Note_Kind" json:"kind,omitempty"`
@@ -722,7 +854,7 @@ type SyncStatus_Note struct {
 
 func (x *SyncStatus_Note) Reset() {
 	*x = SyncStatus_Note{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -734,7 +866,7 @@ func (x *SyncStatus_Note) String() string {
 func (*SyncStatus_Note) ProtoMessage() {}
 
 func (x *SyncStatus_Note) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -747,7 +879,7 @@ func (x *SyncStatus_Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncStatus_Note.ProtoReflect.Descriptor instead.
 func (*SyncStatus_Note) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{6, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{8, 0}
 }
 
 func (x *SyncStatus_Note) GetKind() SyncStatus_Note_Kind {
@@ -782,7 +914,13 @@ var File_chronik_mirror_v1_mirror_proto protoreflect.FileDescriptor
 
 const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\n" +
-	"\x1echronik/mirror/v1/mirror.proto\x12\x11chronik.mirror.v1\"s\n" +
+	"\x1echronik/mirror/v1/mirror.proto\x12\x11chronik.mirror.v1\"\x1a\n" +
+	"\x18FormerlyCompactedRequest\"\x9c\x01\n" +
+	"\x19FormerlyCompactedResponse\x12D\n" +
+	"\x04logs\x18\x01 \x03(\v20.chronik.mirror.v1.FormerlyCompactedResponse.LogR\x04logs\x1a9\n" +
+	"\x03Log\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\"s\n" +
 	"\x15PreviewSchemasRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12*\n" +
 	"\x11source_cluster_id\x18\x02 \x01(\tR\x0fsourceClusterId\x12\x16\n" +
@@ -859,10 +997,11 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"KIND_ERROR\x10\a\x12\x10\n" +
 	"\fKIND_DELETED\x10\x1e\x12\x15\n" +
 	"\x11KIND_OFFSETS_HELD\x10\x1f\x12\x16\n" +
-	"\x12KIND_OFFSETS_AHEAD\x10 2\xbf\x01\n" +
+	"\x12KIND_OFFSETS_AHEAD\x10 2\xaf\x02\n" +
 	"\aMirrors\x12M\n" +
 	"\x06Status\x12 .chronik.mirror.v1.StatusRequest\x1a!.chronik.mirror.v1.StatusResponse\x12e\n" +
-	"\x0ePreviewSchemas\x12(.chronik.mirror.v1.PreviewSchemasRequest\x1a).chronik.mirror.v1.PreviewSchemasResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
+	"\x0ePreviewSchemas\x12(.chronik.mirror.v1.PreviewSchemasRequest\x1a).chronik.mirror.v1.PreviewSchemasResponse\x12n\n" +
+	"\x11FormerlyCompacted\x12+.chronik.mirror.v1.FormerlyCompactedRequest\x1a,.chronik.mirror.v1.FormerlyCompactedResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
 
 var (
 	file_chronik_mirror_v1_mirror_proto_rawDescOnce sync.Once
@@ -877,35 +1016,41 @@ func file_chronik_mirror_v1_mirror_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_mirror_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_chronik_mirror_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_chronik_mirror_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_chronik_mirror_v1_mirror_proto_goTypes = []any{
-	(SchemaStatus_State)(0),        // 0: chronik.mirror.v1.SchemaStatus.State
-	(SyncStatus_Note_Kind)(0),      // 1: chronik.mirror.v1.SyncStatus.Note.Kind
-	(*PreviewSchemasRequest)(nil),  // 2: chronik.mirror.v1.PreviewSchemasRequest
-	(*PreviewSchemasResponse)(nil), // 3: chronik.mirror.v1.PreviewSchemasResponse
-	(*StatusRequest)(nil),          // 4: chronik.mirror.v1.StatusRequest
-	(*StatusResponse)(nil),         // 5: chronik.mirror.v1.StatusResponse
-	(*SchemaStatus)(nil),           // 6: chronik.mirror.v1.SchemaStatus
-	(*PartitionStatus)(nil),        // 7: chronik.mirror.v1.PartitionStatus
-	(*SyncStatus)(nil),             // 8: chronik.mirror.v1.SyncStatus
-	(*SyncStatus_Note)(nil),        // 9: chronik.mirror.v1.SyncStatus.Note
+	(SchemaStatus_State)(0),               // 0: chronik.mirror.v1.SchemaStatus.State
+	(SyncStatus_Note_Kind)(0),             // 1: chronik.mirror.v1.SyncStatus.Note.Kind
+	(*FormerlyCompactedRequest)(nil),      // 2: chronik.mirror.v1.FormerlyCompactedRequest
+	(*FormerlyCompactedResponse)(nil),     // 3: chronik.mirror.v1.FormerlyCompactedResponse
+	(*PreviewSchemasRequest)(nil),         // 4: chronik.mirror.v1.PreviewSchemasRequest
+	(*PreviewSchemasResponse)(nil),        // 5: chronik.mirror.v1.PreviewSchemasResponse
+	(*StatusRequest)(nil),                 // 6: chronik.mirror.v1.StatusRequest
+	(*StatusResponse)(nil),                // 7: chronik.mirror.v1.StatusResponse
+	(*SchemaStatus)(nil),                  // 8: chronik.mirror.v1.SchemaStatus
+	(*PartitionStatus)(nil),               // 9: chronik.mirror.v1.PartitionStatus
+	(*SyncStatus)(nil),                    // 10: chronik.mirror.v1.SyncStatus
+	(*FormerlyCompactedResponse_Log)(nil), // 11: chronik.mirror.v1.FormerlyCompactedResponse.Log
+	(*SyncStatus_Note)(nil),               // 12: chronik.mirror.v1.SyncStatus.Note
 }
 var file_chronik_mirror_v1_mirror_proto_depIdxs = []int32{
-	7, // 0: chronik.mirror.v1.StatusResponse.partitions:type_name -> chronik.mirror.v1.PartitionStatus
-	8, // 1: chronik.mirror.v1.StatusResponse.sync:type_name -> chronik.mirror.v1.SyncStatus
-	6, // 2: chronik.mirror.v1.StatusResponse.schemas:type_name -> chronik.mirror.v1.SchemaStatus
-	0, // 3: chronik.mirror.v1.SchemaStatus.state:type_name -> chronik.mirror.v1.SchemaStatus.State
-	9, // 4: chronik.mirror.v1.SyncStatus.notes:type_name -> chronik.mirror.v1.SyncStatus.Note
-	1, // 5: chronik.mirror.v1.SyncStatus.Note.kind:type_name -> chronik.mirror.v1.SyncStatus.Note.Kind
-	4, // 6: chronik.mirror.v1.Mirrors.Status:input_type -> chronik.mirror.v1.StatusRequest
-	2, // 7: chronik.mirror.v1.Mirrors.PreviewSchemas:input_type -> chronik.mirror.v1.PreviewSchemasRequest
-	5, // 8: chronik.mirror.v1.Mirrors.Status:output_type -> chronik.mirror.v1.StatusResponse
-	3, // 9: chronik.mirror.v1.Mirrors.PreviewSchemas:output_type -> chronik.mirror.v1.PreviewSchemasResponse
-	8, // [8:10] is the sub-list for method output_type
-	6, // [6:8] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	11, // 0: chronik.mirror.v1.FormerlyCompactedResponse.logs:type_name -> chronik.mirror.v1.FormerlyCompactedResponse.Log
+	9,  // 1: chronik.mirror.v1.StatusResponse.partitions:type_name -> chronik.mirror.v1.PartitionStatus
+	10, // 2: chronik.mirror.v1.StatusResponse.sync:type_name -> chronik.mirror.v1.SyncStatus
+	8,  // 3: chronik.mirror.v1.StatusResponse.schemas:type_name -> chronik.mirror.v1.SchemaStatus
+	0,  // 4: chronik.mirror.v1.SchemaStatus.state:type_name -> chronik.mirror.v1.SchemaStatus.State
+	12, // 5: chronik.mirror.v1.SyncStatus.notes:type_name -> chronik.mirror.v1.SyncStatus.Note
+	1,  // 6: chronik.mirror.v1.SyncStatus.Note.kind:type_name -> chronik.mirror.v1.SyncStatus.Note.Kind
+	6,  // 7: chronik.mirror.v1.Mirrors.Status:input_type -> chronik.mirror.v1.StatusRequest
+	4,  // 8: chronik.mirror.v1.Mirrors.PreviewSchemas:input_type -> chronik.mirror.v1.PreviewSchemasRequest
+	2,  // 9: chronik.mirror.v1.Mirrors.FormerlyCompacted:input_type -> chronik.mirror.v1.FormerlyCompactedRequest
+	7,  // 10: chronik.mirror.v1.Mirrors.Status:output_type -> chronik.mirror.v1.StatusResponse
+	5,  // 11: chronik.mirror.v1.Mirrors.PreviewSchemas:output_type -> chronik.mirror.v1.PreviewSchemasResponse
+	3,  // 12: chronik.mirror.v1.Mirrors.FormerlyCompacted:output_type -> chronik.mirror.v1.FormerlyCompactedResponse
+	10, // [10:13] is the sub-list for method output_type
+	7,  // [7:10] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_chronik_mirror_v1_mirror_proto_init() }
@@ -919,7 +1064,7 @@ func file_chronik_mirror_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_mirror_v1_mirror_proto_rawDesc), len(file_chronik_mirror_v1_mirror_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   8,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,8 +21,9 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Mirrors_Status_FullMethodName         = "/chronik.mirror.v1.Mirrors/Status"
-	Mirrors_PreviewSchemas_FullMethodName = "/chronik.mirror.v1.Mirrors/PreviewSchemas"
+	Mirrors_Status_FullMethodName            = "/chronik.mirror.v1.Mirrors/Status"
+	Mirrors_PreviewSchemas_FullMethodName    = "/chronik.mirror.v1.Mirrors/PreviewSchemas"
+	Mirrors_FormerlyCompacted_FullMethodName = "/chronik.mirror.v1.Mirrors/FormerlyCompacted"
 )
 
 // MirrorsClient is the client API for Mirrors service.
@@ -35,6 +36,8 @@ type MirrorsClient interface {
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
 	// PreviewSchemas returns what the registry loses when topics become copies again. The receiving node must copy the schemas.
 	PreviewSchemas(ctx context.Context, in *PreviewSchemasRequest, opts ...grpc.CallOption) (*PreviewSchemasResponse, error)
+	// FormerlyCompacted returns the receiving node's logs that a failback empties although their topics are no longer compacted.
+	FormerlyCompacted(ctx context.Context, in *FormerlyCompactedRequest, opts ...grpc.CallOption) (*FormerlyCompactedResponse, error)
 }
 
 type mirrorsClient struct {
@@ -65,6 +68,16 @@ func (c *mirrorsClient) PreviewSchemas(ctx context.Context, in *PreviewSchemasRe
 	return out, nil
 }
 
+func (c *mirrorsClient) FormerlyCompacted(ctx context.Context, in *FormerlyCompactedRequest, opts ...grpc.CallOption) (*FormerlyCompactedResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FormerlyCompactedResponse)
+	err := c.cc.Invoke(ctx, Mirrors_FormerlyCompacted_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // MirrorsServer is the server API for Mirrors service.
 // All implementations must embed UnimplementedMirrorsServer
 // for forward compatibility.
@@ -75,6 +88,8 @@ type MirrorsServer interface {
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
 	// PreviewSchemas returns what the registry loses when topics become copies again. The receiving node must copy the schemas.
 	PreviewSchemas(context.Context, *PreviewSchemasRequest) (*PreviewSchemasResponse, error)
+	// FormerlyCompacted returns the receiving node's logs that a failback empties although their topics are no longer compacted.
+	FormerlyCompacted(context.Context, *FormerlyCompactedRequest) (*FormerlyCompactedResponse, error)
 	mustEmbedUnimplementedMirrorsServer()
 }
 
@@ -90,6 +105,9 @@ func (UnimplementedMirrorsServer) Status(context.Context, *StatusRequest) (*Stat
 }
 func (UnimplementedMirrorsServer) PreviewSchemas(context.Context, *PreviewSchemasRequest) (*PreviewSchemasResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PreviewSchemas not implemented")
+}
+func (UnimplementedMirrorsServer) FormerlyCompacted(context.Context, *FormerlyCompactedRequest) (*FormerlyCompactedResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FormerlyCompacted not implemented")
 }
 func (UnimplementedMirrorsServer) mustEmbedUnimplementedMirrorsServer() {}
 func (UnimplementedMirrorsServer) testEmbeddedByValue()                 {}
@@ -148,6 +166,24 @@ func _Mirrors_PreviewSchemas_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Mirrors_FormerlyCompacted_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FormerlyCompactedRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MirrorsServer).FormerlyCompacted(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Mirrors_FormerlyCompacted_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MirrorsServer).FormerlyCompacted(ctx, req.(*FormerlyCompactedRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Mirrors_ServiceDesc is the grpc.ServiceDesc for Mirrors service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -162,6 +198,10 @@ var Mirrors_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "PreviewSchemas",
 			Handler:    _Mirrors_PreviewSchemas_Handler,
+		},
+		{
+			MethodName: "FormerlyCompacted",
+			Handler:    _Mirrors_FormerlyCompacted_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

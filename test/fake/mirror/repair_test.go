@@ -8,7 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -151,4 +154,37 @@ func TestAFailbackContinuesWithCorruptRecordsAroundTheCut(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAFailbackShowsWhatAFormerlyCompactedLogLoses(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{Properties: map[string]string{"log.cleaner.backoff.ms": "200"}}, testcluster.Options{})
+		a.CreateTopic("t", 1, -1, "cleanup.policy=compact", "segment.ms=500", "min.cleanable.dirty.ratio=0")
+		for _, value := range []string{"first", "gap", "last"} {
+			a.Produce("t", 0, value)
+			time.Sleep(time.Second)
+		}
+		a.Await("the compaction", func() bool { return a.Node(1).Node().Replicas().Directories().Log("t", 0).CleanPoint() > 0 })
+		_, err := a.Admin.AlterTopicConfigs(a.Ctx, []kadm.AlterConfig{
+			{Name: "cleanup.policy", Value: new("delete")}, {Name: "segment.ms", Op: kadm.DeleteConfig},
+		}, "t")
+		a.Must(err)
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		b.failOver("t")
+
+		n := b.Node(1)
+		log, err := readLog(n, "t", 0)
+		b.Must(err)
+		b.Must(n.Stop())
+		b.overwrite("t", log.batches[:2])
+		found, err := storage.FindCorruptLogs(n.Files(), testcluster.DataDir, "t-0")
+		b.Must(err)
+		b.Must(found[0].Repair(n.Files(), testcluster.DataDir))
+		b.StartAll()
+
+		plan, err := a.reverse(false)
+		a.Must(err)
+		wantText(t, a.losses(plan, losses.Aborted), `t-0 loses \[\S*gap\] and revives 0`)
+	})
 }

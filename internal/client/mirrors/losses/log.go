@@ -62,12 +62,11 @@ func (l Log) records(ctx context.Context, from, to int64, visit func(record.Batc
 		if err != nil {
 			return err
 		}
-		response := &kmsg.FetchResponseTopicPartition{RecordBatches: b}
-		fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: from}, response, decompressor, nil)
-		if fetched.Err != nil {
-			return fmt.Errorf("at offset %d: %w", b.BaseOffset(), fetched.Err)
+		records, err := decode(b, from, decompressor)
+		if err != nil {
+			return err
 		}
-		for _, r := range fetched.Records {
+		for _, r := range records {
 			if r.Offset >= to {
 				return nil
 			}
@@ -77,4 +76,14 @@ func (l Log) records(ctx context.Context, from, to int64, visit func(record.Batc
 		}
 	}
 	return nil
+}
+
+// decode returns the data records of a batch from an offset on.
+func decode(b record.Batch, from int64, decompressor kgo.Decompressor) ([]*kgo.Record, error) {
+	response := &kmsg.FetchResponseTopicPartition{RecordBatches: b}
+	fetched, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: from}, response, decompressor, nil)
+	if fetched.Err != nil {
+		return nil, fmt.Errorf("at offset %d: %w", b.BaseOffset(), fetched.Err)
+	}
+	return fetched.Records, nil
 }

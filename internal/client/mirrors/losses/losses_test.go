@@ -196,6 +196,32 @@ func TestReadRemoved(t *testing.T) {
 	}
 }
 
+func TestOnlyTheMissingRecordsOfABatchAreRemoved(t *testing.T) {
+	batchOf := func(values ...string) record.Batch {
+		builder := record.NewBuilder()
+		for _, v := range values {
+			builder.Add(1, nil, []byte(v))
+		}
+		b, err := builder.Build()
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.SetFrame(0, 0)
+		return b
+	}
+	p := &Partition{
+		Discard: mirrors.Discard{Cut: 3, End: 3, Replaced: 3},
+		Local:   func(context.Context, int64) ([]byte, error) { return batchOf("a", "b", "c"), nil },
+		ReadOther: func(context.Context, int64, bool) (*adminv1.ReadSourceResponse, error) {
+			return &adminv1.ReadSourceResponse{Batches: batchOf("a", "b"), HighWatermark: 3, LastStable: 3}, nil
+		},
+	}
+	lacking, err := p.lacking(t.Context(), 0)
+	if err != nil || fmt.Sprint(lacking) != "[{2 3}]" {
+		t.Errorf("the other cluster lacks %v, %v; want only offset 2", lacking, err)
+	}
+}
+
 func TestAMarkerThatTheOtherClusterHasLost(t *testing.T) {
 	const compacted = -1
 	for _, tt := range []struct {

@@ -1,6 +1,7 @@
 package losses
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"iter"
@@ -33,12 +34,22 @@ func (p *Partition) ReadRemoved(ctx context.Context, read *Records, save func(*k
 	return count, err
 }
 
-// lacking returns the offsets of the local batches in [from, Cut) that the other cluster does not have unchanged.
+// lacking returns the offsets of the local records in [from, Cut) that the other cluster does not have unchanged.
 func (p *Partition) lacking(ctx context.Context, from int64) (lacking []span, _ error) {
 	next, stop := iter.Pull2(p.other().batches(ctx, from, p.Cut))
 	defer stop()
 	var there record.Batch
-	more := true
+	more, decompressor := true, kgo.DefaultDecompressor()
+	add := func(s span) {
+		s = span{max(s.from, from), min(s.to, p.Cut)}
+		switch last := len(lacking) - 1; {
+		case s.from >= s.to:
+		case last >= 0 && lacking[last].to == s.from:
+			lacking[last].to = s.to
+		default:
+			lacking = append(lacking, s)
+		}
+	}
 	for here, err := range p.Local.batches(ctx, from, p.Cut) {
 		if err != nil {
 			return nil, err
@@ -49,14 +60,39 @@ func (p *Partition) lacking(ctx context.Context, from int64) (lacking []span, _ 
 				return nil, fmt.Errorf("in the other cluster: %w", err)
 			}
 		}
-		s := span{max(from, here.BaseOffset()), min(p.Cut, here.LastOffset()+1)}
-		switch last := len(lacking) - 1; {
-		case more && there.BaseOffset() == here.BaseOffset() && there.CRC() == here.CRC():
-		case last >= 0 && lacking[last].to == s.from:
-			lacking[last].to = s.to
-		default:
-			lacking = append(lacking, s)
+		switch {
+		case !more || there.BaseOffset() != here.BaseOffset():
+			add(span{here.BaseOffset(), here.LastOffset() + 1})
+		case there.CRC() != here.CRC():
+			if err := compareRecords(here, there, decompressor, add); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return lacking, nil
+}
+
+// compareRecords passes the records of here that there lacks to add. Each cluster's compaction keeps other parts of a batch.
+func compareRecords(here, there record.Batch, decompressor kgo.Decompressor, add func(span)) error {
+	own, err := decode(here, 0, decompressor)
+	if err != nil {
+		return err
+	}
+	others, err := decode(there, 0, decompressor)
+	if err != nil {
+		return fmt.Errorf("in the other cluster: %w", err)
+	}
+	for _, r := range own {
+		for len(others) > 0 && others[0].Offset < r.Offset {
+			others = others[1:]
+		}
+		if len(others) == 0 || !sameRecord(r, others[0]) {
+			add(span{r.Offset, r.Offset + 1})
+		}
+	}
+	return nil
+}
+
+func sameRecord(a, b *kgo.Record) bool {
+	return a.Offset == b.Offset && a.Timestamp.Equal(b.Timestamp) && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value)
 }
