@@ -42,6 +42,12 @@ var mirrorAdminMutants = []mutant{
 		}},
 	},
 	{
+		Name:  "promotion-ignores-corruption",
+		Bug:   "a promotion ends the repair of a corrupt copy from its source",
+		Tests: tests{"test/fake/mirror": "TestAPromotionWaitsForTheRepairOfACorruptCopy"},
+		Edits: []edit{{File: "internal/mirror/promotion.go", Old: `s.GetUnreadable() != ""`, New: `s.GetUnreadable() != "" && !MUTATED`}},
+	},
+	{
 		Name:  "reverse-keeps-group-offsets",
 		Bug:   "after a failback, a group keeps an offset beyond the cut and skips the new records",
 		Tests: tests{"test/fake/mirror": "TestFailbackRewindsGroupsBeyondTheCut"},
