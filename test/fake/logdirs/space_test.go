@@ -205,3 +205,31 @@ func (c *cluster) fill(n *testcluster.Node, percents [3]uint64) {
 		c.Must(f.Close())
 	}
 }
+
+func TestACopyContinuesWhileItMovesToADiskWithRoom(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		const copyRate, moveRate = "replica.copy.rate", "replica.alter.log.dirs.io.max.bytes.per.second"
+		o := testcluster.Options{
+			Nodes: 2, Drives: 3, Capacity: 64 << 20, ClientOptions: uncompressed(),
+			Properties: map[string]string{copyRate: "1048576", moveRate: "2097152", "cluster.balance.auto": "false"},
+		}
+		c := &cluster{Fixture: testcluster.StartFixture(t, o), written: make([]int, 1)}
+		c.createOn(1, orders, 1)
+		c.write(60, 512<<10)
+		n := c.Node(2)
+		copied := func(path string) int64 { return c.describe(n)[path].Topics[orders][0].Size }
+		c.setConfig(n, "cordoned.log.dirs", disk0+","+disk2+","+disk3)
+		time.Sleep(2 * time.Second)
+		c.Must(operator.SetState(c.Ctx, c.Kafka, metadata.NodeDraining, 1))
+		c.Await("a third is copied", func() bool { return copied(disk1) > 10<<20 })
+		c.setConfig(n, "cordoned.log.dirs", disk0)
+		c.Await("the move starts", func() bool { return c.move(n, disk2, 0) == nil })
+		c.Await("it has progressed", func() bool { return copied(disk2) > 6<<20 })
+		c.setConfig(n, moveRate, "16384")
+		c.fill(n, [3]uint64{80, 48, 60})
+		time.Sleep(7 * time.Second)
+		if copied(disk1) < 10<<20 {
+			t.Error("the copy was canceled")
+		}
+	})
+}
