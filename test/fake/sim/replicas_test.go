@@ -336,6 +336,9 @@ func (v *replicas) late() string {
 				if log == nil {
 					return fmt.Sprintf("node %d has no log of %s", p.Replicas[i], name)
 				}
+				if log.Err() != nil { // a move between disks closes the original before the copy takes over
+					return fmt.Sprintf("%s on node %d: %v", name, p.Replicas[i], log.Err())
+				}
 			}
 			leader, err := v.c.Node(p.Leader).Node().Replicas().ByID(topic.ID, p.Index)
 			if err != nil {
