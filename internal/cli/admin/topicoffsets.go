@@ -188,7 +188,7 @@ func (c *connection) truncate(ctx context.Context, plan []client.Truncation) err
 			err = a.Err
 		}
 		if err != nil {
-			failed = c.Failf("cannot truncate %s-%d: %s", p.Topic, p.Partition, c.KafkaErrorText(err, "")+client.MirrorRemedy(err))
+			failed = c.Failf("cannot truncate %s-%d: %s", p.Topic, p.Partition, c.KafkaErrorText(err, "")+truncationRemedy(err))
 			continue
 		}
 		p.NewStart = a.LowWatermark
@@ -214,4 +214,13 @@ func truncationResult(list []client.Truncation, what string) command.Result {
 		r.Names = append(r.Names, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
 	}
 	return r
+}
+
+// truncationRemedy names both causes of POLICY_VIOLATION, because the response has no message.
+func truncationRemedy(err error) string {
+	mirrored := client.MirrorRemedy(err)
+	if mirrored == "" {
+		return ""
+	}
+	return "; the topic's cleanup.policy must include delete" + mirrored
 }

@@ -32,8 +32,10 @@ func TestPlans(t *testing.T) {
 		{"too few racks", Drain, in("abcb", drainFirst), "123", "0 blocked 2"},
 		{"too little disk", Drain, in("aa", func(n []Node) { n[0].Mode, n[1].Used = Draining, 300 }), "1:200 1:500", "1 drain [2], 0 blocked 3"},
 		{"too little disk in the right rack", Drain, in("abab", func(n []Node) { n[0].Mode, n[2].Used = Draining, 900 }), "12:1", "0 blocked 3"},
-		{"each replica needs room on one disk", Drain, in("aa", func(n []Node) { n[0].Mode, n[1].Disks = Draining, slices.Repeat(Disks{{Capacity: 500}}, 2) }),
-			"1:300 1:300 1:200", "0 drain [2], 1 drain [2], 2 blocked 3"},
+		{
+			"each replica needs room on one disk", Drain, in("aa", func(n []Node) { n[0].Mode, n[1].Disks = Draining, slices.Repeat(Disks{{Capacity: 500}}, 2) }),
+			"1:300 1:300 1:200", "0 drain [2], 1 drain [2], 2 blocked 3",
+		},
 		{"a rebalance needs it too", Rebalance, in("aa", func(n []Node) { n[1].Disks = slices.Repeat(Disks{{Capacity: 333}}, 3) }), "1:350 1:350", ""},
 		{"racks are spread", Rebalance, in("aab", func([]Node) {}), "12", "0 racks [3 2]"},
 		{"pinned partitions stay", Rebalance, in("aab", func([]Node) {}), "12! 12! 12!", ""},
