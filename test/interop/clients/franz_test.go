@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -110,7 +111,7 @@ func (f *franz) join(ctx context.Context, group, topic string, got func(record))
 			fs.EachRecord(func(r *kgo.Record) { got(record{string(r.Key), string(r.Value)}) })
 			err := fs.Err()
 			if fs.NumRecords() > 0 { // a commit that fails is made up for by the next, or when leaving
-				err = errors.Join(err, k.CommitUncommittedOffsets(ctx))
+				err = errors.Join(err, m.commit(ctx))
 			}
 			if m.first == nil && ctx.Err() == nil {
 				m.first = err
@@ -119,6 +120,16 @@ func (f *franz) join(ctx context.Context, group, topic string, got func(record))
 		}
 	}()
 	return m, nil
+}
+
+// commit tries again after a refused connection. franz-go gives up its lookup of the coordinator if it selects a stopped
+// broker twice in a row.
+func (m *franzMember) commit(ctx context.Context) error {
+	err := m.k.CommitUncommittedOffsets(ctx)
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return m.k.CommitUncommittedOffsets(ctx)
+	}
+	return err
 }
 
 func (m *franzMember) leave() error {
