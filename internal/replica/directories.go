@@ -110,7 +110,7 @@ func (m *Manager) locate(p *Partition) bool {
 	return true
 }
 
-// blocked reports whether a disk that does not respond has the open log of a partition, or that of an earlier topic with its name.
+// blocked reports whether a partition would wait for a disk, to use its open log or to remove an earlier topic's log.
 func (m *Manager) blocked(p *Partition, log *storage.Log) bool {
 	if log != nil {
 		return log.Directory().Blocked()

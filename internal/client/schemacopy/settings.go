@@ -81,7 +81,7 @@ func (p *Plan) suspendNormalization(ctx context.Context, destination *subjects.C
 	return err
 }
 
-// resumeNormalization reverses suspendNormalization, also that of an interrupted copy.
+// resumeNormalization reverses suspendNormalization, also after an interrupted copy.
 func (p *Plan) resumeNormalization(ctx context.Context, destination *subjects.Client, name string) error {
 	existing := p.to.subjects[name]
 	interrupted := p.to.retired == nil && existing.hasOnlySuspension()

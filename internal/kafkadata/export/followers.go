@@ -26,9 +26,9 @@ const longestShutdown = time.Hour
 type Purges struct {
 	Node    int32
 	Offsets map[string]int64 // the purge offsets above 0, by log
-	// ConfigIndex is that of Metadata. A node that stopped earlier may have missed a period with a lower delete.retention.ms.
+	// ConfigIndex comes from Metadata. A node that stopped earlier may have missed a period with a lower delete.retention.ms.
 	ConfigIndex uint64 `json:",omitempty"`
-	// Divergent is that of Metadata. Such a replica may have compacted a record in favor of one that Kafka will truncate.
+	// Divergent comes from Metadata. Such a replica may have compacted a record in favor of one that Kafka will truncate.
 	Divergent map[string][]int32 `json:",omitempty"`
 }
 
