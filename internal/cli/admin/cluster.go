@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -42,6 +43,8 @@ func (c *connection) clusterStatus() *cobra.Command {
 			}
 			if w.UntilHealthy {
 				s.TolerateRemote()
+			} else {
+				s.Warnings = append(s.Warnings, c.groupWarnings(ctx)...)
 			}
 			r = command.Result{Value: s, Table: func(t *command.Table) { statusTable(t, s) }}
 			for _, n := range s.Nodes {
@@ -51,6 +54,22 @@ func (c *connection) clusterStatus() *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+// groupWarnings reports the groups that would skip new records after a loss. It reads the offsets of all groups, so it is not
+// part of health.Check, which the console repeats.
+func (c *connection) groupWarnings(ctx context.Context) []string {
+	ctx, cancel := context.WithTimeout(ctx, c.patience())
+	defer cancel()
+	diverged := c.groupOps().ListDiverged(ctx)
+	if len(diverged) == 0 {
+		return nil
+	}
+	for i, name := range diverged {
+		diverged[i] = strconv.Quote(name)
+	}
+	return []string{fmt.Sprintf("%s committed offsets of lost records, and can skip new ones; 'chronik-server group describe' prints the resets: %s",
+		client.Plural(len(diverged), "group"), client.Some(diverged))}
 }
 
 // patience is how long a command waits for answers that it can do without.

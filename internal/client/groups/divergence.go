@@ -2,6 +2,7 @@ package groups
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -21,7 +22,7 @@ func (d *Description) setDivergence(ends kadm.OffsetsForLeaderEpochs) {
 	for i := range d.Partitions {
 		p := &d.Partitions[i]
 		end, ok := ends[p.Topic][p.Partition]
-		if !ok || end.Err != nil || end.EndOffset < 0 || end.EndOffset >= *p.Committed {
+		if !ok || !endsBelow(end, *p.Committed) {
 			continue
 		}
 		p.DivergedAt = &end.EndOffset
@@ -29,4 +30,62 @@ func (d *Description) setDivergence(ends kadm.OffsetsForLeaderEpochs) {
 			p.Condition, p.Start = Diverged, nil
 		}
 	}
+}
+
+// ListDiverged returns the sorted names of the groups that AddDivergence would mark, as far as their coordinators and the
+// leaders respond.
+func (c Client) ListDiverged(ctx context.Context) []string {
+	listed, _ := c.Admin.ListGroups(ctx)
+	commits := map[key]map[int32][]groupOffset{} // by leader epoch
+	for name, group := range c.FetchCommitted(ctx, listed.Groups()...) {
+		group.Fetched.Each(func(o kadm.OffsetResponse) {
+			if o.Err != nil || o.LeaderEpoch < 0 {
+				return
+			}
+			k := key{o.Topic, o.Partition}
+			if commits[k] == nil {
+				commits[k] = map[int32][]groupOffset{}
+			}
+			commits[k][o.LeaderEpoch] = append(commits[k][o.LeaderEpoch], groupOffset{name, o.At})
+		})
+	}
+	var diverged []string
+	for _, req := range epochRequests(commits) {
+		ends, _ := c.Admin.OffsetForLeaderEpoch(ctx, req)
+		for topic, partitions := range ends {
+			for partition, end := range partitions {
+				for _, commit := range commits[key{topic, partition}][req[topic][partition]] {
+					if endsBelow(end, commit.offset) {
+						diverged = append(diverged, commit.group)
+					}
+				}
+			}
+		}
+	}
+	slices.Sort(diverged)
+	return slices.Compact(diverged)
+}
+
+type groupOffset struct {
+	group  string
+	offset int64
+}
+
+// epochRequests distributes the epochs over the fewest requests. A request has one epoch for each partition.
+func epochRequests(commits map[key]map[int32][]groupOffset) (requests []kadm.OffsetForLeaderEpochRequest) {
+	for k, epochs := range commits {
+		next := 0
+		for epoch := range epochs {
+			if next == len(requests) {
+				requests = append(requests, nil)
+			}
+			requests[next].Add(k.topic, k.partition, epoch)
+			next++
+		}
+	}
+	return requests
+}
+
+func endsBelow(end kadm.OffsetForLeaderEpoch, offset int64) bool {
+	return end.Err == nil && end.EndOffset >= 0 && end.EndOffset < offset
 }

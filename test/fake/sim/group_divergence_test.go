@@ -42,6 +42,10 @@ func TestAGroupBeyondALostTailIsReported(t *testing.T) {
 		awaitCondition("ahead", "diverged from 10")
 		awaitCondition("behind", "lag 25")
 		awaitCondition("without-epoch", "lag 5")
+
+		commit("later", 35, q.topic().Partitions[0].LeaderEpoch)
+		c := groups.Client{Kafka: q.k, Admin: kadm.NewClient(q.k)}
+		q.await("[ahead]", func() (any, error) { return c.ListDiverged(q.ctx), nil })
 	})
 }
 
