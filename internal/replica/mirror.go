@@ -120,8 +120,8 @@ func (c *Copy) FollowStart(offset int64) {
 	}
 }
 
-// Room returns how many bytes the copies in the log's directory may append now. See storage.Directory.CopyRoom.
-func (c *Copy) Room() int64 { return c.log.Directory().CopyRoom() }
+// Directory returns the data directory of the log.
+func (c *Copy) Directory() *storage.Directory { return c.log.Directory() }
 
 // WriteMarker appends a transaction marker to a mirrored partition whose copy has ended and whose open
 // transactions are being aborted (metadata.AccessSealing). It does not wait for the flush.

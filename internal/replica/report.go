@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -50,7 +51,7 @@ func (m *Manager) report(ctx context.Context) bool {
 		dir := log.Directory()
 		err, synced := syncs[dir]
 		if !synced {
-			if err = dir.SyncCreated(); err != nil && dir.Err() == nil {
+			if err = dir.Try(dir.SyncCreated); err != nil && dir.Err() == nil && !errors.Is(err, storage.ErrBlocked) {
 				m.opts.Logger.Error("cannot sync new logs; they stay unassigned", "data_dir", dir.Path(), "error", err)
 			}
 			syncs[dir] = err

@@ -33,6 +33,7 @@ type Directory struct {
 	set          *Directories
 	failure      func() error
 	blocked      func() bool
+	abandoned    atomic.Int32 // running calls that Try no longer waits for
 	metadataOnly bool
 	cordoned     atomic.Bool
 	slow         atomic.Bool
@@ -278,9 +279,6 @@ func (d *Directory) Err() error {
 	}
 	return d.failure()
 }
-
-// Blocked reports whether writes to the disk are waiting, so that a call that locks one of its logs may wait too.
-func (d *Directory) Blocked() bool { return d.blocked != nil && d.blocked() }
 
 // Usage returns the total and the free bytes of the file system that holds the directory; zeros where unknown.
 func (d *Directory) Usage() (total, free uint64, err error) { return d.fs.Usage(d.path) }

@@ -113,9 +113,13 @@ func (s *Directories) Place(id LogID, usable func(*Directory) bool) (*Directory,
 			rank[d] = -1
 		}
 	}
-	best := slices.MinFunc(dirs, func(a, b *Directory) int {
+	slices.SortStableFunc(dirs, func(a, b *Directory) int {
 		return cmp.Or(cmp.Compare(rank[a], rank[b]), cmp.Compare(p.rooms[b], p.rooms[a]))
 	})
+	for len(dirs) > 1 && dirs[0].frozen() {
+		dirs = dirs[1:]
+	}
+	best := dirs[0]
 	p.rooms[best] -= p.expected
 	return best, nil
 }

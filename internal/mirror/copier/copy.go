@@ -146,8 +146,12 @@ func (p *partition) append(batches []record.Batch) error {
 	if len(batches) == 0 {
 		return nil
 	}
-	batches = mirror.Fitting(batches, p.copy.Room())
-	_, err := p.copy.Append(batches)
+	dir := p.copy.Directory()
+	batches = mirror.Fitting(batches, dir.CopyRoom())
+	err := dir.Try(func() error {
+		_, err := p.copy.Append(batches)
+		return err
+	})
 	switch noRoom, paused := errors.AsType[mirror.NoRoomError](err); {
 	case paused:
 		return noRoom

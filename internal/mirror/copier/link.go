@@ -123,7 +123,7 @@ func (l *link) retry(err error, partitions ...*partition) {
 
 // assign hands each partition to the worker for its leader at the source.
 func (l *link) assign(partitions []*partition) {
-	partitions = l.keep(partitions, (*partition).open)
+	partitions = l.keep(partitions, (*partition).ready)
 	if len(partitions) == 0 {
 		return
 	}

@@ -144,6 +144,17 @@ func (p *partition) open() error {
 	return nil
 }
 
+// ready is open for a partition that is about to be fetched. An abandoned append may still move the end of its log.
+func (p *partition) ready() error {
+	if err := p.open(); err != nil {
+		return err
+	}
+	if err := p.copy.Directory().Responding(); err != nil {
+		return fmt.Errorf("cannot append to the local log: %w", err)
+	}
+	return nil
+}
+
 // fail schedules the next attempt, and requests a stop if a loss persists.
 func (p *partition) fail(err error) {
 	p.mu.Lock()

@@ -165,3 +165,20 @@ func TestADeletionOnABlockedDiskDelaysNoOtherTopic(t *testing.T) {
 		c.Await("the log is deleted", func() bool { return dir.Log(orders, 0) == nil })
 	})
 }
+
+func TestNewLogsAvoidADiskThatFrozeWhileIdle(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		dirs := n.Node().Replicas().Directories()
+		frozen := dirs.Log(orders, 0).Directory()
+		n.Drive(disk1).Faults().Inject(vfstest.Rule{Ops: vfstest.OpCreate | vfstest.OpMkdir | vfstest.OpRename, Stall: true})
+		c.CreateTopic("payments", 6, 1)
+		for p := range int32(6) {
+			c.Produce("payments", p, "x")
+		}
+		if frozen.Err() != nil {
+			t.Fatal("the new topic has waited until the disk went offline")
+		}
+		n.Drive(disk1).Heal()
+	})
+}

@@ -1,11 +1,13 @@
 package mirror_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
@@ -48,4 +50,36 @@ func TestACopyAtItsReserveMovesToAnotherDisk(t *testing.T) {
 			dst.wantBulk(topic, 0, 32)
 		}
 	})
+}
+
+// This test runs on real time, because the stalled append holds the mutex of its log.
+func TestAFrozenDiskStopsOnlyItsOwnCopies(t *testing.T) {
+	t.Parallel()
+	src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Drives: 2, Properties: map[string]string{"disk.stall.timeout.ms": "60000"}})
+	topics := []string{"first", "second", "third"}
+	for _, topic := range topics {
+		src.CreateTopic(topic, 1, -1)
+		src.Produce(topic, 0, "before")
+	}
+	dst.mirrorAll()
+	awaitCopied(src, dst, topics...)
+	n, topicIn := dst.Nodes[0], map[string]string{}
+	dirs := n.Node().Replicas().Directories()
+	for _, topic := range topics {
+		topicIn[dirs.Log(topic, 0).Directory().Path()] = topic
+	}
+	frozen, other := topicIn[testcluster.DrivePath(1)], topicIn[testcluster.DrivePath(2)]
+	dir, drive := dirs.Log(frozen, 0).Directory(), n.Drive(testcluster.DrivePath(1))
+
+	drive.Faults().Inject(vfstest.Rule{Ops: vfstest.OpWrite, Stall: true})
+	src.produceBulk(frozen, 0, 16)
+	dst.Await("the disk is blocked", dir.Blocked)
+	src.Produce(other, 0, "during")
+	awaitCopied(src, dst, other)
+	if dir.Err() != nil {
+		t.Fatal("the other copy has waited until the disk went offline")
+	}
+	dst.Await("the copy reports the disk", func() bool { return strings.Contains(dst.describe().String(), "the disk does not respond") })
+	drive.Heal()
+	awaitCopied(src, dst, topics...)
 }
