@@ -1,6 +1,7 @@
 package logdirs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -141,18 +142,19 @@ func (d *disk) checkExtent(recorded, own datadir.Extent) error {
 		if !listed {
 			want = datadir.LogEnd{TopicID: id.TopicID, Partition: id.Partition, Epoch: -1, Sequence: required(recorded), Exact: recorded.Closed}
 		}
+		want.Peer = cmp.Or(want.Peer, recorded.Peer) // an older copy gets later numbers, which the current disk cannot have
 		var err error
 		switch older := own.Sequence > 0 && own.Sequence < want.Sequence; {
 		case !older:
 		case l.Err() != nil:
 			// Its end is unknown, and a repair must not make it pass as complete. A failed disk has only missed its last number.
-			if own.Sequence < recorded.Peer {
+			if own.Sequence < want.Peer {
 				err = markOlder(l, want)
 			}
 		case want.Exact && reaches(l, want):
 			err = d.restoreStart(l, want.Start)
 			// A failed disk may have unflushed records beyond the recorded end, but those of an older copy were truncated.
-			if err == nil && l.End() > want.Offset && own.Sequence < recorded.Peer {
+			if err == nil && l.End() > want.Offset && own.Sequence < want.Peer {
 				err = markLonger(l, want)
 			}
 		case !want.Exact || accepted[id].Offset < want.Offset:
@@ -167,6 +169,7 @@ func (d *disk) checkExtent(recorded, own datadir.Extent) error {
 	}
 	for _, want := range recorded.Ends {
 		if _, missing := ends[moveID(want)]; missing {
+			want.Peer = cmp.Or(want.Peer, recorded.Peer)
 			x.owed = append(x.owed, owedEnd{want, nil})
 		}
 	}

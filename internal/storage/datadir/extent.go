@@ -13,7 +13,7 @@ import (
 
 const (
 	extentTitle  = "version=1\nsequence=%d\npeer=%d\nclosed=%t\n"
-	logEndFormat = "%s %d %d %d %d %d %t\n"
+	logEndFormat = "%s %d %d %d %d %d %t"
 )
 
 // Extent is what the metadata directory knows of the content of a secondary directory. It reveals a disk that was
@@ -35,6 +35,7 @@ type LogEnd struct {
 	Epoch     int32 // the leader epoch of the offset before it; -1 if unknown
 	Sequence  int64 // a disk with a lower sequence number may lack records of the log
 	Exact     bool  // the log had no later records
+	Peer      int64 // Extent.Peer when the end was recorded; 0 if that is the current one
 }
 
 // ExtentPath returns the file in dir with the extent of the directory with an ID.
@@ -60,6 +61,9 @@ func LoadExtent(fsys vfs.FS, dir string, id [16]byte) (e Extent, err error) {
 		if _, err = fmt.Fscanf(body, logEndFormat, &topic, &l.Partition, &l.Start, &l.Offset, &l.Epoch, &l.Sequence, &l.Exact); err == nil {
 			l.TopicID, err = decodeID(topic)
 		}
+		if next, _ := body.ReadByte(); err == nil && next != '\n' {
+			_, err = fmt.Fscanf(body, "%d\n", &l.Peer)
+		}
 		e.Ends = append(e.Ends, l)
 	}
 	if err != nil {
@@ -73,6 +77,10 @@ func SaveExtent(fsys vfs.FS, dir string, id [16]byte, e Extent) error {
 	p := fmt.Appendf(nil, extentTitle, e.Sequence, e.Peer, e.Closed)
 	for _, l := range e.Ends {
 		p = fmt.Appendf(p, logEndFormat, encodeID(l.TopicID), l.Partition, l.Start, l.Offset, l.Epoch, l.Sequence, l.Exact)
+		if l.Peer > 0 {
+			p = fmt.Appendf(p, " %d", l.Peer)
+		}
+		p = append(p, '\n')
 	}
 	return vfs.ReplaceFileDurable(fsys, ExtentPath(dir, id), append(p, checksumLine(p)...))
 }

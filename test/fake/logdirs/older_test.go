@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
@@ -460,5 +462,27 @@ func TestAnOlderCopyDoesNotReviveDiscardedRecords(t *testing.T) {
 		}
 		c.StartNodes(n)
 		c.awaitEnd(n, 5)
+	})
+}
+
+func TestAFailedDiskWithUnflushedRecordsReturnsAfterAnOlderCopy(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		current, old := n.Drive(disk1), n.Drive(disk1).Snapshot()
+		c.write(3, 1)
+		time.Sleep(11 * time.Second) // the extent is saved
+		current.Faults().Inject(vfstest.Rule{Ops: vfstest.OpSync, Stall: true})
+		k := c.NewClient()
+		k.Produce(c.Ctx, &kgo.Record{Topic: orders, Value: []byte("5")}, nil)
+		c.awaitOffline(n, disk1, true)
+		k.Close()
+		current.Heal()
+		c.Must(n.Stop())
+		old.Mount(disk1)
+		c.StartNodes(n)
+		c.Must(n.Stop())
+		current.Mount(disk1)
+		c.StartNodes(n)
+		c.awaitEnd(n, 6)
 	})
 }
