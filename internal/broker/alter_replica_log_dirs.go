@@ -44,6 +44,9 @@ func (b *Broker) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsReque
 			resp.Topics = append(resp.Topics, rt)
 		}
 	}
+	if rejected == nil {
+		b.opts.Mover.FlushPins(c.ctx)
+	}
 	return resp
 }
 

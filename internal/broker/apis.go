@@ -100,7 +100,7 @@ func apis() []row {
 		blocking(0, 0, txnCoordinator, (*Broker).describeTransactions).needs(acl.Describe, acl.TransactionalID, acl.Topic).transactional(),
 		blocking(0, 2, anyBroker, (*Broker).listTransactions).needs(acl.Describe, acl.TransactionalID).transactional(),
 		immediate(2, 4, leader, (*Broker).offsetForLeaderEpoch).needs(acl.Describe, acl.Topic).or(acl.ClusterAction, acl.Cluster),
-		immediate(1, 2, anyBroker, (*Broker).alterReplicaLogDirs).needs(acl.Alter, acl.Cluster),
+		blocking(1, 2, anyBroker, (*Broker).alterReplicaLogDirs).needs(acl.Alter, acl.Cluster),
 		immediate(1, 5, anyBroker, (*Broker).describeLogDirs).needs(acl.Describe, acl.Cluster),
 		raw(saslAuthenticateKey, 0, 2, anyBroker, (*session).saslAuthenticate).free(),
 		blocking(0, 3, controller, (*Broker).createPartitions).needs(acl.Alter, acl.Topic),

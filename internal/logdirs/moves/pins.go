@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"sync"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -11,6 +12,9 @@ import (
 
 // maxPins is how many partitions one command pins.
 const maxPins = 1000
+
+// pinWait is how long a request waits for the controller.
+const pinWait = 2 * time.Second
 
 // pins has the replicas whose directories an operator has chosen, until the metadata pins their partitions. A request
 // therefore needs no controller.
@@ -34,16 +38,20 @@ func (p *pins) has(id storage.MoveID) bool {
 	return found
 }
 
-// next forgets the accepted pins, and returns some of the others.
-func (p *pins) next() (ids []storage.MoveID) {
+func (p *pins) forgetAccepted() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	maps.DeleteFunc(p.accepted, func(_ storage.MoveID, accepted bool) bool { return accepted })
-	for id := range p.accepted {
-		if len(ids) == maxPins {
-			break
+}
+
+// next returns some of the pins that the controller has not accepted.
+func (p *pins) next() (ids []storage.MoveID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for id, accepted := range p.accepted {
+		if !accepted && len(ids) < maxPins {
+			ids = append(ids, id)
 		}
-		ids = append(ids, id)
 	}
 	return ids
 }
@@ -57,17 +65,27 @@ func (m *Mover) pinned(id storage.MoveID) bool {
 	return p != nil && p.Pinned
 }
 
-// submitPins sends the pins to the controller until ctx ends. It keeps an accepted pin for one more interval, because this
-// node's metadata may lag.
+// submitPins retries the pins until ctx ends. It keeps an accepted pin until the next interval, because this node's metadata
+// may lag.
 func (m *Mover) submitPins(ctx context.Context) {
 	for clock.Sleep(ctx, interval) == nil {
-		ids := m.pins.next()
-		if len(ids) == 0 {
-			continue
-		}
+		m.pins.forgetAccepted()
+		m.sendPins(ctx)
+	}
+}
+
+// FlushPins waits briefly for the controller to store the pins of earlier requests, so that a crash does not lose them.
+func (m *Mover) FlushPins(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, pinWait)
+	defer cancel()
+	m.sendPins(ctx)
+}
+
+func (m *Mover) sendPins(ctx context.Context) {
+	for ids := m.pins.next(); len(ids) > 0; ids = m.pins.next() {
 		if err := m.o.Pin(ctx, ids); err != nil {
 			m.o.Logger.Debug("cannot pin moved partitions; retrying", "error", err)
-			continue
+			return
 		}
 		m.pins.set(true, ids...)
 	}

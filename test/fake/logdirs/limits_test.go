@@ -87,3 +87,16 @@ func TestARequestedMoveWaitsForASlowDestination(t *testing.T) {
 		c.verify()
 	})
 }
+
+func TestARequestPinsBeforeItIsAcknowledged(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 1)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0))
+		n.Kill()
+		c.StartNodes(n)
+		if !c.partitions()[0].Pinned {
+			t.Error("the crash has lost the pin")
+		}
+	})
+}
