@@ -97,10 +97,24 @@ func (m *Manager) Usage() *clusterv1.DiskUsageResponse_Volume {
 			sum.Capacity, sum.Free = sum.Capacity+part.Capacity, sum.Free+part.Free
 		}
 	}
+	if ids := m.unmeasured(); len(ids) > 0 { // their logs would otherwise count as a relief for the other disks
+		sum.Disks = append(sum.Disks, &clusterv1.DiskUsageResponse_Disk{DirectoryIds: ids, Cordoned: true})
+	}
 	if len(sum.Disks) == 1 {
 		sum.Disks = nil
 	}
 	return sum
+}
+
+// unmeasured returns the directories that may have replicas, but are not among the volumes.
+func (m *Manager) unmeasured() (ids [][]byte) {
+	for _, id := range m.set.Offline() {
+		ids = append(ids, id[:])
+	}
+	if p := m.primary; !slices.Contains(m.logDisks(), p) && p.hasLogs() {
+		ids = append(ids, p.id[:])
+	}
+	return ids
 }
 
 // MirrorRoom returns the free bytes that mirrored topics may use on all disks, and on the one with the most. Both are nil if that

@@ -18,13 +18,7 @@ func (n *Node) diskUsage(req *clusterv1.DiskUsageRequest) (*clusterv1.DiskUsageR
 		return nil, errors.New("the node is still opening its logs")
 	}
 	resp := &clusterv1.DiskUsageResponse{Volume: n.dirs.Usage()}
-	// A log that moves between disks counts only at its source. Otherwise its own copy would take the room that the balancer
-	// expects for it, and the balancer would cancel the reassignments that the move makes room for.
-	for _, disk := range resp.Volume.Disks {
-		for _, id := range disk.DirectoryIds {
-			disk.Free = min(disk.Free+n.mover.Staged([16]byte(id)), disk.Capacity)
-		}
-	}
+	n.mover.AdjustUsage(resp.Volume)
 	type key struct {
 		topic string
 		index int32

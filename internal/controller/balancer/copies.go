@@ -141,7 +141,9 @@ func (u usage) disksOf(p partition, replicas []int32) (disks []int) {
 // disks describes a node's several disks after some copies have finished.
 func (u usage) disks(node int32, copies []replicaCopy) (disks planner.Disks) {
 	for _, d := range u[node].volume.GetDisks() {
-		disks = append(disks, planner.Disk{Used: d.GetCapacity() - d.GetFree(), Capacity: d.GetCapacity(), Cordoned: d.GetCordoned()})
+		disks = append(disks, planner.Disk{
+			Used: d.GetCapacity() - d.GetFree(), Capacity: d.GetCapacity(), Cordoned: d.GetCordoned(), Exhausted: d.GetExhausted(),
+		})
 	}
 	for _, c := range copies {
 		if at := u.diskOf(c); at >= 0 && u.remaining(c) <= disks[at].Room() {

@@ -12,6 +12,8 @@ type Disk struct {
 	Leaving int64
 	// Cordoned disks get no replicas, and are not a part of the node's Used and Capacity.
 	Cordoned bool
+	// Exhausted disks get no replicas either, because of a limit that Used does not show.
+	Exhausted bool
 }
 
 // Room returns the bytes that the disk has left below its HardLimit.
@@ -32,7 +34,7 @@ func (ds Disks) Fit(size int64) bool { return ds.fit(size, 1) }
 
 func (ds Disks) fit(size int64, share float64) bool {
 	d := ds.roomiest(share)
-	return d == nil || size == 0 || d.Used+size <= d.limit(share)
+	return len(ds) == 0 || size == 0 || d != nil && d.Used+size <= d.limit(share)
 }
 
 // Take adds a replica to the disk with the most room, which the node would choose too.
@@ -45,7 +47,7 @@ func (ds Disks) Take(size int64) {
 // roomiest returns the disk that can receive the most bytes below a share of its capacity, or nil.
 func (ds Disks) roomiest(share float64) (best *Disk) {
 	for i := range ds {
-		if d := &ds[i]; !d.Cordoned && (best == nil || d.limit(share)-d.Used > best.limit(share)-best.Used) {
+		if d := &ds[i]; !d.Cordoned && !d.Exhausted && (best == nil || d.limit(share)-d.Used > best.limit(share)-best.Used) {
 			best = d
 		}
 	}

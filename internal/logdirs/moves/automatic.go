@@ -80,9 +80,8 @@ func (m *Mover) measure(dir *storage.Directory) disk {
 	if err != nil {
 		return disk{}
 	}
-	totalInodes, freeInodes := dir.Inodes()
 	d := disk{
-		inodes: inodes{total: int64(min(totalInodes, math.MaxInt64)), free: int64(min(freeInodes, math.MaxInt64))},
+		inodes: inodesOf(dir),
 		total:  int64(min(total, math.MaxInt64)), free: int64(min(free, math.MaxInt64)), count: len(dir.Logs()),
 		drained: m.o.Drained(dir.Path()), slow: dir.Slow(),
 		accepts: !dir.MetadataOnly() && !dir.Cordoned() && !dir.LacksSpace(),
@@ -94,6 +93,11 @@ func (m *Mover) measure(dir *storage.Directory) disk {
 	}
 	d.atQuota, d.hasQuota = m.checkQuota(dir, &d)
 	return d
+}
+
+func inodesOf(dir *storage.Directory) inodes {
+	total, free := dir.Inodes()
+	return inodes{total: int64(min(total, math.MaxInt64)), free: int64(min(free, math.MaxInt64))}
 }
 
 // movable returns the replicas in a directory that can start to move. It omits those whose moves have failed, unless no other

@@ -243,16 +243,6 @@ func (m *Mover) Progress(log *storage.Log) (to *storage.Directory, copied int64)
 	return j.move.Destination(), min(j.move.Copied(), log.Size())
 }
 
-// Staged returns the bytes that unfinished moves have copied into a directory.
-func (m *Mover) Staged(dir [16]byte) (bytes int64) {
-	for _, j := range m.list() {
-		if j.move.Destination().ID() == dir {
-			bytes += j.move.Copied()
-		}
-	}
-	return bytes
-}
-
 // Run moves replicas until ctx ends. The partitions must have been reconciled with the metadata.
 func (m *Mover) Run(ctx context.Context) error {
 	dirs := m.o.Replicas.Directories()
@@ -318,7 +308,7 @@ func (m *Mover) gone(id storage.MoveID) bool {
 func (m *Mover) prune(ctx context.Context) {
 	for clock.Sleep(ctx, interval) == nil {
 		for _, j := range m.list() {
-			if ctx.Err() == nil && m.obsolete(j) {
+			if ctx.Err() == nil && (m.obsolete(j) || m.evict(j)) {
 				m.end(j)
 			}
 		}

@@ -1199,7 +1199,9 @@ type DiskUsageResponse_Disk struct {
 	Free         int64                  `protobuf:"varint,2,opt,name=free,proto3" json:"free,omitempty"`
 	DirectoryIds [][]byte               `protobuf:"bytes,3,rep,name=directory_ids,json=directoryIds,proto3" json:"directory_ids,omitempty"`
 	// The disk gets no new replicas, and is not a part of the volume's capacity and free.
-	Cordoned      bool `protobuf:"varint,4,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
+	Cordoned bool `protobuf:"varint,4,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
+	// The node moves no logs to the disk, whatever its free space: it lacks inodes, or has reached a quota.
+	Exhausted     bool `protobuf:"varint,5,opt,name=exhausted,proto3" json:"exhausted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1258,6 +1260,13 @@ func (x *DiskUsageResponse_Disk) GetDirectoryIds() [][]byte {
 func (x *DiskUsageResponse_Disk) GetCordoned() bool {
 	if x != nil {
 		return x.Cordoned
+	}
+	return false
+}
+
+func (x *DiskUsageResponse_Disk) GetExhausted() bool {
+	if x != nil {
+		return x.Exhausted
 	}
 	return false
 }
@@ -1404,7 +1413,7 @@ const file_chronik_cluster_v1_balance_proto_rawDesc = "" +
 	"partitions\x1a<\n" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x05R\x05index\"\xfa\x03\n" +
+	"\x05index\x18\x02 \x01(\x05R\x05index\"\x99\x04\n" +
 	"\x11DiskUsageResponse\x12D\n" +
 	"\x06volume\x18\x01 \x01(\v2,.chronik.cluster.v1.DiskUsageResponse.VolumeR\x06volume\x12C\n" +
 	"\x06topics\x18\x02 \x03(\v2+.chronik.cluster.v1.DiskUsageResponse.TopicR\x06topics\x1a\x97\x01\n" +
@@ -1412,12 +1421,13 @@ const file_chronik_cluster_v1_balance_proto_rawDesc = "" +
 	"\bcapacity\x18\x01 \x01(\x03R\bcapacity\x12\x12\n" +
 	"\x04free\x18\x02 \x01(\x03R\x04free\x12\x1b\n" +
 	"\tlog_bytes\x18\x03 \x01(\x03R\blogBytes\x12@\n" +
-	"\x05disks\x18\x04 \x03(\v2*.chronik.cluster.v1.DiskUsageResponse.DiskR\x05disks\x1aw\n" +
+	"\x05disks\x18\x04 \x03(\v2*.chronik.cluster.v1.DiskUsageResponse.DiskR\x05disks\x1a\x95\x01\n" +
 	"\x04Disk\x12\x1a\n" +
 	"\bcapacity\x18\x01 \x01(\x03R\bcapacity\x12\x12\n" +
 	"\x04free\x18\x02 \x01(\x03R\x04free\x12#\n" +
 	"\rdirectory_ids\x18\x03 \x03(\fR\fdirectoryIds\x12\x1a\n" +
-	"\bcordoned\x18\x04 \x01(\bR\bcordoned\x1aG\n" +
+	"\bcordoned\x18\x04 \x01(\bR\bcordoned\x12\x1c\n" +
+	"\texhausted\x18\x05 \x01(\bR\texhausted\x1aG\n" +
 	"\x05Topic\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\aindexes\x18\x02 \x03(\x05R\aindexes\x12\x14\n" +

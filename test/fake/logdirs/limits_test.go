@@ -100,3 +100,20 @@ func TestARequestPinsBeforeItIsAcknowledged(t *testing.T) {
 		}
 	})
 }
+
+func TestAWaitingMoveReleasesItsNearlyFullDestination(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := longMove(t)
+		n.Drive(disk3).Unmount()
+		c.awaitOffline(n, disk3, true)
+		time.Sleep(5 * time.Second)
+		if len(c.in(n, disk1, true)) != 1 {
+			t.Fatal("the move does not wait for its source")
+		}
+		n.Drive(disk1).Faults().SetUsage(1000<<20, 55<<20)
+		c.awaitMoved(n, disk1)
+		if text := c.problems(n, problem.Reassignments); !strings.Contains(text, "canceled the move of orders-0") {
+			t.Errorf("the problems are %q", text)
+		}
+	})
+}

@@ -135,10 +135,14 @@ func TestARebalanceConsidersEachDisk(t *testing.T) {
 		used     [2][3]uint64 // percent, by node, of disk1 to disk3
 		cordoned []string
 		uneven   bool    // node 2 has no partition
+		noInodes bool    // on disk3 of node 1
+		slowMove bool    // a move between disks takes two minutes
 		leave    []int32 // the partitions that must move to node 2
 	}{
 		{name: "no other disk of the node has room", used: [2][3]uint64{{88, 80, 80}}, leave: []int32{1}},
 		{name: "another disk has room", used: [2][3]uint64{{88, 80, 40}}},
+		{name: "that disk lacks inodes", used: [2][3]uint64{{88, 80, 40}}, noInodes: true, leave: []int32{1}},
+		{name: "a move to that disk is unfinished", used: [2][3]uint64{{94, 84, 71}}, slowMove: true},
 		{name: "a cordoned disk has the largest log", used: [2][3]uint64{{88, 0, 88}}, cordoned: []string{disk2}, leave: []int32{1}},
 		{name: "a cordoned disk is full", used: [2][3]uint64{{80, 88, 80}}, cordoned: []string{disk2}, leave: []int32{0}},
 		{name: "equal counts would crowd a disk", used: [2][3]uint64{1: {68, 68, 68}}, uneven: true},
@@ -163,7 +167,13 @@ func TestARebalanceConsidersEachDisk(t *testing.T) {
 				c.setConfig(c.Node(2), "cordoned.log.dirs", disk0)
 				time.Sleep(time.Minute)
 				c.fill(c.Node(2), tc.used[1])
+				if tc.slowMove {
+					c.setConfig(n, moveRate, "70000")
+				}
 				c.fill(n, tc.used[0])
+				if tc.noInodes {
+					c.useInodes(n.Drive(disk3))
+				}
 				c.unpin()
 				time.Sleep(3 * time.Minute)
 				var left []int32
@@ -177,6 +187,17 @@ func TestARebalanceConsidersEachDisk(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// useInodes uses about 90% of the inodes of a disk with 64 MiB.
+func (c *cluster) useInodes(d *testcluster.Drive) {
+	c.T.Helper()
+	d.Files().SetCapacity(64<<20, 5000)
+	for i := range 4500 {
+		f, err := d.Files().Create(fmt.Sprint("/filler", i))
+		c.Must(err)
+		c.Must(f.Close())
 	}
 }
 
@@ -230,6 +251,33 @@ func TestACopyContinuesWhileItMovesToADiskWithRoom(t *testing.T) {
 		time.Sleep(7 * time.Second)
 		if copied(disk1) < 10<<20 {
 			t.Error("the copy was canceled")
+		}
+	})
+}
+
+func TestLogsOfAnOfflineDiskDoNotRelieveTheOthers(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		o := testcluster.Options{Nodes: 3, Drives: 3, Capacity: 32 << 20, ClientOptions: uncompressed()}
+		c := &cluster{Fixture: testcluster.StartFixture(t, o), written: make([]int, 2)}
+		n := c.Node(1)
+		c.Must(operator.SetState(c.Ctx, c.Kafka, metadata.NodeCordoned, 3))
+		c.CreateTopic(orders, 2, 2, "min.insync.replicas=1")
+		for p, path := range []string{disk2, disk1} {
+			c.Await("the move starts", func() bool { return c.move(n, path, int32(p)) == nil })
+			c.Await("it finishes", func() bool { return slices.Contains(c.in(n, path, false), int32(p)) })
+			for range 12 - 2*p {
+				c.Must(c.writeNext(c.Kafka, p, 512<<10))
+			}
+		}
+		c.Must(operator.SetState(c.Ctx, c.Kafka, metadata.NodeActive, 3))
+		c.setConfig(n, "cordoned.log.dirs", disk0)
+		n.Drive(disk2).Unmount()
+		c.awaitOffline(n, disk2, true)
+		c.fill(n, [3]uint64{84, 0, 90})
+		c.unpin()
+		c.Await("the full disk is relieved", func() bool { return !slices.Contains(c.partitions()[1].Replicas, n.ID) })
+		if !slices.Contains(c.partitions()[0].Replicas, n.ID) {
+			t.Error("the replica on the offline disk has moved too")
 		}
 	})
 }

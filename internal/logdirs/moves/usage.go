@@ -1,0 +1,70 @@
+package moves
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/storage"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// AdjustUsage adds what the balancer must know of the moves between disks to the node's usage.
+//
+// A log that moves counts only at its source. Otherwise its own copy would take the room that the balancer expects for it. The
+// balancer would then cancel the reassignments that the move makes room for, or send the same log to another node.
+func (m *Mover) AdjustUsage(v *clusterv1.DiskUsageResponse_Volume) {
+	staged := map[[16]byte]int64{}
+	for _, j := range m.list() {
+		to, copied := j.move.Destination(), j.move.Copied()
+		staged[to.ID()] += copied
+		if log := m.original(j); log != nil && inVolume(log.Directory()) && inVolume(to) {
+			v.Free = min(v.Free+copied, v.Capacity)
+		}
+	}
+	if len(v.Disks) == 0 {
+		return
+	}
+	dirs, files := m.o.Replicas.Directories(), 0
+	for _, log := range dirs.Logs() {
+		files = max(files, log.MaxFiles())
+	}
+	for _, disk := range v.Disks {
+		for _, id := range disk.DirectoryIds {
+			disk.Free = min(disk.Free+staged[[16]byte(id)], disk.Capacity)
+		}
+		disk.Exhausted = !slices.ContainsFunc(disk.DirectoryIds, func(id []byte) bool {
+			dir := dirs.Online([16]byte(id))
+			return dir != nil && !dir.Full() && !new(inodesOf(dir)).crowded(int64(files))
+		})
+	}
+}
+
+// inVolume reports whether the sums of the node's usage include a directory.
+func inVolume(dir *storage.Directory) bool { return dir.Err() == nil && !dir.Cordoned() }
+
+// original returns the log of a move, or nil if it was never opened or its replica is gone.
+func (m *Mover) original(j *job) *storage.Log {
+	p, err := m.o.Replicas.ByID(j.move.ID.TopicID, j.move.ID.Partition)
+	if err != nil {
+		return nil
+	}
+	return p.LocalLog()
+}
+
+// evict cancels a waiting move whose copy takes space that the logs of its destination need, and reports whether it did. A move
+// may wait indefinitely, for example for its offline source. While it copies, it checks the space itself.
+func (m *Mover) evict(j *job) bool {
+	to := j.move.Destination()
+	if len(j.running) > 0 || j.move.Copied() == 0 || checkRoom(to, 0) == nil && !to.Full() {
+		return false
+	}
+	p, err := m.o.Replicas.ByID(j.move.ID.TopicID, j.move.ID.Partition)
+	if err != nil {
+		return false
+	}
+	j.cancel()
+	name := storage.LogID{Topic: p.Topic, Partition: p.Index}.String()
+	m.o.Logger.Warn("canceled waiting move of log: destination is nearly full", "log", name, "to", to.Path())
+	m.canceled.add(j.move.ID, fmt.Sprintf("node %d canceled the move of %s to %s: the destination is nearly full", m.o.NodeID, name, to.Path()))
+	return true
+}
