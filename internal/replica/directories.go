@@ -39,11 +39,35 @@ func (m *Manager) DirectoriesChanged() {
 // DirectoryAdded is SetStraysAside for a directory that has joined the set while the broker runs. It returns when
 // the logs are open, so that an election can compare them.
 func (m *Manager) DirectoryAdded(ctx context.Context, dir *storage.Directory) (err error) {
-	if ended := m.onRun(ctx, func() { err = m.setStraysAside(m.img.Load(), dir.Logs()) }); ended != nil {
+	ended := m.onRun(ctx, func() {
+		m.applyMissedDeletions(dir)
+		err = m.setStraysAside(m.img.Load(), dir.Logs())
+	})
+	if ended != nil {
 		return ended
 	}
 	m.DirectoriesChanged()
 	return errors.Join(err, m.Wait(ctx))
+}
+
+// recordMissedDeletion remembers a removed replica if its topic was deleted and its directory is offline. Its log would otherwise
+// return as a stray, which even a full disk keeps, because the metadata may only have lost its topic.
+func (m *Manager) recordMissedDeletion(p *Partition) {
+	p.mu.Lock()
+	dir := p.strandedIn
+	p.mu.Unlock()
+	if slices.Contains(m.dirs.Offline(), dir) && m.img.Load().TopicByID(p.TopicID) == nil {
+		m.missedDeletions[dir] = append(m.missedDeletions[dir], storage.LogID{Topic: p.Topic, Partition: p.Index, TopicID: p.TopicID})
+	}
+}
+
+func (m *Manager) applyMissedDeletions(dir *storage.Directory) {
+	for _, id := range m.missedDeletions[dir.ID()] {
+		if log := dir.Log(id.Topic, id.Partition); log != nil && log.ID() == id {
+			m.deleteLog(log)
+		}
+	}
+	delete(m.missedDeletions, dir.ID())
 }
 
 // onRun calls task on Run's goroutine, between two passes.

@@ -124,6 +124,8 @@ type Manager struct {
 	// postponed holds the partitions whose failback waits for the object store, or whose disk is blocked. Only Run uses it.
 	postponed map[*Partition]struct{}
 	renewals  map[*Partition]*renewal // only Run uses it
+	// missedDeletions has the logs of the topics that were deleted while their directory was offline. Only Run uses it.
+	missedDeletions map[metadata.ID][]storage.LogID
 }
 
 // topic holds this broker's replicas of one topic.
@@ -145,8 +147,8 @@ func New(o Options) (*Manager, error) {
 		wake: make(chan struct{}, 1), reportWake: make(chan struct{}, 1), isrWake: make(chan struct{}, 1), failedWake: make(chan struct{}, 1), trimWake: make(chan struct{}, 1),
 		sourceStarts: map[*Copy]int64{}, sourceWake: make(chan struct{}, 1),
 		tasks:     make(chan func()),
-		postponed: map[*Partition]struct{}{},
-		unopened:  map[*Partition]string{}, renewals: map[*Partition]*renewal{}, alignWake: make(chan struct{}, 1),
+		postponed: map[*Partition]struct{}{}, missedDeletions: map[metadata.ID][]storage.LogID{},
+		unopened: map[*Partition]string{}, renewals: map[*Partition]*renewal{}, alignWake: make(chan struct{}, 1),
 	}
 	m.linger.flush = func() { m.dirs.StartRound() }
 	m.linger.runFlush = func() { m.dirs.RunRound() }

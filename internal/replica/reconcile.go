@@ -153,6 +153,7 @@ func (m *Manager) delete(p *Partition) {
 	if log := p.LocalLog(); log != nil {
 		m.forget(log)
 	}
+	m.recordMissedDeletion(p)
 	// An earlier run of the broker may have left a log that this one has not opened.
 	for _, log := range m.dirs.Copies(p.Topic, p.Index) {
 		switch {

@@ -117,3 +117,21 @@ func TestAWaitingMoveReleasesItsNearlyFullDestination(t *testing.T) {
 		}
 	})
 }
+
+func TestATopicThatWasDeletedWhileItsDiskWasOfflineIsNoStray(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		drive := n.Drive(disk1)
+		drive.Unmount()
+		c.awaitOffline(n, disk1, true)
+		_, err := c.Admin.DeleteTopic(c.Ctx, orders)
+		c.Must(err)
+		drive.Mount(disk1)
+		c.awaitOffline(n, disk1, false)
+		dirs := n.Node().Replicas().Directories()
+		c.Await("the log is removed", func() bool { return dirs.Log(orders, 0) == nil })
+		if strays := dirs.Strays(); len(strays) > 0 {
+			t.Errorf("even a full disk would keep %v", strays)
+		}
+	})
+}
