@@ -133,3 +133,15 @@ func TestRefusedRequestIsExplained(t *testing.T) {
 		t.Errorf("exit code %d: %s%swant %s", code, out, log, want)
 	}
 }
+
+func TestAMoveWithoutALeaderIsNotShownAsCopying(t *testing.T) {
+	m := &replicaMap{Placement: &health.Placement{}}
+	plan := m.add(nil, kadm.PartitionDetail{Topic: "orders", Leader: -1, Replicas: []int32{1}}, []int32{2})
+	var out strings.Builder
+	if err := reassignedResult(plan, false).Print(&out, "table"); err != nil {
+		t.Fatal(err)
+	}
+	if text := out.String(); strings.Contains(text, "copying") || !strings.Contains(text, "no leader to copy from for orders-0") {
+		t.Errorf("the output is %q", text)
+	}
+}

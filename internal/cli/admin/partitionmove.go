@@ -26,8 +26,9 @@ type reassignment struct {
 	Replicas  []int32 `json:"replicas"` // before
 	To        []int32 `json:"to"`       // the preferred leader first
 
-	cancel bool
-	placed bool // the placement rules have chosen To, so the partition is not pinned
+	cancel     bool
+	leaderless bool
+	placed     bool // the placement rules have chosen To, so the partition is not pinned
 }
 
 func (c *connection) partitionMove() *cobra.Command {
@@ -209,7 +210,7 @@ func (m *replicaMap) add(plan []reassignment, p kadm.PartitionDetail, to []int32
 	if slices.Equal(m.target(p), to) {
 		return plan
 	}
-	return append(plan, reassignment{Topic: p.Topic, Partition: p.Partition, Replicas: p.Replicas, To: to})
+	return append(plan, reassignment{Topic: p.Topic, Partition: p.Partition, Replicas: p.Replicas, To: to, leaderless: p.Leader < 0})
 }
 
 // changeReplicas makes a plan for the partitions that the command line names, and has it carried out unless it is a dry run.
@@ -327,9 +328,17 @@ func reassignedResult(list []reassignment, dryRun bool) command.Result {
 		}
 		t.Head("TOPIC", "PARTITION", "REPLICAS", "NEW REPLICAS")
 		copies := false
+		var waiting []string
 		for _, p := range list {
 			t.Row(p.Topic, p.Partition, client.IDs(p.Replicas), client.IDs(p.To))
-			copies = copies || len(client.Without(p.To, p.Replicas)) > 0
+			adds := len(client.Without(p.To, p.Replicas)) > 0
+			copies = copies || adds && !p.leaderless
+			if adds && p.leaderless {
+				waiting = append(waiting, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+			}
+		}
+		if len(waiting) > 0 {
+			t.Line("no leader to copy from for %s; 'chronik-server cluster status' shows the cause", client.Some(waiting))
 		}
 		switch {
 		case dryRun:
