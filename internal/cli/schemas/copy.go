@@ -114,13 +114,17 @@ func (c connection) runCopy(ctx context.Context, plan *schemacopy.Plan, destinat
 		c.Warn("not copying the subjects of named contexts: " + text.Printable(client.Some(plan.Skipped)) +
 			"; keep the old registry for their records, whose IDs can have another meaning in the destination")
 	}
+	printed := 0
+	plan.FlushWarnings = func() {
+		for ; printed < len(plan.Warnings); printed++ {
+			c.Warn(text.Printable(plan.Warnings[printed]))
+		}
+	}
 	var err error
 	if len(plan.Conflicts) == 0 && !dryRun {
 		err = plan.Apply(ctx, destination)
 	}
-	for _, warning := range plan.Warnings {
-		c.Warn(text.Printable(warning))
-	}
+	plan.FlushWarnings()
 	for _, omitted := range plan.Omitted {
 		c.Warn("not copying " + text.Printable(omitted.Error()))
 	}

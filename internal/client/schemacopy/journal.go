@@ -4,8 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
 
@@ -16,32 +19,54 @@ const journalName, journalSetting = "chronik-schema-copy-journal", "defaultMetad
 // original is the state of a destination's subject before a copy has set the mode IMPORT.
 type original struct {
 	Mode      string `json:"mode,omitempty"`
-	Normalize *bool  `json:"normalize,omitempty"`
-	// Settled means that an earlier copy from the topic has written the subject's settings.
+	Normalize bool   `json:"normalize,omitempty"`
+	// Settled means that the subject must not get some settings of the topic, because an earlier copy has included it.
 	Settled bool `json:"settled,omitempty"`
 }
 
-// readJournal ignores the entries of the subjects that have left the mode IMPORT.
-func (s *snapshot) readJournal(ctx context.Context, destination *subjects.Client) error {
-	config, err := destination.Config(ctx, journalName, false)
+// readJournal returns the encoded original of subjects.
+func readJournal(ctx context.Context, c *subjects.Client) (map[string]any, error) {
+	config, err := c.Config(ctx, journalName, false)
 	if err != nil && !rejectsJournal(err) {
-		return &subjectError{journalName, err}
+		return nil, &subjectError{journalName, err}
 	}
-	metadata, _ := config[journalSetting].(map[string]any)
-	s.journal, _ = metadata["properties"].(map[string]any)
-	for name, value := range s.journal {
-		one := s.subjects[name]
-		entry, _ := value.(string)
-		if one.mode != subjects.Import || json.Unmarshal([]byte(entry), &one.original) != nil {
-			continue
-		}
-		if one.original.Normalize != nil {
-			one.config[normalizeSetting] = *one.original.Normalize
-		}
-		s.subjects[name] = one
-	}
-	return nil
+	return journalOf(config), nil
 }
+
+func journalOf(config subjects.Config) map[string]any {
+	metadata, _ := config[journalSetting].(map[string]any)
+	entries, _ := metadata["properties"].(map[string]any)
+	return entries
+}
+
+// beforeImport returns a subject with the settings that it had before an interrupted copy into its registry.
+func (s *snapshot) beforeImport(one subject) subject {
+	one.suspended = removeSuspension(one.config)
+	var entry original
+	if encoded, _ := s.journal[one.name].(string); json.Unmarshal([]byte(encoded), &entry) != nil {
+		return one
+	}
+	if one.mode == subjects.Import {
+		one.original = entry
+	}
+	if entry.Normalize && one.config[normalizeSetting] == false { // also if the operator has ended the mode IMPORT
+		one.original.Normalize, one.config[normalizeSetting] = true, true
+	}
+	return one
+}
+
+// restoreModes keeps a source from passing on the mode IMPORT of an interrupted copy into it.
+func (s *snapshot) restoreModes() {
+	for name, one := range s.subjects {
+		if one.isUnfinished() {
+			one.mode = one.ownMode()
+			s.subjects[name] = one
+		}
+	}
+}
+
+// isUnfinished reports whether an interrupted copy has left something to restore.
+func (s subject) isUnfinished() bool { return s.suspended || s.original != original{} }
 
 // ownMode returns the mode of a destination's subject, without the mode IMPORT that an interrupted copy leaves behind.
 func (s subject) ownMode() string {
@@ -51,18 +76,49 @@ func (s subject) ownMode() string {
 	return s.mode
 }
 
-// openJournal records the subjects that are about to enter the mode IMPORT.
+// openJournal records the subjects that are about to enter the mode IMPORT. If the destination does not store the journal, the
+// warnings are the only record, so they cannot wait for the end of the copy.
 func (p *Plan) openJournal(ctx context.Context, destination *subjects.Client, changed []string) error {
 	entries := p.to.originals()
+	var unrecorded []string // interrupted subjects, which either had nothing to restore, or have lost it
 	for _, name := range changed {
 		existing := p.to.subjects[name]
-		entry := original{Mode: existing.ownMode(), Settled: p.from.subjects[name].settled}
-		if normalize, isSet := existing.config[normalizeSetting].(bool); isSet && p.to.retired == nil && !existing.hasOnlySuspension() {
-			entry.Normalize = &normalize
+		normalize := p.normalizesImports(name) && len(existing.config) > 0 || existing.original.Normalize
+		if entry := (original{existing.ownMode(), normalize, p.from.subjects[name].settled}); entry != (original{}) {
+			entries[name] = entry
 		}
-		entries[name] = entry
+		if existing.mode == subjects.Import && p.to.journal[name] == nil {
+			unrecorded = append(unrecorded, name)
+		}
 	}
-	return p.writeJournal(ctx, destination, entries)
+	if len(entries) == 0 && len(unrecorded) > 0 { // only a write shows whether the earlier copy could have a journal
+		entries[unrecorded[0]] = original{}
+	}
+	if stored, err := p.writeJournal(ctx, destination, entries); stored || err != nil {
+		return err
+	}
+	p.warnOfMissingJournal(entries, unrecorded)
+	if p.FlushWarnings != nil {
+		p.FlushWarnings()
+	}
+	return nil
+}
+
+func (p *Plan) warnOfMissingJournal(entries map[string]original, unrecorded []string) {
+	warn := func(applies bool, format string, args ...any) {
+		if applies {
+			p.Warnings = append(p.Warnings, "the destination does not store the settings of "+journalName+"; "+fmt.Sprintf(format, args...))
+		}
+	}
+	warn(len(unrecorded) > 0, "if an interrupted copy has replaced the mode or normalize=true of the subjects %s, "+
+		"restore the values in its warnings with 'schema config'", client.Some(unrecorded))
+	const remedy = "if this copy is interrupted, repeat it, and then "
+	for _, name := range slices.Sorted(maps.Keys(entries)) {
+		entry, source := entries[name], p.from.subjects[name]
+		warn(entry.Mode != "" && entry.Mode == p.finalMode(name) && entry.Mode != source.mode, remedy+"set the mode %s for %s", entry.Mode, describe(name))
+		warn(entry.Normalize && source.config[normalizeSetting] != false, remedy+"set normalize=true for %s", describe(name))
+		warn(entry.Settled, remedy+"remove the settings that it has added to %s", describe(name))
+	}
 }
 
 // closeJournal keeps only the subjects that an earlier copy has left in the mode IMPORT, and that this copy has not included.
@@ -71,13 +127,19 @@ func (p *Plan) closeJournal(ctx context.Context, destination *subjects.Client, c
 	for _, name := range changed {
 		delete(entries, name)
 	}
-	return p.writeJournal(ctx, destination, entries)
+	stored, err := p.writeJournal(ctx, destination, entries)
+	if !stored && err == nil {
+		p.Warnings = append(p.Warnings, "cannot update the settings of "+journalName+"; remove them, or a later copy can restore outdated settings")
+	}
+	return err
 }
 
 func (s *snapshot) originals() map[string]original {
 	entries := map[string]original{}
 	for name := range s.journal {
-		entries[name] = s.subjects[name].original
+		if entry := s.subjects[name].original; entry != (original{}) {
+			entries[name] = entry
+		}
 	}
 	return entries
 }
@@ -87,24 +149,30 @@ func rejectsJournal(err error) bool {
 	return isRejection(err) || subjects.Status(err) == http.StatusForbidden
 }
 
-func (p *Plan) writeJournal(ctx context.Context, destination *subjects.Client, entries map[string]original) (err error) {
+// writeJournal reads the entries back, because a registry may accept a setting that it does not support.
+func (p *Plan) writeJournal(ctx context.Context, destination *subjects.Client, entries map[string]original) (stored bool, err error) {
 	properties := map[string]any{}
 	for name, entry := range entries {
-		if entry != (original{}) {
-			encoded, _ := json.Marshal(entry) // it consists of a text and Booleans
-			properties[name] = string(encoded)
-		}
+		encoded, _ := json.Marshal(entry) // it consists of a text and Booleans
+		properties[name] = string(encoded)
 	}
 	switch {
 	case sameValue(properties, p.to.journal):
+		return true, nil
 	case len(properties) == 0:
 		err = destination.DeleteConfig(ctx, journalName)
 	default:
 		err = destination.UpdateConfig(ctx, journalName, subjects.Config{journalSetting: map[string]any{"properties": properties}})
 	}
-	if err != nil && !rejectsJournal(err) {
-		return fmt.Errorf("cannot configure %s: %w", describe(journalName), err)
+	if rejectsJournal(err) {
+		return false, nil
 	}
-	p.to.journal = properties
-	return nil
+	if err != nil {
+		return false, fmt.Errorf("cannot configure %s: %w", describe(journalName), err)
+	}
+	if p.to.journal = properties; len(properties) == 0 {
+		return true, nil
+	}
+	found, err := readJournal(ctx, destination)
+	return sameValue(properties, found), err
 }

@@ -39,6 +39,11 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 			}
 		}
 	}
+	for _, v := range to.versions {
+		if s.hasReplaced(v, to) {
+			copied[v.Subject] = true
+		}
+	}
 	repeated := len(copied) > 0
 	s.keepStartupLevel(to, repeated)
 	for _, name := range append([]string{subjects.Global}, s.names...) {
@@ -131,16 +136,16 @@ func (s *snapshot) keepSettings(name string, existing subject) {
 // destination does not record whether they were removed there, or were added to the topic later.
 func (s *snapshot) keepRemovals(name string, existing subject) {
 	one := s.subjects[name]
-	one.settled = true
 	for _, setting := range slices.Sorted(maps.Keys(one.config)) {
 		if _, isSet := existing.config[setting]; !isSet {
 			s.warnf("not repeating the copy of %s=%v for %s; if you need it, set it with 'schema config'", setting, one.config[setting], describe(name))
 			delete(one.config, setting)
+			one.settled = true
 		}
 	}
 	if name != subjects.Global && one.mode != "" && existing.ownMode() == "" {
 		s.warnf("not repeating the copy of the mode %s for %s; if you need it, set it with 'schema config'", one.mode, describe(name))
-		one.mode = ""
+		one.mode, one.settled = "", true
 	}
 	s.subjects[name] = one
 }

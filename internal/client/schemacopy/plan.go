@@ -34,6 +34,8 @@ type Plan struct {
 	Skipped []string
 	// Warnings describe what arrives incompletely. Apply adds the settings that the destination has rejected.
 	Warnings []string
+	// FlushWarnings, unless it is nil, is called by Apply if the operator needs the Warnings even after an interruption.
+	FlushWarnings func()
 
 	from, to    *snapshot
 	conflicting map[string]bool // the subjects that have conflicts
@@ -86,6 +88,7 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 }
 
 func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, destination *subjects.Client) (*Plan, error) {
+	from.restoreModes()
 	to, err := readDestination(ctx, destination, from)
 	if err != nil {
 		return nil, err
@@ -163,11 +166,15 @@ func newPlan(from, to *snapshot) *Plan {
 }
 
 // omitConflicting leaves the subjects with conflicts as they are. If an interrupted copy has left one in the mode IMPORT, that mode
-// shows a later copy that the subject lacks its settings, so only the operator ends it.
+// shows a later copy that the subject lacks its settings, so only the operator ends it. That also applies to a subject that the source lacks.
 func (p *Plan) omitConflicting() {
 	for _, name := range slices.Sorted(maps.Keys(p.conflicting)) {
 		p.omit(name)
-		if p.to.subjects[name].mode == subjects.Import {
+	}
+	for _, name := range p.to.names {
+		_, included := p.from.subjects[name]
+		isReservation := name == placeholder || name == schema.ReservedSubject // reserveID ends their mode
+		if p.to.subjects[name].mode == subjects.Import && !included && !isReservation {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("%s stays in the mode IMPORT, and rejects registrations until a copy includes it; "+
 				"to accept them earlier, run 'chronik-server schema config SUBJECT --mode READWRITE'", describe(name)))
 		}
@@ -284,7 +291,7 @@ func (p *Plan) compareSettings(name string) {
 		p.checkAlias(name)
 	}
 	// The global mode is left alone, because it is how an operator freezes the source.
-	if mode := p.finalMode(name); name != subjects.Global && (mode != destination.mode || destination.original != original{}) {
+	if mode := p.finalMode(name); name != subjects.Global && (mode != destination.mode || destination.isUnfinished()) {
 		if change.Mode = mode; mode == "" {
 			change.Mode = Inherited
 		}

@@ -37,7 +37,7 @@ func replacedVersions(from, to *snapshot) map[key][]subjects.Entry {
 	return replaced
 }
 
-// hasReplaced reports whether a destination has soft-deleted and then replaced a version of the source.
+// hasReplaced reports whether a registry has soft-deleted and then replaced a version from the other one.
 func (s *snapshot) hasReplaced(v subjects.Entry, from *snapshot) bool {
 	_, remains := s.versions[keyOf(v)]
 	return !remains && slices.ContainsFunc(s.subjects[v.Subject].versions, func(successor subjects.Entry) bool {

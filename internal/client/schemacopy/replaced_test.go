@@ -40,6 +40,19 @@ func TestACopyFromATopicKeepsTheSoftDeletionOfAVersionThatWasRegisteredAgain(t *
 	}
 }
 
+func TestACopyFromATopicIsARepetitionAfterTheSourceHasReplacedTheCopiedVersion(t *testing.T) {
+	from, to := newSnapshot(), newSnapshot()
+	putVersion(from, "again", 2, 7)
+	putVersion(to, "again", 1, 7)
+	from.subjects["again"].config[levelSetting] = "NONE"
+	if err := from.keepChanges(t.Context(), nil, to); err != nil {
+		t.Fatal(err)
+	}
+	if plan := newPlan(from, to); len(plan.Settings) > 0 {
+		t.Errorf("sets %v", plan.Settings)
+	}
+}
+
 func putVersion(s *snapshot, name string, number, id int, references ...subjects.Reference) {
 	v := avroVersion(name, id, `"int"`, references...)
 	v.Type, v.Number = "AVRO", number

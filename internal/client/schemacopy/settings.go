@@ -6,12 +6,17 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
 
-const normalizeSetting = "normalize"
+const normalizeSetting, groupSetting = "normalize", "compatibilityGroup"
+
+// suspensionPrefix marks the settings that a copy has created only to suspend the global normalization. It precedes their level
+// in the name of a compatibility group, which has no effect because no version has such a property.
+const suspensionPrefix = "chronik-schema-copy-"
 
 func readDestination(ctx context.Context, destination *subjects.Client, from *snapshot) (*snapshot, error) {
 	to, err := read(ctx, destination)
@@ -19,10 +24,7 @@ func readDestination(ctx context.Context, destination *subjects.Client, from *sn
 		return nil, err
 	}
 	if to.retired == nil {
-		err = to.readUnlisted(ctx, destination, from.names)
-	}
-	if err == nil {
-		err = to.readJournal(ctx, destination)
+		err = to.readUnlisted(ctx, destination, slices.AppendSeq(slices.Clone(from.names), maps.Keys(to.journal)))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the registry at %s: %w", destination.Host(), err)
@@ -74,7 +76,12 @@ func (p *Plan) suspendNormalization(ctx context.Context, destination *subjects.C
 	if !p.normalizesImports(name) {
 		return nil
 	}
-	err := destination.UpdateConfig(ctx, name, subjects.Config{normalizeSetting: false})
+	config := subjects.Config{normalizeSetting: false}
+	if len(p.to.subjects[name].config) == 0 {
+		level := cmp.Or(p.from.subjects[subjects.Global].config[levelSetting], p.to.subjects[subjects.Global].config[levelSetting])
+		config[levelSetting], config[groupSetting] = level, fmt.Sprint(suspensionPrefix, level)
+	}
+	err := destination.UpdateConfig(ctx, name, config)
 	if isRejection(err) { // the destination has no such setting
 		return nil
 	}
@@ -84,21 +91,34 @@ func (p *Plan) suspendNormalization(ctx context.Context, destination *subjects.C
 // resumeNormalization reverses suspendNormalization, also after an interrupted copy.
 func (p *Plan) resumeNormalization(ctx context.Context, destination *subjects.Client, name string) error {
 	existing := p.to.subjects[name]
-	interrupted := p.to.retired == nil && existing.hasOnlySuspension()
-	switch suspended := p.normalizesImports(name); {
-	case suspended && len(existing.config) > 0:
-		return destination.UpdateConfig(ctx, name, subjects.Config{normalizeSetting: true})
-	case suspended || interrupted:
+	if !p.normalizesImports(name) && !existing.suspended && !existing.original.Normalize {
+		return nil
+	}
+	if len(existing.config) == 0 {
 		return destination.DeleteConfig(ctx, name)
 	}
-	return nil
+	config := subjects.Config{normalizeSetting: existing.config[normalizeSetting]}
+	if existing.suspended { // the operator has added settings since the interruption
+		config[groupSetting] = nil
+	}
+	return destination.UpdateConfig(ctx, name, config)
 }
 
-// hasOnlySuspension reports whether an interrupted copy has created the subject's settings, to suspend the global normalization.
-func (s subject) hasOnlySuspension() bool {
-	others := maps.Clone(s.config)
-	delete(others, levelSetting) // Confluent reports one with any settings
-	return s.mode == subjects.Import && s.original.Normalize == nil && len(others) == 1 && others[normalizeSetting] == false
+// removeSuspension reports whether suspendNormalization has created some settings. If so, it keeps only the later changes.
+func removeSuspension(config subjects.Config) bool {
+	group, _ := config[groupSetting].(string)
+	level, found := strings.CutPrefix(group, suspensionPrefix)
+	if !found {
+		return false
+	}
+	delete(config, groupSetting)
+	if config[normalizeSetting] == false {
+		delete(config, normalizeSetting)
+	}
+	if fmt.Sprint(config[levelSetting]) == level {
+		delete(config, levelSetting)
+	}
+	return true
 }
 
 // warnOfUnnormalized reports the subjects in which Confluent's lookups, unlike Chronik's, miss a version.

@@ -39,6 +39,7 @@ func (n *normalizingRegistry) ServeHTTP(w http.ResponseWriter, r *http.Request) 
 		n.settings[path] = body
 	case r.Method == http.MethodPut:
 		maps.Copy(n.settings[path], body)
+		maps.DeleteFunc(n.settings[path], func(_ string, value any) bool { return value == nil })
 	case r.Method == http.MethodPost:
 		own := n.settings["/config/"+name]
 		if own["normalize"] == true || own == nil && n.settings["/config"]["normalize"] == true {
@@ -69,7 +70,8 @@ func TestACopyToConfluentKeepsTextsAndEffectiveSettings(t *testing.T) {
 		"/config/own": subjects.Config{"compatibility": "FULL"}, "/config/future": subjects.Config{"normalize": false},
 	}, avroVersion("interrupted", 1, `"int"`), avroVersion("own", 1, `"int"`), avroVersion("plain", 1, `"int"`), avroVersion("preset", 1, `"int"`))
 	confluent := &normalizingRegistry{versions: map[string]map[string]any{}, settings: map[string]map[string]any{
-		"/config/preset": {"normalize": true}, "/config/interrupted": {"normalize": false}, "/mode/interrupted": {"mode": subjects.Import},
+		"/config/preset": {"normalize": true}, "/mode/interrupted": {"mode": subjects.Import},
+		"/config/interrupted": {"normalize": false, "compatibility": "NONE", "compatibilityGroup": "chronik-schema-copy-NONE"},
 	}}
 	server := httptest.NewServer(confluent)
 	defer server.Close()

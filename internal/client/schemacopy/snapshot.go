@@ -33,8 +33,10 @@ type subject struct {
 	config   subjects.Config
 	mode     string
 	versions []subjects.Entry
-	original original // in a destination, if an interrupted copy has recorded it
-	settled  bool     // in a topic, if an earlier copy has written its settings
+	original original // if an interrupted copy has recorded it
+	settled  bool     // in a topic; see original.Settled
+	// suspended means that the registry stores a suspension of the global normalization, which config omits.
+	suspended bool
 }
 
 // snapshot is the content of a registry's default context.
@@ -62,7 +64,7 @@ type snapshot struct {
 	withoutLevel []string
 	// inheriting lists the subjects of a Chronik registry whose settings have the level only from the global ones.
 	inheriting []string
-	// journal has the encoded original of subjects, as a destination stores it.
+	// journal has the encoded original of subjects, as the registry stores it. It must be set before put.
 	journal map[string]any
 }
 
@@ -82,6 +84,7 @@ func (s *snapshot) replace(v subjects.Entry) {
 
 // put adds or replaces a subject.
 func (s *snapshot) put(one subject) {
+	one = s.beforeImport(one)
 	i, found := slices.BinarySearch(s.names, one.name)
 	if !found && one.name != subjects.Global {
 		s.names = slices.Insert(s.names, i, one.name)
@@ -141,6 +144,9 @@ func (s *snapshot) load(ctx context.Context, c *subjects.Client) error {
 		return readSubject(ctx, c, name)
 	})
 	if err != nil {
+		return err
+	}
+	if s.journal, err = readJournal(ctx, c); err != nil {
 		return err
 	}
 	for _, one := range all {

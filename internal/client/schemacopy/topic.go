@@ -86,7 +86,8 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, guid func(*schemalo
 	names := slices.Concat([]string{subjects.Global},
 		slices.Collect(maps.Keys(versions)), slices.Collect(maps.Keys(log.Configs)), slices.Collect(maps.Keys(log.Modes)))
 	slices.Sort(names)
-	names = slices.Compact(names)
+	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == journalName })
+	from.journal = journalOf(log.Configs[journalName])
 	for _, name := range names {
 		one := subject{name: name, config: subjects.ConfigOf(log.Configs[name]), mode: log.Modes[name], versions: versions[name]}
 		if name == subjects.Global {
