@@ -91,21 +91,35 @@ func (c *comparer) compare(reader, writer shape) bool {
 // 2019-09 on, Confluent accepts these changes, because it treats each aspect of an alternative as a separate alternative. The same
 // method would also accept readers that reject old documents.
 func (c *comparer) coversRegrouped(reader, writer shape) bool {
-	if reader.aspect == "anyOf" && writer.aspect == aspects {
-		return c.coversPart(reader, writer)
+	switch {
+	case reader.aspect == "anyOf" && writer.aspect == aspects && c.coversPart(reader, writer):
+		return true
+	case !writer.listsValues():
+		return false
+	case reader.aspect == "anyOf" || reader.aspect == "oneOf" && writer.aspect != aspects:
+		parts := c.partsOf(reader)
+		isRegrouped := func(part shape) bool { return part.aspect == aspects && part.listsValues() }
+		return c.Spend(len(parts)) && slices.ContainsFunc(parts, isRegrouped) && c.acceptsValues(reader.node, writer)
 	}
-	return reader.aspect == aspects && (writer.aspect == "enum" || writer.aspect == "const") && c.acceptsValues(reader.node, writer)
+	return reader.aspect == aspects && writer.aspect != aspects && c.acceptsValues(reader.node, writer)
 }
 
-// acceptsValues reports whether a schema accepts all values of an enum or a const.
+// listsValues reports whether a shape is or includes an enum or a const.
+func (s shape) listsValues() bool {
+	return s.aspect == "enum" || s.aspect == "const" || s.aspect == aspects && (s.node.enum != nil || s.node.constant != nil)
+}
+
+// acceptsValues reports whether a schema accepts all values that a shape lists and accepts.
 func (c *comparer) acceptsValues(reader *node, listed shape) bool {
-	values := []*input.Value{listed.node.source.Get(listed.aspect)}
-	if listed.aspect == "enum" {
-		values = values[0].Items()
+	values := []*input.Value{listed.node.source.Get("const")}
+	if listed.aspect != "const" && listed.node.enum != nil {
+		values = listed.node.source.Get("enum").Items()
 	}
 	budget := input.PayloadSteps(len(values))
 	v := validator{matcher: c.matcher, steps: budget}
-	rejects := slices.ContainsFunc(values, func(value *input.Value) bool { return !v.accepts(reader, value, nil) })
+	rejects := slices.ContainsFunc(values, func(value *input.Value) bool {
+		return !v.accepts(reader, value, nil) && (listed.aspect != aspects || v.accepts(listed.node, value, nil))
+	})
 	c.matcher = v.matcher // its limit applies to the whole comparison
 	return c.Spend(budget-v.steps) && v.err == nil && !rejects
 }
