@@ -56,11 +56,18 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 		// An interrupted copy leaves the mode IMPORT on each subject whose settings it has not written.
 		interrupted := name != subjects.Global && existing.mode == subjects.Import && !existing.original.Settled
 		onlySettings := len(s.subjects[name].versions) == 0 && !referenced[name] // a new version may need an alias
-		if !interrupted && (copied[name] || repeated && onlySettings) {
+		if !interrupted && (copied[name] || repeated && (onlySettings || s.hasPurged(existing))) {
 			s.keepRemovals(name, existing)
 		}
 	}
 	return nil
+}
+
+// hasPurged reports whether a destination's subject starts with a version that a topic has deleted permanently since its copy.
+// The destination assigns higher IDs than the topic has.
+func (s *snapshot) hasPurged(existing subject) bool {
+	ours, theirs := s.subjects[existing.name].versions, existing.versions
+	return len(ours) > 0 && len(theirs) > 0 && theirs[0].Number < ours[0].Number && theirs[0].ID <= s.maxID
 }
 
 // keepSpellings adopts the text and the GUID of each ID that the destination has with the same schema. Confluent prints an

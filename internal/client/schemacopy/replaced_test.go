@@ -53,6 +53,23 @@ func TestACopyFromATopicIsARepetitionAfterTheSourceHasReplacedTheCopiedVersion(t
 	}
 }
 
+func TestACopyFromATopicKeepsRemovedSettingsAfterTheSourceHasPurgedTheCopiedVersion(t *testing.T) {
+	from, to := newSnapshot(), newSnapshot()
+	putVersion(from, "same", 1, 1)
+	putVersion(to, "same", 1, 1)
+	for name, id := range map[string]int{"purged": 2, "local": 100001} {
+		putVersion(from, name, 2, 3)
+		putVersion(to, name, 1, id)
+		from.subjects[name].config[levelSetting] = "NONE"
+	}
+	if err := from.keepChanges(t.Context(), nil, to); err != nil {
+		t.Fatal(err)
+	}
+	if plan := newPlan(from, to); len(plan.Settings) != 1 || plan.Settings[0].Subject != "local" {
+		t.Errorf("sets %v", plan.Settings)
+	}
+}
+
 func putVersion(s *snapshot, name string, number, id int, references ...subjects.Reference) {
 	v := avroVersion(name, id, `"int"`, references...)
 	v.Type, v.Number = "AVRO", number
