@@ -29,6 +29,7 @@ type Purges struct {
 	// ConfigIndex comes from Metadata. A node that stopped earlier may have missed a period with a lower delete.retention.ms.
 	ConfigIndex uint64 `json:",omitempty"`
 	// Divergent comes from Metadata. Such a replica may have compacted a record in favor of one that Kafka will truncate.
+	// It may also have deleted offsets at which the leader has records, and would impose its log start when it leads.
 	Divergent map[string][]int32 `json:",omitempty"`
 }
 
@@ -51,14 +52,15 @@ func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 	c = withDynamic(c, s.Image)
 	for _, l := range n.Logs {
 		name, p := l.ID.String(), s.Image.Topics[l.ID.TopicID].Partitions[l.ID.Partition]
-		if l.End == l.Start || !slices.Contains(p.Replicas, n.ID) || slices.Contains(p.ISR, n.ID) || n.isStale(l.ID) {
+		if l.End == 0 || !slices.Contains(p.Replicas, n.ID) || slices.Contains(p.ISR, n.ID) || n.isStale(l.ID) {
 			continue
 		}
 		topic := c.Topic(s.Image.Configs[kraft.Resource{Type: int8(config.KindTopic), Name: l.ID.Topic}])
 		switch down := s.Millis - n.Millis; {
-		case s.Purges != nil && l.HighWatermark < s.Purges.Offsets[name]: // the records above the watermark may be divergent
+		case s.Purges != nil && (l.Compacted || l.Start > 0) && slices.Contains(s.Purges.Divergent[name], n.ID):
 			n.Stale = append(n.Stale, name)
-		case s.Purges != nil && l.Compacted && slices.Contains(s.Purges.Divergent[name], n.ID):
+		case l.End == l.Start:
+		case s.Purges != nil && l.HighWatermark < s.Purges.Offsets[name]: // the records above the watermark may be divergent
 			n.Stale = append(n.Stale, name)
 		case s.Purges != nil && slices.Contains(p.ISR, s.Purges.Node), n.Millis == 0, !topic.Compacted() && !l.Compacted:
 		case down > longestShutdown.Milliseconds(), s.Purges != nil && n.Position.Index < s.Purges.ConfigIndex:

@@ -20,26 +20,31 @@ func TestAFollowerThatMayHaveMissedTombstonesIsReported(t *testing.T) {
 	purged := func(node int32, offset int64) *Purges {
 		return &Purges{Node: node, Offsets: map[string]int64{"prices-0": offset}}
 	}
+	divergent := &Purges{Node: 2, Divergent: map[string][]int32{"prices-0": {1}}}
 	for name, c := range map[string]struct {
-		policy string
-		leader int32
-		end    int64
-		down   time.Duration
-		purges *Purges
-		want   kafkadata.Outcome
+		policy     string
+		leader     int32
+		start, end int64
+		down       time.Duration
+		purges     *Purges
+		want       kafkadata.Outcome
 	}{
-		"down for two hours":      {"compact", 2, 5, 2 * time.Hour, nil, kafkadata.Dropped},
-		"down past the retention": {"compact", 2, 5, 2 * time.Minute, nil, kafkadata.Changed},
-		"stopped first":           {"compact", 2, 5, time.Second, nil, ""},
-		"last leader":             {"compact", 1, 5, 48 * time.Hour, purged(3, 9), ""},
-		"empty log":               {"compact", 2, 0, 48 * time.Hour, purged(2, 9), ""},
-		"not compacted":           {"delete", 2, 5, 48 * time.Hour, nil, ""},
-		"compacted in between":    {"delete", 2, 5, time.Second, purged(3, 6), kafkadata.Dropped},
-		"idle leader":             {"compact", 2, 5, 48 * time.Hour, purged(2, 5), ""},
-		"idle follower":           {"compact", 2, 5, 48 * time.Hour, purged(3, 5), kafkadata.Dropped},
+		"down for two hours":      {"compact", 2, 0, 5, 2 * time.Hour, nil, kafkadata.Dropped},
+		"down past the retention": {"compact", 2, 0, 5, 2 * time.Minute, nil, kafkadata.Changed},
+		"stopped first":           {"compact", 2, 0, 5, time.Second, nil, ""},
+		"last leader":             {"compact", 1, 0, 5, 48 * time.Hour, purged(3, 9), ""},
+		"empty log":               {"compact", 2, 0, 0, 48 * time.Hour, purged(2, 9), ""},
+		"not compacted":           {"delete", 2, 0, 5, 48 * time.Hour, nil, ""},
+		"compacted in between":    {"delete", 2, 0, 5, time.Second, purged(3, 6), kafkadata.Dropped},
+		"idle leader":             {"compact", 2, 0, 5, 48 * time.Hour, purged(2, 5), ""},
+		"idle follower":           {"compact", 2, 0, 5, 48 * time.Hour, purged(3, 5), kafkadata.Dropped},
+		"divergent":               {"delete", 2, 0, 5, time.Second, divergent, ""},
+		"divergent and trimmed":   {"delete", 2, 3, 5, time.Second, divergent, kafkadata.Dropped},
+		"divergent and emptied":   {"delete", 2, 5, 5, time.Second, divergent, kafkadata.Dropped},
+		"emptied":                 {"compact", 2, 5, 5, 48 * time.Hour, purged(2, 9), ""},
 	} {
 		id := storage.LogID{Topic: "prices", TopicID: [16]byte{1}}
-		n := &Node{ID: 1, Millis: 1000, Logs: []storage.ClosedLog{{ID: id, End: c.end, HighWatermark: c.end}}}
+		n := &Node{ID: 1, Millis: 1000, Logs: []storage.ClosedLog{{ID: id, Start: c.start, End: c.end, HighWatermark: c.end}}}
 		s := &Snapshot{Millis: n.Millis + c.down.Milliseconds(), Image: kraft.NewImage(), Purges: c.purges}
 		for _, data := range []any{
 			kraft.Topic{Name: id.Topic, TopicID: id.TopicID},
