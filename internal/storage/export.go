@@ -75,6 +75,11 @@ func (l ClosedLog) Export(fsys vfs.FS, dir string) error {
 	if err := l.completeTimeIndex(fsys, path(l.Active, timeIndexSuffix)); err != nil {
 		return err
 	}
+	if l.End == 0 { // the file may be torn, and Kafka does not start if it cannot parse it
+		if err := vfs.ReplaceFile(fsys, filepath.Join(logDir, partitionName), encodePartitionMetadata(l.ID.TopicID)); err != nil {
+			return err
+		}
+	}
 	// Kafka would replay the log from an earlier snapshot. That would restore the producers that lie below a
 	// ProducerBarrier, whose next batches it could then drop as duplicates.
 	if l.NoProducers && l.End > 0 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
@@ -59,7 +60,7 @@ func (e *checkpointEntry) checkClosed(c closedFiles) error {
 // checkTopicID keeps Kafka from setting the log aside as a stray, and from creating an empty one in its place.
 func (c closedFiles) checkTopicID(e *checkpointEntry) error {
 	if e.point.offset == 0 {
-		return nil // the file is flushed with the first records, and an empty log loses nothing
+		return nil // the file is flushed with the first records, so Export writes it again
 	}
 	p, err := c.read(filepath.Join(c.dir, partitionName))
 	if err != nil {
@@ -77,7 +78,11 @@ func (c closedFiles) checkEpochs(e *checkpointEntry) error {
 	if err != nil {
 		return err
 	}
-	if all, _ := decodeEpochs(p); e.epochs != 0 && e.epochs != sumEpochs(all, e.logStart(), e.point.offset) {
+	all, err := decodeEpochs(p)
+	if err != nil && len(p) > 0 { // Kafka also parses the file of an empty log, which has no checksum
+		return fmt.Errorf("%s is corrupt, so Kafka would fail to start", epochsName)
+	}
+	if e.epochs != 0 && e.epochs != sumEpochs(all, e.logStart(), e.point.offset) {
 		return fmt.Errorf("%s is missing or corrupt, so Kafka's replicas could diverge", epochsName)
 	}
 	return nil
@@ -151,6 +156,16 @@ func (c closedFiles) checkProducers(e *checkpointEntry) error {
 		return err
 	}
 	return errors.New("its producer snapshot is missing, so Kafka could forget open transactions")
+}
+
+// MayHaveOpenTransaction reports false if the producer state at the log end is known, and has no open transaction.
+func (l ClosedLog) MayHaveOpenTransaction(fsys vfs.FS, dir string) bool {
+	if l.NoProducers {
+		return false
+	}
+	p, readErr := vfs.ReadFile(fsys, filepath.Join(dir, l.ID.String(), offsetName(l.End, snapshotSuffix)))
+	state, err := producers.Decode(p)
+	return readErr != nil || err != nil || state.HasOpen()
 }
 
 // indexesUsable reports whether the entries of a segment's indexes ascend, and the last ones agree with its last batches.

@@ -177,3 +177,38 @@ func TestALogWhoseAbortMarkerWasTruncatedPassesTheCheck(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// emptyLogWith returns a closed log without records, one of whose files has been overwritten.
+func emptyLogWith(t *testing.T, name, content string) *vfstest.Mem {
+	t.Helper()
+	fsys := vfstest.NewMem()
+	d := memDirectory(t, fsys)
+	createLog(t, d, "orders", LogOptions{})
+	if err := cmp.Or(d.Close(t.Context()), vfs.ReplaceFile(fsys, filepath.Join(dataDir, "orders-0", name), []byte(content))); err != nil {
+		t.Fatal(err)
+	}
+	return fsys
+}
+
+func TestTheEpochsOfAnEmptyLogAreChecked(t *testing.T) {
+	fsys := emptyLogWith(t, epochsName, "1\n0\n")
+	if err := closedLog(t, fsys).Err; err == nil || !strings.Contains(err.Error(), epochsName) {
+		t.Errorf("got error %v", err)
+	}
+	d := memDirectory(t, fsys, func(o *DirectoryOptions) { o.Clean = true })
+	if err := cmp.Or(d.Close(t.Context()), closedLog(t, fsys).Err); err != nil {
+		t.Errorf("after a restart: %v", err)
+	}
+}
+
+func TestAnExportWritesTheTopicIDOfAnEmptyLog(t *testing.T) {
+	fsys := emptyLogWith(t, partitionName, "")
+	l := closedLog(t, fsys)
+	if err := cmp.Or(l.Err, l.Export(fsys, dataDir)); err != nil {
+		t.Fatal(err)
+	}
+	id, err := decodePartitionMetadata(fileContent(t, fsys, filepath.Join(dataDir, "orders-0", partitionName)))
+	if err != nil || id != l.ID.TopicID {
+		t.Errorf("the topic ID is %x, error %v", id, err)
+	}
+}
