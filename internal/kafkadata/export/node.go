@@ -182,6 +182,7 @@ func (n *Node) Check(s *Snapshot) (kafkadata.Findings, error) {
 		r.block(subject, fmt.Sprintf("the snapshot is stale: it ends at %v, and this node's metadata log at %v", s.Source, own), remedy)
 	default:
 		n.checkLogs(&r, s.Image)
+		n.checkLostMarkers(&r, s)
 		n.checkSchemas(&r, s.Image)
 	}
 	err := n.checkMetadataDir(&r)

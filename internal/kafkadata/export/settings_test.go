@@ -181,17 +181,6 @@ func TestAStaticUncleanElectionBlocksUnlessItIsOverridden(t *testing.T) {
 	}
 }
 
-func TestAPartitionThatRecoversFromAnUncleanElectionBlocks(t *testing.T) {
-	for _, recovering := range []bool{false, true} {
-		id := metadata.ID{1}
-		p := &metadata.Partition{Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, Directories: make([]metadata.ID, 2), Recovering: recovering}
-		err := export.Blocked(translate(t, metadata.TopicRecord(id, "t"), metadata.PartitionRecord(id, p)).Findings)
-		if (err != nil) != recovering || recovering && !strings.Contains(err.Error(), "find-hanging") {
-			t.Errorf("recovering is %v: got error %v", recovering, err)
-		}
-	}
-}
-
 func TestSettingsOfAPropertiesFileAreNamed(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "chronik.properties")
 	check(t, os.WriteFile(file, []byte("log.retention.ms=-1\n"), 0o600))

@@ -52,6 +52,8 @@ type Snapshot struct {
 	Image    *kraft.Image `json:"-"`
 	// Moved has the dynamic settings that become lines of server.properties, by broker ID, or under "" for all brokers.
 	Moved map[string]map[string]string `json:",omitempty"`
+	// Recovering names the logs whose leaders have yet to report that the transactions from before an unclean election have ended.
+	Recovering []string `json:",omitempty"`
 	// Purges is nil in a file of release 0.4.0.
 	Purges *Purges `json:",omitempty"`
 }

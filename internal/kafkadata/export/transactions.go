@@ -52,3 +52,16 @@ func (n *Node) checkTransactions(r *report, image *kraft.Image) {
 		}
 	}
 }
+
+// checkLostMarkers blocks on the open transactions of uncleanly elected leaders. The metadata alone cannot decide, because a
+// leader without running followers reports the end of its recovery only periodically.
+func (n *Node) checkLostMarkers(r *report, s *Snapshot) {
+	for _, l := range n.Logs {
+		name, p := l.ID.String(), s.Image.Topics[l.ID.TopicID].Partitions[l.ID.Partition]
+		if slices.Contains(p.ISR, n.ID) && slices.Contains(s.Recovering, name) && l.MayHaveOpenTransaction(n.fs, n.home(l.ID)) {
+			r.block("partition "+name,
+				"an unclean election may have lost a transaction's marker, so in Kafka the producer's next commit could cover aborted records",
+				"start Chronik, let open transactions end, abort those that 'chronik-server txn find-hanging --min-age 0' lists, and wait a minute")
+		}
+	}
+}

@@ -60,6 +60,7 @@ type translation struct {
 
 	restorePause time.Duration
 	moved        map[string]map[string]string // see Snapshot
+	recovering   []string                     // see Snapshot
 }
 
 // Translate returns the snapshot of a metadata log. Equal logs give equal snapshots. With the name of a controller
@@ -94,7 +95,7 @@ func Translate(m *Metadata, controllerListener string) (*Snapshot, error) {
 		t.add(kafkadata.Changed, "backups", "Kafka writes no restore points, and leaves the existing ones in the store",
 			"after a later import, continue them with 'chronik-server cluster adopt-store'")
 	}
-	return &Snapshot{Source: m.position(), Millis: m.Image.NowMillis(), Findings: t.findings(), Image: t.to, Moved: t.moved}, t.err
+	return &Snapshot{Source: m.position(), Millis: m.Image.NowMillis(), Findings: t.findings(), Image: t.to, Moved: t.moved, Recovering: t.recovering}, t.err
 }
 
 func (t *translation) apply(data any) { t.err = cmp.Or(t.err, t.to.Apply(kraft.Record{Data: data})) }
@@ -161,10 +162,8 @@ func (t *translation) topic(topic *metadata.Topic) {
 			t.add(kafkadata.Changed, subject, "it has restored records, so a new Kafka replica may drop the first batches of their producers as duplicates",
 				"restart the producers that have been running since before the restore")
 		}
-		if p.Recovering { // the state lasts until the transactions that were open at the election have ended
-			t.block(fmt.Sprintf("partition %s-%d", topic.Name, p.Index),
-				"an unclean election may have lost a transaction's marker, so in Kafka the producer's next commit could cover aborted records",
-				"start Chronik, let open transactions end, and abort those that 'chronik-server txn find-hanging --min-age 0' lists")
+		if p.Recovering {
+			t.recovering = append(t.recovering, fmt.Sprintf("%s-%d", topic.Name, p.Index))
 		}
 		isr := completeReplicas(p)
 		if len(isr) == 0 {

@@ -202,3 +202,46 @@ func stopAfterUncleanElection(t *testing.T, rejoins bool) (follower, leader stop
 	})
 	return follower, leader
 }
+
+func TestAnUncleanElectionBlocksOnlyWithAnOpenTransaction(t *testing.T) {
+	t.Parallel()
+	for _, open := range []bool{false, true} {
+		leader := stopWhileRecovering(t, open)
+		leader.metadata.Image.TopicByName("prices").Partitions[0].Recovering = true // as if the shutdown had preceded the leader's report
+		snapshot, err := export.Translate(leader.metadata, "")
+		testcluster.Must(t, err)
+		if open {
+			leader.wantRejected(snapshot, "find-hanging")
+		} else {
+			testcluster.Must(t, leader.export(leader.disk, snapshot))
+		}
+	}
+}
+
+// stopWhileRecovering stops node 1 right after its unclean election. Its log has one transaction.
+func stopWhileRecovering(t *testing.T, open bool) (leader stopped) {
+	testcluster.Bubble(t, func(inner *testing.T) {
+		c := testcluster.StartFixture(inner, testcluster.Options{Nodes: 3, Properties: map[string]string{
+			"unclean.leader.election.enable": "true", "transaction.state.log.num.partitions": "1",
+		}})
+		createPrices(c)
+		producer := c.NewClient(kgo.TransactionalID("shop"), kgo.TransactionTimeout(10*time.Minute))
+		c.Must(producer.BeginTransaction())
+		c.Must(producer.ProduceSync(c.Ctx, &kgo.Record{Topic: "prices", Key: []byte("tea")}).FirstErr())
+		if !open {
+			c.Must(producer.EndTransaction(c.Ctx, kgo.TryCommit))
+			c.Await("the marker", func() bool {
+				offsets, _ := c.Admin.ListCommittedOffsets(c.Ctx, "prices")
+				return offsets["prices"][0].Offset == 2
+			})
+		}
+		producer.Close()
+		c.Kafka.Close()
+		c.Must(c.Nodes[0].Stop())
+		c.Must(c.Nodes[1].Stop())
+		c.StartNodes(c.Nodes[0])
+		c.AwaitImage("the election", func(image *metadata.Image) bool { return image.TopicByName("prices").Partitions[0].Recovering })
+		leader = stopNode(t, c, c.Nodes[0])
+	})
+	return leader
+}
