@@ -25,8 +25,20 @@ func TestTransactionsSurviveCrashes(t *testing.T) {
 			Compacted: w.rng.IntN(2) == 0, SegmentBytes: 1 << (9 + w.rng.IntN(4)), IndexIntervalBytes: testInterval,
 			DeleteRetentionMillis: int64(w.rng.IntN(2)) * 60_000, WriteCaching: w.rng.IntN(3) == 0, RetentionMillis: -1, RetentionBytes: -1,
 		}
-		return w.run(3+w.rng.IntN(4), w.moment, w.operate)
+		if err := w.run(3+w.rng.IntN(4), w.moment, w.operate); err != nil {
+			return err
+		}
+		return w.checkExportable()
 	})
+}
+
+// checkExportable requires that one clean shutdown completes the files that an export checks.
+func (w *transacted) checkExportable() error {
+	logs, err := ReadClosedLogs(w.mem, dataDir)
+	for _, l := range logs {
+		err = errors.Join(err, l.Err)
+	}
+	return err
 }
 
 // txnRecord is the only record of a batch in the model.

@@ -289,7 +289,8 @@ func (x *Index) Truncate(offset int64) {
 	x.trimFile(digestOf(blocks).Entries)
 }
 
-// trimFile cuts the file to n entries. A failure is harmless, because the rest of a file is never trusted.
+// trimFile cuts the file to n entries. A failure is harmless, because the rest of a file is never trusted. Kafka would
+// trust it, so the cut is synced; otherwise a power loss after a clean shutdown could block an export.
 func (x *Index) trimFile(n int) {
 	if n == 0 {
 		_ = x.fs.Remove(x.path())
@@ -302,6 +303,7 @@ func (x *Index) trimFile(n int) {
 	defer f.Close()
 	if size, err := f.Size(); err == nil && size > int64(n)*EntrySize {
 		_ = f.Truncate(int64(n) * EntrySize)
+		_ = f.Datasync()
 	}
 }
 

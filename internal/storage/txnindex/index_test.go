@@ -138,3 +138,23 @@ func FuzzDecodeCheckpoint(f *testing.F) {
 		}
 	})
 }
+
+// Kafka reads the whole file after an export.
+func TestATruncationSurvivesPowerLoss(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	fsys, entries := vfstest.NewMem(), history(rng, 2)
+	must(t, vfs.ReplaceFileDurable(fsys, path, nil))
+	x := newIndex(fsys)
+	x.Add(entries[0])
+	x.Add(entries[1])
+	must(t, x.Write(30))
+	_, err := x.Sync()
+	must(t, err)
+	x.Truncate(entries[1].Last)
+	for range 20 {
+		p, err := vfs.ReadFile(fsys.CrashClone(rng), path)
+		if err != nil || len(p) != EntrySize {
+			t.Fatalf("the file has %d bytes, want one entry; error %v", len(p), err)
+		}
+	}
+}
