@@ -39,9 +39,9 @@ func (n numbering) corrupt() error {
 	return fmt.Errorf("position %d: %w %d, expected %d", n.pos, errBaseOffset, n.base, n.expected)
 }
 
-// endsInDoubt reports whether a segment is the last of a replicated log, and ends above Kafka's checkpoints.
+// endsInDoubt reports whether a segment is the last of its log, and ends above Kafka's checkpoints.
 func (r *logReader) endsInDoubt(s *segmentPlan, end int64) bool {
-	return s.active && r.replicated && r.confirmed >= 0 && end > r.confirmed
+	return s.active && r.confirmed >= 0 && end > r.confirmed
 }
 
 // checkLastBatch rejects an unexplained gap before the last batch of a log, which no later batch can contradict.

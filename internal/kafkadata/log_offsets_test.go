@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -11,6 +12,10 @@ func TestWrongBaseOffsetBlocksTheImport(t *testing.T) {
 	for name, stop := range map[string]func(*fixture){
 		"killed": func(f *fixture) { f.killed(12) },
 		"clean":  func(f *fixture) { f.checkpoint(recoveryPointsName, 18) },
+		"sole replica": func(f *fixture) {
+			f.metadataSegment(2, kraft.Partition{TopicID: ordersID, Replicas: []int32{1}, LeaderEpoch: 4})
+			f.killed(12)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
