@@ -2,6 +2,7 @@ package migration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/client/backups"
@@ -57,7 +59,7 @@ func TestOnlyTheSameImportResumesTieredTopics(t *testing.T) {
 		}
 		kafka, imported := backUpAndRun(), backUpAndRun()
 		r.Must(adoptFrom(imported))
-		if err := adoptFrom(kafka); err == nil || !strings.Contains(err.Error(), "not this import") {
+		if err := adoptFrom(kafka); !errors.Is(err, kerr.InvalidRequest) || !strings.Contains(err.Error(), "not this import") {
 			r.T.Errorf("a second import adopts with error %v", err)
 		}
 	})
