@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -29,6 +30,7 @@ const (
 	checkUsers        = clusterv1.MirrorFindings_CHECK_USERS
 	checkQuotas       = clusterv1.MirrorFindings_CHECK_QUOTAS
 	checkTopicConfig  = clusterv1.MirrorFindings_CHECK_TOPIC_CONFIG
+	checkUnreplicated = clusterv1.MirrorFindings_CHECK_UNREPLICATED
 
 	// maxFindingsBytes keeps the stored findings well below the size of a metadata entry.
 	maxFindingsBytes = 256 << 10
@@ -55,7 +57,7 @@ func findingsOf(stored *clusterv1.MirrorFindings) findings {
 	f := findings{}
 	for _, n := range stored.GetNotes() {
 		c := check{kind: n.GetCheck()}
-		if c.kind == checkHistory || c.kind == checkTopicConfig {
+		if c.kind == checkHistory || c.kind == checkUnreplicated || c.kind == checkTopicConfig {
 			c.topic = n.GetTopic()
 		}
 		f[c] = append(f[c], note{mirrorv1.SyncStatus_Note_Kind(n.GetKind()), n.GetTopic(), n.GetGroup(), n.GetMessage()})
@@ -63,8 +65,15 @@ func findingsOf(stored *clusterv1.MirrorFindings) findings {
 	return f
 }
 
+// checks returns those of topic configurations last, because their notes are the most numerous and the least important.
 func (f findings) checks() []check {
-	return slices.SortedFunc(maps.Keys(f), func(a, b check) int { return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.topic, b.topic)) })
+	rank := func(c check) int {
+		if c.kind == checkTopicConfig {
+			return math.MaxInt
+		}
+		return int(c.kind)
+	}
+	return slices.SortedFunc(maps.Keys(f), func(a, b check) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.topic, b.topic)) })
 }
 
 func (f findings) message(mirror string) *clusterv1.MirrorFindings {

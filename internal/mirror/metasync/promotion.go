@@ -133,7 +133,7 @@ func (p *pass) unblocked(ctx context.Context, r *reading, topics []*metadata.Top
 	for _, n := range p.unreadGroups {
 		p.notes.add(n)
 	}
-	return ready, ends, nil
+	return p.blockUnreplicated(ctx, ready, ends), ends, nil
 }
 
 // incomplete returns an error unless the reading shows the whole use of a topic's origin.

@@ -55,6 +55,7 @@ type sourceTopic struct {
 	epochs   []int32     // by partition
 	internal bool
 	offline  bool // a partition has no leader
+	degraded bool // a replica is outside its ISR
 	err      error
 }
 
@@ -89,6 +90,7 @@ func listTopics(ctx context.Context, client kmsg.Requestor, names ...string) (_ 
 				break
 			}
 			t.epochs[rp.Partition], t.offline = max(rp.LeaderEpoch, 0), t.offline || rp.Leader < 0
+			t.degraded = t.degraded || len(rp.ISR) < len(rp.Replicas)
 		}
 		topics[text(rt.Topic)] = t
 	}

@@ -60,6 +60,8 @@ type worker struct {
 	skipped     []copyFailure         // the groups that kept local offsets in the last copy of offsets
 	restored    map[metadata.MirrorEntry]time.Time
 	lastError   string
+
+	unreplicated map[string]*unreplicated // by topic, from the last pass
 }
 
 func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelFunc) *worker {
@@ -264,6 +266,7 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 	}
 	p.noteSchemaConflicts(r.schemas)
 	p.noteMissingHistory(ctx, r)
+	p.noteUnreplicated(ctx, r)
 	// A group's configuration precedes its offsets, because it decides which records the group receives.
 	p.copyGroupConfigs(ctx, r.groups)
 	for _, f := range p.copyReachedOffsets(ctx, r) {

@@ -258,7 +258,7 @@ func (ChangeMirror_Action) EnumDescriptor() ([]byte, []int) {
 	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{11, 0}
 }
 
-// The comparisons with the source. If there are too many notes, those of the last ones are not stored.
+// The comparisons with the source. If there are too many notes, those of topic configurations are omitted first.
 type MirrorFindings_Check int32
 
 const (
@@ -275,21 +275,24 @@ const (
 	MirrorFindings_CHECK_USERS         MirrorFindings_Check = 7
 	MirrorFindings_CHECK_QUOTAS        MirrorFindings_Check = 8
 	MirrorFindings_CHECK_TOPIC_CONFIG  MirrorFindings_Check = 9
+	// Records stay above the high watermark of the source.
+	MirrorFindings_CHECK_UNREPLICATED MirrorFindings_Check = 10
 )
 
 // Enum value maps for MirrorFindings_Check.
 var (
 	MirrorFindings_Check_name = map[int32]string{
-		0: "CHECK_UNSPECIFIED",
-		1: "CHECK_SCHEMAS",
-		2: "CHECK_HISTORY",
-		3: "CHECK_TOPICS",
-		4: "CHECK_OFFSETS",
-		5: "CHECK_GROUP_CONFIGS",
-		6: "CHECK_ACLS",
-		7: "CHECK_USERS",
-		8: "CHECK_QUOTAS",
-		9: "CHECK_TOPIC_CONFIG",
+		0:  "CHECK_UNSPECIFIED",
+		1:  "CHECK_SCHEMAS",
+		2:  "CHECK_HISTORY",
+		3:  "CHECK_TOPICS",
+		4:  "CHECK_OFFSETS",
+		5:  "CHECK_GROUP_CONFIGS",
+		6:  "CHECK_ACLS",
+		7:  "CHECK_USERS",
+		8:  "CHECK_QUOTAS",
+		9:  "CHECK_TOPIC_CONFIG",
+		10: "CHECK_UNREPLICATED",
 	}
 	MirrorFindings_Check_value = map[string]int32{
 		"CHECK_UNSPECIFIED":   0,
@@ -302,6 +305,7 @@ var (
 		"CHECK_USERS":         7,
 		"CHECK_QUOTAS":        8,
 		"CHECK_TOPIC_CONFIG":  9,
+		"CHECK_UNREPLICATED":  10,
 	}
 )
 
@@ -2171,7 +2175,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x05Topic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12K\n" +
-	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\xda\x03\n" +
+	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\xf2\x03\n" +
 	"\x0eMirrorFindings\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12=\n" +
 	"\x05notes\x18\x02 \x03(\v2'.chronik.cluster.v1.MirrorFindings.NoteR\x05notes\x1a\xa0\x01\n" +
@@ -2180,7 +2184,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x04kind\x18\x02 \x01(\x05R\x04kind\x12\x14\n" +
 	"\x05topic\x18\x03 \x01(\tR\x05topic\x12\x14\n" +
 	"\x05group\x18\x04 \x01(\tR\x05group\x12\x18\n" +
-	"\amessage\x18\x05 \x01(\tR\amessage\"\xcd\x01\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\"\xe5\x01\n" +
 	"\x05Check\x12\x15\n" +
 	"\x11CHECK_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rCHECK_SCHEMAS\x10\x01\x12\x11\n" +
@@ -2192,7 +2196,9 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"CHECK_ACLS\x10\x06\x12\x0f\n" +
 	"\vCHECK_USERS\x10\a\x12\x10\n" +
 	"\fCHECK_QUOTAS\x10\b\x12\x16\n" +
-	"\x12CHECK_TOPIC_CONFIG\x10\t\"g\n" +
+	"\x12CHECK_TOPIC_CONFIG\x10\t\x12\x16\n" +
+	"\x12CHECK_UNREPLICATED\x10\n" +
+	"\"g\n" +
 	"\x11SetMirrorFindings\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12>\n" +
 	"\bfindings\x18\x02 \x01(\v2\".chronik.cluster.v1.MirrorFindingsR\bfindings\"\x8d\x02\n" +

@@ -1,0 +1,118 @@
+package metasync
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+)
+
+// This file finds the records above the source's high watermarks. No fetch returns them, and the lag omits them, but
+// producers with acks=1 have an acknowledgment. They stay there while the ISR is smaller than min.insync.replicas.
+
+// unreplicated has the high watermark of each partition of a source topic that has records above it.
+type unreplicated struct {
+	watermarks map[int32]int64
+	err        error
+}
+
+const unreplicatedRecords = "the source has records that too few of its replicas have, so they cannot be copied, and the lag omits them; " +
+	"start its replicas, or lower min.insync.replicas there"
+
+// readUnreplicated returns an entry for each topic. The end of the current leader epoch is the log end offset.
+func (p *pass) readUnreplicated(ctx context.Context, topics []*metadata.Topic, ends map[string]*sourceEnds) map[string]*unreplicated {
+	found, missing := map[string]*unreplicated{}, map[string]int{}
+	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
+	req.ReplicaID = -1
+	for _, t := range topics {
+		e := ends[t.Name]
+		found[t.Name] = &unreplicated{watermarks: map[int32]int64{}, err: e.err}
+		if e.err != nil {
+			continue
+		}
+		rt := kmsg.OffsetForLeaderEpochRequestTopic{Topic: t.Name}
+		for i, end := range e.Ends {
+			rt.Partitions = append(rt.Partitions, kmsg.OffsetForLeaderEpochRequestTopicPartition{
+				Partition: int32(i), CurrentLeaderEpoch: end.GetLeaderEpoch(), LeaderEpoch: end.GetLeaderEpoch(),
+			})
+		}
+		req.Topics, missing[t.Name] = append(req.Topics, rt), len(e.Ends)
+	}
+	if len(req.Topics) == 0 {
+		return found
+	}
+	resp, err := call[*kmsg.OffsetForLeaderEpochResponse](ctx, p.client, req)
+	for _, rt := range cmp.Or(resp, &kmsg.OffsetForLeaderEpochResponse{}).Topics {
+		for _, rp := range rt.Partitions {
+			if missing[rt.Topic] == 0 || rp.Partition < 0 || int(rp.Partition) >= len(ends[rt.Topic].Ends) {
+				continue
+			}
+			missing[rt.Topic]--
+			u := found[rt.Topic]
+			u.err = cmp.Or(u.err, codeError(rp.ErrorCode))
+			if watermark := ends[rt.Topic].Ends[rp.Partition].GetOffset(); rp.EndOffset > watermark {
+				u.watermarks[rp.Partition] = watermark
+			}
+		}
+	}
+	for name, count := range missing {
+		if count > 0 {
+			found[name].err = cmp.Or(found[name].err, err, errOmitted)
+		}
+	}
+	return found
+}
+
+// blockUnreplicated returns those of some idle topics whose promotion leaves no record behind.
+func (p *pass) blockUnreplicated(ctx context.Context, topics []*metadata.Topic, ends map[string]*sourceEnds) (ready []*metadata.Topic) {
+	found := p.readUnreplicated(ctx, topics, ends)
+	for _, t := range topics {
+		switch u := found[t.Name]; {
+		case u.err != nil:
+			p.block(t, fmt.Sprintf("cannot read the source's log end offsets: %v", u.err))
+		case len(u.watermarks) > 0:
+			p.block(t, unreplicatedRecords)
+		default:
+			ready = append(ready, t)
+		}
+	}
+	return ready
+}
+
+// noteUnreplicated notes the topics in which such records have stayed since the last pass. Under load, some are always
+// being replicated.
+func (p *pass) noteUnreplicated(ctx context.Context, r *reading) {
+	topics := slices.DeleteFunc(slices.Clone(r.topics), func(t *metadata.Topic) bool { return !r.listed[t.Name].feeds(t) || r.listed[t.Name].offline })
+	var degraded []*metadata.Topic
+	for _, t := range topics {
+		if r.listed[t.Name].degraded {
+			degraded = append(degraded, t)
+		} else {
+			delete(p.findings, check{checkUnreplicated, t.Name})
+		}
+	}
+	previous := p.unreplicated
+	p.unreplicated = p.readUnreplicated(ctx, degraded, p.readEnds(ctx, degraded, r.listed))
+	for name, now := range p.unreplicated {
+		switch c, before := (check{checkUnreplicated, name}), previous[name]; {
+		case now.err != nil || before == nil || before.err != nil:
+		case now.stalledSince(before):
+			p.found(c, note{kind: kindNotCopied, topic: name, message: unreplicatedRecords})
+		default:
+			delete(p.findings, c)
+		}
+	}
+}
+
+func (u *unreplicated) stalledSince(before *unreplicated) bool {
+	for partition, watermark := range u.watermarks {
+		if earlier, found := before.watermarks[partition]; found && earlier == watermark {
+			return true
+		}
+	}
+	return false
+}
