@@ -1,6 +1,7 @@
 package metasync
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
@@ -202,4 +203,16 @@ func TestTheRemedyForAMovedGroupNamesItsCondition(t *testing.T) {
 		p.groups = []*mirrorv1.ListResponse_Group{{Id: []byte("g"), Moved: true}}
 		p.wantNote(p.pass(), "delete the group here, but only while the mirror copies offsets")
 	})
+}
+
+func TestExpiredGroupsDoNotHideADeletedTopic(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.apply(metadata.MirrorClaimRecord("m", metadata.TopicEntry("b", nil), metadata.ClaimShared))
+		for i := range maxNotes + 5 {
+			r.groups = append(r.groups, &mirrorv1.ListResponse_Group{Id: []byte(strconv.Itoa(i)), Topics: []string{"a"}})
+		}
+		notes := r.pass()
+		r.wantNote(notes, "DELETED b: it was deleted here")
+		r.wantNote(notes, "DELETED : 5 more are not shown")
+	}, kfake.SeedTopics(1, "a", "b"))
 }

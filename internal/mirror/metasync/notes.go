@@ -9,7 +9,8 @@ import (
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
-// maxNotes bounds the notes of one kind, so that a status fits into a response.
+// maxNotes bounds the notes of one kind, so that a status fits into a response. It applies separately to those about
+// topics, groups and neither: the expired groups of a year must not hide a missing topic.
 const maxNotes = 1000
 
 const (
@@ -57,9 +58,9 @@ func (n *notes) firstError() string {
 
 func (n *notes) list() (list []*mirrorv1.SyncStatus_Note) {
 	for _, kind := range slices.Sorted(maps.Keys(n.byKind)) {
-		shown := n.byKind[kind]
-		if omitted := len(shown) - maxNotes; omitted > 0 {
-			shown = append(shown[:maxNotes:maxNotes], note{message: fmt.Sprintf("%d more are not shown", omitted)})
+		shown := limited(n.byKind[kind])
+		if omitted := len(n.byKind[kind]) - len(shown); omitted > 0 {
+			shown = append(shown, note{message: fmt.Sprintf("%d more are not shown", omitted)})
 		}
 		for _, one := range shown {
 			list = append(list, &mirrorv1.SyncStatus_Note{
@@ -68,4 +69,18 @@ func (n *notes) list() (list []*mirrorv1.SyncStatus_Note) {
 		}
 	}
 	return list
+}
+
+// limited applies maxNotes to the notes of one kind.
+func limited(all []note) (shown []note) {
+	type subject struct{ topic, group bool }
+	counts := map[subject]int{}
+	for _, one := range all {
+		s := subject{one.topic != "", one.group != ""}
+		counts[s]++
+		if counts[s] <= maxNotes {
+			shown = append(shown, one)
+		}
+	}
+	return shown
 }
