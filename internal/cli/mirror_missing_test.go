@@ -205,3 +205,24 @@ func TestAFailoverNamesACopyThatWasDeletedWithoutTheSource(t *testing.T) {
 	b.await(3, deleted, "mirror describe dr")
 	b.expect(0, "warning: "+deleted, "mirror failover dr --yes")
 }
+
+func TestResyncCopiesTheTopicsThatAClosedMirrorLacks(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t)
+	a.expect(0, "", "topic create other")
+	b.await(0, "other +mirroring", "mirror describe dr other")
+	b.expect(0, "", "mirror promote dr other")
+	b.expect(0, "", "mirror pause dr orders")
+	b.expect(3, "still read-only: orders", "mirror promote dr")
+	b.expect(0, "", "topic delete orders --yes")
+	b.await(0, "not-copied: topic orders: .*mirror resync", "mirror describe dr")
+	b.expect(0, "warning: topic orders: ", "mirror failover dr --yes")
+
+	a.expect(0, "", "topic create new")
+	b.expect(3, "typo", "mirror resync dr orders typo --accept")
+	b.expect(0, "topic orders has no copy", "mirror resync dr orders")
+	b.expect(0, ` closed `, "mirror list")
+	b.expect(0, "topic orders is being copied again", "mirror resync dr new orders --accept")
+	b.await(0, "^one\n$", "consume orders")
+	expectNewTopicsToFollow(a, b)
+}

@@ -111,12 +111,13 @@ func (d *decision) rememberDeletion(t *metadata.Topic) {
 	}
 }
 
-// reviveMirrorTopic copies a topic again that was deleted here after its cutover. The source may have recreated it.
+// reviveMirrorTopic copies a topic again that was deleted here after its cutover, or that a closed mirror lacks.
+// The source may have recreated it.
 func (d *decision) reviveMirrorTopic(m *clusterv1.Mirror, from *clusterv1.MirrorSourceTopic) *metadata.Error {
 	deletions := slices.DeleteFunc(slices.Collect(d.img.MirrorEntries(m.GetName())), func(e metadata.MirrorEntry) bool {
 		return e.Topic == "" || e.Topic != from.GetName()
 	})
-	if d.img.TopicByName(from.GetName()) != nil || len(deletions) == 0 {
+	if d.img.TopicByName(from.GetName()) != nil || len(deletions) == 0 && !m.GetClosed() {
 		return metadata.Errorf(metadata.CodeInvalidRequest, "topic %q exists, or is not a deleted topic of mirror %q", from.GetName(), m.GetName())
 	}
 	slices.SortFunc(deletions, metadata.MirrorEntry.Compare)

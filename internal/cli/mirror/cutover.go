@@ -282,7 +282,7 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 				client.Plural(m.HiddenReadOnlyTopics, "topic"))
 		}
 		if len(omitted) > 0 {
-			return command.NotFoundf("not mirrored: %s of the source; to copy them, resolve any conflict, and delete the mirror and create it again",
+			return command.NotFoundf("not mirrored: %s of the source; to copy them, resolve any conflict, and run 'chronik-server mirror resync'",
 				client.Plural(len(omitted), "selected topic"))
 		}
 		return nil

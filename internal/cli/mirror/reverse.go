@@ -63,7 +63,7 @@ func (c *connection) resync() *cobra.Command {
 		Short: "Delete stopped topics and copy them again",
 		Long: "Replaces stopped topics with new copies of the source's. Records that the source no longer has are lost, and\n" +
 			"consumers see a recreated topic. To keep the records instead, use 'mirror failover'. The command also copies a topic\n" +
-			"again that you have deleted after its cutover.\n\n" +
+			"that you have deleted after its cutover, or that a closed mirror lacks. That reopens the mirror.\n\n" +
 			"Without --accept, the command only checks that the source has the topics, and shows why they have stopped.",
 		Example: "  chronik-server mirror resync legacy orders --accept",
 		Args:    command.RangeArgs(2, 0, "the name of a mirror and its stopped topics"),
@@ -77,10 +77,12 @@ func (c *connection) resync() *cobra.Command {
 }
 
 func (c *connection) resyncTopics(ctx context.Context, name string, topics []string, accept bool) error {
-	m, err := c.state(ctx, name, topics)
+	m, err := c.state(ctx, name, nil)
 	if err != nil {
 		return err
 	}
+	m.Topics = slices.DeleteFunc(m.Topics, func(t mirrors.Topic) bool { return !slices.Contains(topics, t.Name) })
+	existing := topicNames(m.Topics)
 	resync := func(topic string, accept bool) error {
 		return c.request(ctx, func(ctx context.Context) error { return mirrors.Resync(ctx, c.Kafka, name, topic, accept) })
 	}
@@ -93,7 +95,13 @@ func (c *connection) resyncTopics(ctx context.Context, name string, topics []str
 	if err := c.checkReopening(ctx, name, names, accept); err != nil {
 		return err
 	}
+	reopened := false
 	for i := 0; accept && i < len(names); i++ {
+		// The first topic reopens a closed mirror, which then copies the others that it has left out.
+		if reopened && !slices.Contains(existing, names[i]) && !m.Deleted(names[i]) {
+			continue
+		}
+		reopened = reopened || !slices.Contains(existing, names[i])
 		if err := resync(names[i], true); err != nil {
 			if i > 0 {
 				c.Notef("chronik-server: already replaced: %s", client.Some(names[:i]))
@@ -111,10 +119,14 @@ func (c *connection) resyncTopics(ctx context.Context, name string, topics []str
 			}
 		}
 		for _, topic := range names {
-			if m.Deleted(topic) && accept {
+			switch {
+			case slices.Contains(existing, topic):
+			case accept:
 				t.Line("topic %s is being copied again", topic)
-			} else if m.Deleted(topic) {
+			case m.Deleted(topic):
 				t.Line("topic %s was deleted after its cutover; --accept copies the source's topic again", topic)
+			default:
+				t.Line("topic %s has no copy; --accept reopens the mirror, and copies the source's topic", topic)
 			}
 		}
 		if !accept && len(m.Topics) > 0 {

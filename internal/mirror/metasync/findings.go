@@ -44,6 +44,12 @@ const (
 	uploadsDeleted = "its tiered records were deleted here, so the copy may lack the start of the source's log; " + historyRemedy
 )
 
+// A closed mirror creates no topics, also if the operator has deleted a copy to replace it.
+const (
+	closedRemedy = "; to copy it, run 'chronik-server mirror resync'"
+	leftOut      = "the topic is not mirrored, because the cutover of all topics has begun" + closedRemedy
+)
+
 // check is one comparison with the source.
 type check struct {
 	kind  clusterv1.MirrorFindings_Check
@@ -163,7 +169,8 @@ func (p *pass) noteFindings() {
 		if len(p.findings[c]) == 0 {
 			delete(p.findings, c)
 		}
-		if complete { // the findings apply again if the cutover is undone
+		if complete { // the other findings apply again if the cutover is undone
+			p.noteLeftOut(img, p.findings[c])
 			continue
 		}
 		current := p.checked[c] || c.kind == checkTopicConfig && p.listed != nil // configurations take turns
@@ -171,6 +178,20 @@ func (p *pass) noteFindings() {
 			if !current && !p.notes.seen[n] && n.message != copyDeleted && n.message != uploadsDeleted {
 				n.message += " (as of the last contact with the source)"
 			}
+			p.notes.add(n)
+		}
+	}
+}
+
+// noteLeftOut notes the topics that a complete mirror no longer creates.
+func (p *pass) noteLeftOut(img *metadata.Image, found []note) {
+	for _, n := range found {
+		switch {
+		case img.TopicByName(n.topic) != nil:
+		case n.message == leftOut:
+			p.notes.add(n)
+		case n.message == copyDeleted:
+			n.message += closedRemedy
 			p.notes.add(n)
 		}
 	}

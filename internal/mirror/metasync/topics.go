@@ -88,7 +88,7 @@ func (p *pass) missingTopics(listed map[string]*sourceTopic, unmirrored []string
 	for _, name := range unmirrored {
 		switch s, t := listed[name], img.TopicByName(name); {
 		case t == nil && p.mirror.GetClosed():
-			p.notes.add(note{kind: kindNotCopied, topic: name, message: "the topic is not mirrored, because the cutover of all topics has begun"})
+			p.notes.add(note{kind: kindNotCopied, topic: name, message: leftOut})
 		case t == nil && s.err == nil:
 			missing = append(missing, name)
 		case t == nil && !kerr.IsRetriable(s.err):

@@ -110,7 +110,7 @@ func (s *Service) PlanResync(ctx context.Context, req *adminv1.ResyncMirrorReque
 	if err != nil {
 		return nil, err
 	}
-	if wasDeleted(img, m, req.GetTopic()) {
+	if wasDeleted(img, m, req.GetTopic()) || isLeftOut(img, m, req.GetTopic()) {
 		return s.planRevival(ctx, m, req.GetTopic())
 	}
 	t, err := findTopic(img, m, req.GetTopic())

@@ -2,8 +2,11 @@ package service
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
@@ -89,6 +92,12 @@ func wasDeleted(img *metadata.Image, m *clusterv1.Mirror, name string) bool {
 		slices.ContainsFunc(mirror.DeletedTopics(img, m.GetName()), func(e metadata.MirrorEntry) bool { return e.Topic == name })
 }
 
+// isLeftOut reports whether a mirror would copy a topic of this name if it were not closed.
+func isLeftOut(img *metadata.Image, m *clusterv1.Mirror, name string) bool {
+	selection, err := mirror.NewSelection(m)
+	return err == nil && m.GetClosed() && img.TopicByName(name) == nil && selection.Topic(name)
+}
+
 // planRevival returns the command that copies a deleted topic again.
 func (s *Service) planRevival(ctx context.Context, m *clusterv1.Mirror, name string) (*clusterv1.Command, error) {
 	client, err := s.connect(ctx, m)
@@ -96,6 +105,9 @@ func (s *Service) planRevival(ctx context.Context, m *clusterv1.Mirror, name str
 		return nil, err
 	}
 	described, err := metasync.DescribeNewTopic(ctx, client, s.o.Cluster.Image(), name)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return nil, metadata.Errorf(metadata.CodeResourceNotFound, "the source of mirror %s has no topic %q", m.GetName(), name)
+	}
 	if err != nil {
 		return nil, sourceError(m.GetName(), err)
 	}
