@@ -224,6 +224,7 @@ func (p *pass) noteHeld() {
 // noteSkipped repeats the notes of the groups that keep local offsets. Like noteAhead, it needs no source.
 func (p *pass) noteSkipped(ctx context.Context) {
 	if len(p.copies()) == 0 {
+		p.localOffsets = nil
 		return
 	}
 	for _, f := range p.skipped {
@@ -237,7 +238,9 @@ func (p *pass) noteSkipped(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	for _, g := range p.o.Nodes.ListGroups(ctx, p.img.Load(), p.name) {
+	groups := p.o.Nodes.ListGroups(ctx, p.img.Load(), p.name)
+	p.trackOffsets(groups, selection)
+	for _, g := range groups {
 		if id := string(g.GetId()); g.GetMoved() && selection.Group(id) {
 			p.notes.add(copyFailure{group: id, err: errKept, skipped: true}.note())
 		}

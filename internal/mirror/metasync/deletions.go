@@ -70,7 +70,9 @@ func (p *pass) noteDeletedOffsets(ctx context.Context, r *reading) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	for _, local := range p.o.Nodes.ListGroups(ctx, p.img.Load(), p.name, r.uncommittedPartitions()...) {
+	groups := p.o.Nodes.ListGroups(ctx, p.img.Load(), p.name, r.uncommittedPartitions()...)
+	p.trackOffsets(groups, p.selection)
+	for _, local := range groups {
 		id := string(local.GetId())
 		g := r.groups.byID[id]
 		deleted := slices.DeleteFunc(local.GetTopics(), func(name string) bool { return !r.hasOffsetsOf(name) || g != nil && len(g.offsets[name]) > 0 })
@@ -84,6 +86,37 @@ func (p *pass) noteDeletedOffsets(ctx context.Context, r *reading) {
 				"the source has no offsets of the group in %s of its topics, but they stay here; delete them unless the group needs them",
 				client.Plural(n, "partition"))})
 		}
+	}
+}
+
+type groupTopic struct{ group, topic string }
+
+// trackOffsets notes the groups that have lost copied offsets in this cluster, until the mirror copies offsets again.
+func (p *pass) trackOffsets(listed []*mirrorv1.ListResponse_Group, selection mirror.Selection) {
+	if p.tracked {
+		return
+	}
+	current, moved, lacking := map[groupTopic]bool{}, map[string]bool{}, map[string]int{}
+	for _, g := range listed {
+		id := string(g.GetId())
+		moved[id] = g.GetMoved()
+		for _, topic := range g.GetTopics() {
+			current[groupTopic{id, topic}] = true
+		}
+	}
+	img := p.img.Load()
+	for o := range p.localOffsets {
+		switch t := img.TopicByName(o.topic); {
+		case current[o] || moved[o.group] || !selection.Group(o.group) || t == nil || !t.Mirroring():
+		case !p.compared || t.Mirror.GetState() == statePaused || t.Mirror.GetState() == stateStopped:
+			current[o] = true
+			lacking[o.group]++
+		}
+	}
+	p.localOffsets, p.tracked = current, true
+	for _, id := range slices.Sorted(maps.Keys(lacking)) {
+		p.notes.add(note{kind: kindNotCopied, group: id, message: fmt.Sprintf("its copied offsets in %s were deleted here, or its coordinator "+
+			"is unavailable; without offsets it can skip input, so check it with 'chronik-server group describe'", client.Plural(lacking[id], "topic"))})
 	}
 }
 

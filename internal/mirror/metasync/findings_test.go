@@ -216,3 +216,22 @@ func TestExpiredGroupsDoNotHideADeletedTopic(t *testing.T) {
 		r.wantNote(notes, "DELETED : 5 more are not shown")
 	}, kfake.SeedTopics(1, "a", "b"))
 }
+
+func TestOffsetsThatAreDeletedWithoutTheSourceAreNoted(t *testing.T) {
+	for _, paused := range [][]string{nil, {"a"}} {
+		onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+			for _, id := range []string{"kept", "moved", "deleted"} {
+				r.groups = append(r.groups, &mirrorv1.ListResponse_Group{Id: []byte(id), Topics: []string{"a"}})
+			}
+			r.pass()
+			r.change(clusterv1.ChangeMirror_ACTION_PAUSE, paused...)
+			r.groups = []*mirrorv1.ListResponse_Group{r.groups[0], {Id: []byte("moved"), Moved: true}}
+			notes := r.passes()
+			r.wantNote(notes, "NOT_COPIED deleted: its copied offsets in 1 topic were deleted here")
+			r.wantNoNote(notes, "NOT_COPIED kept")
+			r.wantNoNote(notes, "NOT_COPIED moved")
+			r.change(clusterv1.ChangeMirror_ACTION_RESUME)
+			r.wantNoNote(r.pass(), "NOT_COPIED")
+		}, kfake.SeedTopics(1, "a", "b"))
+	}
+}

@@ -62,6 +62,7 @@ type worker struct {
 	lastError   string
 
 	unreplicated map[string]*unreplicated // by topic, from the last pass
+	localOffsets map[groupTopic]bool      // the copied offsets that the coordinators have listed
 }
 
 func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelFunc) *worker {
@@ -151,6 +152,7 @@ type pass struct {
 	lagging   []obstacle              // to the offsets that this pass has read
 	waits     []obstacle              // that hold back the offsets
 	compared  bool                    // the offsets of all groups were compared with the source's
+	tracked   bool                    // localOffsets was compared with the coordinators
 	notes     notes
 
 	entryFailures []string       // why ACLs, quotas or group configurations are outdated
