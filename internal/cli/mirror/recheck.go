@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -14,21 +15,28 @@ import (
 type unread struct {
 	unreplicated []string // they had records above the high watermark, whose number the preview shows
 	written      []string // they have received records since
-	uploaded     []string // an upload since makes them drop records that were not compared
+	replaced     []string // an upload, or a new leader with a formerly compacted log, makes them drop records that were not compared
 }
 
 // recheck runs directly before the truncation. With --save, it fails if the files are incomplete. Otherwise it only
 // warns, because a reversal is also the way to stop producers that still write to the former source.
 func (r *reverser) recheck(ctx context.Context, result *reversal) error {
-	ends, err := mirrors.LogEnds(ctx, r.Admin, result.Topics...)
+	var replaced []string
+	err := r.request(ctx, func(ctx context.Context) (err error) {
+		replaced, err = r.findReplaced(ctx, result)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	ends, err := mirrors.LogEnds(ctx, r.Admin, result.Topics...) // last, because a later write goes unnoticed
 	if err != nil {
 		return err
 	}
 	u := findWrites(result.Partitions, ends)
-	u.uploaded, err = r.findUploads(ctx, result)
-	if err != nil {
-		return err
-	}
+	u.replaced = replaced
 	if r.saveDir != "" {
 		return u.rejection()
 	}
@@ -48,22 +56,20 @@ func findWrites(partitions []loss, logEnds kadm.ListedOffsets) (u unread) {
 	return u
 }
 
-func (r *reverser) findUploads(ctx context.Context, result *reversal) (uploaded []string, err error) {
-	if len(result.tiered) == 0 {
-		return nil, nil
-	}
-	plan, err := r.send(ctx, result.tiered, false)
+func (r *reverser) findReplaced(ctx context.Context, result *reversal) (replaced []string, err error) {
+	plan, err := r.send(ctx, result.Topics, false)
 	if err != nil {
 		return nil, err
 	}
 	byName := topicsByName(plan.GetTopics())
 	for _, l := range result.Partitions {
 		starts := byName[l.Topic].GetRecopyStarts()
-		if int(l.Partition) < len(starts) && max(starts[l.Partition], l.Start) < l.Cut-l.Replaced {
-			uploaded = append(uploaded, l.name())
+		emptied := !l.Recopied && !l.FormerlyCompacted && slices.Contains(byName[l.Topic].GetFormerlyCompacted(), l.Partition)
+		if emptied || int(l.Partition) < len(starts) && max(starts[l.Partition], l.Start) < l.Cut-l.Replaced {
+			replaced = append(replaced, l.name())
 		}
 	}
-	return uploaded, nil
+	return replaced, nil
 }
 
 func (u unread) rejection() error {
@@ -74,9 +80,9 @@ func (u unread) rejection() error {
 	case len(u.written) > 0:
 		return fmt.Errorf("nothing was discarded, because %s received records during the save; stop the producers, and repeat the command",
 			client.Some(u.written))
-	case len(u.uploaded) > 0:
-		return fmt.Errorf("nothing was discarded, because %s was uploaded to the object store during the save; repeat the command",
-			client.Some(u.uploaded))
+	case len(u.replaced) > 0:
+		return fmt.Errorf("nothing was discarded, because %s was uploaded to the object store or changed its leader during the save; repeat the command",
+			client.Some(u.replaced))
 	}
 	return nil
 }
@@ -86,9 +92,9 @@ func (u unread) warnings() (list []string) {
 		list = append(list, fmt.Sprintf("%s received records after the preview; they are discarded too, but the result does not count them",
 			client.Some(u.written)))
 	}
-	if len(u.uploaded) > 0 {
-		list = append(list, fmt.Sprintf("%s was uploaded to the object store after the preview, so the other cluster's records replace "+
-			"more than were compared", client.Some(u.uploaded)))
+	if len(u.replaced) > 0 {
+		list = append(list, fmt.Sprintf("%s was uploaded to the object store or changed its leader after the preview, "+
+			"so the other cluster's records replace more than were compared", client.Some(u.replaced)))
 	}
 	return list
 }

@@ -48,8 +48,7 @@ type reversal struct {
 	RevertedGroups []string `json:"revertedGroups"`
 	ActiveGroups   []string `json:"activeGroups"`
 
-	undo   bool
-	tiered []string // among Topics
+	undo bool
 }
 
 // loss is the effect of a reversal on one partition.
@@ -167,9 +166,6 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		result.Topics = append(result.Topics, t.GetName())
 		for _, change := range t.GetConfigChanges() {
 			result.ConfigChanges = append(result.ConfigChanges, fmt.Sprintf("topic %s: %s", t.GetName(), change))
-		}
-		if len(t.GetRecopyStarts()) > 0 {
-			result.tiered = append(result.tiered, t.GetName())
 		}
 	}
 	result.ConfigChanges = append(result.ConfigChanges, mirrors.Descriptions(plan.GetEntryChanges())...)
@@ -359,7 +355,7 @@ func (r *reverser) checkReplicas(ctx context.Context, topics []string) error {
 
 // apply reverses the topics of the preview, and no others.
 func (r *reverser) apply(ctx context.Context, result *reversal) error {
-	if err := r.request(ctx, func(ctx context.Context) error { return r.recheck(ctx, result) }); err != nil {
+	if err := r.recheck(ctx, result); err != nil {
 		return err
 	}
 	err := r.request(ctx, func(ctx context.Context) error {

@@ -49,18 +49,18 @@ func TestAPreviewFollowsTheRetentionOfTheOtherCluster(t *testing.T) {
 }
 
 func TestAnUploadAfterTheSaveStopsTheReversal(t *testing.T) {
-	result := &reversal{tiered: []string{"t"}, Partitions: []loss{
+	result := &reversal{Partitions: []loss{
 		{Discard: mirrors.Discard{Topic: "t", Cut: 10, Replaced: 4}}, {Discard: mirrors.Discard{Topic: "local", Cut: 10}},
 	}}
 	for start, fails := range map[int64]bool{5: true, 6: false, 10: false} {
 		r := planning(func() *adminv1.ReverseMirrorResponse_Topic {
 			return &adminv1.ReverseMirrorResponse_Topic{Name: "t", RecopyStarts: []int64{start}}
 		})
-		uploaded, err := r.findUploads(t.Context(), result)
+		uploaded, err := r.findReplaced(t.Context(), result)
 		if err != nil {
 			t.Fatal(err)
 		}
-		u := unread{uploaded: uploaded}
+		u := unread{replaced: uploaded}
 		if (u.rejection() != nil) != fails || (len(u.warnings()) > 0) != fails {
 			t.Errorf("with objects that are dropped from offset %d on, the error is %v, and the warnings are %q", start, u.rejection(), u.warnings())
 		}
@@ -87,5 +87,19 @@ func TestWritesAfterThePreviewAreReportedWithoutASave(t *testing.T) {
 		if !strings.HasPrefix(fmt.Sprint(warnings), want) {
 			t.Errorf("with the log end %d, the warnings are %q, want %q", logEnd, warnings, want)
 		}
+	}
+}
+
+func TestANewLeaderWithAFormerlyCompactedLogIsFound(t *testing.T) {
+	r := planning(func() *adminv1.ReverseMirrorResponse_Topic {
+		return &adminv1.ReverseMirrorResponse_Topic{Name: "t", FormerlyCompacted: []int32{0, 1}}
+	})
+	replaced, err := r.findReplaced(t.Context(), &reversal{Partitions: []loss{
+		{Discard: mirrors.Discard{Topic: "t", Cut: 10, Replaced: 10, FormerlyCompacted: true}},
+		{Discard: mirrors.Discard{Topic: "t", Partition: 1, Cut: 10}},
+		{Discard: mirrors.Discard{Topic: "t", Partition: 2, Cut: 10}},
+	}})
+	if err != nil || fmt.Sprint(replaced) != "[t-1]" {
+		t.Errorf("got %v, %v, want [t-1]", replaced, err)
 	}
 }
