@@ -312,6 +312,9 @@ func (v *view) commitPlaceholder(ctx context.Context, start int64) error {
 
 // lost adds the remedies to an error about missing objects.
 func (v *view) lost(below int64, cause error) error {
+	if t := v.m.o.Cluster.Image().TopicByID(v.id.Topic); t != nil && t.Mirroring() {
+		return fmt.Errorf("%w; check remote.storage.url, %s", cause, mirroredLossRemedy)
+	}
 	return fmt.Errorf("%w; check remote.storage.url, restore the objects, or give up the records below offset %d "+
 		"with 'chronik-server topic truncate %s -p %d --before %d'", cause, below, v.topic, v.id.Index, below)
 }

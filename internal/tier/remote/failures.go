@@ -102,7 +102,8 @@ func (r *Reader) Problems() (problems []problem.Problem) {
 			p.Message = "with an archived object in the object store; its records are intact, and consumers wait until you restore it"
 		case permanent(x.err):
 			p.Message = "with a missing or corrupt object in the object store; unless a replica replaces it, restore the object, or delete " +
-				"the records through its offsets with 'chronik-server topic truncate' (this report clears after a repair, or a minute after the last failed read)"
+				"the records through its offsets with 'chronik-server topic truncate'; delete a read-only mirrored topic instead, " +
+				"if its source still has them (this report clears after a repair, or a minute after the last failed read)"
 		default:
 			p.Warning, p.Message = true, "with failing downloads from the object store; consumers of remote records wait until the cause is fixed"
 		}
