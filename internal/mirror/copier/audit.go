@@ -89,6 +89,7 @@ func (p *partition) audit(client *source.Client) error {
 		return errAuditObsolete
 	}
 	a := &auditor{p: p, end: end, keys: mirror.NewAudit(auditedKeys), source: p.m.newReader(p.link.ctx, client, t, p.index, p.link.rate.Load())}
+	a.wanted, a.patience = func() bool { return p.auditDue() == end }, auditPatience
 	a.source.throttle = p.link.throttle
 	p.m.o.Logger.Info("comparing a first copy with its source", "mirror", p.mirror, "topic", p.name, "partition", p.index, "end", end)
 	missed, err := a.run()
@@ -109,12 +110,19 @@ func (p *partition) audit(client *source.Client) error {
 	return nil
 }
 
+// offsets is the range [from, to).
+type offsets struct{ from, to int64 }
+
 // auditor reads a copy and its source side by side.
 type auditor struct {
 	p      *partition
 	source *reader
 	keys   *mirror.Audit
 	end    int64 // the records below it are compared
+
+	wanted   func() bool
+	patience time.Duration // how long it may stall
+	corrupt  []offsets     // sorted; the source's records stand in for them
 
 	next int64
 	// horizon is the source's high watermark at the last comparison. The successor of a removed value lies below it.
@@ -140,7 +148,7 @@ func (a *auditor) run() (missed int64, _ error) {
 func (a *auditor) pass() error {
 	a.next, a.horizon = 0, 0
 	for advanced := time.Now(); a.next < a.end || a.keys.Pending() && a.next < a.horizon; {
-		if a.p.auditDue() != a.end {
+		if !a.wanted() {
 			return errAuditObsolete
 		}
 		before := a.next
@@ -149,7 +157,7 @@ func (a *auditor) pass() error {
 		switch {
 		case a.next > before:
 			advanced, pause = time.Now(), a.p.link.throttle.Charge(0)
-		case time.Since(advanced) < auditPatience:
+		case time.Since(advanced) < a.patience:
 		case err == nil:
 			return fmt.Errorf("no committed records follow offset %d; a transaction may be open", a.next)
 		default:
@@ -182,8 +190,28 @@ func (a *auditor) step() error {
 			theirs[b.BaseOffset()] = b
 		}
 		below := min(s.batches[len(s.batches)-1].LastOffset()+1, a.end)
+		if i := slices.IndexFunc(a.corrupt, func(c offsets) bool { return c.to > a.next }); i >= 0 {
+			if a.corrupt[i].from <= a.next {
+				return a.skipCorrupt(s.batches, min(below, a.corrupt[i].to))
+			}
+			below = min(below, a.corrupt[i].from)
+		}
 		return a.readCopy(below, func(own record.Batch) error { return a.keys.Compare(own, theirs[own.BaseOffset()]) })
 	})
+}
+
+// skipCorrupt advances to an offset with the source's batches in place of the copy's.
+func (a *auditor) skipCorrupt(theirs []record.Batch, to int64) error {
+	for _, b := range theirs {
+		if b.BaseOffset() >= to || b.IsControl() {
+			continue
+		}
+		if err := a.keys.Supersede(b); err != nil {
+			return err
+		}
+	}
+	a.next = to
+	return nil
 }
 
 // readCopy visits the committed data batches that start below an offset, as far as they are stable, and advances next.

@@ -5,15 +5,20 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	"github.com/chronik-stream/chronik/internal/storage/patch"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
+
+// repairPatience is how long a comparison may stall. The repairs of other logs wait meanwhile.
+const repairPatience = 3 * time.Second
 
 // RepairSource returns the mirror's source as a replica from which the corrupt ranges of a partition can be repaired.
 // It returns nil for a topic that is stopped or cut over, whose source may have other records at the same offsets. So does
@@ -55,8 +60,33 @@ func (m *Manager) RepairSource(topic metadata.ID, index int32) patch.Source {
 		if p, err := m.o.Replicas.ByID(topic, index); err != nil || p.Config().Compacted() {
 			c.PurgeOffset = segment.NoEnd // a consumer cannot tell how far the source has purged
 		}
+		c.CheckPrefix = func(ctx context.Context, to int64) error { return m.checkPrefix(ctx, r, to) }
 		return c, failed
 	}
+}
+
+// checkPrefix fails if a key would lose its latest value when the source's records replace those below an offset. The
+// source may have lost that value, or compacted it in favor of one that is not copied yet.
+func (m *Manager) checkPrefix(ctx context.Context, r *reader, to int64) error {
+	p := (*m.partitions.Load())[r.p.partitionID]
+	if p == nil || !p.active() || p.phase != copying || p.open() != nil {
+		return errors.New("only a copying leader replaces intact records with those of a mirror's source")
+	}
+	r.ctx = ctx
+	a := &auditor{p: p, source: r, end: to, keys: mirror.NewAudit(auditedKeys), wanted: p.active, patience: repairPatience}
+	if log := p.replica.LocalLog(); log != nil {
+		for _, c := range log.Corruptions() {
+			a.corrupt = append(a.corrupt, offsets{c.From, c.To})
+		}
+	}
+	switch missed, err := a.run(); {
+	case err != nil:
+		return fmt.Errorf("cannot compare the intact records with the source of mirror %s: %w", p.mirror, source.Explain(err))
+	case missed >= 0:
+		return fmt.Errorf("the source of mirror %s has lost or deleted the value at offset %d, which is intact here; "+
+			"to keep it, accept the loss of the corrupt records with 'chronik-server repair-log'; otherwise delete the topic here", p.mirror, missed)
+	}
+	return nil
 }
 
 // readCopy returns the source's batches at the start of a range.

@@ -35,6 +35,10 @@ type Copy struct {
 	Epoch         int32 // the leader epoch of the offset before Next
 	HighWatermark int64
 	Compaction
+
+	// CheckPrefix is set by a source in another cluster, which may have lost records that the target has. It fails
+	// unless the source's records may replace the intact ones below an offset.
+	CheckPrefix func(ctx context.Context, to int64) error
 }
 
 // Source reads the start of a range from one replica.
@@ -91,10 +95,17 @@ func Build(ctx context.Context, t *Target, sources []Source, out io.WriterAt) (P
 // everything from one source, so the result is consistent however the two replicas have compacted their logs.
 func BuildPrefix(ctx context.Context, t Target, sources []Source, out io.WriterAt) (Patch, error) {
 	t.Committed = true
+	failed := ErrCompaction
 	for i, read := range sources {
 		c, err := read(ctx, max(t.From, t.Start), t.To)
 		if err != nil || c.Missing {
 			continue
+		}
+		if c.CheckPrefix != nil {
+			if err := c.CheckPrefix(ctx, t.To); err != nil {
+				failed = fmt.Errorf("%w; %v", ErrCompaction, err)
+				continue
+			}
 		}
 		// The source must not purge the tombstone of a value that has already been copied.
 		t.Compaction = Compaction{CleanPoint: max(c.CleanPoint, c.PurgeOffset)}
@@ -102,7 +113,7 @@ func BuildPrefix(ctx context.Context, t Target, sources []Source, out io.WriterA
 			return p, nil
 		}
 	}
-	return Patch{}, ErrCompaction
+	return Patch{}, failed
 }
 
 type builder struct {

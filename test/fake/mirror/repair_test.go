@@ -188,3 +188,41 @@ func TestAFailbackShowsWhatAFormerlyCompactedLogLoses(t *testing.T) {
 		wantText(t, a.losses(plan, losses.Aborted), `t-0 loses \[\S*gap\] and revives 0`)
 	})
 }
+
+func TestARepairKeepsTheValuesThatACompactedSourceHasLost(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startScripted(t, 1, 13)
+		logs := map[string]*scriptedLog{}
+		// The second record is corrupt here, and the source keeps only the last two.
+		for topic, keys := range map[string]string{"compacted": "abaab", "lost-before": "xbaab", "lost-after": "abxab"} {
+			var batches []record.Batch
+			for i := range keys {
+				builder := record.NewBuilder()
+				builder.Add(time.Now().UnixMilli(), []byte{keys[i]}, []byte("value"))
+				b, err := builder.Build()
+				dst.Must(err)
+				b.SetFrame(int64(i), 5)
+				batches = append(batches, b)
+			}
+			logs[topic] = src.create(topic, batches...)
+			logs[topic].configs["cleanup.policy"] = "compact"
+		}
+		dst.mirrorAll()
+		for topic, log := range logs {
+			dst.awaitLog(topic, 0, log.batches...)
+		}
+		time.Sleep(time.Minute) // the records leave the caches
+		for topic, log := range logs {
+			copied := log.batches
+			src.edit(func() { log.batches = copied[3:] })
+			dst.corrupt(topic, copied)
+		}
+		time.Sleep(time.Minute)
+		dst.awaitLog("compacted", 0, logs["compacted"].batches...)
+		for _, topic := range []string{"lost-before", "lost-after"} {
+			if !dst.Node(1).Node().Replicas().Directories().Log(topic, 0).NeedsRepair() {
+				t.Errorf("the repair of %s has deleted the only copy of a key", topic)
+			}
+		}
+	})
+}
