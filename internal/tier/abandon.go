@@ -30,7 +30,8 @@ func (v *view) abandonRejected(ctx context.Context, inv *inventory, root *manife
 	err := v.abandonUnlisted(ctx, inv, root)
 	if isFault(err) {
 		return fmt.Errorf("cannot distinguish the objects of the two histories: %w; restore that page from the bucket's "+
-			"versions, or delete its records with 'chronik-server topic truncate'", err)
+			"versions, or delete its records with 'chronik-server topic truncate'; delete a read-only mirrored topic instead, "+
+			"if its source still has them", err)
 	}
 	return err
 }

@@ -46,7 +46,8 @@ func (p *Plan) checkCopies(ctx context.Context) error {
 	}
 	if i := slices.IndexFunc(faults, func(err error) bool { return err != nil }); i >= 0 {
 		p.obstruct("it may have the last copy of tiered records of %s-%d (%v); replace that object of this cluster, wait until a "+
-			"replica has uploaded it again, or give up its records with 'chronik-server topic truncate'",
+			"replica has uploaded it again, or give up its records with 'chronik-server topic truncate'; delete a read-only mirrored "+
+			"topic instead, if its source still has them",
 			p.o.Image.TopicByID(ids[i].Topic).Name, ids[i].Index, faults[i])
 	}
 	return nil
