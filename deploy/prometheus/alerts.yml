@@ -33,8 +33,11 @@ groups:
         for: 10m
         labels: {severity: ticket}
         annotations: {summary: "{{ $value }} partitions are under-replicated: a node is down or cannot keep up"}
+      # increase() misses an election between a node's start and its first scrape, as after a long outage.
       - alert: ChronikUncleanElection
-        expr: increase(chronik_controller_unclean_elections_total[1h]) > 0
+        expr: |
+          increase(chronik_controller_unclean_elections_total[1h]) > 0
+          or (chronik_controller_unclean_elections_total > 0 and time() - process_start_time_seconds < 3600)
         labels: {severity: page}
         annotations: {summary: "An unclean leader election may have lost records; 'chronik-server cluster status' lists the partitions"}
       # Also fires if all nodes of a cluster are down, or if no node is scraped at all.

@@ -216,3 +216,16 @@ tests:
           - {labels: '{alertname="ChronikQueueLag", sharegroup="overdue"}', value: 1}
           - {labels: '{alertname="ChronikQueueBackoffFull", instance="a1"}', value: 1}
           - {labels: '{alertname="ChronikDeadLettersStuck", instance="a1"}', value: 1}
+
+  - name: an unclean election before the first scrape fires for an hour
+    interval: 1m
+    input_series:
+      - {series: 'chronik_controller_unclean_elections_total{job="chronik", instance="a1"}', values: 3x70}
+      - {series: 'chronik_controller_unclean_elections_total{job="chronik", instance="a2"}', values: 0x70}
+      - {series: 'process_start_time_seconds{job="chronik", instance="a1"}', values: 0x70}
+      - {series: 'process_start_time_seconds{job="chronik", instance="a2"}', values: 0x70}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="ChronikUncleanElection"})
+        eval_time: 5m
+        exp_samples: [{labels: '{instance="a1"}', value: 1}]
+      - {expr: 'ALERTS{alertname="ChronikUncleanElection"}', eval_time: 65m, exp_samples: []}
