@@ -165,6 +165,23 @@ func TestChartLargeNumbers(t *testing.T) {
 	helm.fails(t, "put it in quotes", "template", chart, imageValues, values("9007199254740993"))
 }
 
+// A key with only comments below it is null, and Helm then drops its default.
+func TestChartEmptyCollections(t *testing.T) {
+	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
+	config, _ := renderNode(t, "--set=config=null,podLabels=null,podAnnotations=null,monitoring.labels=null,sasl.superUsers=null",
+		"--set=sasl.secretName=s,scaleDownCheck=always")
+	contains(t, config, "super.users: User:$")
+}
+
+func TestChartRejectsIneffectiveClientAuth(t *testing.T) {
+	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
+	const required = `--set=tls.secretName=s,config.ssl\.client\.auth=required`
+	helm.fails(t, "set tls.clientAuth=required", "template", chart, imageValues, required)
+	for _, other := range []string{"tls.clientAuth=required", "sasl.secretName=s", `config.listener\.name\.internal\.ssl\.client\.auth=none`} {
+		renderNode(t, required, "--set="+other)
+	}
+}
+
 func TestChartNumericNamespace(t *testing.T) {
 	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
 	rendered := helm.with("template", "chronik", chart, imageValues).run(t, "--namespace=123", "--set=external.enabled=true,"+

@@ -108,7 +108,7 @@ raft.new.nodes:
 sasl.enabled.mechanisms: SCRAM-SHA-256,SCRAM-SHA-512{{ if (.Values.kerberos).secretName }},GSSAPI{{ end }}
 initial.users: SCRAM-SHA-256={{ $credential }},SCRAM-SHA-512={{ $credential }}
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
-super.users: {{ prepend .Values.sasl.superUsers (print "User:" $user) | join ";" | quote }}
+super.users: {{ prepend (.Values.sasl.superUsers | default list) (print "User:" $user) | join ";" | quote }}
 {{- end }}
 {{- if (.Values.kerberos).secretName }}
 kerberos.default.realm: {{ quote .Values.kerberos.realm }}
@@ -150,7 +150,7 @@ Helm reads numbers as float64, which has rounded those from 2^53 up before a tem
 Kafka's usual "unlimited", arrives as 2^63 and is restored.
 */}}
 {{- define "chronik.config" -}}
-{{- $config := mergeOverwrite (include "chronik.properties" . | fromYaml) .Values.config -}}
+{{- $config := mergeOverwrite (include "chronik.properties" . | fromYaml) (.Values.config | default dict) -}}
 {{- range $property, $value := .Values.config -}}
 {{- if not (kindIs "float64" $value) -}}
 {{- else if eq $value 0x1p63 -}}

@@ -1,5 +1,5 @@
 {{- $name := include "chronik.name" . }}
-{{- $labels := mergeOverwrite (include "chronik.labels" . | fromYaml) .Values.monitoring.labels }}
+{{- $labels := mergeOverwrite (include "chronik.labels" . | fromYaml) (.Values.monitoring.labels | default dict) }}
 {{- if .Values.monitoring.serviceMonitor }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor

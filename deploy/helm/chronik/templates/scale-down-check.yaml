@@ -19,7 +19,7 @@ spec:
   ttlSecondsAfterFinished: 3600
   template:
     metadata:
-      labels: {{ merge (dict "app.kubernetes.io/name" "chronik-scale-down" "app.kubernetes.io/instance" .Release.Name) .Values.podLabels | toJson }}
+      labels: {{ merge (dict "app.kubernetes.io/name" "chronik-scale-down" "app.kubernetes.io/instance" .Release.Name) (.Values.podLabels | default dict) | toJson }}
     spec:
       restartPolicy: Never
       {{- include "chronik.podSettings" . | nindent 6 }}

@@ -30,9 +30,9 @@ spec:
     matchLabels: {{- include "chronik.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- merge (include "chronik.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+      labels: {{- merge (include "chronik.selector" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       {{- $annotations := dict "checksum/config" (include "chronik.config" . | sha256sum) "chronik/hold-seconds" (toString $hold) }}
-      annotations: {{- merge $annotations .Values.podAnnotations (dict "kubectl.kubernetes.io/default-container" "chronik") | toYaml | nindent 8 }}
+      annotations: {{- merge $annotations (.Values.podAnnotations | default dict) (dict "kubectl.kubernetes.io/default-container" "chronik") | toYaml | nindent 8 }}
     spec:
       {{- include "chronik.podSettings" . | nindent 6 }}
       {{- with .Values.serviceAccountName }}

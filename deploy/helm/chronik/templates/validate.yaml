@@ -6,6 +6,13 @@
 {{- if and (ne .tls.clientAuth "none") (not .tls.secretName) }}
 {{- fail "tls.clientAuth requires tls.secretName" }}
 {{- end }}
+{{- /* The chart sets client authentication per listener, which takes precedence. With SASL, Kafka ignores this property too. */}}
+{{- $config := .config | default dict }}
+{{- $ignored := and (eq (get $config "ssl.client.auth" | toString | lower) "required") (ne .tls.clientAuth "required") }}
+{{- $customized := or (hasKey $config "listeners") (hasKey $config "listener.name.internal.ssl.client.auth") }}
+{{- if and $ignored .tls.secretName (not .sasl.secretName) (not $customized) }}
+{{- fail "ssl.client.auth under config does not apply to the chart's listeners, which would admit clients without a certificate; set tls.clientAuth=required, or remove the property" }}
+{{- end }}
 {{- if and .sasl.superUsers (not .sasl.secretName) }}
 {{- fail "sasl.superUsers requires sasl.secretName" }}
 {{- end }}
