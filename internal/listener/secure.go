@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -76,16 +77,22 @@ func (c *Client) failedHandshake(err error) {
 		return
 	}
 	c.listener.metrics.handshakes.Inc()
-	hint := ""
+	c.listener.warn("TLS handshake failed", "client", c.remote, "listener", c.endpoint.Name, "reason", err.Error(), "looks_like", c.endpoint.guessCause(err))
+}
+
+// guessCause returns the likely cause of a failed handshake, or "".
+func (e *Endpoint) guessCause(err error) string {
 	var plain tls.RecordHeaderError
 	var alert *net.OpError // the client has sent an alert
 	switch {
 	case errors.As(err, &plain):
-		hint = c.endpoint.guessPlain(plain.RecordHeader[:])
+		return e.guessPlain(plain.RecordHeader[:])
 	case errors.As(err, &alert) && alert.Op == "remote error":
-		hint = "the client rejected the handshake: it may not trust this node's certificate, or it may use another host name for the node"
+		return "the client rejected the handshake: it may not trust this node's certificate, or it may use another host name for the node"
+	case strings.Contains(err.Error(), "didn't provide a certificate"): // crypto/tls has no type for this error
+		return "the client has no certificate, or withholds it because this node does not trust its CA or does not support its key (RSA-PSS, Ed448 or DSA)"
 	}
-	c.listener.warn("TLS handshake failed", "client", c.remote, "listener", c.endpoint.Name, "reason", err.Error(), "looks_like", hint)
+	return ""
 }
 
 // guessPlain describes the first bytes of a connection that should have been TLS.

@@ -51,6 +51,27 @@ func TestWrongProtocolsEndAtOnce(t *testing.T) {
 	}
 }
 
+func TestAWithheldCertificateIsExplained(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	k := tlsKeys(t)
+	config := k.server.Clone()
+	config.ClientAuth = tls.RequireAnyClientCert
+	f := start(t, Port{ln, &Endpoint{Name: "SSL", TLS: func() *tls.Config { return config }}}, nil, nil)
+	c, err := tls.Dial("tcp", ln.Addr().String(), k.ca.Trust())
+	if err != nil {
+		t.Fatal(err)
+	}
+	io.Copy(io.Discard, c.NetConn()) // the node logs before it closes the connection
+	c.Close()
+	f.stop()
+	if !strings.Contains(f.log.String(), "RSA-PSS") {
+		t.Errorf("the log lacks the possible causes: %s", f.log.String())
+	}
+}
+
 // The name of a certificate is the user of the connection; one that names nobody is not let in.
 func TestUserOfACertificate(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

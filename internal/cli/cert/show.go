@@ -170,7 +170,7 @@ func algorithm(c *x509.Certificate) string {
 	case ed25519.PublicKey:
 		return "Ed25519"
 	}
-	return c.PublicKeyAlgorithm.String()
+	return certs.UnsupportedAlgorithm(c) + " (unsupported)"
 }
 
 func write(t *command.Table, list []shown) {

@@ -68,7 +68,7 @@ func aboutOurs(err error) bool {
 
 func (c *Client) certificateRefused(seed string) error {
 	if len(c.security.TLS.Certificates) > 0 {
-		return refusef("%s rejected the client certificate; it must be unexpired and issued by a CA that the node trusts", seed)
+		return refusef("%s rejected the client certificate; it must be unexpired and issued by a CA that the node trusts, without a SHA-1 signature", seed)
 	}
 	return refusef("%s requires a client certificate; set -X ssl.keystore.location=FILE, or -X ssl.certificate.location=FILE and -X ssl.key.location=FILE", seed)
 }

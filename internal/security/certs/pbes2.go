@@ -83,10 +83,10 @@ func decryptKey(der []byte, password string) (crypto.PrivateKey, error) {
 		return nil, err
 	}
 	key, err := x509.ParsePKCS8PrivateKey(plain)
-	if err != nil {
+	if err != nil && unsupportedKey("", err) == nil {
 		return nil, ErrPassword // a wrong one may leave a valid padding
 	}
-	return key, nil
+	return key, err
 }
 
 // decrypt decrypts what was encrypted with PBES2, or with one of olderCiphers.

@@ -2,6 +2,7 @@ package certs
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
@@ -95,7 +96,7 @@ func keyError(property string, err error) error {
 	case errors.Is(err, errOldEncryption):
 		return &Error{property, err.Error(), "convert it with openssl pkcs8 -topk8"}
 	}
-	return &Error{property, "cannot parse the private key: " + err.Error(), ""}
+	return cmp.Or[error](unsupportedKey(property, err), &Error{property, "cannot parse the private key: " + err.Error(), ""})
 }
 
 func pemKey(block *pem.Block, password string) (crypto.PrivateKey, error) {

@@ -101,6 +101,9 @@ func pkcs12Error(err error, property, ofPassword, password string) error {
 	case errors.Is(err, pkcs12.ErrIncorrectPassword):
 		return &Error{ofPassword, "is incorrect for the file in " + property, "use the password that the store was created with"}
 	}
+	if unsupported := unsupportedKey(property, err); unsupported != nil {
+		return unsupported
+	}
 	return &Error{property, "cannot parse the file as PKCS12: " + err.Error(), "generate it again, including a private key"}
 }
 
@@ -147,7 +150,7 @@ func readJKSKeys(store []byte, s *Settings) ([]tls.Certificate, error) {
 		}
 		key, err := x509.ParsePKCS8PrivateKey(entry.PrivateKey)
 		if err != nil {
-			return nil, &Error{property, "cannot parse the private key " + alias + ": " + err.Error(), ""}
+			return nil, cmp.Or[error](unsupportedKey(property, err), &Error{property, "cannot parse the private key " + alias + ": " + err.Error(), ""})
 		}
 		chain, err := jksCertificates(entry.CertificateChain, property)
 		if err != nil {
