@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/security/certs"
 	"github.com/chronik-stream/chronik/internal/security/certs/authority"
@@ -212,6 +213,19 @@ func (n *Node) keepers() (list []*certs.Keeper) {
 		list = append(list, p.Keeper)
 	}
 	return list
+}
+
+// certificateProblems reports a failed reload only as a warning, because some changes of a key store require a restart.
+func (n *Node) certificateProblems() []problem.Problem {
+	problems := n.raftPortProblems()
+	for _, p := range n.net.secured {
+		if p.Broken() {
+			problems = append(problems, problem.Problem{Kind: problem.Links, Warning: true, Message: fmt.Sprintf(
+				"node %d cannot reload the key store or trust store of listener %s, and keeps its previous keys; "+
+					"read the cause in its log before you restart any node", n.cfg.NodeID, p.Name)})
+		}
+	}
+	return problems
 }
 
 // liveConfigs is the live configuration as requests change it. It refuses keys and certificates that a listener could not use.

@@ -198,7 +198,7 @@ func (n *Node) portComponents() (list []component) {
 		}
 	}
 	if keepers := n.keepers(); len(keepers) > 0 {
-		list = append(list, component{name: "certificates", problems: n.raftPortProblems, run: func(ctx context.Context) error {
+		list = append(list, component{name: "certificates", problems: n.certificateProblems, run: func(ctx context.Context) error {
 			return certs.Run(ctx, keepers, n.net.certificates)
 		}})
 	}

@@ -227,6 +227,21 @@ func TestAnUntrustedRaftCertificateIsReported(t *testing.T) {
 	})
 }
 
+// The node keeps its old certificate, but would load the untrusted one at its next start.
+func TestARejectedRenewalIsReported(t *testing.T) {
+	inSecureShop(t, testcluster.Options{Nodes: 3, Properties: maps.Clone(withTLS)}, func(s *shop, ca *certstest.Authority, _ *lines) {
+		reported := func() bool {
+			status, err := health.CheckOver(s.Ctx, s.Net.Host("client"), s.Kafka, s.Kafka.SeedBrokers(), time.Second)
+			return err == nil && status.Healthy && strings.Contains(strings.Join(status.Warnings, "\n"), "node 1 cannot reload")
+		}
+		giveKeys(certstest.New(s.T, "other"), s.Nodes[0])
+		s.Nodes[0].WriteFile("/keys/ca.pem", ca.PEM)
+		s.Await("the warning", reported)
+		giveKeys(ca, s.Nodes[0])
+		s.Await("the end of the warning", func() bool { return !reported() })
+	})
+}
+
 // TestRaftPortsChangeToTLSAndBack: nodes are restarted one after the other, until none takes plaintext any more, and then all of them do again. Clients
 // notice nothing, and no node refuses another.
 func TestRaftPortsChangeToTLSAndBack(t *testing.T) {
