@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -21,7 +20,7 @@ type lagging struct {
 func (l lagging) name() string { return fmt.Sprintf("%s-%d", l.topic, l.partition) }
 
 // replicas finds out which of the partitions with replicas out of sync are only being moved, and which take no writes with acks=all.
-func (s *Status) replicas(ctx context.Context, b *kgo.Broker) {
+func (s *Status) replicas(ctx context.Context, b kmsg.Requestor) {
 	s.Moving, s.UnderReplicated, s.BelowMinISR = []string{}, []string{}, []string{}
 	adding := map[string][]int32{}
 	// Brokers of a cluster that cannot move replicas do not serve the request.
@@ -34,6 +33,7 @@ func (s *Status) replicas(ctx context.Context, b *kgo.Broker) {
 		}
 	}
 	s.lagging = slices.DeleteFunc(s.lagging, func(l lagging) bool { return l.inSync >= len(l.settled(adding)) })
+	s.dropRecovered(ctx, b)
 	minISR := minISRs(ctx, b, s.lagging)
 	for _, l := range s.lagging {
 		s.UnderReplicated = append(s.UnderReplicated, l.name())
@@ -44,6 +44,27 @@ func (s *Status) replicas(ctx context.Context, b *kgo.Broker) {
 	slices.Sort(s.Moving)
 	slices.Sort(s.UnderReplicated)
 	slices.Sort(s.BelowMinISR)
+}
+
+// dropRecovered removes the lagging partitions that are in sync by now. A reassignment that has finished between the responses
+// to Metadata and ListPartitionReassignments would otherwise look like a missing replica.
+func (s *Status) dropRecovered(ctx context.Context, b kmsg.Requestor) {
+	if len(s.lagging) == 0 {
+		return
+	}
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, b)
+	if err != nil {
+		return
+	}
+	inSync := map[string]bool{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if t.Topic != nil && p.Leader >= 0 && len(p.ISR) == len(p.Replicas) {
+				inSync[lagging{topic: *t.Topic, partition: p.Partition}.name()] = true
+			}
+		}
+	}
+	s.lagging = slices.DeleteFunc(s.lagging, func(l lagging) bool { return inSync[l.name()] })
 }
 
 // settled returns the replicas that are not being added.
@@ -57,7 +78,7 @@ func (l lagging) settled(adding map[string][]int32) (settled []int32) {
 }
 
 // minISRs returns min.insync.replicas of the partitions' topics.
-func minISRs(ctx context.Context, b *kgo.Broker, partitions []lagging) map[string]int {
+func minISRs(ctx context.Context, b kmsg.Requestor, partitions []lagging) map[string]int {
 	minISR := map[string]int{}
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, l := range partitions {
