@@ -8,10 +8,8 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/wire"
 )
-
-// maxUnclean is how many unclean elections are remembered.
-const maxUnclean = 100
 
 // uncleanElections remembers the partitions that got a leader which may lack acknowledged records, since the start of this node.
 type uncleanElections struct {
@@ -58,7 +56,7 @@ func (u *uncleanElections) note(partition string, leader int32, recovering bool)
 		return
 	}
 	u.list = append(u.list, uncleanElection{partition: partition, leader: leader, at: time.UnixMilli(u.clock.NowMillis()).UTC()})
-	if len(u.list) > maxUnclean {
+	if len(u.list) > wire.MaxUncleanElections {
 		u.list = slices.Delete(u.list, 0, 1)
 	}
 }

@@ -11,6 +11,9 @@ const TagUnreadable = 10_000
 // has a line for each.
 const TagUncleanElections = 10_001
 
+// MaxUncleanElections is how many unclean elections a node remembers.
+const MaxUncleanElections = 100
+
 // TagDisks is a tagged field of DescribeCluster. A request with it asks for the nodes whose disks are slow or
 // nearly full.
 const TagDisks = 10_002

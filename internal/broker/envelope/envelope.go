@@ -78,6 +78,8 @@ var Operations = map[string]Operation{
 	"adopt_store":   {Needs: acl.Alter, handle: (*Server).adoptStore},
 	"finish_import": {Needs: acl.Alter, handle: (*Server).finishImport},
 
+	"describe_hidden": {Needs: acl.Describe, handle: (*Server).describeHidden, local: true},
+
 	"replace_disk":        {Needs: acl.Alter, handle: (*Server).replaceDisk},
 	"set_directory_state": {Needs: acl.AlterConfigs, handle: (*Server).setDirectoryState},
 	"list_needed_logs":    {Needs: acl.Describe, handle: (*Server).listNeededLogs, local: true},

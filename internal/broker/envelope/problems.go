@@ -32,7 +32,7 @@ func (s *Server) listProblems(c *call, req *adminv1.Request) (*adminv1.Response,
 
 func (s *Server) requestedProblems(c *call, req *adminv1.ListProblemsRequest) ([]problem.Problem, error) {
 	if req.NodeId == nil {
-		return s.Problems(), nil
+		return append(s.hiddenPartitionProblems(c), s.Problems()...), nil
 	}
 	defer c.Awaited(time.Now())
 	return s.ProblemsOf(c.ctx, req.GetNodeId())

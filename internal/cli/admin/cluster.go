@@ -27,7 +27,7 @@ func (c *connection) clusterStatus() *cobra.Command {
 		Use:   "status",
 		Short: "Show nodes, the metadata quorum and unhealthy partitions",
 		Long: "Shows the nodes, the Raft metadata quorum, and the partitions that are leaderless or under-replicated. Unclean\n" +
-			"leader elections are listed until the responding node restarts.\n\n" +
+			"leader elections are listed until all brokers have restarted.\n\n" +
 			"The exit code is 0 if the cluster is healthy and 3 otherwise. With --exit-when-healthy, problems of the object\n" +
 			"store and of mirrors are warnings, so that they do not block a rolling restart.",
 		Example: "  chronik-server cluster status --watch\n  chronik-server cluster status --exit-when-healthy --timeout 1m",

@@ -34,6 +34,15 @@ func (c *connection) replicaMap(ctx context.Context) (*replicaMap, error) {
 	return &replicaMap{p}, err
 }
 
+// warnOfHiddenTopics keeps --all from skipping topics silently.
+func (c *connection) warnOfHiddenTopics(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, c.patience())
+	defer cancel()
+	if n := client.HiddenTopics(ctx, c.Kafka); n > 0 {
+		c.Warn(fmt.Sprintf("--all skips %s on which you lack DESCRIBE permission; get that permission, and repeat the command", client.Plural(n, "topic")))
+	}
+}
+
 // expand returns the partitions that scopes mean, in order; without scopes, all.
 func (m *replicaMap) expand(ctx context.Context, c *connection, scopes []scope) ([]kadm.PartitionDetail, error) {
 	var list []kadm.PartitionDetail
@@ -94,7 +103,11 @@ func (c *connection) movingPartitions(ctx context.Context, scopes []scope) ([]he
 	if err != nil {
 		return nil, err
 	}
-	return m.Moves(ctx, c.Admin, partitions), nil
+	moves := m.Moves(ctx, c.Admin, partitions)
+	if len(scopes) == 0 {
+		moves = append(moves, m.HiddenMoves()...)
+	}
+	return moves, nil
 }
 
 func movingResult(list []health.Move) command.Result {

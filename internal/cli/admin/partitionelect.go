@@ -64,6 +64,9 @@ func (c *connection) partitionElect() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if all {
+				c.warnOfHiddenTopics(ctx)
+			}
 			list := m.elections(partitions, unclean)
 			var failed error
 			if unclean {

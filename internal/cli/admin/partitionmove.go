@@ -233,6 +233,9 @@ func (c *connection) changeReplicas(cmd *cobra.Command, args []string, all bool,
 		if err != nil {
 			return nil, err
 		}
+		if all {
+			c.warnOfHiddenTopics(ctx)
+		}
 		list, err = plan(m, partitions)
 		return m.risks(list), err
 	}, func(ctx context.Context) error {

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // AddDivergence marks the partitions whose log has lost records below the committed offset, as in an unclean election.
@@ -37,7 +39,7 @@ func (d *Description) setDivergence(ends kadm.OffsetsForLeaderEpochs) {
 func (c Client) ListDiverged(ctx context.Context) []string {
 	listed, _ := c.Admin.ListGroups(ctx)
 	commits := map[key]map[int32][]groupOffset{} // by leader epoch
-	for name, group := range c.FetchCommitted(ctx, listed.Groups()...) {
+	for name, group := range c.FetchCommitted(ctx, client.DescribableGroups(ctx, c.Kafka, listed.Groups())...) {
 		group.Fetched.Each(func(o kadm.OffsetResponse) {
 			if o.Err != nil || o.LeaderEpoch < 0 {
 				return

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -79,6 +80,23 @@ type Move struct {
 	Copied    *int64  `json:"copied"` // bytes that the added replicas have; null: not known
 	Size      *int64  `json:"size"`   // bytes that they will have
 	WaitsFor  string  `json:"waitsFor"`
+}
+
+// HiddenMoves returns the reassignments of topics that the user may not describe. Their ISR and progress are unknown.
+func (m *Placement) HiddenMoves() (list []Move) {
+	for _, topic := range slices.Sorted(maps.Keys(m.Moving)) {
+		if m.Topics.Has(topic) {
+			continue
+		}
+		for _, index := range slices.Sorted(maps.Keys(m.Moving[topic])) {
+			p := m.Moving[topic][index]
+			list = append(list, Move{
+				Topic: topic, Partition: index, Replicas: client.NonNil(p.Replicas), ISR: []int32{}, Adding: client.NonNil(p.AddingReplicas),
+				Removing: client.NonNil(p.RemovingReplicas), WaitsFor: "unknown without DESCRIBE permission on the topic",
+			})
+		}
+	}
+	return list
 }
 
 // Moves returns the progress of the given partitions that are being reassigned.

@@ -24,6 +24,7 @@ const fencedTimeout = 500 * time.Millisecond
 // report is what only one node knows.
 type report struct {
 	lostPeers []int32
+	unclean   []string
 	problems  []problem.Problem         // Kafka, and Chronik up to 0.3.0, send none
 	logs      *kmsg.ListOffsetsResponse // nil if the node leads nothing
 }
@@ -56,6 +57,7 @@ func (s *Status) collectReports(ctx context.Context, cl *kgo.Client, source *kgo
 		if reports[i].logs != nil {
 			s.addLogs(reports[i].logs)
 		}
+		s.addUnclean(reports[i].unclean)
 		lost[i], s.reported = reports[i].lostPeers, append(s.reported, reports[i].problems...)
 	}
 	s.BrokenLinks = brokenLinks(s.Nodes, lost)
@@ -94,11 +96,12 @@ func (s *Status) requestReport(ctx context.Context, cl *kgo.Client, n Node) (rep
 	return r, err
 }
 
-// requestProblems requests a node's own problems and broken links, or the problems that it relays for another node.
+// requestProblems requests a node's own problems, broken links and unclean elections, or the problems that it relays for another node.
 func requestProblems(ctx context.Context, node kmsg.Requestor, relayFor *int32) (report, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	if relayFor == nil {
 		req.UnknownTags.Set(wire.TagBrokenLinks, []byte{})
+		req.UnknownTags.Set(wire.TagUncleanElections, []byte{})
 	}
 	list := &adminv1.Request{Operation: &adminv1.Request_ListProblems{ListProblems: &adminv1.ListProblemsRequest{NodeId: relayFor}}}
 	if err := wire.SetMessage(&req.UnknownTags, wire.TagEnvelope, list); err != nil {
@@ -119,7 +122,7 @@ func decodeReport(resp *kmsg.DescribeClusterResponse) (report, error) {
 		return report{}, err
 	}
 	ids, _ := wire.Tag(&resp.UnknownTags, wire.TagBrokenLinks)
-	r := report{lostPeers: wire.NodeIDs(ids)}
+	r := report{lostPeers: wire.NodeIDs(ids), unclean: decodeUnclean(resp)}
 	for _, p := range envelope.GetListProblems().GetProblems() {
 		r.problems = append(r.problems, wire.DecodeProblem(p))
 	}

@@ -159,10 +159,8 @@ func (s *Status) brokers(ctx context.Context, b *kgo.Broker) error {
 	if err := client.KafkaError(described.ErrorCode, described.ErrorMessage); err != nil {
 		return err
 	}
+	s.addUnclean(decodeUnclean(described))
 	described.UnknownTags.Each(func(tag uint32, lines []byte) {
-		if tag == wire.TagUncleanElections && len(lines) > 0 {
-			s.Unclean = strings.Split(string(lines), "\n")
-		}
 		if tag == wire.TagSharedAddresses && len(lines) > 0 {
 			s.shared = strings.Split(string(lines), "\n")
 		}
@@ -317,5 +315,6 @@ func (s *Status) judge() {
 		s.warn(client.Plural(len(s.AtRackRisk), "partition") +
 			" would not survive the loss of one rack; 'chronik-server cluster balance' spreads the replicas: " + somePartitions(s.AtRackRisk))
 	}
+	s.judgeUnclean()
 	s.render()
 }

@@ -115,19 +115,23 @@ func (s sampler) groups(ctx context.Context, previous *Groups) (*Groups, error) 
 	for i, g := range listed {
 		names[i] = g.Name
 	}
-	described, err := cl.Describe(ctx, names...)
+	described, err := cl.Describe(ctx, s.describable(ctx, names)...)
 	if err == nil {
 		err = cl.AddLag(ctx, described)
 	}
 	if err != nil && !client.Denied(err) { // the permission to describe the cluster suffices only to list groups
 		return nil, err
 	}
+	details := make(map[string]groups.Description, len(described))
+	for _, d := range described {
+		details[d.Name] = d
+	}
 	rows, now, total := make(map[string]*Group, len(listed)), time.Now(), 0.0
-	for i, summary := range listed {
+	for _, summary := range listed {
 		before := previous.Find(summary.Name)
 		g := &Group{Summary: summary, Members: -1, Lag: Sum{Partial: true}, History: before.History, Commits: before.Commits, Due: before.Due}
-		if err == nil && described[i].Err == nil {
-			g.update(described[i], now)
+		if d, ok := details[g.Name]; ok && err == nil && d.Err == nil {
+			g.update(d, now)
 		} else {
 			g.Topics, g.lags = before.Topics, slices.Repeat([]Sum{g.Lag}, len(before.Topics))
 		}
@@ -144,6 +148,16 @@ func (s sampler) groups(ctx context.Context, previous *Groups) (*Groups, error) 
 		"lag":     byLag,
 	})
 	return all, nil
+}
+
+// describable omits the listed groups that the user may not describe. Without DESCRIBE on the cluster, none is listed.
+func (s sampler) describable(ctx context.Context, names []string) []string {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if allowed, _ := mayDescribeCluster(ctx, s.kafka); !allowed {
+		return names
+	}
+	return client.DescribableGroups(ctx, s.kafka, names)
 }
 
 func (g *Group) update(d groups.Description, now time.Time) {

@@ -77,7 +77,7 @@ func (x SetDirectoryStateRequest_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SetDirectoryStateRequest_State.Descriptor instead.
 func (SetDirectoryStateRequest_State) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{13, 0}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{15, 0}
 }
 
 type Request struct {
@@ -91,6 +91,7 @@ type Request struct {
 	//	*Request_ReplaceDisk
 	//	*Request_ListNeededLogs
 	//	*Request_SetDirectoryState
+	//	*Request_DescribeHidden
 	//	*Request_BackupStatus
 	//	*Request_CreateBackup
 	//	*Request_ListBackups
@@ -212,6 +213,15 @@ func (x *Request) GetSetDirectoryState() *SetDirectoryStateRequest {
 	if x != nil {
 		if x, ok := x.Operation.(*Request_SetDirectoryState); ok {
 			return x.SetDirectoryState
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetDescribeHidden() *DescribeHiddenRequest {
+	if x != nil {
+		if x, ok := x.Operation.(*Request_DescribeHidden); ok {
+			return x.DescribeHidden
 		}
 	}
 	return nil
@@ -438,6 +448,10 @@ type Request_SetDirectoryState struct {
 	SetDirectoryState *SetDirectoryStateRequest `protobuf:"bytes,7,opt,name=set_directory_state,json=setDirectoryState,proto3,oneof"`
 }
 
+type Request_DescribeHidden struct {
+	DescribeHidden *DescribeHiddenRequest `protobuf:"bytes,30,opt,name=describe_hidden,json=describeHidden,proto3,oneof"`
+}
+
 type Request_BackupStatus struct {
 	BackupStatus *BackupStatusRequest `protobuf:"bytes,69,opt,name=backup_status,json=backupStatus,proto3,oneof"`
 }
@@ -536,6 +550,8 @@ func (*Request_ListNeededLogs) isRequest_Operation() {}
 
 func (*Request_SetDirectoryState) isRequest_Operation() {}
 
+func (*Request_DescribeHidden) isRequest_Operation() {}
+
 func (*Request_BackupStatus) isRequest_Operation() {}
 
 func (*Request_CreateBackup) isRequest_Operation() {}
@@ -592,6 +608,7 @@ type Response struct {
 	//	*Response_AdoptStore
 	//	*Response_ReplaceDisk
 	//	*Response_ListNeededLogs
+	//	*Response_DescribeHidden
 	//	*Response_BackupStatus
 	//	*Response_CreateBackup
 	//	*Response_ListBackups
@@ -721,6 +738,15 @@ func (x *Response) GetListNeededLogs() *ListNeededLogsResponse {
 	return nil
 }
 
+func (x *Response) GetDescribeHidden() *DescribeHiddenResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_DescribeHidden); ok {
+			return x.DescribeHidden
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetBackupStatus() *BackupStatusResponse {
 	if x != nil {
 		if x, ok := x.Result.(*Response_BackupStatus); ok {
@@ -843,6 +869,10 @@ type Response_ListNeededLogs struct {
 	ListNeededLogs *ListNeededLogsResponse `protobuf:"bytes,6,opt,name=list_needed_logs,json=listNeededLogs,proto3,oneof"`
 }
 
+type Response_DescribeHidden struct {
+	DescribeHidden *DescribeHiddenResponse `protobuf:"bytes,30,opt,name=describe_hidden,json=describeHidden,proto3,oneof"`
+}
+
 type Response_BackupStatus struct {
 	BackupStatus *BackupStatusResponse `protobuf:"bytes,69,opt,name=backup_status,json=backupStatus,proto3,oneof"`
 }
@@ -896,6 +926,8 @@ func (*Response_AdoptStore) isResponse_Result() {}
 func (*Response_ReplaceDisk) isResponse_Result() {}
 
 func (*Response_ListNeededLogs) isResponse_Result() {}
+
+func (*Response_DescribeHidden) isResponse_Result() {}
 
 func (*Response_BackupStatus) isResponse_Result() {}
 
@@ -1007,6 +1039,105 @@ func (x *ListProblemsResponse) GetProblems() []*Problem {
 	return nil
 }
 
+// DescribeHiddenRequest requests what the client lacks DESCRIBE permission on.
+type DescribeHiddenRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Groups        [][]byte               `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeHiddenRequest) Reset() {
+	*x = DescribeHiddenRequest{}
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeHiddenRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeHiddenRequest) ProtoMessage() {}
+
+func (x *DescribeHiddenRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeHiddenRequest.ProtoReflect.Descriptor instead.
+func (*DescribeHiddenRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *DescribeHiddenRequest) GetGroups() [][]byte {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+type DescribeHiddenResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of such topics in the cluster.
+	Topics int32 `protobuf:"varint,1,opt,name=topics,proto3" json:"topics,omitempty"`
+	// A subset of the request's groups.
+	Groups        [][]byte `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeHiddenResponse) Reset() {
+	*x = DescribeHiddenResponse{}
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeHiddenResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeHiddenResponse) ProtoMessage() {}
+
+func (x *DescribeHiddenResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeHiddenResponse.ProtoReflect.Descriptor instead.
+func (*DescribeHiddenResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *DescribeHiddenResponse) GetTopics() int32 {
+	if x != nil {
+		return x.Topics
+	}
+	return 0
+}
+
+func (x *DescribeHiddenResponse) GetGroups() [][]byte {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
 // FinishImportRequest makes every node remove Kafka's original files. It has no result.
 type FinishImportRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1016,7 +1147,7 @@ type FinishImportRequest struct {
 
 func (x *FinishImportRequest) Reset() {
 	*x = FinishImportRequest{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[4]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1028,7 +1159,7 @@ func (x *FinishImportRequest) String() string {
 func (*FinishImportRequest) ProtoMessage() {}
 
 func (x *FinishImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[4]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1041,7 +1172,7 @@ func (x *FinishImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishImportRequest.ProtoReflect.Descriptor instead.
 func (*FinishImportRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 // Problem has the fields of problem.Problem.
@@ -1061,7 +1192,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[5]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1204,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[5]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1217,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Problem) GetKind() string {
@@ -1148,7 +1279,7 @@ type DescribeTierRequest struct {
 
 func (x *DescribeTierRequest) Reset() {
 	*x = DescribeTierRequest{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[6]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1160,7 +1291,7 @@ func (x *DescribeTierRequest) String() string {
 func (*DescribeTierRequest) ProtoMessage() {}
 
 func (x *DescribeTierRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[6]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1173,7 +1304,7 @@ func (x *DescribeTierRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTierRequest.ProtoReflect.Descriptor instead.
 func (*DescribeTierRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DescribeTierRequest) GetTopics() []string {
@@ -1192,7 +1323,7 @@ type DescribeTierResponse struct {
 
 func (x *DescribeTierResponse) Reset() {
 	*x = DescribeTierResponse{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[7]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1204,7 +1335,7 @@ func (x *DescribeTierResponse) String() string {
 func (*DescribeTierResponse) ProtoMessage() {}
 
 func (x *DescribeTierResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[7]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1217,7 +1348,7 @@ func (x *DescribeTierResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTierResponse.ProtoReflect.Descriptor instead.
 func (*DescribeTierResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DescribeTierResponse) GetPartitions() []*TierUsage {
@@ -1243,7 +1374,7 @@ type TierUsage struct {
 
 func (x *TierUsage) Reset() {
 	*x = TierUsage{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1255,7 +1386,7 @@ func (x *TierUsage) String() string {
 func (*TierUsage) ProtoMessage() {}
 
 func (x *TierUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1268,7 +1399,7 @@ func (x *TierUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierUsage.ProtoReflect.Descriptor instead.
 func (*TierUsage) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TierUsage) GetTopic() string {
@@ -1335,7 +1466,7 @@ type AdoptStoreRequest struct {
 
 func (x *AdoptStoreRequest) Reset() {
 	*x = AdoptStoreRequest{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1347,7 +1478,7 @@ func (x *AdoptStoreRequest) String() string {
 func (*AdoptStoreRequest) ProtoMessage() {}
 
 func (x *AdoptStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1360,7 +1491,7 @@ func (x *AdoptStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptStoreRequest.ProtoReflect.Descriptor instead.
 func (*AdoptStoreRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AdoptStoreRequest) GetTimeoutMs() int32 {
@@ -1394,7 +1525,7 @@ type AdoptStoreResponse struct {
 
 func (x *AdoptStoreResponse) Reset() {
 	*x = AdoptStoreResponse{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1406,7 +1537,7 @@ func (x *AdoptStoreResponse) String() string {
 func (*AdoptStoreResponse) ProtoMessage() {}
 
 func (x *AdoptStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1419,7 +1550,7 @@ func (x *AdoptStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptStoreResponse.ProtoReflect.Descriptor instead.
 func (*AdoptStoreResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AdoptStoreResponse) GetAdopted() bool {
@@ -1440,7 +1571,7 @@ type ListNeededLogsRequest struct {
 
 func (x *ListNeededLogsRequest) Reset() {
 	*x = ListNeededLogsRequest{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1452,7 +1583,7 @@ func (x *ListNeededLogsRequest) String() string {
 func (*ListNeededLogsRequest) ProtoMessage() {}
 
 func (x *ListNeededLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1465,7 +1596,7 @@ func (x *ListNeededLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNeededLogsRequest.ProtoReflect.Descriptor instead.
 func (*ListNeededLogsRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListNeededLogsRequest) GetPath() string {
@@ -1491,7 +1622,7 @@ type ListNeededLogsResponse struct {
 
 func (x *ListNeededLogsResponse) Reset() {
 	*x = ListNeededLogsResponse{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1503,7 +1634,7 @@ func (x *ListNeededLogsResponse) String() string {
 func (*ListNeededLogsResponse) ProtoMessage() {}
 
 func (x *ListNeededLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1516,7 +1647,7 @@ func (x *ListNeededLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNeededLogsResponse.ProtoReflect.Descriptor instead.
 func (*ListNeededLogsResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListNeededLogsResponse) GetPartitions() []string {
@@ -1559,7 +1690,7 @@ type SetDirectoryStateRequest struct {
 
 func (x *SetDirectoryStateRequest) Reset() {
 	*x = SetDirectoryStateRequest{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1571,7 +1702,7 @@ func (x *SetDirectoryStateRequest) String() string {
 func (*SetDirectoryStateRequest) ProtoMessage() {}
 
 func (x *SetDirectoryStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1584,7 +1715,7 @@ func (x *SetDirectoryStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDirectoryStateRequest.ProtoReflect.Descriptor instead.
 func (*SetDirectoryStateRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SetDirectoryStateRequest) GetPath() string {
@@ -1616,7 +1747,7 @@ type ReplaceDiskRequest struct {
 
 func (x *ReplaceDiskRequest) Reset() {
 	*x = ReplaceDiskRequest{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1628,7 +1759,7 @@ func (x *ReplaceDiskRequest) String() string {
 func (*ReplaceDiskRequest) ProtoMessage() {}
 
 func (x *ReplaceDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1641,7 +1772,7 @@ func (x *ReplaceDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceDiskRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceDiskRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReplaceDiskRequest) GetPath() string {
@@ -1682,7 +1813,7 @@ type ReplaceDiskResponse struct {
 
 func (x *ReplaceDiskResponse) Reset() {
 	*x = ReplaceDiskResponse{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1694,7 +1825,7 @@ func (x *ReplaceDiskResponse) String() string {
 func (*ReplaceDiskResponse) ProtoMessage() {}
 
 func (x *ReplaceDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1707,7 +1838,7 @@ func (x *ReplaceDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceDiskResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceDiskResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReplaceDiskResponse) GetReplicas() int32 {
@@ -1750,7 +1881,7 @@ type ListNeededLogsResponse_Replica struct {
 
 func (x *ListNeededLogsResponse_Replica) Reset() {
 	*x = ListNeededLogsResponse_Replica{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1762,7 +1893,7 @@ func (x *ListNeededLogsResponse_Replica) String() string {
 func (*ListNeededLogsResponse_Replica) ProtoMessage() {}
 
 func (x *ListNeededLogsResponse_Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1775,7 +1906,7 @@ func (x *ListNeededLogsResponse_Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNeededLogsResponse_Replica.ProtoReflect.Descriptor instead.
 func (*ListNeededLogsResponse_Replica) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{12, 0}
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{14, 0}
 }
 
 func (x *ListNeededLogsResponse_Replica) GetTopic() string {
@@ -1810,7 +1941,7 @@ var File_chronik_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\xce\x11\n" +
+	"\x1cchronik/admin/v1/admin.proto\x12\x10chronik.admin.v1\x1a\x1dchronik/admin/v1/backup.proto\x1a\x1dchronik/admin/v1/mirror.proto\x1a\x1echronik/admin/v1/restore.proto\"\xa2\x12\n" +
 	"\aRequest\x12L\n" +
 	"\rlist_problems\x18\x01 \x01(\v2%.chronik.admin.v1.ListProblemsRequestH\x00R\flistProblems\x12L\n" +
 	"\rdescribe_tier\x18\x02 \x01(\v2%.chronik.admin.v1.DescribeTierRequestH\x00R\fdescribeTier\x12F\n" +
@@ -1819,7 +1950,8 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\rfinish_import\x18\x14 \x01(\v2%.chronik.admin.v1.FinishImportRequestH\x00R\ffinishImport\x12I\n" +
 	"\freplace_disk\x18\x15 \x01(\v2$.chronik.admin.v1.ReplaceDiskRequestH\x00R\vreplaceDisk\x12S\n" +
 	"\x10list_needed_logs\x18\x06 \x01(\v2'.chronik.admin.v1.ListNeededLogsRequestH\x00R\x0elistNeededLogs\x12\\\n" +
-	"\x13set_directory_state\x18\a \x01(\v2*.chronik.admin.v1.SetDirectoryStateRequestH\x00R\x11setDirectoryState\x12L\n" +
+	"\x13set_directory_state\x18\a \x01(\v2*.chronik.admin.v1.SetDirectoryStateRequestH\x00R\x11setDirectoryState\x12R\n" +
+	"\x0fdescribe_hidden\x18\x1e \x01(\v2'.chronik.admin.v1.DescribeHiddenRequestH\x00R\x0edescribeHidden\x12L\n" +
 	"\rbackup_status\x18E \x01(\v2%.chronik.admin.v1.BackupStatusRequestH\x00R\fbackupStatus\x12L\n" +
 	"\rcreate_backup\x18F \x01(\v2%.chronik.admin.v1.CreateBackupRequestH\x00R\fcreateBackup\x12I\n" +
 	"\flist_backups\x18G \x01(\v2$.chronik.admin.v1.ListBackupsRequestH\x00R\vlistBackups\x12L\n" +
@@ -1843,7 +1975,7 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\vread_source\x18w \x01(\v2#.chronik.admin.v1.ReadSourceRequestH\x00R\n" +
 	"readSource\x12I\n" +
 	"\fundo_cutover\x18( \x01(\v2$.chronik.admin.v1.UndoCutoverRequestH\x00R\vundoCutoverB\v\n" +
-	"\toperation\"\xcc\v\n" +
+	"\toperation\"\xa1\f\n" +
 	"\bResponse\x12\x1d\n" +
 	"\n" +
 	"error_code\x18\x01 \x01(\x05R\terrorCode\x12#\n" +
@@ -1855,7 +1987,8 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\vadopt_store\x18\x05 \x01(\v2$.chronik.admin.v1.AdoptStoreResponseH\x00R\n" +
 	"adoptStore\x12J\n" +
 	"\freplace_disk\x18\x15 \x01(\v2%.chronik.admin.v1.ReplaceDiskResponseH\x00R\vreplaceDisk\x12T\n" +
-	"\x10list_needed_logs\x18\x06 \x01(\v2(.chronik.admin.v1.ListNeededLogsResponseH\x00R\x0elistNeededLogs\x12M\n" +
+	"\x10list_needed_logs\x18\x06 \x01(\v2(.chronik.admin.v1.ListNeededLogsResponseH\x00R\x0elistNeededLogs\x12S\n" +
+	"\x0fdescribe_hidden\x18\x1e \x01(\v2(.chronik.admin.v1.DescribeHiddenResponseH\x00R\x0edescribeHidden\x12M\n" +
 	"\rbackup_status\x18E \x01(\v2&.chronik.admin.v1.BackupStatusResponseH\x00R\fbackupStatus\x12M\n" +
 	"\rcreate_backup\x18F \x01(\v2&.chronik.admin.v1.CreateBackupResponseH\x00R\fcreateBackup\x12J\n" +
 	"\flist_backups\x18G \x01(\v2%.chronik.admin.v1.ListBackupsResponseH\x00R\vlistBackups\x12f\n" +
@@ -1873,7 +2006,12 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\n" +
 	"\b_node_id\"M\n" +
 	"\x14ListProblemsResponse\x125\n" +
-	"\bproblems\x18\x01 \x03(\v2\x19.chronik.admin.v1.ProblemR\bproblems\"\x15\n" +
+	"\bproblems\x18\x01 \x03(\v2\x19.chronik.admin.v1.ProblemR\bproblems\"/\n" +
+	"\x15DescribeHiddenRequest\x12\x16\n" +
+	"\x06groups\x18\x01 \x03(\fR\x06groups\"H\n" +
+	"\x16DescribeHiddenResponse\x12\x16\n" +
+	"\x06topics\x18\x01 \x01(\x05R\x06topics\x12\x16\n" +
+	"\x06groups\x18\x02 \x03(\fR\x06groups\"\x15\n" +
 	"\x13FinishImportRequest\"\xb3\x01\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
@@ -1961,119 +2099,123 @@ func file_chronik_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(SetDirectoryStateRequest_State)(0),    // 0: chronik.admin.v1.SetDirectoryStateRequest.State
 	(*Request)(nil),                        // 1: chronik.admin.v1.Request
 	(*Response)(nil),                       // 2: chronik.admin.v1.Response
 	(*ListProblemsRequest)(nil),            // 3: chronik.admin.v1.ListProblemsRequest
 	(*ListProblemsResponse)(nil),           // 4: chronik.admin.v1.ListProblemsResponse
-	(*FinishImportRequest)(nil),            // 5: chronik.admin.v1.FinishImportRequest
-	(*Problem)(nil),                        // 6: chronik.admin.v1.Problem
-	(*DescribeTierRequest)(nil),            // 7: chronik.admin.v1.DescribeTierRequest
-	(*DescribeTierResponse)(nil),           // 8: chronik.admin.v1.DescribeTierResponse
-	(*TierUsage)(nil),                      // 9: chronik.admin.v1.TierUsage
-	(*AdoptStoreRequest)(nil),              // 10: chronik.admin.v1.AdoptStoreRequest
-	(*AdoptStoreResponse)(nil),             // 11: chronik.admin.v1.AdoptStoreResponse
-	(*ListNeededLogsRequest)(nil),          // 12: chronik.admin.v1.ListNeededLogsRequest
-	(*ListNeededLogsResponse)(nil),         // 13: chronik.admin.v1.ListNeededLogsResponse
-	(*SetDirectoryStateRequest)(nil),       // 14: chronik.admin.v1.SetDirectoryStateRequest
-	(*ReplaceDiskRequest)(nil),             // 15: chronik.admin.v1.ReplaceDiskRequest
-	(*ReplaceDiskResponse)(nil),            // 16: chronik.admin.v1.ReplaceDiskResponse
-	(*ListNeededLogsResponse_Replica)(nil), // 17: chronik.admin.v1.ListNeededLogsResponse.Replica
-	nil,                                    // 18: chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
-	(*BackupStatusRequest)(nil),            // 19: chronik.admin.v1.BackupStatusRequest
-	(*CreateBackupRequest)(nil),            // 20: chronik.admin.v1.CreateBackupRequest
-	(*ListBackupsRequest)(nil),             // 21: chronik.admin.v1.ListBackupsRequest
-	(*DeleteBackupRequest)(nil),            // 22: chronik.admin.v1.DeleteBackupRequest
-	(*RestoreTopicRequest)(nil),            // 23: chronik.admin.v1.RestoreTopicRequest
-	(*DescribeRestoresRequest)(nil),        // 24: chronik.admin.v1.DescribeRestoresRequest
-	(*SkipLostRequest)(nil),                // 25: chronik.admin.v1.SkipLostRequest
-	(*KeepBackupRequest)(nil),              // 26: chronik.admin.v1.KeepBackupRequest
-	(*ReleaseBackupRequest)(nil),           // 27: chronik.admin.v1.ReleaseBackupRequest
-	(*DeleteClusterBackupsRequest)(nil),    // 28: chronik.admin.v1.DeleteClusterBackupsRequest
-	(*CreateMirrorRequest)(nil),            // 29: chronik.admin.v1.CreateMirrorRequest
-	(*AlterMirrorRequest)(nil),             // 30: chronik.admin.v1.AlterMirrorRequest
-	(*DeleteMirrorRequest)(nil),            // 31: chronik.admin.v1.DeleteMirrorRequest
-	(*ChangeMirrorRequest)(nil),            // 32: chronik.admin.v1.ChangeMirrorRequest
-	(*DescribeMirrorsRequest)(nil),         // 33: chronik.admin.v1.DescribeMirrorsRequest
-	(*DescribeCutoversRequest)(nil),        // 34: chronik.admin.v1.DescribeCutoversRequest
-	(*ReverseMirrorRequest)(nil),           // 35: chronik.admin.v1.ReverseMirrorRequest
-	(*ResyncMirrorRequest)(nil),            // 36: chronik.admin.v1.ResyncMirrorRequest
-	(*InspectSourceRequest)(nil),           // 37: chronik.admin.v1.InspectSourceRequest
-	(*ReadSourceRequest)(nil),              // 38: chronik.admin.v1.ReadSourceRequest
-	(*UndoCutoverRequest)(nil),             // 39: chronik.admin.v1.UndoCutoverRequest
-	(*RestoreTopicResponse)(nil),           // 40: chronik.admin.v1.RestoreTopicResponse
-	(*DescribeRestoresResponse)(nil),       // 41: chronik.admin.v1.DescribeRestoresResponse
-	(*BackupStatusResponse)(nil),           // 42: chronik.admin.v1.BackupStatusResponse
-	(*CreateBackupResponse)(nil),           // 43: chronik.admin.v1.CreateBackupResponse
-	(*ListBackupsResponse)(nil),            // 44: chronik.admin.v1.ListBackupsResponse
-	(*DeleteClusterBackupsResponse)(nil),   // 45: chronik.admin.v1.DeleteClusterBackupsResponse
-	(*CreateMirrorResponse)(nil),           // 46: chronik.admin.v1.CreateMirrorResponse
-	(*DescribeMirrorsResponse)(nil),        // 47: chronik.admin.v1.DescribeMirrorsResponse
-	(*DescribeCutoversResponse)(nil),       // 48: chronik.admin.v1.DescribeCutoversResponse
-	(*ReverseMirrorResponse)(nil),          // 49: chronik.admin.v1.ReverseMirrorResponse
-	(*InspectSourceResponse)(nil),          // 50: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceResponse)(nil),             // 51: chronik.admin.v1.ReadSourceResponse
+	(*DescribeHiddenRequest)(nil),          // 5: chronik.admin.v1.DescribeHiddenRequest
+	(*DescribeHiddenResponse)(nil),         // 6: chronik.admin.v1.DescribeHiddenResponse
+	(*FinishImportRequest)(nil),            // 7: chronik.admin.v1.FinishImportRequest
+	(*Problem)(nil),                        // 8: chronik.admin.v1.Problem
+	(*DescribeTierRequest)(nil),            // 9: chronik.admin.v1.DescribeTierRequest
+	(*DescribeTierResponse)(nil),           // 10: chronik.admin.v1.DescribeTierResponse
+	(*TierUsage)(nil),                      // 11: chronik.admin.v1.TierUsage
+	(*AdoptStoreRequest)(nil),              // 12: chronik.admin.v1.AdoptStoreRequest
+	(*AdoptStoreResponse)(nil),             // 13: chronik.admin.v1.AdoptStoreResponse
+	(*ListNeededLogsRequest)(nil),          // 14: chronik.admin.v1.ListNeededLogsRequest
+	(*ListNeededLogsResponse)(nil),         // 15: chronik.admin.v1.ListNeededLogsResponse
+	(*SetDirectoryStateRequest)(nil),       // 16: chronik.admin.v1.SetDirectoryStateRequest
+	(*ReplaceDiskRequest)(nil),             // 17: chronik.admin.v1.ReplaceDiskRequest
+	(*ReplaceDiskResponse)(nil),            // 18: chronik.admin.v1.ReplaceDiskResponse
+	(*ListNeededLogsResponse_Replica)(nil), // 19: chronik.admin.v1.ListNeededLogsResponse.Replica
+	nil,                                    // 20: chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
+	(*BackupStatusRequest)(nil),            // 21: chronik.admin.v1.BackupStatusRequest
+	(*CreateBackupRequest)(nil),            // 22: chronik.admin.v1.CreateBackupRequest
+	(*ListBackupsRequest)(nil),             // 23: chronik.admin.v1.ListBackupsRequest
+	(*DeleteBackupRequest)(nil),            // 24: chronik.admin.v1.DeleteBackupRequest
+	(*RestoreTopicRequest)(nil),            // 25: chronik.admin.v1.RestoreTopicRequest
+	(*DescribeRestoresRequest)(nil),        // 26: chronik.admin.v1.DescribeRestoresRequest
+	(*SkipLostRequest)(nil),                // 27: chronik.admin.v1.SkipLostRequest
+	(*KeepBackupRequest)(nil),              // 28: chronik.admin.v1.KeepBackupRequest
+	(*ReleaseBackupRequest)(nil),           // 29: chronik.admin.v1.ReleaseBackupRequest
+	(*DeleteClusterBackupsRequest)(nil),    // 30: chronik.admin.v1.DeleteClusterBackupsRequest
+	(*CreateMirrorRequest)(nil),            // 31: chronik.admin.v1.CreateMirrorRequest
+	(*AlterMirrorRequest)(nil),             // 32: chronik.admin.v1.AlterMirrorRequest
+	(*DeleteMirrorRequest)(nil),            // 33: chronik.admin.v1.DeleteMirrorRequest
+	(*ChangeMirrorRequest)(nil),            // 34: chronik.admin.v1.ChangeMirrorRequest
+	(*DescribeMirrorsRequest)(nil),         // 35: chronik.admin.v1.DescribeMirrorsRequest
+	(*DescribeCutoversRequest)(nil),        // 36: chronik.admin.v1.DescribeCutoversRequest
+	(*ReverseMirrorRequest)(nil),           // 37: chronik.admin.v1.ReverseMirrorRequest
+	(*ResyncMirrorRequest)(nil),            // 38: chronik.admin.v1.ResyncMirrorRequest
+	(*InspectSourceRequest)(nil),           // 39: chronik.admin.v1.InspectSourceRequest
+	(*ReadSourceRequest)(nil),              // 40: chronik.admin.v1.ReadSourceRequest
+	(*UndoCutoverRequest)(nil),             // 41: chronik.admin.v1.UndoCutoverRequest
+	(*RestoreTopicResponse)(nil),           // 42: chronik.admin.v1.RestoreTopicResponse
+	(*DescribeRestoresResponse)(nil),       // 43: chronik.admin.v1.DescribeRestoresResponse
+	(*BackupStatusResponse)(nil),           // 44: chronik.admin.v1.BackupStatusResponse
+	(*CreateBackupResponse)(nil),           // 45: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsResponse)(nil),            // 46: chronik.admin.v1.ListBackupsResponse
+	(*DeleteClusterBackupsResponse)(nil),   // 47: chronik.admin.v1.DeleteClusterBackupsResponse
+	(*CreateMirrorResponse)(nil),           // 48: chronik.admin.v1.CreateMirrorResponse
+	(*DescribeMirrorsResponse)(nil),        // 49: chronik.admin.v1.DescribeMirrorsResponse
+	(*DescribeCutoversResponse)(nil),       // 50: chronik.admin.v1.DescribeCutoversResponse
+	(*ReverseMirrorResponse)(nil),          // 51: chronik.admin.v1.ReverseMirrorResponse
+	(*InspectSourceResponse)(nil),          // 52: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceResponse)(nil),             // 53: chronik.admin.v1.ReadSourceResponse
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	3,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
-	7,  // 1: chronik.admin.v1.Request.describe_tier:type_name -> chronik.admin.v1.DescribeTierRequest
-	10, // 2: chronik.admin.v1.Request.adopt_store:type_name -> chronik.admin.v1.AdoptStoreRequest
-	5,  // 3: chronik.admin.v1.Request.finish_import:type_name -> chronik.admin.v1.FinishImportRequest
-	15, // 4: chronik.admin.v1.Request.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskRequest
-	12, // 5: chronik.admin.v1.Request.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsRequest
-	14, // 6: chronik.admin.v1.Request.set_directory_state:type_name -> chronik.admin.v1.SetDirectoryStateRequest
-	19, // 7: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
-	20, // 8: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
-	21, // 9: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
-	22, // 10: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
-	23, // 11: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
-	24, // 12: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
-	25, // 13: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
-	26, // 14: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
-	27, // 15: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
-	28, // 16: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
-	29, // 17: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
-	30, // 18: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
-	31, // 19: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
-	32, // 20: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
-	33, // 21: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
-	34, // 22: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
-	35, // 23: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
-	36, // 24: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
-	37, // 25: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
-	38, // 26: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
-	39, // 27: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
-	4,  // 28: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
-	8,  // 29: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
-	40, // 30: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
-	41, // 31: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
-	11, // 32: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
-	16, // 33: chronik.admin.v1.Response.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse
-	13, // 34: chronik.admin.v1.Response.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsResponse
-	42, // 35: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
-	43, // 36: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
-	44, // 37: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
-	45, // 38: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
-	46, // 39: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
-	47, // 40: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
-	48, // 41: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
-	49, // 42: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
-	50, // 43: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
-	51, // 44: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
-	6,  // 45: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
-	9,  // 46: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
-	17, // 47: chronik.admin.v1.ListNeededLogsResponse.replicas:type_name -> chronik.admin.v1.ListNeededLogsResponse.Replica
-	18, // 48: chronik.admin.v1.ListNeededLogsResponse.listed_paths:type_name -> chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
-	0,  // 49: chronik.admin.v1.SetDirectoryStateRequest.state:type_name -> chronik.admin.v1.SetDirectoryStateRequest.State
-	3,  // 50: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	4,  // 51: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	51, // [51:52] is the sub-list for method output_type
-	50, // [50:51] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	9,  // 1: chronik.admin.v1.Request.describe_tier:type_name -> chronik.admin.v1.DescribeTierRequest
+	12, // 2: chronik.admin.v1.Request.adopt_store:type_name -> chronik.admin.v1.AdoptStoreRequest
+	7,  // 3: chronik.admin.v1.Request.finish_import:type_name -> chronik.admin.v1.FinishImportRequest
+	17, // 4: chronik.admin.v1.Request.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskRequest
+	14, // 5: chronik.admin.v1.Request.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsRequest
+	16, // 6: chronik.admin.v1.Request.set_directory_state:type_name -> chronik.admin.v1.SetDirectoryStateRequest
+	5,  // 7: chronik.admin.v1.Request.describe_hidden:type_name -> chronik.admin.v1.DescribeHiddenRequest
+	21, // 8: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
+	22, // 9: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
+	23, // 10: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
+	24, // 11: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
+	25, // 12: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
+	26, // 13: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
+	27, // 14: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
+	28, // 15: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
+	29, // 16: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
+	30, // 17: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
+	31, // 18: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
+	32, // 19: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
+	33, // 20: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
+	34, // 21: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
+	35, // 22: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
+	36, // 23: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
+	37, // 24: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
+	38, // 25: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
+	39, // 26: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
+	40, // 27: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
+	41, // 28: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
+	4,  // 29: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
+	10, // 30: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
+	42, // 31: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
+	43, // 32: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
+	13, // 33: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
+	18, // 34: chronik.admin.v1.Response.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse
+	15, // 35: chronik.admin.v1.Response.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsResponse
+	6,  // 36: chronik.admin.v1.Response.describe_hidden:type_name -> chronik.admin.v1.DescribeHiddenResponse
+	44, // 37: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
+	45, // 38: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
+	46, // 39: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
+	47, // 40: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
+	48, // 41: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
+	49, // 42: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
+	50, // 43: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
+	51, // 44: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
+	52, // 45: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
+	53, // 46: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
+	8,  // 47: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
+	11, // 48: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
+	19, // 49: chronik.admin.v1.ListNeededLogsResponse.replicas:type_name -> chronik.admin.v1.ListNeededLogsResponse.Replica
+	20, // 50: chronik.admin.v1.ListNeededLogsResponse.listed_paths:type_name -> chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
+	0,  // 51: chronik.admin.v1.SetDirectoryStateRequest.state:type_name -> chronik.admin.v1.SetDirectoryStateRequest.State
+	3,  // 52: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	4,  // 53: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	53, // [53:54] is the sub-list for method output_type
+	52, // [52:53] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -2092,6 +2234,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Request_ReplaceDisk)(nil),
 		(*Request_ListNeededLogs)(nil),
 		(*Request_SetDirectoryState)(nil),
+		(*Request_DescribeHidden)(nil),
 		(*Request_BackupStatus)(nil),
 		(*Request_CreateBackup)(nil),
 		(*Request_ListBackups)(nil),
@@ -2122,6 +2265,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Response_AdoptStore)(nil),
 		(*Response_ReplaceDisk)(nil),
 		(*Response_ListNeededLogs)(nil),
+		(*Response_DescribeHidden)(nil),
 		(*Response_BackupStatus)(nil),
 		(*Response_CreateBackup)(nil),
 		(*Response_ListBackups)(nil),
@@ -2140,7 +2284,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_admin_proto_rawDesc), len(file_chronik_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   18,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
