@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// unsupportedAlgorithms names the key algorithms that Java's TLS supports and Go's does not, by OID.
+// unsupportedAlgorithms names common key algorithms that Go's TLS does not support, by OID.
 var unsupportedAlgorithms = map[string]string{"1.2.840.113549.1.1.10": "RSA-PSS", "1.3.101.113": "Ed448", "1.2.840.10040.4.1": "DSA"}
 
 // UnsupportedAlgorithm names the algorithm of a certificate's key that is not RSA, ECDSA or Ed25519.
