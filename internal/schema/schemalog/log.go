@@ -54,9 +54,10 @@ type Log struct {
 	maxForeignID    int32
 	sharedConfig    map[string]any // of allContexts
 	hasGlobalConfig bool
-	duplicates      []*Version      // in the order of their records
-	karapaceConfigs map[string]bool // the subjects whose settings Karapace has written
-	lingering       map[int32]bool  // the IDs without a version that Karapace still serves
+	duplicates      []*Version          // in the order of their records
+	karapaceConfigs map[string]bool     // the subjects whose settings Karapace has written
+	lingering       map[int32]bool      // the IDs without a version that Karapace still serves
+	settingBytes    map[recordKey]int64 // what each current CONFIG and MODE record adds to bytes
 	sequence        sequence
 	bytes           int64
 	warnings        []string
@@ -69,6 +70,7 @@ func New() *Log {
 		Configs: map[string]map[string]any{}, Modes: map[string]string{}, Foreign: map[string]bool{},
 		subjects: map[string]map[int32]*Version{}, schemas: map[int32]*Schema{}, karapaceConfigs: map[string]bool{},
 		withoutID: map[recordKey]*Version{}, foreign: map[recordKey]*Version{}, lingering: map[int32]bool{},
+		settingBytes: map[recordKey]int64{},
 	}
 }
 
@@ -171,9 +173,9 @@ func (l *Log) apply(r Record) error {
 	case "SCHEMA":
 		return l.applySchema(key, r)
 	case "CONFIG":
-		return l.applyConfig(key.Subject, r.Value)
+		return l.applySetting(key, r.Value, l.applyConfig)
 	case "MODE":
-		return l.applyMode(key.Subject, r.Value)
+		return l.applySetting(key, r.Value, l.applyMode)
 	case "DELETE_SUBJECT":
 		return l.deleteSubject(key.Subject, r.Value)
 	case "CLEAR_SUBJECT":
@@ -259,7 +261,7 @@ func (l *Log) purge(subject string, number int32) {
 		l.bytes += entryBytes
 	}
 	if v != nil && len(l.subjects[subject]) == 0 && l.karapaceConfigs[subject] {
-		delete(l.Configs, subject)
+		_ = l.applySetting(recordKey{Type: "CONFIG", Subject: subject}, nil, l.applyConfig) // a tombstone is always valid
 	}
 }
 
@@ -320,9 +322,24 @@ func (l *Log) clear(subject string) {
 	}
 }
 
+// applySetting counts only the last record of a key, because tools that reconcile a registry write the same settings forever.
+func (l *Log) applySetting(key recordKey, value []byte, apply func(subject string, value []byte) error) error {
+	if err := apply(key.Subject, value); err != nil {
+		return err
+	}
+	l.bytes -= l.settingBytes[key]
+	delete(l.settingBytes, key)
+	if len(value) > 0 {
+		l.settingBytes[key] = int64(len(key.Subject) + len(value) + entryBytes)
+		l.bytes += l.settingBytes[key]
+	}
+	return nil
+}
+
 func (l *Log) applyConfig(subject string, value []byte) error {
 	if len(value) == 0 {
 		delete(l.Configs, subject)
+		delete(l.karapaceConfigs, subject)
 		l.inheritSettings(subject)
 		return nil
 	}
@@ -336,7 +353,6 @@ func (l *Log) applyConfig(subject string, value []byte) error {
 	}
 	l.Configs[subject] = config
 	l.inheritSettings(subject)
-	l.bytes += int64(len(subject) + len(value) + entryBytes)
 	return nil
 }
 
@@ -350,6 +366,5 @@ func (l *Log) applyMode(subject string, value []byte) error {
 		return err
 	}
 	l.Modes[subject] = body.Mode
-	l.bytes += int64(len(subject) + len(value) + entryBytes)
 	return nil
 }

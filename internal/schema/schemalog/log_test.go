@@ -217,3 +217,14 @@ func TestRedpandaIgnoresAWriteThatHasLostItsRace(t *testing.T) {
 		t.Errorf("the highest ID is %d, but records may have the skipped ID 7", got)
 	}
 }
+
+func TestReplacedSettingsNeedNoMemory(t *testing.T) {
+	for kind, value := range map[string]string{"CONFIG": `{"compatibilityLevel":"FULL"}`, "MODE": `{"mode":"READONLY"}`} {
+		key := `{"keytype":"` + kind + `","subject":"a"}`
+		set := key + " " + value
+		once, twice, removed := replay(set).Bytes(), replay(set, set).Bytes(), replay(set, key).Bytes()
+		if once == 0 || twice != once || removed != 0 {
+			t.Errorf("%s: %d bytes after one record, %d after two, and %d after a tombstone", kind, once, twice, removed)
+		}
+	}
+}
