@@ -204,6 +204,31 @@ func TestADenialWinsOverAReference(t *testing.T) {
 	}
 }
 
+func TestAVersionThatIsReferencedThroughAnAliasIsReadable(t *testing.T) {
+	for _, denied := range []string{"holder", "h"} {
+		r := importingRig(t)
+		r.want(`PUT /config/holder {"alias":"h"}`, `{}`)
+		r.want(`PUT /mode/u-value {"mode":"IMPORT"}`, `{}`)
+		r.want(register("u-value", `["Holder"]`, avroReferences("Holder:1"), `"id":9`, `"copied":true`), `{"id":9}`)
+		r.actAs("eve", permission{acl.Read, "h"})
+		r.want("GET /subjects/holder/versions/1", 40301)
+
+		r.actAs("bob", permission{acl.Read, "u"})
+		paths := []string{"/subjects/holder/versions/1", "/subjects/r/versions/1", "/schemas/ids/3"}
+		for _, path := range paths {
+			r.want("GET "+path, `{"version":1}`)
+		}
+		r.want("GET /subjects/holder/versions/2", 40301)
+		r.want("GET /subjects/holder/versions", 40301)
+		r.acls.Add(acl.Binding{
+			Resource: acl.Topic, Pattern: acl.Literal, Name: denied, Principal: "User:bob", Host: acl.Wildcard, Operation: acl.Describe, Permission: acl.Deny,
+		})
+		for _, path := range paths {
+			r.want("GET "+path, 40301)
+		}
+	}
+}
+
 func TestChangesAreAudited(t *testing.T) {
 	r := newRig(t)
 	for _, step := range [][2]string{

@@ -1,6 +1,8 @@
 package registry
 
 import (
+	"slices"
+
 	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
@@ -19,7 +21,7 @@ func (c *call) readable(v *state.Version) bool {
 		if c.denied(pending[i].Subject) {
 			continue
 		}
-		for _, referrer := range c.state.Referrers(pending[i], state.All) { // soft-deleted schemas still decode records
+		for _, referrer := range c.referrers(pending[i]) {
 			if c.visible(referrer.Subject) {
 				return true
 			}
@@ -31,6 +33,24 @@ func (c *call) readable(v *state.Version) bool {
 	return false
 }
 
+// referrers returns the versions that reference a version, by its subject or by an alias.
+func (c *call) referrers(v *state.Version) []*state.Version {
+	list := c.referrersBy(v.Subject, v)
+	for _, alias := range c.state.AliasesOf(v.Subject) {
+		list = append(list, c.referrersBy(alias, v)...)
+	}
+	return list
+}
+
+// referrersBy returns the versions that reference a version by one name, unless an ACL denies that name. It includes the
+// soft-deleted ones, which still decode records.
+func (c *call) referrersBy(name string, v *state.Version) []*state.Version {
+	if c.denied(name) || c.state.Referenced(state.Reference{Subject: name, Version: v.Number}) != v {
+		return nil
+	}
+	return c.state.Referrers(&state.Version{Subject: name, Number: v.Number}, state.All)
+}
+
 // guard is a schemas.Guard. Without a version, it requires permission for the whole subject. Its denial does not
 // reveal whether the version exists.
 func (c *call) guard(subject string, v *state.Version) error {
@@ -40,16 +60,20 @@ func (c *call) guard(subject string, v *state.Version) error {
 	return c.require(acl.Describe, subject)
 }
 
-// referencedBehindAlias returns the version in the path if an alias hides it, although a schema references it. Clients resolve
-// references by that path, so the version of the alias's target would change the meaning of the schema's ID.
+// referencedBehindAlias returns the version in the path if a schema references it by a name that is an alias. Clients resolve
+// references by that path. If the alias hides a version, that of its target would change the meaning of the schema's ID.
 func (c *call) referencedBehindAlias() *state.Version {
 	name, errName := state.ParseSubject(c.vars["subject"])
 	n, errNumber := c.versionNumber()
 	if errName != nil || errNumber != nil || n == state.Latest || c.state.Target(name) == name {
 		return nil
 	}
-	v, err := c.state.Version(name, n, state.All)
-	if err != nil || len(c.state.Referrers(v, state.All)) == 0 || !c.readable(v) {
+	v := c.state.Referenced(state.Reference{Subject: name, Version: n})
+	if v == nil || !c.readable(v) {
+		return nil
+	}
+	grantsName := func(referrer *state.Version) bool { return v.Subject == name || c.readable(referrer) }
+	if !slices.ContainsFunc(c.referrersBy(name, v), grantsName) {
 		return nil
 	}
 	return v
