@@ -48,12 +48,15 @@ func (c *comparer) tryAt(segment string, reader, writer shape) bool {
 
 func (c *comparer) compare(reader, writer shape) bool {
 	r, w := reader.node, writer.node
+	regroups := r.resource != nil && r.resource.draft >= draft2019
 	isNumber := func(s shape) bool { return s.aspect == "number" || s.aspect == "integer" }
 	switch {
 	case reader.aspect == anything || writer.aspect == nothing:
 		return true
-	case r.resource != nil && r.resource.draft >= draft2019 && c.coversRegrouped(reader, writer):
+	case regroups && c.coversRegrouped(reader, writer):
 		return true
+	case regroups && reader.aspect == "oneOf" && c.overlapsAtConst(reader, writer):
+		return c.narrows("oneOf", "COMBINED_TYPE_SUBSCHEMAS_CHANGED")
 	case reader.criterion() != "" && writer.criterion() != "":
 		return c.combinations(reader, writer)
 	case c.coversPart(reader, writer):
@@ -102,6 +105,20 @@ func (c *comparer) coversRegrouped(reader, writer shape) bool {
 		return c.Spend(len(parts)) && slices.ContainsFunc(parts, isRegrouped) && c.acceptsValues(reader.node, writer)
 	}
 	return reader.aspect == aspects && writer.aspect != aspects && c.acceptsValues(reader.node, writer)
+}
+
+// overlapsAtConst reports whether a oneOf rejects a const of the writer although coversRegrouped accepts it for one alternative.
+// Confluent ignores overlapping alternatives, but it matches a const only with another const.
+func (c *comparer) overlapsAtConst(reader, writer shape) bool {
+	readers, writers := slices.Clone(c.partsOf(reader)), append([]shape{writer}, c.partsOf(writer)...)
+	if !c.Spend(len(readers) + len(writers)) {
+		return false
+	}
+	regrouped := slices.DeleteFunc(readers, func(part shape) bool { return part.aspect != aspects || part.node.constant != nil })
+	return slices.ContainsFunc(writers, func(value shape) bool {
+		accepts := func(s shape) bool { return c.Spend(1) && c.acceptsValues(s.node, value) }
+		return value.aspect == "const" && c.Spend(1) && slices.ContainsFunc(regrouped, accepts) && accepts(writer) && !accepts(reader)
+	})
 }
 
 // listsValues reports whether a shape is or includes an enum or a const.
