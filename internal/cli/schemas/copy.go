@@ -38,7 +38,7 @@ func (c connection) copy() *cobra.Command {
 		Long: "Copies schemas with their IDs, GUIDs and version numbers, soft-deleted versions, and settings. It only reads\n" +
 			"the source. If the destination has a conflicting schema, it lists all conflicts and writes nothing. Repeat the\n" +
 			"command to resume a copy, or to transfer later changes.\n\n" +
-			"--from-topic reads the topic of Confluent Schema Registry or Karapace, which need not be running. It keeps\n" +
+			"--from-topic reads the topic of Confluent Schema Registry, Karapace or Chronik, which need not be running. It keeps\n" +
 			"the deletions and settings of the destination, and skips only the subjects that have conflicts.\n\n" +
 			"--command-config and -X apply to the destination, and without --from-config also to the topic's cluster.",
 		Example: "  chronik-server schema copy --from-topic _schemas\n" +
@@ -86,6 +86,18 @@ func (c connection) planCopy(cmd *cobra.Command, from copySource, destination *s
 			return nil, command.WithCode(command.ExitUsage, err)
 		}
 		cluster = c.WithProperties(sourceProperties)
+	}
+	if from.topic == state.Topic {
+		var source *schemacopy.BuiltIn
+		err := cluster.Run(cmd, true, func(ctx context.Context) (err error) {
+			source, err = readBuiltIn(ctx, cluster.Kafka)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		plan, err := schemacopy.PrepareFromBuiltIn(cmd.Context(), source, destination)
+		return plan, c.ExplainRegistry(err)
 	}
 	if from.topic != "" {
 		var log *schemalog.Log

@@ -158,13 +158,19 @@ func (s *snapshot) load(ctx context.Context, c *subjects.Client) error {
 			return err
 		}
 	}
-	s.retired, err = c.RetiredIDs(ctx)
+	retired, err := c.RetiredIDs(ctx)
+	s.setRetired(retired)
+	return err
+}
+
+// setRetired stores the permanently deleted IDs, without those that a copy has only reserved.
+func (s *snapshot) setRetired(guids map[int]string) {
+	s.retired = guids
 	for id := range s.retired {
 		s.maxID = max(s.maxID, id)
 	}
 	s.endsInReservation = schema.IsReservation(s.maxID, s.retired[s.maxID])
 	maps.DeleteFunc(s.retired, schema.IsReservation)
-	return err
 }
 
 func readSubject(ctx context.Context, c *subjects.Client, name string) (s subject, _ error) {

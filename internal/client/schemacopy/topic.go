@@ -20,36 +20,45 @@ import (
 // ReadTopic replays the topic of Confluent Schema Registry, Karapace or Redpanda up to its current end. Like Confluent's
 // registry and the guard of the built-in one, it includes open and aborted transactions, which an exactly-once mirror leaves.
 func ReadTopic(ctx context.Context, cl *kgo.Client, topic string) (*schemalog.Log, error) {
-	reader, err := messages.NewReader(ctx, cl, topic, false)
-	if err != nil {
-		return nil, err
-	}
-	ranges, unavailable, err := reader.Ranges(ctx, nil, client.OffsetSpec{Kind: client.AtStart}, client.OffsetSpec{Kind: client.AtEnd})
-	if err != nil {
-		return nil, err
-	}
-	if len(unavailable) > 0 {
-		return nil, fmt.Errorf("cannot read partition %d of topic %s; check that it has a leader, and that you may read it", unavailable[0], topic)
-	}
 	log := schemalog.New()
-	for _, span := range ranges {
-		log.Trimmed += span.Start
-		err := reader.ReadCountingDeleted(ctx, span, &log.Trimmed, func(r messages.Record) error {
-			log.Apply(schemalog.Record{Offset: r.Offset, Millis: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value})
-			return nil
-		})
-		if errors.Is(err, kerr.CorruptMessage) {
-			return nil, fmt.Errorf("topic %s has corrupt records; copy from the running registry with --from, or else "+
-				"follow the advice of 'chronik-server cluster status'", topic)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("topic %s: %w", topic, err)
-		}
+	err := ReadRecords(ctx, cl, topic, &log.Trimmed, func(r messages.Record) error {
+		log.Apply(schemalog.Record{Offset: r.Offset, Millis: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value})
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	if warnings := log.Warnings(); log.MaxID == 0 && len(warnings) > 0 {
 		return nil, fmt.Errorf("topic %s has no schemas (%s); name the registry's topic, which is usually _schemas", topic, warnings[0])
 	}
 	return log, nil
+}
+
+// ReadRecords visits the records of a registry's topic. It adds the number of offsets that were removed from the start to trimmed.
+func ReadRecords(ctx context.Context, cl *kgo.Client, topic string, trimmed *int64, visit func(messages.Record) error) error {
+	reader, err := messages.NewReader(ctx, cl, topic, false)
+	if err != nil {
+		return err
+	}
+	ranges, unavailable, err := reader.Ranges(ctx, nil, client.OffsetSpec{Kind: client.AtStart}, client.OffsetSpec{Kind: client.AtEnd})
+	if err != nil {
+		return err
+	}
+	if len(unavailable) > 0 {
+		return fmt.Errorf("cannot read partition %d of topic %s; check that it has a leader, and that you may read it", unavailable[0], topic)
+	}
+	for _, span := range ranges {
+		*trimmed += span.Start
+		err := reader.ReadCountingDeleted(ctx, span, trimmed, visit)
+		if errors.Is(err, kerr.CorruptMessage) {
+			return fmt.Errorf("topic %s has corrupt records; copy from the running registry with --from, or else "+
+				"follow the advice of 'chronik-server cluster status'", topic)
+		}
+		if err != nil {
+			return fmt.Errorf("topic %s: %w", topic, err)
+		}
+	}
+	return nil
 }
 
 // PrepareFromLog is Prepare for the topic of a registry. The destination may be in use, so the plan keeps its changes, and omits

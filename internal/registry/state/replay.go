@@ -15,5 +15,22 @@ func Replay(records []coordinator.Record, idFloor int32, level schema.Level) (*S
 	return s, s.verify()
 }
 
+// Salvage returns the usable part of the state of a log that may have lost records, and the versions whose schemas are lost.
+// idFloor is as in Options.
+func (s *State) Salvage(idFloor int32) (_ *State, lost []*Version) {
+	rest := *s
+	rest.idFloor = idFloor
+	for stored := range s.schemas.under("") {
+		rest.lastID = max(rest.lastID, stored.ID)
+	}
+	for v := range s.versions.under("") {
+		if s.Schema(v.ID) == nil {
+			rest.indexVersion(v, false)
+			rest.lastID, lost = max(rest.lastID, v.ID), append(lost, v)
+		}
+	}
+	return &rest, lost
+}
+
 // HasDerivedGUID reports whether the GUID follows from the content. An import can assign another.
 func (s *Schema) HasDerivedGUID() bool { return s.GUID == s.guid() }

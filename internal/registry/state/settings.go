@@ -51,6 +51,11 @@ func (s *State) OwnConfig(subject string) (c Config, found bool) {
 	return c, own != nil || subject == Global
 }
 
+// StoredConfig returns the settings in a subject's record, without an inherited level or that of Options.Level.
+func (s *State) StoredConfig(subject string) Config {
+	return *cmp.Or(s.configs.get(subject), &Config{})
+}
+
 // InheritsLevel reports whether the global compatibility level applies to a subject.
 func (s *State) InheritsLevel(subject string) bool {
 	return subject != Global && cmp.Or(s.configs.get(subject), &Config{}).Level == ""

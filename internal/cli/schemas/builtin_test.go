@@ -1,0 +1,41 @@
+package schemas
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/registry/state"
+)
+
+func TestATopicThatHasLostRecordsYieldsItsOtherSchemas(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, state.Topic))
+	check(err)
+	defer cluster.Close()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DefaultProduceTopic(state.Topic))
+	check(err)
+	defer cl.Close()
+	check(cl.ProduceSync(t.Context(), // without the counter and schema 7
+		kgo.KeyStringRecord("schema/1/", `{"guid":"095d71cf-1255-6b9d-5e33-0ad575b3df5d","schemaType":"AVRO","schema":"\"string\""}`),
+		kgo.KeyStringRecord("version/1/a", `{"id":1}`),
+		kgo.KeyStringRecord("version/2/a", `{"id":7}`),
+	).FirstErr())
+
+	source, err := readBuiltIn(t.Context(), cl)
+	check(err)
+	if versions := source.Subjects["a"].Versions; len(versions) != 1 || versions[0].Text != `"string"` {
+		t.Errorf("got the versions %v; want only the first", versions)
+	}
+	if source.MaxID != 7 || !strings.Contains(fmt.Sprint(source.Lost), `version 2 of "a" (ID 7)`) {
+		t.Errorf("got the highest ID %d and the losses %v; want ID 7 in both", source.MaxID, source.Lost)
+	}
+}
