@@ -57,6 +57,9 @@ func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 		}
 		topic := c.Topic(s.Image.Configs[kraft.Resource{Type: int8(config.KindTopic), Name: l.ID.Topic}])
 		switch down := s.Millis - n.Millis; {
+		case p.Directories != nil && n.assigned(p) == kraft.UUID{}:
+			// The log may be from an earlier assignment, which neither a mirror's truncation nor Divergent covers.
+			n.Stale = append(n.Stale, name)
 		case s.Purges != nil && (l.Compacted || l.Start > 0) && slices.Contains(s.Purges.Divergent[name], n.ID):
 			n.Stale = append(n.Stale, name)
 		case l.End == l.Start:
@@ -71,7 +74,7 @@ func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 	}
 	var r report
 	for _, name := range n.Stale {
-		r.add(kafkadata.Dropped, "log "+name, "this replica may have missed tombstones, transaction markers or an unclean election, so it is set aside, "+
+		r.add(kafkadata.Dropped, "log "+name, "this replica may have missed tombstones, transaction markers or a truncation, so it is set aside, "+
 			"and Kafka copies it from the leader", "leave room for the copy, and delete the -stray directory when all replicas are in sync")
 	}
 	if len(doubtful) > 0 {

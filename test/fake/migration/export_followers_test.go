@@ -245,3 +245,40 @@ func stopWhileRecovering(t *testing.T, open bool) (leader stopped) {
 	})
 	return leader
 }
+
+func TestALogOfAnEarlierAssignmentIsSetAside(t *testing.T) {
+	t.Parallel()
+	for returns, want := range map[bool][]string{false: {"prices-0"}, true: nil} {
+		follower, leader := stopAfterMovingAwayAndBack(t, returns)
+		if got := staleLogs(t, follower, leader); !slices.Equal(got, want) {
+			t.Errorf("returns is %v: the stale logs are %v, want %v", returns, got, want)
+		}
+	}
+}
+
+// stopAfterMovingAwayAndBack removes the replica of node 1 while that node is down, and assigns it again.
+func stopAfterMovingAwayAndBack(t *testing.T, returns bool) (follower, leader stopped) {
+	testcluster.Bubble(t, func(inner *testing.T) {
+		c := testcluster.StartFixture(inner, testcluster.Options{Nodes: 3})
+		createPrices(c)
+		c.Must(c.Kafka.ProduceSync(c.Ctx, &kgo.Record{Topic: "prices", Key: []byte("tea")}).FirstErr())
+		follower = stopNode(t, c, c.Nodes[0])
+		for _, replicas := range [][]int32{{2}, {2, 1}} {
+			_, err := c.Admin.AlterPartitionAssignments(c.Ctx, kadm.AlterPartitionAssignmentsReq{"prices": {0: replicas}})
+			c.Must(err)
+			c.AwaitImage("the assignment", func(image *metadata.Image) bool {
+				return slices.Equal(image.TopicByName("prices").Partitions[0].Replicas, replicas)
+			})
+		}
+		if returns {
+			c.StartNodes(c.Nodes[0])
+			c.AwaitImage("the replica's directory", func(image *metadata.Image) bool {
+				return image.TopicByName("prices").Partitions[0].Directories[1] != metadata.ID{}
+			})
+			follower = stopNode(t, c, c.Nodes[0])
+		}
+		c.Kafka.Close()
+		leader = stopNode(t, c, c.Nodes[1])
+	})
+	return follower, leader
+}
