@@ -249,7 +249,7 @@ func (p *Plan) summarize() {
 	slices.Sort(last)
 	if len(last) > 0 {
 		p.Findings.note(Dropped, "offline partitions", "%s have no other replica that is known to be complete; if you can recover their logs, "+
-			"do that first, because they cannot be imported later", examples(last))
+			"do that first, because they cannot be imported later", strings.Join(last, ", "))
 	}
 }
 

@@ -404,3 +404,16 @@ func TestSeparateMetadataDirectoryRemainsKafkas(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryOfflinePartitionIsNamed(t *testing.T) {
+	f := newFixture(t)
+	var partitions []any
+	for index := range int32(7) {
+		partitions = append(partitions, kraft.Partition{TopicID: ordersID, PartitionID: index + 1, Replicas: []int32{1}, ISR: []int32{1}})
+	}
+	f.metadataSegment(2, partitions...)
+	findings := must(Check(t.Context(), f.fs, Options{Dirs: f.dirs, NodeID: 1})).Findings
+	if !strings.Contains(fmt.Sprint(findings), "orders-6, orders-7 have no other replica") {
+		t.Errorf("findings %v", findings)
+	}
+}

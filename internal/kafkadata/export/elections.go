@@ -26,7 +26,7 @@ func (t *translation) suspendUncleanElections() {
 		}
 		t.apply(kraft.Config{ResourceType: owner.Type, ResourceName: owner.Name, Name: uncleanElection, Value: new("false")})
 		t.add(kafkadata.Changed, subject, uncleanElection+" becomes false, because Kafka would elect a stale follower that starts first",
-			"when all replicas are in sync, enable it again for "+subject) // a distinct remedy keeps the report from abbreviating the list
+			"when all replicas are in sync, enable it again for "+subject)
 	}
 }
 

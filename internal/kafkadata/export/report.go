@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 )
 
-// report collects findings. Findings that differ only in their subjects become one.
+// report collects findings. Findings that differ only in their subjects are grouped.
 type report struct {
 	order    kafkadata.Findings
 	subjects map[kafkadata.Finding][]string
@@ -29,15 +29,14 @@ func (r *report) block(subject, detail, remedy string) {
 	r.add(kafkadata.Blocking, subject, detail, remedy)
 }
 
+// findings names every subject, because the operator may have to apply the remedy to each.
 func (r *report) findings() (findings kafkadata.Findings) {
-	const shown = 5
+	const perRow = 5
 	for _, f := range r.order {
-		subjects := slices.Compact(r.subjects[f])
-		f.Subject = strings.Join(subjects[:min(shown, len(subjects))], ", ")
-		if more := len(subjects) - shown; more > 0 {
-			f.Subject += fmt.Sprintf(" and %d more", more)
+		for subjects := range slices.Chunk(slices.Compact(r.subjects[f]), perRow) {
+			f.Subject = strings.Join(subjects, ", ")
+			findings = append(findings, f)
 		}
-		findings = append(findings, f)
 	}
 	return findings
 }

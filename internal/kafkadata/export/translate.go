@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // metadataVersion is the level of Kafka 4.4.0, which network ACLs and dead-letter topics need.
@@ -161,6 +162,11 @@ func (t *translation) topic(topic *metadata.Topic) {
 		if p.Barrier.Offset > 0 { // a replica that copies the log rebuilds the state of the restored batches
 			t.add(kafkadata.Changed, subject, "it has restored records, so a new Kafka replica may drop the first batches of their producers as duplicates",
 				"restart the producers that have been running since before the restore")
+		}
+		// Chronik lets the source's producers skip the sequences of the batches that a failover has lost.
+		if topic.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER || p.Mirror().GetTruncatedEpoch() > 0 {
+			t.add(kafkadata.Changed, subject, "if a failover has lost a producer's last batches, Kafka rejects its next one as out of order",
+				"restart the producers that have been running since before the failover")
 		}
 		if p.Recovering {
 			t.recovering = append(t.recovering, fmt.Sprintf("%s-%d", topic.Name, p.Index))

@@ -1,0 +1,45 @@
+package export_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+func TestProducersFromBeforeAFailoverMustRestart(t *testing.T) {
+	for _, c := range []struct {
+		state          clusterv1.MirrorState
+		truncatedEpoch int32
+		want           bool
+	}{
+		{clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER, 0, true},
+		{clusterv1.MirrorState_MIRROR_STATE_PROMOTED, 5, true},
+		{clusterv1.MirrorState_MIRROR_STATE_PROMOTED, 0, false},
+	} {
+		id := metadata.ID{2}
+		s := translate(t, metadata.TopicRecord(id, "orders"),
+			metadata.PartitionRecord(id, &metadata.Partition{Leader: 1, Replicas: []int32{1}, ISR: []int32{1}, Directories: make([]metadata.ID, 1)}),
+			metadata.MirrorTopicRecord(id, &clusterv1.MirrorTopic{State: c.state}),
+			metadata.MirrorPartitionRecord(id, 0, &clusterv1.MirrorPartition{TruncatedEpoch: c.truncatedEpoch}))
+		if strings.Contains(fmt.Sprint(s.Findings), "restart the producers") != c.want {
+			t.Errorf("%+v: findings %v", c, s.Findings)
+		}
+	}
+}
+
+func TestTheReportNamesEveryTopic(t *testing.T) {
+	var records []*metadata.Record
+	names := strings.Fields("t1 t2 t3 t4 t5 t6 t7")
+	for i, name := range names {
+		records = append(records, metadata.TopicRecord(metadata.ID{byte(i + 1)}, name), metadata.ConfigRecord(name, map[string]string{"write.caching": "false"}))
+	}
+	findings := fmt.Sprint(translate(t, records...).Findings)
+	for _, name := range names {
+		if !strings.Contains(findings, "topic "+name) {
+			t.Errorf("%s is missing from %s", name, findings)
+		}
+	}
+}
