@@ -24,10 +24,8 @@ func (m *Mover) AdjustUsage(v *clusterv1.DiskUsageResponse_Volume) {
 	if len(v.Disks) == 0 {
 		return
 	}
-	dirs, files := m.o.Replicas.Directories(), 0
-	for _, log := range dirs.Logs() {
-		files = max(files, log.MaxFiles())
-	}
+	dirs := m.o.Replicas.Directories()
+	files := filesToRelieve(dirs)
 	for _, disk := range v.Disks {
 		for _, id := range disk.DirectoryIds {
 			disk.Free = min(disk.Free+staged[[16]byte(id)], disk.Capacity)
@@ -37,6 +35,18 @@ func (m *Mover) AdjustUsage(v *clusterv1.DiskUsageResponse_Volume) {
 			return dir != nil && !dir.Full() && !new(inodesOf(dir)).crowded(int64(files))
 		})
 	}
+}
+
+// filesToRelieve returns the most files that one move needs to relieve a disk that lacks space, or 0 if none does.
+func filesToRelieve(dirs *storage.Directories) (files int) {
+	for _, dir := range dirs.All() {
+		if total, free, err := dir.Usage(); err == nil && float64(free) < (1-crowded)*float64(total) {
+			for _, log := range dir.Logs() {
+				files = max(files, log.MaxFiles())
+			}
+		}
+	}
+	return files
 }
 
 // inVolume reports whether the sums of the node's usage include a directory.

@@ -281,3 +281,30 @@ func TestLogsOfAnOfflineDiskDoNotRelieveTheOthers(t *testing.T) {
 		}
 	})
 }
+
+func TestALogWithManyFilesDoesNotKeepReplicasOffItsNode(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		o := testcluster.Options{Nodes: 2, Drives: 2, Capacity: 64 << 20}
+		c := &cluster{Fixture: testcluster.StartFixture(t, o), written: make([]int, 1)}
+		n := c.Node(1)
+		c.Must(operator.SetState(c.Ctx, c.Kafka, metadata.NodeCordoned, 2))
+		c.CreateTopic(orders, 1, 1, "segment.ms=1")
+		c.Must(operator.SetState(c.Ctx, c.Kafka, metadata.NodeActive, 2))
+		c.createOn(2, "other", 1)
+		c.Produce("other", 0, "x")
+		c.Await("the move starts", func() bool { return c.move(n, disk0, 0) == nil })
+		c.Await("it finishes", func() bool { return len(c.in(n, disk0, false)) == 1 })
+		for log := n.Node().Replicas().Directories().Log(orders, 0); log.MaxFiles() < 1000; time.Sleep(5 * time.Millisecond) {
+			c.write(1, 1)
+		}
+		c.setConfig(n, "cordoned.log.dirs", disk0)
+		for _, path := range []string{disk1, disk2} {
+			n.Drive(path).Files().SetCapacity(64<<20, 1000)
+		}
+		c.Await("the directory is cordoned", n.Node().Replicas().Directories().Log(orders, 0).Directory().Cordoned)
+		c.Must(operator.SetState(c.Ctx, c.Kafka, metadata.NodeDraining, 2))
+		c.AwaitImage("the node is drained", func(img *metadata.Image) bool {
+			return slices.Equal(img.TopicByName("other").Partitions[0].Replicas, []int32{1})
+		})
+	})
+}
