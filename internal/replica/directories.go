@@ -52,12 +52,9 @@ func (m *Manager) DirectoryAdded(ctx context.Context, dir *storage.Directory) (e
 
 // recordMissedDeletion remembers a removed replica if its topic was deleted and its directory is offline. Its log would otherwise
 // return as a stray, which even a full disk keeps, because the metadata may only have lost its topic.
-func (m *Manager) recordMissedDeletion(p *Partition) {
-	p.mu.Lock()
-	dir := p.strandedIn
-	p.mu.Unlock()
-	if slices.Contains(m.dirs.Offline(), dir) && m.img.Load().TopicByID(p.TopicID) == nil {
-		m.missedDeletions[dir] = append(m.missedDeletions[dir], storage.LogID{Topic: p.Topic, Partition: p.Index, TopicID: p.TopicID})
+func (m *Manager) recordMissedDeletion(dir metadata.ID, id storage.LogID) {
+	if slices.Contains(m.dirs.Offline(), dir) && m.img.Load().TopicByID(id.TopicID) == nil {
+		m.missedDeletions[dir] = append(m.missedDeletions[dir], id)
 	}
 }
 

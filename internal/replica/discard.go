@@ -122,6 +122,7 @@ func (m *Manager) releaseRetained() (remain bool) {
 			m.retained.Delete(log)
 		case log.Directory().Err() != nil: // DirectoryAdded finds the log if its disk returns
 			m.retained.Delete(log)
+			m.recordMissedDeletion(log.Directory().ID(), log.ID())
 		case !log.RemovalWaits() && m.checkDiscard(img, log) == nil:
 			m.retained.Delete(log)
 			m.deleteLog(log)

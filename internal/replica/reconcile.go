@@ -153,7 +153,10 @@ func (m *Manager) delete(p *Partition) {
 	if log := p.LocalLog(); log != nil {
 		m.forget(log)
 	}
-	m.recordMissedDeletion(p)
+	p.mu.Lock()
+	dir := p.want.directory
+	p.mu.Unlock()
+	m.recordMissedDeletion(dir, storage.LogID{Topic: p.Topic, Partition: p.Index, TopicID: p.TopicID})
 	// An earlier run of the broker may have left a log that this one has not opened.
 	for _, log := range m.dirs.Copies(p.Topic, p.Index) {
 		switch {
@@ -172,6 +175,7 @@ func (m *Manager) deleteLog(log *storage.Log) {
 		remove = log.Directory().Stray // tiered storage verifies a failed log only there
 	}
 	if err := remove(log); err != nil {
+		m.recordMissedDeletion(log.Directory().ID(), id)
 		m.opts.Logger.Error("cannot delete partition log", "topic", id.Topic, "partition", id.Partition, "error", err)
 		return
 	}

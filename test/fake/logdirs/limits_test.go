@@ -135,3 +135,21 @@ func TestATopicThatWasDeletedWhileItsDiskWasOfflineIsNoStray(t *testing.T) {
 		}
 	})
 }
+
+func TestATopicThatWasDeletedWhileItsDiskStalledIsNoStray(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		dirs := n.Node().Replicas().Directories()
+		n.Drive(disk1).Faults().Inject(vfstest.Rule{Ops: vfstest.OpCreate | vfstest.OpRename, Stall: true})
+		c.Await("the disk is blocked", dirs.Log(orders, 0).Directory().Blocked)
+		_, err := c.Admin.DeleteTopic(c.Ctx, orders)
+		c.Must(err)
+		c.awaitOffline(n, disk1, true)
+		n.Drive(disk1).Heal()
+		c.awaitOffline(n, disk1, false)
+		c.Await("the log is removed", func() bool { return dirs.Log(orders, 0) == nil })
+		if strays := dirs.Strays(); len(strays) > 0 {
+			t.Errorf("even a full disk would keep %v", strays)
+		}
+	})
+}
