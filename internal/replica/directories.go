@@ -107,7 +107,7 @@ func (m *Manager) locate(p *Partition) bool {
 		m.release(p, log)
 		log = nil
 	}
-	if m.blocked(p, log) { // the partitions on other disks must not wait for this one
+	if m.blocked(p, &w, log) { // the partitions on other disks must not wait for this one
 		m.postponed[p] = struct{}{}
 		return false
 	}
@@ -132,12 +132,12 @@ func (m *Manager) locate(p *Partition) bool {
 }
 
 // blocked reports whether a partition would wait for a disk, to use its open log or to remove an earlier topic's log.
-func (m *Manager) blocked(p *Partition, log *storage.Log) bool {
+func (m *Manager) blocked(p *Partition, w *want, log *storage.Log) bool {
 	if log != nil {
 		return log.Directory().Blocked()
 	}
 	return slices.ContainsFunc(m.dirs.Copies(p.Topic, p.Index), func(l *storage.Log) bool {
-		return l.ID().TopicID != p.TopicID && l.RemovalWaits()
+		return (l.ID().TopicID != p.TopicID || !w.deleted && m.outdatesLog(w.state, w.directory)) && l.RemovalWaits()
 	})
 }
 

@@ -190,6 +190,10 @@ func (m *Manager) truncateForFailback(partitions ...*Partition) {
 		w, log, done := p.want, p.log, p.truncated != NotTruncated || p.failed != nil || p.released
 		p.mu.Unlock()
 		if w.state.Access() == metadata.AccessTruncating && !w.deleted && log != nil && !done {
+			if log.Directory().Frozen() { // the partitions on other disks must not wait for this one
+				m.postponed[p] = struct{}{}
+				continue
+			}
 			log.Follow(w.epoch) // from now on, the log rejects appends of earlier epochs
 			if !m.mayTruncate(log, &w) {
 				m.postponed[p] = struct{}{}

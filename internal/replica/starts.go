@@ -66,7 +66,7 @@ func (m *Manager) trim() (done bool) {
 		}
 		p.mu.Unlock()
 	}
-	m.dirs.TrimBefore(trims)
+	m.dirs.TryTrimBefore(trims)
 	var failed error
 	var n Notifications
 	defer n.Send()

@@ -34,10 +34,10 @@ func (d *Directory) Try(call func() error) error {
 		}
 		if d.Blocked() {
 			d.abandoned.Add(1)
-			go func() {
+			d.lingering.Go(func() {
 				<-done
 				d.abandoned.Add(-1)
-			}()
+			})
 			return ErrBlocked
 		}
 	}
@@ -51,8 +51,11 @@ func (d *Directory) Responding() error {
 	return nil
 }
 
-// frozen is Blocked for a disk that may be idle. A frozen file system also blocks the renaming of a file that does not exist.
-func (d *Directory) frozen() bool {
+// Frozen is Blocked for a disk that may be idle. A frozen file system also blocks the renaming of a file that does not exist.
+func (d *Directory) Frozen() bool {
+	if d.blocked == nil {
+		return false
+	}
 	missing := filepath.Join(d.path, "freeze-probe")
-	return errors.Is(d.Try(func() error { return d.fs.Rename(missing, missing+".tmp") }), ErrBlocked)
+	return d.Blocked() || errors.Is(d.Try(func() error { return d.fs.Rename(missing, missing+".tmp") }), ErrBlocked)
 }

@@ -16,6 +16,7 @@ func (d *Directory) Close(ctx context.Context) error {
 	defer d.checkpoints.volumeSync.close()
 	defer d.flushed.close()
 	d.EndSearches()
+	d.lingering.Wait()
 	logs := d.Logs()
 	if !d.recovered {
 		for _, l := range logs {

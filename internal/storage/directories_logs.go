@@ -85,6 +85,24 @@ func (s *Directories) TrimBefore(trims []Trim) {
 	byDirectory(trims, func(t *Trim) *Log { return t.Log }, (*Directory).TrimBefore)
 }
 
+// TryTrimBefore is TrimBefore with Directory.Try. A trim that fails with ErrBlocked may still take effect.
+func (s *Directories) TryTrimBefore(trims []Trim) {
+	byDirectory(trims, func(t *Trim) *Log { return t.Log }, func(d *Directory, some []Trim) {
+		results := slices.Clone(some) // an abandoned call still writes to it
+		err := d.Try(func() error {
+			d.TrimBefore(results)
+			return nil
+		})
+		if err == nil {
+			copy(some, results)
+			return
+		}
+		for i := range some {
+			some[i].Err = err
+		}
+	})
+}
+
 // byDirectory calls do with the items of each directory, and copies the results that it stores in them back.
 func byDirectory[T any](items []T, logOf func(*T) *Log, do func(*Directory, []T)) {
 	dirs := make([]*Directory, 0, 16)

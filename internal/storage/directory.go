@@ -33,7 +33,8 @@ type Directory struct {
 	set          *Directories
 	failure      func() error
 	blocked      func() bool
-	abandoned    atomic.Int32 // running calls that Try no longer waits for
+	abandoned    atomic.Int32   // running calls that Try no longer waits for
+	lingering    sync.WaitGroup // of the same calls
 	metadataOnly bool
 	cordoned     atomic.Bool
 	slow         atomic.Bool

@@ -116,7 +116,7 @@ func (s *Directories) Place(id LogID, usable func(*Directory) bool) (*Directory,
 	slices.SortStableFunc(dirs, func(a, b *Directory) int {
 		return cmp.Or(cmp.Compare(rank[a], rank[b]), cmp.Compare(p.rooms[b], p.rooms[a]))
 	})
-	for len(dirs) > 1 && dirs[0].frozen() {
+	for len(dirs) > 1 && dirs[0].Frozen() {
 		dirs = dirs[1:]
 	}
 	best := dirs[0]

@@ -212,7 +212,7 @@ func (d *Directory) Stray(l *Log) error { return d.removeLog(l, strayDirSuffix, 
 
 // RemovalWaits reports whether the removal of the log would wait for its disk, although the node has others.
 func (l *Log) RemovalWaits() bool {
-	return l.dir.Blocked() || l.dir.set.Several() && l.maint.held()
+	return l.dir.Frozen() || l.dir.set.Several() && l.maint.held()
 }
 
 // removeLog closes the log and renames its directory. The rename is not synced: if a crash undoes it, the next

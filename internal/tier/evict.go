@@ -104,7 +104,7 @@ func (m *Manager) evictAll(ctx context.Context) (more bool, err error) {
 // evict verifies the oldest local records in the store, and deletes them from the disk.
 func (m *Manager) evict(ctx context.Context, log *storage.Log) (more bool, err error) {
 	r, tiered := m.replicaOf(log)
-	if !tiered {
+	if !tiered || log.Directory().Responding() != nil {
 		return false, nil
 	}
 	start, end := log.LocalStart(), log.EvictionEnd()
@@ -131,7 +131,7 @@ func (m *Manager) evict(ctx context.Context, log *storage.Log) (more bool, err e
 		if err := m.verifyForEviction(ctx, r, key, o); err != nil {
 			return false, err
 		}
-		if !m.Owned() || log.Evict(o.End) != nil { // a failed log has its own report
+		if !m.Owned() || log.Directory().Try(func() error { return log.Evict(o.End) }) != nil { // a failed log has its own report
 			return false, nil
 		}
 		read += o.Size

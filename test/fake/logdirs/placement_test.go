@@ -182,3 +182,20 @@ func TestNewLogsAvoidADiskThatFrozeWhileIdle(t *testing.T) {
 		n.Drive(disk1).Heal()
 	})
 }
+
+func TestADeletionOnADiskThatFrozeWhileIdleDelaysNoOtherTopic(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		dir := n.Node().Replicas().Directories().Log(orders, 0).Directory()
+		n.Drive(disk1).Faults().Inject(vfstest.Rule{Ops: vfstest.OpCreate | vfstest.OpRename, Stall: true})
+		_, err := c.Admin.DeleteTopic(c.Ctx, orders)
+		c.Must(err)
+		c.CreateTopic("payments", 1, 1)
+		c.Produce("payments", 0, "x")
+		if dir.Err() != nil {
+			t.Fatal("the new topic has waited until the disk went offline")
+		}
+		n.Drive(disk1).Heal()
+		c.Await("the log is deleted", func() bool { return dir.Log(orders, 0) == nil })
+	})
+}

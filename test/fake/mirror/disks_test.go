@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
@@ -82,4 +83,65 @@ func TestAFrozenDiskStopsOnlyItsOwnCopies(t *testing.T) {
 	dst.Await("the copy reports the disk", func() bool { return strings.Contains(dst.describe().String(), "the disk does not respond") })
 	drive.Heal()
 	awaitCopied(src, dst, topics...)
+}
+
+func TestAFrozenDiskDelaysNoOtherLog(t *testing.T) {
+	topics := []string{"first", "second", "third"}
+	trim := func(c *cluster, topic string) {
+		var offsets kadm.Offsets
+		offsets.AddOffset(topic, 0, 1, -1)
+		_, err := c.Admin.DeleteRecords(c.Ctx, offsets)
+		c.Must(err)
+	}
+	for name, use := range map[string]func(src, dst *cluster, topic string, freeze func()){
+		"a new log start": func(src, dst *cluster, topic string, freeze func()) {
+			freeze()
+			trim(src, topic)
+			log := dst.Nodes[0].Node().Replicas().Directories().Log(topic, 0)
+			dst.Await("the deletion starts", func() bool { return log.Start() == 1 })
+		},
+		"a topic that is copied again": func(_, dst *cluster, topic string, freeze func()) {
+			freeze()
+			dst.Await("the disk is blocked", dst.Nodes[0].Node().Replicas().Directories().Log(topic, 0).Directory().Blocked)
+			_, err := dst.Admin.DeleteTopic(dst.Ctx, topic)
+			dst.Must(err)
+			dst.AwaitImage("the new topic", func(img *metadata.Image) bool { return img.TopicByName(topic) != nil })
+		},
+		"an undo": func(_, dst *cluster, topic string, freeze func()) {
+			dst.failOver(topics...)
+			dst.Produce(topic, 0, "drill")
+			freeze()
+			_, err := dst.undo(true)
+			dst.Must(err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Drives: 2, Properties: map[string]string{"disk.stall.timeout.ms": "30000"}})
+				for _, topic := range topics {
+					src.CreateTopic(topic, 1, -1)
+					src.Produce(topic, 0, "a", "b")
+				}
+				dst.mirrorAll()
+				awaitCopied(src, dst, topics...)
+				dirs, topicIn := dst.Nodes[0].Node().Replicas().Directories(), map[string]string{}
+				for _, topic := range topics {
+					topicIn[dirs.Log(topic, 0).Directory().Path()] = topic
+				}
+				frozen, other := topicIn[testcluster.DrivePath(1)], topicIn[testcluster.DrivePath(2)]
+				dir, drive := dirs.Log(frozen, 0).Directory(), dst.Nodes[0].Drive(testcluster.DrivePath(1))
+
+				use(src, dst, frozen, func() { drive.Faults().Inject(vfstest.Rule{Ops: vfstest.OpCreate | vfstest.OpRename, Stall: true}) })
+				dst.CreateTopic("local", 1, 1)
+				dst.Produce("local", 0, "x")
+				trim(src, other)
+				awaitSameOffsets(src, dst, other)
+				if dir.Err() != nil {
+					t.Fatal("the other logs have waited until the disk went offline")
+				}
+				drive.Heal()
+				awaitCopied(src, dst, topics...)
+			})
+		})
+	}
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
@@ -38,5 +40,32 @@ func TestARestoreMovesItsLogsOffAFullDisk(t *testing.T) {
 		c.awaitRestored()
 		c.wantKeys("t", 0, keys...)
 		c.wantKeys("t", 1, keys...)
+	})
+}
+
+func TestAFrozenDiskStopsOnlyItsOwnLocalRetention(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		first, second := testcluster.DrivePath(1), testcluster.DrivePath(2)
+		s := newStore("backups")
+		c := start(t, setup{store: s, Options: testcluster.Options{Drives: 2, Properties: map[string]string{
+			"metadata.log.dir": testcluster.DrivePath(0), "log.dirs": first + "," + second, "cordoned.log.dirs": second,
+			"disk.stall.timeout.ms": "60000", "log.retention.check.interval.ms": "1000", "remote.log.manager.task.interval.ms": "1000",
+		}}})
+		dirs, drive := c.Node(1).Node().Replicas().Directories(), c.Node(1).Drive(first)
+		heal := s.Inject(storetest.Rule{Ops: storetest.Get, Key: ".data", Mode: storetest.Fail})
+		c.createTiered("frozen", 1)
+		log := dirs.Log("frozen", 0)
+		c.Await("an eviction is due", func() bool { return log.EvictionEnd() > 0 })
+		drive.Faults().Inject(vfstest.Rule{Ops: vfstest.OpCreate | vfstest.OpRename, Path: "*.tmp", Stall: true})
+		heal()
+		c.Await("it waits for the disk", func() bool { return log.LocalStart() > 0 && log.Directory().Blocked() })
+
+		c.createTiered("other", 1)
+		c.Await("the other log frees its space", func() bool { return dirs.Log("other", 0).LocalStart() >= 2 })
+		if log.Directory().Err() != nil {
+			t.Fatal("the other log has waited until the disk went offline")
+		}
+		drive.Heal()
+		c.Await("the first log frees its space", func() bool { return log.DurableStart() >= 2 })
 	})
 }
