@@ -43,6 +43,7 @@ func (p *pass) findLateWrites(ctx context.Context) {
 	ends, late := p.readEnds(ctx, topics, listed), map[metadata.ID]lateWrites{}
 	kept, keptErr := p.readKept(ctx, topics, ends)
 	keptErr = cmp.Or(keptErr, p.addReverted(ctx, topics, listed, ends, kept))
+	p.includeUnreplicated(ctx, topics, listed, ends)
 	failedOver, failedBack := false, false
 	for _, t := range topics {
 		failedOver = failedOver || t.Mirror.GetState() == stateFailedOver
@@ -162,7 +163,9 @@ func (p *pass) findLateTopics(ctx context.Context, listed map[string]*sourceTopi
 		}
 	}
 	late, starts := map[string]int64{}, p.readOffsets(ctx, uncopied, listed, timestampEarliest)
-	for name, e := range p.readEnds(ctx, uncopied, listed) {
+	ends := p.readEnds(ctx, uncopied, listed)
+	p.includeUnreplicated(ctx, uncopied, listed, ends)
+	for name, e := range ends {
 		late[name] = p.lateTopics[name]
 		if start := starts[name]; e.err == nil && start.err == nil {
 			late[name] = max(0, e.Original()-start.Original())

@@ -14,10 +14,10 @@ import (
 // This file finds the records above the source's high watermarks. No fetch returns them, and the lag omits them, but
 // producers with acks=1 have an acknowledgment. They stay there while the ISR is smaller than min.insync.replicas.
 
-// unreplicated has the high watermark of each partition of a source topic that has records above it.
+// unreplicated describes the partitions of a source topic that have records above their high watermarks.
 type unreplicated struct {
-	watermarks map[int32]int64
-	err        error
+	watermarks, logEnds map[int32]int64
+	err                 error
 }
 
 const unreplicatedRecords = "the source has records that too few of its replicas have, so they cannot be copied, and the lag omits them; " +
@@ -30,7 +30,7 @@ func (p *pass) readUnreplicated(ctx context.Context, topics []*metadata.Topic, e
 	req.ReplicaID = -1
 	for _, t := range topics {
 		e := ends[t.Name]
-		found[t.Name] = &unreplicated{watermarks: map[int32]int64{}, err: e.err}
+		found[t.Name] = &unreplicated{watermarks: map[int32]int64{}, logEnds: map[int32]int64{}, err: e.err}
 		if e.err != nil {
 			continue
 		}
@@ -55,7 +55,7 @@ func (p *pass) readUnreplicated(ctx context.Context, topics []*metadata.Topic, e
 			u := found[rt.Topic]
 			u.err = cmp.Or(u.err, codeError(rp.ErrorCode))
 			if watermark := ends[rt.Topic].Ends[rp.Partition].GetOffset(); rp.EndOffset > watermark {
-				u.watermarks[rp.Partition] = watermark
+				u.watermarks[rp.Partition], u.logEnds[rp.Partition] = watermark, rp.EndOffset
 			}
 		}
 	}
@@ -65,6 +65,17 @@ func (p *pass) readUnreplicated(ctx context.Context, topics []*metadata.Topic, e
 		}
 	}
 	return found
+}
+
+// includeUnreplicated raises ends to the log end offsets in the topics that lack a replica, as they often do when a source
+// returns from a disaster. An end that cannot be read stays at the high watermark.
+func (p *pass) includeUnreplicated(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic, ends map[string]*sourceEnds) {
+	degraded := slices.DeleteFunc(slices.Clone(topics), func(t *metadata.Topic) bool { return ends[t.Name].err != nil || !listed[t.Name].degraded })
+	for name, u := range p.readUnreplicated(ctx, degraded, ends) {
+		for partition, logEnd := range u.logEnds {
+			ends[name].Ends[partition].Offset = logEnd
+		}
+	}
 }
 
 // blockUnreplicated returns those of some idle topics whose promotion leaves no record behind.

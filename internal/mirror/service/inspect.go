@@ -89,6 +89,9 @@ func listSource(ctx context.Context, client *source.Client, selection mirror.Sel
 
 func inspectTopics(ctx context.Context, client *source.Client, names []string) (topics []*adminv1.InspectSourceResponse_Topic, err error) {
 	admin := kadm.NewClient(client.Client)
+	logEnds := func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+		return mirrors.LogEnds(ctx, admin, topics...)
+	}
 	for _, name := range names {
 		t := &adminv1.InspectSourceResponse_Topic{Name: name}
 		topics = append(topics, t)
@@ -97,6 +100,9 @@ func inspectTopics(ctx context.Context, client *source.Client, names []string) (
 		}
 		if err == nil {
 			t.LogStarts, err = offsetsOf(ctx, admin.ListStartOffsets, name)
+		}
+		if err == nil {
+			t.LogEnds, err = offsetsOf(ctx, logEnds, name)
 		}
 		if err == nil {
 			t.HighWatermarks, err = offsetsOf(ctx, admin.ListEndOffsets, name)

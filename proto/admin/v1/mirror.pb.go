@@ -2003,8 +2003,10 @@ type InspectSourceResponse_Topic struct {
 	// By partition.
 	LogStarts      []int64 `protobuf:"varint,3,rep,packed,name=log_starts,json=logStarts,proto3" json:"log_starts,omitempty"`
 	HighWatermarks []int64 `protobuf:"varint,4,rep,packed,name=high_watermarks,json=highWatermarks,proto3" json:"high_watermarks,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Read before the high watermarks, so they can be lower. Release 0.4.0 omits them.
+	LogEnds       []int64 `protobuf:"varint,5,rep,packed,name=log_ends,json=logEnds,proto3" json:"log_ends,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InspectSourceResponse_Topic) Reset() {
@@ -2061,6 +2063,13 @@ func (x *InspectSourceResponse_Topic) GetLogStarts() []int64 {
 func (x *InspectSourceResponse_Topic) GetHighWatermarks() []int64 {
 	if x != nil {
 		return x.HighWatermarks
+	}
+	return nil
+}
+
+func (x *InspectSourceResponse_Topic) GetLogEnds() []int64 {
+	if x != nil {
+		return x.LogEnds
 	}
 	return nil
 }
@@ -2410,16 +2419,17 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06groups\x18\x03 \x03(\fR\x06groups\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xb9\x04\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xd4\x04\n" +
 	"\x15InspectSourceResponse\x12E\n" +
 	"\x06topics\x18\x01 \x03(\v2-.chronik.admin.v1.InspectSourceResponse.TopicR\x06topics\x12E\n" +
-	"\x06groups\x18\x02 \x03(\v2-.chronik.admin.v1.InspectSourceResponse.GroupR\x06groups\x1a\xa0\x01\n" +
+	"\x06groups\x18\x02 \x03(\v2-.chronik.admin.v1.InspectSourceResponse.GroupR\x06groups\x1a\xbb\x01\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12;\n" +
 	"\x05topic\x18\x02 \x01(\v2%.chronik.cluster.v1.MirrorSourceTopicR\x05topic\x12\x1d\n" +
 	"\n" +
 	"log_starts\x18\x03 \x03(\x03R\tlogStarts\x12'\n" +
-	"\x0fhigh_watermarks\x18\x04 \x03(\x03R\x0ehighWatermarks\x1ap\n" +
+	"\x0fhigh_watermarks\x18\x04 \x03(\x03R\x0ehighWatermarks\x12\x19\n" +
+	"\blog_ends\x18\x05 \x03(\x03R\alogEnds\x1ap\n" +
 	"\x06Offset\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +

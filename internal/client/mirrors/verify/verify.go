@@ -87,6 +87,8 @@ type verifier struct {
 	report  *Report
 	ends    map[string][]int64 // the copy's high watermarks, of the topics before their cutover
 	inUse   map[string]bool    // the groups that have members or their own offsets in the mirroring cluster
+
+	unreplicated []*adminv1.InspectSourceResponse_Topic // the source had records above a high watermark
 }
 
 // Run compares the topics of m. An error means that the comparison is incomplete.
@@ -109,6 +111,9 @@ func Run(ctx context.Context, cl *kgo.Client, m mirrors.Mirror, o Options) (*Rep
 			return nil, fmt.Errorf("topic %s: %w", t.Name, err)
 		}
 		v.report.Topics++
+	}
+	if err := v.findStalled(ctx); err != nil {
+		return nil, err
 	}
 	return v.report, v.groups(ctx, listing.GetGroups())
 }
@@ -198,6 +203,9 @@ func (v *verifier) topic(ctx context.Context, t mirrors.Topic) error {
 	if id := original.GetTopic().GetSourceTopicId(); len(t.SourceTopicID) > 0 && !bytes.Equal(id, t.SourceTopicID) {
 		v.differ(about, "the source has deleted it and created it again")
 		return nil
+	}
+	if len(stalled(original, original)) > 0 {
+		v.unreplicated = append(v.unreplicated, original)
 	}
 	count := min(len(original.GetLogStarts()), len(original.GetHighWatermarks()))
 	if t.Writable() {
