@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/mirror/mirrorrpc"
 	"github.com/chronik-stream/chronik/internal/mirror/service"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/share/deadletter"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
@@ -70,6 +71,9 @@ func (n *Node) buildMirrorSync() {
 		NodeID: n.cfg.NodeID, Client: n.mirrors.sources.Client, Nodes: n.mirrors.nodes, Submit: n.cluster.Submit,
 		CreateOffsetsTopic: func(ctx context.Context) (*metadata.Topic, error) {
 			return binding.CreateTopic(ctx, n.cluster, n.groups.NewTopic())
+		},
+		CheckDeadLetters: func(img *metadata.Image, group string) error {
+			return deadletter.Check(n.live.Config(), img, group)
 		},
 		Interval:     func() time.Duration { return n.live.Config().MirrorSyncInterval },
 		CheckGroup:   n.live.CheckGroup,

@@ -92,6 +92,21 @@ func (p *pass) noteGroupLimits() {
 	}
 }
 
+// noteDeadLetters notes the queues that would stall after a cutover. It skips the groups without copied offsets, because a
+// mirror of a few topics also copies the configurations of unrelated groups.
+func (p *pass) noteDeadLetters() {
+	img, groups := p.img.Load(), map[string]bool{}
+	for o := range p.localOffsets {
+		groups[o.group] = true
+	}
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		if err := p.o.CheckDeadLetters(img, name); err != nil {
+			p.notes.add(note{kind: kindNotCopied, group: name, message: fmt.Sprintf("it cannot use its dead-letter topic here (%v), "+
+				"so it stalls after a failed record; mirror that topic, and give this cluster the source's errors.deadletterqueue.* settings", err)})
+		}
+	}
+}
+
 func (p *pass) groupNotCopied(group, why string) {
 	p.notes.add(note{kind: kindNotCopied, group: group, message: groupConfigMissing + why})
 }

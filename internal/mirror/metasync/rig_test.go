@@ -79,7 +79,8 @@ func onRig(t *testing.T, m *clusterv1.Mirror, test func(*rig), opts ...kfake.Opt
 		m.Name, m.SourceClusterId, m.Topics, m.Groups = "m", "source", []string{".*"}, []string{".*"}
 		r.w = newWorker(New(Options{
 			NodeID: 1, Client: sources.Client, Nodes: r, Submit: r.submit, EnforcesACLs: true, Clock: clock.Wall{}, Logger: log,
-			CheckGroup: func(map[string]string) error { return nil },
+			CheckDeadLetters: func(*metadata.Image, string) error { return nil },
+			CheckGroup:       func(map[string]string) error { return nil },
 		}), m, 1, cancel)
 		r.apply(metadata.MirrorRecord(m), metadata.BrokerRecord(&metadata.Broker{
 			ID: 1, Epoch: 1, Directories: []metadata.ID{{1}}, Listeners: []metadata.Listener{{Host: "h", Port: 1}},

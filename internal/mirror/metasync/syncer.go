@@ -48,6 +48,8 @@ type Options struct {
 	Interval func() time.Duration
 	// CheckGroup returns an error if the properties of a group exceed this node's bounds.
 	CheckGroup func(settings map[string]string) error
+	// CheckDeadLetters returns an error if a group cannot use its dead-letter topic in this cluster.
+	CheckDeadLetters func(img *metadata.Image, group string) error
 	// EnforcesACLs is set if this node has an authorizer.
 	EnforcesACLs bool
 	Clock        clock.Clock

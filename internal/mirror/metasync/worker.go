@@ -185,6 +185,7 @@ func (p *pass) run(ctx context.Context) {
 func (p *pass) noteLocal(ctx context.Context) {
 	p.noteLateWrites()
 	p.noteSkipped(ctx)
+	p.noteDeadLetters()
 	p.noteDeletedCopies()
 	p.noteDeletedUploads()
 	p.noteStored()

@@ -195,11 +195,8 @@ func (w *Writer) topic(ctx context.Context, name string) (_ *metadata.Topic, err
 }
 
 func (w *Writer) create(ctx context.Context, cfg *config.Config, name string) (*metadata.Topic, error) {
-	if err := checkName(cfg, name); err != nil {
+	if err := permitCreation(cfg, name); err != nil {
 		return nil, err
-	}
-	if !cfg.DeadLetterAutoCreate {
-		return nil, fmt.Errorf("the topic does not exist; create it with %s=true", optInSetting)
 	}
 	factor := int32(cfg.DefaultReplicationFactor)
 	if factor == 0 {
@@ -211,6 +208,28 @@ func (w *Writer) create(ctx context.Context, cfg *config.Config, name string) (*
 		Name: name, NumPartitions: cfg.NumPartitions, ReplicationFactor: factor,
 		Configs: []*clusterv1.ConfigEntry{{Name: optInSetting, Value: "true"}, {Name: "message.timestamp.type", Value: "CreateTime"}},
 	})
+}
+
+// Check returns an error if the settings of a cluster keep a group from using its dead-letter topic.
+func Check(cfg *config.Config, img *metadata.Image, group string) error {
+	name := img.Config(metadata.ResourceGroup, group)[topicSetting]
+	if name == "" {
+		return nil
+	}
+	if topic := img.TopicByName(name); topic != nil {
+		return permit(cfg, topic)
+	}
+	return permitCreation(cfg, name)
+}
+
+func permitCreation(cfg *config.Config, name string) error {
+	if err := checkName(cfg, name); err != nil {
+		return err
+	}
+	if !cfg.DeadLetterAutoCreate {
+		return fmt.Errorf("the topic does not exist; create it with %s=true", optInSetting)
+	}
+	return nil
 }
 
 // permit returns an error unless share groups may write to a topic.
