@@ -111,6 +111,11 @@ func (s *Service) planRevival(ctx context.Context, m *clusterv1.Mirror, name str
 	if err != nil {
 		return nil, sourceError(m.GetName(), err)
 	}
+	copies, _ := metasync.ReadCopies(ctx, client, s.o.Cluster.Image().ClusterID()) // most sources cannot respond
+	if copies.Topics[name] {
+		return nil, invalidf("the source has only a read-only copy of topic %s from this cluster, so neither would accept writes; "+
+			"run 'chronik-server mirror failover' for the topic there first", name)
+	}
 	revive := &clusterv1.SyncMirrorTopic{Mirror: m.GetName(), Topic: described, Revive: true}
 	return &clusterv1.Command{Kind: &clusterv1.Command_SyncMirrorTopic{SyncMirrorTopic: revive}}, nil
 }

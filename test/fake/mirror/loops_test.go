@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -63,5 +64,29 @@ func TestOppositeMirrorsDoNotUndoDeletions(t *testing.T) {
 		}
 		b.change(clusterv1.ChangeMirror_ACTION_RESUME)
 		awaitACLs(b, 1)
+	})
+}
+
+func TestAResyncDoesNotCopyBackACopy(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		a.CreateTopic("moved", 1, -1)
+		b.mirrorAll()
+		awaitCopied(a, b, "moved")
+		b.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		b.awaitWritable("moved")
+		_, err := mirrors.Reverse(a.Ctx, a.Kafka, &adminv1.ReverseMirrorRequest{Mirror: everything(), Accept: true})
+		a.Must(err)
+		b.CreateTopic("new", 1, -1)
+		for _, topic := range []string{"moved", "new"} {
+			b.Produce(topic, 0, "kept")
+			awaitCopied(b, a, topic)
+			_, err := b.Admin.DeleteTopic(b.Ctx, topic)
+			b.Must(err)
+			wantText(t, fmt.Sprint(mirrors.Resync(b.Ctx, b.Kafka, mirrorName, topic, true)), "only a read-only copy")
+		}
+		a.failOver("moved")
+		b.Must(mirrors.Resync(b.Ctx, b.Kafka, mirrorName, "moved", true))
+		awaitCopied(a, b, "moved")
 	})
 }
