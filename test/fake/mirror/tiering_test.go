@@ -438,3 +438,32 @@ func TestAPromotionWaitsForLostTieredRecords(t *testing.T) {
 		})
 	}
 }
+
+func TestACopyContinuesWithoutItsLastTieredBatch(t *testing.T) {
+	for i, name := range []string{"source", "standby"} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				stores := []objectstore.Store{storetest.NewMem(), storetest.NewMem()}
+				src, dst := startPair(t, withTiering(stores[0], 1, 0), withTiering(stores[1], 1, 0))
+				src.CreateTopic("t", 1, -1, eagerTiering...)
+				src.Produce("t", 0, "a", "b")
+				dst.mirrorAll()
+				src.awaitEvicted("t", 2)
+				dst.awaitEvicted("t", 2)
+				dst.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+				c := []*cluster{src, dst}[i]
+				c.Must(c.Node(1).Stop())
+				for info, err := range stores[i].List(c.Ctx, "") {
+					c.Must(err)
+					if strings.HasSuffix(info.Key, ".data") {
+						c.Must(stores[i].Delete(c.Ctx, info.Key))
+					}
+				}
+				c.StartAll()
+				src.ProduceWith(src.NewClient(), "t", 0, "c")
+				dst.change(clusterv1.ChangeMirror_ACTION_RESUME)
+				awaitSameOffsets(src, dst, "t")
+			})
+		})
+	}
+}
