@@ -90,3 +90,24 @@ func TestAResyncDoesNotCopyBackACopy(t *testing.T) {
 		awaitCopied(a, b, "moved")
 	})
 }
+
+func TestVerifyAcceptsWhatAFailbackHasCopied(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		a.CreateTopic("t", 1, -1)
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		b.failOver("t")
+		a.Produce("t", 0, "same")
+		b.Produce("t", 0, "same")
+		wantText(t, b.verify().Differences, "1 offset after the cutover")
+
+		_, err := mirrors.Reverse(a.Ctx, a.Kafka, &adminv1.ReverseMirrorRequest{Mirror: everything(), Accept: true})
+		a.Must(err)
+		b.Produce("t", 0, "new")
+		awaitCopied(b, a, "t")
+		if r := b.verify(); len(r.Differences) > 0 {
+			t.Errorf("differences during the failback: %v", r.Differences)
+		}
+	})
+}

@@ -21,6 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/client/mirrors/live"
+	"github.com/chronik-stream/chronik/internal/record"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
@@ -209,7 +210,7 @@ func (v *verifier) topic(ctx context.Context, t mirrors.Topic) error {
 	}
 	count := min(len(original.GetLogStarts()), len(original.GetHighWatermarks()))
 	if t.Writable() {
-		v.latePartitions(t, original, count)
+		v.latePartitions(ctx, t, original, count)
 	} else {
 		if count != len(t.Partitions) {
 			v.differ(about, "%s at the source, but %d here", client.Plural(count, "partition"), len(t.Partitions))
@@ -225,14 +226,33 @@ func (v *verifier) topic(ctx context.Context, t mirrors.Topic) error {
 }
 
 // latePartitions finds the source's records in the partitions that a topic lacked at its cutover.
-func (v *verifier) latePartitions(t mirrors.Topic, original *adminv1.InspectSourceResponse_Topic, count int) {
+func (v *verifier) latePartitions(ctx context.Context, t mirrors.Topic, original *adminv1.InspectSourceResponse_Topic, count int) {
 	for i := range count {
-		offsets := original.GetHighWatermarks()[i] - original.GetLogStarts()[i]
-		if offsets > 0 && (i >= len(t.Partitions) || t.Partitions[i].End == nil) {
+		end := original.GetHighWatermarks()[i]
+		offsets := end - original.GetLogStarts()[i]
+		if offsets > 0 && (i >= len(t.Partitions) || t.Partitions[i].End == nil && !v.copiedBack(ctx, t.Name, int32(i), end)) {
 			v.differ(Finding{Topic: t.Name, Partition: new(int32(i))}, "the source has %s in this partition, which had no copy at the cutover",
 				client.Plural(offsets, "offset"))
 		}
 	}
+}
+
+// copiedBack reports whether the source's log ends with a batch of this cluster, as during a failback. The leader epochs
+// of the clusters differ from the cutover on, so a late write never matches. Neither does an unreadable batch.
+func (v *verifier) copiedBack(ctx context.Context, topic string, partition int32, sourceEnd int64) bool {
+	last := func(read mirrors.Reader) record.Batch {
+		resp, err := read(ctx, sourceEnd-1, false)
+		if err != nil {
+			return nil
+		}
+		b, _, err := record.Next(resp.GetBatches())
+		if err != nil {
+			return nil
+		}
+		return b
+	}
+	own := last(v.copyReader(topic, partition))
+	return own != nil && bytes.Equal(own, last(v.sourceReader(topic, partition)))
 }
 
 func (v *verifier) configs(topic string, original *adminv1.InspectSourceResponse_Topic, copied local) {
@@ -260,7 +280,9 @@ func (v *verifier) partition(ctx context.Context, t mirrors.Topic, p mirrors.Par
 	case sourceEnd < end:
 		v.differ(about, "the source ends at offset %d, before the copy at %d", sourceEnd, end)
 	case sourceEnd > max(end, sourceStart) && t.Writable():
-		v.differ(about, "the source has %s after the cutover at offset %d", beyond, end)
+		if !v.copiedBack(ctx, t.Name, p.Partition, sourceEnd) {
+			v.differ(about, "the source has %s after the cutover at offset %d", beyond, end)
+		}
 	case sourceEnd > max(end, sourceStart):
 		v.note(about, "the copy is %s behind", beyond)
 	}
