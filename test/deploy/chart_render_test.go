@@ -173,12 +173,14 @@ func TestChartEmptyCollections(t *testing.T) {
 	contains(t, config, "super.users: User:$")
 }
 
-func TestChartRejectsIneffectiveClientAuth(t *testing.T) {
+func TestChartAppliesClientAuthUnderConfig(t *testing.T) {
 	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
 	const required = `--set=tls.secretName=s,config.ssl\.client\.auth=required`
-	helm.fails(t, "set tls.clientAuth=required", "template", chart, imageValues, required)
-	for _, other := range []string{"tls.clientAuth=required", "sasl.secretName=s", `config.listener\.name\.internal\.ssl\.client\.auth=none`} {
-		renderNode(t, required, "--set="+other)
+	config, _ := renderNode(t, required)
+	contains(t, config, "listener.name.internal.ssl.client.auth: required")
+	for _, other := range []string{"sasl.secretName=s", `config.listener\.name\.internal\.ssl\.client\.auth=none`} {
+		config, _ := renderNode(t, required, "--set="+other)
+		contains(t, config, "listener.name.internal.ssl.client.auth: none")
 	}
 }
 

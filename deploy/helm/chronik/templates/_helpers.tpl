@@ -93,9 +93,9 @@ listener.security.protocol.map: INTERNAL:{{ $protocol }}{{ if $external }},EXTER
 {{- if .Values.tls.secretName }}
 ssl.keystore.location: /etc/chronik/tls
 ssl.truststore.location: /etc/chronik/tls/ca.crt
-listener.name.internal.ssl.client.auth: {{ .Values.tls.clientAuth }}
+listener.name.internal.ssl.client.auth: {{ include "chronik.clientAuth" . }}
 {{- if .Values.external.enabled }}
-listener.name.external.ssl.client.auth: {{ .Values.tls.clientAuth }}
+listener.name.external.ssl.client.auth: {{ include "chronik.clientAuth" . }}
 {{- end }}
 raft.new.nodes:
 {{- range until (int .Values.maxReplicas) }}
@@ -116,7 +116,7 @@ kerberos.default.realm: {{ quote .Values.kerberos.realm }}
 {{- if (.Values.schemaRegistry).enabled }}
 registry.listeners: {{ include "chronik.registryScheme" . }}://:8081
 {{- if .Values.tls.secretName }}
-listener.name.registry.ssl.client.auth: {{ .Values.tls.clientAuth }}
+listener.name.registry.ssl.client.auth: {{ include "chronik.clientAuth" . }}
 {{- end }}
 {{- end }}
 {{- with (.Values.tieredStorage).url }}
@@ -162,3 +162,18 @@ Kafka's usual "unlimited", arrives as 2^63 and is restored.
 {{- end -}}
 {{ toYaml $config }}
 {{- end -}}
+
+{{/*
+The chart sets client authentication per listener, which would override ssl.client.auth under config. With SASL, Kafka ignores
+that property too.
+*/}}
+{{- define "chronik.clientAuth" -}}
+{{- $config := .Values.config | default dict -}}
+{{- $required := eq (get $config "ssl.client.auth" | toString | lower) "required" -}}
+{{- $customized := or (hasKey $config "listeners") (hasKey $config "listener.name.internal.ssl.client.auth") -}}
+{{- if and $required .Values.tls.secretName (not .Values.sasl.secretName) (not $customized) -}}
+required
+{{- else -}}
+{{ .Values.tls.clientAuth }}
+{{- end -}}
+{{- end }}

@@ -23,7 +23,7 @@ securityContext: {{ toJson .Values.securityContext }}
 {{/* The client settings with which commands in a pod connect over TLS. */}}
 {{- define "chronik.clientTLS" -}}
 - {name: CHRONIK_CLIENT_SSL_TRUSTSTORE_LOCATION, value: /etc/chronik/tls/ca.crt}
-{{- if eq .Values.tls.clientAuth "required" }}
+{{- if eq (include "chronik.clientAuth" .) "required" }}
 - {name: CHRONIK_CLIENT_SSL_KEYSTORE_LOCATION, value: /etc/chronik/tls}
 {{- end }}
 {{- end -}}

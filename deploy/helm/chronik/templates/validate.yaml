@@ -6,13 +6,6 @@
 {{- if and (ne .tls.clientAuth "none") (not .tls.secretName) }}
 {{- fail "tls.clientAuth requires tls.secretName" }}
 {{- end }}
-{{- /* The chart sets client authentication per listener, which takes precedence. With SASL, Kafka ignores this property too. */}}
-{{- $config := .config | default dict }}
-{{- $ignored := and (eq (get $config "ssl.client.auth" | toString | lower) "required") (ne .tls.clientAuth "required") }}
-{{- $customized := or (hasKey $config "listeners") (hasKey $config "listener.name.internal.ssl.client.auth") }}
-{{- if and $ignored .tls.secretName (not .sasl.secretName) (not $customized) }}
-{{- fail "ssl.client.auth under config does not apply to the chart's listeners, which would admit clients without a certificate; set tls.clientAuth=required, or remove the property" }}
-{{- end }}
 {{- if and .sasl.superUsers (not .sasl.secretName) }}
 {{- fail "sasl.superUsers requires sasl.secretName" }}
 {{- end }}
@@ -22,8 +15,8 @@
 {{- if and .console.enabled (ne .console.allowAnonymous (empty .sasl.secretName)) }}
 {{- fail "the console requires exactly one of sasl.secretName and console.allowAnonymous" }}
 {{- end }}
-{{- if and .console.enabled (eq .tls.clientAuth "required") }}
-{{- fail "the chart's console has no client certificate, which tls.clientAuth=required demands; run the console separately" }}
+{{- if and .console.enabled (eq (include "chronik.clientAuth" $) "required") }}
+{{- fail "the chart's console has no client certificate, which tls.clientAuth=required or ssl.client.auth=required demands; run the console separately" }}
 {{- end }}
 {{- if and .monitoring.serviceMonitor .sasl.secretName (not (and .tls.secretName .monitoring.secretName)) }}
 {{- fail "with SASL, Prometheus must send a password over TLS; set monitoring.secretName and tls.secretName" }}
