@@ -56,8 +56,6 @@ type partition struct {
 	verified    bool
 	connects    uint64 // source.Client.Connects when the logs were compared
 	window      window
-	// unreadableSince is when the current comparison first failed to read the last copied batch.
-	unreadableSince time.Time
 	// compactionChecked is an end of the source's log, after which the source compacted at least as much as the copy.
 	compactionChecked int64
 

@@ -3,20 +3,15 @@ package copier
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/replica"
 )
 
 var errMoved = errors.New("the source has elected another leader")
-
-// batchPatience is how long a comparison retries an unreadable batch before the leader epochs alone decide.
-const batchPatience = 10 * time.Second
 
 // comparison gathers the evidence for one partition that has records.
 type comparison struct {
@@ -24,9 +19,7 @@ type comparison struct {
 	tail    mirror.Tail
 	history mirror.History
 	err     error
-	// unreadable is why either cluster cannot read the last copied batch.
-	unreadable error
-	crowded    bool // the source's batch may have been left out of a response for several partitions
+	crowded bool // the source's batch may have been left out of a response for several partitions
 }
 
 // verify checks that the source's logs continue the copies.
@@ -40,9 +33,8 @@ func (w *worker) verify(partitions []*partition) error {
 	for _, p := range partitions {
 		if log := p.copy.State(); log.End > log.Start {
 			c := &comparison{p: p, tail: mirror.Tail{End: log.End, Epoch: log.LastEpoch, Compacted: p.replica.Config().Compacted()}}
-			c.tail.Last, c.err = p.copy.LastHeader()
-			if errors.Is(c.err, replica.ErrRemote) || errors.Is(c.err, replica.ErrDownloading) {
-				c.unreadable, c.err = c.err, nil
+			if c.tail.Last, c.err = p.copy.LastHeader(); c.err != nil {
+				c.err = fmt.Errorf("cannot read the last copied batch here, to compare it with the source's: %w", c.err)
 			}
 			list, comparisons[p] = append(list, c), c
 		}
@@ -56,33 +48,14 @@ func (w *worker) verify(partitions []*partition) error {
 	connects := w.client.Connects(w.broker)
 	w.keep(partitions, func(p *partition) (err error) {
 		if c := comparisons[p]; c != nil {
-			err = c.result()
+			if err = c.err; err == nil {
+				err = c.tail.Continues(c.history)
+			}
 		}
 		p.verified, p.connects = err == nil, connects
 		return err
 	})
 	return nil
-}
-
-// result returns nil if the copy may continue. The last batch of an idle tiered partition is only in the object stores,
-// whose failure must not leave the new records unprotected. Without that batch, the epochs never stop a topic.
-func (c *comparison) result() error {
-	if c.err != nil {
-		return c.err
-	}
-	p, loss := c.p, c.tail.Continues(c.history)
-	if c.unreadable != nil {
-		if p.unreadableSince.IsZero() {
-			p.unreadableSince = time.Now()
-		}
-		if loss != nil || c.history.EpochEnd < 0 || time.Since(p.unreadableSince) < batchPatience {
-			return fmt.Errorf("cannot compare the last copied batch with the source's: %w", c.unreadable)
-		}
-		p.m.o.Logger.Warn("continuing a copy without comparing its last batch; if the source was restored from a snapshot, run 'chronik-server mirror verify'",
-			"mirror", p.mirror, "topic", p.name, "partition", p.index, "error", c.unreadable)
-	}
-	p.unreadableSince = time.Time{}
-	return loss
 }
 
 // identify returns the partitions that the worker's broker leads, in the mirrored cluster and topic.
@@ -179,7 +152,8 @@ func (w *worker) requestTogether(list []*comparison) (rest []*comparison, _ erro
 				c.err = errOmitted
 			case r.ErrorCode == kerr.OffsetOutOfRange.Code: // the next fetch tells whether that is a loss
 			case r.ErrorCode == kerr.KafkaStorageError.Code, r.ErrorCode == kerr.UnknownServerError.Code:
-				c.unreadable = kerr.ErrorForCode(r.ErrorCode)
+				c.err = fmt.Errorf("cannot read the last copied batch at the source, at offset %d; check its disks and its object store: %w",
+					c.tail.End-1, kerr.ErrorForCode(r.ErrorCode))
 			case r.ErrorCode != 0:
 				c.err = kerr.ErrorForCode(r.ErrorCode)
 			default:

@@ -439,7 +439,7 @@ func TestAPromotionWaitsForLostTieredRecords(t *testing.T) {
 	}
 }
 
-func TestACopyContinuesWithoutItsLastTieredBatch(t *testing.T) {
+func TestACopyReportsAnUnreadableLastBatch(t *testing.T) {
 	for i, name := range []string{"source", "standby"} {
 		t.Run(name, func(t *testing.T) {
 			testcluster.RunLong(t, func(t *testing.T) {
@@ -462,6 +462,18 @@ func TestACopyContinuesWithoutItsLastTieredBatch(t *testing.T) {
 				c.StartAll()
 				src.ProduceWith(src.NewClient(), "t", 0, "c")
 				dst.change(clusterv1.ChangeMirror_ACTION_RESUME)
+				time.Sleep(20 * time.Second)
+				if described := dst.describe().String(); !strings.Contains(described, "cannot read the last copied batch") {
+					t.Fatalf("the description lacks the cause: %s", described)
+				}
+				if c == src {
+					src.Reconnect()
+					src.Must(src.deleteBefore("t", 2))
+				} else {
+					_, err := dst.Admin.DeleteTopic(dst.Ctx, "t")
+					dst.Must(err)
+					dst.awaitState("t", clusterv1.MirrorState_MIRROR_STATE_MIRRORING)
+				}
 				awaitSameOffsets(src, dst, "t")
 			})
 		})
