@@ -81,12 +81,12 @@ func listenError(address string, err error) error {
 	switch {
 	case errors.Is(err, errAddressInUse):
 		return fmt.Errorf("the Raft port %s is in use by another process, possibly another chronik-server; "+
-			"stop it, or choose another port with --raft-addr: %w", address, err)
+			"stop it, or choose another port with --raft-addr or raft.addr: %w", address, err)
 	case errors.Is(err, errAddressNotAvailable):
-		return fmt.Errorf("the Raft address %s is not an address of this machine; set --raft-addr to a local interface address, or to "+
+		return fmt.Errorf("the Raft address %s is not an address of this machine; set --raft-addr or raft.addr to a local interface address, or to "+
 			"0.0.0.0 for all interfaces: %w", address, err)
 	case errors.Is(err, errAccess):
-		return fmt.Errorf("this user is not permitted to bind the Raft port %s; choose a port above 1023 with --raft-addr: %w", address, err)
+		return fmt.Errorf("this user is not permitted to bind the Raft port %s; choose a port above 1023 with --raft-addr or raft.addr: %w", address, err)
 	case errors.As(err, &resolve), errors.As(err, &parse):
 		return fmt.Errorf("invalid Raft address %s; --raft-addr must be host:port, such as 0.0.0.0:5001: %w", address, err)
 	}
