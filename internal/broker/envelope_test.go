@@ -15,6 +15,7 @@ import (
 func TestEnvelope(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		visible := problem.Problem{Kind: problem.Logs, Topic: seen, Partition: 1, Message: "not UTF-8: \xff", Detail: "at 7", Warning: true}
+		b.broker.opts.Envelope.Image = b.broker.opts.Controller.Image
 		b.broker.opts.Envelope.Problems = func() []problem.Problem {
 			return []problem.Problem{visible, {Topic: hidden, Message: hidden}, {Topic: seen, Group: hidden, Detail: hidden}}
 		}

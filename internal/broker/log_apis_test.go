@@ -367,23 +367,3 @@ func TestLogApisByKadm(t *testing.T) {
 		wantEqual(t, "deleted", []any{gone["t"][0].Err, gone["t"][0].LowWatermark}, []any{nil, 2})
 	})
 }
-
-func TestMaxTimestampOfRecordsWithoutTimestamps(t *testing.T) {
-	inBox(t, func(t *testing.T, b *box) {
-		topic, c := b.topicOf("t", 1), b.dial()
-		expect := func(what string, offset int64) {
-			t.Helper()
-			r := one(t, listOffsetsOf(c, 11, "t", maxTimestamp))
-			wantEqual(t, what, []any{r.ErrorCode, r.Offset, r.Timestamp}, []any{0, offset, -1})
-		}
-		expect("empty log", -1)
-		for range 2 {
-			produceTo(c, 9, produceOf(topic, acksAll, batchOf(t, func(b *record.Builder) { b.Add(record.NoTimestamp, nil, nil) })))
-		}
-		expect("two records", 0)
-		deleted(c, 2, deleteRecordsOf("t", 1))
-		expect("one record", 1)
-		deleted(c, 2, deleteRecordsOf("t", 2))
-		expect("no record", -1)
-	})
-}

@@ -135,7 +135,7 @@ func (c Topics) PlanTruncation(ctx context.Context, topics kadm.TopicDetails, na
 	}
 	plan := []Truncation{}
 	for _, o := range list {
-		if at := known(dated, o.Topic, o.Partition); at != nil && *at < 0 {
+		if known(dated, o.Topic, o.Partition) != nil && dated[o.Topic][o.Partition].Timestamp < 0 { // Kafka returns offset 0 then
 			continue // no record has a timestamp, so none is known to be older
 		}
 		if o.Start == nil || o.End == nil || millis >= 0 && o.At == nil {

@@ -113,8 +113,7 @@ func (p *Partition) OffsetForTime(ctx context.Context, timestamp int64) (storage
 	return p.remoteOffsetForTime(ctx, p.remoteLog(log), timestamp, local)
 }
 
-// MaxTimestampOffset is OffsetForTime for the record with the greatest timestamp. If there are records, but none
-// has a timestamp, the result is the log start, as in Kafka.
+// MaxTimestampOffset is OffsetForTime for the record with the greatest timestamp.
 func (p *Partition) MaxTimestampOffset(ctx context.Context) (storage.TimestampOffset, error) {
 	log, err := p.leaderLog()
 	if err != nil {
@@ -124,16 +123,7 @@ func (p *Partition) MaxTimestampOffset(ctx context.Context) (storage.TimestampOf
 	if err != nil {
 		return local, err
 	}
-	start, end := log.Start(), log.End()
-	found, err := p.remoteMaxTimestampOffset(ctx, p.remoteLog(log), local)
-	if err != nil || found.Offset >= 0 || start >= end {
-		return found, err
-	}
-	timestamp, hasRecord, err := p.batchTimestamp(ctx, log, start, end)
-	if hasRecord && timestamp < 0 { // otherwise the first record was appended after the search
-		found.Offset, found.LeaderEpoch = start, p.EpochAt(start)
-	}
-	return found, err
+	return p.remoteMaxTimestampOffset(ctx, p.remoteLog(log), local)
 }
 
 // Producers returns the active producers. Followers report them too, because
