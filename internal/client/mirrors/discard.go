@@ -3,11 +3,13 @@ package mirrors
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
@@ -64,7 +66,10 @@ func Discards(ctx context.Context, admin *kadm.Client, topics []*adminv1.Reverse
 	starts, err1 := admin.ListStartOffsets(ctx, names...)
 	ends, err2 := admin.ListEndOffsets(ctx, names...)
 	compacted, err3 := CompactedTopics(ctx, admin, names...)
-	if err := cmp.Or(err0, err1, err2, err3, starts.Error(), ends.Error()); err != nil {
+	switch err := cmp.Or(err0, err1, err2, err3, starts.Error(), ends.Error()); {
+	case errors.Is(err, kerr.OffsetNotAvailable):
+		return nil, fmt.Errorf("cannot determine what would be discarded; start this cluster's replicas, or lower min.insync.replicas: %w", err)
+	case err != nil:
 		return nil, fmt.Errorf("cannot determine what would be discarded: %w", err)
 	}
 	var epochEnds kadm.OffsetsForLeaderEpochs

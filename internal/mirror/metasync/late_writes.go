@@ -40,7 +40,7 @@ func (p *pass) findLateWrites(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	ends, late := p.readEnds(ctx, topics, listed), map[metadata.ID]lateWrites{}
+	ends, late := p.readLateEnds(ctx, topics, listed), map[metadata.ID]lateWrites{}
 	kept, keptErr := p.readKept(ctx, topics, ends)
 	keptErr = cmp.Or(keptErr, p.addReverted(ctx, topics, listed, ends, kept))
 	p.includeUnreplicated(ctx, topics, listed, ends)
@@ -163,7 +163,7 @@ func (p *pass) findLateTopics(ctx context.Context, listed map[string]*sourceTopi
 		}
 	}
 	late, starts := map[string]int64{}, p.readOffsets(ctx, uncopied, listed, timestampEarliest)
-	ends := p.readEnds(ctx, uncopied, listed)
+	ends := p.readLateEnds(ctx, uncopied, listed)
 	p.includeUnreplicated(ctx, uncopied, listed, ends)
 	for name, e := range ends {
 		late[name] = p.lateTopics[name]

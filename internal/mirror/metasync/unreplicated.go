@@ -3,12 +3,15 @@ package metasync
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // This file finds the records above the source's high watermarks. No fetch returns them, and the lag omits them, but
@@ -23,6 +26,12 @@ type unreplicated struct {
 const unreplicatedRecords = "the source has records that too few of its replicas have, so they cannot be copied, and the lag omits them; " +
 	"start its replicas, or lower min.insync.replicas there"
 
+// withheld reports whether a new leader has returned -1 instead of its high watermark. It does so until enough replicas have
+// all records from before its election (KIP-207).
+func (e *sourceEnds) withheld() bool {
+	return errors.Is(e.err, kerr.OffsetNotAvailable) && !slices.Contains(e.Ends, nil)
+}
+
 // readUnreplicated returns an entry for each topic. The end of the current leader epoch is the log end offset.
 func (p *pass) readUnreplicated(ctx context.Context, topics []*metadata.Topic, ends map[string]*sourceEnds) map[string]*unreplicated {
 	found, missing := map[string]*unreplicated{}, map[string]int{}
@@ -30,8 +39,9 @@ func (p *pass) readUnreplicated(ctx context.Context, topics []*metadata.Topic, e
 	req.ReplicaID = -1
 	for _, t := range topics {
 		e := ends[t.Name]
-		found[t.Name] = &unreplicated{watermarks: map[int32]int64{}, logEnds: map[int32]int64{}, err: e.err}
-		if e.err != nil {
+		found[t.Name] = &unreplicated{watermarks: map[int32]int64{}, logEnds: map[int32]int64{}}
+		if e.err != nil && !e.withheld() {
+			found[t.Name].err = e.err
 			continue
 		}
 		rt := kmsg.OffsetForLeaderEpochRequestTopic{Topic: t.Name}
@@ -67,14 +77,32 @@ func (p *pass) readUnreplicated(ctx context.Context, topics []*metadata.Topic, e
 	return found
 }
 
+// readLateEnds is readEnds with log end offsets in place of withheld high watermarks.
+func (p *pass) readLateEnds(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic) map[string]*sourceEnds {
+	ends := p.readEnds(ctx, topics, listed)
+	withheld := slices.DeleteFunc(slices.Clone(topics), func(t *metadata.Topic) bool { return !ends[t.Name].withheld() })
+	for name, u := range p.readUnreplicated(ctx, withheld, ends) {
+		e := ends[name]
+		u.raise(e)
+		if !slices.ContainsFunc(e.Ends, func(end *clusterv1.MirrorPoint) bool { return end.GetOffset() < 0 }) {
+			e.err = u.err
+		}
+	}
+	return ends
+}
+
+func (u *unreplicated) raise(e *sourceEnds) {
+	for partition, logEnd := range u.logEnds {
+		e.Ends[partition].Offset = logEnd
+	}
+}
+
 // includeUnreplicated raises ends to the log end offsets in the topics that lack a replica, as they often do when a source
 // returns from a disaster. An end that cannot be read stays at the high watermark.
 func (p *pass) includeUnreplicated(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic, ends map[string]*sourceEnds) {
 	degraded := slices.DeleteFunc(slices.Clone(topics), func(t *metadata.Topic) bool { return ends[t.Name].err != nil || !listed[t.Name].degraded })
 	for name, u := range p.readUnreplicated(ctx, degraded, ends) {
-		for partition, logEnd := range u.logEnds {
-			ends[name].Ends[partition].Offset = logEnd
-		}
+		u.raise(ends[name])
 	}
 }
 

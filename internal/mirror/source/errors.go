@@ -121,6 +121,8 @@ func remedy(err error) string {
 		return "on the source, grant the mirror's user DESCRIBE on the group"
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return "on the source, grant the mirror's user DESCRIBE and DESCRIBE_CONFIGS on the cluster"
+	case errors.Is(err, kerr.OffsetNotAvailable):
+		return "if this persists, start the source's replicas, or lower min.insync.replicas there"
 	case op != nil && (op.Op == "dial" || op.Timeout()), errors.Is(err, context.DeadlineExceeded):
 		return checkNetwork
 	}

@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/client/mirrors/verify"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -21,7 +24,7 @@ func TestRecordsAboveTheSourcesHighWatermarkAreReported(t *testing.T) {
 		awaitCopied(a, b, "t")
 		b.change(clusterv1.ChangeMirror_ACTION_PAUSE) // the verification must not depend on the mirror's notes
 		a.CreateTopic("uncopied", 1, 3, "min.insync.replicas=3")
-		a.Must(a.Node(3).Stop())
+		a.stopFollowerOf("t")
 		for _, topic := range []string{"t", "uncopied"} {
 			a.AwaitImage("the smaller ISR", func(img *metadata.Image) bool { return len(img.TopicByName(topic).Partitions[0].ISR) == 2 })
 			a.ProduceWith(a.NewClient(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite()), topic, 0, "late", "writes")
@@ -39,5 +42,41 @@ func TestRecordsAboveTheSourcesHighWatermarkAreReported(t *testing.T) {
 		expectDifference("after")
 		b.awaitSyncNote("LATE_WRITES t: the source has 2 offsets", true)
 		b.awaitSyncNote("LATE_WRITES uncopied: the source has 2 offsets", true)
+	})
+}
+
+func (c *cluster) stopFollowerOf(topic string) {
+	leader := c.Image().TopicByName(topic).Partitions[0].Leader
+	c.Must(c.Node(leader%int32(len(c.Nodes)) + 1).Stop())
+}
+
+// A source that returns with too few replicas has new leaders, which withhold their high watermarks.
+func TestRecordsAboveAWithheldHighWatermarkAreReported(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{Nodes: 3}, testcluster.Options{})
+		a.CreateTopic("t", 1, 3, "min.insync.replicas=3")
+		a.Produce("t", 0, "shared")
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		b.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		a.stopFollowerOf("t")
+		a.AwaitImage("the smaller ISR", func(img *metadata.Image) bool { return len(img.TopicByName("t").Partitions[0].ISR) == 2 })
+		a.ProduceWith(a.NewClient(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite()), "t", 0, "late", "writes")
+		time.Sleep(time.Second) // fake time, in which the remaining follower fetches them
+		leader := a.Node(a.Image().TopicByName("t").Partitions[0].Leader)
+		a.Must(leader.Stop())
+		leader.Start()
+		a.Await("the restart", leader.Ready)
+
+		b.change(clusterv1.ChangeMirror_ACTION_RESUME)
+		b.awaitSyncNote("NOT_COPIED t: the source has records that too few", true)
+		o := verify.Options{AllTopics: true, Timeout: 10 * time.Second, Progress: func(*verify.Report) {}}
+		_, err := verify.Run(b.Ctx, b.Kafka, mirrors.Of(b.describe()), o)
+		if err == nil || !strings.Contains(err.Error(), "start the source's replicas") {
+			t.Errorf("the verification returned %v, want an error with the remedy", err)
+		}
+		b.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		b.awaitWritable("t")
+		b.awaitSyncNote("LATE_WRITES t: the source has 2 offsets", true)
 	})
 }
