@@ -55,7 +55,11 @@ func TestAUserWithOnlyClusterPermissions(t *testing.T) {
 	if err != nil || groups.Incomplete || groups.Find("open").Lag.Partial || !groups.Find("billing").Lag.Partial {
 		t.Errorf("the console's groups: %+v, error %v", groups, err)
 	}
-	if logged, _ := os.ReadFile(log.Name()); strings.Contains(string(logged), "msg=refused") {
+	logged, err := os.ReadFile(log.Name())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(string(logged), "msg=refused") {
 		t.Errorf("the audit log has denials:\n%s", logged)
 	}
 }

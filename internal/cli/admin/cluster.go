@@ -36,6 +36,8 @@ func (c *connection) clusterStatus() *cobra.Command {
 	w.Add(cmd)
 	cmd.Flags().BoolVarP(&w.UntilHealthy, "exit-when-healthy", "e", false, "wait up to --timeout until the cluster is reachable and healthy")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		var groupWarnings []string
+		var groupsChecked time.Time
 		return c.Watch(cmd, w, func(ctx context.Context) (r command.Result, healthy bool, err error) {
 			s, err := health.Check(ctx, c.Kafka, c.Kafka.SeedBrokers(), c.patience())
 			if err != nil {
@@ -43,9 +45,10 @@ func (c *connection) clusterStatus() *cobra.Command {
 			}
 			if w.UntilHealthy {
 				s.TolerateRemote()
-			} else {
-				s.Warnings = append(s.Warnings, c.groupWarnings(ctx)...)
+			} else if time.Since(groupsChecked) >= groupCheckInterval {
+				groupWarnings, groupsChecked = c.groupWarnings(ctx), time.Now()
 			}
+			s.Warnings = append(s.Warnings, groupWarnings...)
 			r = command.Result{Value: s, Table: func(t *command.Table) { statusTable(t, s) }}
 			for _, n := range s.Nodes {
 				r.Names = append(r.Names, fmt.Sprint(n.ID))
@@ -56,12 +59,18 @@ func (c *connection) clusterStatus() *cobra.Command {
 	return cmd
 }
 
+// groupCheckInterval limits the load that --watch puts on the group coordinators.
+const groupCheckInterval = 30 * time.Second
+
 // groupWarnings reports the groups that would skip new records after a loss. It reads the offsets of all groups, so it is not
 // part of health.Check, which the console repeats.
 func (c *connection) groupWarnings(ctx context.Context) []string {
 	ctx, cancel := context.WithTimeout(ctx, c.patience())
 	defer cancel()
-	diverged := c.groupOps().ListDiverged(ctx)
+	diverged, err := c.groupOps().ListDiverged(ctx)
+	if err != nil {
+		c.Warn("cannot check all groups for commits of lost records; 'chronik-server group describe' checks one: " + command.OneLine(err))
+	}
 	if len(diverged) == 0 {
 		return nil
 	}

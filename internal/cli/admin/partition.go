@@ -38,7 +38,10 @@ func (c *connection) replicaMap(ctx context.Context) (*replicaMap, error) {
 func (c *connection) warnOfHiddenTopics(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, c.patience())
 	defer cancel()
-	if n := client.HiddenTopics(ctx, c.Kafka); n > 0 {
+	switch n, err := client.HiddenTopics(ctx, c.Kafka); {
+	case err != nil:
+		c.Warn("cannot check whether --all skips topics on which you lack DESCRIBE permission: " + command.OneLine(err))
+	case n > 0:
 		c.Warn(fmt.Sprintf("--all skips %s on which you lack DESCRIBE permission; get that permission, and repeat the command", client.Plural(n, "topic")))
 	}
 }

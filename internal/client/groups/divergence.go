@@ -1,10 +1,13 @@
 package groups
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/client"
 )
@@ -34,13 +37,16 @@ func (d *Description) setDivergence(ends kadm.OffsetsForLeaderEpochs) {
 	}
 }
 
-// ListDiverged returns the sorted names of the groups that AddDivergence would mark, as far as their coordinators and the
-// leaders respond.
-func (c Client) ListDiverged(ctx context.Context) []string {
-	listed, _ := c.Admin.ListGroups(ctx)
+// ListDiverged returns the sorted names of the groups that AddDivergence would mark. With an error, the list may be
+// incomplete. It skips what the user may not describe, and what has been deleted.
+func (c Client) ListDiverged(ctx context.Context) ([]string, error) {
+	listed, err := c.Admin.ListGroups(ctx)
+	failure := unexpected(err)
 	commits := map[key]map[int32][]groupOffset{} // by leader epoch
 	for name, group := range c.FetchCommitted(ctx, client.DescribableGroups(ctx, c.Kafka, listed.Groups())...) {
+		failure = cmp.Or(failure, unexpected(group.Err))
 		group.Fetched.Each(func(o kadm.OffsetResponse) {
+			failure = cmp.Or(failure, unexpected(o.Err))
 			if o.Err != nil || o.LeaderEpoch < 0 {
 				return
 			}
@@ -53,9 +59,11 @@ func (c Client) ListDiverged(ctx context.Context) []string {
 	}
 	var diverged []string
 	for _, req := range epochRequests(commits) {
-		ends, _ := c.Admin.OffsetForLeaderEpoch(ctx, req)
+		ends, err := c.Admin.OffsetForLeaderEpoch(ctx, req)
+		failure = cmp.Or(failure, unexpected(err))
 		for topic, partitions := range ends {
 			for partition, end := range partitions {
+				failure = cmp.Or(failure, unexpected(end.Err))
 				for _, commit := range commits[key{topic, partition}][req[topic][partition]] {
 					if endsBelow(end, commit.offset) {
 						diverged = append(diverged, commit.group)
@@ -65,7 +73,17 @@ func (c Client) ListDiverged(ctx context.Context) []string {
 		}
 	}
 	slices.Sort(diverged)
-	return slices.Compact(diverged)
+	return slices.Compact(diverged), failure
+}
+
+// unexpected returns nil for the errors of groups and topics that are hidden or deleted.
+func unexpected(err error) error {
+	for _, skipped := range []error{kerr.GroupAuthorizationFailed, kerr.TopicAuthorizationFailed, kerr.GroupIDNotFound, kerr.UnknownTopicOrPartition} {
+		if errors.Is(err, skipped) {
+			return nil
+		}
+	}
+	return err
 }
 
 type groupOffset struct {

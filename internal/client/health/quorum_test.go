@@ -18,7 +18,8 @@ func TestAControllerIsListedFromTheQuorum(t *testing.T) {
 	if got, want := *s.member(r), (Node{ID: 1, Addr: "-", Rack: "a", Roles: "controller", LogEnd: 7}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	if s.judge(); !s.Healthy || !s.HasRoles() {
+	s.judge()
+	if !s.Healthy || !s.HasRoles() {
 		t.Errorf("problems: %q, roles are shown: %t", s.Problems, s.HasRoles())
 	}
 	if n := s.member(kmsg.DescribeQuorumResponseTopicPartitionReplicaState{ReplicaID: 2}); !n.Fenced {
@@ -28,7 +29,8 @@ func TestAControllerIsListedFromTheQuorum(t *testing.T) {
 
 func TestARackAtRiskIsAWarning(t *testing.T) {
 	s := &Status{Leader: 1, QuorumRackAtRisk: "a"}
-	if s.judge(); !s.Healthy || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "the loss of rack a") {
+	s.judge()
+	if !s.Healthy || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "the loss of rack a") {
 		t.Errorf("problems: %q, warnings: %q", s.Problems, s.Warnings)
 	}
 }
@@ -36,7 +38,8 @@ func TestARackAtRiskIsAWarning(t *testing.T) {
 func TestAnEarlierLeaderFillsAnEvenQuorum(t *testing.T) {
 	s := &Status{Leader: 1, Nodes: []Node{{ID: 1, Voter: true}, {ID: 2, Voter: true}, {ID: 3}}}
 	s.voterChange = s.guessVoterChange()
-	if s.judge(); s.Healthy || !strings.Contains(s.Problems[0], "node 3 is about to become a voter") {
+	s.judge()
+	if s.Healthy || !strings.Contains(s.Problems[0], "node 3 is about to become a voter") {
 		t.Errorf("problems: %q", s.Problems)
 	}
 	s.Nodes[2].Voter = true

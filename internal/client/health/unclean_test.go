@@ -17,7 +17,8 @@ func TestUncleanElectionsAreMerged(t *testing.T) {
 		t.Errorf("elections %q, warnings %q; want %q", s.Unclean, s.Warnings, want)
 	}
 	s.addUnclean(slices.Repeat(want[:1], wire.MaxUncleanElections))
-	if s.judge(); len(s.Warnings) != 1 || !s.Healthy {
+	s.judge()
+	if len(s.Warnings) != 1 || !s.Healthy {
 		t.Errorf("full lists: warnings %q, problems %q; want one warning", s.Warnings, s.Problems)
 	}
 }

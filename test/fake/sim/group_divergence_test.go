@@ -1,8 +1,10 @@
 package sim
 
 import (
+	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -45,7 +47,14 @@ func TestAGroupBeyondALostTailIsReported(t *testing.T) {
 
 		commit("later", 35, q.topic().Partitions[0].LeaderEpoch)
 		c := groups.Client{Kafka: q.k, Admin: kadm.NewClient(q.k)}
-		q.await("[ahead]", func() (any, error) { return c.ListDiverged(q.ctx), nil })
+		q.await("[ahead]", func() (any, error) { return c.ListDiverged(q.ctx) })
+
+		q.c.Nodes[1].Kill()
+		ctx, cancel := context.WithTimeout(q.ctx, time.Second)
+		defer cancel()
+		if diverged, err := c.ListDiverged(ctx); err == nil {
+			q.t.Errorf("without the leader, ListDiverged returned %q and no error", diverged)
+		}
 	})
 }
 

@@ -37,7 +37,7 @@ func TestStatusCoversTopicsThatTheUserCannotDescribe(t *testing.T) {
 		_, err := admin.CreateACLs(ctx, kadm.NewACLs().Allow("User:other").AllowHosts().Topics("single", "replicated").
 			ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead))
 		q.must(err)
-		q.await("2", func() (any, error) { return client.HiddenTopics(ctx, q.k), nil })
+		q.await("2", func() (any, error) { return client.HiddenTopics(ctx, q.k) })
 		q.awaitHealthy()
 
 		q.must(c.Node(3).Stop())
