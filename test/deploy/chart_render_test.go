@@ -184,6 +184,12 @@ func TestChartAppliesClientAuthUnderConfig(t *testing.T) {
 	}
 }
 
+func TestChartWarnsOfReplacedSuperUsers(t *testing.T) {
+	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
+	notes := helm.run(t, "install", "--dry-run=client", "chronik", chart, imageValues, `--set=sasl.secretName=s,config.super\.users=User:ops`)
+	contains(t, notes, "set sasl.superUsers instead")
+}
+
 func TestChartNumericNamespace(t *testing.T) {
 	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
 	rendered := helm.with("template", "chronik", chart, imageValues).run(t, "--namespace=123", "--set=external.enabled=true,"+
