@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -29,6 +31,13 @@ func (n *Node) safeToStop() []adminhttp.Check {
 			}
 			return nil
 		}),
+		{Name: "certificate", Run: func(context.Context) error {
+			if len(n.raftPortProblems()) > 0 {
+				return errors.New("the certificate of the Raft port is invalid, so this node may not rejoin the cluster; " +
+					"'chronik-server cluster status' has the cause")
+			}
+			return nil
+		}},
 	}
 }
 

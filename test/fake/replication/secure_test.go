@@ -222,8 +222,10 @@ func TestAnUntrustedRaftCertificateIsReported(t *testing.T) {
 		}
 		s.Nodes[0].WriteFile("/keys/ca.pem", certstest.New(s.T, "other").PEM)
 		s.Await("the problem", reported)
+		s.expectProbe(s.Nodes[0], "safe-to-stop", "certificate")
 		s.Nodes[0].WriteFile("/keys/ca.pem", ca.PEM)
 		s.Await("the end of the problem", func() bool { return !reported() })
+		s.expectProbe(s.Nodes[0], "safe-to-stop", "")
 	})
 }
 
