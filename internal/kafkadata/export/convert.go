@@ -49,14 +49,16 @@ func (n *Node) Convert(ctx context.Context, s *Snapshot) error {
 	return nil
 }
 
-// WithReserve runs an idempotent write. If the disk is full, it releases the node's reserve and repeats the write.
-// Chronik restores the reserve if it starts again.
+// WithReserve runs an idempotent write. If the disk is full, it releases the node's reserves and repeats the write.
+// Chronik restores them if it starts again.
 func (n *Node) WithReserve(write func() error) error {
 	err := write()
 	if !vfs.OutOfSpace(err) {
 		return err
 	}
-	datadir.OpenReserve(n.fs, n.dirs.Data, slog.New(slog.DiscardHandler)).Release()
+	for _, dir := range n.dirs.Chronik() { // the snapshot file can be on any of the disks
+		datadir.OpenReserve(n.fs, dir, slog.New(slog.DiscardHandler)).Release()
+	}
 	return write()
 }
 

@@ -33,3 +33,18 @@ func TestTheCheckpointsOmitObsoleteLogs(t *testing.T) {
 		}
 	}
 }
+
+func TestTheReserveOfASecondaryDirectoryIsReleased(t *testing.T) {
+	const size = 1 << 16
+	disk := vfstest.NewMem()
+	n := &Node{fs: disk, dirs: kafkadata.Dirs{Data: "/data", Others: []string{"/other"}}}
+	err := errors.Join(disk.MkdirAll("/other"), vfs.ReplaceFile(disk, "/other/reserve", make([]byte, size)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	disk.SetCapacity(size, 0)
+	err = n.WithReserve(func() error { return vfs.ReplaceFile(disk, "/other/snapshot", []byte("metadata")) })
+	if err != nil {
+		t.Error(err)
+	}
+}
