@@ -25,6 +25,7 @@ func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	r.movedSettings(moved)
 	r.saslSettings(c, readByKafka(c))
 	r.dynamicMechanisms(c, moved)
+	r.tlsSettings(c)
 	r.replicationDefaults(c, s.Image)
 	r.replicaPairs(s.Image)
 	r.staticUncleanElections(c, s.Image)
