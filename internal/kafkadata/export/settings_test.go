@@ -191,6 +191,33 @@ func TestSettingsOfAPropertiesFileAreNamed(t *testing.T) {
 	}
 }
 
+func TestSettingsOfTheControllerListenerAndOfProvidersAreNamed(t *testing.T) {
+	lines := []string{
+		"node.id=1", "process.roles=controller", "listeners=CTL://a:9093", "listener.security.protocol.map=CTL:SSL",
+		"controller.listener.names=CTL", "controller.quorum.voters=1@a:9093",
+		"listener.name.ctl.ssl.client.auth=required", "listener.name.ctl.ssl.keystore.location=/k", "listener.name.ctl.ssl.truststore.location=/t",
+		"config.providers=e", "config.providers.e.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider",
+	}
+	file := filepath.Join(t.TempDir(), "server.properties")
+	check(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o600))
+	cfg, err := config.Load(config.Sources{Mode: config.ByPeers, File: file, Translator: kafkaconf.Translator(kafkaconf.Host{})})
+	check(t, err)
+	var got, want []string
+	for _, f := range export.StaticSettings(cfg, translate(t)) {
+		if names, found := strings.CutPrefix(f.Remedy, "otherwise copy "); found {
+			got = strings.Split(names, ", ")
+		}
+	}
+	for _, line := range lines {
+		want = append(want, strings.Split(line, "=")[0])
+	}
+	slices.Sort(got)
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
+		t.Errorf("the report names %v, want %v", got, want)
+	}
+}
+
 func TestHostsOfACLsHaveJavasForm(t *testing.T) {
 	var records []*metadata.Record
 	for _, host := range []string{"2001:DB8::5", "2001:db8:0:0:0:0:0:5", "::ffff:10.0.0.1", "::ffff:10.1.0.0/112", "2001:db8::/32", "*"} {

@@ -82,6 +82,7 @@ func (r *report) givenSettings(c *config.Config, image *kraft.Image, moved map[s
 		case v.Origin.Kind == config.FromDefault || name == "data.dir" || name == config.TieringEnable:
 		case name == minISR && lowersMinISR(c, image), name == flushMessages && !c.WriteCaching, isMoved: // these get other lines
 		case isOfMechanism(name), strings.HasSuffix(name, config.KerberosModule) && !inKafkasForm[v.Origin]: // see saslSettings
+		case c.HasOnlyLocalListener() && strings.HasPrefix(name, listenerPrefix(config.LocalListener)) && misread[v.Origin] == "": // a copy
 		case misread[v.Origin] != "" && !isOwn(v.Property):
 			r.add(kafkadata.Changed, name, "Kafka may get another value from "+misread[v.Origin], "if so, remove that spelling, and "+setInKafka(v))
 		case inKafkasForm[v.Origin]:
@@ -99,6 +100,7 @@ func (r *report) givenSettings(c *config.Config, image *kraft.Image, moved map[s
 			r.changedDefault("Kafka uses its defaults for "+name, name, v.Shown())
 		}
 	}
+	reusable = append(reusable, consumedSettings(c)...)
 	if len(reusable) > 0 {
 		r.add(kafkadata.Kept, "static settings", "they apply only if Kafka gets this node's properties file or KAFKA_* variables",
 			"otherwise copy "+strings.Join(reusable, ", "))
@@ -106,6 +108,19 @@ func (r *report) givenSettings(c *config.Config, image *kraft.Image, moved map[s
 	if len(own) > 0 {
 		r.add(kafkadata.Dropped, "static settings", "Kafka does not have "+strings.Join(own, ", "), "")
 	}
+}
+
+// consumedSettings returns the settings of the quorum, the controller listener and the config providers. Kafka needs them, but
+// their translation leaves no value under the same name.
+func consumedSettings(c *config.Config) (names []string) {
+	for _, note := range c.Notes() {
+		needed := slices.ContainsFunc([]string{"controller.", "listener", "config.providers."},
+			func(prefix string) bool { return strings.HasPrefix(note.Name, prefix) })
+		if needed && note.Outcome != config.Overridden && !c.Given(note.Name) {
+			names = append(names, note.Name)
+		}
+	}
+	return names
 }
 
 // hasControllerListener reports whether Kafka's value of a property must also have the controller listener.
