@@ -117,10 +117,28 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 		return dirDrain{}, err
 	}
 	work := dirWork(d, dirs, needed.GetReplicas(), false)
+	if names := oversized(dirs[d.Path], targets); len(names) > 0 {
+		work.Waiting = append(work.Waiting, "no other directory has room for "+metadata.Clip(strings.Join(names, " "))+
+			"; add space, or move partitions to other nodes")
+	}
 	return dirDrain{
 		nodeDir: d, Offline: dirs[d.Path].Err != nil, Metadata: needed.GetMetadataDirectory(), Replicas: work.GetPartitions(), Bytes: work.GetBytes(),
 		Waiting: client.NonNil(work.GetWaiting()),
 	}, nil
+}
+
+// oversized returns the logs of a directory that fit in none of the targets, and are not moving there already.
+func oversized(dir kadm.DescribedLogDir, targets []kadm.DescribedLogDir) (names []string) {
+	for _, p := range dir.Topics.Sorted() {
+		fits := func(to kadm.DescribedLogDir) bool {
+			room := to.UsableBytes - to.TotalBytes/10 // a drain fills a disk to at most 90%
+			return to.TotalBytes <= 0 || p.Size <= room || to.Topics[p.Topic][p.Partition].IsFuture
+		}
+		if !p.IsFuture && !slices.ContainsFunc(targets, fits) {
+			names = append(names, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+		}
+	}
+	return names
 }
 
 // dirWork returns what a drain still has to do. A node lists no logs of an offline directory, so that drain

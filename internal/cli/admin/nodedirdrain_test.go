@@ -50,3 +50,19 @@ func TestTheDrainOfAForgottenDirectoryWaitsForTheCopies(t *testing.T) {
 		}
 	}
 }
+
+func TestADrainNamesTheLogsThatFitNowhere(t *testing.T) {
+	dir := kadm.DescribedLogDir{Topics: kadm.DescribedLogDirTopics{
+		"small":    {0: {Topic: "small", Size: 200}},
+		"large":    {0: {Topic: "large", Size: 201}},
+		"leaving":  {0: {Topic: "leaving", Size: 500}},
+		"arriving": {0: {Topic: "arriving", Size: 500, IsFuture: true}},
+	}}
+	target := kadm.DescribedLogDir{TotalBytes: 1000, UsableBytes: 300, Topics: kadm.DescribedLogDirTopics{"leaving": {0: {IsFuture: true}}}}
+	if got := oversized(dir, []kadm.DescribedLogDir{target}); len(got) != 1 || got[0] != "large-0" {
+		t.Errorf("got %v, want large-0", got)
+	}
+	if got := oversized(dir, []kadm.DescribedLogDir{target, {TotalBytes: -1, UsableBytes: -1}}); got != nil {
+		t.Errorf("got %v with a disk of unknown size", got)
+	}
+}
