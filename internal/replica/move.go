@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -38,6 +39,17 @@ func (p *Partition) movableLogLocked() *storage.Log {
 		return nil
 	}
 	return p.log
+}
+
+// CheckMove returns an error if a move of the log would leave the partition offline.
+func (p *Partition) CheckMove(log *storage.Log) error {
+	p.mu.Lock()
+	inSyncElsewhere := slices.ContainsFunc(p.want.state.ISR, func(node int32) bool { return node != p.manager.opts.NodeID })
+	p.mu.Unlock()
+	if inSyncElsewhere { // that replica takes over, and supplies the missing records
+		return nil
+	}
+	return log.CheckRecoverable()
 }
 
 // FinishMove completes a move whose copy of a log has nearly caught up, and returns when the controller has

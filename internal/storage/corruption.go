@@ -86,6 +86,19 @@ func (l *Log) Corruptions() []Corruption {
 	return slices.DeleteFunc(slices.Clone(l.health.corrupt.all()), func(c Corruption) bool { return c.To <= l.LocalStart() })
 }
 
+// inheritCorruptions rereads the corrupt ranges of the Log that l replaces. Recovery does not find them, so their report and
+// their repair would otherwise end until the next scrub.
+func (l *Log) inheritCorruptions(old *Log) {
+	if l.Err() != nil {
+		return
+	}
+	for _, c := range old.health.corrupt.all() {
+		if err := l.check(max(c.From, l.LocalStart()), 1); err != nil { // the read records the range
+			l.dir.logger.Debug("records are still unreadable in reopened log", "log", l.id.String(), "error", err)
+		}
+	}
+}
+
 // noteCorruption returns bad as a Corruption, and records it in the log's list. If the log is open and the
 // range overlaps no known one, it also requests a repair. It records nothing if the range lies below the local
 // start, or if the log was truncated since the caller read the count given as truncations.

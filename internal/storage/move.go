@@ -126,6 +126,31 @@ func (m *Move) End() error {
 	return err
 }
 
+// CheckRecoverable returns an error if the log's first segment is missing, or its last one is missing or truncated. Such a log
+// serves its other records while it is open, but neither it nor its copy could be opened after Move.Finish. A concurrent
+// deletion or truncation can cause an error too, so the caller must retry.
+func (l *Log) CheckRecoverable() error {
+	segments := *l.segments.Load()
+	last := segments[len(segments)-1]
+	for _, s := range []*logSegment{segments[findSegment(segments, l.LocalStart())], last} {
+		size, end := s.extent()
+		if size == 0 { // it may have no file yet
+			continue
+		}
+		info, err := l.dir.fs.Stat(s.path(logSuffix))
+		missing := errors.Is(err, fs.ErrNotExist)
+		if missing && end > l.LocalStart() || err == nil && s == last && info.Size < size {
+			return fmt.Errorf("%s is missing or truncated, so the move would take the partition offline; save any of its records "+
+				"that consumers can still read, stop the node, and restore that file or accept the loss with 'chronik-server repair-log %s %s'",
+				s.path(logSuffix), l.dir.path, l.id)
+		}
+		if err != nil && !missing {
+			return err
+		}
+	}
+	return nil
+}
+
 // Finish closes the log, copies the rest of its files, and returns the copy as a durable log of the destination.
 // The original stays in its directory, closed, even after an error. The caller decides which of the two remains: it
 // deletes one, and calls Reopen if it keeps the original.
@@ -208,6 +233,7 @@ func (m *Move) install(old *Log) (*Log, error) {
 	if err != nil {
 		return nil, errors.Join(err, d.Discard(l))
 	}
+	l.inheritCorruptions(old)
 	return l, nil
 }
 

@@ -164,7 +164,7 @@ func (p *movePass) update(f vfs.FileInfo) error {
 		return nil
 	case p.paused != nil:
 		return nil
-	case exists && same && before.truncations == now.truncations:
+	case exists && same && before.truncations == now.truncations && staged.Size >= before.bytes:
 		from = min(before.bytes, now.bytes)
 	}
 	delete(p.copied, f.Name)

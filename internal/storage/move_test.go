@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -150,5 +151,68 @@ func TestAMoveKeepsTheSuspicionOfALostMarker(t *testing.T) {
 	open, _ := moveAway(t, l).mu.producers.UnmarkedBelow(7, 1)
 	if open == nil || !open.LostTail {
 		t.Errorf("the open transaction is %+v", open)
+	}
+}
+
+func TestAMoveKeepsTheKnownCorruptRanges(t *testing.T) {
+	for _, undone := range []bool{false, true} {
+		mem, size := twelveBatches(t)
+		noError(t, overwrite(mem, at(8, logSuffix), func(p []byte) { p[size-1] ^= 1 }))
+		l := reopened(t, mem)
+		if firstAt(l, 8) != nil {
+			t.Fatal("the log is not corrupt")
+		}
+		kept := moveAway(t, l)
+		if undone {
+			kept = l.dir.Reopen(l)
+		}
+		if got := kept.Corruptions(); len(got) != 1 || got[0].From != 8 || !kept.NeedsRepair() {
+			t.Errorf("undone %t: the corrupt ranges are %v", undone, got)
+		}
+	}
+}
+
+func TestAMoveCompletesACopyThatWasTruncated(t *testing.T) {
+	healthy, size := twelveBatches(t)
+	mem, _ := twelveBatches(t)
+	l, to := reopened(t, mem), vfstest.NewMem()
+	move, err := memDirectory(t, to).BeginMove(l.ID())
+	noError(t, err)
+	_, err = move.Copy(t.Context(), l, func(int) error { return nil })
+	noError(t, err)
+	staged, err := to.OpenReadWrite(filepath.Join(move.path, stagedLogName, offsetName(8, logSuffix)))
+	noError(t, err)
+	noError(t, errors.Join(staged.Truncate(size), staged.Close()))
+	moved, err := move.Finish(t.Context(), l)
+	noError(t, err)
+	if lost := unreadableOffsets(t, moved, reopened(t, healthy)); lost != nil {
+		t.Errorf("the moved log has corrupt offsets %v", lost)
+	}
+}
+
+func TestCheckRecoverablePredictsTheEndOfAMove(t *testing.T) {
+	const removed = -1
+	for _, base := range []int64{0, 8, 16} {
+		for _, left := range []int64{removed, 0, 100} {
+			for _, start := range []int64{0, 9, 24} {
+				mem, _ := twelveBatches(t)
+				l := reopened(t, mem)
+				if left == removed {
+					noError(t, mem.Remove(at(base, logSuffix)))
+				} else {
+					f, err := mem.OpenReadWrite(at(base, logSuffix))
+					noError(t, err)
+					noError(t, errors.Join(f.Truncate(left), f.Close()))
+				}
+				noError(t, l.TrimBefore(start))
+				predicted := l.CheckRecoverable()
+				move, err := memDirectory(t, vfstest.NewMem()).BeginMove(l.ID())
+				noError(t, err)
+				_, err = move.Finish(t.Context(), l)
+				if (err == nil) != (predicted == nil) {
+					t.Errorf("segment %d with %d bytes, start %d: the check returned %v, and the move %v", base, left, start, predicted, err)
+				}
+			}
+		}
 	}
 }

@@ -75,6 +75,7 @@ func (d *Directory) Reopen(old *Log) *Log {
 		}
 	}
 	d.checkpoints.enqueue(l)
+	l.inheritCorruptions(old)
 	if l.NeedsRepair() && d.onCorruption != nil {
 		d.onCorruption()
 	}

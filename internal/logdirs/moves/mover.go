@@ -374,6 +374,9 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 	if err := j.ctx.Err(); err != nil {
 		return false, err
 	}
+	if err := p.CheckMove(log); err != nil {
+		return false, err
+	}
 	copying, cancel := context.WithCancel(j.ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()

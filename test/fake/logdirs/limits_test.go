@@ -153,3 +153,13 @@ func TestATopicThatWasDeletedWhileItsDiskStalledIsNoStray(t *testing.T) {
 		}
 	})
 }
+
+func TestAMoveLeavesASoleReplicaWithAMissingSegmentInService(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		c.Must(n.Drive(disk1).Files().Remove("/orders-0/00000000000000000000.log"))
+		c.Must(c.move(n, disk2, 0))
+		c.Await("the move is canceled", func() bool { return strings.Contains(c.problems(n, problem.Reassignments), "repair-log") })
+		c.verify()
+	})
+}
