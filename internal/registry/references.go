@@ -61,7 +61,7 @@ func (c *call) guard(subject string, v *state.Version) error {
 }
 
 // referencedBehindAlias returns the version in the path if a schema references it by a name that is an alias. Clients resolve
-// references by that path. If the alias hides a version, that of its target would change the meaning of the schema's ID.
+// references by that path. If the alias hides a version, the target's version would change the meaning of the schema's ID.
 func (c *call) referencedBehindAlias() *state.Version {
 	name, errName := state.ParseSubject(c.vars["subject"])
 	n, errNumber := c.versionNumber()

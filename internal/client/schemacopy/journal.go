@@ -43,7 +43,8 @@ func journalOf(config subjects.Config) map[string]any {
 func (s *snapshot) beforeImport(one subject) subject {
 	one.suspended = removeSuspension(one.config)
 	var entry original
-	if encoded, _ := s.journal[one.name].(string); json.Unmarshal([]byte(encoded), &entry) != nil {
+	encoded, _ := s.journal[one.name].(string)
+	if err := json.Unmarshal([]byte(encoded), &entry); err != nil {
 		return one
 	}
 	if one.mode == subjects.Import {
@@ -94,7 +95,8 @@ func (p *Plan) openJournal(ctx context.Context, destination *subjects.Client, ch
 	if len(entries) == 0 && len(unrecorded) > 0 { // only a write shows whether the earlier copy could have a journal
 		entries[unrecorded[0]] = original{}
 	}
-	if stored, err := p.writeJournal(ctx, destination, entries); stored || err != nil {
+	stored, err := p.writeJournal(ctx, destination, entries)
+	if stored || err != nil {
 		return err
 	}
 	p.warnOfMissingJournal(entries, unrecorded)
@@ -170,7 +172,8 @@ func (p *Plan) writeJournal(ctx context.Context, destination *subjects.Client, e
 	if err != nil {
 		return false, fmt.Errorf("cannot configure %s: %w", describe(journalName), err)
 	}
-	if p.to.journal = properties; len(properties) == 0 {
+	p.to.journal = properties
+	if len(properties) == 0 {
 		return true, nil
 	}
 	found, err := readJournal(ctx, destination)

@@ -1,6 +1,7 @@
 package schemacopy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -271,7 +272,8 @@ func (p *Plan) add(v subjects.Entry, byID map[int]subjects.Entry, byGUID map[str
 	if p.to.subjects[v.Subject].isAlias() {
 		p.conflictf(v.Subject, "%v cannot be imported, because its subject is an alias in the destination", keyOf(v))
 	}
-	if p.Imports = append(p.Imports, v); v.Deleted {
+	p.Imports = append(p.Imports, v)
+	if v.Deleted {
 		p.Deletions = append(p.Deletions, v)
 	}
 }
@@ -292,9 +294,7 @@ func (p *Plan) compareSettings(name string) {
 	}
 	// The global mode is left alone, because it is how an operator freezes the source.
 	if mode := p.finalMode(name); name != subjects.Global && (mode != destination.mode || destination.isUnfinished()) {
-		if change.Mode = mode; mode == "" {
-			change.Mode = Inherited
-		}
+		change.Mode = cmp.Or(mode, Inherited)
 	}
 	if len(change.Config) > 0 || change.Mode != "" {
 		p.Settings = append(p.Settings, change)

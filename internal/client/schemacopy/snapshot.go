@@ -154,9 +154,10 @@ func (s *snapshot) load(ctx context.Context, c *subjects.Client) error {
 	}
 	if s.maxID > 0 {
 		assigned, err := c.MaxID(ctx, s.maxID)
-		if s.maxID = max(s.maxID, assigned); err != nil {
+		if err != nil {
 			return err
 		}
+		s.maxID = max(s.maxID, assigned)
 	}
 	retired, err := c.RetiredIDs(ctx)
 	s.setRetired(retired)
@@ -282,7 +283,8 @@ func pruned(value any) any {
 		for name, member := range v {
 			members[name] = pruned(member)
 		}
-		if maps.DeleteFunc(members, func(_ string, member any) bool { return member == nil }); len(members) > 0 {
+		maps.DeleteFunc(members, func(_ string, member any) bool { return member == nil })
+		if len(members) > 0 {
 			return members
 		}
 	case []any:

@@ -51,7 +51,7 @@ func (s *State) OwnConfig(subject string) (c Config, found bool) {
 	return c, own != nil || subject == Global
 }
 
-// StoredConfig returns the settings in a subject's record, without an inherited level or that of Options.Level.
+// StoredConfig returns the settings in a subject's record, without an inherited level or Options.Level.
 func (s *State) StoredConfig(subject string) Config {
 	return *cmp.Or(s.configs.get(subject), &Config{})
 }
