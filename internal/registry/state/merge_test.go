@@ -225,6 +225,19 @@ func TestAReferencedVersionIsNotDisplaced(t *testing.T) {
 	b.want("*s/1=60001 s.displaced-1/1=1 user/1=60002")
 }
 
+func TestAVersionIsNotDisplacedWhileTheSourceImportsItsSubject(t *testing.T) {
+	a, b := newSites(t)
+	b.source = "a"
+	b.register("s", "pending")
+	mode := Key{Kind: KindMode, Subject: "s"}
+	a.write([]coordinator.Record{mode.record(modeValue{Mode: Import})}, nil)
+	b.mirror(a, SourceClaim, false)
+	b.want("*s/1=60001")
+	a.write([]coordinator.Record{mode.record(modeValue{Mode: ReadWrite})}, nil)
+	b.mirror(a, SourceClaim, false)
+	b.want("s.displaced-60001/1=60001")
+}
+
 func TestAPartialCutoverKeepsLocalChanges(t *testing.T) {
 	for claim, want := range map[Claim]string{
 		SharedClaim: "*kept/1=1 *kept/2=60001 kept.displaced-3/1=3 new/1=4",

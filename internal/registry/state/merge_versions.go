@@ -63,6 +63,7 @@ func (m *merger) removeVersions() {
 		case deleted:
 			m.write(m.deletion(v)...)
 			m.noteChange(v, "is deleted, as in the other cluster")
+		case m.awaitsImport(v):
 		case m.from.has(v.Subject):
 			// The source never had it, or has lost it. Records and producers may still have its ID.
 			if moved := m.displace(v); moved != nil {
@@ -71,6 +72,12 @@ func (m *merger) removeVersions() {
 			}
 		}
 	}
+}
+
+// awaitsImport reports whether the source may be about to get a version. schema copy sets the mode of all its subjects first.
+func (m *merger) awaitsImport(v *Version) bool {
+	mode, found := m.from.OwnMode(v.Subject)
+	return found && mode == Import && m.from.versions.get(v.key()) == nil
 }
 
 func (m *merger) noteChange(v *Version, effect string) {
