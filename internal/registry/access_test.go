@@ -84,6 +84,7 @@ func TestPermissions(t *testing.T) {
 		"GET /config":                                                      {describeCluster},
 		"GET /mode":                                                        {describeCluster},
 		"POST /chronik/retired-ids " + body(`"int"`):                       {describeCluster},
+		importRetired(20, ""):                                              {alterCluster},
 		"GET /chronik/id-floor":                                            {describeCluster},
 		"GET /chronik/retired-ids":                                         {describeCluster},
 		`PUT /config {"compatibility":"FULL"}`:                             {alterCluster},

@@ -258,6 +258,28 @@ func TestALookupPrefersADeletedVersionToOneWithOtherMetadata(t *testing.T) {
 	)
 }
 
+var someDigest = strings.Repeat("ab", 32)
+
+func importRetired(id int, members string) string {
+	return fmt.Sprintf(`PUT /chronik/retired-ids {"id":%d,"record":{"guid":%q,"retired":%q%s}}`, id, importedGUID, someDigest, members)
+}
+
+func TestAnImportedDeletionProtectsItsIDAndItsReferences(t *testing.T) {
+	script(t,
+		register("a", `"string"`), `{"id":1}`,
+		importRetired(1, ""), `{}`,
+		"GET /schemas/ids/1", `{"id":1}`,
+		importRetired(0, ""), 42201,
+		importRetired(5, `,"closure":"x"`), 42201,
+		importRetired(5, `,"pins":[{"subject":"b"}]`), 42201,
+		importRetired(5, `,"pins":[{"subject":"b","version":1,"digest":"`+someDigest+`"}]`), `{}`,
+		"GET /chronik/retired-ids", `[{"id":5}]`,
+		register("b", `"int"`), `{"id":6,"version":2}`,
+		`PUT /mode {"mode":"READONLY"}`, `{}`,
+		importRetired(7, ""), 42205,
+	)
+}
+
 func TestIDsAreNeverReused(t *testing.T) {
 	script(t,
 		register("a", `"string"`), `{"id":1}`,

@@ -128,6 +128,23 @@ func (c *call) commit(sub *state.Submission, r *state.Registration) (_ *entity, 
 	return c.entityOf(v, stored)
 }
 
+func (c *call) importRetiredID() (any, error) {
+	if err := c.require(acl.AlterConfigs, state.Global); err != nil {
+		return nil, err
+	}
+	var body struct {
+		ID     int32        `json:"id"`
+		Record state.Schema `json:"record"`
+	}
+	if err := c.decode(&body); err != nil {
+		return nil, err
+	}
+	action := "import deleted schema " + strconv.Itoa(int(body.ID))
+	return struct{}{}, c.update(action, state.Global, func(s *state.State, _ int64) ([]coordinator.Record, error) {
+		return s.ImportRetired(body.ID, body.Record)
+	})
+}
+
 func (c *call) checkCompatibility() (any, error) {
 	sub, err := c.submission(acl.Describe)
 	if err != nil {

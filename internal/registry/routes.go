@@ -62,6 +62,7 @@ var routes = []route{
 	{"GET", "/chronik/id-floor", (*call).getIDFloor},
 	{"GET", "/chronik/retired-ids", (*call).listRetiredIDs},
 	{"POST", "/chronik/retired-ids", (*call).checkRetiredID},
+	{"PUT", "/chronik/retired-ids", (*call).importRetiredID},
 }
 
 const defaultContext = "."

@@ -34,19 +34,28 @@ func readBuiltIn(ctx context.Context, cl *kgo.Client) (*schemacopy.BuiltIn, erro
 	if err != nil {
 		return nil, fmt.Errorf("topic %s: %w", state.Topic, err)
 	}
-	current, lost := current.Salvage(metadata.SchemaIDFloor(cluster.Topics[state.Topic].Partitions[0].LeaderEpoch))
+	current, lost, added := current.Salvage(metadata.SchemaIDFloor(cluster.Topics[state.Topic].Partitions[0].LeaderEpoch))
 	source := &schemacopy.BuiltIn{
-		Subjects: map[string]schemacopy.BuiltInSubject{}, Retired: map[int]string{}, MaxID: int(current.MaxID()), IDFloor: int(current.Floor(0)),
+		Subjects: map[string]schemacopy.BuiltInSubject{}, Retired: map[int]schemacopy.RetiredSchema{},
+		MaxID: int(current.MaxID()), IDFloor: int(current.Floor(0)),
 	}
 	for retired := range current.Retired() {
-		source.Retired[int(retired.ID)] = retired.GUID
+		source.Retired[int(retired.ID)] = schemacopy.RetiredSchema{GUID: retired.GUID, Record: asResponse[json.RawMessage](retired)}
 	}
 	for _, name := range slices.AppendSeq(append(current.ConfiguredSubjects(), state.Global), current.Subjects("", state.All)) {
 		source.Subjects[name] = builtInSubject(current, name)
 	}
 	for _, v := range lost {
-		source.Lost = append(source.Lost, fmt.Errorf("version %d of %q (ID %d): the topic has lost its schema; "+
-			"copy it from a backup, or import it", v.Number, v.Subject, v.ID))
+		delete(source.Retired, int(v.ID)) // the lost record may have revived the ID
+		remedy := "copy it from a backup, or import it"
+		if v.Deleted {
+			remedy += ", and then soft-delete it again"
+		}
+		source.Lost = append(source.Lost, fmt.Errorf("version %d of %q (ID %d): the topic has lost its schema; %s", v.Number, v.Subject, v.ID, remedy))
+	}
+	for _, v := range added {
+		source.Warnings = append(source.Warnings, fmt.Sprintf("the topic has no version with ID %d, so the soft-deleted subject %q keeps "+
+			"that schema; if you know its former subject, import it there", v.ID, v.Subject))
 	}
 	return source, nil
 }

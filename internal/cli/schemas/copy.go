@@ -163,6 +163,7 @@ type copyReport struct {
 	Deletions  []row                `json:"softDeletions"`
 	Settings   []schemacopy.Setting `json:"settings"`
 	ReservedID int                  `json:"reservedId,omitempty"`
+	RetiredIDs []int                `json:"retiredIds,omitempty"`
 	Unchanged  int                  `json:"unchanged"`
 	Conflicts  []string             `json:"conflicts"`
 	Skipped    []string             `json:"skipped"`
@@ -171,8 +172,8 @@ type copyReport struct {
 
 func copyResult(p *schemacopy.Plan, dryRun bool) command.Result {
 	report := copyReport{
-		!dryRun && len(p.Conflicts) == 0, rows(p.Imports), rows(p.Deletions), client.NonNil(p.Settings), p.ReservedID, p.Unchanged,
-		client.NonNil(p.Conflicts), client.NonNil(p.Skipped), client.NonNil(p.Warnings),
+		!dryRun && len(p.Conflicts) == 0, rows(p.Imports), rows(p.Deletions), client.NonNil(p.Settings), p.ReservedID, p.RetiredIDs,
+		p.Unchanged, client.NonNil(p.Conflicts), client.NonNil(p.Skipped), client.NonNil(p.Warnings),
 	}
 	var names []string
 	for _, v := range p.Imports {
@@ -189,7 +190,7 @@ func (r copyReport) table(t *command.Table) {
 	if len(r.Conflicts) > 0 {
 		return
 	}
-	if len(r.Imports)+len(r.Deletions)+len(r.Settings)+r.ReservedID > 0 {
+	if len(r.Imports)+len(r.Deletions)+len(r.Settings)+len(r.RetiredIDs)+r.ReservedID > 0 {
 		t.Head("SUBJECT", "CHANGE")
 	}
 	for _, v := range r.Imports {
@@ -207,6 +208,9 @@ func (r copyReport) table(t *command.Table) {
 			pairs = append(pairs, "mode="+s.Mode)
 		}
 		t.Row(command.OrDash(s.Subject), "set "+strings.Join(pairs, ", "))
+	}
+	if len(r.RetiredIDs) > 0 {
+		t.Row("-", "record "+client.Plural(len(r.RetiredIDs), "permanently deleted ID"))
 	}
 	if r.ReservedID > 0 {
 		t.Row("-", fmt.Sprintf("reserve the IDs up to %d", r.ReservedID))

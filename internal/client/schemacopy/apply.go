@@ -61,6 +61,9 @@ func (p *Plan) Apply(ctx context.Context, destination *subjects.Client) error {
 	if err := p.closeJournal(ctx, destination, changed); err != nil {
 		return err
 	}
+	if err := p.writeRetired(ctx, destination); err != nil {
+		return err
+	}
 	p.Settings = slices.DeleteFunc(p.Settings, func(s Setting) bool { return len(s.Config) == 0 && s.Mode == "" })
 	if err := p.finishIncomplete(ctx, destination); err != nil {
 		return err

@@ -2,8 +2,12 @@ package schemacopy
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
 	"maps"
+	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
@@ -14,10 +18,18 @@ type BuiltIn struct {
 	Subjects map[string]BuiltInSubject
 	// MaxID is the highest ID that the registry may have assigned. IDFloor is the ID above which it assigns its next one.
 	MaxID, IDFloor int
-	// Retired has the GUIDs of the permanently deleted IDs. It must not be nil.
-	Retired map[int]string
+	// Retired has the permanently deleted schemas by ID.
+	Retired map[int]RetiredSchema
 	// Lost describes the versions whose schemas the topic has lost.
 	Lost []error
+	// Warnings describe other effects of a loss.
+	Warnings []string
+}
+
+// RetiredSchema is what remains of a permanently deleted schema.
+type RetiredSchema struct {
+	GUID   string
+	Record json.RawMessage
 }
 
 // BuiltInSubject is what a name has itself, without inherited settings.
@@ -29,10 +41,22 @@ type BuiltInSubject struct {
 
 // PrepareFromBuiltIn is PrepareFromLog for the topic of a Chronik registry.
 func PrepareFromBuiltIn(ctx context.Context, source *BuiltIn, destination *subjects.Client) (*Plan, error) {
+	global, err := destination.OwnConfig(ctx, subjects.Global)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the registry at %s: %w", destination.Host(), err)
+	}
 	from := newSnapshot()
-	from.fromTopic = true
+	from.fromTopic, from.builtIn, from.yieldsLevel = true, source, global[levelSetting] != nil
+	from.warnings = slices.Clone(source.Warnings)
+	if mode := source.Subjects[subjects.Global].Mode; strings.HasPrefix(mode, subjects.ReadOnly) {
+		from.warnf("not copying the global mode %s; if you need it, set it with 'schema config' after the last copy", mode)
+	}
 	from.maxID, from.idFloor, from.omitted = source.MaxID, source.IDFloor, source.Lost
-	from.setRetired(source.Retired)
+	guids := map[int]string{}
+	for id, retired := range source.Retired {
+		guids[id] = retired.GUID
+	}
+	from.setRetired(guids)
 	from.journal = journalOf(source.Subjects[journalName].Config)
 	for _, name := range slices.Sorted(maps.Keys(source.Subjects)) {
 		if one := source.Subjects[name]; name != journalName {
@@ -40,4 +64,34 @@ func PrepareFromBuiltIn(ctx context.Context, source *BuiltIn, destination *subje
 		}
 	}
 	return prepare(ctx, from, func(int) bool { return false }, destination)
+}
+
+// planRetired selects the permanently deleted IDs that the destination does not know. Without them, a later copy from a backup
+// or from _schemas would revive their schemas. byID holds the destination's versions.
+func (p *Plan) planRetired(byID map[int]subjects.Entry) {
+	if p.from.builtIn == nil || p.to.retired == nil {
+		return
+	}
+	for _, id := range slices.Sorted(maps.Keys(p.from.retired)) {
+		if p.to.retired[id] == "" && byID[id].ID == 0 {
+			p.RetiredIDs = append(p.RetiredIDs, id)
+		}
+	}
+}
+
+// writeRetired must follow the imports, because a permanently deleted schema can keep a version from getting the same GUID.
+func (p *Plan) writeRetired(ctx context.Context, destination *subjects.Client) error {
+	for i, id := range p.RetiredIDs {
+		err := destination.ImportRetired(ctx, id, p.from.builtIn.Retired[id].Record)
+		if isRejection(err) || subjects.Status(err) == http.StatusMethodNotAllowed { // as by a standby, or by release 0.4.0
+			p.Warnings = append(p.Warnings, fmt.Sprintf("not copying the permanently deleted IDs from %d on, "+
+				"so a copy from an older source can revive their schemas: %v", id, err))
+			p.RetiredIDs = p.RetiredIDs[:i]
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("cannot copy the permanently deleted ID %d: %w", id, err)
+		}
+	}
+	return nil
 }

@@ -45,10 +45,11 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 		}
 	}
 	repeated := len(copied) > 0
+	keepsLevel := repeated || s.yieldsLevel && to.retired != nil
 	s.keepStartupLevel(to, repeated)
 	for _, name := range append([]string{subjects.Global}, s.names...) {
 		existing := to.subjects[name]
-		if name == subjects.Global && !repeated { // a registry reports a global level even if none was set
+		if name == subjects.Global && !keepsLevel { // a registry reports a global level even if none was set
 			existing.config = maps.Clone(existing.config)
 			delete(existing.config, levelSetting)
 		}

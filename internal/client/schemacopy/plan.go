@@ -25,6 +25,8 @@ type Plan struct {
 	// ReservedID, unless it is 0, is an ID that the source has deleted permanently, or may still assign. The destination must
 	// assign higher ones.
 	ReservedID int
+	// RetiredIDs are the IDs that the source has deleted permanently, and that the destination has never assigned.
+	RetiredIDs []int
 	// Unchanged counts the versions that the destination already has.
 	Unchanged int
 	// Conflicts explain why the plan cannot be applied.
@@ -146,10 +148,12 @@ func newPlan(from, to *snapshot) *Plan {
 	}
 	slices.Reverse(p.Deletions)
 	p.reserve(highest)
+	p.planRetired(byID)
 	for _, name := range append([]string{subjects.Global}, from.names...) {
 		p.compareSettings(name)
 	}
 	p.omitConflicting()
+	p.checkSuppliedReferences()
 	p.Imports = slices.DeleteFunc(p.Imports, p.omitDependent)
 	for _, v := range p.Imports {
 		if _, err := from.parse(v); err != nil {
@@ -211,7 +215,7 @@ func (p *Plan) reserve(highest int) {
 
 // Empty reports whether the plan has no writes.
 func (p *Plan) Empty() bool {
-	return len(p.Imports)+len(p.Deletions)+len(p.Settings)+p.ReservedID == 0
+	return len(p.Imports)+len(p.Deletions)+len(p.Settings)+len(p.RetiredIDs)+p.ReservedID == 0
 }
 
 // conflictf records a conflict. It stops the whole copy of a running registry, but only one subject of a topic.

@@ -3,6 +3,7 @@ package schemacopy
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -107,6 +108,45 @@ func (p *Plan) omitDependent(v subjects.Entry) bool {
 		pending = append(pending, used.References...)
 	}
 	return false
+}
+
+// checkSuppliedReferences handles the imports that would give a meaning to a schema that only the destination has. A backup can
+// predate the permanent deletion of such a version and the reuse of its number, so a copy from Chronik's topic omits them.
+func (p *Plan) checkSuppliedReferences() {
+	referrers := p.unconfirmedReferences()
+	p.Imports = slices.DeleteFunc(p.Imports, func(v subjects.Entry) bool {
+		referrer, found := referrers[keyOf(v)]
+		if !found {
+			return false
+		}
+		cause := fmt.Errorf("only the destination has %v, which references this version number and may mean another schema; "+
+			`follow "Check references" in docs/operations/schema-recovery.md`, referrer)
+		if p.from.builtIn == nil {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("copying %v (ID %d), although %v", keyOf(v), v.ID, cause))
+			return false
+		}
+		p.omitVersion(v, cause)
+		return true
+	})
+}
+
+// unconfirmedReferences returns a referrer for each version that the destination references but lacks. A referrer that both
+// registries have confirms the source's version, because it has prevented a permanent deletion.
+func (p *Plan) unconfirmedReferences() map[key]key {
+	referrers, confirmed := map[key]key{}, map[key]bool{}
+	for _, v := range p.to.ordered() {
+		for _, r := range v.References {
+			if _, resolves := p.to.referenced(r.Subject, r.Version); resolves {
+				continue
+			}
+			for _, k := range []key{{r.Subject, r.Version}, {p.finalAlias(r.Subject), r.Version}} {
+				referrers[k] = keyOf(v)
+				confirmed[k] = confirmed[k] || len(p.from.spelled[v.ID]) > 0
+			}
+		}
+	}
+	maps.DeleteFunc(referrers, func(k, _ key) bool { return confirmed[k] })
+	return referrers
 }
 
 // servedID returns the ID to which the destination resolves a reference after the copy, or 0 if there is none.

@@ -75,3 +75,21 @@ func putVersion(s *snapshot, name string, number, id int, references ...subjects
 	v.Type, v.Number = "AVRO", number
 	s.put(subject{name: name, config: subjects.Config{}, versions: []subjects.Entry{{Version: v}}})
 }
+
+func TestABackupSuppliesAReferencedVersionOnlyIfItHasAReferrer(t *testing.T) {
+	from, to := newSnapshot(), newSnapshot()
+	from.builtIn = &BuiltIn{}
+	confirmed := subjects.Reference{Name: "a", Subject: "confirmed", Version: 1}
+	putVersion(from, "confirmed", 1, 1)
+	putVersion(from, "reused", 1, 2)
+	putVersion(from, "old", 1, 3, confirmed)
+	putVersion(to, "old", 1, 3, confirmed)
+	putVersion(to, "new", 1, 5, confirmed, subjects.Reference{Name: "b", Subject: "reused", Version: 1})
+	if plan := newPlan(from, to); len(plan.Imports) != 1 || plan.Imports[0].Subject != "confirmed" || len(plan.Omitted) != 1 {
+		t.Errorf("imports %v, and omits %v", plan.Imports, plan.Omitted)
+	}
+	from.builtIn = nil
+	if plan := newPlan(from, to); len(plan.Imports) != 2 || len(plan.Warnings) != 1 {
+		t.Errorf("a copy from another source imports %v, and warns %v", plan.Imports, plan.Warnings)
+	}
+}

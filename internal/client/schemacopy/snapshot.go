@@ -58,8 +58,11 @@ type snapshot struct {
 	endsInReservation bool
 	// fromTopic means that the destination has succeeded this registry, so that its own changes take precedence.
 	fromTopic bool
-	removed   []key   // the versions that remove has excluded
-	omitted   []error // the versions that no destination can accept
+	// yieldsLevel means that even the first copy keeps the global level of a Chronik destination, where an operator has set it.
+	yieldsLevel bool
+	builtIn     *BuiltIn // if the topic is Chronik's
+	removed     []key    // the versions that remove has excluded
+	omitted     []error  // the versions that no destination can accept
 	// withoutLevel lists the subjects for which a topic has settings, but no compatibility level.
 	withoutLevel []string
 	// inheriting lists the subjects of a Chronik registry whose settings have the level only from the global ones.

@@ -3,6 +3,7 @@ package subjects
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"net/http"
 	"slices"
 	"strconv"
@@ -84,6 +85,11 @@ func (c *Client) RetiredIDs(ctx context.Context) (map[int]string, error) {
 		guids[v.ID] = v.GUID
 	}
 	return guids, err
+}
+
+// ImportRetired marks an unused ID as permanently deleted. record is the value that the topic of a Chronik registry has for the ID.
+func (c *Client) ImportRetired(ctx context.Context, id int, record json.RawMessage) error {
+	return c.do(ctx, http.MethodPut, "/chronik/retired-ids", map[string]any{"id": id, "record": record}, new(struct{}))
 }
 
 // IsRetired reports whether the registry has permanently deleted the ID of a version, while it had that schema.

@@ -1,6 +1,13 @@
 package state
 
-import "cmp"
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+)
 
 // prepareImport prepares a registration that keeps its ID. Nothing is inherited or compared, and nothing is overwritten.
 func (s *State) prepareImport(sub *Submission) (*Registration, error) {
@@ -79,4 +86,31 @@ func (s *State) checkImport(wanted *Schema) error {
 		return Errorf(CodeNotPermitted, "Schema %d has the GUID %s, which cannot change to %s.", wanted.ID, old.GUID, wanted.GUID)
 	}
 	return nil
+}
+
+// ImportRetired returns the records that adopt what another registry has kept of a permanently deleted schema. It returns none
+// if the ID is assigned here.
+func (s *State) ImportRetired(id int32, theirs Schema) ([]coordinator.Record, error) {
+	guid, isGUID := ParseGUID(theirs.GUID)
+	isInvalid := func(p pin) bool {
+		subject, err := ParseSubject(p.Subject)
+		return err != nil || subject != p.Subject || p.Version <= 0 || !isDigest(p.Digest)
+	}
+	hasDigests := isDigest(theirs.Retired) && (theirs.Closure == "" || isDigest(theirs.Closure))
+	if id <= 0 || !isGUID || !hasDigests || slices.ContainsFunc(theirs.Pins, isInvalid) {
+		return nil, invalidSchema("send a positive ID, and the record that %s has for a permanently deleted schema.", Topic)
+	}
+	if s.Assigned(id) != nil {
+		return nil, nil
+	}
+	if err := s.checkWritable(Global); err != nil {
+		return nil, err
+	}
+	retired := Schema{ID: id, GUID: guid, Retired: theirs.Retired, Pins: theirs.Pins, Closure: theirs.Closure}
+	return []coordinator.Record{retired.record(), Key{Kind: KindCounter}.record(counterValue{LastID: max(id, s.lastID)})}, nil
+}
+
+func isDigest(text string) bool {
+	sum, err := hex.DecodeString(text)
+	return err == nil && len(sum) == sha256.Size
 }

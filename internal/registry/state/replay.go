@@ -1,6 +1,8 @@
 package state
 
 import (
+	"fmt"
+
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
@@ -16,12 +18,17 @@ func Replay(records []coordinator.Record, idFloor int32, level schema.Level) (*S
 }
 
 // Salvage returns the usable part of the state of a log that may have lost records, and the versions whose schemas are lost.
-// idFloor is as in Options.
-func (s *State) Salvage(idFloor int32) (_ *State, lost []*Version) {
+// A schema without a version gets a soft-deleted one in a separate subject; added has those. idFloor is as in Options.
+func (s *State) Salvage(idFloor int32) (_ *State, lost, added []*Version) {
 	rest := *s
 	rest.idFloor = idFloor
 	for stored := range s.schemas.under("") {
 		rest.lastID = max(rest.lastID, stored.ID)
+		if stored.Retired == "" && first(s.Uses(stored.ID)) == nil {
+			v := &Version{Subject: fmt.Sprint("chronik-recovered-", stored.ID), Number: 1, ID: stored.ID, Deleted: true}
+			rest.indexVersion(v, true)
+			added = append(added, v)
+		}
 	}
 	for v := range s.versions.under("") {
 		if s.Schema(v.ID) == nil {
@@ -29,7 +36,7 @@ func (s *State) Salvage(idFloor int32) (_ *State, lost []*Version) {
 			rest.lastID, lost = max(rest.lastID, v.ID), append(lost, v)
 		}
 	}
-	return &rest, lost
+	return &rest, lost, added
 }
 
 // HasDerivedGUID reports whether the GUID follows from the content. An import can assign another.

@@ -56,9 +56,9 @@ func (s *State) StoredConfig(subject string) Config {
 	return *cmp.Or(s.configs.get(subject), &Config{})
 }
 
-// InheritsLevel reports whether the global compatibility level applies to a subject.
+// InheritsLevel reports whether a subject has the global compatibility level, or Global has Options.Level.
 func (s *State) InheritsLevel(subject string) bool {
-	return subject != Global && cmp.Or(s.configs.get(subject), &Config{}).Level == ""
+	return s.StoredConfig(subject).Level == ""
 }
 
 // Config returns the effective settings of a subject: its own over the global ones.
