@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/mirror/mirrorrpc"
 	"github.com/chronik-stream/chronik/internal/mirror/service"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/share/deadletter"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
@@ -66,6 +67,7 @@ func (n *Node) buildMirrorSync() {
 		Schemas:     n.registry.follower.Status,
 		CopyOffsets: n.groups.CopyOffsets, RewindOffsets: n.groups.RewindOffsets, ListGroups: n.groups.ListCopied,
 		RevertOffsets: n.groups.RevertOffsets, PreviewSchemas: n.registry.follower.Preview, FormerlyCompacted: n.formerlyCompacted,
+		EpochEnd: n.epochEnd,
 	})
 	n.mirrors.metadata = metasync.New(metasync.Options{
 		NodeID: n.cfg.NodeID, Client: n.mirrors.sources.Client, Nodes: n.mirrors.nodes, Submit: n.cluster.Submit,
@@ -89,6 +91,15 @@ func (n *Node) formerlyCompacted() (logs []*mirrorv1.FormerlyCompactedResponse_L
 	return logs
 }
 
+func (n *Node) epochEnd(topic metadata.ID, index, leaderEpoch int32) (int64, error) {
+	p, err := n.replicas.ByID(topic, index)
+	if err != nil {
+		return 0, err
+	}
+	_, end, err := p.EpochEnd(replica.AnyEpoch, leaderEpoch)
+	return end, err
+}
+
 // buildMirrorService creates the part that administers mirrors.
 func (n *Node) buildMirrorService() {
 	n.mirrors.service = service.New(service.Options{
@@ -99,7 +110,7 @@ func (n *Node) buildMirrorService() {
 		},
 		Gather: n.mirrors.nodes.Status, RevertOffsets: n.mirrors.nodes.RevertOffsets, PreviewSchemas: n.mirrors.nodes.PreviewSchemas,
 		FormerlyCompacted: n.mirrors.nodes.FormerlyCompacted, StoredStatus: n.mirrors.metadata.StoredStatus, KeptTierEnd: n.keptTierEnd,
-		Clock: n.env.Clock, Registerer: n.env.Registry,
+		EpochEnds: n.mirrors.nodes.EpochEnds, Clock: n.env.Clock, Registerer: n.env.Registry,
 	})
 	adminv1.RegisterMirrorSourcesServer(n.cluster, n.mirrors.service.Server())
 }

@@ -35,6 +35,8 @@ type Local struct {
 	PreviewSchemas func(context.Context, *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error)
 	// FormerlyCompacted returns the node's logs that a failback empties because of an earlier compaction.
 	FormerlyCompacted func() []*mirrorv1.FormerlyCompactedResponse_Log
+	// EpochEnd returns where a leader epoch ends in a partition that the node leads, or -1.
+	EpochEnd func(topic metadata.ID, index, leaderEpoch int32) (int64, error)
 	// CopyOffsets stores offsets in the groups that the node coordinates.
 	CopyOffsets func(context.Context, *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error)
 	// RewindOffsets lowers offsets to the points of failbacks, in partitions of __consumer_offsets that the node leads.
@@ -130,6 +132,14 @@ func (g *Gatherer) FormerlyCompacted(ctx context.Context, node int32) ([]*mirror
 	}
 	resp, err := mirrorv1.NewMirrorsClient(g.network.Conn(node)).FormerlyCompacted(ctx, &mirrorv1.FormerlyCompactedRequest{})
 	return resp.GetLogs(), err
+}
+
+// EpochEnds calls the leader of some partitions.
+func (g *Gatherer) EpochEnds(ctx context.Context, node int32, req *mirrorv1.EpochEndsRequest) (*mirrorv1.EpochEndsResponse, error) {
+	if node == g.self {
+		return g.local.EpochEnds(ctx, req)
+	}
+	return mirrorv1.NewMirrorsClient(g.network.Conn(node)).EpochEnds(ctx, req)
 }
 
 // PreviewSchemas calls the node that copies the schemas.
@@ -274,6 +284,21 @@ func (s *server) PreviewSchemas(ctx context.Context, req *mirrorv1.PreviewSchema
 // FormerlyCompacted implements mirrorv1.MirrorsServer.
 func (s *server) FormerlyCompacted(context.Context, *mirrorv1.FormerlyCompactedRequest) (*mirrorv1.FormerlyCompactedResponse, error) {
 	return &mirrorv1.FormerlyCompactedResponse{Logs: s.local.FormerlyCompacted()}, nil
+}
+
+// EpochEnds implements mirrorv1.MirrorsServer.
+func (s *server) EpochEnds(_ context.Context, req *mirrorv1.EpochEndsRequest) (*mirrorv1.EpochEndsResponse, error) {
+	resp := &mirrorv1.EpochEndsResponse{}
+	for _, p := range req.GetPartitions() {
+		var topic metadata.ID
+		copy(topic[:], p.GetTopicId())
+		end, err := s.local.EpochEnd(topic, p.GetIndex(), p.GetLeaderEpoch())
+		if err != nil {
+			return nil, err
+		}
+		resp.Offsets = append(resp.Offsets, end)
+	}
+	return resp, nil
 }
 
 // Copy implements mirrorv1.OffsetsServer.

@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -16,6 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/mirror/metasync"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
@@ -23,6 +26,14 @@ import (
 
 // maxManifestReads bounds the concurrent requests of a preview to the object store.
 const maxManifestReads = 32
+
+var errLeaderless = invalidf("a partition has no leader, so its lost records are unknown, and nothing was changed; " +
+	"start all replicas, check 'chronik-server cluster status', and repeat the command")
+
+func uncheckedLogs(node int32, err error) error {
+	return metadata.Errorf(metadata.CodeRequestTimedOut,
+		"cannot check the logs of node %d: %s; check 'chronik-server cluster status', and repeat the command", node, status.Convert(err).Message())
+}
 
 func topicNames(topics []*adminv1.ReverseMirrorResponse_Topic) []string {
 	names := make([]string, len(topics))
@@ -57,6 +68,38 @@ func (s *Service) revert(ctx context.Context, img *metadata.Image, plan *adminv1
 			"cannot reach the offsets of all groups: %v; check 'chronik-server cluster status', and repeat the command", err)
 	}
 	return resp, nil
+}
+
+// lowerPoints moves the points of reversals to where the leaders cut their logs. After an unclean election here, that is
+// below the cutover's point. Groups are rewound only to the points, and would skip the records that return in between.
+func (s *Service) lowerPoints(ctx context.Context, img *metadata.Image, commands []*clusterv1.Command) error {
+	partitions, points := map[int32][]*mirrorv1.EpochEndsRequest_Partition{}, map[int32][]*clusterv1.MirrorPoint{}
+	for _, c := range commands {
+		r := c.GetReverseMirrorTopic()
+		for i, point := range r.GetPoints() {
+			leader := img.Partition(metadata.ID(r.GetTopicId()), int32(i)).Leader
+			if leader == metadata.NoLeader {
+				return errLeaderless
+			}
+			r.Points[i] = proto.CloneOf(point) // the plan and the image share the original
+			points[leader] = append(points[leader], r.Points[i])
+			partitions[leader] = append(partitions[leader], &mirrorv1.EpochEndsRequest_Partition{
+				TopicId: r.GetTopicId(), Index: int32(i), LeaderEpoch: point.GetLeaderEpoch(),
+			})
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(points)) {
+		resp, err := s.o.EpochEnds(ctx, node, &mirrorv1.EpochEndsRequest{Partitions: partitions[node]})
+		if err != nil && status.Code(err) != codes.Unimplemented { // release 0.4.0
+			return uncheckedLogs(node, err)
+		}
+		for i, point := range points[node] {
+			if ends := resp.GetOffsets(); i < len(ends) && ends[i] >= 0 {
+				point.Offset = min(point.GetOffset(), ends[i])
+			}
+		}
+	}
+	return nil
 }
 
 // addPreview adds the effects that a plan only shows.
@@ -171,8 +214,7 @@ func (s *Service) addFormerlyCompacted(ctx context.Context, img *metadata.Image,
 		byName[shown.GetName()] = shown
 		for _, p := range img.TopicByName(shown.GetName()).Partitions {
 			if p.Leader == metadata.NoLeader {
-				return invalidf("a partition has no leader, so its lost records are unknown, and nothing was changed; " +
-					"start all replicas, check 'chronik-server cluster status', and repeat the command")
+				return errLeaderless
 			}
 			leaders[p.Leader] = true
 		}
@@ -180,8 +222,7 @@ func (s *Service) addFormerlyCompacted(ctx context.Context, img *metadata.Image,
 	for node := range leaders {
 		logs, err := s.o.FormerlyCompacted(ctx, node)
 		if err != nil && status.Code(err) != codes.Unimplemented { // release 0.4.0 keeps such logs
-			return metadata.Errorf(metadata.CodeRequestTimedOut,
-				"cannot check the logs of node %d: %s; check 'chronik-server cluster status', and repeat the command", node, status.Convert(err).Message())
+			return uncheckedLogs(node, err)
 		}
 		for _, log := range logs {
 			shown := byName[log.GetTopic()]

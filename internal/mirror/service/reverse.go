@@ -87,7 +87,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 		return nil, nil, err
 	}
 	if req.GetAccept() {
-		return commands, result, nil
+		return commands, result, s.lowerPoints(ctx, img, commands)
 	}
 	if err := addEntryChanges(ctx, client, img, other, result); err != nil {
 		return nil, nil, err
@@ -226,7 +226,7 @@ func divergence(local *metadata.Topic, cutover []*adminv1.MirroredPartition, oth
 
 func reverseCommand(mirror string, local *metadata.Topic, shown *adminv1.ReverseMirrorResponse_Topic, epochs []int32, now int64) *clusterv1.Command {
 	return &clusterv1.Command{Kind: &clusterv1.Command_ReverseMirrorTopic{ReverseMirrorTopic: &clusterv1.ReverseMirrorTopic{
-		Mirror: mirror, TopicId: local.ID[:], SourceTopicId: shown.GetSourceTopicId(), Points: shown.GetPoints(), NowMs: now,
+		Mirror: mirror, TopicId: local.ID[:], SourceTopicId: shown.GetSourceTopicId(), Points: slices.Clone(shown.GetPoints()), NowMs: now,
 		StableOffsets: shown.GetTransactionStarts(), SourceEpochs: epochs,
 	}}}
 }

@@ -53,6 +53,8 @@ type Options struct {
 	PreviewSchemas func(context.Context, *metadata.Image, *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error)
 	// FormerlyCompacted returns the logs of a node that a failback empties because of an earlier compaction.
 	FormerlyCompacted func(ctx context.Context, node int32) ([]*mirrorv1.FormerlyCompactedResponse_Log, error)
+	// EpochEnds calls the leader of some partitions.
+	EpochEnds func(ctx context.Context, node int32, req *mirrorv1.EpochEndsRequest) (*mirrorv1.EpochEndsResponse, error)
 	// KeptTierEnd returns where a partition's objects end after a failback has dropped those above an offset or leader epoch.
 	KeptTierEnd func(ctx context.Context, topic metadata.ID, p *metadata.Partition, end int64, lastEpoch int32) (int64, error)
 	Clock       clock.Clock

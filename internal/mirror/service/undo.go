@@ -80,10 +80,10 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 	if err := s.addGroups(ctx, img, result); err != nil {
 		return nil, nil, err
 	}
-	if !req.GetAccept() {
-		err = s.addPreview(ctx, client, img, result)
+	if req.GetAccept() {
+		return commands, result, s.lowerPoints(ctx, img, commands)
 	}
-	return commands, result, err
+	return commands, result, s.addPreview(ctx, client, img, result)
 }
 
 // compactionObstacle covers a drill that has disabled compaction again, because the replicas empty only a compacted log.

@@ -81,7 +81,7 @@ func (x SchemaStatus_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SchemaStatus_State.Descriptor instead.
 func (SchemaStatus_State) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{6, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{8, 0}
 }
 
 type SyncStatus_Note_Kind int32
@@ -164,7 +164,96 @@ func (x SyncStatus_Note_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SyncStatus_Note_Kind.Descriptor instead.
 func (SyncStatus_Note_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{8, 0, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{10, 0, 0}
+}
+
+type EpochEndsRequest struct {
+	state         protoimpl.MessageState        `protogen:"open.v1"`
+	Partitions    []*EpochEndsRequest_Partition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EpochEndsRequest) Reset() {
+	*x = EpochEndsRequest{}
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EpochEndsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EpochEndsRequest) ProtoMessage() {}
+
+func (x *EpochEndsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EpochEndsRequest.ProtoReflect.Descriptor instead.
+func (*EpochEndsRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *EpochEndsRequest) GetPartitions() []*EpochEndsRequest_Partition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+type EpochEndsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In the order of the request. -1 if the end is unknown.
+	Offsets       []int64 `protobuf:"zigzag64,1,rep,packed,name=offsets,proto3" json:"offsets,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EpochEndsResponse) Reset() {
+	*x = EpochEndsResponse{}
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EpochEndsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EpochEndsResponse) ProtoMessage() {}
+
+func (x *EpochEndsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EpochEndsResponse.ProtoReflect.Descriptor instead.
+func (*EpochEndsResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *EpochEndsResponse) GetOffsets() []int64 {
+	if x != nil {
+		return x.Offsets
+	}
+	return nil
 }
 
 type FormerlyCompactedRequest struct {
@@ -175,7 +264,7 @@ type FormerlyCompactedRequest struct {
 
 func (x *FormerlyCompactedRequest) Reset() {
 	*x = FormerlyCompactedRequest{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -187,7 +276,7 @@ func (x *FormerlyCompactedRequest) String() string {
 func (*FormerlyCompactedRequest) ProtoMessage() {}
 
 func (x *FormerlyCompactedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -200,7 +289,7 @@ func (x *FormerlyCompactedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerlyCompactedRequest.ProtoReflect.Descriptor instead.
 func (*FormerlyCompactedRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{2}
 }
 
 type FormerlyCompactedResponse struct {
@@ -212,7 +301,7 @@ type FormerlyCompactedResponse struct {
 
 func (x *FormerlyCompactedResponse) Reset() {
 	*x = FormerlyCompactedResponse{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -224,7 +313,7 @@ func (x *FormerlyCompactedResponse) String() string {
 func (*FormerlyCompactedResponse) ProtoMessage() {}
 
 func (x *FormerlyCompactedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -237,7 +326,7 @@ func (x *FormerlyCompactedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerlyCompactedResponse.ProtoReflect.Descriptor instead.
 func (*FormerlyCompactedResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{1}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *FormerlyCompactedResponse) GetLogs() []*FormerlyCompactedResponse_Log {
@@ -259,7 +348,7 @@ type PreviewSchemasRequest struct {
 
 func (x *PreviewSchemasRequest) Reset() {
 	*x = PreviewSchemasRequest{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -271,7 +360,7 @@ func (x *PreviewSchemasRequest) String() string {
 func (*PreviewSchemasRequest) ProtoMessage() {}
 
 func (x *PreviewSchemasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -284,7 +373,7 @@ func (x *PreviewSchemasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewSchemasRequest.ProtoReflect.Descriptor instead.
 func (*PreviewSchemasRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{2}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PreviewSchemasRequest) GetMirror() string {
@@ -318,7 +407,7 @@ type PreviewSchemasResponse struct {
 
 func (x *PreviewSchemasResponse) Reset() {
 	*x = PreviewSchemasResponse{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -330,7 +419,7 @@ func (x *PreviewSchemasResponse) String() string {
 func (*PreviewSchemasResponse) ProtoMessage() {}
 
 func (x *PreviewSchemasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -343,7 +432,7 @@ func (x *PreviewSchemasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewSchemasResponse.ProtoReflect.Descriptor instead.
 func (*PreviewSchemasResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{3}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PreviewSchemasResponse) GetChanges() [][]byte {
@@ -362,7 +451,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -374,7 +463,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -387,7 +476,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *StatusRequest) GetMirror() string {
@@ -411,7 +500,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -423,7 +512,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -436,7 +525,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{5}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StatusResponse) GetPartitions() []*PartitionStatus {
@@ -484,7 +573,7 @@ type SchemaStatus struct {
 
 func (x *SchemaStatus) Reset() {
 	*x = SchemaStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -496,7 +585,7 @@ func (x *SchemaStatus) String() string {
 func (*SchemaStatus) ProtoMessage() {}
 
 func (x *SchemaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -509,7 +598,7 @@ func (x *SchemaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaStatus.ProtoReflect.Descriptor instead.
 func (*SchemaStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{6}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SchemaStatus) GetState() SchemaStatus_State {
@@ -600,7 +689,7 @@ type PartitionStatus struct {
 
 func (x *PartitionStatus) Reset() {
 	*x = PartitionStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -612,7 +701,7 @@ func (x *PartitionStatus) String() string {
 func (*PartitionStatus) ProtoMessage() {}
 
 func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -625,7 +714,7 @@ func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStatus.ProtoReflect.Descriptor instead.
 func (*PartitionStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{7}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PartitionStatus) GetTopicId() []byte {
@@ -740,7 +829,7 @@ type SyncStatus struct {
 
 func (x *SyncStatus) Reset() {
 	*x = SyncStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[8]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -752,7 +841,7 @@ func (x *SyncStatus) String() string {
 func (*SyncStatus) ProtoMessage() {}
 
 func (x *SyncStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[8]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -765,7 +854,7 @@ func (x *SyncStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncStatus.ProtoReflect.Descriptor instead.
 func (*SyncStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{8}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SyncStatus) GetSyncedMs() int64 {
@@ -789,6 +878,66 @@ func (x *SyncStatus) GetFailingSinceMs() int64 {
 	return 0
 }
 
+type EpochEndsRequest_Partition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Index         int32                  `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	LeaderEpoch   int32                  `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EpochEndsRequest_Partition) Reset() {
+	*x = EpochEndsRequest_Partition{}
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EpochEndsRequest_Partition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EpochEndsRequest_Partition) ProtoMessage() {}
+
+func (x *EpochEndsRequest_Partition) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EpochEndsRequest_Partition.ProtoReflect.Descriptor instead.
+func (*EpochEndsRequest_Partition) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{0, 0}
+}
+
+func (x *EpochEndsRequest_Partition) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *EpochEndsRequest_Partition) GetIndex() int32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *EpochEndsRequest_Partition) GetLeaderEpoch() int32 {
+	if x != nil {
+		return x.LeaderEpoch
+	}
+	return 0
+}
+
 type FormerlyCompactedResponse_Log struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -799,7 +948,7 @@ type FormerlyCompactedResponse_Log struct {
 
 func (x *FormerlyCompactedResponse_Log) Reset() {
 	*x = FormerlyCompactedResponse_Log{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[9]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -811,7 +960,7 @@ func (x *FormerlyCompactedResponse_Log) String() string {
 func (*FormerlyCompactedResponse_Log) ProtoMessage() {}
 
 func (x *FormerlyCompactedResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[9]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -824,7 +973,7 @@ func (x *FormerlyCompactedResponse_Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerlyCompactedResponse_Log.ProtoReflect.Descriptor instead.
 func (*FormerlyCompactedResponse_Log) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{1, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{3, 0}
 }
 
 func (x *FormerlyCompactedResponse_Log) GetTopic() string {
@@ -854,7 +1003,7 @@ type SyncStatus_Note struct {
 
 func (x *SyncStatus_Note) Reset() {
 	*x = SyncStatus_Note{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[10]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +1015,7 @@ func (x *SyncStatus_Note) String() string {
 func (*SyncStatus_Note) ProtoMessage() {}
 
 func (x *SyncStatus_Note) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[10]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +1028,7 @@ func (x *SyncStatus_Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncStatus_Note.ProtoReflect.Descriptor instead.
 func (*SyncStatus_Note) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{8, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{10, 0}
 }
 
 func (x *SyncStatus_Note) GetKind() SyncStatus_Note_Kind {
@@ -914,7 +1063,17 @@ var File_chronik_mirror_v1_mirror_proto protoreflect.FileDescriptor
 
 const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\n" +
-	"\x1echronik/mirror/v1/mirror.proto\x12\x11chronik.mirror.v1\"\x1a\n" +
+	"\x1echronik/mirror/v1/mirror.proto\x12\x11chronik.mirror.v1\"\xc2\x01\n" +
+	"\x10EpochEndsRequest\x12M\n" +
+	"\n" +
+	"partitions\x18\x01 \x03(\v2-.chronik.mirror.v1.EpochEndsRequest.PartitionR\n" +
+	"partitions\x1a_\n" +
+	"\tPartition\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
+	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\"-\n" +
+	"\x11EpochEndsResponse\x12\x18\n" +
+	"\aoffsets\x18\x01 \x03(\x12R\aoffsets\"\x1a\n" +
 	"\x18FormerlyCompactedRequest\"\x9c\x01\n" +
 	"\x19FormerlyCompactedResponse\x12D\n" +
 	"\x04logs\x18\x01 \x03(\v20.chronik.mirror.v1.FormerlyCompactedResponse.LogR\x04logs\x1a9\n" +
@@ -997,11 +1156,12 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"KIND_ERROR\x10\a\x12\x10\n" +
 	"\fKIND_DELETED\x10\x1e\x12\x15\n" +
 	"\x11KIND_OFFSETS_HELD\x10\x1f\x12\x16\n" +
-	"\x12KIND_OFFSETS_AHEAD\x10 2\xaf\x02\n" +
+	"\x12KIND_OFFSETS_AHEAD\x10 2\x87\x03\n" +
 	"\aMirrors\x12M\n" +
 	"\x06Status\x12 .chronik.mirror.v1.StatusRequest\x1a!.chronik.mirror.v1.StatusResponse\x12e\n" +
 	"\x0ePreviewSchemas\x12(.chronik.mirror.v1.PreviewSchemasRequest\x1a).chronik.mirror.v1.PreviewSchemasResponse\x12n\n" +
-	"\x11FormerlyCompacted\x12+.chronik.mirror.v1.FormerlyCompactedRequest\x1a,.chronik.mirror.v1.FormerlyCompactedResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
+	"\x11FormerlyCompacted\x12+.chronik.mirror.v1.FormerlyCompactedRequest\x1a,.chronik.mirror.v1.FormerlyCompactedResponse\x12V\n" +
+	"\tEpochEnds\x12#.chronik.mirror.v1.EpochEndsRequest\x1a$.chronik.mirror.v1.EpochEndsResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
 
 var (
 	file_chronik_mirror_v1_mirror_proto_rawDescOnce sync.Once
@@ -1016,41 +1176,47 @@ func file_chronik_mirror_v1_mirror_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_mirror_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_chronik_mirror_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_chronik_mirror_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_chronik_mirror_v1_mirror_proto_goTypes = []any{
 	(SchemaStatus_State)(0),               // 0: chronik.mirror.v1.SchemaStatus.State
 	(SyncStatus_Note_Kind)(0),             // 1: chronik.mirror.v1.SyncStatus.Note.Kind
-	(*FormerlyCompactedRequest)(nil),      // 2: chronik.mirror.v1.FormerlyCompactedRequest
-	(*FormerlyCompactedResponse)(nil),     // 3: chronik.mirror.v1.FormerlyCompactedResponse
-	(*PreviewSchemasRequest)(nil),         // 4: chronik.mirror.v1.PreviewSchemasRequest
-	(*PreviewSchemasResponse)(nil),        // 5: chronik.mirror.v1.PreviewSchemasResponse
-	(*StatusRequest)(nil),                 // 6: chronik.mirror.v1.StatusRequest
-	(*StatusResponse)(nil),                // 7: chronik.mirror.v1.StatusResponse
-	(*SchemaStatus)(nil),                  // 8: chronik.mirror.v1.SchemaStatus
-	(*PartitionStatus)(nil),               // 9: chronik.mirror.v1.PartitionStatus
-	(*SyncStatus)(nil),                    // 10: chronik.mirror.v1.SyncStatus
-	(*FormerlyCompactedResponse_Log)(nil), // 11: chronik.mirror.v1.FormerlyCompactedResponse.Log
-	(*SyncStatus_Note)(nil),               // 12: chronik.mirror.v1.SyncStatus.Note
+	(*EpochEndsRequest)(nil),              // 2: chronik.mirror.v1.EpochEndsRequest
+	(*EpochEndsResponse)(nil),             // 3: chronik.mirror.v1.EpochEndsResponse
+	(*FormerlyCompactedRequest)(nil),      // 4: chronik.mirror.v1.FormerlyCompactedRequest
+	(*FormerlyCompactedResponse)(nil),     // 5: chronik.mirror.v1.FormerlyCompactedResponse
+	(*PreviewSchemasRequest)(nil),         // 6: chronik.mirror.v1.PreviewSchemasRequest
+	(*PreviewSchemasResponse)(nil),        // 7: chronik.mirror.v1.PreviewSchemasResponse
+	(*StatusRequest)(nil),                 // 8: chronik.mirror.v1.StatusRequest
+	(*StatusResponse)(nil),                // 9: chronik.mirror.v1.StatusResponse
+	(*SchemaStatus)(nil),                  // 10: chronik.mirror.v1.SchemaStatus
+	(*PartitionStatus)(nil),               // 11: chronik.mirror.v1.PartitionStatus
+	(*SyncStatus)(nil),                    // 12: chronik.mirror.v1.SyncStatus
+	(*EpochEndsRequest_Partition)(nil),    // 13: chronik.mirror.v1.EpochEndsRequest.Partition
+	(*FormerlyCompactedResponse_Log)(nil), // 14: chronik.mirror.v1.FormerlyCompactedResponse.Log
+	(*SyncStatus_Note)(nil),               // 15: chronik.mirror.v1.SyncStatus.Note
 }
 var file_chronik_mirror_v1_mirror_proto_depIdxs = []int32{
-	11, // 0: chronik.mirror.v1.FormerlyCompactedResponse.logs:type_name -> chronik.mirror.v1.FormerlyCompactedResponse.Log
-	9,  // 1: chronik.mirror.v1.StatusResponse.partitions:type_name -> chronik.mirror.v1.PartitionStatus
-	10, // 2: chronik.mirror.v1.StatusResponse.sync:type_name -> chronik.mirror.v1.SyncStatus
-	8,  // 3: chronik.mirror.v1.StatusResponse.schemas:type_name -> chronik.mirror.v1.SchemaStatus
-	0,  // 4: chronik.mirror.v1.SchemaStatus.state:type_name -> chronik.mirror.v1.SchemaStatus.State
-	12, // 5: chronik.mirror.v1.SyncStatus.notes:type_name -> chronik.mirror.v1.SyncStatus.Note
-	1,  // 6: chronik.mirror.v1.SyncStatus.Note.kind:type_name -> chronik.mirror.v1.SyncStatus.Note.Kind
-	6,  // 7: chronik.mirror.v1.Mirrors.Status:input_type -> chronik.mirror.v1.StatusRequest
-	4,  // 8: chronik.mirror.v1.Mirrors.PreviewSchemas:input_type -> chronik.mirror.v1.PreviewSchemasRequest
-	2,  // 9: chronik.mirror.v1.Mirrors.FormerlyCompacted:input_type -> chronik.mirror.v1.FormerlyCompactedRequest
-	7,  // 10: chronik.mirror.v1.Mirrors.Status:output_type -> chronik.mirror.v1.StatusResponse
-	5,  // 11: chronik.mirror.v1.Mirrors.PreviewSchemas:output_type -> chronik.mirror.v1.PreviewSchemasResponse
-	3,  // 12: chronik.mirror.v1.Mirrors.FormerlyCompacted:output_type -> chronik.mirror.v1.FormerlyCompactedResponse
-	10, // [10:13] is the sub-list for method output_type
-	7,  // [7:10] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	13, // 0: chronik.mirror.v1.EpochEndsRequest.partitions:type_name -> chronik.mirror.v1.EpochEndsRequest.Partition
+	14, // 1: chronik.mirror.v1.FormerlyCompactedResponse.logs:type_name -> chronik.mirror.v1.FormerlyCompactedResponse.Log
+	11, // 2: chronik.mirror.v1.StatusResponse.partitions:type_name -> chronik.mirror.v1.PartitionStatus
+	12, // 3: chronik.mirror.v1.StatusResponse.sync:type_name -> chronik.mirror.v1.SyncStatus
+	10, // 4: chronik.mirror.v1.StatusResponse.schemas:type_name -> chronik.mirror.v1.SchemaStatus
+	0,  // 5: chronik.mirror.v1.SchemaStatus.state:type_name -> chronik.mirror.v1.SchemaStatus.State
+	15, // 6: chronik.mirror.v1.SyncStatus.notes:type_name -> chronik.mirror.v1.SyncStatus.Note
+	1,  // 7: chronik.mirror.v1.SyncStatus.Note.kind:type_name -> chronik.mirror.v1.SyncStatus.Note.Kind
+	8,  // 8: chronik.mirror.v1.Mirrors.Status:input_type -> chronik.mirror.v1.StatusRequest
+	6,  // 9: chronik.mirror.v1.Mirrors.PreviewSchemas:input_type -> chronik.mirror.v1.PreviewSchemasRequest
+	4,  // 10: chronik.mirror.v1.Mirrors.FormerlyCompacted:input_type -> chronik.mirror.v1.FormerlyCompactedRequest
+	2,  // 11: chronik.mirror.v1.Mirrors.EpochEnds:input_type -> chronik.mirror.v1.EpochEndsRequest
+	9,  // 12: chronik.mirror.v1.Mirrors.Status:output_type -> chronik.mirror.v1.StatusResponse
+	7,  // 13: chronik.mirror.v1.Mirrors.PreviewSchemas:output_type -> chronik.mirror.v1.PreviewSchemasResponse
+	5,  // 14: chronik.mirror.v1.Mirrors.FormerlyCompacted:output_type -> chronik.mirror.v1.FormerlyCompactedResponse
+	3,  // 15: chronik.mirror.v1.Mirrors.EpochEnds:output_type -> chronik.mirror.v1.EpochEndsResponse
+	12, // [12:16] is the sub-list for method output_type
+	8,  // [8:12] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_chronik_mirror_v1_mirror_proto_init() }
@@ -1064,7 +1230,7 @@ func file_chronik_mirror_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_mirror_v1_mirror_proto_rawDesc), len(file_chronik_mirror_v1_mirror_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   11,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -24,6 +24,7 @@ const (
 	Mirrors_Status_FullMethodName            = "/chronik.mirror.v1.Mirrors/Status"
 	Mirrors_PreviewSchemas_FullMethodName    = "/chronik.mirror.v1.Mirrors/PreviewSchemas"
 	Mirrors_FormerlyCompacted_FullMethodName = "/chronik.mirror.v1.Mirrors/FormerlyCompacted"
+	Mirrors_EpochEnds_FullMethodName         = "/chronik.mirror.v1.Mirrors/EpochEnds"
 )
 
 // MirrorsClient is the client API for Mirrors service.
@@ -38,6 +39,8 @@ type MirrorsClient interface {
 	PreviewSchemas(ctx context.Context, in *PreviewSchemasRequest, opts ...grpc.CallOption) (*PreviewSchemasResponse, error)
 	// FormerlyCompacted returns the receiving node's logs that a failback empties although their topics are no longer compacted.
 	FormerlyCompacted(ctx context.Context, in *FormerlyCompactedRequest, opts ...grpc.CallOption) (*FormerlyCompactedResponse, error)
+	// EpochEnds returns where leader epochs end. The receiving node must lead the partitions.
+	EpochEnds(ctx context.Context, in *EpochEndsRequest, opts ...grpc.CallOption) (*EpochEndsResponse, error)
 }
 
 type mirrorsClient struct {
@@ -78,6 +81,16 @@ func (c *mirrorsClient) FormerlyCompacted(ctx context.Context, in *FormerlyCompa
 	return out, nil
 }
 
+func (c *mirrorsClient) EpochEnds(ctx context.Context, in *EpochEndsRequest, opts ...grpc.CallOption) (*EpochEndsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EpochEndsResponse)
+	err := c.cc.Invoke(ctx, Mirrors_EpochEnds_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // MirrorsServer is the server API for Mirrors service.
 // All implementations must embed UnimplementedMirrorsServer
 // for forward compatibility.
@@ -90,6 +103,8 @@ type MirrorsServer interface {
 	PreviewSchemas(context.Context, *PreviewSchemasRequest) (*PreviewSchemasResponse, error)
 	// FormerlyCompacted returns the receiving node's logs that a failback empties although their topics are no longer compacted.
 	FormerlyCompacted(context.Context, *FormerlyCompactedRequest) (*FormerlyCompactedResponse, error)
+	// EpochEnds returns where leader epochs end. The receiving node must lead the partitions.
+	EpochEnds(context.Context, *EpochEndsRequest) (*EpochEndsResponse, error)
 	mustEmbedUnimplementedMirrorsServer()
 }
 
@@ -108,6 +123,9 @@ func (UnimplementedMirrorsServer) PreviewSchemas(context.Context, *PreviewSchema
 }
 func (UnimplementedMirrorsServer) FormerlyCompacted(context.Context, *FormerlyCompactedRequest) (*FormerlyCompactedResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FormerlyCompacted not implemented")
+}
+func (UnimplementedMirrorsServer) EpochEnds(context.Context, *EpochEndsRequest) (*EpochEndsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method EpochEnds not implemented")
 }
 func (UnimplementedMirrorsServer) mustEmbedUnimplementedMirrorsServer() {}
 func (UnimplementedMirrorsServer) testEmbeddedByValue()                 {}
@@ -184,6 +202,24 @@ func _Mirrors_FormerlyCompacted_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Mirrors_EpochEnds_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EpochEndsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MirrorsServer).EpochEnds(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Mirrors_EpochEnds_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MirrorsServer).EpochEnds(ctx, req.(*EpochEndsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Mirrors_ServiceDesc is the grpc.ServiceDesc for Mirrors service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -202,6 +238,10 @@ var Mirrors_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "FormerlyCompacted",
 			Handler:    _Mirrors_FormerlyCompacted_Handler,
+		},
+		{
+			MethodName: "EpochEnds",
+			Handler:    _Mirrors_EpochEnds_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

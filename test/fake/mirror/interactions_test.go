@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
@@ -168,5 +169,40 @@ func TestAPromotionNamesTheTopicsThatItOmits(t *testing.T) {
 		if dst.Image().TopicByName("t").ReadOnly() {
 			t.Error("the promoted topic is read-only again")
 		}
+	})
+}
+
+// The former source has replaced mirrored records, so its log is cut below the other cluster's point.
+func TestFailbackRewindsGroupsToTheCutOfAnUncleanElection(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{Nodes: 3}, testcluster.Options{})
+		a.CreateTopic("t", 1, 2, "min.insync.replicas=1", "unclean.leader.election.enable=true")
+		a.Produce("t", 0, "shared")
+		b.mirrorAll()
+		p := a.Image().TopicByName("t").Partitions[0]
+		leader, stale := a.Node(p.Leader), a.Node(p.Replicas[1-slices.Index(p.Replicas, p.Leader)])
+		awaitCopied(a, b, "t")
+		stale.Kill()
+		a.AwaitImage("the smaller ISR", func(img *metadata.Image) bool { return len(img.TopicByName("t").Partitions[0].ISR) == 1 })
+		a.Produce("t", 0, "revived", "revived")
+		awaitCopied(a, b, "t")
+		b.failOver("t")
+		leader.Kill()
+		stale.Start()
+		a.AwaitImage("the unclean election", func(img *metadata.Image) bool { return img.TopicByName("t").Partitions[0].Leader == stale.ID })
+		a.StartAll()
+		a.ProduceWith(a.NewClient(), "t", 0, "discarded")
+		offsets := kadm.Offsets{}
+		offsets.AddOffset("t", 0, 2, -1)
+		wait.For(t, "the commit", func() error { return a.Admin.CommitAllOffsets(a.Ctx, "g", offsets) })
+
+		wait.For(t, "the failback", func() error {
+			_, err := a.reverse(true)
+			return err
+		})
+		awaitCopied(b, a, "t")
+		rewound, err := a.Admin.FetchOffsets(a.Ctx, "g")
+		a.Must(err)
+		wantText(t, rewound["t"][0].At, "^1$")
 	})
 }
