@@ -96,6 +96,7 @@ type Partition struct {
 	Unreadable          string        `json:"unreadable,omitempty"` // describes copied records that are corrupt or lost
 	AbortedTransactions int32         `json:"abortedTransactions"`
 	Aborted             []Transaction `json:"aborted"` // the first 100
+	OwnEpoch            int32         `json:"-"`       // the first leader epoch after the cutover, or 0
 }
 
 // Transaction is a transaction that a failover has aborted.
@@ -198,7 +199,7 @@ func partitionOf(index int32, p *adminv1.MirroredPartition) Partition {
 	partition := Partition{
 		Partition: index, Leader: p.GetLeader(), Phase: enumName(state.GetPhase(), "MIRROR_PHASE_"), MirrorLag: health.MirrorLagOf(p),
 		Error: status.GetError(), Unaudited: status.GetUnaudited(), Unreadable: status.GetUnreadable(),
-		AbortedTransactions: state.GetAbortedCount(), Aborted: []Transaction{},
+		AbortedTransactions: state.GetAbortedCount(), Aborted: []Transaction{}, OwnEpoch: state.GetOwnEpoch(),
 	}
 	if progress := state.GetProgress(); progress != nil && progress.GetSourceEnd() >= 0 {
 		partition.SourceEnd = new(progress.GetSourceEnd())

@@ -109,5 +109,14 @@ func TestVerifyAcceptsWhatAFailbackHasCopied(t *testing.T) {
 		if r := b.verify(); len(r.Differences) > 0 {
 			t.Errorf("differences during the failback: %v", r.Differences)
 		}
+
+		a.failOver("t") // its log start no longer follows
+		b.Produce("t", 0, "deleted")
+		b.Must(b.deleteBefore("t", 3))
+		if r := b.verify(); len(r.Differences) > 0 {
+			t.Errorf("differences after the deletion of the copied records: %v", r.Differences)
+		}
+		a.ProduceWith(a.NewClient(), "t", 0, "late")
+		wantText(t, b.verify().Differences, "after the cutover")
 	})
 }

@@ -210,7 +210,7 @@ func (v *verifier) topic(ctx context.Context, t mirrors.Topic) error {
 	}
 	count := min(len(original.GetLogStarts()), len(original.GetHighWatermarks()))
 	if t.Writable() {
-		v.latePartitions(ctx, t, original, count)
+		v.latePartitions(ctx, t, original, copied, count)
 	} else {
 		if count != len(t.Partitions) {
 			v.differ(about, "%s at the source, but %d here", client.Plural(count, "partition"), len(t.Partitions))
@@ -226,11 +226,11 @@ func (v *verifier) topic(ctx context.Context, t mirrors.Topic) error {
 }
 
 // latePartitions finds the source's records in the partitions that a topic lacked at its cutover.
-func (v *verifier) latePartitions(ctx context.Context, t mirrors.Topic, original *adminv1.InspectSourceResponse_Topic, count int) {
+func (v *verifier) latePartitions(ctx context.Context, t mirrors.Topic, original *adminv1.InspectSourceResponse_Topic, copied local, count int) {
 	for i := range count {
 		end := original.GetHighWatermarks()[i]
 		offsets := end - original.GetLogStarts()[i]
-		if offsets > 0 && (i >= len(t.Partitions) || t.Partitions[i].End == nil && !v.copiedBack(ctx, t.Name, int32(i), end)) {
+		if offsets > 0 && (i >= len(t.Partitions) || t.Partitions[i].End == nil && !v.copiedBack(ctx, t.Name, t.Partitions[i], end, copied)) {
 			v.differ(Finding{Topic: t.Name, Partition: new(int32(i))}, "the source has %s in this partition, which had no copy at the cutover",
 				client.Plural(offsets, "offset"))
 		}
@@ -238,22 +238,35 @@ func (v *verifier) latePartitions(ctx context.Context, t mirrors.Topic, original
 }
 
 // copiedBack reports whether the source's log ends with a batch of this cluster, as during a failback. The leader epochs
-// of the clusters differ from the cutover on, so a late write never matches. Neither does an unreadable batch.
-func (v *verifier) copiedBack(ctx context.Context, topic string, partition int32, sourceEnd int64) bool {
-	last := func(read mirrors.Reader) record.Batch {
-		resp, err := read(ctx, sourceEnd-1, false)
-		if err != nil {
-			return nil
-		}
-		b, _, err := record.Next(resp.GetBatches())
-		if err != nil {
-			return nil
-		}
-		return b
+// of the clusters differ from the cutover on, so a late write never matches. If this cluster may have deleted or
+// compacted the batch, its epoch decides.
+func (v *verifier) copiedBack(ctx context.Context, topic string, p mirrors.Partition, sourceEnd int64, copied local) bool {
+	theirs := batchAt(ctx, v.sourceReader(topic, p.Partition), sourceEnd-1)
+	if theirs == nil {
+		return false
 	}
-	own := last(v.copyReader(topic, partition))
-	return own != nil && bytes.Equal(own, last(v.sourceReader(topic, partition)))
+	removable := copied.compacted() || sourceEnd <= copied.starts[p.Partition].Offset
+	end := copied.ends[p.Partition]
+	if removable && p.OwnEpoch > 0 && sourceEnd <= end.Offset {
+		return p.OwnEpoch <= theirs.LeaderEpoch() && theirs.LeaderEpoch() <= end.LeaderEpoch
+	}
+	return bytes.Equal(theirs, batchAt(ctx, v.copyReader(topic, p.Partition), sourceEnd-1))
 }
+
+// batchAt returns nil if the batch is unreadable.
+func batchAt(ctx context.Context, read mirrors.Reader, offset int64) record.Batch {
+	resp, err := read(ctx, offset, false)
+	if err != nil {
+		return nil
+	}
+	b, _, err := record.Next(resp.GetBatches())
+	if err != nil {
+		return nil
+	}
+	return b
+}
+
+func (l local) compacted() bool { return strings.Contains(l.configs["cleanup.policy"], "compact") }
 
 func (v *verifier) configs(topic string, original *adminv1.InspectSourceResponse_Topic, copied local) {
 	normal := func(list string) string { return strings.ReplaceAll(list, " ", "") }
@@ -280,7 +293,7 @@ func (v *verifier) partition(ctx context.Context, t mirrors.Topic, p mirrors.Par
 	case sourceEnd < end:
 		v.differ(about, "the source ends at offset %d, before the copy at %d", sourceEnd, end)
 	case sourceEnd > max(end, sourceStart) && t.Writable():
-		if !v.copiedBack(ctx, t.Name, p.Partition, sourceEnd) {
+		if !v.copiedBack(ctx, t.Name, p, sourceEnd, copied) {
 			v.differ(about, "the source has %s after the cutover at offset %d", beyond, end)
 		}
 	case sourceEnd > max(end, sourceStart):
@@ -294,7 +307,7 @@ func (v *verifier) partition(ctx context.Context, t mirrors.Topic, p mirrors.Par
 		return nil
 	}
 	logs := pair{source: v.sourceReader(t.Name, p.Partition), copied: v.copyReader(t.Name, p.Partition), from: max(start, sourceStart), to: min(end, sourceEnd)}
-	return v.records(ctx, about, logs, strings.Contains(copied.configs["cleanup.policy"], "compact"))
+	return v.records(ctx, about, logs, copied.compacted())
 }
 
 // records starts again at a later offset if retention overtakes it.
