@@ -165,6 +165,7 @@ groups:
         expr: |
           chronik_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
           or chronik_tls_trusted_expiry_timestamp_seconds - time() < 14 * 86400
+          or chronik_mirror_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: ticket}
         annotations: {summary: "A certificate or trusted CA of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"}
       - alert: ChronikCertificateNotRenewed

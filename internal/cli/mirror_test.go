@@ -295,7 +295,8 @@ func (m mirroring) expectMirrorMetrics() {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	exported := map[string]bool{}
+	// This source needs no certificate; TestAnExpiringClientCertificateIsReported checks that metric.
+	exported := map[string]bool{"chronik_mirror_certificate_expiry_timestamp_seconds": true}
 	for _, f := range families {
 		exported[f.GetName()] = true
 	}

@@ -25,6 +25,9 @@ var (
 	notesDesc = prometheus.NewDesc("chronik_mirror_notes",
 		"The notes of 'mirror describe' by kind, such as conflict, late-writes and error. Only the active controller reports them.",
 		[]string{"mirror", "kind"}, nil)
+	certificateDesc = prometheus.NewDesc("chronik_mirror_certificate_expiry_timestamp_seconds",
+		"Earliest expiry time of the client certificate with which this node connects to the source, and of its intermediate certificates, "+
+			"in seconds since the Unix epoch.", []string{"mirror"}, nil)
 )
 
 // collector computes the metrics at each scrape, so that no series outlives its topic or leadership.
@@ -32,7 +35,7 @@ type collector struct{ s *Service }
 
 // Describe implements prometheus.Collector.
 func (collector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{topicsDesc, lagRecordsDesc, lagSecondsDesc, failingDesc, notesDesc} {
+	for _, d := range []*prometheus.Desc{topicsDesc, lagRecordsDesc, lagSecondsDesc, failingDesc, notesDesc, certificateDesc} {
 		out <- d
 	}
 }
@@ -59,6 +62,9 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			}
 		}
 		gauge(failingDesc, failing)
+		if expires := c.s.o.Sources.CertificateExpires(d.GetMirror().GetName()); !expires.IsZero() {
+			gauge(certificateDesc, float64(expires.Unix()))
+		}
 		for number := range clusterv1.MirrorState_name {
 			if state := clusterv1.MirrorState(number); number != 0 {
 				gauge(topicsDesc, states[state], mirrors.StateName(state))

@@ -7,6 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/security/certs"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
@@ -31,6 +32,7 @@ func (s *Service) Problems() (problems []problem.Problem) {
 		if m := d.GetMirror(); m.GetPaused() {
 			problems = append(problems, problem.Problem{Kind: problem.Mirror, Warning: true, Message: "mirror " + m.GetName() + " is paused"})
 		}
+		problems = append(problems, s.certificateProblems(d.GetMirror().GetName(), time.UnixMilli(now))...)
 		for _, t := range d.GetTopics() {
 			problems = append(problems, topicProblems(t, mirrors.StateOf(d.GetMirror(), t), now)...)
 		}
@@ -41,6 +43,17 @@ func (s *Service) Problems() (problems []problem.Problem) {
 		}
 	}
 	return problems
+}
+
+// certificateProblems warns of a client certificate's expiry, which open connections hide until they close.
+func (s *Service) certificateProblems(mirror string, now time.Time) []problem.Problem {
+	expires := s.o.Sources.CertificateExpires(mirror)
+	if !certs.ExpiresSoon(expires, now) {
+		return nil
+	}
+	return []problem.Problem{{Kind: problem.Mirror, Warning: true, Message: fmt.Sprintf(
+		"the client certificate of mirror %s on node %d is not valid after %s; replace its key store, which the node reloads",
+		mirror, s.o.NodeID, expires.UTC().Format(time.RFC3339))}}
 }
 
 func topicProblems(t *adminv1.MirroredTopic, state clusterv1.MirrorState, now int64) (problems []problem.Problem) {

@@ -35,6 +35,7 @@ type Client struct {
 	*kgo.Client
 	*observer
 	kerberos *kerberosState
+	expires  time.Time // of the client certificate, or zero
 }
 
 func newClient(p *properties.Properties, path string, dial dialer) (*Client, error) {
@@ -56,6 +57,7 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 		security.Logins[i] = markedLogin{login}
 	}
 	c := &Client{observer: &observer{connects: map[int32]uint64{}}, kerberos: newKerberosState(security.Kerberos)}
+	c.expires = certs.ClientExpires(security.TLS)
 	c.Client, err = kgo.NewClient(
 		kgo.SeedBrokers(seeds...),
 		kgo.ClientID(ClientID),
@@ -81,7 +83,7 @@ func (c *Client) Dedicated() (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{Client: client, observer: c.observer, kerberos: c.kerberos}, nil
+	return &Client{Client: client, observer: c.observer, kerberos: c.kerberos, expires: c.expires}, nil
 }
 
 // secured adds a timeout to dial and, unless config is nil, TLS.

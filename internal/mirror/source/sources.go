@@ -170,6 +170,16 @@ func (s *Sources) Broken(mirror string) error {
 	return nil
 }
 
+// CertificateExpires returns when the client certificate that a mirror uses on this node expires, or the zero time.
+func (s *Sources) CertificateExpires(mirror string) time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.entries[mirror]; e != nil {
+		return e.client.expires
+	}
+	return time.Time{}
+}
+
 // Problems implements problem.Source. It warns of unusable files, which would stall their mirror after a restart.
 func (s *Sources) Problems() (problems []problem.Problem) {
 	s.mu.Lock()

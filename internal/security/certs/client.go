@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"slices"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/security/certs/authority"
 )
@@ -34,6 +35,20 @@ func Client(s Settings, file func(name string) ([]byte, error)) (*tls.Config, er
 	}
 	s.checkServer(c, trusted)
 	return c, nil
+}
+
+// ClientExpires returns the earliest expiry time of a client's certificate and its intermediate certificates. The time is
+// zero if c is nil or has no certificate.
+func ClientExpires(c *tls.Config) time.Time {
+	if c == nil || len(c.Certificates) == 0 {
+		return time.Time{}
+	}
+	return (&state{pairs: c.Certificates}).firstToExpire().NotAfter
+}
+
+// ExpiresSoon reports whether an operator should be warned of an expiry time, which may be zero.
+func ExpiresSoon(expires, now time.Time) bool {
+	return !expires.IsZero() && expires.Sub(now) <= warnBefore
 }
 
 // usableSuites adapts a client's ssl.cipher.suites, which was probably written for Java, to what Go offers. It drops

@@ -5,6 +5,8 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -188,6 +190,24 @@ func TestSourceMistakesAreExplained(t *testing.T) {
 	})
 }
 
+func TestAnExpiringClientCertificateIsReported(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		s := startSecured(t)
+		expires := time.Now().Add(24 * time.Hour)
+		old := s.ca.Issue(&x509.Certificate{Subject: pkix.Name{CommonName: "mirror"}, NotAfter: expires})
+		s.dst.writeFile("/tls/client.pem", old.Key, old.Cert)
+		s.dst.Must(s.create(mirrorName, mutualServer+trustCA+"ssl.keystore.location=/tls/client.pem"))
+		s.awaitProblem("the client certificate of mirror", true)
+		if got := s.dst.gauges("chronik_mirror_certificate_expiry_timestamp_seconds"); len(got) != 1 || int64(got[0]) != expires.Unix() {
+			t.Errorf("the metric is %v, want %d", got, expires.Unix())
+		}
+
+		renewed := s.ca.Client("mirror")
+		s.dst.writeFile("/tls/client.pem", renewed.Key, renewed.Cert)
+		s.awaitProblem("the client certificate of mirror", false)
+	})
+}
+
 func TestSourceFilesAreReloaded(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		s := startSecured(t)
@@ -210,7 +230,7 @@ func TestSourceFilesAreReloaded(t *testing.T) {
 		}
 
 		s.setFile(mirrorName, librdkafkaSCRAM+sourcePassword+"\nsasl.mechanism=SCRAM")
-		s.awaitReloadWarning(true)
+		s.awaitProblem("cannot reload the source of mirror", true)
 		restart("after a broken edit")
 		awaitCopied(s.src, s.dst, mirrorName)
 
@@ -222,7 +242,7 @@ func TestSourceFilesAreReloaded(t *testing.T) {
 		awaitError("check the credentials")
 		s.setFile(mirrorName, librdkafkaSCRAM+rotated)
 		awaitCopied(s.src, s.dst, mirrorName)
-		s.awaitReloadWarning(false)
+		s.awaitProblem("cannot reload the source of mirror", false)
 
 		ca := certstest.New(t, "next")
 		server := ca.Server("src1")
@@ -234,13 +254,13 @@ func TestSourceFilesAreReloaded(t *testing.T) {
 	})
 }
 
-func (s *secured) awaitReloadWarning(present bool) {
+func (s *secured) awaitProblem(text string, present bool) {
 	s.dst.T.Helper()
 	wait.For(s.dst.T, "the node's problems", func() error {
 		resp, err := client.Call(s.dst.Ctx, s.dst.Kafka, &adminv1.Request{Operation: &adminv1.Request_ListProblems{
 			ListProblems: &adminv1.ListProblemsRequest{},
 		}})
-		if err != nil || strings.Contains(resp.String(), "cannot reload the source of mirror") != present {
+		if err != nil || strings.Contains(resp.String(), text) != present {
 			return fmt.Errorf("status %v, error %v", resp, err)
 		}
 		return nil
