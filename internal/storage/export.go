@@ -119,6 +119,24 @@ func (l ClosedLog) Export(fsys vfs.FS, dir string) error {
 	return removeFiles(fsys, logDir, txnCheckpointName)
 }
 
+// AddedFiles estimates how many small files with content the log gains in Export.
+func (l ClosedLog) AddedFiles(fsys vfs.FS, dir string) (added int) {
+	has := func(name string) bool {
+		info, err := fsys.Stat(filepath.Join(dir, l.ID.String(), name))
+		return err == nil && info.Size > 0
+	}
+	if l.NoProducers && l.End > 0 && !has(offsetName(l.End, snapshotSuffix)) {
+		added++
+	}
+	if l.End > l.Active && !has(offsetName(l.Active, timeIndexSuffix)) {
+		added++
+	}
+	if added > 0 && has(txnCheckpointName) { // it is removed
+		added--
+	}
+	return added
+}
+
 // rebuildIndexes indexes a segment's batches up to the first corrupt header. It removes the time index first and writes it
 // last, so that an export repeats an interrupted rebuild.
 func (c closedFiles) rebuildIndexes(s segmentFiles) error {

@@ -101,11 +101,16 @@ func (n *Node) eachDir(do func(dir string) error) error {
 	return nil
 }
 
+// isObsolete reports whether the conversion removes an entry of a data directory.
+func isObsolete(name string) bool {
+	return ownFile.MatchString(name) || storage.IsMove(name) || name == metadataTopic+"-0" || name == datadir.OriginalName
+}
+
 // removeOwnFiles also frees the reserve, so that the other steps fit on a full disk.
 func (n *Node) removeOwnFiles(dir string) error {
 	entries, err := n.fs.ReadDir(dir)
 	for _, e := range entries {
-		if ownFile.MatchString(e.Name) || storage.IsMove(e.Name) || e.Name == metadataTopic+"-0" || e.Name == datadir.OriginalName {
+		if isObsolete(e.Name) {
 			err = cmp.Or(err, n.fs.RemoveAll(filepath.Join(dir, e.Name)))
 		}
 	}

@@ -187,7 +187,7 @@ func (n *Node) Check(s *Snapshot) (kafkadata.Findings, error) {
 	}
 	err := n.checkMetadataDir(&r)
 	for _, dir := range n.dirs.Chronik() {
-		err = errors.Join(err, n.checkDataDir(&r, dir))
+		err = errors.Join(err, n.checkDataDir(&r, dir), n.checkSpace(&r, dir))
 	}
 	return slices.Concat(s.Findings, r.findings()), err
 }
