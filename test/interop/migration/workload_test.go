@@ -260,10 +260,14 @@ func (w *workload) startTransactions() {
 }
 
 func (w *workload) finishTransaction() {
-	described, err := w.adm.DescribeTransactions(w.ctx, w.prefix+"open")
+	described, err := w.adm.DescribeProducers(w.ctx, kadm.TopicsSet{w.prefix + ledger: {0: {}}}) // Kafka 2.8 lacks DescribeTransactions
 	check(w.t, err)
-	open := described[w.prefix+"open"]
-	end := kmsg.EndTxnRequest{TransactionalID: open.TxnID, ProducerID: open.ProducerID, ProducerEpoch: open.ProducerEpoch, Commit: true}
+	producers := slices.DeleteFunc(described.SortedProducers(), func(p kadm.DescribedProducer) bool { return p.CurrentTxnStartOffset < 0 })
+	if len(producers) != 1 {
+		w.t.Fatalf("producers: %+v, want one with an open transaction", described)
+	}
+	open := producers[0]
+	end := kmsg.EndTxnRequest{TransactionalID: w.prefix + "open", ProducerID: open.ProducerID, ProducerEpoch: open.ProducerEpoch, Commit: true}
 	resp, err := end.RequestWith(w.ctx, w.k)
 	check(w.t, err)
 	check(w.t, kerr.ErrorForCode(resp.ErrorCode))
