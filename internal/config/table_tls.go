@@ -15,7 +15,7 @@ func tlsProperties() []Property {
 		},
 		{
 			Name: "ssl.key.password", Type: Password, Unset: true,
-			Doc: "The password of the private key in a PEM or JKS key store. If unset: ssl.keystore.password.",
+			Doc: "The password of the private key in a PEM or JKS key store. For JKS, the default is ssl.keystore.password.",
 		},
 		{
 			Name: "ssl.keystore.key", Type: Password, Unset: true,
