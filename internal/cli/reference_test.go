@@ -136,6 +136,7 @@ func TestManualNamesRealCommands(t *testing.T) {
 var otherFlags = map[string]string{
 	"coordinator-epoch": "kafka-transactions.sh",
 	"override":          "kafka-server-start.sh",
+	"sync":              "kafka-console-producer.sh",
 	"ulimit":            "docker run",
 	"wait":              "helm",
 }
