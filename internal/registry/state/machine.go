@@ -29,6 +29,7 @@ type Machine struct {
 	newest    *State
 	committed *State
 	pending   []pendingState // ordered by position
+	reused    reusedVersions
 	loaded    bool
 	corrupt   error
 }
@@ -42,7 +43,7 @@ type pendingState struct {
 // New returns an empty machine.
 func New(o Options) *Machine {
 	empty := &State{idFloor: o.IDFloor, level: o.Level}
-	return &Machine{o: o, newest: empty, committed: empty}
+	return &Machine{o: o, newest: empty, committed: empty, reused: reusedVersions{}}
 }
 
 // Read returns a state that has every acknowledged write and no uncommitted one. It does not wait for writes in
@@ -75,10 +76,13 @@ func (m *Machine) decide(now coordinator.Now, change Change) ([]coordinator.Reco
 		return nil, err
 	}
 	next, err := m.newest.Apply(records...)
-	if err == nil && next.bytes > max(m.o.MaxBytes, m.newest.bytes) {
-		err = Errorf(CodeNotPermitted, "The registry has reached registry.max.bytes=%d; raise it, or delete subjects permanently.", m.o.MaxBytes)
+	if err != nil {
+		return nil, err
 	}
-	return records, err
+	if next.bytes > max(m.o.MaxBytes, m.newest.bytes) {
+		return nil, Errorf(CodeNotPermitted, "The registry has reached registry.max.bytes=%d; raise it, or delete subjects permanently.", m.o.MaxBytes)
+	}
+	return slices.Concat(records, m.reused.repeat(records, next)), nil
 }
 
 // Apply implements coordinator.Machine.
@@ -87,6 +91,7 @@ func (m *Machine) Apply(r coordinator.Record) error {
 	if err != nil {
 		return err
 	}
+	m.reused.observe(r, m.newest, next)
 	m.newest = next
 	switch n := len(m.pending); {
 	case r.Position == coordinator.Committed:

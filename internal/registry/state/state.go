@@ -139,13 +139,17 @@ func (s *State) applyVersion(key Key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	s.indexVersion(s.versions.get(versionKey(key.Subject, key.Number)), false)
 	if v != nil {
 		if v.ID <= 0 {
 			return errors.New("the version has no schema ID")
 		}
 		v.Subject, v.Number = key.Subject, key.Number
 	}
+	old := s.versions.get(versionKey(key.Subject, key.Number))
+	if old != nil && v != nil && *old == *v { // a repeated record must not restart the registrations in its subject
+		return nil
+	}
+	s.indexVersion(old, false)
 	s.indexVersion(v, true)
 	return nil
 }
