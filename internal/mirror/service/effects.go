@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -70,33 +69,60 @@ func (s *Service) revert(ctx context.Context, img *metadata.Image, plan *adminv1
 	return resp, nil
 }
 
-// lowerPoints moves the points of reversals to where the leaders cut their logs. After an unclean election here, that is
-// below the cutover's point. Groups are rewound only to the points, and would skip the records that return in between.
-func (s *Service) lowerPoints(ctx context.Context, img *metadata.Image, commands []*clusterv1.Command) error {
-	partitions, points := map[int32][]*mirrorv1.EpochEndsRequest_Partition{}, map[int32][]*clusterv1.MirrorPoint{}
-	for _, c := range commands {
-		r := c.GetReverseMirrorTopic()
-		for i, point := range r.GetPoints() {
-			leader := img.Partition(metadata.ID(r.GetTopicId()), int32(i)).Leader
+// cut is where a reversal truncates a partition.
+type cut struct {
+	index  int32
+	offset int64
+}
+
+// findEarlyCuts returns by topic the cuts that lie below the cutover's points, as after an unclean election here. The cutover
+// has not recorded which transactions are open at such a cut, and each may have another outcome in the other cluster.
+func (s *Service) findEarlyCuts(ctx context.Context, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) (map[metadata.ID][]cut, error) {
+	partitions, points := map[int32][]*mirrorv1.EpochEndsRequest_Partition{}, map[int32][]int64{}
+	for _, shown := range topics {
+		t := img.TopicByName(shown.GetName())
+		for i, point := range shown.GetPoints() {
+			leader := t.Partitions[i].Leader
 			if leader == metadata.NoLeader {
-				return errLeaderless
+				return nil, errLeaderless
 			}
-			r.Points[i] = proto.CloneOf(point) // the plan and the image share the original
-			points[leader] = append(points[leader], r.Points[i])
+			points[leader] = append(points[leader], point.GetOffset())
 			partitions[leader] = append(partitions[leader], &mirrorv1.EpochEndsRequest_Partition{
-				TopicId: r.GetTopicId(), Index: int32(i), LeaderEpoch: point.GetLeaderEpoch(),
+				TopicId: t.ID[:], Index: int32(i), LeaderEpoch: point.GetLeaderEpoch(),
 			})
 		}
 	}
+	cuts := map[metadata.ID][]cut{}
 	for _, node := range slices.Sorted(maps.Keys(points)) {
 		resp, err := s.o.EpochEnds(ctx, node, &mirrorv1.EpochEndsRequest{Partitions: partitions[node]})
 		if err != nil && status.Code(err) != codes.Unimplemented { // release 0.4.0
-			return uncheckedLogs(node, err)
+			return nil, uncheckedLogs(node, err)
 		}
-		for i, point := range points[node] {
-			if ends := resp.GetOffsets(); i < len(ends) && ends[i] >= 0 {
-				point.Offset = min(point.GetOffset(), ends[i])
+		for i, p := range partitions[node] {
+			if ends := resp.GetOffsets(); i < len(ends) && ends[i] >= 0 && ends[i] < points[node][i] {
+				id := metadata.ID(p.GetTopicId())
+				cuts[id] = append(cuts[id], cut{p.GetIndex(), ends[i]})
 			}
+		}
+	}
+	return cuts, nil
+}
+
+// lowerPoints applies the early cuts of a plan to its commands. Groups are rewound only to the points, and would skip the
+// records that return in between. Any object of a tiered log may have the wrong outcome of a transaction, so none remains.
+func (s *Service) lowerPoints(ctx context.Context, img *metadata.Image, plan *adminv1.ReverseMirrorResponse, commands []*clusterv1.Command) error {
+	cuts, err := s.findEarlyCuts(ctx, img, plan.GetTopics())
+	if err != nil {
+		return err
+	}
+	for _, command := range commands {
+		r := command.GetReverseMirrorTopic()
+		if r == nil {
+			continue
+		}
+		for _, c := range cuts[metadata.ID(r.GetTopicId())] {
+			r.Points[c.index] = &clusterv1.MirrorPoint{Offset: c.offset, LeaderEpoch: r.Points[c.index].GetLeaderEpoch()}
+			r.StableOffsets[c.index] = 0
 		}
 	}
 	return nil
@@ -179,12 +205,17 @@ func addEntryChanges(ctx context.Context, client *source.Client, img *metadata.I
 
 // addRecopyStarts finds the records below the points that tiered topics drop, because the other cluster may lack some.
 func (s *Service) addRecopyStarts(ctx context.Context, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) error {
+	tiered := slices.DeleteFunc(slices.Clone(topics), func(t *adminv1.ReverseMirrorResponse_Topic) bool { return !img.TopicByName(t.GetName()).Tiered() })
+	cuts, err := s.findEarlyCuts(ctx, img, tiered)
+	if err != nil {
+		return err
+	}
 	reads, ctx := errgroup.WithContext(ctx)
 	reads.SetLimit(maxManifestReads)
-	for _, shown := range topics {
+	for _, shown := range tiered {
 		t := img.TopicByName(shown.GetName())
-		if !t.Tiered() {
-			continue
+		for _, c := range cuts[t.ID] {
+			shown.TransactionStarts[c.index] = 0 // as in lowerPoints
 		}
 		shown.RecopyStarts = make([]int64, len(t.Partitions))
 		for i, p := range t.Partitions {

@@ -87,7 +87,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 		return nil, nil, err
 	}
 	if req.GetAccept() {
-		return commands, result, s.lowerPoints(ctx, img, commands)
+		return commands, result, s.lowerPoints(ctx, img, result, commands)
 	}
 	if err := addEntryChanges(ctx, client, img, other, result); err != nil {
 		return nil, nil, err

@@ -81,7 +81,7 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 		return nil, nil, err
 	}
 	if req.GetAccept() {
-		return commands, result, s.lowerPoints(ctx, img, commands)
+		return commands, result, s.lowerPoints(ctx, img, result, commands)
 	}
 	return commands, result, s.addPreview(ctx, client, img, result)
 }

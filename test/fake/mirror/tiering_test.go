@@ -310,6 +310,48 @@ func TestFailbackOfATieredTopic(t *testing.T) {
 	})
 }
 
+// The former source loses a mirrored commit marker, and uploads the transaction as aborted. The failover knows nothing of it.
+func TestAFailbackDropsTheOutcomesOfAnUncleanElection(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, withTiering(storetest.NewMem(), 3, 0), testcluster.Options{})
+		a.CreateTopic("t", 1, 2, "min.insync.replicas=1", "unclean.leader.election.enable=true", "retention.ms=-1", "segment.ms=10")
+		partition := func() *metadata.Partition { return a.Image().TopicByName("t").Partitions[0] }
+		open := a.beginTransaction("id", "t", "committed")
+		producer, epoch, err := open.ProducerID(a.Ctx)
+		a.Must(err)
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		p := partition()
+		leader, stale := a.Node(p.Leader), a.Node(p.Replicas[1-slices.Index(p.Replicas, p.Leader)])
+		stale.Kill()
+		a.Await("the smaller ISR", func() bool { return len(partition().ISR) == 1 })
+		a.Must(open.EndTransaction(a.Ctx, kgo.TryCommit))
+		b.expectCommitted("t", "committed")
+		b.failOver("t")
+		leader.Kill()
+		stale.Start()
+		a.Await("the unclean election", func() bool { return partition().Leader == stale.ID })
+		a.StartAll()
+		_, err = kadm.NewClient(a.NewClient()).WriteTxnMarkers(a.Ctx, kadm.TxnMarkers{
+			ProducerID: producer, ProducerEpoch: epoch, Topics: kadm.TopicsSet{"t": {0: {}}},
+		})
+		a.Must(err)
+		a.setTopic("t", "remote.storage.enable", "true")
+		a.Await("the upload", func() bool { return partition().Tier().End > 0 })
+		b.Produce("t", 0, "new")
+
+		plan, err := a.reverse(false)
+		a.Must(err)
+		if got := plan.GetTopics()[0].GetRecopyStarts(); !slices.Equal(got, []int64{0}) {
+			t.Errorf("the preview compares the records from %v on, want all", got)
+		}
+		_, err = a.reverse(true)
+		a.Must(err)
+		awaitSameOffsets(b, a, "t")
+		a.wantCommittedKeys("t", "committed", "new")
+	})
+}
+
 func TestAFailbackShowsTheRecordsOfDroppedObjectsThatTheOtherClusterLacks(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		a, b := startPair(t, withTiering(storetest.NewMem(), 1, 0), testcluster.Options{})
