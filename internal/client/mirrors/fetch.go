@@ -55,8 +55,13 @@ type topicMetadata struct {
 
 // Fetch returns the stored batches from an offset on. The last one may be incomplete. It retries elections until ctx ends.
 func (f *Fetcher) Fetch(ctx context.Context, cl *kgo.Client, l Log, offset int64, readCommitted bool) (*adminv1.ReadSourceResponse, error) {
+	var previous error
 	for age := metadataAge; ; age = retryPause {
 		result, err := f.fetchOnce(ctx, cl, l, age, offset, readCommitted)
+		if errors.Is(err, context.DeadlineExceeded) {
+			return nil, cmp.Or(previous, err) // the retries have used up the time, so a timeout would hide the cause
+		}
+		previous = err
 		if !kerr.IsRetriable(err) || errors.Is(err, kerr.UnknownTopicOrPartition) || clock.Sleep(ctx, retryPause) != nil {
 			return result, err
 		}

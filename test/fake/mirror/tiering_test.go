@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -434,6 +435,26 @@ func TestAFailbackUploadsLostRecordsBeforeItEmptiesALog(t *testing.T) {
 		a.Must(err)
 		awaitSameOffsets(b, a, "orders")
 		a.wantCommittedKeys("orders", "common", "new", "newer")
+	})
+}
+
+func TestAReadOfLostObjectsReportsTheCauseInsteadOfATimeout(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		store := storetest.NewMem()
+		a, _ := startPair(t, withTiering(store, 1, 0), testcluster.Options{})
+		a.CreateTopic("t", 1, -1, eagerTiering...)
+		a.Produce("t", 0, "lost")
+		a.awaitEvicted("t", 1)
+		for info, err := range store.List(a.Ctx, "") {
+			a.Must(err)
+			if strings.HasSuffix(info.Key, ".data") {
+				a.Must(store.Delete(a.Ctx, info.Key))
+			}
+		}
+		ctx, cancel := context.WithTimeout(a.Ctx, 10*time.Second)
+		defer cancel()
+		_, err := new(mirrors.Fetcher).Fetch(ctx, a.Kafka, mirrors.Log{Topic: "t"}, 0, false)
+		wantText(t, err, "KAFKA_STORAGE_ERROR")
 	})
 }
 
