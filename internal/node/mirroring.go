@@ -37,7 +37,7 @@ func (n *Node) buildMirroring() {
 func (m *mirroring) components() []component {
 	return []component{
 		{problems: m.service.Problems, interrupt: m.service.Close},
-		{name: "mirror sources", stage: recovered, run: m.sources.Run, problems: m.sources.Problems},
+		{name: "mirror sources", stage: recovered, run: m.sources.Run},
 		{name: "mirrored partitions", stage: unfenced, run: m.records.Run, images: m.records},
 		{name: "mirror metadata", stage: unfenced, run: m.metadata.Run, images: m.metadata},
 	}
@@ -47,6 +47,12 @@ func (n *Node) newMirrorSources() *source.Sources {
 	return source.New(source.Options{
 		NodeID: n.cfg.NodeID, Locate: n.cfg.MirrorSourceFile, ReadFile: n.readStore, Environ: os.Environ(),
 		Dial: n.env.DialSource, Logger: n.loggers.Logger("mirror"),
+		Mirrors: func() (names []string) {
+			for _, m := range n.cluster.Image().Mirrors() {
+				names = append(names, m.GetName())
+			}
+			return names
+		},
 	})
 }
 

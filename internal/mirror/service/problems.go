@@ -32,6 +32,7 @@ func (s *Service) Problems() (problems []problem.Problem) {
 		if m := d.GetMirror(); m.GetPaused() {
 			problems = append(problems, problem.Problem{Kind: problem.Mirror, Warning: true, Message: "mirror " + m.GetName() + " is paused"})
 		}
+		problems = append(problems, s.o.Sources.Problems(d.GetMirror().GetName())...)
 		problems = append(problems, s.certificateProblems(d.GetMirror().GetName(), time.UnixMilli(now))...)
 		for _, t := range d.GetTopics() {
 			problems = append(problems, topicProblems(t, mirrors.StateOf(d.GetMirror(), t), now)...)

@@ -69,7 +69,7 @@ func TestSilentKDCIsNotBlamedOnTheSource(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := client.ClusterID(ctx)
-		if problems := s.Problems(); !strings.Contains(fmt.Sprint(err), want) || !strings.Contains(fmt.Sprint(problems), want) {
+		if problems := s.Problems("m"); !strings.Contains(fmt.Sprint(err), want) || !strings.Contains(fmt.Sprint(problems), want) {
 			return fmt.Errorf("got the problems %v and the error %w", problems, err)
 		}
 		return nil
@@ -98,7 +98,7 @@ func TestKerberosFailuresAreProblems(t *testing.T) {
 			t.Helper()
 			time.Sleep(delay)
 			clientOf(t, s, "m")
-			if got := s.Problems(); (len(got) == 0) != (want == "") || !strings.Contains(fmt.Sprint(got), want) {
+			if got := s.Problems("m"); (len(got) == 0) != (want == "") || !strings.Contains(fmt.Sprint(got), want) {
 				t.Errorf("got %v, want %q", got, want)
 			}
 		}

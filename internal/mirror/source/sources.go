@@ -14,9 +14,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"maps"
 	"net"
-	"slices"
 	"sync"
 	"time"
 
@@ -28,6 +26,8 @@ import (
 const (
 	// checkInterval is how long a client is returned without a look at its files.
 	checkInterval = time.Second
+	// watchInterval is how often the files of all mirrors are checked, whether or not this node uses them.
+	watchInterval = 10 * time.Second
 	// idleTimeout is how long a client must be unused before it closes, as after the deletion of its mirror.
 	idleTimeout = 10 * time.Minute
 )
@@ -43,6 +43,8 @@ type Options struct {
 	Environ  []string // for values of the form ${env:NAME}
 	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
 	Logger   *slog.Logger
+	// Mirrors returns the names of the cluster's mirrors. If it is nil, only Client checks files.
+	Mirrors func() []string
 }
 
 // Sources holds one client for each mirror. It is safe for concurrent use.
@@ -71,6 +73,11 @@ func (s *Sources) Client(mirror string) (*Client, error) {
 	if !due {
 		return current.client, nil
 	}
+	return s.reload(mirror, current)
+}
+
+// reload returns the client for a mirror's current files.
+func (s *Sources) reload(mirror string, current entry) (*Client, error) {
 	var fingerprint [sha256.Size]byte
 	var built *Client
 	p, path, err := s.read(mirror)
@@ -160,58 +167,80 @@ func (s *Sources) install(mirror string, seen, built *Client, fingerprint [sha25
 	return built, seen, nil
 }
 
-// Broken returns why Client returned a client of earlier files, or nil.
-func (s *Sources) Broken(mirror string) error {
+// peek returns a copy of a mirror's entry, or the zero value.
+func (s *Sources) peek(mirror string) entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if e := s.entries[mirror]; e != nil {
-		return e.broken
+		return *e
 	}
-	return nil
+	return entry{}
 }
+
+// Broken returns why Client returned a client of earlier files, or nil.
+func (s *Sources) Broken(mirror string) error { return s.peek(mirror).broken }
 
 // CertificateExpires returns when the client certificate that a mirror uses on this node expires, or the zero time.
 func (s *Sources) CertificateExpires(mirror string) time.Time {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if e := s.entries[mirror]; e != nil {
-		return e.client.expires
+	if c := s.peek(mirror).client; c != nil {
+		return c.expires
 	}
 	return time.Time{}
 }
 
-// Problems implements problem.Source. It warns of unusable files, which would stall their mirror after a restart.
-func (s *Sources) Problems() (problems []problem.Problem) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, mirror := range slices.Sorted(maps.Keys(s.entries)) {
-		if err := s.entries[mirror].broken; err != nil {
-			problems = append(problems, problem.Problem{Kind: problem.Mirror, Warning: true, Message: fmt.Sprintf(
-				"node %d cannot reload the source of mirror %s, and uses the previous properties until it restarts: %v", s.o.NodeID, mirror, err)})
-		}
-		for _, err := range s.entries[mirror].client.kerberos.problems() {
-			problems = append(problems, problem.Problem{Kind: problem.Mirror, Warning: true, Message: fmt.Sprintf(
-				"mirror %s on node %d: %v", mirror, s.o.NodeID, err)})
-		}
+// Problems warns of unusable files, which would stall a mirror after a restart. It does not block.
+func (s *Sources) Problems(mirror string) (problems []problem.Problem) {
+	e := s.peek(mirror)
+	if e.client == nil {
+		return nil
+	}
+	if e.broken != nil {
+		problems = append(problems, problem.Problem{Kind: problem.Mirror, Warning: true, Message: fmt.Sprintf(
+			"node %d cannot reload the source of mirror %s, and uses the previous properties until it restarts: %v", s.o.NodeID, mirror, e.broken)})
+	}
+	for _, err := range e.client.kerberos.problems() {
+		problems = append(problems, problem.Problem{Kind: problem.Mirror, Warning: true, Message: fmt.Sprintf(
+			"mirror %s on node %d: %v", mirror, s.o.NodeID, err)})
 	}
 	return problems
 }
 
-// Run closes idle clients, and all clients when ctx ends.
+// Run watches the files and closes idle clients. It closes all clients when ctx ends.
 func (s *Sources) Run(ctx context.Context) error {
-	ticker := time.NewTicker(idleTimeout)
-	defer ticker.Stop()
-	for ending := false; !ending; {
+	idle, watch := time.NewTicker(idleTimeout), time.NewTicker(watchInterval)
+	defer idle.Stop()
+	defer watch.Stop()
+	for {
 		select {
 		case <-ctx.Done():
-			ending = true
-		case <-ticker.C:
+			closeAll(s.remove(true))
+			return nil
+		case <-idle.C:
+			closeAll(s.remove(false))
+		case <-watch.C:
 		}
-		for _, c := range s.remove(ending) {
-			c.Close()
+		s.reloadAll()
+	}
+}
+
+func closeAll(clients []*Client) {
+	for _, c := range clients {
+		c.Close()
+	}
+}
+
+// reloadAll keeps the warnings about files current during a pause, and on a node that copies nothing but can take over.
+// It neither connects nor keeps a client from falling idle.
+func (s *Sources) reloadAll() {
+	if s.o.Mirrors == nil {
+		return
+	}
+	for _, mirror := range s.o.Mirrors() {
+		_, err := s.reload(mirror, s.peek(mirror))
+		if err != nil { // the mirror reports it when it needs this node
+			s.o.Logger.Debug("cannot load mirror source", "mirror", mirror, "error", err)
 		}
 	}
-	return nil
 }
 
 // remove takes out the idle clients, or all clients for good.

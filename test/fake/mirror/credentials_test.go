@@ -22,12 +22,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 	"github.com/chronik-stream/chronik/internal/security/jaas"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // Every password contains secretWord.
@@ -202,9 +204,25 @@ func TestAnExpiringClientCertificateIsReported(t *testing.T) {
 			t.Errorf("the metric is %v, want %d", got, expires.Unix())
 		}
 
+		s.dst.change(clusterv1.ChangeMirror_ACTION_PAUSE) // the node no longer uses the files
+		s.dst.Node(1).Kill()
+		s.dst.StartAll()
+		s.awaitProblem("the client certificate of mirror", true)
+
 		renewed := s.ca.Client("mirror")
 		s.dst.writeFile("/tls/client.pem", renewed.Key, renewed.Cert)
 		s.awaitProblem("the client certificate of mirror", false)
+	})
+}
+
+func TestADeletedMirrorHasNoWarnings(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		s := startSecured(t)
+		s.dst.Must(s.create(mirrorName, librdkafkaSCRAM+sourcePassword))
+		s.setFile(mirrorName, "")
+		s.awaitProblem("cannot reload the source of mirror", true)
+		s.dst.Must(mirrors.Delete(s.dst.Ctx, s.dst.Kafka, mirrorName))
+		s.awaitProblem("cannot reload the source of mirror", false)
 	})
 }
 
