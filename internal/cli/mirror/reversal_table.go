@@ -65,7 +65,7 @@ func (r *reversal) table(t *command.Table) {
 }
 
 func activeText(groups []string) string {
-	return fmt.Sprintf("these groups still consume the topics here, and would skip input after the next failover: %s; "+
+	return fmt.Sprintf("these groups still consume the topics here, and would skip records of the source: %s; "+
 		"stop their members, or wait until the sessions and transactions of killed ones expire", client.Some(groups))
 }
 

@@ -45,7 +45,7 @@ func drillOf(img *metadata.Image, req *mirrorv1.RevertRequest) group.Drill {
 		if t == nil || t.Mirror.GetMirror() != req.GetMirror() || t.Mirroring() {
 			continue
 		}
-		drill[name] = group.DrillTopic{ID: t.ID, Undone: true, SinceMillis: t.Mirror.GetSinceMs()}
+		drill[name] = group.DrillTopic{ID: t.ID, Undone: true, SinceMillis: t.Mirror.GetSinceMs(), Aborted: firstAborted(t)}
 		if t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER {
 			failover = min(failover, t.Mirror.GetSinceMs())
 		}
@@ -56,6 +56,18 @@ func drillOf(img *metadata.Image, req *mirrorv1.RevertRequest) group.Drill {
 		}
 	}
 	return drill
+}
+
+func firstAborted(t *metadata.Topic) map[int32]int64 {
+	firsts := map[int32]int64{}
+	for _, p := range t.Partitions {
+		for i, aborted := range p.Mirror().GetAborted() {
+			if i == 0 || aborted.GetFirstOffset() < firsts[p.Index] {
+				firsts[p.Index] = aborted.GetFirstOffset()
+			}
+		}
+	}
+	return firsts
 }
 
 func (g *Groups) planRevert(ctx context.Context, partition int32, drill group.Drill, resp *mirrorv1.RevertResponse) error {

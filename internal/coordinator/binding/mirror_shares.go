@@ -141,11 +141,25 @@ func (g *Groups) copiedStarts(ctx context.Context, copied group.CopiedGroup, dri
 		if err != nil {
 			return nil, err
 		}
-		if offsets := revertedStarts(progress); len(offsets) > 0 {
+		offsets := revertedStarts(progress)
+		if g.settings.Config().ShareGroup(img.Config(metadata.ResourceGroup, copied.ID)).ReadCommitted {
+			addAbortedStarts(offsets, progress, drill[t.Name].Aborted)
+		}
+		if len(offsets) > 0 {
 			starts[id] = offsets
 		}
 	}
 	return starts, nil
+}
+
+// addAbortedStarts resets the state that an undo would keep, if it may have archived records that the undo revives.
+func addAbortedStarts(offsets map[int32]int64, progress []shareProgress, aborted map[int32]int64) {
+	for _, p := range progress {
+		first, found := aborted[p.key.Partition]
+		if found && p.used() && !p.drilled() && (p.StartOffset > first || p.Completed > 0) {
+			offsets[p.key.Partition] = min(p.StartOffset, first)
+		}
+	}
 }
 
 // revertedStarts returns the start offsets that an undo restores in the partitions of one topic.

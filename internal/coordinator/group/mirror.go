@@ -80,13 +80,13 @@ func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOf
 	return res
 }
 
-// hasOffset reports whether an offset is committed as it is. g may be nil.
+// hasOffset reports whether an offset is committed as it is. A rewound offset must still become a copy. g may be nil.
 func (g *group) hasOffset(o Offset) bool {
 	if g == nil {
 		return false
 	}
 	c, ok := g.offsets[TopicPartition{o.Topic, o.Partition}]
-	return ok && c.TopicID == o.TopicID && c.Offset == o.Offset && c.LeaderEpoch == o.LeaderEpoch && c.Metadata == o.Metadata
+	return ok && !c.rewound() && c.TopicID == o.TopicID && c.Offset == o.Offset && c.LeaderEpoch == o.LeaderEpoch && c.Metadata == o.Metadata
 }
 
 // CopyStartOffsets is CopyOffsets for a share group.
@@ -128,14 +128,18 @@ func (m *Machine) Rewind(limit func(*Committed) (offset int64, leaderEpoch int32
 	res := coordinator.Result{Replies: []coordinator.Reply{func(err error) { answer(m.full(size), err) }}}
 	beyond := func(c *Committed) bool {
 		offset, _ := limit(c)
-		return c.Offset > offset || (c.Local || c.Replaced != nil) && offset < math.MaxInt64
+		return c.Offset > offset || (c.Local || c.Replaced != nil && !c.rewound()) && offset < math.MaxInt64
 	}
 	for _, id := range m.sorted() {
 		for _, c := range m.groups[id].sortedOffsets(beyond) {
 			if offset, epoch := limit(&c); c.Offset > offset {
 				c.Offset, c.LeaderEpoch = offset, epoch
 			}
+			copied := c.wasCopied()
 			c.Local, c.Replaced = false, nil
+			if !copied {
+				c.Replaced = &Replaced{Offset: -1, LeaderEpoch: -1}
+			}
 			rec := OffsetRecord(id, c)
 			size += coordinator.Size([]coordinator.Record{rec})
 			if m.full(size) {
@@ -166,7 +170,7 @@ func FindFailoverPoint(img *metadata.Image, tp TopicPartition) (_ FailoverPoint,
 
 // Limits reports whether an offset was stored before the failover, and lies beyond the copy.
 func (p FailoverPoint) Limits(c *Committed) bool {
-	afterCutover := c.Replaced != nil && !c.Local // a client has committed it
+	afterCutover := c.Replaced != nil && !c.Local && !c.rewound() // a client has committed it
 	return !afterCutover && c.CommitMillis < p.Millis && c.Offset > p.Offset
 }
 

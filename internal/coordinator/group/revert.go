@@ -15,8 +15,12 @@ const replacedBytes = 20
 type Replaced struct {
 	Offset      int64 // -1: the mirror had copied none
 	LeaderEpoch int32
-	Millis      int64 // of that first commit
+	Millis      int64 // of that first commit; 0 if the offset is rewound
 }
+
+// rewound reports whether a truncation has left an offset that never was the source's, and no client has committed since.
+// The mirror may replace it. Unless that happens, a later drill must not take it for a copy and return to it.
+func (c *Committed) rewound() bool { return !c.wasCopied() && c.Replaced.Millis == 0 }
 
 func (r *Replaced) encode() []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, replacedBytes), uint64(r.Offset))
@@ -47,6 +51,8 @@ func (m *Machine) markMirrored(id string, c *Committed) {
 	switch old, exists := m.latestOffsets(id)[c.TopicPartition]; {
 	case !exists || old.TopicID != c.TopicID:
 		c.Replaced = &Replaced{Offset: -1, LeaderEpoch: -1, Millis: c.CommitMillis}
+	case old.rewound():
+		c.Replaced = &Replaced{Offset: -1, LeaderEpoch: -1, Millis: old.CommitMillis}
 	case old.Replaced != nil:
 		c.Replaced = old.Replaced
 	default:
@@ -66,6 +72,15 @@ type DrillTopic struct {
 	// Undone is set if the topic becomes a copy again. Any other topic has remained one, and may have been the input.
 	Undone      bool
 	SinceMillis int64 // the start of the drill
+	// Aborted has by partition the first offset of the transactions that the undone failover has aborted. The source
+	// can commit them.
+	Aborted map[int32]int64
+}
+
+// passedAborted reports whether a group that the source does not have may have skipped records that the undo revives.
+func (d Drill) passedAborted(c *Committed) bool {
+	first, found := d[c.Topic].Aborted[c.Partition]
+	return found && c.Offset > first && !c.wasCopied()
 }
 
 // reverts reports whether an offset belongs to the drill. A group that has moved here earlier keeps its progress in the
@@ -85,7 +100,7 @@ func (d Drill) reverts(c *Committed) bool {
 // Reversion names the groups that the end of a drill affects.
 type Reversion struct {
 	Reverted []string
-	// Active are the groups of the source that would commit the drill's progress again.
+	// Active are the groups that would commit the drill's progress again.
 	Active []string
 }
 
@@ -103,7 +118,8 @@ func (m *Machine) PlanRevert(d Drill, answer func(Reversion, error)) coordinator
 	return coordinator.Result{Reads: true, Replies: []coordinator.Reply{func(err error) { answer(r, err) }}}
 }
 
-// continuesDrill reports whether a group has a member or an open transaction that can replace a copied offset of the drill.
+// continuesDrill reports whether a group has a member or an open transaction that can commit the drill's progress again.
+// A running consumer does not notice an undo, because the source's records have earlier leader epochs than the drill's.
 func (m *Machine) continuesDrill(id string, d Drill) bool {
 	g := m.groups[id]
 	subscribed, known := g.subscribedTopics()
@@ -113,7 +129,7 @@ func (m *Machine) continuesDrill(id string, d Drill) bool {
 	}
 	for tp, c := range g.offsets {
 		affected := d.reverts(&c) || d[tp.Topic].Undone
-		if affected && c.wasCopied() && (consumes(tp.Topic) || g.hasPending(tp)) {
+		if affected && (consumes(tp.Topic) || g.hasPending(tp)) {
 			return true
 		}
 	}
@@ -134,14 +150,8 @@ func (m *Machine) Revert(d Drill, answer func(more bool, err error)) coordinator
 	size := 0
 	res := coordinator.Result{Replies: []coordinator.Reply{func(err error) { answer(m.full(size), err) }}}
 	for _, id := range m.sorted() {
-		for _, c := range m.groups[id].sortedOffsets(d.reverts) {
-			rec := offsetTombstone(id, c.TopicPartition)
-			if c.wasCopied() {
-				rec = OffsetRecord(id, Committed{
-					TopicPartition: c.TopicPartition, TopicID: c.TopicID, Offset: c.Replaced.Offset, LeaderEpoch: c.Replaced.LeaderEpoch,
-					CommitMillis: c.CommitMillis, ExpireMillis: -1,
-				})
-			}
+		for _, c := range m.groups[id].sortedOffsets(func(c *Committed) bool { return d.reverts(c) || d.passedAborted(c) }) {
+			rec := d.revertedRecord(id, c)
 			size += coordinator.Size([]coordinator.Record{rec})
 			if m.full(size) {
 				return res
@@ -150,4 +160,18 @@ func (m *Machine) Revert(d Drill, answer func(more bool, err error)) coordinator
 		}
 	}
 	return res
+}
+
+func (d Drill) revertedRecord(id string, c Committed) coordinator.Record {
+	switch {
+	case !d.reverts(&c):
+		c.Offset, c.LeaderEpoch = d[c.Topic].Aborted[c.Partition], -1
+		return OffsetRecord(id, c)
+	case c.wasCopied():
+		return OffsetRecord(id, Committed{
+			TopicPartition: c.TopicPartition, TopicID: c.TopicID, Offset: c.Replaced.Offset, LeaderEpoch: c.Replaced.LeaderEpoch,
+			CommitMillis: c.CommitMillis, ExpireMillis: -1,
+		})
+	}
+	return offsetTombstone(id, c.TopicPartition)
 }

@@ -1,6 +1,7 @@
 package copier
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -157,7 +159,9 @@ func (p *partition) seal() *report {
 	p.mu.Unlock()
 	open := &clusterv1.ReportMirror_Aborting{}
 	var markers []replica.Marker
-	for _, producer := range p.copy.Producers() {
+	all := p.copy.Producers() // an undo needs the oldest transaction, also if not all are listed
+	slices.SortStableFunc(all, func(a, b producers.Producer) int { return cmp.Compare(a.TxnStartOffset, b.TxnStartOffset) })
+	for _, producer := range all {
 		if producer.TxnStartOffset < 0 {
 			continue
 		}

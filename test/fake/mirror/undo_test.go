@@ -413,6 +413,80 @@ func TestAnUndoRevertsTheOffsetsOfTheDrill(t *testing.T) {
 	})
 }
 
+func TestGroupsOfTheStandbyReceiveTheTransactionsThatAnUndoRevives(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.CreateTopic("jobs", 1, -1)
+		src.Produce("jobs", 0, "shared")
+		open := src.beginTransaction("txn", "jobs", "revived")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "jobs")
+		dst.commitOffset("native", "jobs", 1)
+		committed := time.Now()
+		dst.Await("a later millisecond for the drill", func() bool { return time.Since(committed) > time.Millisecond })
+		dst.setOffsetReset("workers", "earliest")
+		dst.setGroupConfig("workers", "share.isolation.level", "read_committed")
+		dst.work(0)
+		dst.failOver("jobs")
+		dst.ProduceWith(dst.NewClient(), "jobs", 0, "drill")
+		dst.work(3)
+		dst.commitOffset("native", "jobs", 4)
+		src.Must(open.EndTransaction(src.Ctx, kgo.TryCommit))
+
+		_, err := dst.undo(true)
+		dst.Must(err)
+		awaitCopied(src, dst, "jobs")
+		dst.awaitOffset("native", "jobs", 1)
+		dst.awaitShareStart(1)
+	})
+}
+
+func TestAnUndoWaitsForAGroupOfTheStandby(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.CreateTopic("t", 1, -1)
+		src.Produce("t", 0, "shared")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "t")
+		dst.commitOffset("native", "t", 0)
+		member := dst.joinGroup("native", "t")
+		defer member.Close()
+		dst.failOver("t")
+		_, err := dst.undo(true)
+		wantText(t, err, `group "native" still consumes`)
+	})
+}
+
+func TestASecondDrillRevertsOnlyCopiedOffsets(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.CreateTopic("t", 1, -1)
+		src.Produce("t", 0, "a", "b", "c")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "t")
+		dst.commitOffset("native", "t", 1)
+		dst.commitOffset("copied", "t", 1)
+		src.commitOffset("clock", "t", 0)
+		dst.awaitOffset("clock", "t", 0) // the drill starts in a later millisecond than those commits
+		dst.failOver("t")
+		src.commitOffset("copied", "t", 1)
+		_, err := dst.undo(true)
+		dst.Must(err)
+		for offset := int64(1); offset <= 2; offset++ { // a complete copy of the offsets
+			src.commitOffset("clock", "t", offset)
+			dst.awaitOffset("clock", "t", offset)
+		}
+
+		dst.failOver("t")
+		dst.commitOffset("native", "t", 3)
+		dst.commitOffset("copied", "t", 3)
+		plan, err := dst.undo(true)
+		dst.Must(err)
+		wantText(t, mirrors.Texts(plan.GetRevertedGroups()), `^\[copied\]$`)
+		dst.awaitOffset("native", "t", 3)
+	})
+}
+
 func TestAnUndoRevertsAShareGroup(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
