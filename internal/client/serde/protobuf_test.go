@@ -92,3 +92,27 @@ func TestProtobufEncodingRejectsValuesThatReadersWouldNotGet(t *testing.T) {
 		}
 	}
 }
+
+func TestTheNameOfAMessageDoesNotBecomeTheValueOfAField(t *testing.T) {
+	encode, err := protobufEncoding(proto3+`package p; message A { optional string kind = 1 [json_name = "@type"]; } message B { int32 b = 1; }`, nil, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, document := range []string{`{"@type":"p.A"}`, `{"@type":"p.B"}`} {
+		got, err := encode(nil, []byte(document))
+		if err == nil || !strings.Contains(err.Error(), "ambiguous") {
+			t.Errorf("%s: got %q, %v; want an ambiguity", document, got, err)
+		}
+	}
+	for document, want := range map[string]string{
+		`{"@type":"B"}`:              "\x00\x0a\x01B",
+		`{"kind":"p.B"}`:             "\x00\x0a\x03p.B",
+		`{"@type":"p.A","kind":"x"}`: "\x00\x0a\x01x",
+		`{"@type":"p.B","b":1}`:      "\x02\x02\x08\x01",
+	} {
+		got, err := encode(nil, []byte(document))
+		if err != nil || string(got) != want {
+			t.Errorf("%s: got %q, %v; want %q", document, got, err, want)
+		}
+	}
+}

@@ -34,7 +34,7 @@ func protobufEncoding(text string, used []schema.Dependency, message string) (ap
 		if err != nil {
 			return nil, reader.suggestMessage(document, err)
 		}
-		if err := rejectMembers(document, contested); err != nil {
+		if err := cmp.Or(rejectMembers(document, contested), reader.rejectTypeAsField(document, m)); err != nil {
 			return nil, err
 		}
 		if message != "" && m.Descriptor() != descriptor {
@@ -65,6 +65,25 @@ func (r protoReader) suggestMessage(document []byte, problem error) error {
 		}
 	}
 	return problem
+}
+
+// rejectTypeAsField returns an error if a document names a message as the decoder does, but m has that name as the value of a field.
+// Schemas for JSON-LD give a field the JSON name typeMember.
+func (r protoReader) rejectTypeAsField(document []byte, m protoreflect.Message) error {
+	field := m.Descriptor().Fields().ByJSONName(typeMember)
+	if field == nil || !m.Has(field) {
+		return nil
+	}
+	v, err := input.ParseJSON(document)
+	if err != nil {
+		return err
+	}
+	name := protoreflect.FullName(v.Get(typeMember).Text())
+	if _, isMessage := r.file.FindDescriptorByName(name).(protoreflect.MessageDescriptor); !isMessage || v.Get(field.TextName()) != nil {
+		return nil
+	}
+	return fmt.Errorf("the member %q is ambiguous, because it names the message %s and is the JSON name of a field; "+
+		"rename it to %q, or remove it and select that message", typeMember, name, field.TextName())
 }
 
 // addContestedNames adds the names that belong to one field and are the JSON name of another, in all messages that some messages
