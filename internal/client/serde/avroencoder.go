@@ -166,30 +166,29 @@ func (e *avroEncoder) block(count int, element func(int) error) error {
 }
 
 func (e *avroEncoder) record(of *avro.Type, v *input.Value, depth int) error {
-	known := 0
-	if name := v.Get(typeMember); name != nil && acceptsTypeMember(of) && !e.inDefault {
-		known++
-		if name.Text() != of.Name {
-			return expected(of)
-		}
-	}
-	for _, field := range of.Fields {
-		if v.Get(field.Name) != nil {
-			known++
-		}
-	}
-	e.steps -= len(of.Fields)
-	if known < len(v.Members()) && !e.inDefault {
-		for _, m := range v.Members() {
-			if m.Name != typeMember && !of.HasField(m.Name) {
-				return fmt.Errorf("%s has no field %.100q", of.Name, m.Name)
-			}
+	if !e.inDefault {
+		if err := e.checkMembers(of, v); err != nil {
+			return err
 		}
 	}
 	return encodeEach(len(of.Fields), func(i int) error {
 		field := of.Fields[i]
 		return within(field.Name, e.field(field, v.Get(field.Name), depth+1))
 	})
+}
+
+// checkMembers rejects an object of another record. Its work depends only on the object, because a union tries each of its records.
+func (e *avroEncoder) checkMembers(of *avro.Type, v *input.Value) error {
+	if name := v.Get(typeMember); name != nil && acceptsTypeMember(of) && name.Text() != of.Name {
+		return expected(of)
+	}
+	for _, m := range v.Members() {
+		e.steps--
+		if m.Name != typeMember && !of.HasField(m.Name) {
+			return fmt.Errorf("%s has no field %.100q", of.Name, m.Name)
+		}
+	}
+	return nil
 }
 
 func (e *avroEncoder) field(field avro.Field, v *input.Value, depth int) error {

@@ -286,3 +286,20 @@ func TestAnIndexBetweenMovedMapsIsNotGuessed(t *testing.T) {
 		t.Errorf("got %s, %v", p.Data, p.Err)
 	}
 }
+
+func TestTheFieldsOfOtherBranchesTakeNoWork(t *testing.T) {
+	const count = 2000
+	var fields []string
+	for i := range 2000 {
+		fields = append(fields, fmt.Sprintf(`{"name":"f%d","type":"int"}`, i))
+	}
+	encode, err := avroEncoding(`{"type":"array","items":[{"type":"record","name":"Small","fields":[{"name":"f1","type":"int"}]},
+		{"type":"record","name":"Large","fields":[`+strings.Join(fields, ",")+`]}]}`, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := encode(nil, []byte("["+strings.Repeat(`{"f1":1},`, count-1)+`{"f1":1}]`))
+	if want := string(binary.AppendVarint(nil, count)) + strings.Repeat("\x00\x02", count) + "\x00"; err != nil || string(got) != want {
+		t.Errorf("got %d bytes, %v; want %d", len(got), err, len(want))
+	}
+}
