@@ -238,6 +238,21 @@ func TestAVersionIsNotDisplacedWhileTheSourceImportsItsSubject(t *testing.T) {
 	b.want("s.displaced-60001/1=60001")
 }
 
+func TestAnIDInAnotherSubjectProvesNoDeletionDuringAnImport(t *testing.T) {
+	a, b := newSites(t)
+	a.register("other", "shared")
+	a.register("s", "purged")
+	b.mirror(a, SourceClaim, false)
+	b.register("s", "shared")
+	a.remove("s", 1, false, true)
+	a.write(a.SetMode("s", Import, true))
+	b.mirror(a, SourceClaim, false)
+	b.want("*other/1=1 *s/2=1")
+	a.write(a.SetMode("s", ReadWrite, false))
+	b.mirror(a, SourceClaim, false)
+	b.want("*other/1=1")
+}
+
 func TestAPartialCutoverKeepsLocalChanges(t *testing.T) {
 	for claim, want := range map[Claim]string{
 		SharedClaim: "*kept/1=1 *kept/2=60001 kept.displaced-3/1=3 new/1=4",

@@ -60,6 +60,7 @@ func (m *merger) removeVersions() {
 		deleted := sameSchema(m.local.SchemaOf(v), m.from.Assigned(v.ID))
 		switch {
 		case m.local.isReferenced(v.Subject, v.Number): // another version in its place would change the referrer's meaning
+		case m.awaitsImport(v) && m.from.Schema(v.ID) != nil: // the ID may have arrived in another subject first
 		case deleted:
 			m.write(m.deletion(v)...)
 			m.noteChange(v, "is deleted, as in the other cluster")
