@@ -44,7 +44,7 @@ func unsupportedSetting(name, why string) error {
 	return state.Errorf(http.StatusUnprocessableEntity, "The setting %.60q is not supported%s.", name, why)
 }
 
-// checkUpdate rejects the settings that would have no effect.
+// checkUpdate rejects the settings that would have no effect, and an empty level.
 func (c *call) checkUpdate(subject string, u *configUpdate, named map[string]json.RawMessage) error {
 	names, setters := slices.Sorted(maps.Keys(named)), u.setters(nil)
 	if len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return setters[name] != nil }) {
@@ -54,6 +54,8 @@ func (c *call) checkUpdate(subject string, u *configUpdate, named map[string]jso
 		return err
 	}
 	switch {
+	case string(named["compatibility"]) == `""` && u.Level == "": // an unset variable in a script must not remove the level
+		return state.Errorf(state.CodeInvalidLevel, "The compatibility level is empty; name a level, or send null to remove it.")
 	case u.ValidateRules != nil && *u.ValidateRules:
 		return unsupportedSetting("validateRules", ", because only clients evaluate rules; remove it, or set it to false")
 	case u.Alias != "" && subject == state.Global:

@@ -14,6 +14,9 @@ func TestNoSettingIsIgnored(t *testing.T) {
 		`PUT /config/a {"compatibilityLevel":"NONE","compatibility":"FORWARD"}`, `{"compatibility":"FORWARD"}`,
 		`PUT /config/a {"validateRules":false,"aliasForDeks":null}`, `{"validateRules":false}`,
 		`PUT /config/a {"compatibilityPolicy":"loose"}`, 42203,
+		`PUT /config {"compatibility":""}`, 42203,
+		`PUT /config/a {"compatibility":"","normalize":true}`, 42203,
+		"GET /config/a", `{"compatibilityLevel":"FORWARD"}`,
 
 		`PUT /mode/a {"mode":"READONLY"}`, `{}`,
 		`PUT /mode/a {"mode":null}`, `{}`,
@@ -165,4 +168,14 @@ func TestCORS(t *testing.T) {
 			t.Errorf("%+v: got %d %v", c, code, header)
 		}
 	}
+}
+
+func TestAnEmptyValueIsACompatibilityGroup(t *testing.T) {
+	script(t,
+		`PUT /config {"compatibilityGroup":"g"}`, `{}`,
+		`POST /subjects/a/versions {"schema":"\"int\""}`, `{"id":1}`,
+		`POST /subjects/a/versions {"schema":"\"string\"","metadata":{"properties":{"other":""}}}`, 409,
+		`POST /subjects/a/versions {"schema":"\"string\"","metadata":{"properties":{"g":""}}}`, `{"id":2}`,
+		`POST /subjects/a/versions {"schema":"\"long\"","metadata":{"properties":{"g":""}}}`, 409,
+	)
 }

@@ -53,6 +53,13 @@ func (m *Metadata) property(key string) string {
 	return m.Properties[key]
 }
 
+// sharesProperty reports whether a property is equal in both, or missing in both. As in Confluent, an empty value is not missing.
+func (m *Metadata) sharesProperty(other *Metadata, key string) bool {
+	ours, inOurs := cmp.Or(m, &Metadata{}).Properties[key]
+	theirs, inTheirs := cmp.Or(other, &Metadata{}).Properties[key]
+	return ours == theirs && inOurs == inTheirs
+}
+
 // withVersion returns a canonical copy with versionProperty set, or removed if version is empty.
 func (m *Metadata) withVersion(version string) *Metadata {
 	merged := mergeMetadata(m, &Metadata{Properties: map[string]string{versionProperty: version}})

@@ -334,7 +334,7 @@ func (s *State) conflicts(ctx context.Context, c *candidate, config Config, vers
 	}
 	for _, v := range slices.Backward(versions) {
 		stored := s.SchemaOf(v)
-		if config.Group != "" && stored.Metadata.property(config.Group) != c.Metadata.property(config.Group) {
+		if config.Group != "" && !stored.Metadata.sharesProperty(c.Metadata, config.Group) {
 			continue
 		}
 		old, err := s.Parse(stored, nil)
