@@ -62,6 +62,9 @@ func (s *Service) revert(ctx context.Context, img *metadata.Image, plan *adminv1
 	}
 	req := &mirrorv1.RevertRequest{Mirror: plan.GetMirror().GetName(), Topics: topicNames(plan.GetTopics()), ValidateOnly: validateOnly}
 	resp, err := s.o.RevertOffsets(ctx, img, req)
+	if status.Code(err) == codes.Unimplemented { // release 0.4.0
+		return nil, invalidf("a node runs a release that cannot revert the offsets of groups; upgrade all nodes, and repeat the command")
+	}
 	if err != nil {
 		return nil, metadata.Errorf(metadata.CodeRequestTimedOut,
 			"cannot reach the offsets of all groups: %v; check 'chronik-server cluster status', and repeat the command", err)

@@ -1,0 +1,26 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+func TestAnUndoAdvisesTheUpgradeOfAnOldCoordinator(t *testing.T) {
+	s := &Service{o: Options{RevertOffsets: func(context.Context, *metadata.Image, *mirrorv1.RevertRequest) (*mirrorv1.RevertResponse, error) {
+		return nil, fmt.Errorf("node 2: %w", status.Error(codes.Unimplemented, "unknown method"))
+	}}}
+	plan := &adminv1.ReverseMirrorResponse{Topics: []*adminv1.ReverseMirrorResponse_Topic{{Name: "t"}}}
+	err := s.addGroups(t.Context(), metadata.Empty(), plan)
+	if err == nil || !strings.Contains(err.Error(), "upgrade all nodes") {
+		t.Errorf("got %v, want the advice to upgrade", err)
+	}
+}
