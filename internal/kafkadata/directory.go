@@ -32,8 +32,8 @@ const (
 
 var (
 	// brokerFile matches what Kafka or Chronik creates in a data directory, except for logs, the lock and the identity.
-	brokerFile = regexp.MustCompile(`^(.*-offset-checkpoint|\.kafka_cleanshutdown|bootstrap\.checkpoint|kafka-export\.json|remote-log-index-cache|remote-cache|` +
-		`log-directories\.[0-9a-f]{32}|` +
+	brokerFile = regexp.MustCompile(`^(.*-offset-checkpoint|\.kafka_cleanshutdown|bootstrap\.checkpoint|remote-log-index-cache|remote-cache|` +
+		`kafka-export\.(json|snapshot)|log-directories\.[0-9a-f]{32}|` +
 		`__(cluster|raft)_metadata-0.*|clean-shutdown|registration|reserve|recovery-point|trimmed-starts|flushed-offsets|` +
 		`object-store\.json|shared\.wal.*)(\.tmp)?$`)
 	retiredLog = regexp.MustCompile(`-\d+\.[0-9a-f]{32}-(delete|stray|future)$`)

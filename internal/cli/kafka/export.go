@@ -162,8 +162,17 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 
 func (e *exporter) snapshot(node *export.Node, cfg *config.Config) (*export.Snapshot, error) {
 	existing, err := export.LoadSnapshot(e.fs, cmp.Or(e.readFrom, e.writeTo))
-	if e.writeTo == "" || node.Metadata == nil { // a repeated run uses the file of the first
+	if e.writeTo == "" {
 		return existing, err
+	}
+	if node.Metadata == nil { // a repeated run uses the snapshot of the first
+		if errors.Is(err, fs.ErrNotExist) {
+			existing, err = export.LoadSnapshot(e.fs, node.SnapshotCopy())
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%w; the conversion has started, so it needs the file of its first run, or of another node", err)
+		}
+		return existing, nil
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s exists and is not a readable snapshot, so it was not overwritten; choose another name", e.writeTo)

@@ -31,7 +31,7 @@ func (n *Node) Convert(ctx context.Context, s *Snapshot) error {
 	}
 	n.Position = s.Source // a repetition must not install an older snapshot
 	for _, step := range []func() error{
-		func() error { return n.WithReserve(n.begin) },
+		func() error { return n.WithReserve(func() error { return n.begin(s) }) },
 		n.guardMetadataDir,
 		func() error { return n.eachDir(n.removeOwnFiles) },
 		func() error { return n.convertLogs(ctx) },
@@ -62,7 +62,7 @@ func (n *Node) WithReserve(write func() error) error {
 	return write()
 }
 
-func (n *Node) begin() error {
+func (n *Node) begin(s *Snapshot) error {
 	n.Checksum = n.checksum()
 	manifest, err := json.Marshal(n)
 	if err != nil {
@@ -72,6 +72,10 @@ func (n *Node) begin() error {
 		return err
 	}
 	if err := kafkadata.Finish(n.fs, n.dirs); err != nil {
+		return err
+	}
+	// The metadata log is removed next, and the operator's file may be in a container or in /tmp, which a crash discards.
+	if err := s.Save(n.fs, n.SnapshotCopy()); err != nil {
 		return err
 	}
 	if err := vfs.ReplaceFileDurable(n.fs, n.path(manifestName), manifest); err != nil {

@@ -22,6 +22,7 @@ import (
 
 const (
 	manifestName  = "kafka-export.json"
+	snapshotName  = "kafka-export.snapshot"
 	metaName      = "meta.properties"
 	metadataTopic = "__cluster_metadata"
 
@@ -139,6 +140,9 @@ func (n *Node) loadPending() bool {
 
 func (n *Node) path(name string) string { return filepath.Join(n.dirs.Data, name) }
 
+// SnapshotCopy returns the path at which Convert keeps its snapshot. Releases up to 0.4.0 have kept none.
+func (n *Node) SnapshotCopy() string { return n.path(snapshotName) }
+
 func (n *Node) metadataLog() string { return filepath.Join(n.dirs.Metadata, metadataTopic+"-0") }
 
 func (n *Node) checksum() uint32 {
@@ -177,7 +181,7 @@ func (n *Node) Check(s *Snapshot) (kafkadata.Findings, error) {
 	case !s.Source.Covers(own):
 		remedy := "run the export with --write-snapshot on this node, and then with that file on all others"
 		if n.Metadata == nil {
-			remedy = "use the snapshot that this node was exported with"
+			remedy = "use the snapshot that this node was exported with; --write-snapshot with a new file name writes it again"
 		}
 		r.block(subject, fmt.Sprintf("the snapshot is stale: it ends at %v, and this node's metadata log at %v", s.Source, own), remedy)
 	default:

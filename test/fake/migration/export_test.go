@@ -148,7 +148,7 @@ func TestFilesHaveKafkasForm(t *testing.T) {
 	}
 	for name := range files {
 		if path.Dir(name) == "/data" && !strings.HasSuffix(name, "-offset-checkpoint") &&
-			!slices.Contains([]string{".lock", ".kafka_cleanshutdown", "meta.properties", "kafka-export.json"}, path.Base(name)) {
+			!slices.Contains([]string{".lock", ".kafka_cleanshutdown", "meta.properties", "kafka-export.json", "kafka-export.snapshot"}, path.Base(name)) {
 			t.Errorf("%s remains", name)
 		}
 	}
@@ -250,6 +250,11 @@ func TestPowerCutAtEveryStep(t *testing.T) {
 				}
 				if (done || datadir.IsKafka(s.disk, "/data")) && !maps.Equal(want, s.files("/")) {
 					t.Fatalf("step %d: Kafka can start on an incomplete export: %s", step, cmp.Diff(want, s.files("/")))
+				}
+				_, metaErr := datadir.LoadMeta(s.disk, "/data")
+				_, copyErr := export.LoadSnapshot(s.disk, "/data/kafka-export.snapshot")
+				if metaErr != nil && copyErr != nil {
+					t.Fatalf("step %d: Chronik cannot start, and the directory has no snapshot: %v", step, copyErr)
 				}
 				if err := s.export(s.disk, original.snapshot); err != nil || !maps.Equal(want, s.files("/")) {
 					t.Fatalf("step %d: the repetition gave error %v and differs: %s", step, err, cmp.Diff(want, s.files("/")))

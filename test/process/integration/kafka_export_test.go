@@ -67,6 +67,8 @@ func TestKafkaExportCommand(t *testing.T) {
 	for range 2 {
 		export(0, "exported", "--write-snapshot", file, "--yes")
 	}
+	export(0, "exported", "--write-snapshot", file+".lost", "--yes")
+	export(0, "can be exported", "--snapshot", file+".lost", "--dry-run")
 
 	n.As("standalone", "-o", "kafka.import=true")
 	if err := n.Start(); err != nil {
