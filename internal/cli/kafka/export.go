@@ -37,6 +37,7 @@ type exporter struct {
 	fs                vfs.OS
 	readFrom, writeTo string
 	listener, format  string
+	listenerGiven     bool
 	dryRun, yes       bool
 	skipVerify        bool
 }
@@ -74,18 +75,13 @@ func exportCommand(g *command.Globals) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if e.writeTo != "" && !flags.Changed("controller-listener") && hasDynamicQuorum(cfg) {
+		e.listenerGiven = flags.Changed("controller-listener")
+		if e.writeTo != "" && !e.listenerGiven && export.HasDynamicQuorum(cfg) {
 			return command.Usagef("the configuration has a dynamic quorum; add --controller-listener with the first of controller.listener.names")
 		}
 		return e.run(cmd.Context(), cfg)
 	}
 	return cmd
-}
-
-func hasDynamicQuorum(cfg *config.Config) bool {
-	return slices.ContainsFunc(cfg.Notes(), func(n config.Note) bool {
-		return n.Name == "controller.quorum.bootstrap.servers" && n.Outcome != config.Ignored
-	})
 }
 
 func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
@@ -172,7 +168,7 @@ func (e *exporter) snapshot(node *export.Node, cfg *config.Config) (*export.Snap
 		if err != nil {
 			return nil, fmt.Errorf("%w; the conversion has started, so it needs the file of its first run, or of another node", err)
 		}
-		return existing, nil
+		return existing, e.checkSameQuorum(existing)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s exists and is not a readable snapshot, so it was not overwritten; choose another name", e.writeTo)
@@ -190,6 +186,15 @@ func (e *exporter) snapshot(node *export.Node, cfg *config.Config) (*export.Snap
 	}
 	snapshot.Purges = node.Purges(snapshot.Image)
 	return snapshot, nil
+}
+
+// checkSameQuorum rejects a --controller-listener that a repeated run cannot apply, because the voters were in the metadata log.
+func (e *exporter) checkSameQuorum(s *export.Snapshot) error {
+	if !e.listenerGiven || e.listener == s.ControllerListener() {
+		return nil
+	}
+	return fmt.Errorf("the conversion has started with --controller-listener=%q, and this node cannot change it; keep that value, or write "+
+		"a new snapshot on a node that is not exported; if all are, cancel the export as in docs/migration/export.md, and start over", s.ControllerListener())
 }
 
 // readMetadata works on a copy in memory, because opening the store would write to it.

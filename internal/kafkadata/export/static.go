@@ -26,6 +26,7 @@ func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	r.saslSettings(c, readByKafka(c))
 	r.dynamicMechanisms(c, moved)
 	r.tlsSettings(c)
+	r.quorum(c, s)
 	r.replicationDefaults(c, s.Image)
 	r.replicaPairs(s.Image)
 	r.staticUncleanElections(c, s.Image)

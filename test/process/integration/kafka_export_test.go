@@ -67,6 +67,7 @@ func TestKafkaExportCommand(t *testing.T) {
 	for range 2 {
 		export(0, "exported", "--write-snapshot", file, "--yes")
 	}
+	export(1, "cannot change it", "--write-snapshot", file, "--yes", "--controller-listener", "CONTROLLER")
 	export(0, "exported", "--write-snapshot", file+".lost", "--yes")
 	export(0, "can be exported", "--snapshot", file+".lost", "--dry-run")
 
