@@ -119,22 +119,32 @@ func (l ClosedLog) Export(fsys vfs.FS, dir string) error {
 	return removeFiles(fsys, logDir, txnCheckpointName)
 }
 
-// AddedFiles estimates how many small files with content the log gains in Export.
-func (l ClosedLog) AddedFiles(fsys vfs.FS, dir string) (added int) {
-	has := func(name string) bool {
-		info, err := fsys.Stat(filepath.Join(dir, l.ID.String(), name))
-		return err == nil && info.Size > 0
+// AddedFiles estimates how many files a log with these entries gains in Export, and how many files get their first content.
+func (l ClosedLog) AddedFiles(entries []vfs.FileInfo) (created, filled int64) {
+	hasContent := map[string]bool{offsetName(l.End, logSuffix): false, offsetName(l.End, indexSuffix): false} // after Export
+	if l.NoProducers && l.End > 0 {
+		hasContent[offsetName(l.End, snapshotSuffix)] = true
 	}
-	if l.NoProducers && l.End > 0 && !has(offsetName(l.End, snapshotSuffix)) {
-		added++
+	sizes := map[string]int64{}
+	for _, e := range entries {
+		sizes[e.Name] = e.Size
+		if base, ok := parseOffsetName(e.Name, logSuffix); ok && e.Size > 0 {
+			hasContent[offsetName(base, indexSuffix)], hasContent[offsetName(base, timeIndexSuffix)] = false, true
+		}
 	}
-	if l.End > l.Active && !has(offsetName(l.Active, timeIndexSuffix)) {
-		added++
+	for name, content := range hasContent {
+		size, exists := sizes[name]
+		if !exists {
+			created++
+		}
+		if content && size == 0 {
+			filled++
+		}
 	}
-	if added > 0 && has(txnCheckpointName) { // it is removed
-		added--
+	if sizes[txnCheckpointName] > 0 { // it is removed, but other logs may need the room earlier
+		return max(created-1, 0), max(filled-1, 0)
 	}
-	return added
+	return created, filled
 }
 
 // rebuildIndexes indexes a segment's batches up to the first corrupt header. It removes the time index first and writes it

@@ -40,6 +40,7 @@ type exporter struct {
 	listenerGiven     bool
 	dryRun, yes       bool
 	skipVerify        bool
+	skipSpaceCheck    bool
 }
 
 func exportCommand(g *command.Globals) *cobra.Command {
@@ -63,6 +64,7 @@ func exportCommand(g *command.Globals) *cobra.Command {
 	flags.StringVar(&e.listener, "controller-listener", "", "create a dynamic quorum whose controller listener has this `name` (default: a static quorum)")
 	flags.BoolVar(&e.dryRun, "dry-run", false, "check the node and write the snapshot, but do not convert the directory")
 	flags.BoolVar(&e.skipVerify, "skip-verify", false, "do not read all records; use it after a dry run has verified them")
+	flags.BoolVar(&e.skipSpaceCheck, "skip-space-check", false, "do not estimate the required space; if the disk fills up, neither broker starts")
 	flags.BoolVarP(&e.yes, "yes", "y", false, "do not ask for confirmation")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if (e.readFrom == "") == (e.writeTo == "") {
@@ -103,6 +105,7 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 		return fmt.Errorf("%s belongs to node %d, but the configuration has node.id=%d; pass the configuration of node %[2]d", dirs.Data, node.ID, cfg.NodeID)
 	}
 	cfg.NodeID = node.ID // selects the dynamic settings; the command does not require node.id
+	node.SkipSpaceCheck = e.skipSpaceCheck
 	node.EncodeSchemas = func(records []coordinator.Record, leaderEpoch int32) ([]byte, export.SchemaDifferences, error) {
 		level, _ := schema.ParseLevel(cfg.RegistryCompatibility) // the configuration has checked it
 		content, differences, err := confluent.Encode(records, leaderEpoch, level)
@@ -112,12 +115,13 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 	if err != nil {
 		return err
 	}
+	groups := node.CheckGroups(snapshot, cfg.OffsetsRetention)
+	followers := node.PlanFollowers(snapshot, cfg) // before Check, because the logs that it sets aside need less space
 	findings, err := node.Check(snapshot)
 	if err != nil {
 		return err
 	}
-	findings = slices.Concat(findings, node.CheckGroups(snapshot, cfg.OffsetsRetention), node.PlanFollowers(snapshot, cfg),
-		export.StaticSettings(cfg, snapshot), node.CheckPaths(cfg))
+	findings = slices.Concat(findings, groups, followers, export.StaticSettings(cfg, snapshot), node.CheckPaths(cfg))
 	if !e.skipVerify && node.Metadata != nil && export.Blocked(findings) == nil {
 		fmt.Fprintf(e.Err, "verifying all records of node %d\n", node.ID)
 		defects, err := node.Verify(ctx)

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -124,6 +125,7 @@ func (n *Node) removeOwnFiles(dir string) error {
 func (n *Node) convertLogs(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(concurrentLogs)
+	var rewriting sync.Mutex // checkSpace leaves room for the copy of one segment
 	for _, l := range n.Logs {
 		g.Go(func() error {
 			if n.isStale(l.ID) {
@@ -131,7 +133,9 @@ func (n *Node) convertLogs(ctx context.Context) error {
 			}
 			err := ctx.Err()
 			if err == nil && l.ID.Topic == metadata.ShareGroupStateTopic {
+				rewriting.Lock()
 				err = resetStateEpochs(n.fs, n.logPath(l.ID))
+				rewriting.Unlock()
 			}
 			if err != nil {
 				return err

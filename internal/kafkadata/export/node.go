@@ -59,6 +59,10 @@ type Node struct {
 	Metadata *Metadata `json:"-"`
 	// EncodeSchemas returns the content of the file of schemas. The caller of Open sets it.
 	EncodeSchemas SchemaEncoder `json:"-"`
+	// SkipSpaceCheck lets the caller of Open override the estimate of the required space.
+	SkipSpaceCheck bool `json:"-"`
+
+	schemaBytes int // the size of the file of schemas, from checkSchemas
 
 	fs    vfs.FS
 	dirs  kafkadata.Dirs    // Data and Metadata are set, and may be equal
@@ -166,7 +170,7 @@ func (n *Node) loadManifest() error {
 	return nil
 }
 
-// Check returns the findings of the snapshot and of this node. It only reads.
+// Check returns the findings of the snapshot and of this node. It changes no file.
 func (n *Node) Check(s *Snapshot) (kafkadata.Findings, error) {
 	var r report
 	switch own, subject := n.Position, fmt.Sprint("node ", n.ID); {
@@ -189,9 +193,9 @@ func (n *Node) Check(s *Snapshot) (kafkadata.Findings, error) {
 		n.checkLostMarkers(&r, s)
 		n.checkSchemas(&r, s.Image)
 	}
-	err := n.checkMetadataDir(&r)
+	err := errors.Join(n.checkMetadataDir(&r), n.checkSpace(&r, s))
 	for _, dir := range n.dirs.Chronik() {
-		err = errors.Join(err, n.checkDataDir(&r, dir), n.checkSpace(&r, dir))
+		err = errors.Join(err, n.checkDataDir(&r, dir))
 	}
 	return slices.Concat(s.Findings, r.findings()), err
 }

@@ -77,7 +77,8 @@ func (n *Node) checkSchemas(r *report, image *kraft.Image) {
 		r.add(kafkadata.Translated, subject, fmt.Sprintf("Kafka has none, so node %d writes the schemas to %s in its data directory", id, schemasName),
 			"load it into a new topic for Confluent's registry, as in docs/migration/export.md")
 	}
-	_, differences, err := n.schemas(image)
+	content, differences, err := n.schemas(image)
+	n.schemaBytes = len(content)
 	for _, name := range differences.Placeholders {
 		r.add(kafkadata.Changed, "subject "+name, "a version has placeholder messages, so Confluent can reject the producers' file as incompatible",
 			"after the load, soft-delete the versions that contain MapEntryPlaceholder, and register the file; their records stay decodable")

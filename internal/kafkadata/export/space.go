@@ -2,54 +2,159 @@ package export
 
 import (
 	"cmp"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
-	"strings"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 const (
-	blockBytes = 4096
-	entryBytes = 512 // of a log in the manifest, the checkpoints and the metadata snapshot
+	nodeFiles = 10 + concurrentLogs // the checkpoints, the snapshots and the temporary files
+	// maxInodeBytes identifies the file systems that derive their free inodes from the free space, such as XFS and ZFS.
+	// The removal of the reserve gives them more.
+	maxInodeBytes = 4096
+
+	spaceRemedy = "enlarge the volume, or start Chronik and delete topics or records; " +
+		"if the file system compresses or packs small files, --skip-space-check overrides this estimate"
 )
 
-// checkSpace requires room for the small files that each log gains. With thousands of logs they exceed the reserve, and after
-// a partial conversion no broker could start to delete records. A repeated export has nothing left to protect.
-func (n *Node) checkSpace(r *report, dir string) error {
-	if n.Metadata == nil {
+// growth is the net effect of a conversion on a file system. Its fields may be negative.
+type growth struct {
+	bytes, files int64
+	rewritten    int64 // the largest segment that exists twice for a moment
+	initial      int64 // the bytes of begin, which can only use the reserves and the space of the originals
+}
+
+// checkSpace requires room for the conversion, because after a partial one no broker could start to delete records.
+// A repeated export has nothing left to protect.
+func (n *Node) checkSpace(r *report, s *Snapshot) error {
+	if n.Metadata == nil || n.SkipSpaceCheck {
 		return nil
 	}
-	total, free, err := n.fs.Usage(dir)
-	if err != nil || total == 0 {
-		return err
-	}
-	missing := -int64(free)
-	for _, l := range n.logsIn(dir) {
-		missing += int64(l.AddedFiles(n.fs, dir))*blockBytes + entryBytes
-	}
-	if missing <= 0 {
-		return nil
-	}
-	freed, err := n.freedBytes(dir, isObsolete)
-	if err == nil && missing > freed {
-		r.block(dir, fmt.Sprintf("the conversion needs about %d MiB more than the disk and its reserve have", (missing-freed)>>20+1),
-			"enlarge the volume, or start Chronik and delete topics or records")
+	disks, err := n.dirsByDisk()
+	for _, dirs := range disks {
+		var g, early growth
+		for _, dir := range dirs {
+			err = cmp.Or(err, n.addLogs(&g, dir), n.subtractRemoved(&g, dir, isObsolete), n.subtractRemoved(&early, dir, func(name string) bool {
+				return name == "reserve" || name == datadir.OriginalName && dir == n.dirs.Data
+			}))
+		}
+		if slices.Contains(dirs, n.dirs.Data) {
+			err = cmp.Or(err, n.addMetadata(&g, s))
+		}
+		if err == nil {
+			err = n.requireRoom(r, dirs[0], max(g.bytes+g.rewritten, early.bytes+g.initial), g.files)
+		}
 	}
 	return err
 }
 
-// freedBytes estimates the space that the removal of some entries of a directory releases.
-func (n *Node) freedBytes(dir string, removes func(name string) bool) (freed int64, _ error) {
-	entries, err := n.fs.ReadDir(dir)
-	for _, e := range entries {
-		switch {
-		case !removes(e.Name), e.Symlink:
-		case e.IsDir:
-			below, belowErr := n.freedBytes(filepath.Join(dir, e.Name), func(string) bool { return true })
-			freed, err = freed+below, cmp.Or(err, belowErr)
-		case e.Shared, strings.HasSuffix(e.Name, "index"): // Kafka's preallocated indexes are long, but sparse
-		default:
-			freed += (e.Size + blockBytes - 1) / blockBytes * blockBytes
+// dirsByDisk groups the directories that share their free space.
+func (n *Node) dirsByDisk() (disks [][]string, _ error) {
+	var devices []uint64
+	for _, dir := range n.dirs.Chronik() {
+		info, err := n.fs.Stat(dir)
+		if err != nil {
+			return nil, err
+		}
+		if i := slices.Index(devices, info.ID.Device); i >= 0 && info.ID != (vfs.FileID{}) {
+			disks[i] = append(disks[i], dir)
+		} else {
+			devices, disks = append(devices, info.ID.Device), append(disks, []string{dir})
 		}
 	}
-	return freed, err
+	return disks, nil
+}
+
+func (n *Node) addLogs(g *growth, dir string) error {
+	small, err := n.fs.Stat(filepath.Join(dir, metaName)) // shows what any small file occupies
+	if err != nil {
+		return err
+	}
+	g.bytes, g.files = g.bytes+nodeFiles*small.Allocated, g.files+nodeFiles
+	for _, l := range n.logsIn(dir) {
+		if l.Err != nil { // checkLogs reports it
+			continue
+		}
+		entries, err := n.fs.ReadDir(n.logPath(l.ID))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		created, filled := l.AddedFiles(entries)
+		if n.isStale(l.ID) { // it only gets the subdirectory of hideStrays
+			created, filled, entries = 1, 1, nil
+		}
+		g.files += created
+		g.bytes += filled*small.Allocated + 3*int64(len(fmt.Sprintln(l.ID, l.End))) // with its lines in the checkpoints
+		for _, e := range entries {
+			if l.ID.Topic == metadata.ShareGroupStateTopic && filepath.Ext(e.Name) == ".log" {
+				g.rewritten = max(g.rewritten, e.Size)
+			}
+		}
+	}
+	return nil
+}
+
+// addMetadata adds the files whose size depends on the whole node or cluster.
+func (n *Node) addMetadata(g *growth, s *Snapshot) error {
+	manifest, manifestErr := json.Marshal(n)
+	fields, fieldsErr := json.Marshal(s)
+	image, imageErr := s.Image.EncodeSnapshot(0, s.Millis)
+	g.initial = int64(len(manifest) + len(fields) + len(image))
+	g.bytes += g.initial + int64(n.schemaBytes)
+	if !n.dirs.Separate() {
+		g.bytes += int64(len(image))
+	}
+	return errors.Join(manifestErr, fieldsErr, imageErr)
+}
+
+// subtractRemoved subtracts what the removal of some entries of a directory releases.
+func (n *Node) subtractRemoved(g *growth, dir string, removes func(name string) bool) error {
+	entries, err := n.fs.ReadDir(dir)
+	for _, e := range entries {
+		if !removes(e.Name) || e.Symlink || e.Shared {
+			continue
+		}
+		g.bytes, g.files = g.bytes-e.Allocated, g.files-1
+		if e.IsDir {
+			err = cmp.Or(err, n.subtractRemoved(g, filepath.Join(dir, e.Name), func(string) bool { return true }))
+		}
+	}
+	return err
+}
+
+func (n *Node) requireRoom(r *report, dir string, bytes, files int64) error {
+	total, free, err := n.fs.Usage(dir)
+	if err != nil || total == 0 {
+		return err
+	}
+	if bytes > int64(free) {
+		err = n.tryAllocate(dir, bytes)
+		if vfs.OutOfSpace(err) {
+			r.block(dir, fmt.Sprintf("the conversion needs about %d MiB more than the disk and its reserve have", (bytes-int64(free))>>20+1), spaceRemedy)
+			return nil
+		}
+	}
+	// No free inodes may mean no limit. Otherwise the first write fails, which is harmless.
+	_, inodes, inodesErr := n.fs.Inodes(dir)
+	if inodes > 0 && inodes < free/maxInodeBytes && files > int64(inodes) {
+		r.block(dir, fmt.Sprintf("the conversion needs about %d inodes, but %d are free", files, inodes), spaceRemedy)
+	}
+	return cmp.Or(err, inodesErr)
+}
+
+// tryAllocate finds the space that does not count as free, such as the blocks that ext4 reserves for root.
+func (n *Node) tryAllocate(dir string, bytes int64) error {
+	name := filepath.Join(dir, "reserve.tmp")
+	f, err := n.fs.Create(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(vfs.Allocate(f, bytes), f.Datasync(), f.Close(), n.fs.Remove(name))
 }

@@ -19,3 +19,11 @@ func fileID(info fs.FileInfo) FileID {
 	}
 	return FileID{Device: uint64(s.Dev), Inode: uint64(s.Ino)} // their types vary between systems
 }
+
+func allocated(info fs.FileInfo) int64 {
+	s, ok := info.Sys().(*syscall.Stat_t)
+	if !ok {
+		return info.Size()
+	}
+	return s.Blocks * 512
+}

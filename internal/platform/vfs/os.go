@@ -101,6 +101,7 @@ func fileInfo(name string, info fs.FileInfo) FileInfo {
 	special := !info.IsDir() && !info.Mode().IsRegular()
 	return FileInfo{
 		Name: name, Size: info.Size(), IsDir: info.IsDir(), Special: special, Shared: shared(info), ModTime: info.ModTime(), ID: fileID(info),
+		Allocated: allocated(info),
 	}
 }
 

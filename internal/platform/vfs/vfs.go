@@ -48,6 +48,8 @@ type FileInfo struct {
 	Shared  bool // a file with more than one hard link
 	ModTime time.Time
 	ID      FileID
+	// Allocated is the space on the disk, in bytes. It excludes holes, and includes preallocated blocks.
+	Allocated int64
 }
 
 // FileID distinguishes the files that have had one name. It is zero if the system has no inode numbers.

@@ -445,7 +445,7 @@ func (m *Mem) Stat(name string) (vfs.FileInfo, error) {
 func nodeInfo(name string, n memNode) vfs.FileInfo {
 	info := vfs.FileInfo{Name: name, ModTime: n.modTime()}
 	if f, ok := n.(*memFile); ok {
-		info.Size, info.Shared = f.size, f.links > 1
+		info.Size, info.Allocated, info.Shared = f.size, f.size, f.links > 1
 	} else {
 		info.IsDir = true
 	}
