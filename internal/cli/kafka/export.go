@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -150,10 +149,7 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 		}
 	}
 	// An interrupted run may also have left files of root.
-	err = errors.Join(node.Convert(ctx, snapshot), keepOwners(dirs.Chronik(), time.Time{}))
-	if err == nil && dirs.Separate() {
-		err = vfs.KeepOwner(dirs.Metadata, time.Time{})
-	}
+	err = errors.Join(node.Convert(ctx, snapshot), node.KeepOwners())
 	if err == nil {
 		_, err = fmt.Fprintf(e.Err, "exported; when all nodes are, start Kafka 4.4 here with node.id=%d and %s\n", node.ID, node.KafkaPaths(cfg.LogDirs))
 	}

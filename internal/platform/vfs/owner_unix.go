@@ -12,8 +12,11 @@ import (
 
 // KeepOwner gives the files that root has written below a directory since a time to the directory's owner: an administrator mends the data of a
 // node that runs as another user, and that has to read it.
-func KeepOwner(dir string, since time.Time) error {
-	top, err := os.Stat(dir)
+func KeepOwner(dir string, since time.Time) error { return KeepOwnerOf(dir, dir, since) }
+
+// KeepOwnerOf is KeepOwner with the owner of another directory.
+func KeepOwnerOf(model, dir string, since time.Time) error {
+	top, err := os.Stat(model)
 	if err != nil {
 		return err
 	}
