@@ -189,7 +189,9 @@ func (m *merger) mergeSettings(before *State, subject string) {
 	if lost || !m.follows[subject] && !isNew {
 		return
 	}
-	if m.local.checkAlias(subject, m.from.Config(subject).Alias, true) == nil { // other registries let an alias redirect references
+	// schema copy writes a subject's settings after its versions, and a failover can come in between.
+	pending := m.from.isImporting(subject) && m.from.configs.get(subject) == nil
+	if !pending && m.local.checkAlias(subject, m.from.Config(subject).Alias, true) == nil { // other registries let an alias redirect references
 		m.replaceSetting(before, Key{Kind: KindConfig, Subject: subject}, "configuration", m.local.configs.get(subject), m.from.configs.get(subject))
 	}
 	if subject != Global {

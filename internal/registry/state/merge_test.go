@@ -253,6 +253,21 @@ func TestAnIDInAnotherSubjectProvesNoDeletionDuringAnImport(t *testing.T) {
 	b.want("*other/1=1")
 }
 
+func TestSettingsStayWhileTheSourceImportsTheirSubject(t *testing.T) {
+	a, b := newSites(t)
+	b.configure("s", schema.Full)
+	for _, step := range []struct {
+		mode Mode
+		want schema.Level
+	}{{Import, schema.Full}, {ReadWrite, schema.Backward}} {
+		a.write(a.SetMode("s", step.mode, true))
+		b.mirror(a, SourceClaim, false)
+		if got := b.Config("s").Level; got != step.want {
+			t.Errorf("in the mode %s, the level is %s, want %s", step.mode, got, step.want)
+		}
+	}
+}
+
 func TestAPartialCutoverKeepsLocalChanges(t *testing.T) {
 	for claim, want := range map[Claim]string{
 		SharedClaim: "*kept/1=1 *kept/2=60001 kept.displaced-3/1=3 new/1=4",

@@ -77,8 +77,13 @@ func (m *merger) removeVersions() {
 
 // awaitsImport reports whether the source may be about to get a version. schema copy sets the mode of all its subjects first.
 func (m *merger) awaitsImport(v *Version) bool {
-	mode, found := m.from.OwnMode(v.Subject)
-	return found && mode == Import && m.from.versions.get(v.key()) == nil
+	return m.from.isImporting(v.Subject) && m.from.versions.get(v.key()) == nil
+}
+
+// isImporting reports whether a subject has the mode Import itself.
+func (s *State) isImporting(subject string) bool {
+	mode, found := s.OwnMode(subject)
+	return found && mode == Import && subject != Global
 }
 
 func (m *merger) noteChange(v *Version, effect string) {
