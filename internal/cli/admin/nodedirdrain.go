@@ -1,9 +1,11 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -116,6 +118,18 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 	if err != nil {
 		return dirDrain{}, err
 	}
+	if dirs[d.Path].Err != nil {
+		describing, cancel := context.WithTimeout(ctx, c.Timeout/2)
+		defer cancel()
+		all, err := c.Admin.DescribeAllLogDirs(describing, nil)
+		if err != nil {
+			c.Warn(fmt.Sprintf("cannot read the sizes of all replicas, so they may not fit: %v", err))
+		}
+		if size, room := unlistedBytes(dirs, needed.GetReplicas(), all), roomForCopies(targets); size > room {
+			return dirDrain{}, fmt.Errorf("cannot drain %s: the node's offline replicas need %s, but its other directories have room for %s; "+
+				"replace a failed disk, add space, or move partitions to other nodes", d, text.FormatBytes(size), text.FormatBytes(room))
+		}
+	}
 	work := dirWork(d, dirs, needed.GetReplicas(), false)
 	if names := oversized(dirs[d.Path], targets); len(names) > 0 {
 		work.Waiting = append(work.Waiting, "no other directory has room for "+metadata.Clip(strings.Join(names, " "))+
@@ -127,14 +141,56 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 	}, nil
 }
 
-// oversized returns the logs of a directory that fit in none of the targets, and are not moving there already.
-func oversized(dir kadm.DescribedLogDir, targets []kadm.DescribedLogDir) (names []string) {
-	for _, p := range dir.Topics.Sorted() {
-		fits := func(to kadm.DescribedLogDir) bool {
-			room := to.UsableBytes - to.TotalBytes/10 // a drain fills a disk to at most 90%
-			return to.TotalBytes <= 0 || p.Size <= room || to.Topics[p.Topic][p.Partition].IsFuture
+// unlistedBytes returns the size that other nodes report for the replicas that are in none of a node's online directories.
+func unlistedBytes(dirs kadm.DescribedLogDirs, replicas []*adminv1.ListNeededLogsResponse_Replica, all kadm.DescribedAllLogDirs) (total int64) {
+	for _, r := range replicas {
+		if _, listed := client.CurrentReplica(dirs, r.GetTopic(), r.GetPartition()); listed {
+			continue
 		}
-		if !p.IsFuture && !slices.ContainsFunc(targets, fits) {
+		var size int64
+		for _, other := range all {
+			if p, ok := client.CurrentReplica(other, r.GetTopic(), r.GetPartition()); ok {
+				size = max(size, p.Size)
+			}
+		}
+		total += size
+	}
+	return total
+}
+
+// roomForCopies returns how many bytes fit in some directories before they reject writes. Unlike a move, a copy from
+// another node does not stop there.
+func roomForCopies(targets []kadm.DescribedLogDir) (room int64) {
+	for _, to := range targets {
+		if to.TotalBytes <= 0 {
+			return math.MaxInt64
+		}
+		room += max(0, to.UsableBytes-min(to.TotalBytes/20, 5<<30))
+	}
+	return room
+}
+
+// oversized returns the logs of a directory for which the targets have no room left. Like a drain, it places the largest first.
+func oversized(dir kadm.DescribedLogDir, targets []kadm.DescribedLogDir) (names []string) {
+	logs := slices.DeleteFunc(dir.Topics.Sorted(), func(p kadm.DescribedLogDirPartition) bool { return p.IsFuture })
+	room := make([]int64, len(targets))
+	for i, to := range targets {
+		if to.TotalBytes <= 0 {
+			return nil
+		}
+		room[i] = to.UsableBytes - to.TotalBytes/10 // a drain fills a disk to at most 90%
+		to.Topics.Each(func(p kadm.DescribedLogDirPartition) {
+			if p.IsFuture {
+				room[i] -= max(0, dir.Topics[p.Topic][p.Partition].Size-p.Size)
+			}
+		})
+		logs = slices.DeleteFunc(logs, func(p kadm.DescribedLogDirPartition) bool { return to.Topics[p.Topic][p.Partition].IsFuture })
+	}
+	slices.SortStableFunc(logs, func(a, b kadm.DescribedLogDirPartition) int { return cmp.Compare(b.Size, a.Size) })
+	for _, p := range logs {
+		if most := slices.Max(room); p.Size <= most {
+			room[slices.Index(room, most)] -= p.Size
+		} else {
 			names = append(names, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
 		}
 	}

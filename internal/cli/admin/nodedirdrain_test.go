@@ -66,3 +66,24 @@ func TestADrainNamesTheLogsThatFitNowhere(t *testing.T) {
 		t.Errorf("got %v with a disk of unknown size", got)
 	}
 }
+
+func TestADrainAddsUpTheSizesOfItsLogs(t *testing.T) {
+	dir := kadm.DescribedLogDir{Topics: kadm.DescribedLogDirTopics{"a": {0: {Topic: "a", Size: 110}}, "b": {0: {Topic: "b", Size: 150}}}}
+	targets := []kadm.DescribedLogDir{{TotalBytes: 1000, UsableBytes: 300}}
+	if got := oversized(dir, targets); len(got) != 1 || got[0] != "a-0" {
+		t.Errorf("got %v, want a-0", got)
+	}
+}
+
+func TestADrainEstimatesTheSizeOfOfflineReplicas(t *testing.T) {
+	online := kadm.DescribedLogDir{TotalBytes: 1000, UsableBytes: 300, Topics: kadm.DescribedLogDirTopics{"online": {0: {Size: 7}}}}
+	all := kadm.DescribedAllLogDirs{
+		1: {"/a": online},
+		2: {"/a": {Topics: kadm.DescribedLogDirTopics{"offline": {0: {Size: 260}}, "other": {0: {Size: 9}}}}},
+		3: {"/a": {Topics: kadm.DescribedLogDirTopics{"offline": {0: {Size: 100}}}}},
+	}
+	size := unlistedBytes(all[1], []*adminv1.ListNeededLogsResponse_Replica{{Topic: "online"}, {Topic: "offline"}}, all)
+	if room := roomForCopies([]kadm.DescribedLogDir{online}); size != 260 || room != 250 {
+		t.Errorf("got %d bytes and room for %d, want 260 and 250", size, room)
+	}
+}
