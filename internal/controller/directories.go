@@ -128,10 +128,11 @@ func (d *decision) pinReplica(t *metadata.Topic, p *metadata.Partition) *metadat
 // discardReplica returns the record that lets the only replica of a partition lead with a new log. It counts as an
 // unclean election. Only the broker knows whether an imported replica that it has never reported is lost.
 func (d *decision) discardReplica(t *metadata.Topic, p *metadata.Partition, b *metadata.Broker) (*metadatav1.Record, *metadata.Error) {
-	if dir, _ := p.Directory(b.ID); len(p.Replicas) > 1 || b.Online(dir) && dir != metadata.ImportedDirectory {
+	if dir, _ := p.Directory(b.ID); !p.SoleReplica(d.img, b.ID) || b.Online(dir) && dir != metadata.ImportedDirectory {
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "%s-%d has a replica that is not lost", t.Name, p.Index)
 	}
 	n := *p
+	n.Replicas, n.Removing, n.Durable = []int32{b.ID}, nil, false
 	n.Directories, n.Leader, n.ISR, n.ELR, n.LastKnownELR = make([]metadata.ID, 1), metadata.NoLeader, []int32{b.ID}, nil, nil
 	n, _ = d.election(t, &n).next(&n)
 	n.Recovering, n.LeaderEpoch, n.PartitionEpoch = true, p.LeaderEpoch+1, p.PartitionEpoch+1

@@ -43,12 +43,13 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 		directory, _ := r.state.Directory(m.node)
 		mayReturn := directory == metadata.ImportedDirectory && len(others) > 0
 		name, log := fmt.Sprintf("%s:%d", r.topic.Name, r.state.Index), m.set.Log(r.topic.Name, r.state.Index)
-		found := len(r.state.Replicas) == 1 && log != nil && log.ID().TopicID == r.topic.ID // probably moved there by hand
+		sole := r.state.SoleReplica(m.o.Image(), m.node)
+		found := sole && log != nil && log.ID().TopicID == r.topic.ID // probably moved there by hand
 		if found {
 			result.Found = append(result.Found, name)
 		}
 		switch {
-		case req.GetAcceptLoss() && len(r.state.Replicas) == 1:
+		case req.GetAcceptLoss() && sole:
 			if mayReturn {
 				return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot abandon %s: it may be in %s, which is offline too; "+
 					"mount that disk, or first run 'chronik-server node replace-disk %d %[2]s'", name, others[0].Path, m.node)

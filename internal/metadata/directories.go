@@ -77,3 +77,13 @@ func (p *Partition) LastAvailableCopy(img *Image, broker int32) bool {
 		return b != broker && img.Live(b, dir)
 	})
 }
+
+// SoleReplica reports whether a broker has the only replica of the partition. That includes the only target of a
+// reassignment that cannot finish, because the directories of all other replicas have failed.
+func (p *Partition) SoleReplica(img *Image, broker int32) bool {
+	return len(p.Adding) == 0 && slices.Equal(p.Target(), []int32{broker}) && !slices.ContainsFunc(p.Removing, func(id int32) bool {
+		dir, _ := p.Directory(id)
+		b := img.Broker(id)
+		return b != nil && b.Online(dir)
+	})
+}

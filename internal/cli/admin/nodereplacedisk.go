@@ -207,7 +207,7 @@ func (r replacedDisk) table(t *command.Table) {
 	if len(r.LastCopies) > 0 {
 		t.Line("no available replica has all records of these partitions, so they stay offline: %s", strings.Join(r.LastCopies, " "))
 		t.Line("add the old disk to log.dirs, bring back another complete replica, or abandon the records: with --accept-loss if a partition has one replica, " +
-			"and otherwise with 'chronik-server partition elect --unclean TOPIC:PARTITION'")
+			"and otherwise with the commands that 'chronik-server cluster status' prints")
 	}
 	if found := strings.Join(r.Found, " "); found != "" && r.acceptLoss {
 		t.Line("these partitions continue with logs in other directories, which may lack records or contain deleted ones: %s", found)

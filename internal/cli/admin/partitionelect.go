@@ -207,7 +207,10 @@ func electedResult(list []election, dryRun bool) command.Result {
 			if e.Leader >= 0 {
 				before = fmt.Sprint(e.Leader)
 			}
-			if len(e.Replicas) == 1 {
+			switch len(e.Replicas) {
+			case 0:
+				after = "none available"
+			case 1:
 				after = fmt.Sprint(e.Replicas[0])
 			}
 			row := []any{e.Topic, e.Partition, before, after}

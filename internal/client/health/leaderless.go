@@ -16,7 +16,7 @@ type Leaderless struct {
 	Partition int32
 	WaitsFor  []int32 // nodes that are down, of which one has to return: the others may lack records that were acknowledged
 	others    []int32 // nodes that serve and have a replica
-	single    bool    // it has one replica
+	replicas  []int32
 }
 
 // NewLeaderless tells from the replicas of a partition for whom it waits.
@@ -27,40 +27,49 @@ func NewLeaderless(topic string, partition int32, replicas, isr, offline []int32
 	}
 	return Leaderless{
 		Topic: topic, Partition: partition, WaitsFor: client.Without(complete, client.Without(complete, offline)),
-		others: client.Without(replicas, offline), single: len(replicas) == 1,
+		others: client.Without(replicas, offline), replicas: replicas,
 	}
 }
 
-// Advice says for whom partitions without a leader wait, and what is left if nobody comes: a line for each set of nodes. It leaves out those that are about
-// to get a leader. If a partition waits for one of the running nodes, its directory there is offline.
+// advice returns a format string, whose argument names the partitions. If the partition waits for one of the running
+// nodes, its directory there is offline.
+func (l Leaderless) advice(running []int32) string {
+	nodes, first := strings.ReplaceAll(client.IDs(slices.Sorted(slices.Values(l.WaitsFor))), ",", " or "), fmt.Sprint(slices.Min(l.WaitsFor))
+	remedy := "%[1]s: start node " + nodes
+	dirOffline := len(client.Without(l.WaitsFor, running)) == 0
+	if dirOffline {
+		remedy = "%[1]s: repair or mount the offline data directory of node " + nodes
+	}
+	const elect = "'chronik-server partition elect --unclean %[1]s'"
+	acceptLoss := "'chronik-server node replace-disk " + first + " PATH --accept-loss'"
+	switch {
+	case len(l.others) > 0:
+		return remedy + ", which may have records that the others lack. Only if it is permanently lost, abandon those records: " + elect
+	case len(l.replicas) > 1:
+		remedy += "; no live node has a replica. Otherwise bring back any other replica. Only if all are permanently lost, restart the partitions empty: "
+	case dirOffline:
+		return remedy + "; no other node has a replica. Only if the disk is permanently lost, restart the partitions empty: " + acceptLoss
+	default:
+		remedy += "; no live node has a replica. Only if it is permanently lost, restart the partitions empty: "
+	}
+	if dirOffline && len(client.Without(running, l.replicas)) == 0 { // no node is left for a new replica
+		return remedy + "'chronik-server partition move %[1]s --to " + first + "', then " + acceptLoss + ", and then raise the replication factor again"
+	}
+	return remedy + "'chronik-server partition move %[1]s --from " + first + "', then " + elect
+}
+
+// Advice returns the remedies for leaderless partitions, one per line. It omits the partitions that are about to get a leader.
 func Advice(list []Leaderless, running ...int32) (lines []string) {
-	byNodes := map[string][]Leaderless{}
+	byAdvice := map[string][]Leaderless{}
 	for _, l := range list {
 		if len(l.WaitsFor) > 0 {
-			key := fmt.Sprint(strings.ReplaceAll(client.IDs(slices.Sorted(slices.Values(l.WaitsFor))), ",", " or "), len(l.others) > 0)
-			byNodes[key] = append(byNodes[key], l)
+			key := fmt.Sprint(strings.ReplaceAll(client.IDs(slices.Sorted(slices.Values(l.WaitsFor))), ",", " or "), len(l.others) > 0, l.advice(running))
+			byAdvice[key] = append(byAdvice[key], l)
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(byNodes)) {
-		waiting := byNodes[key]
-		scope, nodes := ScopeOf(waiting, list), strings.ReplaceAll(client.IDs(slices.Sorted(slices.Values(waiting[0].WaitsFor))), ",", " or ")
-		remedy := "start node " + nodes
-		dirOffline := len(client.Without(waiting[0].WaitsFor, running)) == 0
-		if dirOffline {
-			remedy = "repair or mount the offline data directory of node " + nodes
-		}
-		if dirOffline && !slices.ContainsFunc(waiting, func(l Leaderless) bool { return !l.single }) {
-			lines = append(lines, fmt.Sprintf("%s: %s; no other node has a replica. Only if the disk is permanently lost, restart the partitions empty: "+
-				"'chronik-server node replace-disk %s PATH --accept-loss'", scope, remedy, nodes))
-			continue
-		}
-		if len(waiting[0].others) == 0 {
-			lines = append(lines, fmt.Sprintf("%s: %s; no live node has a replica. Only if it is permanently lost, restart the partitions empty: "+
-				"'chronik-server partition move %s --from %d', then 'chronik-server partition elect --unclean %s'", scope, remedy, scope, slices.Min(waiting[0].WaitsFor), scope))
-			continue
-		}
-		lines = append(lines, fmt.Sprintf("%s: %s, which may have records that the others lack. Only if it is permanently lost, abandon those records: "+
-			"'chronik-server partition elect --unclean %s'", scope, remedy, scope))
+	for _, key := range slices.Sorted(maps.Keys(byAdvice)) {
+		waiting := byAdvice[key]
+		lines = append(lines, fmt.Sprintf(waiting[0].advice(running), ScopeOf(waiting, list)))
 	}
 	if slices.ContainsFunc(list, func(l Leaderless) bool { return l.Topic == metadata.SchemaRegistryTopic && len(l.WaitsFor) > 0 }) {
 		lines = append(lines, RegistryLossWarning)

@@ -44,3 +44,16 @@ func TestAdviceDoesNotAbandonTheRecordsOfAnotherNode(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceAfterTheDisksOfAllReplicasHaveFailed(t *testing.T) {
+	all := []int32{1, 2, 3}
+	got := strings.Join(Advice([]Leaderless{
+		NewLeaderless("two", 0, all[:2], all[:1], all[:2], Eligible{}),
+		NewLeaderless("three", 0, all, all[:1], all, Eligible{}),
+	}, all...), "\n")
+	for _, want := range []string{"move two:0 --from 1", "move three:0 --to 1", "bring back any other replica"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
