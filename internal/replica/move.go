@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -41,15 +40,17 @@ func (p *Partition) movableLogLocked() *storage.Log {
 	return p.log
 }
 
-// CheckMove returns an error if a move of the log would leave the partition offline.
-func (p *Partition) CheckMove(log *storage.Log) error {
+// RecopyLog is Recopy for a log that a move cannot read. It does nothing and returns false if the partition no longer
+// uses that log, or if writes cannot continue without this replica.
+func (p *Partition) RecopyLog(log *storage.Log) bool {
 	p.mu.Lock()
-	inSyncElsewhere := slices.ContainsFunc(p.want.state.ISR, func(node int32) bool { return node != p.manager.opts.NodeID })
-	p.mu.Unlock()
-	if inSyncElsewhere { // that replica takes over, and supplies the missing records
-		return nil
+	defer p.mu.Unlock()
+	if p.log != log || p.released || p.failed != nil || !p.spareLocked() {
+		return false
 	}
-	return log.CheckRecoverable()
+	p.corrupt = storage.ErrMoveSource
+	p.manager.enqueueFailed(p)
+	return true
 }
 
 // FinishMove completes a move whose copy of a log has nearly caught up, and returns when the controller has

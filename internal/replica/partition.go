@@ -223,7 +223,7 @@ func (p *Partition) Offline() bool { return p.view.Load().offline }
 // Unreadable returns why some records of the local log could not be read at the last attempt. It returns nil if
 // no records are known to be unreadable, or if the log is not open.
 func (p *Partition) Unreadable() error {
-	if l := p.LocalLog(); l != nil {
+	if l := p.LocalLog(); l != nil && l.Directory().Err() == nil {
 		return l.Unreadable()
 	}
 	return nil

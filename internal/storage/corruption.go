@@ -99,6 +99,24 @@ func (l *Log) inheritCorruptions(old *Log) {
 	}
 }
 
+// requestRepair verifies the segment up to its first corrupt range, which the read records. A move needs it, because it
+// reads files instead of records.
+func (s *logSegment) requestRepair() {
+	l := s.log
+	_, end := s.extent()
+	if l.health.corrupt.before(s, end-1) != nil {
+		return
+	}
+	for from := max(s.base, l.LocalStart()); from < end; {
+		slice, err := l.ReadVerified(from, end, copyBytes, true)
+		if err != nil || slice.Len == 0 {
+			return
+		}
+		from = slice.Next
+		slice.Release()
+	}
+}
+
 // noteCorruption returns bad as a Corruption, and records it in the log's list. If the log is open and the
 // range overlaps no known one, it also requests a repair. It records nothing if the range lies below the local
 // start, or if the log was truncated since the caller read the count given as truncations.

@@ -75,6 +75,7 @@ type Log struct {
 		closed       atomic.Bool                // set at shutdown, on removal, by Reopen, and in a Log from openFiles
 		unreadable   atomic.Pointer[unreadable] // records that could not be read, or await verification; nil if none
 		suspectAfter atomic.Int64               // Suspect starts no check before this time (nanoseconds since Directory.opened)
+		scrubDue     atomic.Bool                // the scrub has yet to verify the log in this round
 		corrupt      corruptions
 		trust        trust
 		files        atomic.Pointer[Log] // for an offline log, the verified view of its files; see survey

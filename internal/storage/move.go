@@ -128,7 +128,7 @@ func (m *Move) End() error {
 
 // CheckRecoverable returns an error if the log's first segment is missing, or its last one is missing or truncated. Such a log
 // serves its other records while it is open, but neither it nor its copy could be opened after Move.Finish. A concurrent
-// deletion or truncation can cause an error too, so the caller must retry.
+// deletion or truncation can cause an error too, and a repair can end it, so the caller must retry.
 func (l *Log) CheckRecoverable() error {
 	segments := *l.segments.Load()
 	last := segments[len(segments)-1]
@@ -140,9 +140,10 @@ func (l *Log) CheckRecoverable() error {
 		info, err := l.dir.fs.Stat(s.path(logSuffix))
 		missing := errors.Is(err, fs.ErrNotExist)
 		if missing && end > l.LocalStart() || err == nil && s == last && info.Size < size {
-			return fmt.Errorf("%s is missing or truncated, so the move would take the partition offline; save any of its records "+
-				"that consumers can still read, stop the node, and restore that file or accept the loss with 'chronik-server repair-log %s %s'",
-				s.path(logSuffix), l.dir.path, l.id)
+			s.requestRepair()
+			return fmt.Errorf("%w: %s is missing or truncated, so the move would take the replica offline; if no other replica has its records, "+
+				"save those that consumers can still read, stop the node, and restore that file or accept the loss with 'chronik-server repair-log %s %s'",
+				ErrMoveSource, s.path(logSuffix), l.dir.path, l.id)
 		}
 		if err != nil && !missing {
 			return err
@@ -197,6 +198,7 @@ func (m *Move) install(old *Log) (*Log, error) {
 		return nil, ErrExists
 	}
 	l := newLog(d, id, filepath.Join(d.path, id.String()), old.Options())
+	l.health.scrubDue.Store(true) // the rounds of both directories may miss it
 	l.importedEnd.Store(old.ImportedEnd())
 	l.cleaning.point.Store(old.cleaning.point.Load())
 	l.cleaning.reach.Store(old.cleaning.reach.Load())

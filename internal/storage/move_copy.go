@@ -26,6 +26,9 @@ const (
 	settledAge = 2 * time.Second
 )
 
+// ErrMoveSource means that a move cannot read a file of the original log, for example because of a bad sector.
+var ErrMoveSource = errors.New("the log has an unreadable file")
+
 // copiedSegment is how much of a segment's file a move has copied. Those bytes stay the same until the log is
 // truncated, or the segment is repaired or replaced.
 type copiedSegment struct {
@@ -145,6 +148,9 @@ func (p *movePass) update(f vfs.FileInfo) error {
 			return nil
 		}
 		_, err := p.copyRange(f, 0, f.Size, true)
+		if ext := filepath.Ext(f.Name); errors.Is(err, ErrMoveSource) && (ext == indexSuffix || ext == timeIndexSuffix) {
+			return p.remove(f.Name) // the copy rebuilds a missing index
+		}
 		return err
 	}
 	now := &copiedSegment{truncations: p.from.tail.truncations.Load()}
@@ -170,6 +176,9 @@ func (p *movePass) update(f vfs.FileInfo) error {
 	delete(p.copied, f.Name)
 	p.size.Add(from - staged.Size)
 	end, err := p.copyRange(f, from, now.bytes, settled && (p.final || now.bytes == f.Size))
+	if errors.Is(err, ErrMoveSource) && !p.final {
+		now.segment.requestRepair()
+	}
 	if err != nil {
 		return err
 	}
@@ -240,7 +249,7 @@ func (p *movePass) transfer(in, out vfs.File, from, to int64, isSegment bool) (e
 	for synced := from; at < to && p.paused == nil; {
 		part := p.buffer[:min(moveChunk, to-at)]
 		if n, err := in.ReadAt(part, at); n < len(part) {
-			return 0, err
+			return 0, fmt.Errorf("%w: %w", ErrMoveSource, err)
 		}
 		if err := p.from.Err(); err != nil && !p.final { // for example, its topic was deleted
 			return 0, err

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -213,6 +214,33 @@ func TestCheckRecoverablePredictsTheEndOfAMove(t *testing.T) {
 					t.Errorf("segment %d with %d bytes, start %d: the check returned %v, and the move %v", base, left, start, predicted, err)
 				}
 			}
+		}
+	}
+}
+
+func TestAMoveRequestsTheRepairOfAnUnreadableSegment(t *testing.T) {
+	mem, _ := twelveBatches(t)
+	faults := vfstest.NewFaults(mem)
+	l := reopened(t, faults)
+	faults.Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: offsetName(8, logSuffix), Err: syscall.EIO})
+	move, err := memDirectory(t, vfstest.NewMem()).BeginMove(l.ID())
+	noError(t, err)
+	_, err = move.Copy(t.Context(), l, func(int) error { return nil })
+	if !errors.Is(err, syscall.EIO) || !l.NeedsRepair() {
+		t.Errorf("the copy ended with %v, and the corrupt ranges are %v", err, l.Corruptions())
+	}
+}
+
+func TestAMoveOmitsAnUnreadableIndex(t *testing.T) {
+	healthy, _ := twelveBatches(t)
+	intact := reopened(t, healthy)
+	for _, suffix := range []string{indexSuffix, timeIndexSuffix} {
+		mem, _ := twelveBatches(t)
+		faults := vfstest.NewFaults(mem)
+		l := reopened(t, faults)
+		faults.Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "*" + suffix, Err: syscall.EIO})
+		if lost := unreadableOffsets(t, moveAway(t, l), intact); lost != nil {
+			t.Errorf("%s: the moved log has corrupt offsets %v", suffix, lost)
 		}
 	}
 }

@@ -38,6 +38,7 @@ func (d *Directory) Reopen(old *Log) *Log {
 	l.cleaning.reach.Store(old.cleaning.reach.Load())
 	l.cleaning.holes.Store(old.cleaning.holes.Load())
 	l.importedEnd.Store(d.imports.ends.stored(l.id.String()))
+	l.health.scrubDue.Store(old.health.scrubDue.Load())
 	d.flushed.passOn(old, l)
 	r := &recovery{log: l, entry: old.checkpointEntry(), known: true, sameBoot: true, flushed: old.Flushed()}
 	if old.Restored() {

@@ -15,7 +15,7 @@ import (
 // corruption while other replicas are still intact.
 const (
 	probeAfter = 10 * time.Second   // the delay from startup to the check for missing and truncated segments
-	scrubAfter = time.Hour          // the delay from that check to the first round of the scrub
+	scrubAfter = time.Hour          // the pause before the scrub looks for logs that are due
 	scrubEvery = 7 * 24 * time.Hour // the time between the starts of two rounds, unless a round takes longer
 	scrubBytes = 256 << 10          // the maximum size of a read, unless its first batch is larger
 	scrubPause = time.Second / 4    // the minimum pause after each successful read of the scrub
@@ -30,13 +30,21 @@ func (d *Directory) runScrub(ctx context.Context) {
 	for _, l := range d.Logs() {
 		l.probe(ctx)
 	}
-	for pause := scrubAfter; clock.Sleep(ctx, pause) == nil; {
-		began, logs := time.Now(), d.Logs()
+	for nextRound := time.Now(); clock.Sleep(ctx, scrubAfter) == nil; {
+		logs := d.Logs()
+		if now := time.Now(); !now.Before(nextRound) {
+			nextRound = now.Add(scrubEvery)
+			for _, l := range logs {
+				l.health.scrubDue.Store(true)
+			}
+		}
 		first := rand.IntN(len(logs) + 1) // start at a random log, because the process may exit before it completes a round
 		for i := range logs {
-			logs[(first+i)%len(logs)].scrub(ctx)
+			if l := logs[(first+i)%len(logs)]; l.health.scrubDue.Load() {
+				l.scrub(ctx)
+				l.health.scrubDue.Store(l.Err() != nil) // Reopen passes it on
+			}
 		}
-		pause = scrubEvery - time.Since(began)
 	}
 }
 

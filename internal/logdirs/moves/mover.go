@@ -99,11 +99,12 @@ type job struct {
 	// forDrain is set if a drain has started the move, and no operator has requested it.
 	forDrain atomic.Bool
 	// running is held while the move copies or finishes. It is locked by sending.
-	running  chan struct{}
-	ctx      context.Context // ends when the move is canceled
-	cancel   context.CancelFunc
-	failures int
-	lastPass int64 // the bytes that the previous pass copied; 0 if it was interrupted, or tried to finish
+	running    chan struct{}
+	ctx        context.Context // ends when the move is canceled
+	cancel     context.CancelFunc
+	failures   int
+	unreadable *storage.Log // a log that is to be replaced with a copy from another node
+	lastPass   int64        // the bytes that the previous pass copied; 0 if it was interrupted, or tried to finish
 }
 
 // New returns a mover.
@@ -343,6 +344,9 @@ func (m *Mover) step(ctx context.Context, j *job) (ran, again bool) {
 	log := p.MovableLog()
 	switch {
 	case log == nil:
+		if j.unreadable != nil {
+			p.RecopyLog(j.unreadable) // the controller may have rejected the last request
+		}
 		return false, false
 	case log.Directory() == to:
 		m.end(j)
@@ -359,7 +363,7 @@ func (m *Mover) step(ctx context.Context, j *job) (ran, again bool) {
 		m.yielded = true
 		return true, true
 	case err != nil:
-		m.failed(j, log, err)
+		m.failed(j, p, log, err)
 		return true, false
 	case finished:
 		m.finished(j, p, log)
@@ -374,7 +378,7 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 	if err := j.ctx.Err(); err != nil {
 		return false, err
 	}
-	if err := p.CheckMove(log); err != nil {
+	if err := log.CheckRecoverable(); err != nil { // even an in-sync replica may lack the same file
 		return false, err
 	}
 	copying, cancel := context.WithCancel(j.ctx)
@@ -440,10 +444,18 @@ func (m *Mover) finished(j *job, p *replica.Partition, from *storage.Log) {
 }
 
 // failed cancels a move that keeps failing, or that would fill its destination.
-func (m *Mover) failed(j *job, log *storage.Log, err error) {
+func (m *Mover) failed(j *job, p *replica.Partition, log *storage.Log, err error) {
 	j.failures++
 	if j.failures < maxFailures && !vfs.OutOfSpace(err) {
 		m.o.Logger.Debug("move of log interrupted; retrying", "log", log.String(), "error", err)
+		return
+	}
+	// Repairs cover only records. A log that awaits one must stay, because it may have records that no other replica has.
+	if errors.Is(err, storage.ErrMoveSource) && j.unreadable == nil && !log.NeedsRepair() && p.RecopyLog(log) {
+		m.o.Logger.Warn("cannot read log to move it; copying it from another node", "log", log.String(), "error", err)
+		j.lag.Store(new(fmt.Sprintf("node %d cannot read all files of %s in %s, so it copies the log from another node when the ISR can spare it",
+			m.o.NodeID, log, log.Directory().Path())))
+		j.unreadable, j.failures = log, 0
 		return
 	}
 	if vfs.OutOfSpace(err) {
