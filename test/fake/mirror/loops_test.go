@@ -1,9 +1,12 @@
 package mirror_test
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -118,5 +121,32 @@ func TestVerifyAcceptsWhatAFailbackHasCopied(t *testing.T) {
 		}
 		a.ProduceWith(a.NewClient(), "t", 0, "late")
 		wantText(t, b.verify().Differences, "after the cutover")
+	})
+}
+
+func TestVerifyAcceptsAFailbacksCopyOfAnAddedPartition(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		a.CreateTopic("t", 1, -1)
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		b.failOver("t")
+		_, err := b.Admin.UpdatePartitions(b.Ctx, 2, "t")
+		b.Must(err)
+		b.Produce("t", 0, "copied")
+		b.Produce("t", 1, "copied")
+		_, err = mirrors.Reverse(a.Ctx, a.Kafka, &adminv1.ReverseMirrorRequest{Mirror: everything(), Accept: true})
+		a.Must(err)
+		awaitCopied(b, a, "t")
+
+		a.failOver("t") // its log start no longer follows
+		b.Produce("t", 1, "deleted")
+		deleted, err := b.Admin.DeleteRecords(b.Ctx, kadm.OffsetsList{{Topic: "t", Partition: 1, At: 2}}.Offsets())
+		b.Must(errors.Join(err, deleted.Error()))
+		if r := b.verify(); len(r.Differences) > 0 {
+			t.Errorf("differences after the deletion of the copied records: %v", r.Differences)
+		}
+		a.ProduceWith(a.NewClient(), "t", 1, "late")
+		wantText(t, b.verify().Differences, "had no copy at the cutover")
 	})
 }

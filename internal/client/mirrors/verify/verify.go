@@ -21,6 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/client/mirrors/live"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
@@ -228,9 +229,8 @@ func (v *verifier) topic(ctx context.Context, t mirrors.Topic) error {
 // latePartitions finds the source's records in the partitions that a topic lacked at its cutover.
 func (v *verifier) latePartitions(ctx context.Context, t mirrors.Topic, original *adminv1.InspectSourceResponse_Topic, copied local, count int) {
 	for i := range count {
-		end := original.GetHighWatermarks()[i]
-		offsets := end - original.GetLogStarts()[i]
-		if offsets > 0 && (i >= len(t.Partitions) || t.Partitions[i].End == nil && !v.copiedBack(ctx, t.Name, t.Partitions[i], end, copied)) {
+		offsets := original.GetHighWatermarks()[i] - original.GetLogStarts()[i]
+		if offsets > 0 && (i >= len(t.Partitions) || t.Partitions[i].End == nil && !v.copiedBack(ctx, t.Partitions[i], original, copied)) {
 			v.differ(Finding{Topic: t.Name, Partition: new(int32(i))}, "the source has %s in this partition, which had no copy at the cutover",
 				client.Plural(offsets, "offset"))
 		}
@@ -240,14 +240,18 @@ func (v *verifier) latePartitions(ctx context.Context, t mirrors.Topic, original
 // copiedBack reports whether the source's log ends with a batch of this cluster, as during a failback. The leader epochs
 // of the clusters differ from the cutover on, so a late write never matches. If this cluster may have deleted or
 // compacted the batch, its epoch decides.
-func (v *verifier) copiedBack(ctx context.Context, topic string, p mirrors.Partition, sourceEnd int64, copied local) bool {
+func (v *verifier) copiedBack(ctx context.Context, p mirrors.Partition, original *adminv1.InspectSourceResponse_Topic, copied local) bool {
+	topic, sourceEnd := original.GetName(), original.GetHighWatermarks()[p.Partition]
 	theirs := batchAt(ctx, v.sourceReader(topic, p.Partition), sourceEnd-1)
 	if theirs == nil {
 		return false
 	}
 	removable := copied.compacted() || sourceEnd <= copied.starts[p.Partition].Offset
 	end := copied.ends[p.Partition]
-	if removable && p.OwnEpoch > 0 && sourceEnd <= end.Offset {
+	// Both clusters can add a partition with the same epochs, but a mirror creates it with a far higher one.
+	epochs := original.GetTopic().GetLeaderEpochs()
+	epochsDiffer := p.OwnEpoch > 0 || p.End == nil && int(p.Partition) < len(epochs) && epochs[p.Partition] >= metadata.MirrorHeadroom
+	if removable && epochsDiffer && sourceEnd <= end.Offset {
 		return p.OwnEpoch <= theirs.LeaderEpoch() && theirs.LeaderEpoch() <= end.LeaderEpoch
 	}
 	return bytes.Equal(theirs, batchAt(ctx, v.copyReader(topic, p.Partition), sourceEnd-1))
@@ -293,7 +297,7 @@ func (v *verifier) partition(ctx context.Context, t mirrors.Topic, p mirrors.Par
 	case sourceEnd < end:
 		v.differ(about, "the source ends at offset %d, before the copy at %d", sourceEnd, end)
 	case sourceEnd > max(end, sourceStart) && t.Writable():
-		if !v.copiedBack(ctx, t.Name, p, sourceEnd, copied) {
+		if !v.copiedBack(ctx, p, original, copied) {
 			v.differ(about, "the source has %s after the cutover at offset %d", beyond, end)
 		}
 	case sourceEnd > max(end, sourceStart):
