@@ -22,11 +22,16 @@ type Corruption struct {
 	segment *logSegment
 }
 
+// ReadFailed reports whether the cause is an I/O error, so that the records may be intact.
+func (c *Corruption) ReadFailed() bool {
+	return !segment.IsCorrupt(c.Err) && !errors.Is(c.Err, fs.ErrNotExist)
+}
+
 // err returns the error for a read in the range. For corrupt or missing data, the error is or wraps a
 // CorruptionError. It matches ErrStorage, which clients retry, if the cause is an I/O error, or if a repair is
 // still expected: DirectoryOptions.OnCorruption is set and the range is not Lost.
 func (c *Corruption) err() error {
-	if !segment.IsCorrupt(c.Err) && !errors.Is(c.Err, fs.ErrNotExist) {
+	if c.ReadFailed() {
 		return fmt.Errorf("%w: %s: %w", ErrStorage, c.segment.path(logSuffix), &c.RangeError)
 	}
 	err := &CorruptionError{Path: c.segment.path(logSuffix), Position: c.Pos, Offset: c.From, Err: &c.RangeError}

@@ -31,6 +31,7 @@ type CorruptLog struct {
 	Lost       int64                // the greater of End and the end of the last lost range
 	OpenEnd    bool                 // offsets from Lost on may be lost too
 	Bytes      int64                // the total size of the corrupt byte ranges
+	Unreadable int64                // the part of Bytes that the disk fails to read, which Repair cannot save
 	Intact     int64                // the number of intact records after End
 	Reason     error
 
@@ -163,6 +164,9 @@ func (d *CorruptLog) scanSegment(fsys vfs.FS, dir string, s segmentFiles) error 
 	return d.layout.Verify(r, intact, func(bad *segment.RangeError) {
 		d.Reason = cmp.Or(d.Reason, fmt.Errorf("%s, position %d: %w", s.name(), bad.Pos, bad.Err))
 		d.Bytes += bad.EndPos - bad.Pos
+		if errors.Is(bad.Err, syscall.EIO) {
+			d.Unreadable += bad.EndPos - bad.Pos
+		}
 		e := edit{RangeError: bad, with: r.Reframe(bad, epochAt(d.epochs, bad.To-1))}
 		switch {
 		case e.with != nil:

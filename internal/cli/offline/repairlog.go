@@ -139,6 +139,10 @@ func repairLogs(d *dump, fsys vfs.FS, dir, identity string, names []string, acce
 		if err := prepare(x.ID.Topic); err != nil {
 			return err
 		}
+		if x.Unreadable > 0 {
+			warn(fmt.Sprintf("the disk fails to read %d bytes of %s, which may be intact; --accept discards them without a *.cut file",
+				x.Unreadable, x.ID))
+		}
 		kind := "damaged"
 		if accept {
 			kind = "repaired"

@@ -2,13 +2,16 @@ package offline
 
 import (
 	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/registry/loss"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
@@ -121,5 +124,23 @@ func TestRepairLogRecordsTheLossOfSchemas(t *testing.T) {
 				t.Errorf("%s %s: exit code %d, marked %t, %s%s", name, accept, code, marked, out, log)
 			}
 		}
+	}
+}
+
+func TestRepairLogWarnsOfReadErrors(t *testing.T) {
+	dir := t.TempDir()
+	if err := datadir.SaveMeta(vfs.OS{}, dir, &datadir.Meta{NodeID: 1}); err != nil {
+		t.Fatal(err)
+	}
+	orders(t, dir, 3)
+	disk := vfstest.NewFaults(vfs.OS{})
+	disk.Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "orders-0/*.log", Err: syscall.EIO})
+	var warnings []string
+	warn := func(lines ...string) { warnings = append(warnings, lines...) }
+	if err := repairLogs(&dump{out: io.Discard}, disk, dir, "", []string{"orders-0"}, false, warn); err != nil {
+		t.Fatal(err)
+	}
+	if len(warnings) != 1 || !strings.Contains(warnings[0], "of orders-0, which may be intact") {
+		t.Errorf("warnings: %q", warnings)
 	}
 }

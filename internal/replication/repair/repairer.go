@@ -178,13 +178,15 @@ func (r *Repairer) Problems() (list []problem.Problem) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for log, j := range r.jobs {
-		var lost, uploaded, pending []storage.Corruption
+		var lost, unreadable, uploaded, pending []storage.Corruption
 		for _, c := range log.Corruptions() {
 			switch {
 			case !c.Lost:
 				pending = append(pending, c)
 			case c.To <= log.TieredEnd() && log.Err() == nil:
 				uploaded = append(uploaded, c)
+			case c.ReadFailed():
+				unreadable = append(unreadable, c)
 			default:
 				lost = append(lost, c)
 			}
@@ -194,6 +196,12 @@ func (r *Repairer) Problems() (list []problem.Problem) {
 			p.Message = "with lost records of which no replica has an intact copy; restore a backup, or stop the leader and " +
 				"accept the loss with 'chronik-server repair-log DATA-DIR TOPIC-PARTITION'"
 			p.Detail = describe(lost)
+			list = append(list, p)
+		}
+		if len(unreadable) > 0 {
+			p.Message = "with records that the disk fails to read and no other replica supplies; they may be intact, so fix the disk " +
+				"or copy its files to another one before you accept a loss with 'chronik-server repair-log'"
+			p.Detail = fmt.Sprintf("%s on node %d", describe(unreadable), r.opts.NodeID)
 			list = append(list, p)
 		}
 		if len(uploaded) > 0 {

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -248,5 +250,33 @@ func TestOnlyRecordsWithoutACopyAreLost(t *testing.T) {
 		c.Must(c.AwaitReady(c.Ctx))
 		c.awaitRepair()
 		c.consume(0, 14)
+	})
+}
+
+func TestReadErrorsAreNotReportedAsALoss(t *testing.T) {
+	testcluster.SkipShort(t)
+	withCorruption(t, func(t *testing.T, c *corruptCluster) {
+		c.restartAll(func() {}) // empties the tail cache
+		var faults []*vfstest.Injection
+		for _, n := range c.Nodes {
+			faults = append(faults, n.Disk().Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "t-0/*10.log", Err: syscall.EIO}))
+		}
+		wait.For(t, "the report of the read errors", func() error {
+			c.readEverywhere()
+			time.Sleep(time.Second)
+			status, err := health.CheckOver(c.Ctx, c.Net.Host("client"), c.Kafka, c.Kafka.SeedBrokers(), time.Second)
+			if err != nil {
+				return err
+			}
+			if got := fmt.Sprint(status.Problems); !strings.Contains(got, "may be intact") || strings.Contains(got, "lost records") {
+				return fmt.Errorf("the problems are %s", got)
+			}
+			return nil
+		})
+		for _, fault := range faults {
+			fault.Heal()
+		}
+		c.awaitRepair()
+		c.consume(0)
 	})
 }
