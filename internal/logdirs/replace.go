@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -80,6 +82,7 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot use %s on node %d: %v; mount an empty disk there, or run "+
 				"'chronik-server node drain %[2]d --dir %[1]s' to copy its replicas to the other directories", path, m.node, err)
 		}
+		result.NewDisk = m.measureDisk(path)
 	}
 	if req.GetValidateOnly() {
 		return result, nil
@@ -97,6 +100,18 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 	}
 	chans.Signal(m.changed)
 	return result, nil
+}
+
+// measureDisk returns the size of the disk of a directory, which need not exist yet.
+func (m *Manager) measureDisk(path string) *adminv1.ReplaceDiskResponse_Disk {
+	total, free, err := m.o.FS.Usage(path)
+	if errors.Is(err, fs.ErrNotExist) && filepath.Dir(path) != path {
+		return m.measureDisk(filepath.Dir(path))
+	}
+	if err != nil {
+		return &adminv1.ReplaceDiskResponse_Disk{}
+	}
+	return &adminv1.ReplaceDiskResponse_Disk{TotalBytes: int64(min(total, math.MaxInt64)), FreeBytes: int64(min(free, math.MaxInt64))}
 }
 
 // awaitListed waits until the metadata lists the directory of a slot, if there is one. Until then, new logs go to the other

@@ -102,13 +102,9 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 	if err != nil {
 		return dirDrain{}, err
 	}
-	targets := slices.DeleteFunc(dirs.Sorted(), func(o kadm.DescribedLogDir) bool { return o.Err != nil || o.Dir == d.Path })
-	for _, name := range []string{drainedLogDirs, metadata.CordonedLogDirs} {
-		list, err := c.dirList(ctx, d.Node, name)
-		if err != nil {
-			return dirDrain{}, err
-		}
-		targets = slices.DeleteFunc(targets, func(o kadm.DescribedLogDir) bool { return list.all() || list.has(nodeDir{d.Node, o.Dir}) })
+	targets, err := c.targetDirs(ctx, d, dirs)
+	if err != nil {
+		return dirDrain{}, err
 	}
 	if len(targets) == 0 {
 		return dirDrain{}, fmt.Errorf("cannot drain %s: the node's other directories are cordoned, drained or offline; "+
@@ -119,12 +115,7 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 		return dirDrain{}, err
 	}
 	if dirs[d.Path].Err != nil {
-		describing, cancel := context.WithTimeout(ctx, c.Timeout/2)
-		defer cancel()
-		all, err := c.Admin.DescribeAllLogDirs(describing, nil)
-		if err != nil {
-			c.Warn(fmt.Sprintf("cannot read the sizes of all replicas, so they may not fit: %v", err))
-		}
+		all := c.replicaSizes(ctx)
 		if size, room := unlistedBytes(dirs, needed.GetReplicas(), all), roomForCopies(targets); size > room {
 			return dirDrain{}, fmt.Errorf("cannot drain %s: the node's offline replicas need %s, but its other directories have room for %s; "+
 				"replace a failed disk, add space, or move partitions to other nodes", d, text.FormatBytes(size), text.FormatBytes(room))
@@ -139,6 +130,30 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 		nodeDir: d, Offline: dirs[d.Path].Err != nil, Metadata: needed.GetMetadataDirectory(), Replicas: work.GetPartitions(), Bytes: work.GetBytes(),
 		Waiting: client.NonNil(work.GetWaiting()),
 	}, nil
+}
+
+// targetDirs returns the directories of a node, other than d, that accept replicas.
+func (c *connection) targetDirs(ctx context.Context, d nodeDir, dirs kadm.DescribedLogDirs) ([]kadm.DescribedLogDir, error) {
+	targets := slices.DeleteFunc(dirs.Sorted(), func(o kadm.DescribedLogDir) bool { return o.Err != nil || o.Dir == d.Path })
+	for _, name := range []string{drainedLogDirs, metadata.CordonedLogDirs} {
+		list, err := c.dirList(ctx, d.Node, name)
+		if err != nil {
+			return nil, err
+		}
+		targets = slices.DeleteFunc(targets, func(o kadm.DescribedLogDir) bool { return list.all() || list.has(nodeDir{d.Node, o.Dir}) })
+	}
+	return targets, nil
+}
+
+// replicaSizes returns the directories of the nodes that respond, and warns of the others.
+func (c *connection) replicaSizes(ctx context.Context) kadm.DescribedAllLogDirs {
+	describing, cancel := context.WithTimeout(ctx, c.Timeout/2)
+	defer cancel()
+	all, err := c.Admin.DescribeAllLogDirs(describing, nil)
+	if err != nil {
+		c.Warn(fmt.Sprintf("cannot read the sizes of all replicas, so they may not fit: %v", err))
+	}
+	return all
 }
 
 // unlistedBytes returns the size that other nodes report for the replicas that are in none of a node's online directories.

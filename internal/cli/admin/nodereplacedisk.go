@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/groups"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -30,6 +32,8 @@ type replacedDisk struct {
 	Unverified []string `json:"unverified"` // their former replicas may have records that the object store has lost
 	// GroupsToReset has, for each consumer group, the emptied partitions in which it has committed an offset.
 	GroupsToReset map[string][]string `json:"groupsToReset"`
+	// MissingBytes is how much of the node's offline replicas fits in none of its directories.
+	MissingBytes int64 `json:"missingBytes"`
 
 	groupsErr           error // why GroupsToReset may be incomplete
 	drained, acceptLoss bool
@@ -62,6 +66,7 @@ func (c *connection) nodeReplaceDisk() *cobra.Command {
 			}
 			// Before the replacement, no group can have committed an offset of the new records.
 			stale, groupsErr := c.groupsWithOffsets(ctx, r.Emptied)
+			missing := r.MissingBytes
 			if !f.dryRun {
 				if err := c.confirmReplacement(ctx, f, r); err != nil {
 					return err
@@ -70,7 +75,7 @@ func (c *connection) nodeReplaceDisk() *cobra.Command {
 					return err
 				}
 			}
-			r.GroupsToReset, r.groupsErr = stale, groupsErr
+			r.GroupsToReset, r.groupsErr, r.MissingBytes = stale, groupsErr, missing
 			return c.Print(command.Result{Value: r, Names: d.names(), Table: r.table})
 		})
 	}
@@ -85,6 +90,9 @@ func (c *connection) confirmReplacement(ctx context.Context, f consent, r replac
 	}
 	if len(r.Unverified) > 0 {
 		risks = append(risks, r.unverifiedRisk())
+	}
+	if r.MissingBytes > 0 {
+		risks = append(risks, r.spaceRisk())
 	}
 	switch {
 	case f.yes:
@@ -106,24 +114,49 @@ func (c *connection) replaceDisk(ctx context.Context, d nodeDir, acceptLoss, dry
 	if _, found := dirs[d.Path]; !found && !acceptLoss { // the node forgets the path of a replaced disk that is not in log.dirs
 		return replacedDisk{}, d.notAmong(dirs)
 	}
-	drained, _ := c.dirList(ctx, d.Node, drainedLogDirs) // only for a note
-	var unverified []string
+	drained, _ := c.dirList(ctx, d.Node, drainedLogDirs) // only for warnings
+	var needed *adminv1.ListNeededLogsResponse
 	if dirs[d.Path].Err != nil {
-		needed, err := c.listNeededLogs(ctx, d)
+		needed, err = c.listNeededLogs(ctx, d)
 		if err != nil {
 			return replacedDisk{}, err
 		}
-		unverified = needed.GetPartitions()
 	}
 	resp, err := client.Call(ctx, c.Kafka.Broker(int(d.Node)), &adminv1.Request{Operation: &adminv1.Request_ReplaceDisk{
 		ReplaceDisk: &adminv1.ReplaceDiskRequest{Path: d.Path, ValidateOnly: dryRun, AcceptLoss: acceptLoss},
 	}})
+	if err != nil {
+		return replacedDisk{}, err
+	}
 	r := resp.GetReplaceDisk()
+	var missing int64
+	if dryRun && needed != nil {
+		disk := r.GetNewDisk()
+		if drained.has(d) { // it gets no replicas
+			disk = nil
+		}
+		missing = c.missingSpace(ctx, d, dirs, needed, disk)
+	}
 	return replacedDisk{
 		nodeDir: d, DryRun: dryRun, Replicas: r.GetReplicas(), LastCopies: client.NonNil(r.GetLastCopies()),
-		Emptied: client.NonNil(r.GetEmptied()), Found: client.NonNil(r.GetFound()), Unverified: client.NonNil(unverified),
-		drained: drained.has(d), acceptLoss: acceptLoss,
-	}, err
+		Emptied: client.NonNil(r.GetEmptied()), Found: client.NonNil(r.GetFound()), Unverified: client.NonNil(needed.GetPartitions()),
+		MissingBytes: missing, drained: drained.has(d), acceptLoss: acceptLoss,
+	}, nil
+}
+
+// missingSpace returns how many bytes of a node's offline replicas fit neither on the new disk nor on the others.
+func (c *connection) missingSpace(ctx context.Context, d nodeDir, dirs kadm.DescribedLogDirs, needed *adminv1.ListNeededLogsResponse,
+	disk *adminv1.ReplaceDiskResponse_Disk,
+) int64 {
+	targets, err := c.targetDirs(ctx, d, dirs)
+	if err != nil {
+		c.Warn(fmt.Sprintf("cannot check whether the replicas fit: %v", err))
+		return 0
+	}
+	if disk != nil {
+		targets = append(targets, kadm.DescribedLogDir{TotalBytes: disk.GetTotalBytes(), UsableBytes: disk.GetFreeBytes()})
+	}
+	return max(0, unlistedBytes(dirs, needed.GetReplicas(), c.replicaSizes(ctx))-roomForCopies(targets))
 }
 
 // groupsWithOffsets returns, for each consumer group, the given partitions in which it has committed an offset above 0.
@@ -186,6 +219,11 @@ func (r replacedDisk) unverifiedRisk() string {
 		strings.Join(r.Unverified, " ")
 }
 
+func (r replacedDisk) spaceRisk() string {
+	return fmt.Sprintf("the node's offline replicas need %s more than its directories have free, and a full directory rejects writes; "+
+		"replace all failed disks, add space, or move partitions to other nodes", text.FormatBytes(r.MissingBytes))
+}
+
 func (r replacedDisk) table(t *command.Table) {
 	remaining := int(r.Replicas) - len(r.LastCopies) - len(r.Emptied)
 	if r.acceptLoss {
@@ -216,6 +254,9 @@ func (r replacedDisk) table(t *command.Table) {
 	}
 	if len(r.Unverified) > 0 {
 		t.Line("%s", r.unverifiedRisk())
+	}
+	if r.MissingBytes > 0 {
+		t.Line("%s", r.spaceRisk())
 	}
 	if r.drained {
 		t.Line("the directory stays drained until you run 'chronik-server node uncordon %d --dir %s'", r.Node, r.Path)

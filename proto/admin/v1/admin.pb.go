@@ -1806,7 +1806,9 @@ type ReplaceDiskResponse struct {
 	Emptied []string `protobuf:"bytes,3,rep,name=emptied,proto3" json:"emptied,omitempty"`
 	// The partitions with one replica that have a log in another directory of the node. With accept_loss, they continue
 	// with that log, and are not in emptied. Otherwise they are in last_copies too.
-	Found         []string `protobuf:"bytes,4,rep,name=found,proto3" json:"found,omitempty"`
+	Found []string `protobuf:"bytes,4,rep,name=found,proto3" json:"found,omitempty"`
+	// The disk that takes the place of the offline one. It is unset if the path is not in log.dirs.
+	NewDisk       *ReplaceDiskResponse_Disk `protobuf:"bytes,5,opt,name=new_disk,json=newDisk,proto3" json:"new_disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1865,6 +1867,13 @@ func (x *ReplaceDiskResponse) GetEmptied() []string {
 func (x *ReplaceDiskResponse) GetFound() []string {
 	if x != nil {
 		return x.Found
+	}
+	return nil
+}
+
+func (x *ReplaceDiskResponse) GetNewDisk() *ReplaceDiskResponse_Disk {
+	if x != nil {
+		return x.NewDisk
 	}
 	return nil
 }
@@ -1935,6 +1944,58 @@ func (x *ListNeededLogsResponse_Replica) GetLeaderless() bool {
 		return x.Leaderless
 	}
 	return false
+}
+
+type ReplaceDiskResponse_Disk struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TotalBytes    int64                  `protobuf:"varint,1,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"` // 0 if unknown
+	FreeBytes     int64                  `protobuf:"varint,2,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplaceDiskResponse_Disk) Reset() {
+	*x = ReplaceDiskResponse_Disk{}
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplaceDiskResponse_Disk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplaceDiskResponse_Disk) ProtoMessage() {}
+
+func (x *ReplaceDiskResponse_Disk) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplaceDiskResponse_Disk.ProtoReflect.Descriptor instead.
+func (*ReplaceDiskResponse_Disk) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_admin_proto_rawDescGZIP(), []int{17, 0}
+}
+
+func (x *ReplaceDiskResponse_Disk) GetTotalBytes() int64 {
+	if x != nil {
+		return x.TotalBytes
+	}
+	return 0
+}
+
+func (x *ReplaceDiskResponse_Disk) GetFreeBytes() int64 {
+	if x != nil {
+		return x.FreeBytes
+	}
+	return 0
 }
 
 var File_chronik_admin_v1_admin_proto protoreflect.FileDescriptor
@@ -2076,13 +2137,19 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\x1f\n" +
 	"\vaccept_loss\x18\x03 \x01(\bR\n" +
-	"acceptLoss\"\x82\x01\n" +
+	"acceptLoss\"\x91\x02\n" +
 	"\x13ReplaceDiskResponse\x12\x1a\n" +
 	"\breplicas\x18\x01 \x01(\x05R\breplicas\x12\x1f\n" +
 	"\vlast_copies\x18\x02 \x03(\tR\n" +
 	"lastCopies\x12\x18\n" +
 	"\aemptied\x18\x03 \x03(\tR\aemptied\x12\x14\n" +
-	"\x05found\x18\x04 \x03(\tR\x05found2f\n" +
+	"\x05found\x18\x04 \x03(\tR\x05found\x12E\n" +
+	"\bnew_disk\x18\x05 \x01(\v2*.chronik.admin.v1.ReplaceDiskResponse.DiskR\anewDisk\x1aF\n" +
+	"\x04Disk\x12\x1f\n" +
+	"\vtotal_bytes\x18\x01 \x01(\x03R\n" +
+	"totalBytes\x12\x1d\n" +
+	"\n" +
+	"free_bytes\x18\x02 \x01(\x03R\tfreeBytes2f\n" +
 	"\x05Relay\x12]\n" +
 	"\fListProblems\x12%.chronik.admin.v1.ListProblemsRequest\x1a&.chronik.admin.v1.ListProblemsResponseB:Z8github.com/chronik-stream/chronik/proto/admin/v1;adminv1b\x06proto3"
 
@@ -2099,7 +2166,7 @@ func file_chronik_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(SetDirectoryStateRequest_State)(0),    // 0: chronik.admin.v1.SetDirectoryStateRequest.State
 	(*Request)(nil),                        // 1: chronik.admin.v1.Request
@@ -2122,39 +2189,40 @@ var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(*ReplaceDiskResponse)(nil),            // 18: chronik.admin.v1.ReplaceDiskResponse
 	(*ListNeededLogsResponse_Replica)(nil), // 19: chronik.admin.v1.ListNeededLogsResponse.Replica
 	nil,                                    // 20: chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
-	(*BackupStatusRequest)(nil),            // 21: chronik.admin.v1.BackupStatusRequest
-	(*CreateBackupRequest)(nil),            // 22: chronik.admin.v1.CreateBackupRequest
-	(*ListBackupsRequest)(nil),             // 23: chronik.admin.v1.ListBackupsRequest
-	(*DeleteBackupRequest)(nil),            // 24: chronik.admin.v1.DeleteBackupRequest
-	(*RestoreTopicRequest)(nil),            // 25: chronik.admin.v1.RestoreTopicRequest
-	(*DescribeRestoresRequest)(nil),        // 26: chronik.admin.v1.DescribeRestoresRequest
-	(*SkipLostRequest)(nil),                // 27: chronik.admin.v1.SkipLostRequest
-	(*KeepBackupRequest)(nil),              // 28: chronik.admin.v1.KeepBackupRequest
-	(*ReleaseBackupRequest)(nil),           // 29: chronik.admin.v1.ReleaseBackupRequest
-	(*DeleteClusterBackupsRequest)(nil),    // 30: chronik.admin.v1.DeleteClusterBackupsRequest
-	(*CreateMirrorRequest)(nil),            // 31: chronik.admin.v1.CreateMirrorRequest
-	(*AlterMirrorRequest)(nil),             // 32: chronik.admin.v1.AlterMirrorRequest
-	(*DeleteMirrorRequest)(nil),            // 33: chronik.admin.v1.DeleteMirrorRequest
-	(*ChangeMirrorRequest)(nil),            // 34: chronik.admin.v1.ChangeMirrorRequest
-	(*DescribeMirrorsRequest)(nil),         // 35: chronik.admin.v1.DescribeMirrorsRequest
-	(*DescribeCutoversRequest)(nil),        // 36: chronik.admin.v1.DescribeCutoversRequest
-	(*ReverseMirrorRequest)(nil),           // 37: chronik.admin.v1.ReverseMirrorRequest
-	(*ResyncMirrorRequest)(nil),            // 38: chronik.admin.v1.ResyncMirrorRequest
-	(*InspectSourceRequest)(nil),           // 39: chronik.admin.v1.InspectSourceRequest
-	(*ReadSourceRequest)(nil),              // 40: chronik.admin.v1.ReadSourceRequest
-	(*UndoCutoverRequest)(nil),             // 41: chronik.admin.v1.UndoCutoverRequest
-	(*RestoreTopicResponse)(nil),           // 42: chronik.admin.v1.RestoreTopicResponse
-	(*DescribeRestoresResponse)(nil),       // 43: chronik.admin.v1.DescribeRestoresResponse
-	(*BackupStatusResponse)(nil),           // 44: chronik.admin.v1.BackupStatusResponse
-	(*CreateBackupResponse)(nil),           // 45: chronik.admin.v1.CreateBackupResponse
-	(*ListBackupsResponse)(nil),            // 46: chronik.admin.v1.ListBackupsResponse
-	(*DeleteClusterBackupsResponse)(nil),   // 47: chronik.admin.v1.DeleteClusterBackupsResponse
-	(*CreateMirrorResponse)(nil),           // 48: chronik.admin.v1.CreateMirrorResponse
-	(*DescribeMirrorsResponse)(nil),        // 49: chronik.admin.v1.DescribeMirrorsResponse
-	(*DescribeCutoversResponse)(nil),       // 50: chronik.admin.v1.DescribeCutoversResponse
-	(*ReverseMirrorResponse)(nil),          // 51: chronik.admin.v1.ReverseMirrorResponse
-	(*InspectSourceResponse)(nil),          // 52: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceResponse)(nil),             // 53: chronik.admin.v1.ReadSourceResponse
+	(*ReplaceDiskResponse_Disk)(nil),       // 21: chronik.admin.v1.ReplaceDiskResponse.Disk
+	(*BackupStatusRequest)(nil),            // 22: chronik.admin.v1.BackupStatusRequest
+	(*CreateBackupRequest)(nil),            // 23: chronik.admin.v1.CreateBackupRequest
+	(*ListBackupsRequest)(nil),             // 24: chronik.admin.v1.ListBackupsRequest
+	(*DeleteBackupRequest)(nil),            // 25: chronik.admin.v1.DeleteBackupRequest
+	(*RestoreTopicRequest)(nil),            // 26: chronik.admin.v1.RestoreTopicRequest
+	(*DescribeRestoresRequest)(nil),        // 27: chronik.admin.v1.DescribeRestoresRequest
+	(*SkipLostRequest)(nil),                // 28: chronik.admin.v1.SkipLostRequest
+	(*KeepBackupRequest)(nil),              // 29: chronik.admin.v1.KeepBackupRequest
+	(*ReleaseBackupRequest)(nil),           // 30: chronik.admin.v1.ReleaseBackupRequest
+	(*DeleteClusterBackupsRequest)(nil),    // 31: chronik.admin.v1.DeleteClusterBackupsRequest
+	(*CreateMirrorRequest)(nil),            // 32: chronik.admin.v1.CreateMirrorRequest
+	(*AlterMirrorRequest)(nil),             // 33: chronik.admin.v1.AlterMirrorRequest
+	(*DeleteMirrorRequest)(nil),            // 34: chronik.admin.v1.DeleteMirrorRequest
+	(*ChangeMirrorRequest)(nil),            // 35: chronik.admin.v1.ChangeMirrorRequest
+	(*DescribeMirrorsRequest)(nil),         // 36: chronik.admin.v1.DescribeMirrorsRequest
+	(*DescribeCutoversRequest)(nil),        // 37: chronik.admin.v1.DescribeCutoversRequest
+	(*ReverseMirrorRequest)(nil),           // 38: chronik.admin.v1.ReverseMirrorRequest
+	(*ResyncMirrorRequest)(nil),            // 39: chronik.admin.v1.ResyncMirrorRequest
+	(*InspectSourceRequest)(nil),           // 40: chronik.admin.v1.InspectSourceRequest
+	(*ReadSourceRequest)(nil),              // 41: chronik.admin.v1.ReadSourceRequest
+	(*UndoCutoverRequest)(nil),             // 42: chronik.admin.v1.UndoCutoverRequest
+	(*RestoreTopicResponse)(nil),           // 43: chronik.admin.v1.RestoreTopicResponse
+	(*DescribeRestoresResponse)(nil),       // 44: chronik.admin.v1.DescribeRestoresResponse
+	(*BackupStatusResponse)(nil),           // 45: chronik.admin.v1.BackupStatusResponse
+	(*CreateBackupResponse)(nil),           // 46: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsResponse)(nil),            // 47: chronik.admin.v1.ListBackupsResponse
+	(*DeleteClusterBackupsResponse)(nil),   // 48: chronik.admin.v1.DeleteClusterBackupsResponse
+	(*CreateMirrorResponse)(nil),           // 49: chronik.admin.v1.CreateMirrorResponse
+	(*DescribeMirrorsResponse)(nil),        // 50: chronik.admin.v1.DescribeMirrorsResponse
+	(*DescribeCutoversResponse)(nil),       // 51: chronik.admin.v1.DescribeCutoversResponse
+	(*ReverseMirrorResponse)(nil),          // 52: chronik.admin.v1.ReverseMirrorResponse
+	(*InspectSourceResponse)(nil),          // 53: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceResponse)(nil),             // 54: chronik.admin.v1.ReadSourceResponse
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	3,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
@@ -2165,57 +2233,58 @@ var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	14, // 5: chronik.admin.v1.Request.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsRequest
 	16, // 6: chronik.admin.v1.Request.set_directory_state:type_name -> chronik.admin.v1.SetDirectoryStateRequest
 	5,  // 7: chronik.admin.v1.Request.describe_hidden:type_name -> chronik.admin.v1.DescribeHiddenRequest
-	21, // 8: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
-	22, // 9: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
-	23, // 10: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
-	24, // 11: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
-	25, // 12: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
-	26, // 13: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
-	27, // 14: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
-	28, // 15: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
-	29, // 16: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
-	30, // 17: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
-	31, // 18: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
-	32, // 19: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
-	33, // 20: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
-	34, // 21: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
-	35, // 22: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
-	36, // 23: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
-	37, // 24: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
-	38, // 25: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
-	39, // 26: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
-	40, // 27: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
-	41, // 28: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
+	22, // 8: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
+	23, // 9: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
+	24, // 10: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
+	25, // 11: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
+	26, // 12: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
+	27, // 13: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
+	28, // 14: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
+	29, // 15: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
+	30, // 16: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
+	31, // 17: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
+	32, // 18: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
+	33, // 19: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
+	34, // 20: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
+	35, // 21: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
+	36, // 22: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
+	37, // 23: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
+	38, // 24: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
+	39, // 25: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
+	40, // 26: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
+	41, // 27: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
+	42, // 28: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
 	4,  // 29: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
 	10, // 30: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
-	42, // 31: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
-	43, // 32: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
+	43, // 31: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
+	44, // 32: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
 	13, // 33: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
 	18, // 34: chronik.admin.v1.Response.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse
 	15, // 35: chronik.admin.v1.Response.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsResponse
 	6,  // 36: chronik.admin.v1.Response.describe_hidden:type_name -> chronik.admin.v1.DescribeHiddenResponse
-	44, // 37: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
-	45, // 38: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
-	46, // 39: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
-	47, // 40: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
-	48, // 41: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
-	49, // 42: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
-	50, // 43: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
-	51, // 44: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
-	52, // 45: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
-	53, // 46: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
+	45, // 37: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
+	46, // 38: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
+	47, // 39: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
+	48, // 40: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
+	49, // 41: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
+	50, // 42: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
+	51, // 43: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
+	52, // 44: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
+	53, // 45: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
+	54, // 46: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
 	8,  // 47: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
 	11, // 48: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
 	19, // 49: chronik.admin.v1.ListNeededLogsResponse.replicas:type_name -> chronik.admin.v1.ListNeededLogsResponse.Replica
 	20, // 50: chronik.admin.v1.ListNeededLogsResponse.listed_paths:type_name -> chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
 	0,  // 51: chronik.admin.v1.SetDirectoryStateRequest.state:type_name -> chronik.admin.v1.SetDirectoryStateRequest.State
-	3,  // 52: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	4,  // 53: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	53, // [53:54] is the sub-list for method output_type
-	52, // [52:53] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	21, // 52: chronik.admin.v1.ReplaceDiskResponse.new_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse.Disk
+	3,  // 53: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	4,  // 54: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	54, // [54:55] is the sub-list for method output_type
+	53, // [53:54] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -2284,7 +2353,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_admin_proto_rawDesc), len(file_chronik_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	"github.com/chronik-stream/chronik/test/harness/operator"
 )
 
@@ -161,5 +162,21 @@ func TestAMoveLeavesASoleReplicaWithAMissingSegmentInService(t *testing.T) {
 		c.Must(c.move(n, disk2, 0))
 		c.Await("the move is canceled", func() bool { return strings.Contains(c.problems(n, problem.Reassignments), "repair-log") })
 		c.verify()
+	})
+}
+
+func TestReplaceDiskReportsTheSizeOfTheNewDisk(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		n.NewDrive().Mount(disk1)
+		n.Drive(disk1).Faults().SetUsage(900<<20, 800<<20)
+		c.awaitOffline(n, disk1, true)
+		resp, err := c.call(n, &adminv1.Request{Operation: &adminv1.Request_ReplaceDisk{
+			ReplaceDisk: &adminv1.ReplaceDiskRequest{Path: disk1, ValidateOnly: true},
+		}})
+		c.Must(err)
+		if disk := resp.GetReplaceDisk().GetNewDisk(); disk.GetTotalBytes() != 900<<20 || disk.GetFreeBytes() != 800<<20 {
+			t.Errorf("the new disk is %v", disk)
+		}
 	})
 }
