@@ -116,3 +116,19 @@ func TestTheNameOfAMessageDoesNotBecomeTheValueOfAField(t *testing.T) {
 		}
 	}
 }
+
+func TestADecimalDoesNotChangeTheMeaningOfTheTypeMember(t *testing.T) {
+	encode, err := protobufEncoding(proto3+`package p; import "confluent/type/decimal.proto";
+		message A { string kind = 1 [json_name = "@type"]; confluent.type.Decimal d = 2; }
+		message B { confluent.type.Decimal d = 1; int32 b = 2; }`, nil, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, rest := range []string{`"A"`, `"B"`, `"Other"`, `"p.B"`, `""`, `7`, `"p.B","b":1`, `"p.A","kind":"x"`} {
+		want, wantErr := encode(nil, []byte(`{"d":{"value":"Dw==","precision":2,"scale":1},"@type":`+rest+`}`))
+		got, err := encode(nil, []byte(`{"d":1.5,"@type":`+rest+`}`))
+		if string(got) != string(want) || (err == nil) != (wantErr == nil) {
+			t.Errorf("%s: got %q, %v; want %q, %v", rest, got, err, want, wantErr)
+		}
+	}
+}

@@ -72,8 +72,17 @@ func (r protoReader) read(document []byte, usual protoreflect.MessageDescriptor)
 	if err != nil {
 		return nil, standardErr
 	}
+	name := v.Get(typeMember).Text()
+	if v.Get(typeMember) != nil && usual.Fields().ByJSONName(typeMember) != nil { // the field comes first, as it does without decimals
+		withField := protoRewriter{types: r.types}
+		withField.message(v, usual, false)
+		m, err := r.readStandard(withField.out, usual)
+		if withField.changed && (err == nil || name == "") {
+			return m, err
+		}
+	}
 	descriptor, rewriter := usual, protoRewriter{types: r.types}
-	if name := v.Get(typeMember).Text(); name != "" {
+	if name != "" {
 		descriptor, rewriter.changed = findMessage(r.file, name), true
 		if descriptor == nil || descriptor.IsMapEntry() {
 			return nil, fmt.Errorf("the schema has no message %.200q", name)
@@ -100,7 +109,7 @@ type protoRewriter struct {
 	changed bool
 }
 
-func (w *protoRewriter) message(v *input.Value, of protoreflect.MessageDescriptor, isRoot bool) {
+func (w *protoRewriter) message(v *input.Value, of protoreflect.MessageDescriptor, omitType bool) {
 	if of != nil && of.FullName() == confluentDecimal && v.Kind() == input.Number && w.decimalMessage(v.Literal()) {
 		return
 	}
@@ -115,7 +124,7 @@ func (w *protoRewriter) message(v *input.Value, of protoreflect.MessageDescripto
 	}
 	w.raw("{")
 	for _, m := range v.Members() {
-		if !isRoot || m.Name != typeMember {
+		if !omitType || m.Name != typeMember {
 			w.key(m.Name)
 			w.field(m.Value, w.fieldByName(of, m.Name))
 		}
