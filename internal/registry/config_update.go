@@ -75,9 +75,12 @@ func (c *call) updateConfig() (any, error) {
 	}
 	var u configUpdate
 	var named map[string]json.RawMessage
-	if err := c.decode(&u, &named); err != nil {
+	var sent struct{ DefaultMetadata, OverrideMetadata sentMetadata }
+	if err := c.decode(&u, &named, &sent); err != nil {
 		return nil, err
 	}
+	sent.DefaultMetadata.removeNulls(u.DefaultMetadata)
+	sent.OverrideMetadata.removeNulls(u.OverrideMetadata)
 	if err := c.checkUpdate(subject, &u, named); err != nil {
 		return nil, err
 	}

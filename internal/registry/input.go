@@ -49,6 +49,27 @@ func (c *call) decode(targets ...any) error {
 	return nil
 }
 
+// sentMetadata distinguishes null properties from empty ones, unlike state.Metadata.
+type sentMetadata struct{ Properties map[string]json.RawMessage }
+
+func (m sentMetadata) nullProperties() (names []string) {
+	for name, value := range m.Properties {
+		if string(value) == "null" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// removeNulls removes the null properties from the same metadata in its decoded form.
+func (m sentMetadata) removeNulls(decoded *state.Metadata) {
+	if decoded != nil {
+		for _, name := range m.nullProperties() {
+			delete(decoded.Properties, name)
+		}
+	}
+}
+
 // flag returns a boolean parameter. As in Java, anything but "true" in any case is false.
 func (c *call) flag(name string) bool { return strings.EqualFold(c.query.Get(name), "true") }
 

@@ -37,9 +37,15 @@ func (c *call) submissionTo(subject string) (*state.Submission, error) {
 	if len(body.TagsToAdd)+len(body.TagsToRemove) > 0 {
 		return nil, state.Errorf(state.CodeInvalidSchema, "The registry does not edit schema tags; put them into the schema or its metadata.")
 	}
+	var sent struct{ Metadata sentMetadata }
+	if body.Metadata != nil {
+		if err := c.decode(&sent); err != nil {
+			return nil, err
+		}
+	}
 	return &state.Submission{
 		Subject: subject, Content: body.Content, Normalize: c.flag("normalize"), Version: body.Version, Guard: c.guard,
-		Java:       c.flag(javaParameter),
+		Java: c.flag(javaParameter), NullProperties: sent.Metadata.nullProperties(),
 		FirstLevel: c.o.RequireLevel("placeholders in Protobuf schemas") != nil,
 		ID:         max(body.ID, 0), GUID: body.GUID, Millis: body.Millis, Deleted: body.Deleted, Copied: body.Copied,
 	}, nil

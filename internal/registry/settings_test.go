@@ -179,3 +179,25 @@ func TestAnEmptyValueIsACompatibilityGroup(t *testing.T) {
 		`POST /subjects/a/versions {"schema":"\"long\"","metadata":{"properties":{"g":""}}}`, 409,
 	)
 }
+
+func TestANullPropertyStartsNoCompatibilityGroup(t *testing.T) {
+	script(t,
+		`PUT /config {"compatibilityGroup":"g"}`, `{}`,
+		`POST /subjects/a/versions {"schema":"\"int\""}`, `{"id":1}`,
+		`POST /subjects/a/versions {"schema":"\"string\"","metadata":{"properties":{"g":null}}}`, 409,
+		`POST /compatibility/subjects/a/versions {"schema":"\"string\"","metadata":{"properties":{"g":null}}}`, `{"is_compatible":false}`,
+		`PUT /config/a {"defaultMetadata":{"properties":{"g":null}},"overrideMetadata":{"properties":{"g":null}}}`, `{}`,
+		`POST /subjects/a/versions {"schema":"\"string\""}`, 409,
+		`POST /subjects/a/versions {"schema":"\"long\"","metadata":{"properties":{"g":null}}}`, `{"id":2}`,
+		`POST /subjects/a/versions {"schema":"\"int\"","metadata":{"properties":{"g":null}}}`, 409,
+	)
+}
+
+func TestAnEmptyValueMatchesNoMissingProperty(t *testing.T) {
+	script(t,
+		`POST /subjects/a/versions {"schema":"\"int\"","metadata":{"properties":{"stage":""}}}`, `{"id":1}`,
+		`POST /subjects/a/versions {"schema":"\"long\"","metadata":{"properties":{"owner":"me"}}}`, `{"id":2}`,
+		"GET /subjects/a/metadata?key=stage&value=", `{"id":1}`,
+		"GET /subjects/a/metadata?key=other&value=", 40403,
+	)
+}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/http"
 	"strconv"
+
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // Global is the subject whose settings are the defaults of the registry.
@@ -43,31 +45,10 @@ func ConfigOf(stored map[string]any) Config {
 			name = "compatibility"
 		}
 		if value != nil {
-			config[name] = withoutNulls(value)
+			config[name] = schema.WithoutNulls(value)
 		}
 	}
 	return config
-}
-
-// withoutNulls returns a JSON value without its null members. Confluent stores such a property, which Chronik would read as empty.
-func withoutNulls(value any) any {
-	switch v := value.(type) {
-	case map[string]any:
-		members := map[string]any{}
-		for name, member := range v {
-			if member != nil {
-				members[name] = withoutNulls(member)
-			}
-		}
-		return members
-	case []any:
-		elements := make([]any, len(v))
-		for i, element := range v {
-			elements[i] = withoutNulls(element)
-		}
-		return elements
-	}
-	return value
 }
 
 // UpdateConfig changes the given settings, and keeps the others.

@@ -19,7 +19,9 @@ type Submission struct {
 	Subject string
 	// Content has nil metadata or rules to inherit those of the latest version, and empty ones to have none.
 	Content
-	Normalize bool
+	// NullProperties are the metadata properties that the client has sent as null. Content has them as empty values.
+	NullProperties []string
+	Normalize      bool
 	// Version is 0 unless the client expects a number, or Latest to compare the schema with the latest version only.
 	Version int32
 	// Guard sees the versions that the schema references directly.
@@ -41,7 +43,8 @@ type Submission struct {
 // candidate is a valid submission in canonical form.
 type candidate struct {
 	Content
-	parsed *schema.Schema
+	parsed         *schema.Schema
+	nullProperties []string // see Submission
 	// normalized means that Text is in normal form, and that References are sorted.
 	normalized bool
 	// loose makes the candidate match every schema with its normal form. That requires parsing each of them.
@@ -69,7 +72,7 @@ func (s *State) compile(sub *Submission, f Filter) (*candidate, error) {
 	if err := sub.RuleSet.check(); err != nil {
 		return nil, err
 	}
-	c := &candidate{Content: Content{Metadata: mergeMetadata(sub.Metadata), RuleSet: mergeRuleSets(sub.RuleSet)}}
+	c := &candidate{Content: Content{Metadata: mergeMetadata(sub.Metadata), RuleSet: mergeRuleSets(sub.RuleSet)}, nullProperties: sub.NullProperties}
 	for _, r := range sub.References {
 		subject, err := ParseSubject(r.Subject)
 		if err != nil || subject == Global || r.Name == "" {
@@ -334,7 +337,7 @@ func (s *State) conflicts(ctx context.Context, c *candidate, config Config, vers
 	}
 	for _, v := range slices.Backward(versions) {
 		stored := s.SchemaOf(v)
-		if config.Group != "" && !stored.Metadata.sharesProperty(c.Metadata, config.Group) {
+		if config.Group != "" && !c.sharesGroup(stored, config.Group) {
 			continue
 		}
 		old, err := s.Parse(stored, nil)
@@ -354,4 +357,13 @@ func (s *State) conflicts(ctx context.Context, c *candidate, config Config, vers
 		}
 	}
 	return nil, nil
+}
+
+// sharesGroup reports whether a schema is in the candidate's compatibility group. A null is stored as an empty value, but
+// must not start a new group, which would skip the check.
+func (c *candidate) sharesGroup(stored *Schema, property string) bool {
+	if slices.Contains(c.nullProperties, property) {
+		return stored.Metadata.property(property) == c.Metadata.property(property)
+	}
+	return stored.Metadata.sharesProperty(c.Metadata, property)
 }

@@ -538,3 +538,18 @@ func TestAMirrorPinsAReferenceToTheLatestVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestTranslationOmitsNullProperties(t *testing.T) {
+	log := schemalog.New()
+	log.Apply(schemalog.Record{
+		Key:   []byte(`{"keytype":"CONFIG","subject":"a"}`),
+		Value: []byte(`{"subject":"a","defaultMetadata":{"properties":{"owner":"me","unset":null}}}`),
+	})
+	translated, _, err := new(Translation).Update(log, new(State))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := translated.Config("a").DefaultMetadata.Properties; len(got) != 1 || got["owner"] != "me" {
+		t.Errorf("got the properties %q", got)
+	}
+}

@@ -115,8 +115,8 @@ func (s *State) LatestWith(subject string, properties map[string]string, f Filte
 	for _, v := range slices.Backward(s.Versions(subject, f)) {
 		m := s.SchemaOf(v).Metadata
 		matches := m != nil
-		for key, value := range properties {
-			matches = matches && m.property(key) == value
+		for key := range properties {
+			matches = matches && m.sharesProperty(&Metadata{Properties: properties}, key)
 		}
 		if matches {
 			return v, nil

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
@@ -154,7 +155,7 @@ func translateConfig(stored map[string]any, normalize bool) (*Config, error) {
 	if stored == nil && !normalize {
 		return nil, nil
 	}
-	data, _ := json.Marshal(stored) // it was decoded from JSON
+	data, _ := json.Marshal(schema.WithoutNulls(stored)) // it was decoded from JSON
 	var decoded Config
 	if err := json.Unmarshal(data, &decoded); err != nil {
 		return nil, err
