@@ -80,7 +80,8 @@ func isTemporary(err error) bool {
 func (c *Client) tryNodes(ctx context.Context, method, path string, body, result any, query []string) error {
 	first := int(c.current.Load())
 	// Other requests have the same effect if they are repeated, but a second deletion can delete another version.
-	isRepeatable := method != http.MethodDelete
+	// The caller of RetryFor has ruled that out.
+	isRepeatable := method != http.MethodDelete || c.patience > 0
 	var rejected error
 	var unreachable []*UnreachableError
 	for attempt := range c.nodes {
