@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -132,4 +133,13 @@ func (c *Client) ExplainRegistry(err error) error {
 		return fmt.Errorf("%w; check that the URL is that of a schema registry", err)
 	}
 	return err
+}
+
+// ExplainRegistryBesideKafka is ExplainRegistry for a command that connects to brokers with the same properties.
+func (c *Client) ExplainRegistryBesideKafka(err error) error {
+	if errors.As(err, new(x509.UnknownAuthorityError)) {
+		return fmt.Errorf("%w; that property also applies to the brokers, so add their CA certificate to the file, "+
+			"or set security.protocol if they do not use TLS", c.ExplainRegistry(err))
+	}
+	return c.ExplainRegistry(err)
 }

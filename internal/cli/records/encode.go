@@ -54,7 +54,7 @@ func (s *schemaEncoding) encoded(cmd *cobra.Command, c *command.Client, next nex
 	defer registry.Close()
 	encoder, err := serde.NewEncoder(cmd.Context(), registry, s.key, s.value)
 	if err != nil {
-		return nil, c.ExplainRegistry(err)
+		return nil, c.ExplainRegistryBesideKafka(err)
 	}
 	n := 0
 	return func() (*kgo.Record, error) {

@@ -81,11 +81,12 @@ func (c connection) copy() *cobra.Command {
 // planCopy reads the source and the destination.
 func (c connection) planCopy(cmd *cobra.Command, from copySource, destination *subjects.Client) (*schemacopy.Plan, error) {
 	sourceProperties, cluster := &properties.Properties{}, c.Client
+	explainCluster, explainDestination := func(err error) error { return err }, c.ExplainRegistryBesideKafka
 	if cmd.Flags().Changed("from-config") {
 		if err := sourceProperties.File("--from-config", from.config, c.Environ); err != nil {
 			return nil, command.WithCode(command.ExitUsage, err)
 		}
-		cluster = c.WithProperties(sourceProperties)
+		cluster, explainCluster, explainDestination = c.WithProperties(sourceProperties), adviseFromConfig, c.ExplainRegistry
 	}
 	if from.topic == state.Topic {
 		var source *schemacopy.BuiltIn
@@ -94,10 +95,10 @@ func (c connection) planCopy(cmd *cobra.Command, from copySource, destination *s
 			return err
 		})
 		if err != nil {
-			return nil, err
+			return nil, explainCluster(err)
 		}
 		plan, err := schemacopy.PrepareFromBuiltIn(cmd.Context(), source, destination)
-		return plan, c.ExplainRegistry(err)
+		return plan, explainDestination(err)
 	}
 	if from.topic != "" {
 		var log *schemalog.Log
@@ -106,10 +107,10 @@ func (c connection) planCopy(cmd *cobra.Command, from copySource, destination *s
 			return err
 		})
 		if err != nil {
-			return nil, err
+			return nil, explainCluster(err)
 		}
 		plan, err := schemacopy.PrepareFromLog(cmd.Context(), log, state.ExplicitGUID, destination)
-		return plan, c.ExplainRegistry(err)
+		return plan, explainDestination(err)
 	}
 	source, err := c.RegistryWith(cmd, from.registry, sourceProperties)
 	if err != nil {
@@ -118,7 +119,18 @@ func (c connection) planCopy(cmd *cobra.Command, from copySource, destination *s
 	defer source.Close()
 	source.RetryFor(c.Timeout)
 	plan, err := schemacopy.Prepare(cmd.Context(), source, destination)
+	if errors.As(err, new(schemacopy.SourceError)) {
+		return nil, adviseFromConfig(c.ExplainRegistry(err))
+	}
 	return plan, c.ExplainRegistry(err)
+}
+
+// adviseFromConfig corrects a remedy that names the flags of the destination. All commands share the texts of those remedies.
+func adviseFromConfig(err error) error {
+	if !strings.Contains(err.Error(), " -X ") && !strings.Contains(err.Error(), " --command-config") {
+		return err
+	}
+	return fmt.Errorf("%w; this is the source of the copy, so put its properties into the file of --from-config instead", err)
 }
 
 func (c connection) runCopy(ctx context.Context, plan *schemacopy.Plan, destination *subjects.Client, dryRun bool) error {

@@ -55,6 +55,11 @@ type Setting struct {
 // unpagedLimit is where some registries cut the list of subjects, although they support no offset.
 const unpagedLimit = 1000
 
+// SourceError means that Prepare cannot read the subjects of the source.
+type SourceError struct{ error }
+
+func (e SourceError) Unwrap() error { return e.error }
+
 // Prepare reads both registries, and writes nothing.
 func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, error) {
 	from, err := read(ctx, source)
@@ -62,7 +67,7 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 		return nil, fmt.Errorf("%v; copy from the source's topic with --from-topic instead", err) // its status needs no other remedy
 	}
 	if err != nil {
-		return nil, err
+		return nil, SourceError{err}
 	}
 	if len(from.names) == unpagedLimit {
 		from.warnf("the source lists exactly %d subjects; if that is its limit, as in Apicurio Registry, raise it, and repeat the copy", unpagedLimit)

@@ -107,7 +107,11 @@ func (r *Registry) recordFailure(key cacheKey, err error) error {
 		r.retryAt = time.Now().Add(retryAfter)
 	}
 	if unreachable, ok := errors.AsType[*subjects.UnreachableError](err); ok {
-		r.down = fmt.Errorf("%w; check that it is running", unreachable)
+		remedy := "check that it is running"
+		if unreachable.InHandshake() {
+			remedy = "check the ssl.* client properties, and the registry's certificate"
+		}
+		r.down = fmt.Errorf("%w; %s", unreachable, remedy)
 		return r.down
 	}
 	r.failures[key] = fmt.Errorf("cannot load schema %v from the registry at %s: %w", key.id, r.client.Host(), err)

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -141,12 +142,27 @@ func (n node) do(ctx context.Context, method, path string, body, result any, que
 		return &Error{response.StatusCode, response.ErrorCode, response.Message}
 	}
 	if failed, ok := errors.AsType[*url.Error](err); ok {
-		return &UnreachableError{Host: n.host, Cause: client.Cause(failed.Err)}
+		return &UnreachableError{Host: n.host, Cause: networkCause(failed.Err)}
 	}
 	if _, isNetwork := errors.AsType[net.Error](err); isNetwork || errors.Is(err, io.ErrUnexpectedEOF) { // within the response
-		return &UnreachableError{Host: n.host, Cause: client.Cause(cmp.Or(errors.Unwrap(err), err))}
+		return &UnreachableError{Host: n.host, Cause: networkCause(cmp.Or(errors.Unwrap(err), err))}
 	}
 	return err
+}
+
+// networkCause removes the addresses from an error. A TLS alert stays whole, because only its wrapper identifies it.
+func networkCause(err error) error {
+	if alert := tlsAlert(err); alert != nil {
+		return alert
+	}
+	return client.Cause(err)
+}
+
+func tlsAlert(err error) error {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
+		return op
+	}
+	return nil
 }
 
 // subjectPath returns the path of a subject below a collection. Escaping dots keeps "." and ".." from being resolved.
@@ -203,3 +219,9 @@ func (e *UnreachableError) Error() string {
 }
 
 func (e *UnreachableError) Unwrap() error { return e.Cause }
+
+// InHandshake reports whether the registry is running, but the client or the registry has rejected the TLS handshake.
+func (e *UnreachableError) InHandshake() bool {
+	return tlsAlert(e) != nil || errors.As(e, new(x509.UnknownAuthorityError)) || errors.As(e, new(x509.HostnameError)) ||
+		errors.As(e, new(x509.CertificateInvalidError))
+}

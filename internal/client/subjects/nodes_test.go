@@ -2,13 +2,17 @@ package subjects
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
 )
 
 // testNode counts its requests. A nil handler makes it refuse connections.
@@ -108,6 +112,15 @@ func TestRetries(t *testing.T) {
 	}
 }
 
+func TestARepeatableDeletionUsesTheNextNode(t *testing.T) {
+	client := newClient(t, startNode(t, status(http.StatusServiceUnavailable)).url, startNode(t, status(http.StatusOK)).url)
+	client.RetryFor(time.Minute)
+	err := client.DeleteConfig(t.Context(), "a")
+	if err != nil {
+		t.Error(err)
+	}
+}
+
 func TestANodeThatHangsLeavesTimeForTheOthers(t *testing.T) {
 	hanging := startNode(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	urls := []string{hanging.url}
@@ -146,5 +159,16 @@ func TestParseURLs(t *testing.T) {
 		if urls, err := ParseURLs(list); len(urls) != want || (err != nil) != (want == 0) {
 			t.Errorf("%q: got %v, %v", list, urls, err)
 		}
+	}
+}
+
+func TestATLSAlertRemainsRecognizable(t *testing.T) {
+	alert := &net.OpError{Op: "remote error", Err: errors.New("tls: certificate required")}
+	client := newClient(t, "https://127.0.0.1:1")
+	transport := client.nodes[0].api.OptValue(sr.HTTPClient).(*http.Client).Transport.(boundedTransport)
+	transport.DialTLSContext = func(context.Context, string, string) (net.Conn, error) { return nil, alert }
+	err := client.do(t.Context(), http.MethodGet, "/", nil, nil)
+	if !errors.Is(err, alert) {
+		t.Errorf("got %v, want %v", err, alert)
 	}
 }
