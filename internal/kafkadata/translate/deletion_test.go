@@ -18,7 +18,7 @@ func loadProperties(t *testing.T, content string, environ ...string) *config.Con
 	if err := os.WriteFile(file, []byte("num.partitions=1\n"+content), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cfg, err := config.Load(config.Sources{File: file, Environ: environ, Translator: kafkaconf.Translator(kafkaconf.Host{})})
+	cfg, err := config.Load(config.Sources{Mode: config.ByPeers, File: file, Environ: environ, Translator: kafkaconf.Translator(kafkaconf.Host{})})
 	if err != nil {
 		t.Fatal(err)
 	}

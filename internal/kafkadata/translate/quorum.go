@@ -46,7 +46,27 @@ func ReadQuorum(log *kraft.Log, quorumState []byte, cfg *config.Config) (Quorum,
 	if slices.Contains(q.Voters, cfg.NodeID) || cfg.Mode() == config.Standalone {
 		r.checkInitialVoter(log, q.Voters, initial)
 	}
+	if q.Dynamic && listener == "" && !cfg.Listed() {
+		r.checkMappedPort(log.Image, cfg)
+	}
 	return q, r.findings
+}
+
+// checkMappedPort blocks a voter that Kafka's other nodes reach at another port than it binds. The import would succeed with
+// Kafka's addresses, but the node advertises its bound port, so the first failover could lose the quorum.
+func (r *report) checkMappedPort(image *kraft.Image, cfg *config.Config) {
+	alone := len(image.Voters) == 1
+	for id := range image.Brokers {
+		alone = alone && id == cfg.NodeID
+	}
+	for _, v := range image.Voters {
+		if v.VoterID == cfg.NodeID && len(v.Endpoints) > 0 && !alone {
+			port := v.Endpoints[0].Port
+			r.block("controller port", fmt.Sprintf("Kafka's nodes reach this controller at port %d, but Chronik's would use port %d, which it binds", port, cfg.RaftPort()),
+				fmt.Sprintf("give the controller listener port %d in listeners, and forward that port unchanged; "+
+					"if the bound ports are reachable too, list them in controller.quorum.voters on all nodes instead", port))
+		}
+	}
 }
 
 // raftListener returns Kafka's name of the listener that has become this node's Raft port.

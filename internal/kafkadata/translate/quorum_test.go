@@ -1,0 +1,36 @@
+package translate
+
+import (
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+)
+
+func TestAMappedControllerPortBlocks(t *testing.T) {
+	voter := func(id int32, host string) kraft.Voter {
+		return kraft.Voter{VoterID: id, Endpoints: []kraft.VoterEndpoint{{Name: "CONTROLLER", Host: host, Port: 19093}}}
+	}
+	two := []kraft.Voter{voter(1, "b"), voter(2, "a")}
+	for name, c := range map[string]struct {
+		port, extra string
+		voters      []kraft.Voter
+		broker      int32
+		blocked     bool
+	}{
+		"mapped":         {"9093", "", two, 1, true},
+		"same port":      {"19093", "", two, 1, false},
+		"listed voters":  {"9093", "controller.quorum.voters=1@b:9093,2@a:9093", two, 1, false},
+		"single node":    {"9093", "", two[:1], 1, false},
+		"another broker": {"9093", "", two[:1], 3, true},
+	} {
+		cfg := loadProperties(t, "node.id=1\nprocess.roles=broker,controller\ncontroller.listener.names=CONTROLLER\n"+
+			"controller.quorum.bootstrap.servers=a:19093,b:19093\nadvertised.listeners=PLAINTEXT://b:9092,CONTROLLER://b:19093\n"+
+			"listeners=PLAINTEXT://:9092,CONTROLLER://:"+c.port+"\n"+c.extra)
+		log := &kraft.Log{Image: kraft.NewImage(), End: kraft.Position{Offset: 1}}
+		log.Image.Voters, log.Image.Brokers[c.broker] = c.voters, kraft.RegisterBroker{}
+		_, findings := ReadQuorum(log, nil, cfg)
+		if (findings.Err() != nil) != c.blocked {
+			t.Errorf("%s: findings %v", name, findings)
+		}
+	}
+}
