@@ -134,7 +134,8 @@ func removeScraps(fsys vfs.FS, dir string) error {
 }
 
 func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
-	if err := j.checkOriginals(); err != nil {
+	err = cmp.Or(j.checkOriginals(), j.probeUndo())
+	if err != nil {
 		return lost, err
 	}
 	if j.phase == datadir.Imported {

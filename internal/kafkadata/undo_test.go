@@ -353,3 +353,17 @@ func TestUndoListsDeletedRecordsThatReturn(t *testing.T) {
 		t.Fatal(lost, err)
 	}
 }
+
+func TestAnUndoThatWouldBeDeniedChangesNothing(t *testing.T) {
+	f := newFixture(t)
+	f.threeSegments()
+	f.mustImport()
+	before := f.tree()
+	for _, dir := range []string{"/data", "/data/orders-0", "/data/kafka.original", "/data/kafka.original/orders-0"} {
+		for _, o := range []UndoOptions{{DryRun: true}, accepted} {
+			_, err := Undo(unwritableDir{f.fs, dir, fs.ErrPermission}, f.dirs, o)
+			f.wantError(err, "write to "+dir+": permission denied; run the command as root")
+			f.wantTree(before)
+		}
+	}
+}
