@@ -103,7 +103,7 @@ func undo(g *command.Globals, dirs kafkadata.Dirs, options kafkadata.UndoOptions
 
 func keepOwners(dirs []string, since time.Time) (err error) {
 	for _, dir := range dirs {
-		err = errors.Join(err, vfs.KeepOwner(dir, since))
+		err = errors.Join(err, kafkadata.KeepOwner(dir, since))
 	}
 	return err
 }

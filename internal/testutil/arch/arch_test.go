@@ -56,7 +56,7 @@ var outside = []struct {
 	{"github.com/klauspost/compress/", []string{"internal/record", "internal/metadata", "internal/node/adminhttp", "internal/backup/point"}},
 	{"github.com/pierrec/lz4/", []string{"internal/record"}},
 	{"golang.org/x/text/", []string{"internal/platform/text", "internal/security/javaregexp"}},
-	{"golang.org/x/sys/", []string{"internal/platform/vfs", "internal/platform/socket", "internal/platform/sysmon", "internal/listener", "internal/rpc", "internal/cli"}},
+	{"golang.org/x/sys/", []string{"internal/platform/vfs", "internal/platform/vfs/inode", "internal/platform/socket", "internal/platform/sysmon", "internal/listener", "internal/rpc", "internal/cli"}},
 	{"testing", []string{"chroniktest", "internal/testutil/wait", "internal/testutil/testcluster", "internal/security/certs/certstest"}},
 }
 

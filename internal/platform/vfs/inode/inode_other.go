@@ -1,0 +1,9 @@
+//go:build !linux
+
+package inode
+
+// Ownership is implemented only for Linux.
+func Ownership(string) (ofRoot, shared bool, _ error) { return false, false, nil }
+
+// OnXFS is implemented only for Linux.
+func OnXFS(string) (bool, error) { return false, nil }
