@@ -31,6 +31,7 @@ func (n *Node) Convert(ctx context.Context, s *Snapshot) error {
 		return err
 	}
 	n.Position = s.Source // a repetition must not install an older snapshot
+	_, n.createdDir = n.metadataAncestors()
 	for _, step := range []func() error{
 		func() error { return n.WithReserve(func() error { return n.begin(s) }) },
 		n.guardMetadataDir,

@@ -135,6 +135,19 @@ func (n *Node) checkDirectories(r *report, image *kraft.Image) {
 	}
 }
 
+// checkNesting covers a metadata directory that the conversion would create, which checkDataDir cannot find.
+func (n *Node) checkNesting(r *report, image *kraft.Image) {
+	if _, isBroker := image.Brokers[n.ID]; !isBroker || !n.dirs.Separate() {
+		return
+	}
+	for _, dir := range n.dirs.Chronik() {
+		if strings.HasPrefix(datadir.Absolute(n.dirs.Metadata), datadir.Absolute(dir)+string(filepath.Separator)) {
+			r.block(n.dirs.Metadata, "it is inside the log directory "+dir+", and Kafka does not start beside other directories",
+				"choose another metadata.log.dir, or remove that setting")
+		}
+	}
+}
+
 // assigned returns the directory of this node's replica, or zero.
 func (n *Node) assigned(p kraft.Partition) kraft.UUID {
 	if i := slices.Index(p.Replicas, n.ID); i >= 0 && i < len(p.Directories) {

@@ -62,7 +62,8 @@ type Node struct {
 	// SkipSpaceCheck lets the caller of Open override the estimate of the required space.
 	SkipSpaceCheck bool `json:"-"`
 
-	schemaBytes int // the size of the file of schemas, from checkSchemas
+	schemaBytes int    // the size of the file of schemas, from checkSchemas
+	createdDir  string // the first directory that Convert has created on the path of the metadata directory
 
 	fs    vfs.FS
 	dirs  kafkadata.Dirs    // Data and Metadata are set, and may be equal
@@ -85,9 +86,7 @@ func Open(fsys vfs.FS, dirs kafkadata.Dirs, readMetadata func() (*Metadata, erro
 	}
 	if datadir.IsKafka(fsys, dirs.Data) {
 		if !n.loadPending() {
-			return nil, fmt.Errorf("%s already belongs to Apache Kafka, so it cannot be exported; unless an export has converted it, it lacks "+
-				"the records that Chronik has written, and Kafka would truncate the exported replicas to match it; "+
-				"see 'Recover from a partial export' in docs/migration/export.md", dirs.Data)
+			return nil, n.notPendingError()
 		}
 		return n, n.locateOthers()
 	}
@@ -112,7 +111,11 @@ func Open(fsys vfs.FS, dirs kafkadata.Dirs, readMetadata func() (*Metadata, erro
 			"if it was removed from the cluster while it was down, do not export it", meta.NodeID, restartRemedy))
 	}
 	n.Logs, err = storage.ReadClosedLogs(fsys, dirs.Data)
-	if err := cmp.Or(err, metadataErr); err != nil {
+	err = cmp.Or(err, metadataErr)
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, fmt.Errorf("%w; %s", err, kafkadata.ProbeRemedy(err))
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%w; %s", err, restartRemedy)
 	}
 	if n.Metadata.Image.ClusterID() != meta.ClusterID || n.Metadata.Image.Seeding().Remaining > 0 {
@@ -140,6 +143,26 @@ func IsPending(fsys vfs.FS, dirs kafkadata.Dirs) bool {
 func (n *Node) loadPending() bool {
 	files, _ := n.fs.ReadDir(n.metadataLog())
 	return len(files) == 1 && n.loadManifest() == nil
+}
+
+// notPendingError explains why the export of one of Kafka's directories cannot be repeated.
+func (n *Node) notPendingError() error {
+	exported, manifestErr := vfs.Exists(n.fs, n.path(manifestName))
+	configured, configuredErr := vfs.Exists(n.fs, n.metadataLog())
+	inData, dataErr := vfs.Exists(n.fs, n.path(metadataTopic+"-0"))
+	switch err := cmp.Or(manifestErr, configuredErr, dataErr); {
+	case err != nil:
+		return err
+	case exported && !configured && inData:
+		return fmt.Errorf("an earlier export wrote the metadata log to %s, and a repeated one cannot move it to %s; "+
+			"set metadata.log.dir=%[1]s for this command and for Kafka", n.dirs.Data, n.dirs.Metadata)
+	case exported && !configured:
+		return fmt.Errorf("%s is already exported, but its metadata log is not in %s; mount the metadata.log.dir of the earlier export, "+
+			"and set it for this command and for Kafka, which may otherwise start as an empty cluster", n.dirs.Data, n.dirs.Metadata)
+	}
+	return fmt.Errorf("%s already belongs to Apache Kafka, so it cannot be exported; unless an export has converted it, it lacks "+
+		"the records that Chronik has written, and Kafka would truncate the exported replicas to match it; "+
+		"see 'Recover from a partial export' in docs/migration/export.md", n.dirs.Data)
 }
 
 func (n *Node) path(name string) string { return filepath.Join(n.dirs.Data, name) }
@@ -193,6 +216,8 @@ func (n *Node) Check(s *Snapshot) (kafkadata.Findings, error) {
 		n.checkLostMarkers(&r, s)
 		n.checkSchemas(&r, s.Image)
 	}
+	n.checkWritable(&r)
+	n.checkNesting(&r, s.Image)
 	err := errors.Join(n.checkMetadataDir(&r), n.checkSpace(&r, s))
 	for _, dir := range n.dirs.Chronik() {
 		err = errors.Join(err, n.checkDataDir(&r, dir))
@@ -206,7 +231,9 @@ func (n *Node) checkLogs(r *report, image *kraft.Image) {
 	present := map[storage.LogID]bool{}
 	for _, l := range n.Logs {
 		present[l.ID] = !n.isStale(l.ID)
-		if l.Err != nil {
+		if errors.Is(l.Err, fs.ErrPermission) {
+			r.block("log "+l.ID.String(), l.Err.Error(), kafkadata.ProbeRemedy(l.Err))
+		} else if l.Err != nil {
 			r.block("log "+l.ID.String(), l.Err.Error(),
 				"run Chronik for a minute, so that it rebuilds or copies the file, and shut it down cleanly; if that fails, see docs/operations/corruption.md")
 		}

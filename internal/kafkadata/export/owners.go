@@ -1,12 +1,14 @@
 package export
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -15,7 +17,7 @@ import (
 func (n *Node) KeepOwners() (err error) {
 	for _, dir := range n.dirs.Chronik() {
 		entries, listErr := n.fs.ReadDir(dir)
-		err = errors.Join(err, listErr, vfs.KeepOwner(dir, time.Time{}))
+		err = errors.Join(err, listErr, kafkadata.KeepOwner(dir, time.Time{}, schemasName))
 		for _, e := range entries {
 			_, _, isLog := datadir.ParseLogName(e.Name)
 			if e.Symlink && e.IsDir && (isLog || strayLog.MatchString(e.Name)) { // KeepOwner does not follow it
@@ -35,10 +37,11 @@ func (n *Node) keepMetadataOwner() error {
 	if errors.Is(err, fs.ErrNotExist) { // the conversion has not started
 		return nil
 	}
-	err = errors.Join(err, vfs.KeepOwner(n.dirs.Metadata, time.Time{}))
+	model, modelErr := kafkadata.OwnerModel(n.dirs.Data)
+	err = errors.Join(err, modelErr, kafkadata.KeepOwner(n.dirs.Metadata, time.Time{}))
 	exported := []string{".lock", "lost+found", metaName, metadataTopic + "-0"}
 	if err != nil || slices.ContainsFunc(entries, func(e vfs.FileInfo) bool { return !slices.Contains(exported, e.Name) }) {
 		return err
 	}
-	return vfs.KeepOwnerOf(n.dirs.Data, n.dirs.Metadata, time.Time{})
+	return vfs.KeepOwnerOf(model, cmp.Or(n.createdDir, n.dirs.Metadata), time.Time{})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/inode"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
@@ -20,6 +21,9 @@ const (
 	// The removal of the reserve gives them more.
 	maxInodeBytes = 4096
 
+	// XFS takes its inodes from the free space. It also reserves room for the worst case of each running operation.
+	xfsInodeBytes, xfsHeadroom = 512, 4 << 20
+
 	spaceRemedy = "enlarge the volume, or start Chronik and delete topics or records; " +
 		"if the file system compresses or packs small files, --skip-space-check overrides this estimate"
 )
@@ -27,6 +31,7 @@ const (
 // growth is the net effect of a conversion on a file system. Its fields may be negative.
 type growth struct {
 	bytes, files int64
+	directories  int64 // a block for each log whose entries fit into its inode, which only XFS needs
 	rewritten    int64 // the largest segment that exists twice for a moment
 	initial      int64 // the bytes of begin, which can only use the reserves and the space of the originals
 }
@@ -48,17 +53,56 @@ func (n *Node) checkSpace(r *report, s *Snapshot) error {
 		if slices.Contains(dirs, n.dirs.Data) {
 			err = cmp.Or(err, n.addMetadata(&g, s))
 		}
+		xfs, xfsErr := n.onXFS(dirs[0])
+		err = cmp.Or(err, xfsErr)
 		if err == nil {
-			err = n.requireRoom(r, dirs[0], max(g.bytes+g.rewritten, early.bytes+g.initial), g.files)
+			err = n.requireRoom(r, dirs[0], max(g.peak(xfs), early.bytes+g.initial), g.files, spaceRemedy)
 		}
 	}
-	return err
+	if err != nil || !n.dirs.Separate() {
+		return err
+	}
+	return n.checkMetadataSpace(r, s)
 }
 
-// dirsByDisk groups the directories that share their free space.
-func (n *Node) dirsByDisk() (disks [][]string, _ error) {
+// peak returns the most bytes that the conversion needs at any time.
+func (g growth) peak(xfs bool) int64 {
+	if xfs {
+		g.bytes += g.directories + g.files*xfsInodeBytes + xfsHeadroom
+	}
+	return g.bytes + g.rewritten
+}
+
+func (n *Node) onXFS(dir string) (bool, error) {
+	if _, ok := n.fs.(vfs.OS); !ok {
+		return false, nil
+	}
+	return inode.OnXFS(dir)
+}
+
+// checkMetadataSpace covers a separate metadata directory on a disk that has no data directory, and thus no reserve.
+func (n *Node) checkMetadataSpace(r *report, s *Snapshot) error {
+	const files, blockBytes = 4, 4096 // two directories, the snapshot and the identity
+	dir, missing := n.metadataAncestors()
+	disks, err := n.dirsByDisk(dir)
+	if err != nil || !slices.Equal(disks[len(disks)-1], []string{dir}) {
+		return err
+	}
+	image, err := s.Image.EncodeSnapshot(0, s.Millis)
+	g := growth{bytes: int64(len(image)) + files*blockBytes, files: files}
+	if missing == "" {
+		err = cmp.Or(err, n.subtractRemoved(&g, dir, isReplacedMetadata))
+	}
+	if err != nil {
+		return err
+	}
+	return n.requireRoom(r, dir, g.bytes, g.files, "enlarge its volume, or choose another metadata.log.dir")
+}
+
+// dirsByDisk groups the data directories, and any more, by the free space that they share.
+func (n *Node) dirsByDisk(more ...string) (disks [][]string, _ error) {
 	var devices []uint64
-	for _, dir := range n.dirs.Chronik() {
+	for _, dir := range append(n.dirs.Chronik(), more...) {
 		info, err := n.fs.Stat(dir)
 		if err != nil {
 			return nil, err
@@ -77,6 +121,14 @@ func (n *Node) addLogs(g *growth, dir string) error {
 	if err != nil {
 		return err
 	}
+	logDirs, err := n.fs.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	hasNoBlock := map[string]bool{}
+	for _, e := range logDirs {
+		hasNoBlock[e.Name] = e.Allocated == 0
+	}
 	g.bytes, g.files = g.bytes+nodeFiles*small.Allocated, g.files+nodeFiles
 	for _, l := range n.logsIn(dir) {
 		if l.Err != nil { // checkLogs reports it
@@ -89,6 +141,9 @@ func (n *Node) addLogs(g *growth, dir string) error {
 		created, filled := l.AddedFiles(entries)
 		if n.isStale(l.ID) { // it only gets the subdirectory of hideStrays
 			created, filled, entries = 1, 1, nil
+		}
+		if hasNoBlock[l.ID.String()] && created > 0 {
+			g.directories += small.Allocated
 		}
 		g.files += created
 		g.bytes += filled*small.Allocated + 3*int64(len(fmt.Sprintln(l.ID, l.End))) // with its lines in the checkpoints
@@ -129,7 +184,7 @@ func (n *Node) subtractRemoved(g *growth, dir string, removes func(name string) 
 	return err
 }
 
-func (n *Node) requireRoom(r *report, dir string, bytes, files int64) error {
+func (n *Node) requireRoom(r *report, dir string, bytes, files int64, remedy string) error {
 	total, free, err := n.fs.Usage(dir)
 	if err != nil || total == 0 {
 		return err
@@ -137,14 +192,14 @@ func (n *Node) requireRoom(r *report, dir string, bytes, files int64) error {
 	if bytes > int64(free) {
 		err = n.tryAllocate(dir, bytes)
 		if vfs.OutOfSpace(err) {
-			r.block(dir, fmt.Sprintf("the conversion needs about %d MiB more than the disk and its reserve have", (bytes-int64(free))>>20+1), spaceRemedy)
+			r.block(dir, fmt.Sprintf("the conversion needs about %d MiB more than the disk and its reserve have", (bytes-int64(free))>>20+1), remedy)
 			return nil
 		}
 	}
 	// No free inodes may mean no limit. Otherwise the first write fails, which is harmless.
 	_, inodes, inodesErr := n.fs.Inodes(dir)
 	if inodes > 0 && inodes < free/maxInodeBytes && files > int64(inodes) {
-		r.block(dir, fmt.Sprintf("the conversion needs about %d inodes, but %d are free", files, inodes), spaceRemedy)
+		r.block(dir, fmt.Sprintf("the conversion needs about %d inodes, but %d are free", files, inodes), remedy)
 	}
 	return cmp.Or(err, inodesErr)
 }

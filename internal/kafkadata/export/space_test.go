@@ -106,3 +106,20 @@ func TestAConversionThatWouldFillTheDiskIsBlocked(t *testing.T) {
 		}
 	}
 }
+
+// On XFS, the conversion of 1,500 logs with one record each occupies 21.6 MiB, and fails with less than about 2 MiB left.
+func TestTheEstimateCoversTheInodesAndDirectoriesOfXFS(t *testing.T) {
+	disk := vfstest.NewMem()
+	n := &Node{fs: disk, dirs: kafkadata.Dirs{Data: "/data"}}
+	err := errors.Join(disk.MkdirAll("/data"), vfs.ReplaceFile(disk, n.path(metaName), make([]byte, 4096)))
+	for index := range int32(1500) {
+		id := storage.LogID{Topic: "orders", Partition: index}
+		n.Logs = append(n.Logs, storage.ClosedLog{ID: id, End: 1, NoProducers: true})
+		err = errors.Join(err, disk.MkdirAll(n.logPath(id)), vfs.ReplaceFile(disk, n.logPath(id)+"/00000000000000000000.log", []byte{0}))
+	}
+	var g growth
+	err = errors.Join(err, n.addLogs(&g, "/data"))
+	if xfs, other := g.peak(true)>>20, g.peak(false)>>20; err != nil || xfs < 24 || xfs > 26 || other > 12 {
+		t.Errorf("%d MiB on XFS, and %d MiB elsewhere; error %v", xfs, other, err)
+	}
+}
