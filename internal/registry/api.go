@@ -122,10 +122,15 @@ func (c *call) giveTurn() {
 // update applies a change, and audits it under the last permission that was required. The change may run after update has
 // returned an error, so its results are valid only without one.
 func (c *call) update(action, subject string, change state.Change, details ...string) error {
-	c.giveTurn()
 	if err := c.o.Writable(c.state, subject); err != nil {
 		return err
 	}
+	return c.updateLocal(action, subject, change, details...)
+}
+
+// updateLocal is update for state that no mirror copies.
+func (c *call) updateLocal(action, subject string, change state.Change, details ...string) error {
+	c.giveTurn()
 	on := "subject " + subject
 	if subject == state.Global {
 		on = "schema registry"

@@ -115,7 +115,11 @@ func (c *call) setMode() (any, error) {
 		return nil, err
 	}
 	force := c.flag("force")
-	return modeBody{mode}, c.update("alter schema mode", subject, func(s *state.State, _ int64) ([]coordinator.Record, error) {
+	update := c.update
+	if subject == state.Global && mode != state.Import { // IMPORT can delete copied versions
+		update = c.updateLocal
+	}
+	return modeBody{mode}, update("alter schema mode", subject, func(s *state.State, _ int64) ([]coordinator.Record, error) {
 		return s.SetMode(subject, mode, force)
 	}, "mode", string(mode))
 }
@@ -144,7 +148,11 @@ func (c *call) removeModes(subject string, recursive bool) (*modeBody, error) {
 		}
 	}
 	old := new(modeBody)
-	return old, c.update("delete schema mode", subject, func(s *state.State, _ int64) ([]coordinator.Record, error) {
+	update := c.update
+	if subject == state.Global && !recursive {
+		update = c.updateLocal
+	}
+	return old, update("delete schema mode", subject, func(s *state.State, _ int64) ([]coordinator.Record, error) {
 		if mode, found := s.OwnMode(subject); found {
 			old.Mode = mode
 		}
