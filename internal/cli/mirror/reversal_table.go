@@ -53,6 +53,9 @@ func (r *reversal) table(t *command.Table) {
 	for _, group := range r.RevertedGroups {
 		t.Line("group %s loses the offsets that it has committed here", group)
 	}
+	if len(r.RevertedGroups) > 0 {
+		t.Line("a consumer group that had moved here before the cutover keeps its progress below the cut, unless the source's offsets reach it")
+	}
 	if len(r.ActiveGroups) > 0 {
 		t.Line("%s", activeText(r.ActiveGroups))
 	}

@@ -55,6 +55,10 @@ func drillOf(img *metadata.Image, req *mirrorv1.RevertRequest) group.Drill {
 			drill[t.Name] = group.DrillTopic{ID: t.ID, SinceMillis: failover}
 		}
 	}
+	for name, t := range drill {
+		t.FirstMillis = min(t.SinceMillis, failover)
+		drill[name] = t
+	}
 	return drill
 }
 

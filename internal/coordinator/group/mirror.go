@@ -47,11 +47,11 @@ func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOf
 	differing, committed := len(offsets), m.latestOffsets(id)
 	used := map[string]bool{}
 	for tp, c := range committed {
-		used[tp.Topic] = used[tp.Topic] || c.Local
+		used[tp.Topic] = used[tp.Topic] || c.Local && !c.rewound()
 	}
 	offsets = slices.DeleteFunc(offsets, func(o CopiedOffset) bool {
 		c := committed[TopicPartition{o.Topic, o.Partition}]
-		return c.Local && (c.TopicID == o.TopicID || c.TopicID == [16]byte{})
+		return c.outranks(o.Offset.Offset) && (c.TopicID == o.TopicID || c.TopicID == [16]byte{})
 	})
 	reply := copyReply(g, offsets, used, len(offsets) < differing, answer)
 	switch {
@@ -122,23 +122,26 @@ func (m *Machine) CopyStartOffsets(now coordinator.Now, id string, offsets []Cop
 }
 
 // Rewind lowers the committed offsets that exceed their limits, whether or not their groups have members. The mirror may
-// replace all offsets that have a limit below math.MaxInt64. It writes one batch, and answers whether it must be repeated.
+// replace all offsets that have a limit below math.MaxInt64, except those that Revert has kept.
+// It writes one batch, and answers whether it must be repeated.
 func (m *Machine) Rewind(limit func(*Committed) (offset int64, leaderEpoch int32), answer func(more bool, err error)) coordinator.Result {
 	size := 0
 	res := coordinator.Result{Replies: []coordinator.Reply{func(err error) { answer(m.full(size), err) }}}
 	beyond := func(c *Committed) bool {
 		offset, _ := limit(c)
-		return c.Offset > offset || (c.Local || c.Replaced != nil && !c.rewound()) && offset < math.MaxInt64
+		return c.Offset > offset || (c.Local || c.Replaced != nil) && !c.rewound() && offset < math.MaxInt64
 	}
 	for _, id := range m.sorted() {
 		for _, c := range m.groups[id].sortedOffsets(beyond) {
 			if offset, epoch := limit(&c); c.Offset > offset {
 				c.Offset, c.LeaderEpoch = offset, epoch
 			}
-			copied := c.wasCopied()
-			c.Local, c.Replaced = false, nil
-			if !copied {
-				c.Replaced = &Replaced{Offset: -1, LeaderEpoch: -1}
+			switch {
+			case c.rewound():
+			case c.wasCopied():
+				c.Local, c.Replaced = false, nil
+			default:
+				c.Local, c.Replaced = false, &Replaced{Offset: -1, LeaderEpoch: -1}
 			}
 			rec := OffsetRecord(id, c)
 			size += coordinator.Size([]coordinator.Record{rec})

@@ -7,8 +7,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
 )
 
-// replacedBytes is the size of the tag with a Replaced.
-const replacedBytes = 20
+const (
+	// replacedBytes is the size of the tag with a Replaced.
+	replacedBytes = 20
+	// beforeAnyDrill is the time of the first commit of a group that continues at a rewound offset.
+	beforeAnyDrill = 1
+)
 
 // Replaced is the offset that a mirror had copied when a client first committed the partition in this cluster. Later
 // commits carry it along, so that the end of a drill can restore it without the source.
@@ -18,9 +22,15 @@ type Replaced struct {
 	Millis      int64 // of that first commit; 0 if the offset is rewound
 }
 
-// rewound reports whether a truncation has left an offset that never was the source's, and no client has committed since.
-// The mirror may replace it. Unless that happens, a later drill must not take it for a copy and return to it.
-func (c *Committed) rewound() bool { return !c.wasCopied() && c.Replaced.Millis == 0 }
+// rewound reports whether an undo or a failback has left an offset that is not the source's, and no client has committed
+// since. Unless the mirror replaces it, a later drill must not take it for a copy and return to it.
+func (c *Committed) rewound() bool { return c.Replaced != nil && c.Replaced.Millis == 0 }
+
+// outranks reports whether an offset stays in place of the source's. An undo cannot tell a group that has moved here from a
+// drill's instance that has started early. Only the latter's group continues at the source, and reaches the rewound offset.
+func (c *Committed) outranks(source int64) bool {
+	return c.Local && (!c.rewound() || source < c.Offset)
+}
 
 func (r *Replaced) encode() []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, replacedBytes), uint64(r.Offset))
@@ -52,7 +62,7 @@ func (m *Machine) markMirrored(id string, c *Committed) {
 	case !exists || old.TopicID != c.TopicID:
 		c.Replaced = &Replaced{Offset: -1, LeaderEpoch: -1, Millis: c.CommitMillis}
 	case old.rewound():
-		c.Replaced = &Replaced{Offset: -1, LeaderEpoch: -1, Millis: old.CommitMillis}
+		c.Replaced = &Replaced{Offset: old.Replaced.Offset, LeaderEpoch: old.Replaced.LeaderEpoch, Millis: beforeAnyDrill}
 	case old.Replaced != nil:
 		c.Replaced = old.Replaced
 	default:
@@ -71,31 +81,68 @@ type DrillTopic struct {
 	ID consumer.TopicID
 	// Undone is set if the topic becomes a copy again. Any other topic has remained one, and may have been the input.
 	Undone      bool
-	SinceMillis int64 // the start of the drill
+	SinceMillis int64 // the start of the drill in this topic
+	FirstMillis int64 // its start in any topic
 	// Aborted has by partition the first offset of the transactions that the undone failover has aborted. The source
 	// can commit them.
 	Aborted map[int32]int64
 }
 
-// passedAborted reports whether a group that the source does not have may have skipped records that the undo revives.
-func (d Drill) passedAborted(c *Committed) bool {
-	first, found := d[c.Topic].Aborted[c.Partition]
-	return found && c.Offset > first && !c.wasCopied()
+// predates reports whether a client has committed the partition here before the drill.
+func (d Drill) predates(c *Committed) bool {
+	t, found := d[c.Topic]
+	switch {
+	case !found || c.Replaced == nil:
+		return false
+	case c.wasCopied(): // the topic may have been the drill's input before its cutover
+		return c.Replaced.Millis < t.FirstMillis
+	}
+	return c.Replaced.Millis < t.SinceMillis
 }
 
-// reverts reports whether an offset belongs to the drill. A group that has moved here earlier keeps its progress in the
-// topics that have remained copies, and so does a group that the source does not have.
-func (d Drill) reverts(c *Committed) bool {
-	t, found := d[c.Topic]
-	if !found || c.Replaced == nil {
-		return false
-	}
-	during := c.Replaced.Millis >= t.SinceMillis
-	if t.Undone {
-		return during || c.wasCopied()
-	}
-	return during && c.wasCopied()
+// groupDrill is a Drill as it applies to one group.
+type groupDrill struct {
+	Drill
+	// resident is set if the group was consuming here before the drill. Many clients commit a partition only after its first
+	// record, so that also applies to the partitions without an earlier commit.
+	resident bool
 }
+
+func (d Drill) of(g *group) groupDrill {
+	for _, c := range g.offsets {
+		leftByFailback := c.rewound() && !c.Local
+		if d.predates(&c) && !leftByFailback {
+			return groupDrill{Drill: d, resident: true}
+		}
+	}
+	return groupDrill{Drill: d}
+}
+
+// reverts reports whether an offset belongs to the drill. A group that the source does not have keeps its progress in the
+// topics that have remained copies.
+func (d groupDrill) reverts(c *Committed) bool {
+	t, found := d.Drill[c.Topic]
+	return found && c.Replaced != nil && !d.predates(c) && (c.wasCopied() || t.Undone && !d.resident)
+}
+
+// used reports whether a client has committed an offset in an undone topic since the last truncation.
+func (d Drill) used(c *Committed) bool {
+	return d[c.Topic].Undone && c.Replaced != nil && !c.rewound()
+}
+
+// passedAborted reports whether a group may have skipped records that the undo revives. That includes the offsets that look
+// like copies, because commits are not marked while the mirror is deleted.
+func (d Drill) passedAborted(c *Committed) bool {
+	first, found := d[c.Topic].Aborted[c.Partition]
+	return found && c.Offset > first
+}
+
+func (d groupDrill) changes(c *Committed) bool {
+	return d.reverts(c) || d.used(c) || d.passedAborted(c)
+}
+
+// endangers reports whether the undo reverts an offset, or lets the source's offset replace that of a moved group.
+func (d groupDrill) endangers(c *Committed) bool { return d.reverts(c) || d.used(c) && c.wasCopied() }
 
 // Reversion names the groups that the end of a drill affects.
 type Reversion struct {
@@ -105,10 +152,11 @@ type Reversion struct {
 }
 
 // PlanRevert answers what Revert would change, and which groups must stop before.
-func (m *Machine) PlanRevert(d Drill, answer func(Reversion, error)) coordinator.Result {
+func (m *Machine) PlanRevert(drill Drill, answer func(Reversion, error)) coordinator.Result {
 	var r Reversion
 	for _, id := range m.sorted() {
-		if len(m.groups[id].sortedOffsets(d.reverts)) > 0 {
+		d := drill.of(m.groups[id])
+		if len(m.groups[id].sortedOffsets(d.endangers)) > 0 {
 			r.Reverted = append(r.Reverted, id)
 		}
 		if m.continuesDrill(id, d) {
@@ -120,7 +168,7 @@ func (m *Machine) PlanRevert(d Drill, answer func(Reversion, error)) coordinator
 
 // continuesDrill reports whether a group has a member or an open transaction that can commit the drill's progress again.
 // A running consumer does not notice an undo, because the source's records have earlier leader epochs than the drill's.
-func (m *Machine) continuesDrill(id string, d Drill) bool {
+func (m *Machine) continuesDrill(id string, d groupDrill) bool {
 	g := m.groups[id]
 	subscribed, known := g.subscribedTopics()
 	consumes := func(topic string) bool {
@@ -128,14 +176,14 @@ func (m *Machine) continuesDrill(id string, d Drill) bool {
 		return !g.empty() && (found || !known)
 	}
 	for tp, c := range g.offsets {
-		affected := d.reverts(&c) || d[tp.Topic].Undone
+		affected := d.reverts(&c) || d.Drill[tp.Topic].Undone
 		if affected && (consumes(tp.Topic) || g.hasPending(tp)) {
 			return true
 		}
 	}
 	if s := m.shareGroup(id); s != nil {
 		initialized := s.ledger.Initialized()
-		for name, t := range d {
+		for name, t := range d.Drill {
 			if t.Undone && len(initialized[t.ID]) > 0 && consumes(name) {
 				return true
 			}
@@ -146,11 +194,12 @@ func (m *Machine) continuesDrill(id string, d Drill) bool {
 
 // Revert restores the offsets that the commits of a drill have replaced, without their metadata. It writes one batch,
 // and answers whether it must be repeated.
-func (m *Machine) Revert(d Drill, answer func(more bool, err error)) coordinator.Result {
+func (m *Machine) Revert(drill Drill, answer func(more bool, err error)) coordinator.Result {
 	size := 0
 	res := coordinator.Result{Replies: []coordinator.Reply{func(err error) { answer(m.full(size), err) }}}
 	for _, id := range m.sorted() {
-		for _, c := range m.groups[id].sortedOffsets(func(c *Committed) bool { return d.reverts(c) || d.passedAborted(c) }) {
+		d := drill.of(m.groups[id])
+		for _, c := range m.groups[id].sortedOffsets(d.changes) {
 			rec := d.revertedRecord(id, c)
 			size += coordinator.Size([]coordinator.Record{rec})
 			if m.full(size) {
@@ -162,11 +211,10 @@ func (m *Machine) Revert(d Drill, answer func(more bool, err error)) coordinator
 	return res
 }
 
-func (d Drill) revertedRecord(id string, c Committed) coordinator.Record {
+func (d groupDrill) revertedRecord(id string, c Committed) coordinator.Record {
 	switch {
 	case !d.reverts(&c):
-		c.Offset, c.LeaderEpoch = d[c.Topic].Aborted[c.Partition], -1
-		return OffsetRecord(id, c)
+		return OffsetRecord(id, d.keep(c))
 	case c.wasCopied():
 		return OffsetRecord(id, Committed{
 			TopicPartition: c.TopicPartition, TopicID: c.TopicID, Offset: c.Replaced.Offset, LeaderEpoch: c.Replaced.LeaderEpoch,
@@ -174,4 +222,15 @@ func (d Drill) revertedRecord(id string, c Committed) coordinator.Record {
 		})
 	}
 	return offsetTombstone(id, c.TopicPartition)
+}
+
+// keep returns an offset that outlasts the drill. Rewind then lowers it to the cut.
+func (d Drill) keep(c Committed) Committed {
+	if d.passedAborted(&c) {
+		c.Offset, c.LeaderEpoch = d[c.Topic].Aborted[c.Partition], -1
+	}
+	if d.used(&c) {
+		c.Local, c.Replaced = true, &Replaced{Offset: c.Replaced.Offset, LeaderEpoch: c.Replaced.LeaderEpoch}
+	}
+	return c
 }
