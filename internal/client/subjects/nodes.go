@@ -59,6 +59,9 @@ func (c *Client) do(ctx context.Context, method, path string, body, result any, 
 			c.responded.Store(true)
 			return err
 		}
+		if isFromRegistry(err) {
+			c.responded.Store(true)
+		}
 		failingFor := time.Since(began)
 		if !c.responded.Load() || failingFor >= c.patience { // a wrong URL fails immediately
 			return err
@@ -67,6 +70,12 @@ func (c *Client) do(ctx context.Context, method, path string, body, result any, 
 			return err
 		}
 	}
+}
+
+// isFromRegistry reports whether a temporary error shows that the URL is right, which a proxy's error page does not.
+func isFromRegistry(err error) bool {
+	rejection, ok := errors.AsType[*Error](err)
+	return ok && (rejection.Code != 0 || rejection.Status == http.StatusTooManyRequests)
 }
 
 func isTemporary(err error) bool {

@@ -86,6 +86,9 @@ func TestRetries(t *testing.T) {
 		w.WriteHeader(http.StatusInternalServerError)
 		fmt.Fprint(w, `{"error_code":50001}`)
 	}
+	leaderless := func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"error_code":50301}`, http.StatusServiceUnavailable)
+	}
 	for name, c := range map[string]struct {
 		patience time.Duration
 		handlers []http.HandlerFunc // for the requests in order, of which the last one ends the test
@@ -94,6 +97,8 @@ func TestRetries(t *testing.T) {
 		"rate limit":    {time.Hour, []http.HandlerFunc{ok, status(http.StatusTooManyRequests), ok}, true},
 		"lost response": {time.Hour, []http.HandlerFunc{ok, drop, ok}, true},
 		"first request": {time.Hour, []http.HandlerFunc{status(http.StatusBadGateway)}, false},
+		"early limit":   {time.Hour, []http.HandlerFunc{status(http.StatusTooManyRequests), ok, ok}, true},
+		"early outage":  {time.Hour, []http.HandlerFunc{leaderless, ok, ok}, true},
 		"lasting error": {time.Hour, []http.HandlerFunc{ok, corrupt}, false},
 		"no patience":   {0, []http.HandlerFunc{ok, status(http.StatusBadGateway)}, false},
 	} {
