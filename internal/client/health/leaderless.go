@@ -17,6 +17,7 @@ type Leaderless struct {
 	WaitsFor  []int32 // nodes that are down, of which one has to return: the others may lack records that were acknowledged
 	others    []int32 // nodes that serve and have a replica
 	replicas  []int32
+	isr       []int32
 }
 
 // NewLeaderless tells from the replicas of a partition for whom it waits.
@@ -27,19 +28,22 @@ func NewLeaderless(topic string, partition int32, replicas, isr, offline []int32
 	}
 	return Leaderless{
 		Topic: topic, Partition: partition, WaitsFor: client.Without(complete, client.Without(complete, offline)),
-		others: client.Without(replicas, offline), replicas: replicas,
+		others: client.Without(replicas, offline), replicas: replicas, isr: isr,
 	}
 }
 
-// advice returns a format string, whose argument names the partitions. If the partition waits for one of the running
-// nodes, its directory there is offline.
+// advice returns a format string. Its first argument names the partitions for an election, and its second one for a move.
+// If the partition waits for one of the running nodes, its directory there is offline.
 func (l Leaderless) advice(running []int32) string {
-	nodes, first := strings.ReplaceAll(client.IDs(slices.Sorted(slices.Values(l.WaitsFor))), ",", " or "), fmt.Sprint(slices.Min(l.WaitsFor))
-	remedy := "%[1]s: start node " + nodes
-	dirOffline := len(client.Without(l.WaitsFor, running)) == 0
-	if dirOffline {
-		remedy = "%[1]s: repair or mount the offline data directory of node " + nodes
+	first, down := fmt.Sprint(slices.Min(l.WaitsFor)), client.Without(l.WaitsFor, running)
+	var steps []string
+	if len(down) > 0 {
+		steps = append(steps, "start node "+anyOf(down))
 	}
+	if up := client.Without(l.WaitsFor, down); len(up) > 0 {
+		steps = append(steps, "repair or mount the offline data directory of node "+anyOf(up))
+	}
+	remedy, dirOffline := "%[1]s: "+strings.Join(steps, ", or "), len(down) == 0
 	const elect = "'chronik-server partition elect --unclean %[1]s'"
 	acceptLoss := "'chronik-server node replace-disk " + first + " PATH --accept-loss'"
 	switch {
@@ -52,10 +56,20 @@ func (l Leaderless) advice(running []int32) string {
 	default:
 		remedy += "; no live node has a replica. Only if it is permanently lost, restart the partitions empty: "
 	}
-	if dirOffline && len(client.Without(running, l.replicas)) == 0 { // no node is left for a new replica
-		return remedy + "'chronik-server partition move %[1]s --to " + first + "', then " + acceptLoss + ", and then raise the replication factor again"
+	const move, raise = "'chronik-server partition move %[2]s ", ", and then raise the replication factor again"
+	switch {
+	case len(l.isr) > 0 && len(client.Without(l.replicas, running)) < len(l.replicas):
+		// A move to a member of the ISR finishes immediately, so the other nodes can then accept a new replica.
+		last := fmt.Sprint(slices.Min(l.isr))
+		return remedy + move + "--to " + last + "', then " + move + "--from " + last + "', then " + elect + raise
+	case dirOffline && len(client.Without(running, l.replicas)) == 0: // no node is left for a new replica
+		return remedy + move + "--to " + first + "', then " + acceptLoss + raise
 	}
-	return remedy + "'chronik-server partition move %[1]s --from " + first + "', then " + elect
+	return remedy + move + "--from " + first + "', then " + elect
+}
+
+func anyOf(nodes []int32) string {
+	return strings.ReplaceAll(client.IDs(slices.Sorted(slices.Values(nodes))), ",", " or ")
 }
 
 // Advice returns the remedies for leaderless partitions, one per line. It omits the partitions that are about to get a leader.
@@ -63,13 +77,14 @@ func Advice(list []Leaderless, running ...int32) (lines []string) {
 	byAdvice := map[string][]Leaderless{}
 	for _, l := range list {
 		if len(l.WaitsFor) > 0 {
-			key := fmt.Sprint(strings.ReplaceAll(client.IDs(slices.Sorted(slices.Values(l.WaitsFor))), ",", " or "), len(l.others) > 0, l.advice(running))
+			key := fmt.Sprint(anyOf(l.WaitsFor), len(l.others) > 0, l.advice(running))
 			byAdvice[key] = append(byAdvice[key], l)
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(byAdvice)) {
 		waiting := byAdvice[key]
-		lines = append(lines, fmt.Sprintf(waiting[0].advice(running), ScopeOf(waiting, list)))
+		exact := scope(waiting, func(string, int) bool { return false }) // a move of a topic would include its healthy partitions
+		lines = append(lines, fmt.Sprintf(waiting[0].advice(running), ScopeOf(waiting, list), exact))
 	}
 	if slices.ContainsFunc(list, func(l Leaderless) bool { return l.Topic == metadata.SchemaRegistryTopic && len(l.WaitsFor) > 0 }) {
 		lines = append(lines, RegistryLossWarning)
@@ -88,13 +103,17 @@ func ScopeOf(list, all []Leaderless) string {
 	for _, l := range all {
 		affected[l.Topic]++
 	}
+	return scope(list, func(topic string, partitions int) bool { return partitions > 5 && partitions >= affected[topic] })
+}
+
+func scope(list []Leaderless, whole func(topic string, partitions int) bool) string {
 	byTopic := map[string][]int32{}
 	for _, l := range list {
 		byTopic[l.Topic] = append(byTopic[l.Topic], l.Partition)
 	}
 	var scopes []string
 	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
-		if partitions := byTopic[topic]; len(partitions) <= 5 || len(partitions) < affected[topic] {
+		if partitions := byTopic[topic]; !whole(topic, len(partitions)) {
 			topic += ":" + client.IDs(partitions)
 		}
 		scopes = append(scopes, topic)

@@ -48,12 +48,30 @@ func TestAdviceDoesNotAbandonTheRecordsOfAnotherNode(t *testing.T) {
 func TestAdviceAfterTheDisksOfAllReplicasHaveFailed(t *testing.T) {
 	all := []int32{1, 2, 3}
 	got := strings.Join(Advice([]Leaderless{
-		NewLeaderless("two", 0, all[:2], all[:1], all[:2], Eligible{}),
-		NewLeaderless("three", 0, all, all[:1], all, Eligible{}),
-	}, all...), "\n")
-	for _, want := range []string{"move two:0 --from 1", "move three:0 --to 1", "bring back any other replica"} {
+		NewLeaderless("up", 0, all, []int32{2}, all, Eligible{Replicas: []int32{1}}),
+		NewLeaderless("down", 0, all, []int32{3}, all, Eligible{Replicas: []int32{1}}),
+		NewLeaderless("none", 0, all, nil, all, Eligible{LastKnown: []int32{2}}),
+	}, 1, 2), "\n")
+	for _, want := range []string{
+		"move up:0 --to 2", "move up:0 --from 2", "move down:0 --to 3", "move down:0 --from 3", "bring back any other replica",
+		"down:0: start node 3, or repair or mount the offline data directory of node 1;",
+		"move none:0 --to 2', then 'chronik-server node replace-disk 2 ",
+	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestAdviceMovesNoHealthyPartitions(t *testing.T) {
+	var list []Leaderless
+	nodes := []int32{1, 2}
+	for p := range int32(6) {
+		list = append(list, NewLeaderless("orders", p, nodes, nodes[:1], nodes, Eligible{}))
+	}
+	for _, running := range [][]int32{nodes, {3}} {
+		if got := Advice(list, running...)[0]; strings.Contains(got, "move orders ") || !strings.Contains(got, "move orders:0,1,2,3,4,5 ") {
+			t.Errorf("got %q", got)
 		}
 	}
 }
