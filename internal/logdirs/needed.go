@@ -73,7 +73,7 @@ func (m *Manager) unverifiedIn(missing ...datadir.Member) (partitions []string) 
 func (m *Manager) HasUnverifiedOffline() bool { return len(m.unverifiedIn(m.members.missing()...)) > 0 }
 
 // NeededLogs returns the partitions, as topic:index, for which a directory must remain even if it lists no replicas:
-// those whose logs are there but offline, and those of replica.Manager.NeededLogs.
+// those whose logs are there but offline or still being replaced, and those of replica.Manager.NeededLogs.
 func (m *Manager) NeededLogs(path string) []string {
 	partitions := m.unverifiedIn(m.members.missingAt(path)...)
 	for _, d := range m.disks() {
@@ -86,10 +86,31 @@ func (m *Manager) NeededLogs(path string) []string {
 				ids = append(ids, l.ID())
 			}
 		}
+		for _, id := range d.logs.StrayNames() {
+			if m.outOfSync(id) {
+				ids = append(ids, id)
+			}
+		}
 		for _, id := range ids {
 			partitions = append(partitions, fmt.Sprintf("%s:%d", id.Topic, id.Partition))
 		}
 	}
 	slices.Sort(partitions)
 	return slices.Compact(partitions)
+}
+
+// outOfSync reports whether the node has a replica with a log's name outside the ISR.
+func (m *Manager) outOfSync(name storage.LogID) bool {
+	t := m.o.Image().TopicByName(name.Topic)
+	if t == nil || int(name.Partition) >= len(t.Partitions) {
+		return false
+	}
+	p := t.Partitions[name.Partition]
+	return slices.Contains(p.Replicas, m.node) && !slices.Contains(p.ISR, m.node)
+}
+
+// AwaitedElsewhere returns the offline directories whose replicas a drain of the given path does not copy.
+func (m *Manager) AwaitedElsewhere(path string) []metadata.ID {
+	here := m.members.missingAt(path)
+	return slices.DeleteFunc(m.set.Offline(), func(id metadata.ID) bool { return indexOf(here, id) >= 0 })
 }

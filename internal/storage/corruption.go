@@ -91,6 +91,9 @@ func (l *Log) Corruptions() []Corruption {
 	return slices.DeleteFunc(slices.Clone(l.health.corrupt.all()), func(c Corruption) bool { return c.To <= l.LocalStart() })
 }
 
+// Repairs returns how many corrupt ranges were replaced since the log was opened.
+func (l *Log) Repairs() int64 { return l.health.repairs.Load() }
+
 // inheritCorruptions rereads the corrupt ranges of the Log that l replaces. Recovery does not find them, so their report and
 // their repair would otherwise end until the next scrub.
 func (l *Log) inheritCorruptions(old *Log) {

@@ -76,6 +76,7 @@ type Log struct {
 		unreadable   atomic.Pointer[unreadable] // records that could not be read, or await verification; nil if none
 		suspectAfter atomic.Int64               // Suspect starts no check before this time (nanoseconds since Directory.opened)
 		scrubDue     atomic.Bool                // the scrub has yet to verify the log in this round
+		repairs      atomic.Int64               // the ranges that were repaired
 		corrupt      corruptions
 		trust        trust
 		files        atomic.Pointer[Log] // for an offline log, the verified view of its files; see survey

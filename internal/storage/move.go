@@ -146,7 +146,7 @@ func (l *Log) CheckRecoverable() error {
 				ErrMoveSource, s.path(logSuffix), l.dir.path, l.id)
 		}
 		if err != nil && !missing {
-			return err
+			return sourceError(err)
 		}
 	}
 	return nil

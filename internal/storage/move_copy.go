@@ -11,6 +11,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -28,6 +29,15 @@ const (
 
 // ErrMoveSource means that a move cannot read a file of the original log, for example because of a bad sector.
 var ErrMoveSource = errors.New("the log has an unreadable file")
+
+// sourceError wraps a failed access to the original in ErrMoveSource, unless the process has only run out of resources, or
+// retention or compaction may have removed the file.
+func sourceError(err error) error {
+	if errors.Is(err, fs.ErrNotExist) || tooManyFiles(err) || errors.Is(err, syscall.ENOMEM) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrMoveSource, err)
+}
 
 // copiedSegment is how much of a segment's file a move has copied. Those bytes stay the same until the log is
 // truncated, or the segment is repaired or replaced.
@@ -67,7 +77,7 @@ func (m *Move) copyFiles(ctx context.Context, l *Log, final bool, pace func(int)
 	defer func() { m.buffer = nil }() // thousands of moves may be waiting
 	p := &movePass{Move: m, ctx: ctx, final: final, pace: pace, staged: map[string]vfs.FileInfo{}}
 	err := p.run()
-	if err != nil {
+	if err != nil && !errors.Is(err, ErrMoveSource) {
 		m.from = nil // a failed write or sync may have lost bytes that count as copied
 	}
 	if err = cmp.Or(err, p.paused); err != nil {
@@ -85,7 +95,7 @@ func (p *movePass) run() error {
 	}
 	originals, err := p.from.dir.fs.ReadDir(p.from.dirPath())
 	if err != nil {
-		return err
+		return sourceError(err)
 	}
 	originals = slices.DeleteFunc(originals, func(f vfs.FileInfo) bool {
 		return f.IsDir || f.Special || slices.Contains([]string{tmpSuffix, deletedSuffix, cleanedSuffix, swapSuffix}, filepath.Ext(f.Name))
@@ -150,6 +160,9 @@ func (p *movePass) update(f vfs.FileInfo) error {
 		_, err := p.copyRange(f, 0, f.Size, true)
 		if ext := filepath.Ext(f.Name); errors.Is(err, ErrMoveSource) && (ext == indexSuffix || ext == timeIndexSuffix) {
 			return p.remove(f.Name) // the copy rebuilds a missing index
+		}
+		if err != nil {
+			delete(p.copied, f.Name)
 		}
 		return err
 	}
@@ -220,7 +233,7 @@ func (p *movePass) equal(f vfs.FileInfo) bool {
 func (p *movePass) copyRange(f vfs.FileInfo, from, to int64, stamp bool) (end int64, err error) {
 	in, err := p.from.dir.fs.Open(p.from.file(f.Name))
 	if err != nil {
-		return 0, err
+		return 0, sourceError(err)
 	}
 	defer in.Close()
 	name, open := p.stagedPath(f.Name), p.to.fs.OpenReadWrite
@@ -249,7 +262,7 @@ func (p *movePass) transfer(in, out vfs.File, from, to int64, isSegment bool) (e
 	for synced := from; at < to && p.paused == nil; {
 		part := p.buffer[:min(moveChunk, to-at)]
 		if n, err := in.ReadAt(part, at); n < len(part) {
-			return 0, fmt.Errorf("%w: %w", ErrMoveSource, err)
+			return 0, sourceError(err)
 		}
 		if err := p.from.Err(); err != nil && !p.final { // for example, its topic was deleted
 			return 0, err

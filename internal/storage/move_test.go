@@ -234,13 +234,42 @@ func TestAMoveRequestsTheRepairOfAnUnreadableSegment(t *testing.T) {
 func TestAMoveOmitsAnUnreadableIndex(t *testing.T) {
 	healthy, _ := twelveBatches(t)
 	intact := reopened(t, healthy)
-	for _, suffix := range []string{indexSuffix, timeIndexSuffix} {
+	for suffix, op := range map[string]vfstest.Op{indexSuffix: vfstest.OpRead, timeIndexSuffix: vfstest.OpOpen} {
 		mem, _ := twelveBatches(t)
 		faults := vfstest.NewFaults(mem)
 		l := reopened(t, faults)
-		faults.Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "*" + suffix, Err: syscall.EIO})
+		faults.Inject(vfstest.Rule{Ops: op, Path: "*" + suffix, Err: syscall.EIO})
 		if lost := unreadableOffsets(t, moveAway(t, l), intact); lost != nil {
 			t.Errorf("%s: the moved log has corrupt offsets %v", suffix, lost)
 		}
+	}
+}
+
+func TestAMoveDistinguishesAnUnreadableLogFromALackOfResources(t *testing.T) {
+	for _, op := range []vfstest.Op{vfstest.OpOpen, vfstest.OpReadDir, vfstest.OpStat} {
+		for cause, unreadable := range map[error]bool{syscall.EIO: true, syscall.EMFILE: false} {
+			mem, _ := twelveBatches(t)
+			faults := vfstest.NewFaults(mem)
+			l := reopened(t, faults)
+			faults.Inject(vfstest.Rule{Ops: op, Err: cause})
+			move, err := memDirectory(t, vfstest.NewMem()).BeginMove(l.ID())
+			noError(t, err)
+			_, err = move.Copy(t.Context(), l, func(int) error { return nil })
+			err = errors.Join(err, l.CheckRecoverable())
+			if errors.Is(err, ErrMoveSource) != unreadable {
+				t.Errorf("%v: got %v", op, err)
+			}
+		}
+	}
+}
+
+func TestAStrayLogWithACorruptTopicIDSuppliesRepairs(t *testing.T) {
+	mem, _ := twelveBatches(t)
+	l := reopened(t, mem)
+	noError(t, overwrite(mem, l.file(partitionName), func(p []byte) { clear(p) }))
+	noError(t, l.dir.Stray(l))
+	c, err := l.dir.ReadCopy(l.ID(), 0, 2)
+	if strays := l.dir.Strays(); err != nil || c.Missing || len(strays) != 1 {
+		t.Errorf("got the strays %v, and missing=%v (%v)", strays, c.Missing, err)
 	}
 }

@@ -229,6 +229,9 @@ func (d *Directory) removeLog(l *Log, suffix string, keep time.Duration) error {
 		if err := d.replayLog(l); err != nil {
 			d.logger.Warn("log that is moved aside may lack its last records", "log", l.id.String(), "error", err)
 		}
+		if err := l.restoreTopicID(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			d.logger.Warn("log that is moved aside cannot be used for repairs", "log", l.id.String(), "error", err)
+		}
 	}
 	err := d.moveLog(l.dirPath(), path)
 	d.wal.Release(l.id.walKey())

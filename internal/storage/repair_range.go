@@ -143,6 +143,7 @@ func (r *rangeRepair) run(ctx context.Context, sources []patch.Source, install f
 	}
 	invariant.Sometimes(true, "a corrupt range is repaired")
 	l.dir.metrics.repairs.Inc()
+	l.health.repairs.Add(1)
 	l.dir.logger.Warn("repaired corrupt records", "log", l.id.String(), "first_offset", r.From, "last_offset", r.To-1,
 		"bytes", r.patch.Size, "complete", !r.patch.Partial, "cause", r.Err, "advice", "check the disk")
 	return nil

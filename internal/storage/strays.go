@@ -25,10 +25,7 @@ var errUnidentified = errors.New("the log has no valid partition.metadata")
 
 // Strays returns the stray logs that can be read now. It reads from the disk if there are any.
 func (d *Directory) Strays() (strays []StrayLog) {
-	d.remover.mu.Lock()
-	paths := slices.Sorted(maps.Keys(d.remover.strays))
-	d.remover.mu.Unlock()
-	for _, path := range paths {
+	for _, path := range d.strayPaths() {
 		if s, err := d.describeStray(path); err == nil {
 			strays = append(strays, s)
 		}
@@ -36,13 +33,45 @@ func (d *Directory) Strays() (strays []StrayLog) {
 	return strays
 }
 
+// StrayNames returns the partitions of all stray logs, without topic IDs. Unlike Strays, it includes unreadable logs.
+func (d *Directory) StrayNames() (names []LogID) {
+	for _, path := range d.strayPaths() {
+		if topic, partition, ok := parseStrayPath(path); ok {
+			names = append(names, LogID{Topic: topic, Partition: partition})
+		}
+	}
+	return names
+}
+
+func (d *Directory) strayPaths() []string {
+	d.remover.mu.Lock()
+	defer d.remover.mu.Unlock()
+	return slices.Sorted(maps.Keys(d.remover.strays))
+}
+
+func parseStrayPath(path string) (topic string, partition int32, ok bool) {
+	name := filepath.Base(path)
+	return datadir.ParseLogName(name[:strings.LastIndexByte(name, '.')])
+}
+
+// restoreTopicID rewrites an unreadable or invalid partition.metadata, because nothing else identifies a stray log.
+func (l *Log) restoreTopicID() error {
+	p, err := vfs.ReadFile(l.dir.fs, l.file(partitionName))
+	if err == nil {
+		_, err = decodePartitionMetadata(p)
+	}
+	if err == nil || l.id.TopicID == [16]byte{} {
+		return nil
+	}
+	return l.dir.replaceFile(l.file(partitionName), encodePartitionMetadata(l.id.TopicID))
+}
+
 func (d *Directory) describeStray(path string) (StrayLog, error) {
 	p, err := vfs.ReadFile(d.fs, filepath.Join(path, partitionName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return StrayLog{}, err
 	}
-	name := filepath.Base(path)
-	topic, partition, ok := datadir.ParseLogName(name[:strings.LastIndexByte(name, '.')])
+	topic, partition, ok := parseStrayPath(path)
 	topicID, err := decodePartitionMetadata(p)
 	if !ok || err != nil {
 		return StrayLog{}, errUnidentified

@@ -103,6 +103,8 @@ type job struct {
 	ctx        context.Context // ends when the move is canceled
 	cancel     context.CancelFunc
 	failures   int
+	repairs    int64        // Log.Repairs when a repair last let the copy advance
+	reached    int64        // Move.Copied at that time
 	unreadable *storage.Log // a log that is to be replaced with a copy from another node
 	lastPass   int64        // the bytes that the previous pass copied; 0 if it was interrupted, or tried to finish
 }
@@ -445,6 +447,10 @@ func (m *Mover) finished(j *job, p *replica.Partition, from *storage.Log) {
 
 // failed cancels a move that keeps failing, or that would fill its destination.
 func (m *Mover) failed(j *job, p *replica.Partition, log *storage.Log, err error) {
+	// A log with many bad sectors fails once for each of them.
+	if repairs, copied := log.Repairs(), j.move.Copied(); repairs != j.repairs && copied > j.reached {
+		j.failures, j.repairs, j.reached = 0, repairs, copied
+	}
 	j.failures++
 	if j.failures < maxFailures && !vfs.OutOfSpace(err) {
 		m.o.Logger.Debug("move of log interrupted; retrying", "log", log.String(), "error", err)
