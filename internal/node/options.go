@@ -269,6 +269,7 @@ func (n *Node) brokerOptions(clientMetrics *telemetry.Receiver) broker.Options {
 			Problems: n.problems, ProblemsOf: n.cluster.ProblemsOf,
 			Tier: n.stores.tier, Restores: n.brokerRestores(), Backups: n.stores.backup, Mirrors: n.mirrors.service,
 			ReplaceDisk: n.dirs.Replace, NeededLogs: n.dirs.NeededLogs, HasMetadata: n.dirs.HasMetadata, ListedPaths: n.dirs.ListedPaths,
+			AwaitedElsewhere:  n.dirs.AwaitedElsewhere,
 			SetDirectoryState: n.dirs.SetState,
 		},
 

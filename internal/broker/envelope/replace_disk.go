@@ -26,9 +26,12 @@ func (s *Server) replaceDisk(c *call, req *adminv1.Request) (*adminv1.Response, 
 func (s *Server) listNeededLogs(_ *call, req *adminv1.Request) (*adminv1.Response, error) {
 	path := req.GetListNeededLogs().GetPath()
 	result := &adminv1.ListNeededLogsResponse{Partitions: s.NeededLogs(path), MetadataDirectory: s.HasMetadata(path), ListedPaths: s.ListedPaths()}
+	elsewhere := s.AwaitedElsewhere(path)
 	for t, p := range s.Image().BrokerPartitions(s.NodeID, metadata.RoleReplica) {
+		dir, _ := p.Directory(s.NodeID)
 		result.Replicas = append(result.Replicas, &adminv1.ListNeededLogsResponse_Replica{
 			Topic: t.Name, Partition: p.Index, InSync: slices.Contains(p.ISR, s.NodeID), Leaderless: p.Leader == metadata.NoLeader,
+			AwaitedElsewhere: slices.Contains(elsewhere, dir),
 		})
 	}
 	return &adminv1.Response{Result: &adminv1.Response_ListNeededLogs{ListNeededLogs: result}}, nil

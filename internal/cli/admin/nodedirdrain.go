@@ -115,10 +115,8 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 		return dirDrain{}, err
 	}
 	if dirs[d.Path].Err != nil {
-		all := c.replicaSizes(ctx)
-		if size, room := unlistedBytes(dirs, needed.GetReplicas(), all), roomForCopies(targets); size > room {
-			return dirDrain{}, fmt.Errorf("cannot drain %s: the node's offline replicas need %s, but its other directories have room for %s; "+
-				"replace a failed disk, add space, or move partitions to other nodes", d, text.FormatBytes(size), text.FormatBytes(room))
+		if err := checkCopiesFit(dirs, targets, needed.GetReplicas(), c.replicaSizes(ctx)); err != nil {
+			return dirDrain{}, fmt.Errorf("cannot drain %s: %w; replace a failed disk, add space, or move partitions to other nodes", d, err)
 		}
 	}
 	work := dirWork(d, dirs, needed.GetReplicas(), false)
@@ -162,13 +160,7 @@ func unlistedBytes(dirs kadm.DescribedLogDirs, replicas []*adminv1.ListNeededLog
 		if _, listed := client.CurrentReplica(dirs, r.GetTopic(), r.GetPartition()); listed {
 			continue
 		}
-		var size int64
-		for _, other := range all {
-			if p, ok := client.CurrentReplica(other, r.GetTopic(), r.GetPartition()); ok {
-				size = max(size, p.Size)
-			}
-		}
-		total += size
+		total += fullSize(all, r)
 	}
 	return total
 }
@@ -183,6 +175,50 @@ func roomForCopies(targets []kadm.DescribedLogDir) (room int64) {
 		room += max(0, to.UsableBytes-min(to.TotalBytes/20, 5<<30))
 	}
 	return room
+}
+
+// checkCopiesFit returns an error if the copies of an offline directory's replicas would make the targets reject writes.
+func checkCopiesFit(dirs kadm.DescribedLogDirs, targets []kadm.DescribedLogDir, replicas []*adminv1.ListNeededLogsResponse_Replica,
+	all kadm.DescribedAllLogDirs,
+) error {
+	var room, most, total int64
+	for _, to := range targets {
+		if to.TotalBytes <= 0 {
+			return nil
+		}
+		free := roomForCopies([]kadm.DescribedLogDir{to})
+		for _, r := range replicas {
+			if p, here := to.Topics[r.GetTopic()][r.GetPartition()]; here && !r.GetInSync() { // for example, from an earlier drain
+				free -= max(0, fullSize(all, r)-p.Size)
+			}
+		}
+		room, most = room+max(0, free), max(most, free)
+	}
+	for _, r := range replicas {
+		if _, listed := client.CurrentReplica(dirs, r.GetTopic(), r.GetPartition()); listed || r.GetAwaitedElsewhere() {
+			continue
+		}
+		size := fullSize(all, r)
+		if size > most {
+			return fmt.Errorf("%s-%d needs %s, but no other directory has room for more than %s",
+				r.GetTopic(), r.GetPartition(), text.FormatBytes(size), text.FormatBytes(most))
+		}
+		total += size
+	}
+	if total > room {
+		return fmt.Errorf("its replicas need %s, but the other directories have room for %s", text.FormatBytes(total), text.FormatBytes(room))
+	}
+	return nil
+}
+
+// fullSize returns the largest size that any node reports for a partition.
+func fullSize(all kadm.DescribedAllLogDirs, r *adminv1.ListNeededLogsResponse_Replica) (size int64) {
+	for _, dirs := range all {
+		if p, ok := client.CurrentReplica(dirs, r.GetTopic(), r.GetPartition()); ok {
+			size = max(size, p.Size)
+		}
+	}
+	return size
 }
 
 // oversized returns the logs of a directory for which the targets have no room left. Like a drain, it places the largest first.

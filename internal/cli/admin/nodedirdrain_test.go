@@ -76,14 +76,32 @@ func TestADrainAddsUpTheSizesOfItsLogs(t *testing.T) {
 }
 
 func TestADrainEstimatesTheSizeOfOfflineReplicas(t *testing.T) {
-	online := kadm.DescribedLogDir{TotalBytes: 1000, UsableBytes: 300, Topics: kadm.DescribedLogDirTopics{"online": {0: {Size: 7}}}}
+	type replicas = []*adminv1.ListNeededLogsResponse_Replica
 	all := kadm.DescribedAllLogDirs{
-		1: {"/a": online},
-		2: {"/a": {Topics: kadm.DescribedLogDirTopics{"offline": {0: {Size: 260}}, "other": {0: {Size: 9}}}}},
-		3: {"/a": {Topics: kadm.DescribedLogDirTopics{"offline": {0: {Size: 100}}}}},
+		1: { // each has room for 250 bytes
+			"/a": {Dir: "/a", TotalBytes: 1000, UsableBytes: 300, Topics: kadm.DescribedLogDirTopics{"here": {0: {Size: 7}}}},
+			"/b": {Dir: "/b", TotalBytes: 1000, UsableBytes: 300},
+		},
+		2: {"/a": {Topics: kadm.DescribedLogDirTopics{
+			"large": {0: {Size: 260}}, "here": {0: {Size: 200}}, "x": {0: {Size: 200}}, "y": {0: {Size: 200}}, "z": {0: {Size: 200}},
+		}}},
+		3: {"/a": {Topics: kadm.DescribedLogDirTopics{"large": {0: {Size: 100}}}}},
 	}
-	size := unlistedBytes(all[1], []*adminv1.ListNeededLogsResponse_Replica{{Topic: "online"}, {Topic: "offline"}}, all)
-	if room := roomForCopies([]kadm.DescribedLogDir{online}); size != 260 || room != 250 {
-		t.Errorf("got %d bytes and room for %d, want 260 and 250", size, room)
+	for name, c := range map[string]struct {
+		replicas replicas
+		fit      bool
+	}{
+		"one for each disk":       {replicas{{Topic: "x"}, {Topic: "y"}, {Topic: "here", InSync: true}}, true},
+		"an unfinished copy":      {replicas{{Topic: "x"}, {Topic: "y"}, {Topic: "here"}}, false},
+		"too many":                {replicas{{Topic: "x"}, {Topic: "y"}, {Topic: "z"}}, false},
+		"larger than each disk":   {replicas{{Topic: "large"}}, false},
+		"on another offline disk": {replicas{{Topic: "x"}, {Topic: "large", AwaitedElsewhere: true}}, true},
+	} {
+		if err := checkCopiesFit(all[1], all[1].Sorted(), c.replicas, all); (err == nil) != c.fit {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+	if size := unlistedBytes(all[1], replicas{{Topic: "here"}, {Topic: "large"}}, all); size != 260 {
+		t.Errorf("got %d offline bytes, want 260", size)
 	}
 }

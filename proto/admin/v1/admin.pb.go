@@ -1879,13 +1879,15 @@ func (x *ReplaceDiskResponse) GetNewDisk() *ReplaceDiskResponse_Disk {
 }
 
 type ListNeededLogsResponse_Replica struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	Partition     int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	InSync        bool                   `protobuf:"varint,3,opt,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
-	Leaderless    bool                   `protobuf:"varint,4,opt,name=leaderless,proto3" json:"leaderless,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Topic      string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition  int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	InSync     bool                   `protobuf:"varint,3,opt,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`
+	Leaderless bool                   `protobuf:"varint,4,opt,name=leaderless,proto3" json:"leaderless,omitempty"`
+	// The replica waits for an offline directory at another path.
+	AwaitedElsewhere bool `protobuf:"varint,5,opt,name=awaited_elsewhere,json=awaitedElsewhere,proto3" json:"awaited_elsewhere,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ListNeededLogsResponse_Replica) Reset() {
@@ -1942,6 +1944,13 @@ func (x *ListNeededLogsResponse_Replica) GetInSync() bool {
 func (x *ListNeededLogsResponse_Replica) GetLeaderless() bool {
 	if x != nil {
 		return x.Leaderless
+	}
+	return false
+}
+
+func (x *ListNeededLogsResponse_Replica) GetAwaitedElsewhere() bool {
+	if x != nil {
+		return x.AwaitedElsewhere
 	}
 	return false
 }
@@ -2107,21 +2116,22 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x12AdoptStoreResponse\x12\x18\n" +
 	"\aadopted\x18\x01 \x01(\bR\aadopted\"+\n" +
 	"\x15ListNeededLogsRequest\x12\x12\n" +
-	"\x04path\x18\x01 \x01(\tR\x04path\"\xcb\x03\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\"\xf9\x03\n" +
 	"\x16ListNeededLogsResponse\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\tR\n" +
 	"partitions\x12-\n" +
 	"\x12metadata_directory\x18\x02 \x01(\bR\x11metadataDirectory\x12L\n" +
 	"\breplicas\x18\x03 \x03(\v20.chronik.admin.v1.ListNeededLogsResponse.ReplicaR\breplicas\x12\\\n" +
-	"\flisted_paths\x18\x04 \x03(\v29.chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntryR\vlistedPaths\x1av\n" +
+	"\flisted_paths\x18\x04 \x03(\v29.chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntryR\vlistedPaths\x1a\xa3\x01\n" +
 	"\aReplica\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x17\n" +
 	"\ain_sync\x18\x03 \x01(\bR\x06inSync\x12\x1e\n" +
 	"\n" +
 	"leaderless\x18\x04 \x01(\bR\n" +
-	"leaderless\x1a>\n" +
+	"leaderless\x12+\n" +
+	"\x11awaited_elsewhere\x18\x05 \x01(\bR\x10awaitedElsewhere\x1a>\n" +
 	"\x10ListedPathsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcf\x01\n" +
