@@ -79,11 +79,17 @@ func (p *Partition) LastAvailableCopy(img *Image, broker int32) bool {
 }
 
 // SoleReplica reports whether a broker has the only replica of the partition. That includes the only target of a
-// reassignment that cannot finish, because the directories of all other replicas have failed.
+// reassignment that cannot finish because the ISR is empty, if no other replica is available or known to have more records.
 func (p *Partition) SoleReplica(img *Image, broker int32) bool {
-	return len(p.Adding) == 0 && slices.Equal(p.Target(), []int32{broker}) && !slices.ContainsFunc(p.Removing, func(id int32) bool {
+	if len(p.Adding) > 0 || !slices.Equal(p.Target(), []int32{broker}) {
+		return false
+	}
+	if len(p.Removing) == 0 {
+		return true
+	}
+	return len(p.ISR) == 0 && p.LastAvailableCopy(img, broker) && !slices.ContainsFunc(p.Removing, func(id int32) bool {
 		dir, _ := p.Directory(id)
 		b := img.Broker(id)
-		return b != nil && b.Online(dir)
+		return b != nil && b.Online(dir) && (!b.Fenced || slices.Contains(p.ELR, id))
 	})
 }
