@@ -87,6 +87,11 @@ func (e election) next(p *metadata.Partition) (n metadata.Partition, changed boo
 		n.ISR, n.ELR, n.LastKnownELR, n.Recovering, n.Durable = []int32{n.Leader}, nil, nil, true, false
 	case slices.Contains(n.ELR, n.Leader), p.Leader == metadata.NoLeader && n.Leader != metadata.NoLeader && e.logEnds != nil:
 		invariant.Sometimes(slices.Contains(n.ELR, n.Leader), "an eligible replica that is not in sync is elected")
+		if p.Restoring && len(isr)+len(elr) == 1 {
+			// A cluster restore starts with an ISR of one, and followers join only when the download starts. The backup has
+			// all records, so any of them can take over before that.
+			elr = e.intact(p, replicasBefore(p))
+		}
 		n.ISR = []int32{n.Leader}
 		n.ELR = e.eligible(&n, isr, elr)
 	case n.Leader != metadata.NoLeader:
