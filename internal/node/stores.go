@@ -89,7 +89,8 @@ func (n *Node) buildTier() error {
 	n.stores.tier = tier.New(tier.Options{
 		NodeID: n.cfg.NodeID, Store: n.stores.archive, Location: location, Cluster: n.cluster, Replicas: n.replicas,
 		FS: n.env.FS, SpoolDir: filepath.Join(n.dir.path, remote.CacheDir, "copies"), // which starts empty
-		PlacePath: filepath.Join(n.dir.path, tier.PlaceFile), SweepBytes: n.cfg.MemoryLimit / 16,
+		SpoolReserve: n.dirs.Metadata().CopyReserve,
+		PlacePath:    filepath.Join(n.dir.path, tier.PlaceFile), SweepBytes: n.cfg.MemoryLimit / 16,
 		ReadReplica: func(ctx context.Context, broker int32, id storage.LogID, from int64) ([]record.Batch, int64, error) {
 			return n.repairer.ReadReplica(ctx, broker, id, from) // which is built later
 		},

@@ -29,6 +29,10 @@ func (m *Manager) SetConsent(c Consent) { m.consent = c }
 // whose objects are lost. If records from logStart on are lost, the copy omits them with the operator's consent, and
 // otherwise the error is object.Losses.
 func (v *view) copyObject(ctx context.Context, from manifest.Partition, o manifest.Object, logStart int64) (manifest.Object, error) {
+	if err := v.m.reserveSpool(ctx, o.Size); err != nil {
+		return o, err
+	}
+	defer v.m.spooled.Add(-o.Size)
 	file, err := v.m.createSpool()
 	if err != nil {
 		return o, err

@@ -64,6 +64,8 @@ type Options struct {
 	Settings    func() config.Tiering // the current values
 	// SpoolDir is the directory in FS for the temporary files of copies. The caller empties it when the node starts.
 	SpoolDir string
+	// SpoolReserve returns the free bytes that concurrent copies leave on the disk of SpoolDir.
+	SpoolReserve func() int64
 	// PlacePath is the path of PlaceFile in FS.
 	PlacePath string
 	FS        vfs.FS
@@ -85,6 +87,7 @@ type Manager struct {
 	consent  Consent                  // may be nil
 	onRepair func(manifest.Partition) // may be nil
 	spools   atomic.Int64             // names the files in SpoolDir
+	spooled  atomic.Int64             // the bytes that copies have reserved there
 	serial   atomic.Uint32            // names objects; it starts at a random number
 
 	leaders  atomic.Pointer[map[manifest.Partition]*leader] // replaced by the scheduler
