@@ -3,6 +3,7 @@ package backup
 import (
 	"errors"
 	"sort"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/backup/point"
@@ -38,6 +39,7 @@ type job struct {
 	cleaned   int64             // the log's clean point before the snapshot
 	end       int64             // where the chain should end
 	snapshot  *storage.Snapshot // nil unless there are records to upload
+	opened    atomic.Bool       // log and snapshot are final, so other goroutines may read them
 
 	position  point.Position
 	restarted bool
@@ -105,6 +107,7 @@ func (j *job) open() {
 		}
 		return
 	}
+	j.opened.Store(true)
 	j.pending = j.snapshot.Omitted
 	for _, s := range j.snapshot.Segments {
 		j.pending += s.Size - s.Skipped

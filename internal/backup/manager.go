@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -58,8 +59,8 @@ type Options struct {
 	Settings func() config.Backup // the current values
 	// Resolve returns a topic's settings.
 	Resolve func(overrides map[string]string) config.Topic
-	// DiskFull reports whether the node is short of disk space.
-	DiskFull func() bool
+	// DiskFull reports whether a data directory is short of disk space.
+	DiskFull func(*storage.Directory) bool
 	// CatalogBytes is the memory for the coordinator's catalog. 0 or less means no limit.
 	CatalogBytes int64
 

@@ -24,7 +24,7 @@ const (
 	tombstoneLease = 10 * time.Minute
 )
 
-var errDiskFull = errors.New("the upload was abandoned, because it may keep deleted segments on a nearly full disk")
+var errDiskFull = errors.New("the upload was abandoned, because it kept deleted segments on a nearly full disk")
 
 // upload is a leader's side of one call.
 type upload struct {
@@ -37,15 +37,21 @@ type upload struct {
 	pacer *pacer
 	puts  *errgroup.Group
 	pack  *dataObject // being filled; may be nil
-	// On a nearly full disk, a long call is abandoned with all its progress. A call without a cut then starts only one
+	// On a nearly full disk, a long call may be abandoned with all its progress. A call without a cut then starts only one
 	// object, and leaves nothing to the cut.
 	diskFull, started bool
 }
 
 func (m *Manager) upload(ctx context.Context, req *backupv1.UploadRequest) (*backupv1.UploadResponse, error) {
-	u := &upload{Manager: m, cluster: m.o.Cluster.Image().ClusterID(), sequence: req.GetSequence(), began: time.Now(), diskFull: m.o.DiskFull()}
+	u := &upload{Manager: m, cluster: m.o.Cluster.Image().ClusterID(), sequence: req.GetSequence(), began: time.Now()}
+	jobs := make([]*job, len(req.GetTasks()))
+	for i, task := range req.GetTasks() {
+		jobs[i] = m.jobFor(task)
+		defer jobs[i].release()
+	}
+	u.diskFull = slices.ContainsFunc(jobs, func(j *job) bool { return j.pending > 0 && m.o.DiskFull(j.log.Directory()) })
 	ctx, stop := while(ctx, func() error {
-		if time.Since(u.began) > roundTime && m.o.DiskFull() {
+		if time.Since(u.began) > roundTime && slices.ContainsFunc(jobs, m.blocksSpace) {
 			return errDiskFull
 		}
 		return nil
@@ -54,11 +60,6 @@ func (m *Manager) upload(ctx context.Context, req *backupv1.UploadRequest) (*bac
 	u.puts, u.ctx = errgroup.WithContext(ctx)
 	u.puts.SetLimit(parallelUploads)
 
-	jobs := make([]*job, len(req.GetTasks()))
-	for i, task := range req.GetTasks() {
-		jobs[i] = m.jobFor(task)
-		defer jobs[i].release()
-	}
 	due := u.schedule(jobs)
 	u.pacer = u.pace(due)
 	for _, j := range due {
@@ -78,6 +79,11 @@ func (m *Manager) upload(ctx context.Context, req *backupv1.UploadRequest) (*bac
 		resp.Results = append(resp.Results, j.finish())
 	}
 	return resp, nil
+}
+
+// blocksSpace reports whether a job keeps a nearly full disk from freeing deleted segments.
+func (m *Manager) blocksSpace(j *job) bool {
+	return j.opened.Load() && j.snapshot.HoldsDeleted() && m.o.DiskFull(j.log.Directory())
 }
 
 func (m *Manager) jobFor(task *backupv1.Task) *job {

@@ -49,9 +49,9 @@ func (m *Manager) Health() (state clusterv1.Storage, flush time.Duration) {
 	return state, flush
 }
 
-// LacksSpace reports whether any disk is full or nearly full.
-func (m *Manager) LacksSpace() bool {
-	return slices.ContainsFunc(m.disks(), func(d *disk) bool { return d.space.err() != nil })
+// LacksSpace reports whether the disk of a directory is full or nearly full.
+func (m *Manager) LacksSpace(dir *storage.Directory) bool {
+	return slices.ContainsFunc(m.disks(), func(d *disk) bool { return d.logs == dir && d.space.err() != nil })
 }
 
 // volume is a file system, which its first directory represents.

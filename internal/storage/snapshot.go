@@ -242,6 +242,17 @@ func (snap *Snapshot) Verify(s SnapshotSegment) *segment.Verifier {
 	return v
 }
 
+// HoldsDeleted reports whether a segment of the snapshot has left its log, or the log was closed. Unlike the other methods, it
+// may run concurrently with Release.
+func (snap *Snapshot) HoldsDeleted() bool {
+	return slices.ContainsFunc(snap.Segments, func(s SnapshotSegment) bool {
+		source := s.file.source
+		source.mu.Lock()
+		defer source.mu.Unlock()
+		return source.gone
+	})
+}
+
 // Release drops the snapshot's references to its files. No read may be in progress, and later reads of the
 // files return ErrClosed.
 func (snap *Snapshot) Release() {

@@ -2,13 +2,16 @@ package objectstore
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 // largePoint returns a store with a point of the topic t, whose two partitions each have 12 MiB.
@@ -67,5 +70,64 @@ func TestAFrozenDiskStopsOnlyItsOwnLocalRetention(t *testing.T) {
 		}
 		drive.Heal()
 		c.Await("the first log frees its space", func() bool { return log.DurableStart() >= 2 })
+	})
+}
+
+func TestAFullDiskStopsOnlyAnUploadThatKeepsItsDeletedSegments(t *testing.T) {
+	first, second := testcluster.DrivePath(1), testcluster.DrivePath(2)
+	for name, test := range map[string]struct {
+		full               string
+		deleted, abandoned bool
+	}{
+		"another disk":     {full: second, deleted: true},
+		"live segments":    {full: first},
+		"deleted segments": {full: first, deleted: true, abandoned: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				s := newStore("backups")
+				t.Cleanup(s.Heal)
+				w := &writer{cluster: start(t, setup{store: s, Options: testcluster.Options{Drives: 2, Properties: map[string]string{
+					"metadata.log.dir": testcluster.DrivePath(0), "log.dirs": first + "," + second, "cordoned.log.dirs": second,
+					"remote.storage.request.timeout.ms": "60000",
+				}}})}
+				w.CreateTopic("t", 1, 1)
+				w.Produce("t", 0, "a")
+				w.Node(1).Drive(test.full).Faults().SetUsage(100<<30, 3<<30)
+				w.awaitProblem(1, "full", true)
+				s.Inject(storetest.Rule{Ops: storetest.Put, Key: ".data", Mode: storetest.Hang})
+				w.set("backup.enable", "true")
+				time.Sleep(5 * time.Second)
+				if test.deleted {
+					w.removeTopic("t")
+				}
+				abandoned := false
+				for range 50 { // the next attempt soon clears the error
+					time.Sleep(200 * time.Millisecond)
+					abandoned = abandoned || strings.Contains(w.backupStatus().GetError(), "abandoned")
+				}
+				if abandoned != test.abandoned {
+					t.Errorf("abandoned is %t", abandoned)
+				}
+			})
+		})
+	}
+}
+
+func TestAClusterRestoreOutlivesALeaderThatHasNotStarted(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		s := newStore("backups")
+		source := start(t, setup{store: s, Options: testcluster.Options{Nodes: 3}})
+		keys := source.createTiered("t", 3)
+		source.backUp()
+		source.Kill()
+
+		heal := s.Inject(storetest.Rule{Ops: storetest.Get, Key: ".data", Mode: storetest.Fail})
+		c := start(t, setup{from: s, Options: testcluster.Options{Nodes: 3}})
+		c.awaitPending("t", func(p *adminv1.PartitionRestore) bool { return p.GetError() != "" })
+		c.Node(c.Image().TopicByName("t").Partitions[0].Leader).Kill()
+		heal()
+		c.Await("the end of the restore", func() bool { return !c.Image().RestoringCluster() })
+		c.wantKeys("t", 0, keys...)
 	})
 }
