@@ -20,6 +20,9 @@ const appendBytes = 4 << 20
 var errNoRoom = errors.New("the restore is paused, because the leader's disk keeps its remaining space for the other topics " +
 	"(mirror.disk.reserve.bytes); add space, or delete topics")
 
+var errNotReplicated = fmt.Errorf("the restored records were not replicated within %v; check that min.insync.replicas replicas are "+
+	"running, and that their disks have room; a topic restore leaves mirror.disk.reserve.bytes free", patience)
+
 // download appends the batches of a point to a log. It reads ahead while the ISR flushes an append.
 //
 // Lost records become a gap in the offsets, like compacted ones. A transaction that is open at the start of a gap is
@@ -162,7 +165,7 @@ func awaitCommit(ctx context.Context, write *replica.PendingWrite) error {
 	defer cancel()
 	err := write.Wait(ctx)
 	if errors.Is(err, replica.ErrTimedOut) {
-		return fmt.Errorf("the restored records were not replicated within %v; check that min.insync.replicas replicas are running", patience)
+		return errNotReplicated
 	}
 	return err
 }

@@ -101,7 +101,7 @@ func (j *job) attempt(ctx context.Context) error {
 		}
 	}
 	j.setState(stateReplicas)
-	if err := to.AwaitReplicas(ctx); err != nil {
+	if err := j.awaitReplicas(ctx, to); err != nil {
 		return err
 	}
 	if err := j.complete(ctx, to.End()); err != nil {
@@ -109,6 +109,18 @@ func (j *job) attempt(ctx context.Context) error {
 	}
 	j.setState(stateComplete)
 	return nil
+}
+
+// awaitReplicas waits for the followers, and reports a long wait as a failure until it ends.
+func (j *job) awaitReplicas(ctx context.Context, to *replica.Copy) error {
+	limited, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if err := to.AwaitReplicas(limited); !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	j.fail(errNotReplicated)
+	defer j.update(func(p *progress) { p.err = nil })
+	return to.AwaitReplicas(ctx)
 }
 
 // fill appends all that the leader's log lacks.
