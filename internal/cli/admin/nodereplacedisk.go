@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/groups"
+	"github.com/chronik-stream/chronik/internal/client/restores"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -30,6 +31,7 @@ type replacedDisk struct {
 	Emptied    []string `json:"emptied"`    // they had no other replica, and restart empty
 	Found      []string `json:"found"`      // they have no other replica, but a log in another directory
 	Unverified []string `json:"unverified"` // their former replicas may have records that the object store has lost
+	Restoring  []string `json:"restoring"`  // they had no other replica, and their unfinished restore starts again
 	// GroupsToReset has, for each consumer group, the emptied partitions in which it has committed an offset.
 	GroupsToReset map[string][]string `json:"groupsToReset"`
 	// MissingBytes is how much of the node's offline replicas fits in none of its directories.
@@ -122,6 +124,13 @@ func (c *connection) replaceDisk(ctx context.Context, d nodeDir, acceptLoss, dry
 			return replacedDisk{}, err
 		}
 	}
+	var restored []*adminv1.TopicRestore
+	if acceptLoss { // first, because a restore may finish immediately after the replacement
+		restored, err = restores.Describe(ctx, c.Kafka)
+		if err != nil && dryRun {
+			c.Warn("cannot check for unfinished restores, whose partitions would lose no records: " + client.ErrorText(err, ""))
+		}
+	}
 	resp, err := client.Call(ctx, c.Kafka.Broker(int(d.Node)), &adminv1.Request{Operation: &adminv1.Request_ReplaceDisk{
 		ReplaceDisk: &adminv1.ReplaceDiskRequest{Path: d.Path, ValidateOnly: dryRun, AcceptLoss: acceptLoss},
 	}})
@@ -141,7 +150,7 @@ func (c *connection) replaceDisk(ctx context.Context, d nodeDir, acceptLoss, dry
 		nodeDir: d, DryRun: dryRun, Replicas: r.GetReplicas(), LastCopies: client.NonNil(r.GetLastCopies()),
 		Emptied: client.NonNil(r.GetEmptied()), Found: client.NonNil(r.GetFound()), Unverified: client.NonNil(needed.GetPartitions()),
 		MissingBytes: missing, drained: drained.has(d), acceptLoss: acceptLoss,
-	}, nil
+	}.withRestores(restored), nil
 }
 
 // missingSpace returns how many bytes of a node's offline replicas fit neither on the new disk nor on the others.
@@ -157,6 +166,21 @@ func (c *connection) missingSpace(ctx context.Context, d nodeDir, dirs kadm.Desc
 		targets = append(targets, kadm.DescribedLogDir{TotalBytes: disk.GetTotalBytes(), UsableBytes: disk.GetFreeBytes()})
 	}
 	return max(0, unlistedBytes(dirs, needed.GetReplicas(), c.replicaSizes(ctx))-roomForCopies(targets))
+}
+
+// withRestores moves the partitions that are being restored from Emptied to Restoring. They lose nothing, and a reset would
+// make their groups repeat all records.
+func (r replacedDisk) withRestores(topics []*adminv1.TopicRestore) replacedDisk {
+	r.Restoring = []string{}
+	for _, t := range topics {
+		for _, p := range t.GetPending() {
+			name := fmt.Sprintf("%s:%d", t.GetTopic(), p.GetPartition())
+			if i := slices.Index(r.Emptied, name); i >= 0 {
+				r.Emptied, r.Restoring = slices.Delete(r.Emptied, i, i+1), append(r.Restoring, name)
+			}
+		}
+	}
+	return r
 }
 
 // groupsWithOffsets returns, for each consumer group, the given partitions in which it has committed an offset above 0.
@@ -225,7 +249,7 @@ func (r replacedDisk) spaceRisk() string {
 }
 
 func (r replacedDisk) table(t *command.Table) {
-	remaining := int(r.Replicas) - len(r.LastCopies) - len(r.Emptied)
+	remaining := int(r.Replicas) - len(r.LastCopies) - len(r.Emptied) - len(r.Restoring)
 	if r.acceptLoss {
 		remaining -= len(r.Found)
 	}
@@ -234,6 +258,9 @@ func (r replacedDisk) table(t *command.Table) {
 		t.Line("%s can be replaced: %s to copy from other nodes", r.nodeDir, copied)
 	} else {
 		t.Line("%s is replaced: %s to copy from other nodes; 'chronik-server cluster status' shows the progress", r.nodeDir, copied)
+	}
+	if len(r.Restoring) > 0 {
+		t.Line("these partitions are restored from their backup again, and lose no records: %s", strings.Join(r.Restoring, " "))
 	}
 	if len(r.Emptied) > 0 {
 		t.Line("these partitions restart empty: %s", strings.Join(r.Emptied, " "))

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 func TestReplaceDiskExplainsTheLossOfCoordinatorLogs(t *testing.T) {
@@ -20,6 +21,20 @@ func TestReplaceDiskExplainsTheLossOfCoordinatorLogs(t *testing.T) {
 			t.Fatal(err)
 		}
 		if text := out.String(); strings.Contains(text, "txn find-hanging") != want.transactions || strings.Contains(text, "lose their positions") != want.groups {
+			t.Errorf("%s: %s", partition, text)
+		}
+	}
+}
+
+func TestReplaceDiskAdvisesNoResetForAnUnfinishedRestore(t *testing.T) {
+	topics := []*adminv1.TopicRestore{{Topic: "orders", Pending: []*adminv1.PartitionRestore{{Partition: 1}}}}
+	for partition, lost := range map[string]bool{"orders:0": true, "orders:1": false} {
+		var out strings.Builder
+		r := replacedDisk{Replicas: 1, Emptied: []string{partition}}.withRestores(topics)
+		if err := (command.Result{Table: r.table}).Print(&out, "table"); err != nil {
+			t.Fatal(err)
+		}
+		if text := out.String(); strings.Contains(text, "group reset") != lost || strings.Contains(text, "lose no records") == lost {
 			t.Errorf("%s: %s", partition, text)
 		}
 	}
