@@ -151,7 +151,11 @@ func (m *Manager) Problems() []problem.Problem {
 			message = "there is no complete restore point yet"
 		}
 		backlog, failure := m.status.get()
-		message += ": " + cmp.Or(failure, fmt.Sprintf("%d MiB remain to be uploaded", backlog>>20))
+		progress := "the next point is not finished yet" // a running upload has not reported its backlog
+		if backlog > 0 {
+			progress = fmt.Sprintf("%d MiB remain to be uploaded", backlog>>20)
+		}
+		message += ": " + cmp.Or(failure, progress)
 	case coordinatorOf(img) == m.o.NodeID:
 		message = cmp.Or(m.loss(), m.keptLoss(), m.overdraft())
 	}

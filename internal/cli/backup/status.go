@@ -125,7 +125,11 @@ func (s *status) table(t *command.Table) {
 		t.Line("newest partial point: %d at %s", p.ID, formatTime(p.Time))
 	}
 	if s.Enabled && s.BacklogBytes != nil {
-		t.Line("backlog: %s, coordinated by node %d", text.FormatBytes(*s.BacklogBytes), s.Coordinator)
+		backlog := text.FormatBytes(*s.BacklogBytes)
+		if *s.BacklogBytes == 0 && !s.healthy() { // only uploads that succeed report a backlog
+			backlog = "unknown"
+		}
+		t.Line("backlog: %s, coordinated by node %d", backlog, s.Coordinator)
 	}
 	if s.RestoredFrom != nil {
 		s.RestoredFrom.table(t, s)

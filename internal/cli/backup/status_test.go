@@ -20,6 +20,7 @@ func TestStatusClaimsOnlyWhatHolds(t *testing.T) {
 		{func(r *response) { r.Now += 91_000 }, "behind schedule", upToDate},
 		{func(r *response) { r.Newest = &adminv1.RestorePoint{Id: 2, Partial: true} }, "behind schedule", upToDate},
 		{func(r *response) { r.Error = "objects are missing" }, "until the backups of this cluster are healthy", unneeded},
+		{func(r *response) { r.Error, r.BacklogBytes = "access denied", new(int64) }, "backlog: unknown", "0 B"},
 		{func(r *response) { r.RestoredFrom.SourceNeeded = true }, "still needed", "remove"},
 		{func(r *response) { r.RestoredFrom.OnlyBackup = true }, "the only backup", unneeded},
 		{func(r *response) { r.RestoredFrom.OlderPointsNeedSource = true }, "older points need them", unneeded},
@@ -47,6 +48,18 @@ func TestStatusFailsWhileDegraded(t *testing.T) {
 		r := &adminv1.BackupStatusResponse{Enabled: true, IntervalMs: 60_000, Now: 1000, Newest: p, NewestComplete: p, Error: failure}
 		if got := newStatus(r, nil).succeeds(); got != want {
 			t.Errorf("with the error %q, success is %t", failure, got)
+		}
+	}
+}
+
+func TestUnknownProgressIsNotShownAsFinished(t *testing.T) {
+	for want, pending := range map[string][]*adminv1.PartitionRestore{
+		"0 of 2 partitions open, 7 offsets left":                                  {{State: "downloading", End: 7}, {State: "waiting for replicas"}},
+		"0 of 2 partitions open, 7 offsets left, and 1 partition not counted yet": {{State: "queued", End: 7}, {State: "queued"}},
+		"1 of 2 partitions open, 1 partition not counted yet":                     {{Leader: -1}},
+	} {
+		if got := newTopicRestore(&adminv1.TopicRestore{Partitions: 2, Pending: pending}).state(); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -26,6 +26,8 @@ type topicRestore struct {
 	Lost             []lostRange `json:"lost"` // at which partitions have stopped
 	// CopyingPartitions counts the open partitions whose tiered records are still in the source.
 	CopyingPartitions int `json:"copyingPartitions"`
+
+	uncounted int // the partitions that OffsetsLeft omits
 }
 
 func newTopicRestore(t *adminv1.TopicRestore) topicRestore {
@@ -37,12 +39,20 @@ func newTopicRestore(t *adminv1.TopicRestore) topicRestore {
 	if r.Finished {
 		r.RetentionResumes = new(time.UnixMilli(t.GetRetentionResumesMs()).UTC())
 	}
+	for _, p := range t.GetPending() {
+		if p.GetEnd() == 0 && (p.GetState() == "" || p.GetState() == "queued") {
+			r.uncounted++
+		}
+	}
 	affected := map[string][]string{} // by error; the partitions of a topic usually share their objects
 	for _, p := range slices.Concat(t.GetPending(), t.GetCopying()) {
 		r.OffsetsLeft += max(0, p.GetEnd()-max(p.GetPosition(), p.GetStart()))
 		cause := p.GetError()
 		if p.GetLeader() < 0 {
 			cause = "no leader; check 'chronik-server cluster status'"
+			if slices.Contains(t.GetPending(), p) {
+				cause += "; its remedies lose no records here, because the next leader reads them from the backup"
+			}
 		}
 		if cause != "" {
 			affected[cause] = append(affected[cause], fmt.Sprintf("%s-%d", r.Topic, p.GetPartition()))
@@ -73,5 +83,13 @@ func (r topicRestore) state() string {
 	if r.Finished {
 		return "restored; retention is paused until " + formatTime(*r.RetentionResumes)
 	}
-	return fmt.Sprintf("%d of %s open, %s left", r.OpenPartitions, client.Plural(r.Partitions, "partition"), client.Plural(r.OffsetsLeft, "offset"))
+	open := fmt.Sprintf("%d of %s open, ", r.OpenPartitions, client.Plural(r.Partitions, "partition"))
+	left, uncounted := client.Plural(r.OffsetsLeft, "offset")+" left", client.Plural(r.uncounted, "partition")+" not counted yet"
+	switch {
+	case r.uncounted == 0:
+		return open + left
+	case r.OffsetsLeft == 0:
+		return open + uncounted
+	}
+	return open + left + ", and " + uncounted
 }
