@@ -240,7 +240,7 @@ func (r *Relay) Problems() (problems []problem.Problem) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.store != nil {
-		report("relayed topics are replicated directly between zones until the object store recovers: %v", h.store)
+		report("on broker %d, relayed topics are replicated directly between zones until the object store recovers: %v", r.opts.NodeID, h.store)
 	}
 	for _, id := range slices.Sorted(maps.Keys(h.followers)) {
 		if f := h.followers[id]; f.persists() {
@@ -248,8 +248,8 @@ func (r *Relay) Problems() (problems []problem.Problem) {
 		}
 	}
 	if h.store == nil && time.Since(h.shortage) < eventReport { // a failing store also fills the memory
-		report("some records of relayed topics are replicated directly, because the %d MiB for held records were full; raise memory.limit",
-			r.memory.limit/2>>20)
+		report("on broker %d, some records of relayed topics are replicated directly, because the %d MiB for held records were full; raise memory.limit",
+			r.opts.NodeID, r.memory.limit/2>>20)
 	}
 	if h.store == nil && time.Since(h.timeout) < eventReport {
 		report("some records of relayed topics are replicated directly, because the relay needed more than half of their request's timeout; " +
@@ -269,9 +269,9 @@ func (r *Relay) unusable() string {
 	case self == nil || self.ControllerOnly():
 		return ""
 	case self.Rack == "":
-		return "this broker has no rack; set broker.rack to its zone"
+		return fmt.Sprintf("broker %d has no rack; set broker.rack to its zone", self.ID)
 	case r.opts.Store == nil:
-		return "this broker has no object store; set zone.relay.url or remote.storage.url"
+		return fmt.Sprintf("broker %d has no object store; set zone.relay.url or remote.storage.url", self.ID)
 	case !slices.ContainsFunc(img.DataBrokers(), func(b *metadata.Broker) bool { return r.inOtherZone(img, b.ID) }):
 		return "no broker is in another rack; set broker.rack to each broker's zone"
 	}

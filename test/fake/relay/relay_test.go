@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -138,6 +139,7 @@ func TestTheRelaySaysWhyItHasNoEffect(t *testing.T) {
 				if took := c.write(c.Kafka); took > 50*time.Millisecond || c.store.Count(storetest.All) > 0 {
 					t.Errorf("a write took %v, and the store got %d requests", took, c.store.Count(storetest.All))
 				}
+				want := strings.Replace(want, "has no", fmt.Sprintf("broker %d has no", c.leader(0).ID), 1)
 				if got := c.problems(c.leader(0)); !strings.Contains(got, want) {
 					t.Errorf("got the problems %q", got)
 				}
