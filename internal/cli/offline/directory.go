@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -21,7 +22,8 @@ type claimed struct {
 
 // Close leaves the directory to its node, which may run as another user than this command.
 func (c claimed) Close() error {
-	return errors.Join(vfs.KeepOwner(c.dir, c.since), c.lock.Close())
+	model, err := kafkadata.OwnerModel(c.dir)
+	return errors.Join(err, vfs.KeepOwnerOf(model, c.dir, c.since), c.lock.Close())
 }
 
 // claim locks the data directory of a node that is stopped.
