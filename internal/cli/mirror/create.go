@@ -169,7 +169,7 @@ func (c *connection) delete() *cobra.Command {
 		Use:   "delete NAME",
 		Short: "Delete a mirror after its cutover",
 		Long: "Deletes a mirror that has no read-only topics. Its topics remain, and 'mirror reverse' can still use their\n" +
-			"cutover points. Late writes to the source are no longer reported.\n\n" +
+			"cutover points. Late writes to the source are no longer reported. End a drill with 'mirror undo' first.\n\n" +
 			"To abandon a copy instead, pause the mirror and delete its topics first.",
 		Example: "  chronik-server mirror delete legacy",
 		Args:    nameArg,
