@@ -54,7 +54,7 @@ func (c *connection) groupList() *cobra.Command {
 		if err := errors.Join(normalize("--state", f.States, groupStates), normalize("--type", f.Types, groupTypes)); err != nil {
 			return err
 		}
-		return c.Run(cmd, false, func(ctx context.Context) error { return c.listGroups(ctx, f) })
+		return c.Run(cmd, false, func(ctx context.Context) error { return c.listGroups(ctx, f) }, c.BriefOffsetRetries())
 	}
 	return cmd
 }

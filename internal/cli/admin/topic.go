@@ -235,7 +235,7 @@ func (c *connection) topicDescribe() *cobra.Command {
 				list = append(list, d)
 			}
 			return c.Print(command.Result{Value: list, Names: names, Table: func(t *command.Table) { topicTable(t, list, cluster.Brokers.NodeIDs()) }})
-		})
+		}, c.BriefOffsetRetries())
 	}
 	return cmd
 }

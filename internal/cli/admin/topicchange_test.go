@@ -3,6 +3,7 @@ package admin
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -118,5 +119,33 @@ func TestReplicationFactorWhileItChanges(t *testing.T) {
 		if row := describeRow(kadm.TopicDetail{Topic: "orders", Partitions: partitions}); row.ReplicationFactor != 3 {
 			t.Fatalf("%+v", row)
 		}
+	}
+}
+
+// The library retries a partition that is being restored until the timeout.
+func TestAnUnavailablePartitionDoesNotUseUpTheTimeout(t *testing.T) {
+	t.Parallel()
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cluster.Close)
+	cluster.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		time.Sleep(2 * command.RetryPause) // the library retries only if its metadata is older
+		resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+		resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "orders", Partitions: []kmsg.ListOffsetsResponseTopicPartition{
+			{Partition: 0, Offset: 4711}, {Partition: 1, ErrorCode: kerr.NotLeaderForPartition.Code},
+		}}}
+		return resp, nil, true
+	})
+	for _, line := range []string{"topic describe orders --all-configs", "topic offsets orders"} {
+		t.Run(line, func(t *testing.T) {
+			t.Parallel()
+			code, out, log := output(append(strings.Fields(line), "--format", "json", "--timeout", "15s", "-b", cluster.ListenAddrs()[0])...)
+			if code != command.ExitOK || !strings.Contains(out, `"start": 4711`) || !strings.Contains(out, `"end": 4711`) {
+				t.Errorf("exit code %d: %s%s", code, out, log)
+			}
+		})
 	}
 }

@@ -57,7 +57,7 @@ func (c *connection) topicOffsets() *cobra.Command {
 				return err
 			}
 			return c.Print(offsetsResult(list, millis >= 0))
-		})
+		}, c.BriefOffsetRetries())
 	}
 	return cmd
 }

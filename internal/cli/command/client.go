@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/properties"
@@ -169,6 +170,17 @@ func (c *Client) NewKafkaClient(opts []kgo.Opt) (*kgo.Client, error) {
 		all = append(all, kgo.WithLogger(kgo.BasicLogger(c.Err, kgo.LogLevelDebug, nil)))
 	}
 	return kgo.NewClient(all...)
+}
+
+// BriefOffsetRetries is for commands that show missing offsets as such. A leader that is restoring a partition returns a
+// retriable error for long, which would leave no time for their other requests.
+func (c *Client) BriefOffsetRetries() kgo.Opt {
+	return kgo.RetryTimeoutFn(func(key int16) time.Duration {
+		if key == int16(kmsg.ListOffsets) {
+			return c.Timeout / 5
+		}
+		return c.Timeout
+	})
 }
 
 // softwareVersion makes a version fit for ApiVersions, which allows few characters.

@@ -41,7 +41,7 @@ func (c *Client) Watch(cmd *cobra.Command, w WatchFlags, see func(ctx context.Co
 		err := c.Run(cmd, false, func(ctx context.Context) (err error) {
 			r, well, err = see(ctx)
 			return err
-		})
+		}, c.BriefOffsetRetries())
 		var refused refusal // the next look would get it too
 		last := !w.on && !w.UntilHealthy || w.UntilHealthy && well || timed && !time.Now().Before(end)
 		switch {
