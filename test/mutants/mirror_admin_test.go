@@ -53,8 +53,8 @@ var mirrorAdminMutants = []mutant{
 		Tests: tests{"test/fake/mirror": "TestFailbackRewindsGroupsBeyondTheCut"},
 		Edits: []edit{{
 			File: "internal/coordinator/group/mirror.go",
-			Old:  `return c.Offset > offset`,
-			New:  `return c.Offset > offset && !MUTATED`,
+			Old:  `state != nil && (c.Offset > state.GetPoint().GetOffset()`,
+			New:  `state != nil && (c.Offset > state.GetPoint().GetOffset() && !MUTATED`,
 		}},
 	},
 }

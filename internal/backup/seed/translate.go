@@ -211,6 +211,7 @@ func withReplicas(state *clusterv1.MirrorPartition, replicas []int32) *clusterv1
 	}
 	return &clusterv1.MirrorPartition{
 		Phase: state.GetPhase(), Point: state.GetPoint(), TruncatedEpoch: state.GetTruncatedEpoch(), TierLimit: state.TierLimit,
+		Failback:    state.GetFailback(),
 		Unconfirmed: replicas,
 	}
 }

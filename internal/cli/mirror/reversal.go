@@ -44,8 +44,9 @@ type reversal struct {
 	ConfigChanges []string `json:"configChanges"`
 	// SchemaChanges describes the versions that leave their subjects or return to them, and the replaced settings.
 	SchemaChanges []string `json:"schemaChanges"`
-	// RevertedGroups lose the commits of a drill. ActiveGroups must stop before an undo.
+	// RevertedGroups lose the commits of a drill, and KeptGroups keep them below the cut. ActiveGroups must stop before an undo.
 	RevertedGroups []string `json:"revertedGroups"`
+	KeptGroups     []string `json:"keptGroups"`
 	ActiveGroups   []string `json:"activeGroups"`
 
 	undo bool
@@ -136,7 +137,7 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		Settings: mirrors.SettingsOf(plan.GetMirror()), Topics: []string{}, AlreadyReversed: client.NonNil(plan.GetReversed()),
 		Skipped: map[string]string{}, LocalOnly: client.NonNil(plan.GetLocalOnly()), Deletions: mirrors.Descriptions(plan.GetDeletions()), undo: r.undo,
 		SchemaChanges: mirrors.Texts(plan.GetSchemaChanges()), RevertedGroups: mirrors.Texts(plan.GetRevertedGroups()),
-		ActiveGroups: mirrors.Texts(plan.GetActiveGroups()), ConfigChanges: []string{},
+		KeptGroups: mirrors.Texts(plan.GetKeptGroups()), ActiveGroups: mirrors.Texts(plan.GetActiveGroups()), ConfigChanges: []string{},
 	}
 	if plan.GetMirror().GetPaused() {
 		r.Warn(fmt.Sprintf("mirror %s is paused, and copies nothing until 'chronik-server mirror resume'", name))

@@ -50,12 +50,7 @@ func (r *reversal) table(t *command.Table) {
 	for _, line := range r.SchemaChanges {
 		t.Line("schemas: %s", line)
 	}
-	for _, group := range r.RevertedGroups {
-		t.Line("group %s loses the offsets that it has committed here", group)
-	}
-	if len(r.RevertedGroups) > 0 {
-		t.Line("a consumer group that had moved here before the cutover keeps its progress below the cut, unless the source's offsets reach it")
-	}
+	r.groupLines(t)
 	if len(r.ActiveGroups) > 0 {
 		t.Line("%s", activeText(r.ActiveGroups))
 	}
@@ -65,6 +60,23 @@ func (r *reversal) table(t *command.Table) {
 		}
 	}
 	r.summary(t)
+}
+
+func (r *reversal) groupLines(t *command.Table) {
+	for _, group := range r.RevertedGroups {
+		which := "the offsets"
+		if slices.Contains(r.KeptGroups, group) {
+			which = "some offsets"
+		}
+		t.Line("group %s loses %s that it has committed here", group, which)
+	}
+	for _, group := range r.KeptGroups {
+		t.Line("group %s keeps progress below the cut, because it has committed here before the cutover", group)
+	}
+	if len(r.KeptGroups) > 0 {
+		t.Line("such a group does not repeat the work whose results are discarded; if only a drill has used it here, " +
+			"run 'chronik-server group delete' here once the mirror copies offsets again")
+	}
 }
 
 func activeText(groups []string) string {

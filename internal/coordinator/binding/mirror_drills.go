@@ -45,14 +45,23 @@ func drillOf(img *metadata.Image, req *mirrorv1.RevertRequest) group.Drill {
 		if t == nil || t.Mirror.GetMirror() != req.GetMirror() || t.Mirroring() {
 			continue
 		}
-		drill[name] = group.DrillTopic{ID: t.ID, Undone: true, SinceMillis: t.Mirror.GetSinceMs(), Aborted: firstAborted(t)}
+		drill[name] = group.DrillTopic{ID: t.ID, Undone: true, SinceMillis: t.Mirror.GetSinceMs(), Aborted: firstAborted(t), AtSource: map[string]bool{}}
 		if t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER {
 			failover = min(failover, t.Mirror.GetSinceMs())
 		}
 	}
+	for _, c := range req.GetAtSource() {
+		if t, found := drill[c.GetTopic()]; found {
+			t.AtSource[string(c.GetGroup())] = true
+		}
+	}
 	for t := range img.MirrorTopics(req.GetMirror()) {
-		if t.Mirroring() {
+		switch since := t.Mirror.GetSinceMs(); {
+		case drill[t.Name].Undone:
+		case t.Mirroring():
 			drill[t.Name] = group.DrillTopic{ID: t.ID, SinceMillis: failover}
+		case t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER && since > failover:
+			drill[t.Name] = group.DrillTopic{ID: t.ID, SinceMillis: failover, UntilMillis: since}
 		}
 	}
 	for name, t := range drill {
@@ -80,6 +89,9 @@ func (g *Groups) planRevert(ctx context.Context, partition int32, drill group.Dr
 	})
 	for _, id := range plan.Reverted {
 		resp.Reverted = append(resp.Reverted, []byte(id))
+	}
+	for _, id := range plan.Kept {
+		resp.Kept = append(resp.Kept, []byte(id))
 	}
 	for _, id := range plan.Active {
 		resp.Active = append(resp.Active, []byte(id))

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 
@@ -271,7 +270,7 @@ func (g *Groups) rewindShard(ctx context.Context, partition int32) error {
 	for more := true; more && err == nil; {
 		more, err = Await(ctx, g.submitToShard, partition, func(m *group.Machine, _ coordinator.Now, done func(bool, error)) coordinator.Result {
 			img := g.Image() // read on the shard, so that a delayed request finds the failback finished
-			return m.Rewind(func(c *group.Committed) (int64, int32) { return truncationPoint(img, c) }, done)
+			return m.Rewind(func(c *group.Committed) *clusterv1.MirrorPartition { return truncation(img, c) }, done)
 		})
 	}
 	if err != nil {
@@ -280,15 +279,15 @@ func (g *Groups) rewindShard(ctx context.Context, partition int32) error {
 	return g.rewindShareGroups(ctx, partition)
 }
 
-// truncationPoint returns where the partition of an offset is being truncated, or the highest offset if it is not.
-func truncationPoint(img *metadata.Image, c *group.Committed) (offset int64, leaderEpoch int32) {
+// truncation returns the state of the partition of an offset if it is being truncated, or nil.
+func truncation(img *metadata.Image, c *group.Committed) *clusterv1.MirrorPartition {
 	t := img.TopicByName(c.Topic)
 	if t == nil || c.Partition < 0 || int(c.Partition) >= len(t.Partitions) {
-		return math.MaxInt64, -1
+		return nil
 	}
 	state := t.Partitions[c.Partition].Mirror()
 	if state.GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
-		return math.MaxInt64, -1
+		return nil
 	}
-	return state.GetPoint().GetOffset(), state.GetPoint().GetLeaderEpoch()
+	return state
 }

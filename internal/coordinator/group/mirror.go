@@ -80,13 +80,20 @@ func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOf
 	return res
 }
 
-// hasOffset reports whether an offset is committed as it is. A rewound offset must still become a copy. g may be nil.
+// hasOffset reports whether an offset is committed as it is. A rewound offset must still become a copy, but a promotion
+// need not wait for that while members prevent it. g may be nil.
 func (g *group) hasOffset(o Offset) bool {
 	if g == nil {
 		return false
 	}
 	c, ok := g.offsets[TopicPartition{o.Topic, o.Partition}]
-	return ok && !c.rewound() && c.TopicID == o.TopicID && c.Offset == o.Offset && c.LeaderEpoch == o.LeaderEpoch && c.Metadata == o.Metadata
+	if !ok || c.TopicID != o.TopicID || c.Offset != o.Offset {
+		return false
+	}
+	if c.rewound() {
+		return c.Local && !g.empty()
+	}
+	return c.LeaderEpoch == o.LeaderEpoch && c.Metadata == o.Metadata
 }
 
 // CopyStartOffsets is CopyOffsets for a share group.
@@ -121,23 +128,29 @@ func (m *Machine) CopyStartOffsets(now coordinator.Now, id string, offsets []Cop
 	return m.ResetShare(now, id, starts, reply)
 }
 
-// Rewind lowers the committed offsets that exceed their limits, whether or not their groups have members. The mirror may
-// replace all offsets that have a limit below math.MaxInt64, except those that Revert has kept.
-// It writes one batch, and answers whether it must be repeated.
-func (m *Machine) Rewind(limit func(*Committed) (offset int64, leaderEpoch int32), answer func(more bool, err error)) coordinator.Result {
+// Rewind lowers the committed offsets in the partitions that are being truncated, whether or not their groups have members.
+// truncation returns the state of such a partition, or nil. The mirror may then replace their offsets, except those that
+// Revert has kept for an undo. Rewind writes one batch, and answers whether it must be repeated.
+func (m *Machine) Rewind(truncation func(*Committed) *clusterv1.MirrorPartition, answer func(more bool, err error)) coordinator.Result {
 	size := 0
 	res := coordinator.Result{Replies: []coordinator.Reply{func(err error) { answer(m.full(size), err) }}}
-	beyond := func(c *Committed) bool {
-		offset, _ := limit(c)
-		return c.Offset > offset || (c.Local || c.Replaced != nil) && !c.rewound() && offset < math.MaxInt64
+	releases := func(c *Committed) bool {
+		if c.rewound() {
+			return c.Local && truncation(c).GetFailback()
+		}
+		return c.Local || c.Replaced != nil
+	}
+	changes := func(c *Committed) bool {
+		state := truncation(c)
+		return state != nil && (c.Offset > state.GetPoint().GetOffset() || releases(c))
 	}
 	for _, id := range m.sorted() {
-		for _, c := range m.groups[id].sortedOffsets(beyond) {
-			if offset, epoch := limit(&c); c.Offset > offset {
-				c.Offset, c.LeaderEpoch = offset, epoch
+		for _, c := range m.groups[id].sortedOffsets(changes) {
+			if point := truncation(&c).GetPoint(); c.Offset > point.GetOffset() {
+				c.Offset, c.LeaderEpoch = point.GetOffset(), point.GetLeaderEpoch()
 			}
 			switch {
-			case c.rewound():
+			case !releases(&c):
 			case c.wasCopied():
 				c.Local, c.Replaced = false, nil
 			default:

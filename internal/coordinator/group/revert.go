@@ -10,7 +10,7 @@ import (
 const (
 	// replacedBytes is the size of the tag with a Replaced.
 	replacedBytes = 20
-	// beforeAnyDrill is the time of the first commit of a group that continues at a rewound offset.
+	// beforeAnyDrill replaces the time of a first commit that a failback has discarded.
 	beforeAnyDrill = 1
 )
 
@@ -19,17 +19,21 @@ const (
 type Replaced struct {
 	Offset      int64 // -1: the mirror had copied none
 	LeaderEpoch int32
-	Millis      int64 // of that first commit; 0 if the offset is rewound
+	Millis      int64 // of that first commit; negated or 0 if the offset is rewound
 }
+
+// firstCommit returns the time of the first commit, also of a rewound offset.
+func (r *Replaced) firstCommit() int64 { return max(r.Millis, -r.Millis, beforeAnyDrill) }
 
 // rewound reports whether an undo or a failback has left an offset that is not the source's, and no client has committed
 // since. Unless the mirror replaces it, a later drill must not take it for a copy and return to it.
-func (c *Committed) rewound() bool { return c.Replaced != nil && c.Replaced.Millis == 0 }
+func (c *Committed) rewound() bool { return c.Replaced != nil && c.Replaced.Millis <= 0 }
 
-// outranks reports whether an offset stays in place of the source's. An undo cannot tell a group that has moved here from a
-// drill's instance that has started early. Only the latter's group continues at the source, and reaches the rewound offset.
+// outranks reports whether an offset stays in place of the source's. While a group has no members at the source, an undo
+// cannot tell whether it has moved here, or a drill's instance has started early. Only in the latter case does it continue
+// at the source, and reach the rewound offset. That proves nothing if the group was reset below the copied offset.
 func (c *Committed) outranks(source int64) bool {
-	return c.Local && (!c.rewound() || source < c.Offset)
+	return c.Local && (!c.rewound() || source < c.Offset || c.Offset < c.Replaced.Offset)
 }
 
 func (r *Replaced) encode() []byte {
@@ -62,7 +66,7 @@ func (m *Machine) markMirrored(id string, c *Committed) {
 	case !exists || old.TopicID != c.TopicID:
 		c.Replaced = &Replaced{Offset: -1, LeaderEpoch: -1, Millis: c.CommitMillis}
 	case old.rewound():
-		c.Replaced = &Replaced{Offset: old.Replaced.Offset, LeaderEpoch: old.Replaced.LeaderEpoch, Millis: beforeAnyDrill}
+		c.Replaced = &Replaced{Offset: old.Replaced.Offset, LeaderEpoch: old.Replaced.LeaderEpoch, Millis: old.Replaced.firstCommit()}
 	case old.Replaced != nil:
 		c.Replaced = old.Replaced
 	default:
@@ -79,10 +83,14 @@ type Drill map[string]DrillTopic
 // DrillTopic is a topic of a Drill.
 type DrillTopic struct {
 	ID consumer.TopicID
-	// Undone is set if the topic becomes a copy again. Any other topic has remained one, and may have been the input.
+	// Undone is set if the topic becomes a copy again. Any other topic was one during the drill, and may have been the input.
 	Undone      bool
 	SinceMillis int64 // the start of the drill in this topic
 	FirstMillis int64 // its start in any topic
+	// UntilMillis is the time of a later failover that is not undone, or 0. Groups that start after it belong to that failover.
+	UntilMillis int64
+	// AtSource has the groups that still consume the topic at the source, and therefore have not moved here.
+	AtSource map[string]bool
 	// Aborted has by partition the first offset of the transactions that the undone failover has aborted. The source
 	// can commit them.
 	Aborted map[int32]int64
@@ -95,34 +103,38 @@ func (d Drill) predates(c *Committed) bool {
 	case !found || c.Replaced == nil:
 		return false
 	case c.wasCopied(): // the topic may have been the drill's input before its cutover
-		return c.Replaced.Millis < t.FirstMillis
+		return c.Replaced.firstCommit() < t.FirstMillis
 	}
-	return c.Replaced.Millis < t.SinceMillis
+	return c.Replaced.firstCommit() < t.SinceMillis
 }
 
 // groupDrill is a Drill as it applies to one group.
 type groupDrill struct {
 	Drill
+	id string
 	// resident is set if the group was consuming here before the drill. Many clients commit a partition only after its first
 	// record, so that also applies to the partitions without an earlier commit.
 	resident bool
 }
 
-func (d Drill) of(g *group) groupDrill {
+func (d Drill) of(id string, g *group) groupDrill {
 	for _, c := range g.offsets {
 		leftByFailback := c.rewound() && !c.Local
 		if d.predates(&c) && !leftByFailback {
-			return groupDrill{Drill: d, resident: true}
+			return groupDrill{Drill: d, id: id, resident: true}
 		}
 	}
-	return groupDrill{Drill: d}
+	return groupDrill{Drill: d, id: id}
 }
 
 // reverts reports whether an offset belongs to the drill. A group that the source does not have keeps its progress in the
 // topics that have remained copies.
 func (d groupDrill) reverts(c *Committed) bool {
 	t, found := d.Drill[c.Topic]
-	return found && c.Replaced != nil && !d.predates(c) && (c.wasCopied() || t.Undone && !d.resident)
+	if !found || c.Replaced == nil || t.UntilMillis > 0 && c.Replaced.firstCommit() >= t.UntilMillis {
+		return false
+	}
+	return t.AtSource[d.id] || !d.predates(c) && (c.wasCopied() || t.Undone && !d.resident)
 }
 
 // used reports whether a client has committed an offset in an undone topic since the last truncation.
@@ -141,12 +153,12 @@ func (d groupDrill) changes(c *Committed) bool {
 	return d.reverts(c) || d.used(c) || d.passedAborted(c)
 }
 
-// endangers reports whether the undo reverts an offset, or lets the source's offset replace that of a moved group.
-func (d groupDrill) endangers(c *Committed) bool { return d.reverts(c) || d.used(c) && c.wasCopied() }
+// keeps reports whether an offset in an undone topic can cover input whose results the undo discards.
+func (d groupDrill) keeps(c *Committed) bool { return d.used(c) && !d.reverts(c) }
 
 // Reversion names the groups that the end of a drill affects.
 type Reversion struct {
-	Reverted []string
+	Reverted, Kept []string
 	// Active are the groups that would commit the drill's progress again.
 	Active []string
 }
@@ -155,9 +167,12 @@ type Reversion struct {
 func (m *Machine) PlanRevert(drill Drill, answer func(Reversion, error)) coordinator.Result {
 	var r Reversion
 	for _, id := range m.sorted() {
-		d := drill.of(m.groups[id])
-		if len(m.groups[id].sortedOffsets(d.endangers)) > 0 {
+		d := drill.of(id, m.groups[id])
+		if len(m.groups[id].sortedOffsets(d.reverts)) > 0 {
 			r.Reverted = append(r.Reverted, id)
+		}
+		if len(m.groups[id].sortedOffsets(d.keeps)) > 0 {
+			r.Kept = append(r.Kept, id)
 		}
 		if m.continuesDrill(id, d) {
 			r.Active = append(r.Active, id)
@@ -198,7 +213,7 @@ func (m *Machine) Revert(drill Drill, answer func(more bool, err error)) coordin
 	size := 0
 	res := coordinator.Result{Replies: []coordinator.Reply{func(err error) { answer(m.full(size), err) }}}
 	for _, id := range m.sorted() {
-		d := drill.of(m.groups[id])
+		d := drill.of(id, m.groups[id])
 		for _, c := range m.groups[id].sortedOffsets(d.changes) {
 			rec := d.revertedRecord(id, c)
 			size += coordinator.Size([]coordinator.Record{rec})
@@ -224,13 +239,14 @@ func (d groupDrill) revertedRecord(id string, c Committed) coordinator.Record {
 	return offsetTombstone(id, c.TopicPartition)
 }
 
-// keep returns an offset that outlasts the drill. Rewind then lowers it to the cut.
+// keep returns an offset that outlasts the drill. Rewind then lowers it to the cut. The time of its first commit
+// remains, because the undo of an earlier failover can still revert it.
 func (d Drill) keep(c Committed) Committed {
 	if d.passedAborted(&c) {
 		c.Offset, c.LeaderEpoch = d[c.Topic].Aborted[c.Partition], -1
 	}
 	if d.used(&c) {
-		c.Local, c.Replaced = true, &Replaced{Offset: c.Replaced.Offset, LeaderEpoch: c.Replaced.LeaderEpoch}
+		c.Local, c.Replaced = true, &Replaced{Offset: c.Replaced.Offset, LeaderEpoch: c.Replaced.LeaderEpoch, Millis: -c.Replaced.Millis}
 	}
 	return c
 }

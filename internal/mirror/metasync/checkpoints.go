@@ -40,7 +40,8 @@ func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) []copyFailure
 	defer p.noteHeld()
 	noOffsets := !r.groups.hasOffsets() && len(r.groups.errs) == 0
 	if noOffsets && !p.anyAhead() {
-		p.held, p.skipped, p.compared = nil, nil, true
+		p.held, p.compared = nil, true
+		p.found(check{kind: checkKeptOffsets})
 		return nil
 	}
 	current := &checkpoint{groups: r.groups, ends: p.readAllEnds(ctx, r)}
@@ -99,15 +100,16 @@ func (p *pass) advance(ctx context.Context, current *checkpoint, r *reading) *ch
 func (p *pass) copyCheckpoint(ctx context.Context, c *checkpoint, r *reading) []copyFailure {
 	failures := p.copyOffsets(ctx, &reading{groups: c.groups, local: r.local, listed: r.listed})
 	p.compared = len(c.groups.errs) == 0
-	p.skipped = slices.DeleteFunc(p.skipped, func(f copyFailure) bool {
-		g := c.groups.byID[f.group]
+	kept := slices.DeleteFunc(p.findings[check{kind: checkKeptOffsets}], func(n note) bool {
+		g := c.groups.byID[n.group]
 		return p.compared || g != nil && len(g.offsets) > 0 // the source may fail for only some groups
 	})
 	for _, f := range failures {
 		if f.skipped {
-			p.skipped = append(p.skipped, f)
+			kept = append(kept, f.note())
 		}
 	}
+	p.found(check{kind: checkKeptOffsets}, slices.Compact(kept)...)
 	return failures
 }
 
@@ -227,13 +229,13 @@ func (p *pass) noteSkipped(ctx context.Context) {
 		p.localOffsets = nil
 		return
 	}
-	for _, f := range p.skipped {
-		p.notes.add(f.note())
+	for _, n := range p.findings[check{kind: checkKeptOffsets}] {
+		p.notes.add(n)
 	}
 	if p.compared {
 		return
 	}
-	// Only the coordinators know the groups that an earlier controller has found, or that have moved since.
+	// Only the coordinators know the groups that have moved since the last comparison.
 	selection, err := mirror.NewSelection(p.mirror)
 	if err != nil {
 		return

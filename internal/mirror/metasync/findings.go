@@ -31,6 +31,7 @@ const (
 	checkQuotas       = clusterv1.MirrorFindings_CHECK_QUOTAS
 	checkTopicConfig  = clusterv1.MirrorFindings_CHECK_TOPIC_CONFIG
 	checkUnreplicated = clusterv1.MirrorFindings_CHECK_UNREPLICATED
+	checkKeptOffsets  = clusterv1.MirrorFindings_CHECK_KEPT_OFFSETS
 
 	// maxFindingsBytes keeps the stored findings well below the size of a metadata entry.
 	maxFindingsBytes = 256 << 10
@@ -169,6 +170,9 @@ func (p *pass) noteFindings() {
 		if len(p.findings[c]) == 0 {
 			delete(p.findings, c)
 		}
+		if c.kind == checkKeptOffsets { // noteSkipped adds them
+			continue
+		}
 		if complete { // the other findings apply again if the cutover is undone
 			p.noteLeftOut(img, p.findings[c])
 			continue
@@ -207,7 +211,7 @@ func (p *pass) applies(img *metadata.Image, selection mirror.Selection, c check,
 		return p.mirror.GetAcls()
 	case checkQuotas:
 		return p.mirror.GetQuotas()
-	case checkGroupConfigs:
+	case checkGroupConfigs, checkKeptOffsets:
 		return n.group == "" || selection.Group(n.group)
 	default:
 		return n.topic == "" || t != nil && t.Mirroring()

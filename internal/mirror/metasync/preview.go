@@ -7,6 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
 // TopicConfig is the configuration of a source topic.
@@ -66,4 +68,36 @@ func ReadValues(ctx context.Context, client *source.Client, entries []metadata.M
 		}
 	}
 	return values, nil
+}
+
+// ReadConsumers returns those of some consumer groups that a mirror selects, and whose members consume the topics at its source.
+func ReadConsumers(ctx context.Context, client *source.Client, m *clusterv1.Mirror, ids [][]byte,
+	topics []string,
+) ([]*mirrorv1.RevertRequest_Consumer, error) {
+	selection, err := mirror.NewSelection(m)
+	if err != nil {
+		return nil, err
+	}
+	p := &pass{mirror: m, selection: selection, client: client}
+	listed := p.readGroups(ctx, nil, false)
+	if len(listed.errs) > 0 {
+		return nil, listed.errs[0]
+	}
+	named, anyTopic := &sourceGroups{byID: map[string]*sourceGroup{}}, map[string][]sourceOffset{}
+	for _, topic := range topics {
+		anyTopic[topic] = nil
+	}
+	for _, id := range ids {
+		if g := listed.byID[string(id)]; g != nil && g.typ != typeShare {
+			g.offsets, named.byID[g.id] = anyTopic, g // a group in a rebalance counts for all topics, which at worst repeats work
+		}
+	}
+	active, err := p.activeGroups(ctx, named)
+	var consumers []*mirrorv1.RevertRequest_Consumer
+	for _, topic := range topics {
+		for _, id := range active[topic] {
+			consumers = append(consumers, &mirrorv1.RevertRequest_Consumer{Group: []byte(id), Topic: topic})
+		}
+	}
+	return consumers, err
 }

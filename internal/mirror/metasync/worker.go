@@ -57,7 +57,6 @@ type worker struct {
 	loop        loopCheck
 	held        *checkpoint           // the oldest one that the topics have not reached, or nil
 	unstored    map[metadata.ID]ahead // replaces the image's field below metadata.LevelStandby
-	skipped     []copyFailure         // the groups that kept local offsets in the last copy of offsets
 	restored    map[metadata.MirrorEntry]time.Time
 	lastError   string
 

@@ -186,9 +186,11 @@ func (g *Gatherer) RevertOffsets(ctx context.Context, img *metadata.Image, all *
 		mu.Lock()
 		defer mu.Unlock()
 		merged.Reverted, merged.Active = append(merged.Reverted, resp.GetReverted()...), append(merged.Active, resp.GetActive()...)
+		merged.Kept = append(merged.Kept, resp.GetKept()...)
 		return err
 	})
 	slices.SortFunc(merged.Reverted, bytes.Compare)
+	slices.SortFunc(merged.Kept, bytes.Compare)
 	slices.SortFunc(merged.Active, bytes.Compare)
 	return merged, err
 }

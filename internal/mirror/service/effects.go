@@ -45,7 +45,7 @@ func topicNames(topics []*adminv1.ReverseMirrorResponse_Topic) []string {
 // addGroups adds the groups that an undo affects to its plan.
 func (s *Service) addGroups(ctx context.Context, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) error {
 	groups, err := s.revert(ctx, img, plan, true)
-	plan.RevertedGroups, plan.ActiveGroups = groups.GetReverted(), groups.GetActive()
+	plan.RevertedGroups, plan.KeptGroups, plan.ActiveGroups = groups.GetReverted(), groups.GetKept(), groups.GetActive()
 	return err
 }
 
@@ -60,7 +60,36 @@ func (s *Service) revert(ctx context.Context, img *metadata.Image, plan *adminv1
 	if len(plan.GetTopics()) == 0 {
 		return nil, nil
 	}
-	req := &mirrorv1.RevertRequest{Mirror: plan.GetMirror().GetName(), Topics: topicNames(plan.GetTopics()), ValidateOnly: validateOnly}
+	req := &mirrorv1.RevertRequest{Mirror: plan.GetMirror().GetName(), Topics: topicNames(plan.GetTopics()), ValidateOnly: true}
+	resp, err := s.sendRevert(ctx, img, req)
+	if err != nil {
+		return nil, err
+	}
+	req.AtSource, err = s.findAtSource(ctx, plan, resp.GetKept())
+	if err != nil || validateOnly && len(req.GetAtSource()) == 0 {
+		return resp, err
+	}
+	req.ValidateOnly = validateOnly
+	return s.sendRevert(ctx, img, req)
+}
+
+// findAtSource tells the groups that have moved here from those whose instances for a drill have started early.
+func (s *Service) findAtSource(ctx context.Context, plan *adminv1.ReverseMirrorResponse, groups [][]byte) ([]*mirrorv1.RevertRequest_Consumer, error) {
+	if len(groups) == 0 {
+		return nil, nil
+	}
+	client, err := s.connect(ctx, plan.GetMirror())
+	if err != nil {
+		return nil, err
+	}
+	consumers, err := metasync.ReadConsumers(ctx, client, plan.GetMirror(), groups, topicNames(plan.GetTopics()))
+	if err != nil {
+		return nil, sourceError(plan.GetMirror().GetName(), err)
+	}
+	return consumers, nil
+}
+
+func (s *Service) sendRevert(ctx context.Context, img *metadata.Image, req *mirrorv1.RevertRequest) (*mirrorv1.RevertResponse, error) {
 	resp, err := s.o.RevertOffsets(ctx, img, req)
 	if status.Code(err) == codes.Unimplemented { // release 0.4.0
 		return nil, invalidf("a node runs a release that cannot revert the offsets of groups; upgrade all nodes, and repeat the command")

@@ -1224,6 +1224,8 @@ type ReverseMirrorResponse struct {
 	RevertedGroups [][]byte `protobuf:"bytes,44,rep,name=reverted_groups,json=revertedGroups,proto3" json:"reverted_groups,omitempty"`
 	// The groups that prevent an undo, because they still consume its topics here.
 	ActiveGroups [][]byte `protobuf:"bytes,45,rep,name=active_groups,json=activeGroups,proto3" json:"active_groups,omitempty"`
+	// The consumer groups that keep their progress in the topics of an undo, because they committed here before the cutover.
+	KeptGroups [][]byte `protobuf:"bytes,48,rep,name=kept_groups,json=keptGroups,proto3" json:"kept_groups,omitempty"`
 	// The quotas and group properties whose values the other cluster's replace. Only without accept.
 	EntryChanges  []*ReverseMirrorResponse_EntryChange `protobuf:"bytes,46,rep,name=entry_changes,json=entryChanges,proto3" json:"entry_changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1333,6 +1335,13 @@ func (x *ReverseMirrorResponse) GetRevertedGroups() [][]byte {
 func (x *ReverseMirrorResponse) GetActiveGroups() [][]byte {
 	if x != nil {
 		return x.ActiveGroups
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse) GetKeptGroups() [][]byte {
+	if x != nil {
+		return x.KeptGroups
 	}
 	return nil
 }
@@ -2371,7 +2380,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xd3\t\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xf4\t\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
@@ -2384,7 +2393,9 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x11source_cluster_id\x18* \x01(\tR\x0fsourceClusterId\x12%\n" +
 	"\x0eschema_changes\x18+ \x03(\fR\rschemaChanges\x12'\n" +
 	"\x0freverted_groups\x18, \x03(\fR\x0erevertedGroups\x12#\n" +
-	"\ractive_groups\x18- \x03(\fR\factiveGroups\x12X\n" +
+	"\ractive_groups\x18- \x03(\fR\factiveGroups\x12\x1f\n" +
+	"\vkept_groups\x180 \x03(\fR\n" +
+	"keptGroups\x12X\n" +
 	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\xf0\x02\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +

@@ -277,6 +277,8 @@ const (
 	MirrorFindings_CHECK_TOPIC_CONFIG  MirrorFindings_Check = 9
 	// Records stay above the high watermark of the source.
 	MirrorFindings_CHECK_UNREPLICATED MirrorFindings_Check = 10
+	// A group keeps its local offsets instead of the source's.
+	MirrorFindings_CHECK_KEPT_OFFSETS MirrorFindings_Check = 11
 )
 
 // Enum value maps for MirrorFindings_Check.
@@ -293,6 +295,7 @@ var (
 		8:  "CHECK_QUOTAS",
 		9:  "CHECK_TOPIC_CONFIG",
 		10: "CHECK_UNREPLICATED",
+		11: "CHECK_KEPT_OFFSETS",
 	}
 	MirrorFindings_Check_value = map[string]int32{
 		"CHECK_UNSPECIFIED":   0,
@@ -306,6 +309,7 @@ var (
 		"CHECK_QUOTAS":        8,
 		"CHECK_TOPIC_CONFIG":  9,
 		"CHECK_UNREPLICATED":  10,
+		"CHECK_KEPT_OFFSETS":  11,
 	}
 )
 
@@ -848,7 +852,9 @@ type MirrorPartition struct {
 	TruncatedEpoch int32 `protobuf:"varint,140,opt,name=truncated_epoch,json=truncatedEpoch,proto3" json:"truncated_epoch,omitempty"`
 	// TRUNCATING: set if the object store has records that the truncation invalidates. The replicas then empty their
 	// logs, and the leader drops the objects that end above this offset. From chronik.mirror.version 2 on.
-	TierLimit     *int64 `protobuf:"varint,150,opt,name=tier_limit,json=tierLimit,proto3,oneof" json:"tier_limit,omitempty"`
+	TierLimit *int64 `protobuf:"varint,150,opt,name=tier_limit,json=tierLimit,proto3,oneof" json:"tier_limit,omitempty"`
+	// TRUNCATING: the other cluster has taken over, so this is not an undo. From chronik.mirror.version 2 on.
+	Failback      bool `protobuf:"varint,151,opt,name=failback,proto3" json:"failback,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -944,6 +950,13 @@ func (x *MirrorPartition) GetTierLimit() int64 {
 		return *x.TierLimit
 	}
 	return 0
+}
+
+func (x *MirrorPartition) GetFailback() bool {
+	if x != nil {
+		return x.Failback
+	}
+	return false
 }
 
 // PutMirror creates a mirror, or replaces the selection and the rate limit of an existing one.
@@ -2120,7 +2133,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12%\n" +
 	"\x0eproducer_epoch\x18\x02 \x01(\x05R\rproducerEpoch\x12!\n" +
-	"\ffirst_offset\x18\x03 \x01(\x03R\vfirstOffset\"\xc2\x03\n" +
+	"\ffirst_offset\x18\x03 \x01(\x03R\vfirstOffset\"\xdf\x03\n" +
 	"\x0fMirrorPartition\x125\n" +
 	"\x05phase\x18\x01 \x01(\x0e2\x1f.chronik.cluster.v1.MirrorPhaseR\x05phase\x12>\n" +
 	"\bprogress\x18\x02 \x01(\v2\".chronik.cluster.v1.MirrorProgressR\bprogress\x125\n" +
@@ -2131,7 +2144,8 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\raborted_count\x18\a \x01(\x05R\fabortedCount\x12(\n" +
 	"\x0ftruncated_epoch\x18\x8c\x01 \x01(\x05R\x0etruncatedEpoch\x12#\n" +
 	"\n" +
-	"tier_limit\x18\x96\x01 \x01(\x03H\x00R\ttierLimit\x88\x01\x01B\r\n" +
+	"tier_limit\x18\x96\x01 \x01(\x03H\x00R\ttierLimit\x88\x01\x01\x12\x1b\n" +
+	"\bfailback\x18\x97\x01 \x01(\bR\bfailbackB\r\n" +
 	"\v_tier_limit\"W\n" +
 	"\tPutMirror\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12\x16\n" +
@@ -2175,7 +2189,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x05Topic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12K\n" +
-	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\xf2\x03\n" +
+	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\x8a\x04\n" +
 	"\x0eMirrorFindings\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12=\n" +
 	"\x05notes\x18\x02 \x03(\v2'.chronik.cluster.v1.MirrorFindings.NoteR\x05notes\x1a\xa0\x01\n" +
@@ -2184,7 +2198,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x04kind\x18\x02 \x01(\x05R\x04kind\x12\x14\n" +
 	"\x05topic\x18\x03 \x01(\tR\x05topic\x12\x14\n" +
 	"\x05group\x18\x04 \x01(\tR\x05group\x12\x18\n" +
-	"\amessage\x18\x05 \x01(\tR\amessage\"\xe5\x01\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\"\xfd\x01\n" +
 	"\x05Check\x12\x15\n" +
 	"\x11CHECK_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rCHECK_SCHEMAS\x10\x01\x12\x11\n" +
@@ -2198,7 +2212,8 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\fCHECK_QUOTAS\x10\b\x12\x16\n" +
 	"\x12CHECK_TOPIC_CONFIG\x10\t\x12\x16\n" +
 	"\x12CHECK_UNREPLICATED\x10\n" +
-	"\"g\n" +
+	"\x12\x16\n" +
+	"\x12CHECK_KEPT_OFFSETS\x10\v\"g\n" +
 	"\x11SetMirrorFindings\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12>\n" +
 	"\bfindings\x18\x02 \x01(\v2\".chronik.cluster.v1.MirrorFindingsR\bfindings\"\x8d\x02\n" +

@@ -8,6 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -93,17 +94,92 @@ func TestAMovedGroupKeepsItsProgressAcrossDrills(t *testing.T) {
 }
 
 func TestAnUndoRevertsAnInputThatWasFailedOverLater(t *testing.T) {
+	for name, steps := range map[string][][]string{
+		"together": {{"t", "quiet"}}, "input first": {{"t"}, {"quiet"}}, "output first": {{"quiet"}, {"t"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				src, dst := startGroupDrill(t)
+				src.commitOffset("app", "t", 1)
+				dst.awaitOffset("app", "t", 1)
+				dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "quiet")
+				dst.awaitWritable("quiet")
+				dst.commitOffset("app", "t", 3)
+				awaitOffsetCopy(src, dst)
+				dst.failOver("t")
+				for _, topics := range steps {
+					_, err := dst.undo(true, topics...)
+					dst.Must(err)
+				}
+				dst.awaitOffset("app", "t", 1)
+			})
+		})
+	}
+}
+
+func TestAnUndoRevertsAnEarlyInstanceOfAGroupThatRunsAtTheSource(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startGroupDrill(t)
-		src.commitOffset("app", "t", 1)
-		dst.awaitOffset("app", "t", 1)
-		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "quiet")
-		dst.awaitWritable("quiet")
-		dst.commitOffset("app", "t", 3)
+		for group, topicAtSource := range map[string]string{"early": "t", "moved": "quiet"} {
+			src.commitOffset(group, "t", 1)
+			dst.awaitOffset(group, "t", 1)
+			dst.commitOffset(group, "t", 3)
+			src.joinGroup(group, topicAtSource)
+		}
 		awaitOffsetCopy(src, dst)
-		dst.failOver("t")
+		dst.failOver("t", "quiet")
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE) // so that the mirror replaces no offset
+		plan, err := dst.undo(true)
+		dst.Must(err)
+		dst.awaitOffset("early", "t", 1)
+		dst.awaitOffset("moved", "t", 3)
+		wantText(t, mirrors.Texts(plan.GetRevertedGroups()), `^\[early\]$`)
+		wantText(t, mirrors.Texts(plan.GetKeptGroups()), `^\[moved\]$`)
+	})
+}
+
+func TestAMovedGroupContinuesItsReplayAfterADrill(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startGroupDrill(t)
+		src.commitOffset("moved", "t", 3)
+		dst.awaitOffset("moved", "t", 3)
+		dst.commitOffset("moved", "t", 1)
+		awaitOffsetCopy(src, dst)
+		dst.failOver("t", "quiet")
 		endDrill(src, dst)
-		dst.awaitOffset("app", "t", 1)
+		dst.awaitOffset("moved", "t", 1)
+	})
+}
+
+func TestAnIdleMovedGroupDoesNotBlockAPromotionAfterADrill(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startGroupDrill(t)
+		src.commitOffset("moved", "t", 1)
+		dst.awaitOffset("moved", "t", 1)
+		dst.commitOffset("moved", "t", 1)
+		awaitOffsetCopy(src, dst)
+		dst.failOver("t", "quiet")
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE) // so that the member joins before the next copy
+		_, err := dst.undo(true)
+		dst.Must(err)
+		dst.joinGroup("moved", "t")
+		dst.change(clusterv1.ChangeMirror_ACTION_RESUME)
+		awaitOffsetCopy(src, dst)
+		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		dst.awaitWritable("t")
+	})
+}
+
+func TestANewControllerNamesAGroupWhoseOffsetsWereNeverCopied(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startGroupDrill(t)
+		dst.commitOffset("young", "t", 3)
+		src.commitOffset("young", "t", 1)
+		dst.awaitSyncNote("GROUP_SKIPPED young", true)
+		src.Must(src.Stop())
+		dst.Must(dst.Stop())
+		dst.StartAll()
+		dst.awaitSyncNote("GROUP_SKIPPED young", true)
 	})
 }
 
@@ -120,5 +196,26 @@ func TestGroupsReceiveRevivedTransactionsAfterTheMirrorWasDeleted(t *testing.T) 
 		dst.mirrorAll()
 		endDrill(src, dst)
 		dst.awaitOffset("native", "t", 3)
+	})
+}
+
+func TestAFailbackReplacesAnOffsetThatAnUndoHasKept(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startGroupDrill(t)
+		dst.commitOffset("app", "t", 3)
+		awaitOffsetCopy(src, dst)
+		dst.failOver("t", "quiet")
+		endDrill(src, dst)
+
+		dst.failOver("t", "quiet")
+		failback := &adminv1.ReverseMirrorRequest{Mirror: everything(), Accept: true}
+		_, err := mirrors.Reverse(src.Ctx, src.Kafka, failback)
+		src.Must(err)
+		src.awaitOffset("app", "t", 3)
+		src.failOver("t")
+		src.commitOffset("app", "t", 1)
+		_, err = mirrors.Reverse(dst.Ctx, dst.Kafka, failback)
+		dst.Must(err)
+		dst.awaitOffset("app", "t", 1)
 	})
 }
