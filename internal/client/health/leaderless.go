@@ -57,13 +57,16 @@ func (l Leaderless) advice(running []int32) string {
 		remedy += "; no live node has a replica. Only if it is permanently lost, restart the partitions empty: "
 	}
 	const move, raise = "'chronik-server partition move %[2]s ", ", and then raise the replication factor again"
+	noSpare := len(running) > 0 && len(client.Without(running, l.replicas)) == 0 // no node is left for a new replica
 	switch {
 	case len(l.isr) > 0 && len(client.Without(l.replicas, running)) < len(l.replicas):
 		// A move to a member of the ISR finishes immediately, so the other nodes can then accept a new replica.
 		last := fmt.Sprint(slices.Min(l.isr))
 		return remedy + move + "--to " + last + "', then " + move + "--from " + last + "', then " + elect + raise
-	case dirOffline && len(client.Without(running, l.replicas)) == 0: // no node is left for a new replica
+	case noSpare && dirOffline:
 		return remedy + move + "--to " + first + "', then " + acceptLoss + raise
+	case noSpare:
+		remedy += "add a node with a new ID, then "
 	}
 	return remedy + move + "--from " + first + "', then " + elect
 }

@@ -51,10 +51,12 @@ func TestAdviceAfterTheDisksOfAllReplicasHaveFailed(t *testing.T) {
 		NewLeaderless("up", 0, all, []int32{2}, all, Eligible{Replicas: []int32{1}}),
 		NewLeaderless("down", 0, all, []int32{3}, all, Eligible{Replicas: []int32{1}}),
 		NewLeaderless("none", 0, all, nil, all, Eligible{LastKnown: []int32{2}}),
+		NewLeaderless("dead", 0, all, nil, all, Eligible{Replicas: []int32{3}}),
 	}, 1, 2), "\n")
 	for _, want := range []string{
 		"move up:0 --to 2", "move up:0 --from 2", "move down:0 --to 3", "move down:0 --from 3", "bring back any other replica",
 		"down:0: start node 3, or repair or mount the offline data directory of node 1;",
+		"add a node with a new ID, then 'chronik-server partition move dead:0 --from 3'",
 		"move none:0 --to 2', then 'chronik-server node replace-disk 2 ",
 	} {
 		if !strings.Contains(got, want) {
