@@ -167,6 +167,10 @@ func TestReplaceADisk(t *testing.T) {
 		d.await("node drain 0 --dir @c --dry-run", "no other node can supply 2 partitions", 1)
 		d.expect("node cordon 0 --dir @a", true, "is cordoned")
 		d.expect("node replace-disk 0 @c --dry-run", true, "stay offline: orders:0 orders:1", "nothing was changed")
+		d.expect("node cordon 0 --dir @c", true, "is cordoned")
+		d.await("node replace-disk 0 @c --dry-run", "stays cordoned", 1)
+		d.expect("node uncordon 0 --dir @c", true, "is active")
+		d.await("node replace-disk 0 @c --dry-run", "stays cordoned", 0)
 		d.expect("cluster disk", false, "offline")
 		d.expect("node replace-disk 0 @c --format json", true, "last complete copy of orders:0 orders:1", `"replicas": 2`, `"dryRun": false`)
 		d.await("cluster disk", "offline", 0)
@@ -198,12 +202,44 @@ func TestUncordonADirectory(t *testing.T) {
 func TestUncordonADirectoryWithAnotherSpelling(t *testing.T) {
 	t.Parallel()
 	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
-	d.options = []string{"-o", d.expand("cordoned.log.dirs=@./b,@/c")}
+	d.options = []string{"-o", d.expand("cordoned.log.dirs=@./b\n@/c")}
 	d.serve(0, func() {
 		d.await("cluster disk", "cordoned", 2)
 		d.expect("node drain 0 --dir @a --dry-run", false, "other directories are cordoned")
 		d.expect("node uncordon 0 --dir @b", true, "is active")
 		d.await("cluster disk", "cordoned", 1)
+	})
+}
+
+func TestACordonAcceptsNoNewInvalidEntries(t *testing.T) {
+	t.Parallel()
+	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
+	d.options = []string{"-o", d.expand("cordoned.log.dirs=@removed")}
+	d.serve(0, func() {
+		const set = "config set --broker 0 cordoned.log.dirs="
+		d.await("cluster status", "cordoned.log.dirs of node 0 lists @removed", 1)
+		d.expect(set+"@b,@typo", false, "which is not a data directory")
+		d.expect(set+"@b,@b/", false, "twice")
+		d.expect(set+"*,@b", false, "cannot combine")
+		d.expect(set+"@removed,@b", true, "changed")
+		d.expect(set+"@b", true, "changed")
+		d.expect("config unset --broker 0 cordoned.log.dirs", true, "changed")
+	})
+}
+
+func TestADrainDoesNotCountADirectoryThatIsCordonedUnderItsFormerPath(t *testing.T) {
+	t.Parallel()
+	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
+	d.options = []string{"-o", d.expand("cordoned.log.dirs=@b")}
+	d.serve(0, func() {})
+	for _, paths := range [][2]string{{"@b", "@swap"}, {"@c", "@b"}, {"@swap", "@c"}} {
+		if err := os.Rename(d.expand(paths[0]), d.expand(paths[1])); err != nil {
+			t.Fatal(err)
+		}
+	}
+	d.serve(0, func() {
+		d.await("cluster disk", "cordoned", 2)
+		d.expect("node drain 0 --dir @a --dry-run", false, "other directories are cordoned")
 	})
 }
 

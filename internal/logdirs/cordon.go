@@ -1,9 +1,13 @@
 package logdirs
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
@@ -26,8 +30,32 @@ func (m *Manager) ListedPaths() map[string]string {
 func (m *Manager) cordoned(path string) bool {
 	list := m.o.Config().CordonedLogDirs
 	replaced := !listsPath(m.o.Config().LogDirs, path) && m.members.several() // a separate metadata directory
-	moved := slices.ContainsFunc(m.members.all(), func(d datadir.Member) bool { return m.leftCordon(d) && datadir.SamePath(d.Path, path) })
-	return replaced || moved || slices.Contains(list, "*") || listsPath(list, path) || m.Drained(path)
+	return replaced || m.cordonedElsewhere(path) || slices.Contains(list, "*") || listsPath(list, path) || m.Drained(path)
+}
+
+// cordonedElsewhere is leftCordon for the directory at a path.
+func (m *Manager) cordonedElsewhere(path string) bool {
+	return slices.ContainsFunc(m.members.all(), func(d datadir.Member) bool { return m.leftCordon(d) && datadir.SamePath(d.Path, path) })
+}
+
+// Devices returns the device number of each directory that accepts replicas unless its path is cordoned or drained.
+func (m *Manager) Devices() map[string]uint64 {
+	devices := map[string]uint64{}
+	for _, d := range m.logDisks() {
+		if !m.cordonedElsewhere(d.path) {
+			devices[datadir.Absolute(d.path)] = deviceOf(d.fs, d.path)
+		}
+	}
+	return devices
+}
+
+// deviceOf returns the device number of a path, or 0 if it is unknown.
+func deviceOf(fsys vfs.FS, path string) uint64 {
+	info, err := fsys.Stat(path)
+	if err != nil {
+		return 0
+	}
+	return info.ID.Device
 }
 
 func (m *Manager) applyCordons() {
@@ -56,6 +84,33 @@ func (m *Manager) CheckCordon(paths []string) error {
 			"upgrade all nodes, then run 'chronik-server cluster upgrade'", m.node)
 	}
 	return nil
+}
+
+// CheckCordonEntries rejects a dynamic value of cordoned.log.dirs that adds an unknown path, repeats a path, or combines one with
+// the wildcard, as Kafka does. Existing entries remain valid, because their disks may have been removed since. On a node with one
+// directory, any value cordons the node.
+func (m *Manager) CheckCordonEntries(value string) error {
+	paths, before := config.Items(value), m.pathList(metadata.CordonedLogDirs).paths
+	if !m.set.Several() || slices.Equal(paths, before) {
+		return nil
+	}
+	for i, path := range paths {
+		switch {
+		case path == "*" && len(paths) > 1:
+			return errors.New("cordoned.log.dirs cannot combine * with other entries")
+		case listsPath(paths[:i], path):
+			return fmt.Errorf("cordoned.log.dirs lists %s twice", metadata.Clip(path))
+		case path != "*" && !listsPath(before, path) && !m.hasPath(path):
+			return fmt.Errorf("cordoned.log.dirs lists %s, which is not a data directory of node %d; see 'chronik-server cluster disk'",
+				metadata.Clip(path), m.node)
+		}
+	}
+	return nil
+}
+
+// hasPath reports whether the node has an online or offline directory at a path.
+func (m *Manager) hasPath(path string) bool {
+	return listsPath(m.o.Config().LogDirs, path) || m.HasMetadata(path) || len(m.members.missingAt(path)) > 0
 }
 
 // leftCordon reports whether a directory is cordoned or drained under its former path, but not under its current one. It then
@@ -99,7 +154,7 @@ func (m *Manager) cordonWarnings() (warnings []string) {
 	}
 	check := func(property, path string) {
 		former := slices.ContainsFunc(m.members.all(), func(d datadir.Member) bool { return m.leftCordon(d) && datadir.SamePath(d.FormerPath, path) })
-		if !former && !listsPath(m.o.Config().LogDirs, path) && !m.HasMetadata(path) && len(m.members.missingAt(path)) == 0 {
+		if !former && !m.hasPath(path) {
 			warnings = append(warnings, fmt.Sprintf("%s of node %d lists %s, which is not one of its data directories and has no effect; "+
 				"correct or remove the entry", property, m.node, path))
 		}

@@ -111,7 +111,9 @@ func (m *Manager) measureDisk(path string) *adminv1.ReplaceDiskResponse_Disk {
 	if err != nil {
 		return &adminv1.ReplaceDiskResponse_Disk{}
 	}
-	return &adminv1.ReplaceDiskResponse_Disk{TotalBytes: int64(min(total, math.MaxInt64)), FreeBytes: int64(min(free, math.MaxInt64))}
+	return &adminv1.ReplaceDiskResponse_Disk{
+		TotalBytes: int64(min(total, math.MaxInt64)), FreeBytes: int64(min(free, math.MaxInt64)), Device: deviceOf(m.o.FS, path),
+	}
 }
 
 // awaitListed waits until the metadata lists the directory of a slot, if there is one. Until then, new logs go to the other

@@ -98,11 +98,7 @@ func (m *Manager) pathList(name string) pathList {
 			}
 		}
 	}
-	for entry := range strings.SplitSeq(value, ",") {
-		if path := strings.TrimSpace(entry); path != "" {
-			list.paths = append(list.paths, path)
-		}
-	}
+	list.paths = config.Items(value)
 	return list
 }
 

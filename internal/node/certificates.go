@@ -249,6 +249,9 @@ func (c liveConfigs) CheckBroker(d config.Dynamic) error {
 	if err := c.n.dirs.CheckCordon(next.CordonedLogDirs); err != nil {
 		return err
 	}
+	if err := c.n.dirs.CheckCordonEntries(d.Broker[metadata.CordonedLogDirs]); err != nil {
+		return err
+	}
 	if err := checkLockout(c.Config(), next, c.n.cluster.Image()); err != nil {
 		return err
 	}

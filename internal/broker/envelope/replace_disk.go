@@ -25,7 +25,9 @@ func (s *Server) replaceDisk(c *call, req *adminv1.Request) (*adminv1.Response, 
 
 func (s *Server) listNeededLogs(_ *call, req *adminv1.Request) (*adminv1.Response, error) {
 	path := req.GetListNeededLogs().GetPath()
-	result := &adminv1.ListNeededLogsResponse{Partitions: s.NeededLogs(path), MetadataDirectory: s.HasMetadata(path), ListedPaths: s.ListedPaths()}
+	result := &adminv1.ListNeededLogsResponse{
+		Partitions: s.NeededLogs(path), MetadataDirectory: s.HasMetadata(path), ListedPaths: s.ListedPaths(), Devices: s.Devices(),
+	}
 	elsewhere := s.AwaitedElsewhere(path)
 	for t, p := range s.Image().BrokerPartitions(s.NodeID, metadata.RoleReplica) {
 		dir, _ := p.Directory(s.NodeID)

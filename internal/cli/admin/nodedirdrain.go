@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +21,8 @@ import (
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
+
+const spaceAdvice = "add space, lower the local retention of tiered topics, or move partitions to other nodes"
 
 // dirDrain is the output of node drain --dir.
 type dirDrain struct {
@@ -102,7 +104,11 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 	if err != nil {
 		return dirDrain{}, err
 	}
-	targets, err := c.targetDirs(ctx, d, dirs)
+	needed, err := c.listNeededLogs(ctx, d)
+	if err != nil {
+		return dirDrain{}, err
+	}
+	targets, err := c.targetDirs(ctx, d, dirs, needed.GetDevices())
 	if err != nil {
 		return dirDrain{}, err
 	}
@@ -110,19 +116,16 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 		return dirDrain{}, fmt.Errorf("cannot drain %s: the node's other directories are cordoned, drained or offline; "+
 			"uncordon one of them, or omit --dir to drain the node", d)
 	}
-	needed, err := c.listNeededLogs(ctx, d)
-	if err != nil {
-		return dirDrain{}, err
-	}
+	targets = byFileSystem(targets, needed.GetDevices())
 	if dirs[d.Path].Err != nil {
-		if err := checkCopiesFit(dirs, targets, needed.GetReplicas(), c.replicaSizes(ctx)); err != nil {
-			return dirDrain{}, fmt.Errorf("cannot drain %s: %w; replace a failed disk, add space, or move partitions to other nodes", d, err)
+		if names, size := oversizedCopies(dirs, targets, needed.GetReplicas(), c.replicaSizes(ctx)); size > 0 {
+			return dirDrain{}, fmt.Errorf("cannot drain %s: no other directory has room left for %s (%s); replace a failed disk, %s",
+				d, metadata.Clip(strings.Join(names, " ")), text.FormatBytes(size), spaceAdvice)
 		}
 	}
 	work := dirWork(d, dirs, needed.GetReplicas(), false)
 	if names := oversized(dirs[d.Path], targets); len(names) > 0 {
-		work.Waiting = append(work.Waiting, "no other directory has room for "+metadata.Clip(strings.Join(names, " "))+
-			"; add space, or move partitions to other nodes")
+		work.Waiting = append(work.Waiting, "no other directory has room for "+metadata.Clip(strings.Join(names, " "))+"; "+spaceAdvice)
 	}
 	return dirDrain{
 		nodeDir: d, Offline: dirs[d.Path].Err != nil, Metadata: needed.GetMetadataDirectory(), Replicas: work.GetPartitions(), Bytes: work.GetBytes(),
@@ -131,8 +134,11 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 }
 
 // targetDirs returns the directories of a node, other than d, that accept replicas.
-func (c *connection) targetDirs(ctx context.Context, d nodeDir, dirs kadm.DescribedLogDirs) ([]kadm.DescribedLogDir, error) {
-	targets := slices.DeleteFunc(dirs.Sorted(), func(o kadm.DescribedLogDir) bool { return o.Err != nil || o.Dir == d.Path })
+func (c *connection) targetDirs(ctx context.Context, d nodeDir, dirs kadm.DescribedLogDirs, devices map[string]uint64) ([]kadm.DescribedLogDir, error) {
+	targets := slices.DeleteFunc(dirs.Sorted(), func(o kadm.DescribedLogDir) bool {
+		_, usable := devices[o.Dir]
+		return !usable || o.Err != nil || o.Dir == d.Path
+	})
 	for _, name := range []string{drainedLogDirs, metadata.CordonedLogDirs} {
 		list, err := c.dirList(ctx, d.Node, name)
 		if err != nil {
@@ -141,6 +147,24 @@ func (c *connection) targetDirs(ctx context.Context, d nodeDir, dirs kadm.Descri
 		targets = slices.DeleteFunc(targets, func(o kadm.DescribedLogDir) bool { return list.all() || list.has(nodeDir{d.Node, o.Dir}) })
 	}
 	return targets, nil
+}
+
+// byFileSystem merges the directories that share their free space.
+func byFileSystem(dirs []kadm.DescribedLogDir, devices map[string]uint64) (merged []kadm.DescribedLogDir) {
+	for _, d := range dirs {
+		at := slices.IndexFunc(merged, func(o kadm.DescribedLogDir) bool { return devices[d.Dir] != 0 && devices[d.Dir] == devices[o.Dir] })
+		if at < 0 {
+			at, merged = len(merged), append(merged, d)
+			merged[at].Topics = kadm.DescribedLogDirTopics{}
+		}
+		for topic, partitions := range d.Topics {
+			if merged[at].Topics[topic] == nil {
+				merged[at].Topics[topic] = map[int32]kadm.DescribedLogDirPartition{}
+			}
+			maps.Copy(merged[at].Topics[topic], partitions)
+		}
+	}
+	return merged
 }
 
 // replicaSizes returns the directories of the nodes that respond, and warns of the others.
@@ -154,61 +178,45 @@ func (c *connection) replicaSizes(ctx context.Context) kadm.DescribedAllLogDirs 
 	return all
 }
 
-// unlistedBytes returns the size that other nodes report for the replicas that are in none of a node's online directories.
-func unlistedBytes(dirs kadm.DescribedLogDirs, replicas []*adminv1.ListNeededLogsResponse_Replica, all kadm.DescribedAllLogDirs) (total int64) {
-	for _, r := range replicas {
-		if _, listed := client.CurrentReplica(dirs, r.GetTopic(), r.GetPartition()); listed {
-			continue
-		}
-		total += fullSize(all, r)
-	}
-	return total
-}
-
-// roomForCopies returns how many bytes fit in some directories before they reject writes. Unlike a move, a copy from
-// another node does not stop there.
-func roomForCopies(targets []kadm.DescribedLogDir) (room int64) {
-	for _, to := range targets {
-		if to.TotalBytes <= 0 {
-			return math.MaxInt64
-		}
-		room += max(0, to.UsableBytes-min(to.TotalBytes/20, 5<<30))
-	}
-	return room
-}
-
-// checkCopiesFit returns an error if the copies of an offline directory's replicas would make the targets reject writes.
-func checkCopiesFit(dirs kadm.DescribedLogDirs, targets []kadm.DescribedLogDir, replicas []*adminv1.ListNeededLogsResponse_Replica,
-	all kadm.DescribedAllLogDirs,
-) error {
-	var room, most, total int64
-	for _, to := range targets {
+// roomForCopies returns how many bytes of copies from other nodes fit in each target, or nil if a size is unknown. The node
+// does not know how large a copy will be, so it may start all in the target with the most room. That one accepts them until it
+// rejects writes, but moves fill the others only to 90%.
+func roomForCopies(targets []kadm.DescribedLogDir, replicas []*adminv1.ListNeededLogsResponse_Replica, all kadm.DescribedAllLogDirs) (room []int64) {
+	targets = slices.Clone(targets)
+	slices.SortStableFunc(targets, func(a, b kadm.DescribedLogDir) int { return cmp.Compare(b.UsableBytes, a.UsableBytes) })
+	for i, to := range targets {
 		if to.TotalBytes <= 0 {
 			return nil
 		}
-		free := roomForCopies([]kadm.DescribedLogDir{to})
+		free := to.UsableBytes - to.TotalBytes/10
+		if i == 0 {
+			free = to.UsableBytes - min(to.TotalBytes/20, 5<<30)
+		}
 		for _, r := range replicas {
 			if p, here := to.Topics[r.GetTopic()][r.GetPartition()]; here && !r.GetInSync() { // for example, from an earlier drain
 				free -= max(0, fullSize(all, r)-p.Size)
 			}
 		}
-		room, most = room+max(0, free), max(most, free)
+		room = append(room, max(0, free))
 	}
+	return room
+}
+
+// oversizedCopies returns the replicas of an offline directory for which the targets have no room left, and their total size.
+func oversizedCopies(dirs kadm.DescribedLogDirs, targets []kadm.DescribedLogDir, replicas []*adminv1.ListNeededLogsResponse_Replica,
+	all kadm.DescribedAllLogDirs,
+) (names []string, size int64) {
+	room := roomForCopies(targets, replicas, all)
+	if room == nil {
+		return nil, 0
+	}
+	var copies []kadm.DescribedLogDirPartition
 	for _, r := range replicas {
-		if _, listed := client.CurrentReplica(dirs, r.GetTopic(), r.GetPartition()); listed || r.GetAwaitedElsewhere() {
-			continue
+		if _, listed := client.CurrentReplica(dirs, r.GetTopic(), r.GetPartition()); !listed && !r.GetAwaitedElsewhere() {
+			copies = append(copies, kadm.DescribedLogDirPartition{Topic: r.GetTopic(), Partition: r.GetPartition(), Size: fullSize(all, r)})
 		}
-		size := fullSize(all, r)
-		if size > most {
-			return fmt.Errorf("%s-%d needs %s, but no other directory has room for more than %s",
-				r.GetTopic(), r.GetPartition(), text.FormatBytes(size), text.FormatBytes(most))
-		}
-		total += size
 	}
-	if total > room {
-		return fmt.Errorf("its replicas need %s, but the other directories have room for %s", text.FormatBytes(total), text.FormatBytes(room))
-	}
-	return nil
+	return placeLogs(copies, room)
 }
 
 // fullSize returns the largest size that any node reports for a partition.
@@ -221,7 +229,7 @@ func fullSize(all kadm.DescribedAllLogDirs, r *adminv1.ListNeededLogsResponse_Re
 	return size
 }
 
-// oversized returns the logs of a directory for which the targets have no room left. Like a drain, it places the largest first.
+// oversized returns the logs of a directory for which the targets have no room left.
 func oversized(dir kadm.DescribedLogDir, targets []kadm.DescribedLogDir) (names []string) {
 	logs := slices.DeleteFunc(dir.Topics.Sorted(), func(p kadm.DescribedLogDirPartition) bool { return p.IsFuture })
 	room := make([]int64, len(targets))
@@ -237,15 +245,23 @@ func oversized(dir kadm.DescribedLogDir, targets []kadm.DescribedLogDir) (names 
 		})
 		logs = slices.DeleteFunc(logs, func(p kadm.DescribedLogDirPartition) bool { return to.Topics[p.Topic][p.Partition].IsFuture })
 	}
+	names, _ = placeLogs(logs, room)
+	return names
+}
+
+// placeLogs subtracts logs from the room of some directories, and returns those that fit in none, with their total size. Like a
+// drain, it places the largest first.
+func placeLogs(logs []kadm.DescribedLogDirPartition, room []int64) (names []string, size int64) {
 	slices.SortStableFunc(logs, func(a, b kadm.DescribedLogDirPartition) int { return cmp.Compare(b.Size, a.Size) })
 	for _, p := range logs {
 		if most := slices.Max(room); p.Size <= most {
 			room[slices.Index(room, most)] -= p.Size
 		} else {
 			names = append(names, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+			size += p.Size
 		}
 	}
-	return names
+	return names, size
 }
 
 // dirWork returns what a drain still has to do. A node lists no logs of an offline directory, so that drain

@@ -78,12 +78,13 @@ func TestADrainAddsUpTheSizesOfItsLogs(t *testing.T) {
 func TestADrainEstimatesTheSizeOfOfflineReplicas(t *testing.T) {
 	type replicas = []*adminv1.ListNeededLogsResponse_Replica
 	all := kadm.DescribedAllLogDirs{
-		1: { // each has room for 250 bytes
+		1: { // the first has room for 250 bytes, and moves can add 200 to the second
 			"/a": {Dir: "/a", TotalBytes: 1000, UsableBytes: 300, Topics: kadm.DescribedLogDirTopics{"here": {0: {Size: 7}}}},
 			"/b": {Dir: "/b", TotalBytes: 1000, UsableBytes: 300},
 		},
 		2: {"/a": {Topics: kadm.DescribedLogDirTopics{
 			"large": {0: {Size: 260}}, "here": {0: {Size: 200}}, "x": {0: {Size: 200}}, "y": {0: {Size: 200}}, "z": {0: {Size: 200}},
+			"p": {0: {Size: 140}, 1: {Size: 140}, 2: {Size: 140}}, "q": {0: {Size: 210}, 1: {Size: 210}},
 		}}},
 		3: {"/a": {Topics: kadm.DescribedLogDirTopics{"large": {0: {Size: 100}}}}},
 	}
@@ -94,14 +95,50 @@ func TestADrainEstimatesTheSizeOfOfflineReplicas(t *testing.T) {
 		"one for each disk":       {replicas{{Topic: "x"}, {Topic: "y"}, {Topic: "here", InSync: true}}, true},
 		"an unfinished copy":      {replicas{{Topic: "x"}, {Topic: "y"}, {Topic: "here"}}, false},
 		"too many":                {replicas{{Topic: "x"}, {Topic: "y"}, {Topic: "z"}}, false},
+		"only the sum fits":       {replicas{{Topic: "p"}, {Topic: "p", Partition: 1}, {Topic: "p", Partition: 2}}, false},
+		"too large for a move":    {replicas{{Topic: "q"}, {Topic: "q", Partition: 1}}, false},
 		"larger than each disk":   {replicas{{Topic: "large"}}, false},
 		"on another offline disk": {replicas{{Topic: "x"}, {Topic: "large", AwaitedElsewhere: true}}, true},
 	} {
-		if err := checkCopiesFit(all[1], all[1].Sorted(), c.replicas, all); (err == nil) != c.fit {
-			t.Errorf("%s: got %v", name, err)
+		if names, size := oversizedCopies(all[1], all[1].Sorted(), c.replicas, all); (size == 0) != c.fit {
+			t.Errorf("%s: no room for %v", name, names)
 		}
 	}
-	if size := unlistedBytes(all[1], replicas{{Topic: "here"}, {Topic: "large"}}, all); size != 260 {
-		t.Errorf("got %d offline bytes, want 260", size)
+}
+
+func TestACordonedReplacementCountsOnlyAsTheLastChoice(t *testing.T) {
+	other, disk := kadm.DescribedLogDir{Dir: "/b", UsableBytes: 1}, &adminv1.ReplaceDiskResponse_Disk{FreeBytes: 10}
+	dirs := kadm.DescribedLogDirs{"/a": {Dir: "/a", Err: kerr.KafkaStorageError, UsableBytes: -1}, "/b": other}
+	for name, c := range map[string]struct {
+		open   []kadm.DescribedLogDir
+		closed bool
+		free   int64
+	}{
+		"none":           {[]kadm.DescribedLogDir{other}, false, 11},
+		"the new disk":   {[]kadm.DescribedLogDir{other}, true, 1},
+		"the other disk": {nil, false, 10},
+		"both":           {nil, true, 11},
+	} {
+		var free int64
+		for _, d := range withNewDisk(dirs, c.open, disk, c.closed) {
+			free += d.UsableBytes
+		}
+		if free != c.free {
+			t.Errorf("%s cordoned: got %d free bytes, want %d", name, free, c.free)
+		}
+	}
+}
+
+func TestDirectoriesOnOneFileSystemShareTheirRoom(t *testing.T) {
+	dirs := []kadm.DescribedLogDir{
+		{Dir: "/a", UsableBytes: 300, Topics: kadm.DescribedLogDirTopics{"t": {0: {}}}},
+		{Dir: "/b", UsableBytes: 300, Topics: kadm.DescribedLogDirTopics{"t": {1: {}}}},
+		{Dir: "/c"},
+		{Dir: "/unknown1"},
+		{Dir: "/unknown2"},
+	}
+	got := byFileSystem(dirs, map[string]uint64{"/a": 1, "/b": 1, "/c": 2})
+	if len(got) != 4 || got[0].UsableBytes != 300 || len(got[0].Topics["t"]) != 2 || len(dirs[0].Topics["t"]) != 1 {
+		t.Errorf("got %v from %v, want only /a and /b merged", got, dirs)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/health"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
@@ -129,12 +130,7 @@ func (c *connection) dirList(ctx context.Context, node int32, name string) (dirL
 	if err != nil || len(entries) == 0 || entries[0].Value == nil {
 		return list, err
 	}
-	for path := range strings.SplitSeq(*entries[0].Value, ",") {
-		path = strings.TrimSpace(path)
-		if path != "" {
-			list.paths = append(list.paths, path)
-		}
-	}
+	list.paths = config.Items(*entries[0].Value)
 	if !slices.ContainsFunc(list.paths, unresolved) {
 		return list, nil
 	}

@@ -34,11 +34,12 @@ type replacedDisk struct {
 	Restoring  []string `json:"restoring"`  // they had no other replica, and their unfinished restore starts again
 	// GroupsToReset has, for each consumer group, the emptied partitions in which it has committed an offset.
 	GroupsToReset map[string][]string `json:"groupsToReset"`
-	// MissingBytes is how much of the node's offline replicas fits in none of its directories.
+	// MissingBytes is the size of the replicas for which no directory has room left.
 	MissingBytes int64 `json:"missingBytes"`
 
-	groupsErr           error // why GroupsToReset may be incomplete
-	drained, acceptLoss bool
+	groupsErr  error  // why GroupsToReset may be incomplete
+	closed     string // see closedState
+	acceptLoss bool
 }
 
 func (c *connection) nodeReplaceDisk() *cobra.Command {
@@ -116,7 +117,10 @@ func (c *connection) replaceDisk(ctx context.Context, d nodeDir, acceptLoss, dry
 	if _, found := dirs[d.Path]; !found && !acceptLoss { // the node forgets the path of a replaced disk that is not in log.dirs
 		return replacedDisk{}, d.notAmong(dirs)
 	}
-	drained, _ := c.dirList(ctx, d.Node, drainedLogDirs) // only for warnings
+	closed, err := c.closedState(ctx, d)
+	if err != nil && dryRun {
+		c.Warn("cannot check whether the directory is cordoned: " + client.ErrorText(err, ""))
+	}
 	var needed *adminv1.ListNeededLogsResponse
 	if dirs[d.Path].Err != nil {
 		needed, err = c.listNeededLogs(ctx, d)
@@ -140,32 +144,59 @@ func (c *connection) replaceDisk(ctx context.Context, d nodeDir, acceptLoss, dry
 	r := resp.GetReplaceDisk()
 	var missing int64
 	if dryRun && needed != nil {
-		disk := r.GetNewDisk()
-		if drained.has(d) { // it gets no replicas
-			disk = nil
-		}
-		missing = c.missingSpace(ctx, d, dirs, needed, disk)
+		missing = c.missingSpace(ctx, d, dirs, needed, r.GetNewDisk(), closed != "")
 	}
 	return replacedDisk{
 		nodeDir: d, DryRun: dryRun, Replicas: r.GetReplicas(), LastCopies: client.NonNil(r.GetLastCopies()),
 		Emptied: client.NonNil(r.GetEmptied()), Found: client.NonNil(r.GetFound()), Unverified: client.NonNil(needed.GetPartitions()),
-		MissingBytes: missing, drained: drained.has(d), acceptLoss: acceptLoss,
+		MissingBytes: missing, closed: closed, acceptLoss: acceptLoss,
 	}.withRestores(restored), nil
 }
 
-// missingSpace returns how many bytes of a node's offline replicas fit neither on the new disk nor on the others.
+// closedState returns "drained" or "cordoned" if new replicas avoid a directory, and otherwise "".
+func (c *connection) closedState(ctx context.Context, d nodeDir) (string, error) {
+	for _, name := range []string{drainedLogDirs, metadata.CordonedLogDirs} {
+		list, err := c.dirList(ctx, d.Node, name)
+		if err != nil {
+			return "", err
+		}
+		if list.all() || list.has(d) {
+			return strings.TrimSuffix(name, ".log.dirs"), nil
+		}
+	}
+	return "", nil
+}
+
+// missingSpace returns the size of the replicas of an offline directory that fit neither on the new disk nor on the others.
 func (c *connection) missingSpace(ctx context.Context, d nodeDir, dirs kadm.DescribedLogDirs, needed *adminv1.ListNeededLogsResponse,
-	disk *adminv1.ReplaceDiskResponse_Disk,
+	disk *adminv1.ReplaceDiskResponse_Disk, closed bool,
 ) int64 {
-	targets, err := c.targetDirs(ctx, d, dirs)
+	targets, err := c.targetDirs(ctx, d, dirs, needed.GetDevices())
 	if err != nil {
 		c.Warn(fmt.Sprintf("cannot check whether the replicas fit: %v", err))
 		return 0
 	}
+	devices := map[string]uint64{"": disk.GetDevice()} // withNewDisk adds it without a path
+	maps.Copy(devices, needed.GetDevices())
+	targets = byFileSystem(withNewDisk(dirs, targets, disk, closed), devices)
+	_, size := oversizedCopies(dirs, targets, needed.GetReplicas(), c.replicaSizes(ctx))
+	return size
+}
+
+// withNewDisk returns the directories that get the replicas of a replaced one. Cordoned directories do only if no other one is
+// open. The disk is nil if its path is not in log.dirs.
+func withNewDisk(dirs kadm.DescribedLogDirs, open []kadm.DescribedLogDir, disk *adminv1.ReplaceDiskResponse_Disk, closed bool) []kadm.DescribedLogDir {
+	var added []kadm.DescribedLogDir
 	if disk != nil {
-		targets = append(targets, kadm.DescribedLogDir{TotalBytes: disk.GetTotalBytes(), UsableBytes: disk.GetFreeBytes()})
+		added = append(added, kadm.DescribedLogDir{TotalBytes: disk.GetTotalBytes(), UsableBytes: disk.GetFreeBytes()})
 	}
-	return max(0, unlistedBytes(dirs, needed.GetReplicas(), c.replicaSizes(ctx))-roomForCopies(targets))
+	if !closed {
+		open = slices.Concat(open, added)
+	}
+	if len(open) > 0 {
+		return open
+	}
+	return append(added, slices.DeleteFunc(dirs.Sorted(), func(d kadm.DescribedLogDir) bool { return d.Err != nil })...)
 }
 
 // withRestores moves the partitions that are being restored from Emptied to Restoring. They lose nothing, and a reset would
@@ -244,8 +275,12 @@ func (r replacedDisk) unverifiedRisk() string {
 }
 
 func (r replacedDisk) spaceRisk() string {
-	return fmt.Sprintf("the node's offline replicas need %s more than its directories have free, and a full directory rejects writes; "+
-		"replace all failed disks, add space, or move partitions to other nodes", text.FormatBytes(r.MissingBytes))
+	advice := spaceAdvice
+	if r.closed != "" {
+		advice = "uncordon the directory, " + advice
+	}
+	return fmt.Sprintf("no directory that accepts replicas has room left for %s of them, and a full directory rejects writes; %s",
+		text.FormatBytes(r.MissingBytes), advice)
 }
 
 func (r replacedDisk) table(t *command.Table) {
@@ -285,8 +320,8 @@ func (r replacedDisk) table(t *command.Table) {
 	if r.MissingBytes > 0 {
 		t.Line("%s", r.spaceRisk())
 	}
-	if r.drained {
-		t.Line("the directory stays drained until you run 'chronik-server node uncordon %d --dir %s'", r.Node, r.Path)
+	if r.closed != "" {
+		t.Line("the directory stays %s, so replicas avoid it until you run 'chronik-server node uncordon %d --dir %s'", r.closed, r.Node, r.Path)
 	}
 	if r.DryRun {
 		t.Line("dry run: nothing was changed")

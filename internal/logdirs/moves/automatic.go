@@ -48,7 +48,7 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 	for i, d := range disks {
 		if d.drained && len(d.logs) > 0 {
 			m.stuck.Store(new(fmt.Sprintf("node %d cannot drain %s, because its other directories are cordoned, offline or too full; "+
-				"add space, or move partitions to other nodes", m.o.NodeID, dirs[i].Path())))
+				"add space, lower the local retention of tiered topics, or move partitions to other nodes", m.o.NodeID, dirs[i].Path())))
 		}
 	}
 	return nil, nil

@@ -1615,7 +1615,10 @@ type ListNeededLogsResponse struct {
 	// The replicas in all directories of the node. Like DescribeLogDirs, it includes the topics that ACLs hide in Metadata.
 	Replicas []*ListNeededLogsResponse_Replica `protobuf:"bytes,3,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	// The path that DescribeLogDirs reports for each entry of cordoned.log.dirs and drained.log.dirs.
-	ListedPaths   map[string]string `protobuf:"bytes,4,rep,name=listed_paths,json=listedPaths,proto3" json:"listed_paths,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	ListedPaths map[string]string `protobuf:"bytes,4,rep,name=listed_paths,json=listedPaths,proto3" json:"listed_paths,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The device number of each online directory in log.dirs, or 0 if it is unknown. It omits the directories that are cordoned
+	// under a former path.
+	Devices       map[string]uint64 `protobuf:"bytes,5,rep,name=devices,proto3" json:"devices,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1674,6 +1677,13 @@ func (x *ListNeededLogsResponse) GetReplicas() []*ListNeededLogsResponse_Replica
 func (x *ListNeededLogsResponse) GetListedPaths() map[string]string {
 	if x != nil {
 		return x.ListedPaths
+	}
+	return nil
+}
+
+func (x *ListNeededLogsResponse) GetDevices() map[string]uint64 {
+	if x != nil {
+		return x.Devices
 	}
 	return nil
 }
@@ -1959,13 +1969,14 @@ type ReplaceDiskResponse_Disk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TotalBytes    int64                  `protobuf:"varint,1,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"` // 0 if unknown
 	FreeBytes     int64                  `protobuf:"varint,2,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
+	Device        uint64                 `protobuf:"varint,3,opt,name=device,proto3" json:"device,omitempty"` // as in ListNeededLogsResponse
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReplaceDiskResponse_Disk) Reset() {
 	*x = ReplaceDiskResponse_Disk{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1977,7 +1988,7 @@ func (x *ReplaceDiskResponse_Disk) String() string {
 func (*ReplaceDiskResponse_Disk) ProtoMessage() {}
 
 func (x *ReplaceDiskResponse_Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,6 +2014,13 @@ func (x *ReplaceDiskResponse_Disk) GetTotalBytes() int64 {
 func (x *ReplaceDiskResponse_Disk) GetFreeBytes() int64 {
 	if x != nil {
 		return x.FreeBytes
+	}
+	return 0
+}
+
+func (x *ReplaceDiskResponse_Disk) GetDevice() uint64 {
+	if x != nil {
+		return x.Device
 	}
 	return 0
 }
@@ -2116,14 +2134,15 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x12AdoptStoreResponse\x12\x18\n" +
 	"\aadopted\x18\x01 \x01(\bR\aadopted\"+\n" +
 	"\x15ListNeededLogsRequest\x12\x12\n" +
-	"\x04path\x18\x01 \x01(\tR\x04path\"\xf9\x03\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\"\x86\x05\n" +
 	"\x16ListNeededLogsResponse\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\tR\n" +
 	"partitions\x12-\n" +
 	"\x12metadata_directory\x18\x02 \x01(\bR\x11metadataDirectory\x12L\n" +
 	"\breplicas\x18\x03 \x03(\v20.chronik.admin.v1.ListNeededLogsResponse.ReplicaR\breplicas\x12\\\n" +
-	"\flisted_paths\x18\x04 \x03(\v29.chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntryR\vlistedPaths\x1a\xa3\x01\n" +
+	"\flisted_paths\x18\x04 \x03(\v29.chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntryR\vlistedPaths\x12O\n" +
+	"\adevices\x18\x05 \x03(\v25.chronik.admin.v1.ListNeededLogsResponse.DevicesEntryR\adevices\x1a\xa3\x01\n" +
 	"\aReplica\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x17\n" +
@@ -2134,7 +2153,10 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x11awaited_elsewhere\x18\x05 \x01(\bR\x10awaitedElsewhere\x1a>\n" +
 	"\x10ListedPathsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcf\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
+	"\fDevicesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xcf\x01\n" +
 	"\x18SetDirectoryStateRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12F\n" +
 	"\x05state\x18\x02 \x01(\x0e20.chronik.admin.v1.SetDirectoryStateRequest.StateR\x05state\"W\n" +
@@ -2147,19 +2169,20 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\x1f\n" +
 	"\vaccept_loss\x18\x03 \x01(\bR\n" +
-	"acceptLoss\"\x91\x02\n" +
+	"acceptLoss\"\xa9\x02\n" +
 	"\x13ReplaceDiskResponse\x12\x1a\n" +
 	"\breplicas\x18\x01 \x01(\x05R\breplicas\x12\x1f\n" +
 	"\vlast_copies\x18\x02 \x03(\tR\n" +
 	"lastCopies\x12\x18\n" +
 	"\aemptied\x18\x03 \x03(\tR\aemptied\x12\x14\n" +
 	"\x05found\x18\x04 \x03(\tR\x05found\x12E\n" +
-	"\bnew_disk\x18\x05 \x01(\v2*.chronik.admin.v1.ReplaceDiskResponse.DiskR\anewDisk\x1aF\n" +
+	"\bnew_disk\x18\x05 \x01(\v2*.chronik.admin.v1.ReplaceDiskResponse.DiskR\anewDisk\x1a^\n" +
 	"\x04Disk\x12\x1f\n" +
 	"\vtotal_bytes\x18\x01 \x01(\x03R\n" +
 	"totalBytes\x12\x1d\n" +
 	"\n" +
-	"free_bytes\x18\x02 \x01(\x03R\tfreeBytes2f\n" +
+	"free_bytes\x18\x02 \x01(\x03R\tfreeBytes\x12\x16\n" +
+	"\x06device\x18\x03 \x01(\x04R\x06device2f\n" +
 	"\x05Relay\x12]\n" +
 	"\fListProblems\x12%.chronik.admin.v1.ListProblemsRequest\x1a&.chronik.admin.v1.ListProblemsResponseB:Z8github.com/chronik-stream/chronik/proto/admin/v1;adminv1b\x06proto3"
 
@@ -2176,7 +2199,7 @@ func file_chronik_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(SetDirectoryStateRequest_State)(0),    // 0: chronik.admin.v1.SetDirectoryStateRequest.State
 	(*Request)(nil),                        // 1: chronik.admin.v1.Request
@@ -2199,40 +2222,41 @@ var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(*ReplaceDiskResponse)(nil),            // 18: chronik.admin.v1.ReplaceDiskResponse
 	(*ListNeededLogsResponse_Replica)(nil), // 19: chronik.admin.v1.ListNeededLogsResponse.Replica
 	nil,                                    // 20: chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
-	(*ReplaceDiskResponse_Disk)(nil),       // 21: chronik.admin.v1.ReplaceDiskResponse.Disk
-	(*BackupStatusRequest)(nil),            // 22: chronik.admin.v1.BackupStatusRequest
-	(*CreateBackupRequest)(nil),            // 23: chronik.admin.v1.CreateBackupRequest
-	(*ListBackupsRequest)(nil),             // 24: chronik.admin.v1.ListBackupsRequest
-	(*DeleteBackupRequest)(nil),            // 25: chronik.admin.v1.DeleteBackupRequest
-	(*RestoreTopicRequest)(nil),            // 26: chronik.admin.v1.RestoreTopicRequest
-	(*DescribeRestoresRequest)(nil),        // 27: chronik.admin.v1.DescribeRestoresRequest
-	(*SkipLostRequest)(nil),                // 28: chronik.admin.v1.SkipLostRequest
-	(*KeepBackupRequest)(nil),              // 29: chronik.admin.v1.KeepBackupRequest
-	(*ReleaseBackupRequest)(nil),           // 30: chronik.admin.v1.ReleaseBackupRequest
-	(*DeleteClusterBackupsRequest)(nil),    // 31: chronik.admin.v1.DeleteClusterBackupsRequest
-	(*CreateMirrorRequest)(nil),            // 32: chronik.admin.v1.CreateMirrorRequest
-	(*AlterMirrorRequest)(nil),             // 33: chronik.admin.v1.AlterMirrorRequest
-	(*DeleteMirrorRequest)(nil),            // 34: chronik.admin.v1.DeleteMirrorRequest
-	(*ChangeMirrorRequest)(nil),            // 35: chronik.admin.v1.ChangeMirrorRequest
-	(*DescribeMirrorsRequest)(nil),         // 36: chronik.admin.v1.DescribeMirrorsRequest
-	(*DescribeCutoversRequest)(nil),        // 37: chronik.admin.v1.DescribeCutoversRequest
-	(*ReverseMirrorRequest)(nil),           // 38: chronik.admin.v1.ReverseMirrorRequest
-	(*ResyncMirrorRequest)(nil),            // 39: chronik.admin.v1.ResyncMirrorRequest
-	(*InspectSourceRequest)(nil),           // 40: chronik.admin.v1.InspectSourceRequest
-	(*ReadSourceRequest)(nil),              // 41: chronik.admin.v1.ReadSourceRequest
-	(*UndoCutoverRequest)(nil),             // 42: chronik.admin.v1.UndoCutoverRequest
-	(*RestoreTopicResponse)(nil),           // 43: chronik.admin.v1.RestoreTopicResponse
-	(*DescribeRestoresResponse)(nil),       // 44: chronik.admin.v1.DescribeRestoresResponse
-	(*BackupStatusResponse)(nil),           // 45: chronik.admin.v1.BackupStatusResponse
-	(*CreateBackupResponse)(nil),           // 46: chronik.admin.v1.CreateBackupResponse
-	(*ListBackupsResponse)(nil),            // 47: chronik.admin.v1.ListBackupsResponse
-	(*DeleteClusterBackupsResponse)(nil),   // 48: chronik.admin.v1.DeleteClusterBackupsResponse
-	(*CreateMirrorResponse)(nil),           // 49: chronik.admin.v1.CreateMirrorResponse
-	(*DescribeMirrorsResponse)(nil),        // 50: chronik.admin.v1.DescribeMirrorsResponse
-	(*DescribeCutoversResponse)(nil),       // 51: chronik.admin.v1.DescribeCutoversResponse
-	(*ReverseMirrorResponse)(nil),          // 52: chronik.admin.v1.ReverseMirrorResponse
-	(*InspectSourceResponse)(nil),          // 53: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceResponse)(nil),             // 54: chronik.admin.v1.ReadSourceResponse
+	nil,                                    // 21: chronik.admin.v1.ListNeededLogsResponse.DevicesEntry
+	(*ReplaceDiskResponse_Disk)(nil),       // 22: chronik.admin.v1.ReplaceDiskResponse.Disk
+	(*BackupStatusRequest)(nil),            // 23: chronik.admin.v1.BackupStatusRequest
+	(*CreateBackupRequest)(nil),            // 24: chronik.admin.v1.CreateBackupRequest
+	(*ListBackupsRequest)(nil),             // 25: chronik.admin.v1.ListBackupsRequest
+	(*DeleteBackupRequest)(nil),            // 26: chronik.admin.v1.DeleteBackupRequest
+	(*RestoreTopicRequest)(nil),            // 27: chronik.admin.v1.RestoreTopicRequest
+	(*DescribeRestoresRequest)(nil),        // 28: chronik.admin.v1.DescribeRestoresRequest
+	(*SkipLostRequest)(nil),                // 29: chronik.admin.v1.SkipLostRequest
+	(*KeepBackupRequest)(nil),              // 30: chronik.admin.v1.KeepBackupRequest
+	(*ReleaseBackupRequest)(nil),           // 31: chronik.admin.v1.ReleaseBackupRequest
+	(*DeleteClusterBackupsRequest)(nil),    // 32: chronik.admin.v1.DeleteClusterBackupsRequest
+	(*CreateMirrorRequest)(nil),            // 33: chronik.admin.v1.CreateMirrorRequest
+	(*AlterMirrorRequest)(nil),             // 34: chronik.admin.v1.AlterMirrorRequest
+	(*DeleteMirrorRequest)(nil),            // 35: chronik.admin.v1.DeleteMirrorRequest
+	(*ChangeMirrorRequest)(nil),            // 36: chronik.admin.v1.ChangeMirrorRequest
+	(*DescribeMirrorsRequest)(nil),         // 37: chronik.admin.v1.DescribeMirrorsRequest
+	(*DescribeCutoversRequest)(nil),        // 38: chronik.admin.v1.DescribeCutoversRequest
+	(*ReverseMirrorRequest)(nil),           // 39: chronik.admin.v1.ReverseMirrorRequest
+	(*ResyncMirrorRequest)(nil),            // 40: chronik.admin.v1.ResyncMirrorRequest
+	(*InspectSourceRequest)(nil),           // 41: chronik.admin.v1.InspectSourceRequest
+	(*ReadSourceRequest)(nil),              // 42: chronik.admin.v1.ReadSourceRequest
+	(*UndoCutoverRequest)(nil),             // 43: chronik.admin.v1.UndoCutoverRequest
+	(*RestoreTopicResponse)(nil),           // 44: chronik.admin.v1.RestoreTopicResponse
+	(*DescribeRestoresResponse)(nil),       // 45: chronik.admin.v1.DescribeRestoresResponse
+	(*BackupStatusResponse)(nil),           // 46: chronik.admin.v1.BackupStatusResponse
+	(*CreateBackupResponse)(nil),           // 47: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsResponse)(nil),            // 48: chronik.admin.v1.ListBackupsResponse
+	(*DeleteClusterBackupsResponse)(nil),   // 49: chronik.admin.v1.DeleteClusterBackupsResponse
+	(*CreateMirrorResponse)(nil),           // 50: chronik.admin.v1.CreateMirrorResponse
+	(*DescribeMirrorsResponse)(nil),        // 51: chronik.admin.v1.DescribeMirrorsResponse
+	(*DescribeCutoversResponse)(nil),       // 52: chronik.admin.v1.DescribeCutoversResponse
+	(*ReverseMirrorResponse)(nil),          // 53: chronik.admin.v1.ReverseMirrorResponse
+	(*InspectSourceResponse)(nil),          // 54: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceResponse)(nil),             // 55: chronik.admin.v1.ReadSourceResponse
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	3,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
@@ -2243,58 +2267,59 @@ var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	14, // 5: chronik.admin.v1.Request.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsRequest
 	16, // 6: chronik.admin.v1.Request.set_directory_state:type_name -> chronik.admin.v1.SetDirectoryStateRequest
 	5,  // 7: chronik.admin.v1.Request.describe_hidden:type_name -> chronik.admin.v1.DescribeHiddenRequest
-	22, // 8: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
-	23, // 9: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
-	24, // 10: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
-	25, // 11: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
-	26, // 12: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
-	27, // 13: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
-	28, // 14: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
-	29, // 15: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
-	30, // 16: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
-	31, // 17: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
-	32, // 18: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
-	33, // 19: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
-	34, // 20: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
-	35, // 21: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
-	36, // 22: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
-	37, // 23: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
-	38, // 24: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
-	39, // 25: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
-	40, // 26: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
-	41, // 27: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
-	42, // 28: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
+	23, // 8: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
+	24, // 9: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
+	25, // 10: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
+	26, // 11: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
+	27, // 12: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
+	28, // 13: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
+	29, // 14: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
+	30, // 15: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
+	31, // 16: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
+	32, // 17: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
+	33, // 18: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
+	34, // 19: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
+	35, // 20: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
+	36, // 21: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
+	37, // 22: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
+	38, // 23: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
+	39, // 24: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
+	40, // 25: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
+	41, // 26: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
+	42, // 27: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
+	43, // 28: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
 	4,  // 29: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
 	10, // 30: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
-	43, // 31: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
-	44, // 32: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
+	44, // 31: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
+	45, // 32: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
 	13, // 33: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
 	18, // 34: chronik.admin.v1.Response.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse
 	15, // 35: chronik.admin.v1.Response.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsResponse
 	6,  // 36: chronik.admin.v1.Response.describe_hidden:type_name -> chronik.admin.v1.DescribeHiddenResponse
-	45, // 37: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
-	46, // 38: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
-	47, // 39: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
-	48, // 40: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
-	49, // 41: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
-	50, // 42: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
-	51, // 43: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
-	52, // 44: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
-	53, // 45: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
-	54, // 46: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
+	46, // 37: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
+	47, // 38: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
+	48, // 39: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
+	49, // 40: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
+	50, // 41: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
+	51, // 42: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
+	52, // 43: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
+	53, // 44: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
+	54, // 45: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
+	55, // 46: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
 	8,  // 47: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
 	11, // 48: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
 	19, // 49: chronik.admin.v1.ListNeededLogsResponse.replicas:type_name -> chronik.admin.v1.ListNeededLogsResponse.Replica
 	20, // 50: chronik.admin.v1.ListNeededLogsResponse.listed_paths:type_name -> chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
-	0,  // 51: chronik.admin.v1.SetDirectoryStateRequest.state:type_name -> chronik.admin.v1.SetDirectoryStateRequest.State
-	21, // 52: chronik.admin.v1.ReplaceDiskResponse.new_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse.Disk
-	3,  // 53: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	4,  // 54: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	54, // [54:55] is the sub-list for method output_type
-	53, // [53:54] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	21, // 51: chronik.admin.v1.ListNeededLogsResponse.devices:type_name -> chronik.admin.v1.ListNeededLogsResponse.DevicesEntry
+	0,  // 52: chronik.admin.v1.SetDirectoryStateRequest.state:type_name -> chronik.admin.v1.SetDirectoryStateRequest.State
+	22, // 53: chronik.admin.v1.ReplaceDiskResponse.new_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse.Disk
+	3,  // 54: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	4,  // 55: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	55, // [55:56] is the sub-list for method output_type
+	54, // [54:55] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -2363,7 +2388,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_admin_proto_rawDesc), len(file_chronik_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

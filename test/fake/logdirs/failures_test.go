@@ -539,7 +539,7 @@ func TestNewReplicasAvoidOfflineAndCordonedDirectories(t *testing.T) {
 		c.AwaitImage("the node is cordoned", func(img *metadata.Image) bool { return img.NodeState(n.ID) == metadata.NodeCordoned })
 		c.setConfig(n, "cordoned.log.dirs", disk2)
 		c.AwaitImage("the node is active", func(img *metadata.Image) bool { return img.NodeState(n.ID) == metadata.NodeActive })
-		c.setConfig(n, "cordoned.log.dirs", disk2+",/typo")
+		c.setConfig(n, "drained.log.dirs", disk2+",/typo")
 		c.Await("the unknown path is reported", func() bool { return strings.Contains(c.problems(n, problem.Logs), "lists /typo") })
 		if text := c.problems(n, problem.Logs); strings.Contains(text, "lists "+disk2) {
 			t.Errorf("a valid path is reported: %s", text)
