@@ -159,6 +159,8 @@ func kafkaValue(kind config.Kind, name, value string) string {
 		}
 	case name == metadata.CordonedLogDirs && strings.TrimSpace(value) != "": // Kafka rejects a path that is not in its log.dirs
 		return "*"
+	case name == "log.cleaner.threads" && strings.TrimSpace(value) == "0": // Kafka divides by it
+		return "1"
 	case name == "max.connections.per.ip.overrides":
 		return kafkaOverrides(value)
 	case kind == config.KindClientMetrics && name == "match":

@@ -20,9 +20,10 @@ const minISR, flushMessages = "min.insync.replicas", "log.flush.interval.message
 // server.properties that keep the behavior. It masks secrets.
 func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	var r report
-	moved := s.movedOn(c.NodeID)
-	r.givenSettings(c, s.Image, moved)
+	moved, corrected := s.movedOn(c.NodeID), correctedSettings(c)
+	r.givenSettings(c, s.Image, moved, corrected)
 	r.movedSettings(moved)
+	r.staticLimits(corrected, moved)
 	r.saslSettings(c, readByKafka(c))
 	r.dynamicMechanisms(c, moved)
 	r.tlsSettings(c)
@@ -50,7 +51,7 @@ func (s *Snapshot) movedOn(node int32) map[string]string {
 
 func (r *report) movedSettings(moved map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(moved)) {
-		r.add(kafkadata.Changed, "static settings", "Kafka does not get this node's dynamic "+name, addLine(name, moved[name])+", in place of any earlier value")
+		r.add(kafkadata.Changed, "static settings", "Kafka does not get this node's dynamic "+name, replaceLine(name, kafkaValue(config.KindBroker, name, moved[name])))
 	}
 }
 
@@ -74,14 +75,15 @@ func readByKafka(c *config.Config) map[config.Origin]bool {
 
 // givenSettings reports the settings that Kafka will not see, because they were given in Chronik's form. It also names those
 // in Kafka's form, because the operator may write a new server.properties.
-func (r *report) givenSettings(c *config.Config, image *kraft.Image, moved map[string]string) {
+func (r *report) givenSettings(c *config.Config, image *kraft.Image, moved, corrected map[string]string) {
 	inKafkasForm, misread := readByKafka(c), misreadByKafka(c)
 	var own, reusable []string
 	for _, v := range c.Values() {
 		_, isMoved := moved[v.Property.Name]
+		_, isCorrected := corrected[v.Property.Name]
 		switch name := v.Property.Name; {
 		case v.Origin.Kind == config.FromDefault || name == "data.dir" || name == config.TieringEnable:
-		case name == minISR && lowersMinISR(c, image), name == flushMessages && !c.WriteCaching, isMoved: // these get other lines
+		case name == minISR && lowersMinISR(c, image), name == flushMessages && !c.WriteCaching, isMoved, isCorrected: // these get other lines
 		case isOfMechanism(name), strings.HasSuffix(name, config.KerberosModule) && !inKafkasForm[v.Origin]: // see saslSettings
 		case c.HasOnlyLocalListener() && strings.HasPrefix(name, listenerPrefix(config.LocalListener)) && misread[v.Origin] == "": // a copy
 		case misread[v.Origin] != "" && !isOwn(v.Property):
@@ -198,6 +200,10 @@ func onOneLine(name, value string) string {
 		return strings.Join(users, ";")
 	}
 	return strings.TrimSpace(config.KindBroker.Portable(name, value))
+}
+
+func replaceLine(name, value string) string {
+	return addLine(name, value) + ", in place of any earlier value"
 }
 
 // addLine returns the remedy for a setting. Kafka reads the file as ISO-8859-1, and removes single backslashes.
