@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/seed"
+	"github.com/chronik-stream/chronik/internal/kafkadata/translate"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
@@ -54,6 +55,9 @@ func checkKafka(ctx context.Context, cfg *config.Config, env Env, depth kafkadat
 	}
 	plan.Findings = slices.Concat(plan.Findings, blockers(errs), strandedBrokers(cfg, img), offsetsAboveLimit(cfg, plan.OffsetBytes),
 		changedHosts(ctx, cfg, *env.Machine, img))
+	if plan.Metadata != nil {
+		plan.Findings = append(plan.Findings, translate.RaftHost(ctx, cfg, *env.Machine, plan.Metadata)...)
+	}
 	return plan, nil
 }
 

@@ -46,7 +46,7 @@ func ReadQuorum(log *kraft.Log, quorumState []byte, cfg *config.Config) (Quorum,
 	if slices.Contains(q.Voters, cfg.NodeID) || cfg.Mode() == config.Standalone {
 		r.checkInitialVoter(log, q.Voters, initial)
 	}
-	if q.Dynamic && listener == "" && !cfg.Listed() {
+	if q.Dynamic && listener == "" {
 		r.checkMappedPort(log.Image, cfg)
 	}
 	return q, r.findings
@@ -55,18 +55,56 @@ func ReadQuorum(log *kraft.Log, quorumState []byte, cfg *config.Config) (Quorum,
 // checkMappedPort blocks a voter that Kafka's other nodes reach at another port than it binds. The import would succeed with
 // Kafka's addresses, but the node advertises its bound port, so the first failover could lose the quorum.
 func (r *report) checkMappedPort(image *kraft.Image, cfg *config.Config) {
-	alone := len(image.Voters) == 1
-	for id := range image.Brokers {
-		alone = alone && id == cfg.NodeID
-	}
 	for _, v := range image.Voters {
-		if v.VoterID == cfg.NodeID && len(v.Endpoints) > 0 && !alone {
+		if v.VoterID == cfg.NodeID && len(v.Endpoints) > 0 && !isAlone(image, cfg.NodeID) && !listsOwnAddress(cfg, v.Endpoints[0].Host) {
 			port := v.Endpoints[0].Port
 			r.block("controller port", fmt.Sprintf("Kafka's nodes reach this controller at port %d, but Chronik's would use port %d, which it binds", port, cfg.RaftPort()),
 				fmt.Sprintf("give the controller listener port %d in listeners, and forward that port unchanged; "+
 					"if the bound ports are reachable too, list them in controller.quorum.voters on all nodes instead", port))
 		}
 	}
+}
+
+// isAlone reports whether Kafka has no other broker, and no other voter of a dynamic quorum.
+func isAlone(image *kraft.Image, node int32) bool {
+	alone := !slices.ContainsFunc(image.Voters, func(v kraft.Voter) bool { return v.VoterID != node })
+	for id := range image.Brokers {
+		alone = alone && id == node
+	}
+	return alone
+}
+
+// listsOwnAddress reports whether the configured voters or bootstrap servers have this node's Raft address, which shows that
+// the other nodes reach it. A bootstrap server on loopback shows that only if kafkaHost, which they have used, is local too.
+func listsOwnAddress(cfg *config.Config, kafkaHost string) bool {
+	const servers = "controller.quorum.bootstrap.servers"
+	host := cfg.RaftAdvertisedHost
+	switch {
+	case sourceOf(cfg, "peers") == servers: // this node's address sorts first, and is the only peer
+		peers, _ := cfg.Lookup("peers")
+		self, err := config.ParsePeers([]string{peers.Text})
+		if err != nil {
+			return false
+		}
+		host = self[0].Host
+	case sourceOf(cfg, raftHost) != servers:
+		return cfg.Listed()
+	}
+	return !config.IsLoopback(host) || config.IsLoopback(kafkaHost)
+}
+
+// sourceOf returns the setting from which a property has its value, or "" for a default.
+func sourceOf(cfg *config.Config, name string) string {
+	if !cfg.Given(name) {
+		return ""
+	}
+	v, _ := cfg.Lookup(name)
+	for _, note := range cfg.Notes() {
+		if note.Origin == v.Origin {
+			return note.Name
+		}
+	}
+	return name
 }
 
 // raftListener returns Kafka's name of the listener that has become this node's Raft port.

@@ -22,6 +22,10 @@ func TestAMappedControllerPortBlocks(t *testing.T) {
 		"listed voters":  {"9093", "controller.quorum.voters=1@b:9093,2@a:9093", two, 1, false},
 		"single node":    {"9093", "", two[:1], 1, false},
 		"another broker": {"9093", "", two[:1], 3, true},
+
+		"bound port among the servers":   {"9093", "controller.quorum.bootstrap.servers=a:9093,b:9093", two, 1, false},
+		"bound port as the first server": {"9093", "controller.quorum.bootstrap.servers=b:9093,c:9093", two, 1, false},
+		"only loopback as a server":      {"9093", "controller.quorum.bootstrap.servers=localhost:9093\nraft.advertised.host=b", two, 1, true},
 	} {
 		cfg := loadProperties(t, "node.id=1\nprocess.roles=broker,controller\ncontroller.listener.names=CONTROLLER\n"+
 			"controller.quorum.bootstrap.servers=a:19093,b:19093\nadvertised.listeners=PLAINTEXT://b:9092,CONTROLLER://b:19093\n"+
