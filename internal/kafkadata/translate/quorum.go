@@ -49,7 +49,30 @@ func ReadQuorum(log *kraft.Log, quorumState []byte, cfg *config.Config) (Quorum,
 	if q.Dynamic && listener == "" {
 		r.checkMappedPort(log.Image, cfg)
 	}
+	if len(log.Image.Voters) > 0 && len(cfg.Peers) > 0 {
+		r.compareVoters(q.Voters, cfg)
+	}
 	return q, r.findings
+}
+
+// compareVoters reports a list of voters that a dynamic quorum has outgrown, which Kafka tolerates. It does not block,
+// because the operator also omits lost controllers from that list.
+func (r *report) compareVoters(voters []int32, cfg *config.Config) {
+	var listed []int32
+	for _, p := range cfg.Peers {
+		listed = append(listed, p.ID)
+	}
+	if cfg.Listed() || slices.Contains(voters, cfg.NodeID) {
+		listed = append(listed, cfg.NodeID)
+	}
+	slices.Sort(listed)
+	if !slices.Equal(listed, voters) {
+		r.findings = append(r.findings, kafkadata.Finding{
+			Outcome: kafkadata.Changed, Subject: sourceOf(cfg, "peers"),
+			Detail: fmt.Sprintf("Kafka's dynamic quorum has the voters %v, but the import would wait for %v, and controllers with different lists exit", voters, listed),
+			Remedy: "list the current voters on all nodes, and omit only lost ones",
+		})
+	}
 }
 
 // checkMappedPort blocks a voter that Kafka's other nodes reach at another port than it binds. The import would succeed with

@@ -1,6 +1,8 @@
 package translate
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
@@ -35,6 +37,20 @@ func TestAMappedControllerPortBlocks(t *testing.T) {
 		_, findings := ReadQuorum(log, nil, cfg)
 		if (findings.Err() != nil) != c.blocked {
 			t.Errorf("%s: findings %v", name, findings)
+		}
+	}
+}
+
+func TestAnOutdatedListOfVotersIsReported(t *testing.T) {
+	log := &kraft.Log{Image: kraft.NewImage(), End: kraft.Position{Offset: 1}}
+	log.Image.Voters = []kraft.Voter{{VoterID: 3}, {VoterID: 1}, {VoterID: 2}}
+	for third, outdated := range map[string]bool{",3@c:9093": false, ",4@d:9093": true, "": true} {
+		cfg := loadProperties(t, "node.id=1\nprocess.roles=controller\ncontroller.listener.names=CONTROLLER\nlisteners=CONTROLLER://:9093\n"+
+			"controller.quorum.voters=1@a:9093,2@b:9093"+third)
+		_, findings := ReadQuorum(log, nil, cfg)
+		reported := strings.Contains(fmt.Sprint(findings), "controller.quorum.voters Kafka's dynamic quorum has the voters [1 2 3]")
+		if reported != outdated || findings.Err() != nil {
+			t.Errorf("third voter %q: findings %v", third, findings)
 		}
 	}
 }
