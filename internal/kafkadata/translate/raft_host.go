@@ -45,7 +45,7 @@ func RaftHost(ctx context.Context, cfg *config.Config, m config.Machine, log *kr
 	var sign string
 	switch others := otherHosts(log, cfg); {
 	case config.IsLoopback(host):
-		sign = remoteNode(m, others)
+		sign = remoteVoter(m, others, log.Image.Voters)
 	case strings.EqualFold(host, shortName(old)):
 		sign = needsDomain(ctx, m, others, old[len(host):])
 	}
@@ -86,15 +86,20 @@ func otherHosts(log *kraft.Log, cfg *config.Config) []string {
 	})
 }
 
-// remoteNode describes a host that is not an address of this machine, or returns "".
-func remoteNode(m config.Machine, hosts []string) string {
+// remoteVoter describes a voter at one of hosts that is not an address of this machine, or returns "". A broker's host is
+// no such sign, because it may be this machine's public name.
+func remoteVoter(m config.Machine, hosts []string, voters []kraft.Voter) string {
 	local, err := m.Interfaces()
 	if err != nil {
 		return ""
 	}
-	for _, host := range hosts {
-		if !slices.ContainsFunc(local, func(a net.Addr) bool { return strings.HasPrefix(a.String(), host+"/") }) {
-			return "another node is at " + host
+	for _, v := range voters {
+		if len(v.Endpoints) == 0 {
+			continue
+		}
+		host := v.Endpoints[0].Host
+		if slices.Contains(hosts, host) && !slices.ContainsFunc(local, func(a net.Addr) bool { return strings.HasPrefix(a.String(), host+"/") }) {
+			return "another voter is at " + host
 		}
 	}
 	return ""

@@ -25,6 +25,7 @@ func TestAChangedRaftHostIsReported(t *testing.T) {
 		"loopback":                 {servers + "localhost:9093", "vm.svc", kafkadata.Blocking},
 		"loopback on one machine":  {servers + "localhost:9093", "own.svc", kafkadata.Changed},
 		"loopback and own address": {servers + "localhost:9093", "192.0.2.1", kafkadata.Changed},
+		"loopback and a broker":    {servers + "localhost:9093", "broker.example", kafkadata.Changed},
 		"single node":              {servers + "localhost:9093", "", ""},
 		"chosen host":              {servers + "quorum:9093\nraft.advertised.host=own", "pod.svc", ""},
 		"advertised host":          {servers + "quorum:9093\nadvertised.listeners=PLAINTEXT://own.svc:9092", "pod.svc", ""},
@@ -35,7 +36,7 @@ func TestAChangedRaftHostIsReported(t *testing.T) {
 		log := &kraft.Log{Image: kraft.NewImage()}
 		for id, host := range map[int32]string{1: "own.svc", 2: c.other} {
 			switch {
-			case id == 1 && !cfg.HasRole(config.RoleController):
+			case id == 1 && !cfg.HasRole(config.RoleController), host == "broker.example":
 				log.Image.Brokers[id] = kraft.RegisterBroker{EndPoints: []kraft.Listener{{Name: "PLAINTEXT", Host: host}}}
 			case host != "":
 				log.Image.Voters = append(log.Image.Voters, kraft.Voter{VoterID: id, Endpoints: []kraft.VoterEndpoint{{Host: host, Port: 9093}}})
