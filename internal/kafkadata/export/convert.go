@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/inode"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -127,24 +128,46 @@ func (n *Node) convertLogs(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(concurrentLogs)
 	var rewriting sync.Mutex // checkSpace leaves room for the copy of one segment
+	convert := func(l storage.ClosedLog) error {
+		if n.isStale(l.ID) {
+			return n.setAside(l.ID)
+		}
+		err := ctx.Err()
+		if err == nil && l.ID.Topic == metadata.ShareGroupStateTopic {
+			rewriting.Lock()
+			err = resetStateEpochs(n.fs, n.logPath(l.ID))
+			rewriting.Unlock()
+		}
+		if err != nil {
+			return err
+		}
+		return l.Export(n.fs, n.home(l.ID))
+	}
+	var writers sync.RWMutex
 	for _, l := range n.Logs {
-		g.Go(func() error {
-			if n.isStale(l.ID) {
-				return n.setAside(l.ID)
-			}
-			err := ctx.Err()
-			if err == nil && l.ID.Topic == metadata.ShareGroupStateTopic {
-				rewriting.Lock()
-				err = resetStateEpochs(n.fs, n.logPath(l.ID))
-				rewriting.Unlock()
-			}
-			if err != nil {
-				return err
-			}
-			return l.Export(n.fs, n.home(l.ID))
-		})
+		g.Go(func() error { return n.retryIfFull(&writers, func() error { return convert(l) }) })
 	}
 	return g.Wait()
+}
+
+// retryIfFull runs an idempotent write. If the disk seems full, it commits the file systems, and repeats the write while the
+// other writers wait. Btrfs holds the blocks of replaced metadata until a commit, and reserves the worst case for each writer.
+func (n *Node) retryIfFull(writers *sync.RWMutex, write func() error) error {
+	writers.RLock()
+	err := write()
+	writers.RUnlock()
+	if !vfs.OutOfSpace(err) {
+		return err
+	}
+	writers.Lock()
+	defer writers.Unlock()
+	if _, ok := n.fs.(vfs.OS); ok {
+		syncErr := n.eachDir(inode.SyncFileSystem)
+		if syncErr != nil {
+			return fmt.Errorf("%w; %w", err, syncErr)
+		}
+	}
+	return write()
 }
 
 // hideStrays moves the files of each stray log into a subdirectory. They are neither checked nor converted, but Kafka opens

@@ -2,6 +2,7 @@ package export
 
 import (
 	"errors"
+	"syscall"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/kafkadata"
@@ -46,5 +47,17 @@ func TestTheReserveOfASecondaryDirectoryIsReleased(t *testing.T) {
 	err = n.WithReserve(func() error { return vfs.ReplaceFile(disk, "/other/snapshot", []byte("metadata")) })
 	if err != nil {
 		t.Error(err)
+	}
+}
+
+func TestALogIsConvertedAgainIfTheDiskSeemsFull(t *testing.T) {
+	for failures, want := range map[int]error{1: nil, 2: syscall.ENOSPC} {
+		disk := vfstest.NewFaults(vfstest.NewMem())
+		n := &Node{fs: disk, dirs: kafkadata.Dirs{Data: "/data"}, Logs: []storage.ClosedLog{{ID: storage.LogID{Topic: "a"}}}}
+		disk.Inject(vfstest.Rule{Ops: vfstest.OpRename, Times: failures, Err: syscall.ENOSPC})
+		err := errors.Join(disk.MkdirAll("/data/a-0"), n.convertLogs(t.Context()))
+		if !errors.Is(err, want) {
+			t.Errorf("after %d failures: error %v, want %v", failures, err, want)
+		}
 	}
 }
