@@ -99,3 +99,26 @@ func TestAVersionThatIsRegisteredMeanwhileIsNotDeleted(t *testing.T) {
 		t.Errorf("history %+v, %v", history, err)
 	}
 }
+
+func TestAListThatExceedsAResponseIsReadInSmallerPages(t *testing.T) {
+	serve := paged(true, func(*http.Request) (all []any) {
+		for n := 1; n <= 5; n++ {
+			all = append(all, Version{Subject: "s", Number: n})
+		}
+		return all
+	})
+	for fitting, want := range map[int]int{500: 5, 2: 5, 1: 0} {
+		c := newClient(t, startNode(t, func(w http.ResponseWriter, r *http.Request) {
+			limit, err := strconv.Atoi(r.URL.Query().Get("limit"))
+			if err != nil || limit > fitting {
+				http.Error(w, `{"error_code":42209,"message":"too large"}`, http.StatusUnprocessableEntity)
+				return
+			}
+			serve(w, r)
+		}).url)
+		hidden, err := c.HiddenVersions(t.Context(), "s")
+		if len(hidden) != want || (err != nil) != (want == 0) {
+			t.Errorf("if %d items fit: %d versions, want %d; error %v", fitting, len(hidden), want, err)
+		}
+	}
+}
