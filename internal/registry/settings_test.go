@@ -189,7 +189,7 @@ func TestANullPropertyStartsNoCompatibilityGroup(t *testing.T) {
 		`PUT /config/a {"defaultMetadata":{"properties":{"g":null}},"overrideMetadata":{"properties":{"g":null}}}`, `{}`,
 		`POST /subjects/a/versions {"schema":"\"string\""}`, 409,
 		`POST /subjects/a/versions {"schema":"\"long\"","metadata":{"properties":{"g":null}}}`, `{"id":2}`,
-		`POST /subjects/a/versions {"schema":"\"int\"","metadata":{"properties":{"g":null}}}`, 409,
+		`POST /subjects/a/versions {"schema":"\"boolean\"","metadata":{"properties":{"g":null}}}`, 409,
 	)
 }
 
@@ -199,5 +199,27 @@ func TestAnEmptyValueMatchesNoMissingProperty(t *testing.T) {
 		`POST /subjects/a/versions {"schema":"\"long\"","metadata":{"properties":{"owner":"me"}}}`, `{"id":2}`,
 		"GET /subjects/a/metadata?key=stage&value=", `{"id":1}`,
 		"GET /subjects/a/metadata?key=other&value=", 40403,
+	)
+}
+
+func TestAVersionWithANullPropertyStaysInTheGroupWithoutIt(t *testing.T) {
+	const withNull = `{"schema":"\"long\"","metadata":{"properties":{"g":null}}}`
+	script(t,
+		`PUT /config {"compatibilityGroup":"g"}`, `{}`,
+		"POST /subjects/a/versions "+withNull, `{"id":1}`,
+		`POST /subjects/a/versions {"schema":"\"string\"","metadata":{"properties":{"owner":"me"}}}`, 409,
+		"POST /subjects/a/versions "+withNull, `{"id":1,"version":1}`,
+		"POST /subjects/a "+withNull, `{"id":1}`,
+
+		`PUT /config/b {"defaultMetadata":{"properties":{"g":"1"}}}`, `{}`,
+		`POST /subjects/b/versions {"schema":"\"string\""}`, `{"id":2}`,
+		"POST /compatibility/subjects/b/versions "+withNull, `{"is_compatible":false}`,
+		"POST /subjects/b/versions "+withNull, 409,
+
+		// Release 0.4.0 has stored a null in this form.
+		`POST /subjects/c/versions {"schema":"\"long\"","metadata":{"properties":{"g":""}}}`, `{"id":3}`,
+		"POST /subjects/c/versions "+withNull, `{"id":3}`,
+		"POST /subjects/c "+withNull, `{"id":3}`,
+		`POST /subjects/c/versions {"schema":"\"string\"","metadata":{"properties":{"g":null}}}`, 409,
 	)
 }

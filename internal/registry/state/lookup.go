@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strconv"
@@ -19,7 +20,8 @@ type Submission struct {
 	Subject string
 	// Content has nil metadata or rules to inherit those of the latest version, and empty ones to have none.
 	Content
-	// NullProperties are the metadata properties that the client has sent as null. Content has them as empty values.
+	// NullProperties are the metadata properties that the client has sent as null. Content has them as empty values, which
+	// finds the versions that release 0.4.0 has stored. A new version omits them.
 	NullProperties []string
 	Normalize      bool
 	// Version is 0 unless the client expects a number, or Latest to compare the schema with the latest version only.
@@ -38,6 +40,22 @@ type Submission struct {
 	Deleted bool
 	// Copied means that the content is exactly what another registry has stored, and may be incomplete or invalid.
 	Copied bool
+}
+
+// withoutNulls returns a copy whose metadata lacks the null properties, or nil if it has none.
+func (sub *Submission) withoutNulls() *Submission {
+	if sub.Metadata == nil || len(sub.NullProperties) == 0 {
+		return nil
+	}
+	reduced, metadata := *sub, *sub.Metadata
+	reduced.Metadata, metadata.Properties = &metadata, maps.Clone(metadata.Properties)
+	for _, property := range sub.NullProperties {
+		delete(metadata.Properties, property)
+	}
+	if len(metadata.Properties) == len(sub.Metadata.Properties) {
+		return nil
+	}
+	return &reduced
 }
 
 // candidate is a valid submission in canonical form.
@@ -181,10 +199,13 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 		candidates = append(candidates, uninherited)
 	}
 	v, err := s.find(ctx, s.Versions(sub.Subject, f), sub, withSteps(candidates, reducedByKarapace)...)
-	if v == nil && err == nil {
-		err = ErrNotFound
+	if v != nil || err != nil {
+		return v, err
 	}
-	return v, err
+	if reduced := sub.withoutNulls(); reduced != nil {
+		return s.Lookup(ctx, reduced, f)
+	}
+	return nil, ErrNotFound
 }
 
 // find returns the version that has the text of a candidate, or else one with an equal schema. The text comes first,
@@ -308,6 +329,7 @@ func (s *State) equalAvro(c *candidate, stored *Schema) bool {
 
 // Check returns the reasons why a submission is not compatible with versions of its subject, which are ordered oldest first.
 func (s *State) Check(ctx context.Context, sub *Submission, versions []*Version) ([]string, error) {
+	sub = cmp.Or(sub.withoutNulls(), sub)
 	c, err := s.compile(sub, Live)
 	if err == nil {
 		err = s.checkReferences(c)
@@ -359,11 +381,10 @@ func (s *State) conflicts(ctx context.Context, c *candidate, config Config, vers
 	return nil, nil
 }
 
-// sharesGroup reports whether a schema is in the candidate's compatibility group. A null is stored as an empty value, but
-// must not start a new group, which would skip the check.
+// sharesGroup reports whether a schema is in the candidate's compatibility group. A null also matches an empty value,
+// which is how release 0.4.0 has stored it.
 func (c *candidate) sharesGroup(stored *Schema, property string) bool {
-	if slices.Contains(c.nullProperties, property) {
-		return stored.Metadata.property(property) == c.Metadata.property(property)
-	}
-	return stored.Metadata.sharesProperty(c.Metadata, property)
+	empty := &Metadata{Properties: map[string]string{property: ""}}
+	return stored.Metadata.sharesProperty(c.Metadata, property) ||
+		slices.Contains(c.nullProperties, property) && stored.Metadata.sharesProperty(empty, property)
 }

@@ -54,6 +54,9 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 	if err != nil || v != nil && (sub.Version > 0 || !s.supersedes(sent, v)) {
 		return &Registration{Existing: v}, err
 	}
+	if reduced := submitted.withoutNulls(); reduced != nil {
+		return s.Prepare(ctx, reduced)
+	}
 	substitute := func(ctx context.Context) *Version {
 		v, _ := s.findRegistered(ctx, &sub, sent, c, true) // after a timeout, the rejection is still the result
 		return v
