@@ -88,6 +88,7 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	if err != nil { // it depends on another topic, whose outage must not prevent a recovery
 		from.warnf("cannot read the source's next ID, so the reserved IDs may not cover it: %v; if the source stays in use, repeat the copy", err)
 	}
+	from.repeatsMode = from.retired == nil && from.hasOneMode()
 	isKarapace, err := source.IsKarapace(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot identify the registry at %s: %w", source.Host(), err)
@@ -154,14 +155,15 @@ func newPlan(from, to *snapshot) *Plan {
 	slices.Reverse(p.Deletions)
 	p.reserve(highest)
 	p.planRetired(byID)
+	referrers := to.referrers()
 	for _, name := range append([]string{subjects.Global}, from.names...) {
-		p.compareSettings(name)
+		p.compareSettings(name, referrers[name])
 	}
 	p.omitConflicting()
 	p.checkSuppliedReferences()
 	p.Imports = slices.DeleteFunc(p.Imports, p.omitDependent)
 	for _, v := range p.Imports {
-		if _, err := from.parse(v); err != nil {
+		if err := p.checkParsable(v); err != nil {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("%v (ID %d) is copied as unparsed text: %v", keyOf(v), v.ID, err))
 		}
 	}
@@ -287,7 +289,8 @@ func (p *Plan) add(v subjects.Entry, byID map[int]subjects.Entry, byGUID map[str
 	}
 }
 
-func (p *Plan) compareSettings(name string) {
+// compareSettings plans the settings of a name. referrers are the versions of the destination that reference it.
+func (p *Plan) compareSettings(name string, referrers []subjects.Entry) {
 	source, destination := p.from.subjects[name], p.to.subjects[name]
 	change := Setting{Subject: name, Config: maps.Clone(source.config)}
 	maps.DeleteFunc(change.Config, func(setting string, value any) bool {
@@ -299,7 +302,7 @@ func (p *Plan) compareSettings(name string) {
 		p.conflictf(name, "%s is an alias in the source, but has versions in the destination", describe(name))
 	}
 	if change.Config["alias"] != nil {
-		p.checkAlias(name)
+		p.checkAlias(name, referrers)
 	}
 	// The global mode is left alone, because it is how an operator freezes the source.
 	if mode := p.finalMode(name); name != subjects.Global && (mode != destination.mode || destination.isUnfinished()) {
@@ -316,8 +319,7 @@ const Inherited = "inherited"
 // finalMode returns the mode that a subject has after the copy, or "" if it has none.
 func (p *Plan) finalMode(name string) string {
 	mode, global := p.from.subjects[name].mode, p.from.subjects[subjects.Global].mode
-	// A running Karapace reports its global mode for each subject, and every registry reports an override.
-	if mode != "" && (p.from.fromTopic || mode != global || mode != subjects.ReadWrite && mode != subjects.ReadOnlyOverride) {
+	if mode != "" && (!p.from.repeatsMode || mode != global || mode != subjects.ReadWrite && mode != subjects.ReadOnlyOverride) {
 		return mode
 	}
 	return p.to.subjects[name].ownMode()
@@ -343,6 +345,34 @@ func (s *snapshot) ordered() (list []subjects.Entry) {
 		if versions := s.subjects[name].versions; len(versions) > 0 {
 			visit(name, versions[len(versions)-1].Number)
 		}
+	}
+	return s.referencesFirst(list)
+}
+
+// referencesFirst moves versions ahead of their referrers. After an import, or with a reference to the latest version, the
+// references between two subjects can contradict the order of their numbers.
+func (s *snapshot) referencesFirst(versions []subjects.Entry) []subjects.Entry {
+	pending := make(map[key]*subjects.Entry, len(versions))
+	for i, v := range versions {
+		pending[keyOf(v)] = &versions[i]
+	}
+	list := make([]subjects.Entry, 0, len(versions))
+	var visit func(key)
+	visit = func(k key) {
+		v := pending[k]
+		if v == nil {
+			return
+		}
+		delete(pending, k)
+		for _, r := range v.References {
+			if used, ok := s.referenced(r.Subject, r.Version); ok {
+				visit(keyOf(used))
+			}
+		}
+		list = append(list, *v)
+	}
+	for _, v := range versions {
+		visit(keyOf(v))
 	}
 	return list
 }

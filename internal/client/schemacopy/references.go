@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/client/subjects"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // defaultContext is an optional prefix of subjects. Confluent stores it in references and aliases, and Chronik removes it.
@@ -78,6 +79,18 @@ func (s *snapshot) latest(subject string) (number, count int) {
 		}
 	}
 	return cmp.Or(live, last, 1), len(versions)
+}
+
+// checkParsable returns an error if the destination cannot parse an import. Unlike its clients, a registry follows no alias in a reference.
+func (p *Plan) checkParsable(v subjects.Entry) error {
+	_, err := parseWith(v, func(subject string, number int) (string, []schema.Reference, error) {
+		wanted := key{subject, number}
+		if used, ok := p.from.referenced(subject, number); ok && keyOf(used) != wanted && p.to.versions[wanted].ID == 0 {
+			return "", nil, fmt.Errorf("it references %v through an alias, which only clients follow", wanted)
+		}
+		return p.from.lookup(subject, number)
+	})
+	return err
 }
 
 const conflictAdvice = `follow "Resolve conflicting references" in docs/migration/schemas.md`
@@ -167,9 +180,20 @@ func (p *Plan) finalAlias(name string) string {
 	return cmp.Or(p.from.subjects[name].alias(), p.to.aliases[name])
 }
 
+// referrers returns the versions that reference each name.
+func (s *snapshot) referrers() map[string][]subjects.Entry {
+	byName := map[string][]subjects.Entry{}
+	for _, v := range s.ordered() {
+		for _, r := range v.References {
+			byName[r.Subject] = append(byName[r.Subject], v)
+		}
+	}
+	return byName
+}
+
 // checkAlias records a conflict if the source's alias would give a reference of the destination another ID than the source has.
-func (p *Plan) checkAlias(name string) {
-	for _, v := range p.to.ordered() {
+func (p *Plan) checkAlias(name string, referrers []subjects.Entry) {
+	for _, v := range referrers {
 		for _, r := range v.References {
 			_, resolves := p.to.referenced(r.Subject, r.Version)
 			if r.Subject != name || resolves { // the destination protects a reference that resolves

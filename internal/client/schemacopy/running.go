@@ -52,6 +52,16 @@ func (s *snapshot) readInheritance(ctx context.Context, source *subjects.Client)
 	return nil
 }
 
+// hasOneMode reports whether each subject with live versions has the global mode as its own. The others may have none.
+func (s *snapshot) hasOneMode() bool {
+	for _, v := range s.versions {
+		if !v.Deleted && s.subjects[v.Subject].mode != s.subjects[subjects.Global].mode {
+			return false
+		}
+	}
+	return true
+}
+
 // readForeign reads the versions of named contexts. It raises maxID to their IDs, which Confluent also serves to clients that
 // name no context.
 func (s *snapshot) readForeign(ctx context.Context, source *subjects.Client) error {

@@ -282,3 +282,19 @@ func TestACopyRecognizesWhatConfluentHasReprinted(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyKeepsTheModeReadWriteUnlessAllSubjectsReportIt(t *testing.T) {
+	writable := map[string]string{"mode": subjects.ReadWrite}
+	for modeOfB, want := range map[string]string{"": subjects.ReadWrite, subjects.ReadWrite: ""} {
+		source := fixedRegistry(t, map[string]any{
+			"/subjects": []string{"a", "b"}, "/mode": writable, "/mode/a": writable, "/mode/b": map[string]string{"mode": modeOfB},
+		}, avroVersion("a", 1, `"int"`), avroVersion("b", 2, `"long"`))
+		plan, err := Prepare(t.Context(), source, fixedRegistry(t, map[string]any{"/subjects": []string{}}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := plan.finalMode("a"); got != want {
+			t.Errorf("beside a subject with the mode %q, the copy sets the mode %q, want %q", modeOfB, got, want)
+		}
+	}
+}

@@ -58,6 +58,9 @@ type snapshot struct {
 	endsInReservation bool
 	// fromTopic means that the destination has succeeded this registry, so that its own changes take precedence.
 	fromTopic bool
+	// repeatsMode means that a running registry may report its global mode as that of each subject. Karapace always does, and
+	// Confluent does for an override.
+	repeatsMode bool
 	// yieldsLevel means that even the first copy keeps the global level of a Chronik destination, where an operator has set it.
 	yieldsLevel bool
 	builtIn     *BuiltIn // if the topic is Chronik's
@@ -230,14 +233,18 @@ func (s subject) alias() string {
 }
 
 // parse compiles a version with the versions that it references.
-func (s *snapshot) parse(v subjects.Entry) (*schema.Schema, error) {
-	dependencies, err := schema.Resolve(v.References, func(subject string, number int) (string, []schema.Reference, error) {
-		used, ok := s.referenced(subject, number)
-		if !ok {
-			return "", nil, fmt.Errorf("it references %v, which does not exist", key{subject, number})
-		}
-		return used.Text, used.References, nil
-	})
+func (s *snapshot) parse(v subjects.Entry) (*schema.Schema, error) { return parseWith(v, s.lookup) }
+
+func (s *snapshot) lookup(subject string, number int) (string, []schema.Reference, error) {
+	used, ok := s.referenced(subject, number)
+	if !ok {
+		return "", nil, fmt.Errorf("it references %v, which does not exist", key{subject, number})
+	}
+	return used.Text, used.References, nil
+}
+
+func parseWith(v subjects.Entry, lookup schema.Lookup) (*schema.Schema, error) {
+	dependencies, err := schema.Resolve(v.References, lookup)
 	if err != nil {
 		return nil, err
 	}
