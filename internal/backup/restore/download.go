@@ -60,7 +60,7 @@ func (j *job) download(ctx context.Context, to *replica.Copy, ranges []archive.R
 			return 0, err
 		}
 	}
-	if err := d.closeGap(); err != nil {
+	if err := d.closeGap(ctx); err != nil {
 		return 0, err
 	}
 	d.extendTo(end) // compaction may have removed the last records, and their offsets must not be reused
@@ -73,7 +73,7 @@ func (d *download) add(ctx context.Context, b record.Batch) error {
 		d.gap = append(d.gap, object.Loss{Start: b.BaseOffset(), End: b.LastOffset() + 1, Err: cause})
 		return nil
 	}
-	if err := d.closeGap(); err != nil {
+	if err := d.closeGap(ctx); err != nil {
 		return err
 	}
 	d.queue(b)
@@ -124,12 +124,17 @@ func (d *download) lose(ctx context.Context, loss object.Loss) error {
 }
 
 // closeGap queues the batches that replace the lost records. Without the operator's consent, it returns the losses.
-func (d *download) closeGap() error {
+func (d *download) closeGap(ctx context.Context) error {
 	if len(d.gap) == 0 {
 		return nil
 	}
 	if d.job.requireConsent(ownLosses(d.gap)) != nil {
 		return d.gap
+	}
+	// Restored batches keep their leader epochs, so replicas cannot detect that only one of them has a gap. The next leader
+	// may find the objects again, and must have copied the gap by then.
+	if err := awaitFollowers(ctx, d.to); err != nil {
+		return err
 	}
 	end := d.gap[len(d.gap)-1].End
 	d.job.logger.Warn("skipped lost records", "first_offset", d.gap[0].Start, "last_offset", end-1, "error", d.gap)
@@ -141,7 +146,7 @@ func (d *download) closeGap() error {
 	}
 	d.extendTo(end)
 	d.gap, d.open, d.job.mayHaveGap = nil, nil, true
-	return nil
+	return d.flush(ctx)
 }
 
 // openTransactions returns the producers that have a transaction open at the log end, sorted by ID.
@@ -155,6 +160,17 @@ func above(ranges []archive.Range, offset int64) []archive.Range {
 		ranges = ranges[1:]
 	}
 	return ranges
+}
+
+// awaitFollowers waits for a limited time until the min ISR has the whole log.
+func awaitFollowers(ctx context.Context, to *replica.Copy) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	err := to.AwaitReplicas(ctx)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return errNotReplicated
+	}
+	return err
 }
 
 func awaitCommit(ctx context.Context, write *replica.PendingWrite) error {

@@ -113,9 +113,7 @@ func (j *job) attempt(ctx context.Context) error {
 
 // awaitReplicas waits for the followers, and reports a long wait as a failure until it ends.
 func (j *job) awaitReplicas(ctx context.Context, to *replica.Copy) error {
-	limited, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	if err := to.AwaitReplicas(limited); !errors.Is(err, context.DeadlineExceeded) {
+	if err := awaitFollowers(ctx, to); !errors.Is(err, errNotReplicated) {
 		return err
 	}
 	j.fail(errNotReplicated)

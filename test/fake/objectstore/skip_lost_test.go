@@ -19,6 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 // stopped is the newest point of a cluster that no longer runs.
@@ -369,5 +370,40 @@ func TestAnEarlierLeadersGapOutdatesProducers(t *testing.T) {
 		if id, _, err := c.begin("id").ProducerID(c.Ctx); err != nil || id < s.image.NextProducerID() {
 			t.Errorf("the producer continues with ID %d, whose latest epoch is lost: %v", id, err)
 		}
+	})
+}
+
+func TestALeaderWithoutItsFollowerSkipsNoRecords(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		backups, nodes := newStore("backups"), testcluster.Options{Nodes: 3}
+		source := start(t, setup{store: backups, Options: nodes})
+		source.CreateTopic("t", 1, 2, "min.insync.replicas=2")
+		keys := []string{"a", "b", "c"}
+		for _, key := range keys {
+			source.Produce("t", 0, key)
+			source.backUp()
+		}
+		s := source.stop(backups)
+		replace := s.remove(s.extent("t", 0, 1).Key)
+
+		c := start(t, setup{store: backups, Options: nodes})
+		c.startRestore(&restoreRequest{Topic: "t", Cluster: s.cluster})
+		c.awaitPending("t", func(p *adminv1.PartitionRestore) bool { return len(p.GetLost()) > 0 })
+		state := func() *metadata.Partition { return c.Image().TopicByName("t").Partitions[0] }
+		leader, follower := c.Node(state().Replicas[0]), c.Node(state().Replicas[1])
+		c.Must(follower.Stop())
+		c.skipLost("t: 1 to 1")
+		time.Sleep(time.Second)
+		leader.Kill()
+		replace()
+		follower.Start()
+		time.Sleep(30 * time.Second) // for its election and its download
+		leader.Start()
+		c.awaitRestored()
+		size := func(n *testcluster.Node) int64 { return n.Node().Replicas().Directories().Log("t", 0).Size() }
+		if size(leader) != size(follower) {
+			t.Errorf("the replicas have %d and %d bytes", size(leader), size(follower))
+		}
+		c.wantKeys("t", 0, keys...)
 	})
 }
