@@ -43,8 +43,33 @@ func (s storedObject) ReadAt(p []byte, off int64) (int, error) {
 	return len(p), nil
 }
 
+// errUnreliable is a failure of the store, and no fault of the object.
+var errUnreliable = errors.New("two downloads have different checksums; check the store, its proxies and the network")
+
+// confirmed repeats a check that finds corruption, because the download may be corrupt instead of the object. Operators
+// and repairs give up the records of a corrupt object. The errors contain the checksums, so equal downloads have equal ones.
+func (s storedObject) confirmed(check func() error) error {
+	first := check()
+	if !errors.Is(first, object.ErrCorrupt) {
+		return first
+	}
+	second := check()
+	if errors.Is(second, object.ErrCorrupt) && second.Error() != first.Error() {
+		return fmt.Errorf("%s: %w", s.key, errUnreliable)
+	}
+	return second
+}
+
 // verifyFooter returns the index of a data object, if the store has one that matches the manifest.
-func (s storedObject) verifyFooter(o manifest.Object) (*object.Index, error) {
+func (s storedObject) verifyFooter(o manifest.Object) (index *object.Index, err error) {
+	err = s.confirmed(func() error {
+		index, err = s.readFooter(o)
+		return err
+	})
+	return index, err
+}
+
+func (s storedObject) readFooter(o manifest.Object) (*object.Index, error) {
 	footer := make([]byte, o.IndexSize)
 	if _, err := s.ReadAt(footer, o.Size-o.IndexSize); err != nil {
 		return nil, err
@@ -73,7 +98,21 @@ func (s storedObject) verify(o manifest.Object) error {
 }
 
 // verifyChunks reads the records of a data object, and returns its corrupt chunks.
-func (s storedObject) verifyChunks(index *object.Index) (corrupt object.Losses, err error) {
+func (s storedObject) verifyChunks(index *object.Index) (object.Losses, error) {
+	err := s.confirmed(func() error {
+		corrupt, err := s.readChunks(index)
+		if err == nil && len(corrupt) > 0 {
+			return corrupt
+		}
+		return err
+	})
+	if corrupt, found := errors.AsType[object.Losses](err); found {
+		return corrupt, nil
+	}
+	return nil, err
+}
+
+func (s storedObject) readChunks(index *object.Index) (corrupt object.Losses, err error) {
 	err = s.m.request(s.ctx, opGet, func(ctx context.Context) error {
 		body, err := s.m.o.Store.Get(ctx, s.key, 0, index.Size-index.FooterSize)
 		if err != nil {
