@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,12 +25,16 @@ var deniedResources = map[*kerr.Error]struct {
 	kerr.TransactionalIDAuthorizationFailed: {acl.TransactionalID, "--transactional-id NAME"},
 }
 
+// namedPermission finds the operation in a denial. Chronik's own operations share one API, which therefore does not imply it.
+var namedPermission = regexp.MustCompile(` needs ([A-Z_]+) permission on the `)
+
 // KafkaErrorText describes an error of the broker. After a denial, it adds the command that grants the permission.
 func (c *Client) KafkaErrorText(err error, message string) string {
-	return client.ErrorText(err, message) + c.grantAdvice(err)
+	text := client.ErrorText(err, message)
+	return text + c.grantAdvice(err, text)
 }
 
-func (c *Client) grantAdvice(err error) string {
+func (c *Client) grantAdvice(err error, text string) string {
 	code, _ := errors.AsType[*kerr.Error](err)
 	resource, denied := deniedResources[code]
 	if !denied {
@@ -42,6 +47,10 @@ func (c *Client) grantAdvice(err error) string {
 	if op == acl.Describe && resource.on == acl.Cluster && c.Alters {
 		op = acl.Alter // it implies DESCRIBE, and the command needs it next
 	}
-	flags := "--operation " + strings.ToLower(strings.ReplaceAll(op.String(), "_", "-")) + " " + resource.flag
+	name := op.String()
+	if named := namedPermission.FindStringSubmatch(text); named != nil && op == acl.Describe {
+		name = named[1]
+	}
+	flags := "--operation " + strings.ToLower(strings.ReplaceAll(name, "_", "-")) + " " + resource.flag
 	return fmt.Sprintf("; grant the permission with 'chronik-server acl create --allow %s %s'", cmp.Or(c.security.User, "USER"), cmp.Or(c.Needs, flags))
 }
