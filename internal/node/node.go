@@ -190,7 +190,7 @@ func newNode(cfg *config.Config, env Env) *Node {
 		life:          lifecycle{incarnation: newID(), parts: newParts(), placeable: make(chan struct{})},
 		net:           network{certificates: make(chan struct{}, 1)},
 		authorization: cfg.Rights(), quotas: newQuotas(cfg),
-		unclean: &uncleanElections{clock: env.Clock},
+		unclean: &uncleanElections{clock: env.Clock, restored: map[partitionID]int32{}},
 	}
 	n.audit = audit.New(n.loggers.Logger("audit").With(auditLog))
 	return n

@@ -15,8 +15,17 @@ import (
 type uncleanElections struct {
 	clock clock.Clock
 
+	// restored has the leaders that were elected during a restore, which read the missing records from the backup. Their
+	// recovery can last until after the partition has opened. Only OnImage uses the map.
+	restored map[partitionID]int32
+
 	mu   sync.Mutex
 	list []uncleanElection // the newest last
+}
+
+type partitionID struct {
+	topic metadata.ID
+	index int32
 }
 
 type uncleanElection struct {
@@ -31,6 +40,12 @@ func (u *uncleanElections) OnImage(img *metadata.Image, d *metadata.Delta) {
 	for _, td := range d.Topics() {
 		t := img.TopicByID(td.ID)
 		for p := range td.Partitions(t) {
+			id := partitionID{t.ID, p.Index}
+			if leader, found := u.restored[id]; p.Recovering && (p.Restoring || found && leader == p.Leader) {
+				u.restored[id] = p.Leader
+				continue
+			}
+			delete(u.restored, id)
 			// An unclean election leaves an ISR of one. A recovery that open transactions extend is no further election.
 			if len(p.Replicas) > 1 && (!p.Recovering || len(p.ISR) == 1) {
 				u.note(fmt.Sprintf("%s-%d", t.Name, p.Index), p.Leader, p.Recovering)

@@ -130,6 +130,9 @@ func (c *connection) findLosses(ctx context.Context, m *replicaMap, list []elect
 	leaders := health.EligibleLeaders(ctx, c.Kafka, topics)
 	for i := range list {
 		e := &list[i]
+		if leaders[e.Topic][e.Partition].Restoring {
+			continue
+		}
 		p := m.Topics[e.Topic].Partitions[e.Partition]
 		e.MayLose = client.NonNil(health.NewLeaderless(e.Topic, e.Partition, p.Replicas, p.ISR, m.Unavailable(p), leaders[e.Topic][e.Partition]).WaitsFor)
 	}

@@ -191,6 +191,8 @@ type partitionRow struct {
 	End         *int64  `json:"end"`
 
 	Tier *client.TierUsage `json:"tier,omitempty"` // absent: not tiered, or not known
+
+	eligible health.Eligible
 }
 
 type topicDescription struct {
@@ -252,7 +254,7 @@ func describeTopic(t kadm.TopicDetail, leaders map[int32]health.Eligible, starts
 		d.Partitions = append(d.Partitions, partitionRow{
 			Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Replicas: client.NonNil(p.Replicas), ISR: client.NonNil(p.ISR),
 			ELR: client.NonNil(leaders[p.Partition].Replicas), LastELR: client.NonNil(leaders[p.Partition].LastKnown), Offline: client.NonNil(p.OfflineReplicas),
-			Start: offset(starts, p.Partition), End: offset(ends, p.Partition),
+			Start: offset(starts, p.Partition), End: offset(ends, p.Partition), eligible: leaders[p.Partition],
 		})
 	}
 	return d
@@ -331,7 +333,7 @@ func topicTable(t *command.Table, list []topicDescription, running []int32) {
 func (d *topicDescription) leaderless() (list []health.Leaderless) {
 	for _, p := range d.Partitions {
 		if p.Leader < 0 {
-			list = append(list, health.NewLeaderless(d.Name, p.Partition, p.Replicas, p.ISR, p.Offline, health.Eligible{Replicas: p.ELR, LastKnown: p.LastELR}))
+			list = append(list, health.NewLeaderless(d.Name, p.Partition, p.Replicas, p.ISR, p.Offline, p.eligible))
 		}
 	}
 	return list

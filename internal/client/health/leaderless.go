@@ -18,6 +18,7 @@ type Leaderless struct {
 	others    []int32 // nodes that serve and have a replica
 	replicas  []int32
 	isr       []int32
+	restoring bool
 }
 
 // NewLeaderless tells from the replicas of a partition for whom it waits.
@@ -28,7 +29,7 @@ func NewLeaderless(topic string, partition int32, replicas, isr, offline []int32
 	}
 	return Leaderless{
 		Topic: topic, Partition: partition, WaitsFor: client.Without(complete, client.Without(complete, offline)),
-		others: client.Without(replicas, offline), replicas: replicas, isr: isr,
+		others: client.Without(replicas, offline), replicas: replicas, isr: isr, restoring: e.Restoring,
 	}
 }
 
@@ -46,15 +47,21 @@ func (l Leaderless) advice(running []int32) string {
 	remedy, dirOffline := "%[1]s: "+strings.Join(steps, ", or "), len(down) == 0
 	const elect = "'chronik-server partition elect --unclean %[1]s'"
 	acceptLoss := "'chronik-server node replace-disk " + first + " PATH --accept-loss'"
+	restart := "restart the partitions empty: "
+	if l.restoring {
+		restart = "restart the restore of the partitions: "
+	}
 	switch {
+	case len(l.others) > 0 && l.restoring:
+		return remedy + ", or continue the restore on another replica, which reads its records from the backup: " + elect
 	case len(l.others) > 0:
 		return remedy + ", which may have records that the others lack. Only if it is permanently lost, abandon those records: " + elect
 	case len(l.replicas) > 1:
-		remedy += "; no live node has a replica. Otherwise bring back any other replica. Only if all are permanently lost, restart the partitions empty: "
+		remedy += "; no live node has a replica. Otherwise bring back any other replica. Only if all are permanently lost, " + restart
 	case dirOffline:
-		return remedy + "; no other node has a replica. Only if the disk is permanently lost, restart the partitions empty: " + acceptLoss
+		return remedy + "; no other node has a replica. Only if the disk is permanently lost, " + restart + acceptLoss
 	default:
-		remedy += "; no live node has a replica. Only if it is permanently lost, restart the partitions empty: "
+		remedy += "; no live node has a replica. Only if it is permanently lost, " + restart
 	}
 	const move, raise = "'chronik-server partition move %[2]s ", ", and then raise the replication factor again"
 	noSpare := len(running) > 0 && len(client.Without(running, l.replicas)) == 0 // no node is left for a new replica
@@ -89,7 +96,9 @@ func Advice(list []Leaderless, running ...int32) (lines []string) {
 		exact := scope(waiting, func(string, int) bool { return false }) // a move of a topic would include its healthy partitions
 		lines = append(lines, fmt.Sprintf(waiting[0].advice(running), ScopeOf(waiting, list), exact))
 	}
-	if slices.ContainsFunc(list, func(l Leaderless) bool { return l.Topic == metadata.SchemaRegistryTopic && len(l.WaitsFor) > 0 }) {
+	if slices.ContainsFunc(list, func(l Leaderless) bool {
+		return l.Topic == metadata.SchemaRegistryTopic && !l.restoring && len(l.WaitsFor) > 0
+	}) {
 		lines = append(lines, RegistryLossWarning)
 	}
 	return lines
