@@ -135,6 +135,7 @@ func (m *Manager) search(ctx context.Context, cluster string, req *adminv1.Resto
 		warnings := partialWarnings(ctx, s, withPartial, req.GetTopic())
 		if selector.ID == 0 {
 			warnings = append(warnings, namesakeWarnings(ctx, s, points, req.GetTopic())...)
+			warnings = append(warnings, rollbackWarnings(ctx, s, points, req.GetTopic())...)
 		}
 		return s, warnings, nil
 	}

@@ -9,8 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 // wantWarnings starts a restore, and expects one warning for each text.
@@ -38,6 +43,71 @@ func TestARestoreWarnsAboutATopicThatWasCreatedAgain(t *testing.T) {
 		c.wantWarnings(&restoreRequest{Topic: "t", NewName: "new"}, "--point "+last)
 		c.wantWarnings(&restoreRequest{Topic: "t", NewName: "deleted", Point: last})
 		c.wantKeys("deleted", 0, "wanted")
+	})
+}
+
+func TestARestoreWarnsAboutRecordsThatTheTopicHasLost(t *testing.T) {
+	for name, later := range map[string][]string{"shorter": {"x"}, "grown back": {"x", "y", "z"}} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				c := start(t, setup{store: newStore("backups"), Options: testcluster.Options{Nodes: 3}})
+				c.CreateTopic("t", 1, 2, "min.insync.replicas=1", "unclean.leader.election.enable=true")
+				c.CreateTopic("intact", 3, 3)
+				replicas := c.Image().TopicByName("t").Partitions[0].Replicas
+				leader, follower := c.Node(replicas[0]), c.Node(replicas[1])
+				backUp := func() int64 {
+					for p := range int32(3) {
+						c.Produce("intact", p, "k")
+					}
+					return c.backUp().GetId()
+				}
+				backUp()
+				c.Must(follower.Stop())
+				c.Produce("t", 0, "a", "b")
+				last := fmt.Sprint(backUp())
+				leader.Kill()
+				follower.Start()
+				c.Produce("t", 0, later...)
+				leader.Start()
+				for range 3 {
+					backUp()
+				}
+				c.wantWarnings(&restoreRequest{Topic: "t", NewName: "after"}, "--point "+last)
+				c.wantWarnings(&restoreRequest{Topic: "t", NewName: "before", Point: last})
+				c.wantWarnings(&restoreRequest{Topic: "intact", NewName: "copy"})
+				c.wantKeys("before", 0, "a", "b")
+			})
+		})
+	}
+}
+
+func TestAnUncleanElectionDuringARestoreIsNoLoss(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		s := newStore("backups")
+		source := start(t, setup{store: s, Options: testcluster.Options{Nodes: 2}})
+		keys := source.createTiered("t", 2)
+		source.backUp()
+		source.Kill()
+
+		heal := s.Inject(storetest.Rule{Ops: storetest.Get, Key: ".data", Mode: storetest.Fail})
+		c := start(t, setup{from: s, Options: testcluster.Options{Nodes: 3}})
+		c.Node(c.awaitPending("t", func(p *adminv1.PartitionRestore) bool { return p.GetError() != "" }).GetLeader()).Kill()
+		heal()
+		c.AwaitImage("an offline partition", func(img *metadata.Image) bool { return img.TopicByName("t").Partitions[0].Leader < 0 })
+		check := func() *health.Status {
+			status, err := health.CheckOver(c.Ctx, c.Net.Host("client"), c.Kafka, c.Kafka.SeedBrokers(), time.Second)
+			c.Must(err)
+			return status
+		}
+		if got := fmt.Sprint(check().Problems); !strings.Contains(got, "reads its records from the backup") || strings.Contains(got, "abandon those") {
+			t.Errorf("the problems are %s", got)
+		}
+		_, err := kadm.NewClient(c.Kafka).ElectLeaders(c.Ctx, kadm.ElectLiveReplica, kadm.TopicsSet{"t": {0: {}}})
+		c.Must(err)
+		c.wantKeys("t", 0, keys...)
+		if got := check().Unclean; len(got) > 0 {
+			t.Errorf("the status reports a loss: %q", got)
+		}
 	})
 }
 
