@@ -34,23 +34,23 @@ func (d *Description) Notes(conditions ...Condition) (notes []string) {
 			switch {
 			case p.Condition != condition:
 			case p.DivergedAt != nil:
-				notes = append(notes, p.explain())
+				notes = append(notes, p.explain(d.Type))
 			default:
 				affected = append(affected, p)
 			}
 		}
 		switch n := len(affected); {
 		case n == 1:
-			notes = append(notes, affected[0].explain())
+			notes = append(notes, affected[0].explain(d.Type))
 		case n > 1:
-			notes = append(notes, fmt.Sprintf("%s (likewise in %s)", affected[0].explain(), client.Plural(n-1, "more partition")))
+			notes = append(notes, fmt.Sprintf("%s (likewise in %s)", affected[0].explain(d.Type), client.Plural(n-1, "more partition")))
 		}
 	}
 	return notes
 }
 
 // explain describes the partition's condition with its remedy, or returns "".
-func (p Partition) explain() string {
+func (p Partition) explain(groupType string) string {
 	name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
 	if p.DivergedAt != nil {
 		return fmt.Sprintf("%s has lost its records from offset %d on, but the group has committed %d, so it can skip new records; "+
@@ -62,6 +62,10 @@ func (p Partition) explain() string {
 		return fmt.Sprintf("offset %d is past the end of %s, which is %d; the log was truncated or the commit is wrong; "+
 			"reset the offset, or the group may skip new records", *p.Committed, name, *p.End)
 	case BeforeStart:
+		if groupType == Share {
+			return fmt.Sprintf("offsets %d to %d of %s were deleted before the group settled all of them; it continues after them",
+				*p.Committed, *p.Start-1, name)
+		}
 		return fmt.Sprintf("offsets %d to %d of %s were deleted before the group committed them; auto.offset.reset decides where it continues",
 			*p.Committed, *p.Start-1, name)
 	case OpenTransaction:

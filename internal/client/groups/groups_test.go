@@ -138,7 +138,7 @@ func TestEveryPositionInALog(t *testing.T) {
 		if p.LagSeconds = &c.age; lag > 0 {
 			p.refine(c.stable)
 		}
-		if lag != c.lag || p.Condition != c.condition || (p.explain() == "") != (c.condition == "") {
+		if lag != c.lag || p.Condition != c.condition || (p.explain("") == "") != (c.condition == "") {
 			t.Errorf("%s: lag %d, condition %q; want %d, %q", name, lag, p.Condition, c.lag, c.condition)
 		}
 	}

@@ -77,7 +77,7 @@ func (c Client) AddLag(ctx context.Context, list []Description) error {
 		switch d.Err = cmp.Or(d.Err, fetched[d.Name].Err, shared[d.Name].err); {
 		case d.Err != nil:
 		case d.Type == Share:
-			d.setShareLag(shared[d.Name], ends)
+			d.setShareLag(shared[d.Name], starts, ends)
 		default:
 			d.setLag(fetched[d.Name].Fetched, starts, ends)
 		}

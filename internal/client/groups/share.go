@@ -105,7 +105,7 @@ func newShareOffsets(g kmsg.DescribeShareGroupOffsetsResponseGroup) shareOffsets
 }
 
 // setShareLag uses the broker's lag, which excludes the settled records above the start offset.
-func (d *Description) setShareLag(o shareOffsets, ends kadm.ListedOffsets) {
+func (d *Description) setShareLag(o shareOffsets, starts, ends kadm.ListedOffsets) {
 	members := map[key]int{}
 	for _, m := range d.Members {
 		for topic, partitions := range m.Assigned {
@@ -124,6 +124,9 @@ func (d *Description) setShareLag(o shareOffsets, ends kadm.ListedOffsets) {
 			p.Committed = &start.At
 			if lag := o.lags[k]; lag >= 0 {
 				p.Lag, p.Waiting = &lag, o.waits[k]
+			}
+			if first, ok := starts.Lookup(k.topic, k.partition); ok && first.Err == nil && start.At < first.Offset && o.lags[k] > 0 {
+				p.Condition, p.Start = BeforeStart, &first.Offset
 			}
 		}
 		d.addPartition(p)
