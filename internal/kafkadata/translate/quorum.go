@@ -75,15 +75,19 @@ func (r *report) compareVoters(voters []int32, cfg *config.Config) {
 	}
 }
 
-// checkMappedPort blocks a voter that Kafka's other nodes reach at another port than it binds. The import would succeed with
-// Kafka's addresses, but the node advertises its bound port, so the first failover could lose the quorum.
+// checkMappedPort reports a voter that Kafka's other nodes reach at another port than it binds. The import would succeed with
+// Kafka's addresses, but the node advertises its bound port, so the first failover could lose the quorum. It does not block,
+// because a node cannot test whether the others reach the bound port too.
 func (r *report) checkMappedPort(image *kraft.Image, cfg *config.Config) {
 	for _, v := range image.Voters {
 		if v.VoterID == cfg.NodeID && len(v.Endpoints) > 0 && !isAlone(image, cfg.NodeID) && !listsOwnAddress(cfg, v.Endpoints[0].Host) {
 			port := v.Endpoints[0].Port
-			r.block("controller port", fmt.Sprintf("Kafka's nodes reach this controller at port %d, but Chronik's would use port %d, which it binds", port, cfg.RaftPort()),
-				fmt.Sprintf("give the controller listener port %d in listeners, and forward that port unchanged; "+
-					"if the bound ports are reachable too, list them in controller.quorum.voters on all nodes instead", port))
+			r.findings = append(r.findings, kafkadata.Finding{
+				Outcome: kafkadata.Changed, Subject: "controller port",
+				Detail: fmt.Sprintf("Kafka's nodes reach this controller at port %d, but Chronik's would use port %d, which it binds; "+
+					"unless they reach that port too, the cluster loses its quorum after restarts", port, cfg.RaftPort()),
+				Remedy: fmt.Sprintf("give the controller listener port %d in listeners, and forward that port unchanged", port),
+			})
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 )
 
-func TestAMappedControllerPortBlocks(t *testing.T) {
+func TestAMappedControllerPortIsReported(t *testing.T) {
 	voter := func(id int32, host string) kraft.Voter {
 		return kraft.Voter{VoterID: id, Endpoints: []kraft.VoterEndpoint{{Name: "CONTROLLER", Host: host, Port: 19093}}}
 	}
@@ -17,7 +17,7 @@ func TestAMappedControllerPortBlocks(t *testing.T) {
 		port, extra string
 		voters      []kraft.Voter
 		broker      int32
-		blocked     bool
+		reported    bool
 	}{
 		"mapped":         {"9093", "", two, 1, true},
 		"same port":      {"19093", "", two, 1, false},
@@ -35,7 +35,7 @@ func TestAMappedControllerPortBlocks(t *testing.T) {
 		log := &kraft.Log{Image: kraft.NewImage(), End: kraft.Position{Offset: 1}}
 		log.Image.Voters, log.Image.Brokers[c.broker] = c.voters, kraft.RegisterBroker{}
 		_, findings := ReadQuorum(log, nil, cfg)
-		if (findings.Err() != nil) != c.blocked {
+		if strings.Contains(fmt.Sprint(findings), "loses its quorum") != c.reported || findings.Err() != nil {
 			t.Errorf("%s: findings %v", name, findings)
 		}
 	}
