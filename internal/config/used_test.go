@@ -107,7 +107,8 @@ func selectors(t *testing.T) map[string]bool {
 	selector, quoted := regexp.MustCompile(`\.([A-Z][A-Za-z0-9]*)`), regexp.MustCompile(`(?:[sS]etting|value|\.text|\.number|\.millis|\.property|Config\(\)\.Lookup)\("(?:plain\.)?([a-z.]+)"\)|\w, "([a-z.]+)"\)`)
 	read := map[string]bool{}
 	for _, f := range files {
-		if strings.HasSuffix(f, "_test.go") || filepath.Base(filepath.Dir(f)) == "config" {
+		// The export reads properties only to pass them on to Kafka.
+		if dir := filepath.Base(filepath.Dir(f)); strings.HasSuffix(f, "_test.go") || dir == "config" || dir == "export" {
 			continue
 		}
 		text, err := os.ReadFile(f)
