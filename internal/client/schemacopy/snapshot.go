@@ -58,7 +58,7 @@ type snapshot struct {
 	endsInReservation bool
 	// fromTopic means that the destination has succeeded this registry, so that its own changes take precedence.
 	fromTopic bool
-	// repeatsMode means that a running registry may report its global mode as that of each subject. Karapace always does, and
+	// repeatsMode means that a running registry may report its global mode as the mode of each subject. Karapace always does, and
 	// Confluent does for an override.
 	repeatsMode bool
 	// yieldsLevel means that even the first copy keeps the global level of a Chronik destination, where an operator has set it.
