@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
@@ -121,11 +123,13 @@ func (c *Cluster) outside(node, leader int32) bool {
 // no leader may itself have been removed, and learns that from the responses. It runs until ctx is done.
 func (c *Cluster) introduce(ctx context.Context) {
 	met, removed := make(map[int32]bool), 0
+	responded := make(map[string]bool) // by --join address
 	for ctx.Err() == nil {
 		leader, _ := c.Leader()
 		if leader != NoNode {
 			removed = 0
 		}
+		unreachable := false
 		for _, id := range c.book.Known() {
 			if leader != NoNode && c.outside(id, leader) {
 				if c.lifecycle.epoch.Load() != 0 { // until this node is registered, checkForeignPeers may be using the connection
@@ -139,6 +143,7 @@ func (c *Cluster) introduce(ctx context.Context) {
 			}
 			h, err := c.handshake(ctx, id)
 			if err != nil {
+				unreachable = true
 				continue
 			}
 			met[id] = !c.foreign.record(id, h.GetClusterId(), c.networkID()) && !c.addressUnpublished()
@@ -150,13 +155,29 @@ func (c *Cluster) introduce(ctx context.Context) {
 			}
 		}
 		for _, address := range c.opts.Join {
-			if !c.needsJoinAddresses() {
-				break
-			}
-			if h, err := c.meet(ctx, address); err == nil {
-				c.applyHello(h)
+			if c.needsJoinAddresses() || unreachable && !responded[address] {
+				responded[address] = c.introduceAt(ctx, address)
 			}
 		}
 		_ = clock.Sleep(ctx, introduceEvery)
 	}
 }
+
+// introduceAt performs a handshake with the node at a --join address, and reports whether one has responded.
+//
+// A node advertises the port that it binds. If a container or a proxy maps that port, the --join address may be the only
+// way to reach the node. An address with the advertised port is not kept, because it may be a name of several nodes.
+func (c *Cluster) introduceAt(ctx context.Context, address string) bool {
+	h, err := c.meet(ctx, address)
+	if err != nil {
+		_, rejected := errors.AsType[*FatalError](err) // by this node itself, for example
+		return rejected
+	}
+	if h.GetClusterId() == c.networkID() && portOf(address) != portOf(h.GetRaftAddress()) {
+		c.book.SetMapped(h.GetNodeId(), address)
+	}
+	c.applyHello(h)
+	return true
+}
+
+func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }

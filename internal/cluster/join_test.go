@@ -628,3 +628,28 @@ func TestWhoMayNotJoin(t *testing.T) {
 		w.awaitReady(5 * time.Second)
 	})
 }
+
+// Only --join has the ports at which the nodes are reachable, as after the import of a dynamic quorum in containers.
+func TestMappedPortsSurviveRestarts(t *testing.T) {
+	bubble(t, []int32{1, 2, 3}, func(t *testing.T, w *world) {
+		var mapped []string
+		for _, n := range w.nodes {
+			mapped = append(mapped, hostName(n.id)+":5001")
+			n.adjust = func(o *Options) { o.RaftAddr = hostName(n.id) + ":9093" }
+		}
+		w.startAll()
+		w.awaitReady(5 * time.Second)
+		w.stopAll()
+		for _, n := range w.nodes {
+			n.adjust = func(o *Options) { o.RaftAddr, o.Peers, o.Join = hostName(n.id)+":9093", nil, mapped }
+		}
+		w.nodes[1].start()
+		w.nodes[2].start()
+		w.awaitLeader(30 * time.Second)
+		time.Sleep(5 * time.Second) // the leader must find a node that starts later
+		w.nodes[3].start()
+		w.awaitReady(30 * time.Second)
+		w.leader().crash()
+		w.awaitLeader(30 * time.Second)
+	})
+}

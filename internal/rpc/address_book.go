@@ -31,7 +31,7 @@ type Endpoint struct {
 
 // Book is a node's address book. It also holds the node's own identity.
 //
-// An address comes from a handshake, a registration, --peers or another member's image, in that order of
+// An address comes from a handshake, a registration, --peers, another member's image or --join, in that order of
 // preference. The registrations are those in the metadata image and, at startup, newer ones in the metadata
 // log. A node's directory is taken from the Raft configuration, or else from its registration.
 //
@@ -45,6 +45,7 @@ type Book struct {
 	handshakes map[int32]Entry        // from handshakes, even with an unexpected directory
 	members    map[int32][16]byte     // the Raft configuration
 	told       map[int32]string       // addresses from another member's image, for a node that finds no leader
+	mapped     map[int32]string       // --join addresses that forward to another port
 	excluded   []Endpoint             // not dialed, unless --peers or a handshake provides them
 
 	claimant Identity // see noteClaim
@@ -67,6 +68,7 @@ func NewBook(self Identity) *Book {
 		members:    map[int32][16]byte{},
 		vouched:    map[int32][]string{},
 		left:       map[int32]string{},
+		mapped:     map[int32]string{},
 
 		namedChanged: make(chan struct{}, 1),
 	}
@@ -176,6 +178,13 @@ func (b *Book) SetTold(addresses map[int32]string) {
 	b.told = addresses
 }
 
+// SetMapped records an address that forwards to a node. Unlike AddPeer, it does not make the host a trusted one.
+func (b *Book) SetMapped(id int32, address string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.mapped[id] = address
+}
+
 // SetExcluded sets the stored addresses that must not be dialed, because they belong to the cluster from which
 // this node's data directory was copied.
 func (b *Book) SetExcluded(endpoints []Endpoint) {
@@ -280,6 +289,7 @@ func (b *Book) Addresses(id int32) ([]string, error) {
 	addStored(b.registered[id].Address)
 	add(b.peers[id])
 	addStored(b.told[id])
+	add(b.mapped[id])
 	if len(all) == 0 {
 		return nil, fmt.Errorf("no known address for node %d: it is not in --peers, is not registered, and has not contacted this node", id)
 	}

@@ -75,20 +75,26 @@ func (r *report) compareVoters(voters []int32, cfg *config.Config) {
 	}
 }
 
-// checkMappedPort reports a voter that Kafka's other nodes reach at another port than it binds. The import would succeed with
-// Kafka's addresses, but the node advertises its bound port, so the first failover could lose the quorum. It does not block,
-// because a node cannot test whether the others reach the bound port too.
+// checkMappedPort reports a voter that Kafka's other nodes reach at another port than it binds. The node advertises its bound
+// port, and after the import, the others know the mapped one only from their bootstrap servers. It does not block, because a
+// node cannot test whether the others reach the bound port too.
 func (r *report) checkMappedPort(image *kraft.Image, cfg *config.Config) {
 	for _, v := range image.Voters {
-		if v.VoterID == cfg.NodeID && len(v.Endpoints) > 0 && !isAlone(image, cfg.NodeID) && !listsOwnAddress(cfg, v.Endpoints[0].Host) {
-			port := v.Endpoints[0].Port
-			r.findings = append(r.findings, kafkadata.Finding{
-				Outcome: kafkadata.Changed, Subject: "controller port",
-				Detail: fmt.Sprintf("Kafka's nodes reach this controller at port %d, but Chronik's would use port %d, which it binds; "+
-					"unless they reach that port too, the cluster loses its quorum after restarts", port, cfg.RaftPort()),
-				Remedy: fmt.Sprintf("give the controller listener port %d in listeners, and forward that port unchanged", port),
-			})
+		if v.VoterID != cfg.NodeID || len(v.Endpoints) == 0 || isAlone(image, cfg.NodeID) || listsOwnAddress(cfg, v.Endpoints[0].Host) {
+			continue
 		}
+		mapped := config.Peer{Host: v.Endpoints[0].Host, Port: int32(v.Endpoints[0].Port)}
+		effect := "unless they reach that port too, the cluster loses its quorum after restarts"
+		if slices.Contains(cfg.Join, mapped.Addr()) {
+			effect = "nodes fall back to their bootstrap servers, but an export gives Kafka the bound port"
+		}
+		r.findings = append(r.findings, kafkadata.Finding{
+			Outcome: kafkadata.Changed, Subject: "controller port",
+			Detail: fmt.Sprintf("Kafka's nodes reach this controller at port %d, but it would advertise port %d, which it binds; %s",
+				mapped.Port, cfg.RaftPort(), effect),
+			Remedy: fmt.Sprintf("give the controller listener port %d in listeners, and forward that port unchanged; "+
+				"or have %s in controller.quorum.bootstrap.servers on all nodes", mapped.Port, mapped.Addr()),
+		})
 	}
 }
 

@@ -17,17 +17,17 @@ func TestAMappedControllerPortIsReported(t *testing.T) {
 		port, extra string
 		voters      []kraft.Voter
 		broker      int32
-		reported    bool
+		effect      string
 	}{
-		"mapped":         {"9093", "", two, 1, true},
-		"same port":      {"19093", "", two, 1, false},
-		"listed voters":  {"9093", "controller.quorum.voters=1@b:9093,2@a:9093", two, 1, false},
-		"single node":    {"9093", "", two[:1], 1, false},
-		"another broker": {"9093", "", two[:1], 3, true},
+		"mapped":         {"9093", "", two, 1, "fall back"},
+		"same port":      {"19093", "", two, 1, ""},
+		"listed voters":  {"9093", "controller.quorum.voters=1@b:9093,2@a:9093", two, 1, ""},
+		"single node":    {"9093", "", two[:1], 1, ""},
+		"another broker": {"9093", "", two[:1], 3, "fall back"},
 
-		"bound port among the servers":   {"9093", "controller.quorum.bootstrap.servers=a:9093,b:9093", two, 1, false},
-		"bound port as the first server": {"9093", "controller.quorum.bootstrap.servers=b:9093,c:9093", two, 1, false},
-		"only loopback as a server":      {"9093", "controller.quorum.bootstrap.servers=localhost:9093\nraft.advertised.host=b", two, 1, true},
+		"bound port among the servers":   {"9093", "controller.quorum.bootstrap.servers=a:9093,b:9093", two, 1, ""},
+		"bound port as the first server": {"9093", "controller.quorum.bootstrap.servers=b:9093,c:9093", two, 1, ""},
+		"only loopback as a server":      {"9093", "controller.quorum.bootstrap.servers=localhost:9093\nraft.advertised.host=b", two, 1, "loses its quorum"},
 	} {
 		cfg := loadProperties(t, "node.id=1\nprocess.roles=broker,controller\ncontroller.listener.names=CONTROLLER\n"+
 			"controller.quorum.bootstrap.servers=a:19093,b:19093\nadvertised.listeners=PLAINTEXT://b:9092,CONTROLLER://b:19093\n"+
@@ -35,7 +35,8 @@ func TestAMappedControllerPortIsReported(t *testing.T) {
 		log := &kraft.Log{Image: kraft.NewImage(), End: kraft.Position{Offset: 1}}
 		log.Image.Voters, log.Image.Brokers[c.broker] = c.voters, kraft.RegisterBroker{}
 		_, findings := ReadQuorum(log, nil, cfg)
-		if strings.Contains(fmt.Sprint(findings), "loses its quorum") != c.reported || findings.Err() != nil {
+		text := fmt.Sprint(findings)
+		if strings.Contains(text, "controller port") != (c.effect != "") || !strings.Contains(text, c.effect) || findings.Err() != nil {
 			t.Errorf("%s: findings %v", name, findings)
 		}
 	}
