@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
@@ -130,8 +131,21 @@ func (c *objectCopy) download(ctx context.Context, m *Manager) error {
 		c.lost = object.Losses{{Start: o.Start, End: o.End, Err: fmt.Errorf("%w: no intact object has offsets %d to %d", object.ErrCorrupt, o.Start, o.End-1)}}
 		return nil
 	}
+	err := objectstore.Confirm(func() error { return c.fetch(ctx, m) }, object.ErrCorrupt)
+	switch {
+	case err != nil && !isFault(err):
+		return fmt.Errorf("object %s: %w", c.key, err)
+	case err != nil && c.index == nil:
+		c.lose(o.Start, o.End, err)
+	}
+	return nil
+}
+
+// fetch is one attempt of download. If only chunks are corrupt, the error is c.lost.
+func (c *objectCopy) fetch(ctx context.Context, m *Manager) error {
+	c.index, c.lost = nil, nil
 	err := m.request(ctx, opGet, func(ctx context.Context) error {
-		body, err := m.o.Store.Get(ctx, c.key, 0, o.Size)
+		body, err := m.o.Store.Get(ctx, c.key, 0, c.source.Size)
 		if err != nil {
 			return err
 		}
@@ -142,13 +156,10 @@ func (c *objectCopy) download(ctx context.Context, m *Manager) error {
 	if err == nil {
 		err = c.verify()
 	}
-	switch {
-	case isFault(err):
-		c.lose(o.Start, o.End, err)
-	case err != nil:
-		return fmt.Errorf("object %s: %w", c.key, err)
+	if err == nil && len(c.lost) > 0 {
+		return c.lost
 	}
-	return nil
+	return err
 }
 
 func (c *objectCopy) lose(start, end int64, cause error) {

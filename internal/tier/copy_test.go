@@ -52,6 +52,10 @@ func TestACopyOmitsACorruptChunkOnlyWithConsent(t *testing.T) {
 	}
 
 	v.m.SetConsent(func(_ manifest.Partition, start, end int64) bool { return start == 1 && end == 3 })
+	store.Inject(storetest.CorruptDownload(0))
+	if _, err := v.copyObject(t.Context(), v.id, o, 0); !errors.Is(err, objectstore.ErrUnreliable) {
+		t.Fatalf("after a corrupt download of an intact chunk, the error is %v", err)
+	}
 	copied, err := v.copyObject(t.Context(), v.id, o, 0)
 	must(t, err)
 	content, err = objectstore.ReadAll(t.Context(), store, v.id.Key(copied.Name, manifest.KindData), copied.Size)

@@ -89,7 +89,7 @@ func (m *Manager) scan(ctx context.Context, prefix string, visit func(objectstor
 
 // load reads and decodes a whole object.
 func load[T any](ctx context.Context, m *Manager, key string, decode func([]byte) (T, error)) (value T, err error) {
-	err = m.request(ctx, opGet, func(ctx context.Context) error {
+	read := func(ctx context.Context) error {
 		content, err := objectstore.ReadAll(ctx, m.o.Store, key, manifest.MaxSize)
 		if err != nil {
 			return err
@@ -98,7 +98,8 @@ func load[T any](ctx context.Context, m *Manager, key string, decode func([]byte
 			return fmt.Errorf("%s: %w", key, err)
 		}
 		return nil
-	})
+	}
+	err = confirmed(key, func() error { return m.request(ctx, opGet, read) })
 	return value, err
 }
 

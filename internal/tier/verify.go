@@ -43,26 +43,18 @@ func (s storedObject) ReadAt(p []byte, off int64) (int, error) {
 	return len(p), nil
 }
 
-// errUnreliable is a failure of the store, and no fault of the object.
-var errUnreliable = errors.New("two downloads have different checksums; check the store, its proxies and the network")
-
-// confirmed repeats a check that finds corruption, because the download may be corrupt instead of the object. Operators
-// and repairs give up the records of a corrupt object. The errors contain the checksums, so equal downloads have equal ones.
-func (s storedObject) confirmed(check func() error) error {
-	first := check()
-	if !errors.Is(first, object.ErrCorrupt) {
-		return first
+// confirmed is objectstore.Confirm for a data object or a part of a manifest.
+func confirmed(key string, read func() error) error {
+	err := objectstore.Confirm(read, object.ErrCorrupt, manifest.ErrCorrupt)
+	if errors.Is(err, objectstore.ErrUnreliable) {
+		return fmt.Errorf("%s: %w", key, err)
 	}
-	second := check()
-	if errors.Is(second, object.ErrCorrupt) && second.Error() != first.Error() {
-		return fmt.Errorf("%s: %w", s.key, errUnreliable)
-	}
-	return second
+	return err
 }
 
 // verifyFooter returns the index of a data object, if the store has one that matches the manifest.
 func (s storedObject) verifyFooter(o manifest.Object) (index *object.Index, err error) {
-	err = s.confirmed(func() error {
+	err = confirmed(s.key, func() error {
 		index, err = s.readFooter(o)
 		return err
 	})
@@ -99,7 +91,7 @@ func (s storedObject) verify(o manifest.Object) error {
 
 // verifyChunks reads the records of a data object, and returns its corrupt chunks.
 func (s storedObject) verifyChunks(index *object.Index) (object.Losses, error) {
-	err := s.confirmed(func() error {
+	err := confirmed(s.key, func() error {
 		corrupt, err := s.readChunks(index)
 		if err == nil && len(corrupt) > 0 {
 			return corrupt

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
+	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
 
 // parallelReads is the number of concurrent requests of one call.
@@ -100,10 +101,13 @@ func (a *Archive) Points(ctx context.Context) (points []metadata.BackupPoint, er
 }
 
 func load[T any](ctx context.Context, store objectstore.Store, key string, decode func([]byte) (T, error)) (value T, err error) {
-	content, err := objectstore.ReadAll(ctx, store, key, point.MaxSize)
-	if err == nil {
-		value, err = decode(content)
-	}
+	err = objectstore.Confirm(func() error {
+		content, err := objectstore.ReadAll(ctx, store, key, point.MaxSize)
+		if err == nil {
+			value, err = decode(content)
+		}
+		return err
+	}, point.ErrCorrupt, manifest.ErrCorrupt)
 	return value, objectError(key, err)
 }
 

@@ -291,3 +291,21 @@ func TestAHistoryIsReadOnAfterAStoreError(t *testing.T) {
 		t.Errorf("the second call finds %d objects: %v", len(history.Ranges), err)
 	}
 }
+
+func TestACorruptDownloadLosesNothing(t *testing.T) {
+	for _, faults := range []int{0, 1} {
+		h := storeHistory(t)
+		if faults > 0 { // the rebuild reads the footers
+			h.must(h.store.Delete(t.Context(), h.keys["root"]))
+		}
+		before := h.store.Count(storetest.Get)
+		h.wantLost()
+		for i := range h.store.Count(storetest.Get) - before {
+			heal := h.store.Inject(storetest.CorruptDownload(i))
+			if history := h.wantLost(); len(history.Faults) > faults {
+				t.Errorf("download %d: %v", i, history.Faults)
+			}
+			heal()
+		}
+	}
+}

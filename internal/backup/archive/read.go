@@ -151,7 +151,7 @@ func (a *Archive) Salvage(ctx context.Context, ranges []Range, from, end int64) 
 	return func(yield func(record.Batch, error) bool) {
 		next := from
 		for r, src := range a.open(ctx, ranges) {
-			for b, err := range r.batches(src, next) {
+			for b, err := range r.batches(src, rangeReader{ctx, a.store, r}, next) {
 				loss, lost := errors.AsType[object.Loss](err)
 				switch {
 				case lost:
@@ -224,8 +224,9 @@ type failedRead struct{ err error }
 // ReadAt implements io.ReaderAt.
 func (f failedRead) ReadAt([]byte, int64) (int, error) { return 0, f.err }
 
-// batches yields the batches of a range that end above an offset. It continues after an object.Loss.
-func (r Range) batches(src io.ReaderAt, from int64) iter.Seq2[record.Batch, error] {
+// batches yields the batches of a range that end above an offset. It continues after an object.Loss. src may be an
+// earlier download, so what is corrupt there is read again from store.
+func (r Range) batches(src, store io.ReaderAt, from int64) iter.Seq2[record.Batch, error] {
 	return func(yield func(record.Batch, error) bool) {
 		// fail reports whether to continue.
 		fail := func(err error, start, end int64) bool {
@@ -236,7 +237,13 @@ func (r Range) batches(src io.ReaderAt, from int64) iter.Seq2[record.Batch, erro
 			yield(nil, err)
 			return false
 		}
-		x, err := r.index(src)
+		var x *object.Index
+		footerSource := src
+		err := objectstore.Confirm(func() (err error) {
+			x, err = r.index(footerSource)
+			footerSource = store
+			return err
+		}, object.ErrCorrupt)
 		if err != nil {
 			fail(err, r.Start, r.End)
 			return
@@ -249,7 +256,7 @@ func (r Range) batches(src io.ReaderAt, from int64) iter.Seq2[record.Batch, erro
 				return
 			}
 			for _, c := range chunks {
-				for b, err := range c.Batches(p[c.Pos-first.Pos:][:c.Size]) {
+				for b, err := range chunkBatches(c, p[c.Pos-first.Pos:][:c.Size], store) {
 					if err != nil && !fail(err, c.Base, c.End) || err == nil && b.LastOffset() >= from && !yield(b, nil) {
 						return
 					}
@@ -257,6 +264,16 @@ func (r Range) batches(src io.ReaderAt, from int64) iter.Seq2[record.Batch, erro
 			}
 		}
 	}
+}
+
+// chunkBatches is Chunk.Batches, but replaces corrupt bytes with a new download.
+func chunkBatches(c object.Chunk, p []byte, store io.ReaderAt) iter.Seq2[record.Batch, error] {
+	if c.Verify(object.Checksum(0, p)) != nil {
+		if err := c.Read(store, p); err != nil {
+			return func(yield func(record.Batch, error) bool) { yield(nil, err) }
+		}
+	}
+	return c.Batches(p)
 }
 
 // requests divides chunks into runs of about readBytes.

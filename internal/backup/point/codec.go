@@ -53,7 +53,7 @@ func unseal(magic string, p []byte, m proto.Message) error {
 	case end <= len(magic) || string(p[:len(magic)]) != magic:
 		return fmt.Errorf("%w: the object is truncated or has another format", ErrCorrupt)
 	case crc32.Checksum(p[:end], castagnoli) != binary.BigEndian.Uint32(p[end:]):
-		return fmt.Errorf("%w: the checksum does not match", ErrCorrupt)
+		return fmt.Errorf("%w: the checksum does not match (computed %08x)", ErrCorrupt, crc32.Checksum(p[:end], castagnoli))
 	case p[len(magic)] != format:
 		return fmt.Errorf("%w: it has format %d, and this release reads format %d; upgrade Chronik", ErrNewer, p[len(magic)], format)
 	}

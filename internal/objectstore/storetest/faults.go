@@ -44,6 +44,7 @@ const (
 	Hang                     // it waits until the rule is healed, and then succeeds
 	LoseResponse             // it takes effect after the delay, and fails
 	Late                     // it fails immediately, and takes effect after a delay that is not 0, or when the rule is healed
+	Corrupt                  // a download has a wrong first byte, but the object stays intact
 )
 
 // Rule selects requests and their fault. The first matching rule applies.
@@ -55,6 +56,14 @@ type Rule struct {
 	Delay time.Duration
 	Mode  Mode
 	Err   error // nil means ErrInjected
+}
+
+// CorruptDownload returns a rule that corrupts one download, after skipping some.
+func CorruptDownload(skip int64) Rule {
+	return Rule{Ops: Get, Mode: Corrupt, Times: 1, When: func() bool {
+		skip--
+		return skip < 0
+	}}
 }
 
 type injection struct {
@@ -214,14 +223,31 @@ func (f *Faults) Put(ctx context.Context, key string, src io.ReaderAt, size int6
 
 // Get implements objectstore.Store.
 func (f *Faults) Get(ctx context.Context, key string, off, length int64) (io.ReadCloser, error) {
-	if err := f.apply(ctx, f.match(Get, key), noEffect); err != nil {
+	in := f.match(Get, key)
+	if err := f.apply(ctx, in, noEffect); err != nil {
 		return nil, err
 	}
 	body, err := f.store.Get(ctx, key, off, length)
 	if err != nil {
 		return nil, err
 	}
+	if in != nil && in.Mode == Corrupt {
+		body = &corruptBody{ReadCloser: body}
+	}
 	return countedBody{body, f}, nil
+}
+
+type corruptBody struct {
+	io.ReadCloser
+	changed bool
+}
+
+func (b *corruptBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if n > 0 && !b.changed {
+		p[0], b.changed = p[0]^1, true
+	}
+	return n, err
 }
 
 type countedBody struct {

@@ -133,7 +133,7 @@ func newDecoder(b []byte, magic string) *decoder {
 	case string(b[:len(magic)]) != magic:
 		d.err = fmt.Errorf("%w: it does not start with %s", ErrCorrupt, magic)
 	case binary.BigEndian.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli):
-		d.err = fmt.Errorf("%w: CRC mismatch; it was truncated or modified", ErrCorrupt)
+		d.err = fmt.Errorf("%w: CRC mismatch (computed %08x); it was truncated or modified", ErrCorrupt, crc32.Checksum(b[:end], castagnoli))
 	case b[len(magic)] != format:
 		d.err = fmt.Errorf("%w: it has format %d, but this version reads %d; upgrade this node", ErrNewer, b[len(magic)], format)
 	default:

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 
+	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -119,7 +120,15 @@ func (x *Index) decodeAborted(p []byte) error {
 func int64At(p []byte, at int) int64 { return int64(be.Uint64(p[at:])) }
 
 // ReadIndex finds and decodes the footer of an object without the help of a manifest.
-func ReadIndex(r io.ReaderAt, size int64) (*Index, error) {
+func ReadIndex(r io.ReaderAt, size int64) (x *Index, err error) {
+	err = objectstore.Confirm(func() error {
+		x, err = readIndex(r, size)
+		return err
+	}, ErrCorrupt)
+	return x, err
+}
+
+func readIndex(r io.ReaderAt, size int64) (*Index, error) {
 	p, err := readTail(r, size, trailerSize)
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -82,6 +83,16 @@ func (c Chunk) Verify(crc uint32) error {
 	return nil
 }
 
+// Read reads and verifies the bytes of the chunk. p must have its size.
+func (c Chunk) Read(src io.ReaderAt, p []byte) error {
+	return objectstore.Confirm(func() error {
+		if _, err := src.ReadAt(p, c.Pos); err != nil {
+			return err
+		}
+		return c.Verify(Checksum(0, p))
+	}, ErrCorrupt)
+}
+
 // Batches verifies the bytes of the chunk and iterates over its batches. It stops after an error.
 func (c Chunk) Batches(p []byte) iter.Seq2[record.Batch, error] {
 	return func(yield func(record.Batch, error) bool) {
@@ -108,7 +119,7 @@ func (x *Index) LastEpoch(src io.ReaderAt) (offset int64, epoch int32, err error
 	var last record.Batch
 	for _, chunk := range slices.Backward(x.Chunks) {
 		content := make([]byte, chunk.Size)
-		if _, err := src.ReadAt(content, chunk.Pos); err != nil {
+		if err := chunk.Read(src, content); err != nil && !errors.Is(err, ErrCorrupt) {
 			return -1, -1, err
 		}
 		for batch, err := range chunk.Batches(content) {

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/tier/cache"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
@@ -20,11 +22,14 @@ const bufferBytes = 256 << 10
 
 var buffers = sync.Pool{New: func() any { return new([bufferBytes]byte) }}
 
-// request runs one request for a range that describes or contains some offsets, and records its outcome.
+// request runs a request for a range that describes or contains some offsets, and records its outcome. It repeats one
+// that finds corruption.
 func (h *history) request(ctx context.Context, what cache.Range, offsets manifest.Extent, do func(context.Context) error) error {
 	r := h.r
-	r.metrics.requests.Inc()
-	err := do(ctx)
+	err := objectstore.Confirm(func() error {
+		r.metrics.requests.Inc()
+		return do(ctx)
+	}, object.ErrCorrupt, manifest.ErrCorrupt)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -58,12 +63,17 @@ func (h *history) download(b block) cache.DownloadFunc {
 		if err := r.awaitQuota(ctx, what.Size); err != nil {
 			return err
 		}
+		written := false
 		return h.request(ctx, what, b.offsets(), func(ctx context.Context) error {
 			body, err := r.o.Store.Get(ctx, what.Key, what.Pos, what.Size)
 			if err != nil {
 				return err
 			}
 			defer body.Close()
+			if written { // w has bytes of the corrupt download, so this one only decides the cause
+				return cmp.Or(r.copyVerified(ctx, io.Discard, body, b), objectstore.ErrUnreliable)
+			}
+			written = true
 			return r.copyVerified(ctx, w, body, b)
 		})
 	}

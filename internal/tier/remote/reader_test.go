@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
 
@@ -219,7 +220,7 @@ func TestFailuresNameTheirCauseAndHeal(t *testing.T) {
 					}
 				}
 				if p, n := r.Problems(), r.store.Count(storetest.Get); len(p) != 1 || p[0].Kind != problem.ObjectStore ||
-					!strings.Contains(p[0].Detail, cause) || n > 5 {
+					!strings.Contains(p[0].Detail, cause) || n > 7 {
 					r.t.Errorf("after %d requests: %+v", n, p)
 				}
 				lost := cause == "truncated" || cause == "does not exist" || cause == "CRC-32C"
@@ -310,6 +311,25 @@ func TestARepairWithdrawsOnlyTheReportsOfItsObjects(t *testing.T) {
 			if p := r.Problems(); len(p) != remaining {
 				r.t.Errorf("after the error %v and a repair: %+v", err, p)
 			}
+		})
+	}
+}
+
+func TestACorruptDownloadIsReportedAsNoLoss(t *testing.T) {
+	for i := range int64(4) { // the root, the page, the footer and the block
+		withReader(t, nil, func(r *rig) {
+			l := r.log(1, r.object(0, run(0, 3, 40_000)))
+			r.store.Inject(storetest.CorruptDownload(i))
+			if _, _, err := r.read(l, at(0)); err != nil && !errors.Is(err, objectstore.ErrUnreliable) {
+				r.t.Errorf("download %d: %v", i, err)
+			}
+			if p := r.Problems(); strings.Contains(fmt.Sprint(p), "topic truncate") {
+				r.t.Errorf("download %d: %+v", i, p)
+			}
+			wait.For(r.t, "the records", func() error {
+				_, _, err := r.read(l, at(0))
+				return err
+			})
 		})
 	}
 }
