@@ -2,6 +2,7 @@
 package logdirs
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -69,7 +70,9 @@ func (c *cluster) write(n, size int) {
 }
 
 func (c *cluster) writeNext(k *kgo.Client, partition, size int) error {
-	value := fmt.Appendf(nil, "%-*d", size, c.written[partition])
+	number := strconv.Itoa(c.written[partition])
+	value := bytes.Repeat([]byte(" "), max(size, len(number))) // fmt's padding is slow under the race detector
+	copy(value, number)
 	err := k.ProduceSync(c.Ctx, &kgo.Record{Topic: orders, Partition: int32(partition), Value: value}).FirstErr()
 	if err == nil {
 		c.written[partition]++

@@ -221,8 +221,7 @@ func (c *cluster) fill(n *testcluster.Node, percents [3]uint64) {
 		c.Must(err)
 		f, err := files.Create("/filler")
 		c.Must(err)
-		_, err = f.WriteAt(make([]byte, free-total/100*(100-percent)), 0)
-		c.Must(err)
+		c.Must(f.Truncate(int64(free - total/100*(100-percent)))) // takes capacity, but no memory
 		c.Must(f.Close())
 	}
 }
