@@ -85,7 +85,10 @@ func TestMoveFromKafka(t *testing.T) {
 	clicks := map[string]*string{"retention.ms": kadm.StringPtr("86400000"), "write.caching": kadm.StringPtr("true")}
 	createTopic(ctx, t, cl.Bootstrap(), "clicks", clicks)
 	writeVaried(ctx, t, cl.Bootstrap(), "clicks", 0, 100)
+	abort(ctx, t, cl.Bootstrap(), "clicks")
+	writeVaried(ctx, t, cl.Bootstrap(), "clicks", 100, 100)
 	back := strings.Replace(fill.Replace(settings[0]), "kafka->chronik.enabled = true\n", settings[1], 1)
+	back += "topics = orders\n" // left from the migration to Chronik
 	for _, topic := range []string{"config.storage", "offset.storage", "status.storage", "offset-syncs.topic", "checkpoints.topic", "heartbeats.topic"} {
 		back += topic + ".replication.factor = 1\n" // this Kafka is a single node
 	}
