@@ -45,14 +45,9 @@ func drillOf(img *metadata.Image, req *mirrorv1.RevertRequest) group.Drill {
 		if t == nil || t.Mirror.GetMirror() != req.GetMirror() || t.Mirroring() {
 			continue
 		}
-		drill[name] = group.DrillTopic{ID: t.ID, Undone: true, SinceMillis: t.Mirror.GetSinceMs(), Aborted: firstAborted(t), AtSource: map[string]bool{}}
+		drill[name] = group.DrillTopic{ID: t.ID, Undone: true, SinceMillis: t.Mirror.GetSinceMs(), Aborted: firstAborted(t)}
 		if t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER {
 			failover = min(failover, t.Mirror.GetSinceMs())
-		}
-	}
-	for _, c := range req.GetAtSource() {
-		if t, found := drill[c.GetTopic()]; found {
-			t.AtSource[string(c.GetGroup())] = true
 		}
 	}
 	for t := range img.MirrorTopics(req.GetMirror()) {
@@ -65,8 +60,13 @@ func drillOf(img *metadata.Image, req *mirrorv1.RevertRequest) group.Drill {
 		}
 	}
 	for name, t := range drill {
-		t.FirstMillis = min(t.SinceMillis, failover)
+		t.FirstMillis, t.AtSource = min(t.SinceMillis, failover), map[string]bool{}
 		drill[name] = t
+	}
+	for _, c := range req.GetAtSource() {
+		if t, found := drill[c.GetTopic()]; found {
+			t.AtSource[string(c.GetGroup())] = true
+		}
 	}
 	return drill
 }

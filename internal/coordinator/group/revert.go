@@ -115,26 +115,41 @@ type groupDrill struct {
 	// resident is set if the group was consuming here before the drill. Many clients commit a partition only after its first
 	// record, so that also applies to the partitions without an earlier commit.
 	resident bool
+	// moved has the topics in which it was. Copied offsets are judged by topic, because a group can move in steps.
+	moved map[string]bool
 }
 
 func (d Drill) of(id string, g *group) groupDrill {
+	of := groupDrill{Drill: d, id: id, moved: map[string]bool{}}
 	for _, c := range g.offsets {
 		leftByFailback := c.rewound() && !c.Local
 		if d.predates(&c) && !leftByFailback {
-			return groupDrill{Drill: d, id: id, resident: true}
+			of.resident = true
+			of.moved[c.Topic] = of.moved[c.Topic] || c.Replaced.firstCommit() < d[c.Topic].FirstMillis
 		}
 	}
-	return groupDrill{Drill: d, id: id}
+	return of
+}
+
+// covers reports whether an offset is a client's commit in a topic of the drill, and does not belong to a later failover.
+func (d Drill) covers(c *Committed) bool {
+	t, found := d[c.Topic]
+	return found && c.Replaced != nil && (t.UntilMillis == 0 || c.Replaced.firstCommit() < t.UntilMillis)
 }
 
 // reverts reports whether an offset belongs to the drill. A group that the source does not have keeps its progress in the
 // topics that have remained copies.
 func (d groupDrill) reverts(c *Committed) bool {
-	t, found := d.Drill[c.Topic]
-	if !found || c.Replaced == nil || t.UntilMillis > 0 && c.Replaced.firstCommit() >= t.UntilMillis {
+	t := d.Drill[c.Topic]
+	switch {
+	case !d.covers(c):
 		return false
+	case d.predates(c):
+		return t.Undone && t.AtSource[d.id]
+	case c.wasCopied():
+		return t.AtSource[d.id] || !d.moved[c.Topic]
 	}
-	return t.AtSource[d.id] || !d.predates(c) && (c.wasCopied() || t.Undone && !d.resident)
+	return t.Undone && (t.AtSource[d.id] || !d.resident)
 }
 
 // used reports whether a client has committed an offset in an undone topic since the last truncation.
@@ -153,8 +168,11 @@ func (d groupDrill) changes(c *Committed) bool {
 	return d.reverts(c) || d.used(c) || d.passedAborted(c)
 }
 
-// keeps reports whether an offset in an undone topic can cover input whose results the undo discards.
-func (d groupDrill) keeps(c *Committed) bool { return d.used(c) && !d.reverts(c) }
+// keeps reports whether an offset stays although it can cover input whose results the undo discards.
+func (d groupDrill) keeps(c *Committed) bool {
+	inDrill := d.covers(c) && c.CommitMillis >= d.Drill[c.Topic].SinceMillis
+	return (d.used(c) || inDrill) && !d.reverts(c)
+}
 
 // Reversion names the groups that the end of a drill affects.
 type Reversion struct {

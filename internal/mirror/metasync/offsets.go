@@ -39,10 +39,15 @@ func (p *pass) read(ctx context.Context, topics []*metadata.Topic, stable bool) 
 	if r.listed, err = p.listTopics(ctx); err != nil {
 		return nil, err
 	}
-	if t := r.listed[metadata.OffsetsTopic]; t != nil && t.offline && len(p.mirror.GetGroups()) > 0 { // brokers omit its groups silently
-		r.groups.errs = append(r.groups.errs, fmt.Errorf("cannot list all groups, because a partition of the source's %s has no leader", metadata.OffsetsTopic))
-	}
+	p.checkCoordinators(r.groups, r.listed)
 	return r, nil
+}
+
+// checkCoordinators records an error if some groups have no coordinator, because the brokers omit them silently.
+func (p *pass) checkCoordinators(groups *sourceGroups, listed map[string]*sourceTopic) {
+	if t := listed[metadata.OffsetsTopic]; t != nil && t.offline && len(p.mirror.GetGroups()) > 0 {
+		groups.errs = append(groups.errs, fmt.Errorf("cannot list all groups, because a partition of the source's %s has no leader", metadata.OffsetsTopic))
+	}
 }
 
 // readLocal returns the status of the mirror's partitions, by topic and index, and the status of its schemas.

@@ -2,6 +2,8 @@ package metasync
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -10,6 +12,11 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
+
+// errUnknownSubscription names no group, because the caller may lack DESCRIBE on it.
+var errUnknownSubscription = errors.New("a group that has committed here also has members there, whose topics are unknown, as during a rebalance; " +
+	"repeat the command when 'chronik-server group list' shows the source's groups as stable, " +
+	"or keep that group's offsets with 'chronik-server mirror alter --exclude-groups'")
 
 // TopicConfig is the configuration of a source topic.
 type TopicConfig struct {
@@ -70,34 +77,43 @@ func ReadValues(ctx context.Context, client *source.Client, entries []metadata.M
 	return values, nil
 }
 
-// ReadConsumers returns those of some consumer groups that a mirror selects, and whose members consume the topics at its source.
-func ReadConsumers(ctx context.Context, client *source.Client, m *clusterv1.Mirror, ids [][]byte,
-	topics []string,
-) ([]*mirrorv1.RevertRequest_Consumer, error) {
+// ReadConsumers returns the topics that some consumer groups consume at the source, if the mirror selects those groups.
+// It fails if they are unknown, because an undo makes a group skip records after a wrong guess in either direction.
+func ReadConsumers(ctx context.Context, client *source.Client, m *clusterv1.Mirror, ids [][]byte) ([]*mirrorv1.RevertRequest_Consumer, error) {
 	selection, err := mirror.NewSelection(m)
-	if err != nil {
+	if err != nil || !slices.ContainsFunc(ids, func(id []byte) bool { return selection.Group(string(id)) }) {
 		return nil, err
 	}
 	p := &pass{mirror: m, selection: selection, client: client}
-	listed := p.readGroups(ctx, nil, false)
-	if len(listed.errs) > 0 {
-		return nil, listed.errs[0]
+	groups := p.readGroups(ctx, nil, false)
+	listed, _, err := listTopics(ctx, client)
+	if err != nil {
+		return nil, err
 	}
-	named, anyTopic := &sourceGroups{byID: map[string]*sourceGroup{}}, map[string][]sourceOffset{}
-	for _, topic := range topics {
-		anyTopic[topic] = nil
+	p.checkCoordinators(groups, listed)
+	if len(groups.errs) > 0 {
+		return nil, fmt.Errorf("%w; repeat the command when the source is healthy", groups.errs[0])
 	}
+	var active []*sourceGroup
 	for _, id := range ids {
-		if g := listed.byID[string(id)]; g != nil && g.typ != typeShare {
-			g.offsets, named.byID[g.id] = anyTopic, g // a group in a rebalance counts for all topics, which at worst repeats work
+		if g := groups.byID[string(id)]; g != nil && g.mayBeActive && g.typ != typeShare {
+			active = append(active, g)
 		}
 	}
-	active, err := p.activeGroups(ctx, named)
+	known, err := p.readSubscriptions(ctx, active)
+	if err != nil {
+		return nil, err
+	}
 	var consumers []*mirrorv1.RevertRequest_Consumer
-	for _, topic := range topics {
-		for _, id := range active[topic] {
-			consumers = append(consumers, &mirrorv1.RevertRequest_Consumer{Group: []byte(id), Topic: topic})
+	for _, g := range active {
+		topics, found := known[g.id]
+		if !found {
+			return nil, errUnknownSubscription
+		}
+		slices.Sort(topics)
+		for _, topic := range slices.Compact(topics) {
+			consumers = append(consumers, &mirrorv1.RevertRequest_Consumer{Group: []byte(g.id), Topic: topic})
 		}
 	}
-	return consumers, err
+	return consumers, nil
 }

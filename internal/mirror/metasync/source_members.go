@@ -16,12 +16,31 @@ type subscriptions map[string][]string
 // activeGroups returns the groups whose members consume each topic. If the source does not reveal a group's topics, as
 // during a rebalance, they are those of its offsets.
 func (p *pass) activeGroups(ctx context.Context, groups *sourceGroups) (map[string][]string, error) {
+	active := slices.DeleteFunc(groups.sorted(), func(g *sourceGroup) bool { return !g.mayBeActive })
+	known, err := p.readSubscriptions(ctx, active)
+	if err != nil {
+		return nil, err
+	}
+	byTopic := map[string][]string{}
+	for _, g := range active {
+		topics, ok := known[g.id]
+		if !ok {
+			topics = slices.Collect(maps.Keys(g.offsets))
+		}
+		slices.Sort(topics)
+		for _, topic := range slices.Compact(topics) {
+			byTopic[topic] = append(byTopic[topic], g.id)
+		}
+	}
+	return byTopic, nil
+}
+
+func (p *pass) readSubscriptions(ctx context.Context, active []*sourceGroup) (subscriptions, error) {
 	type route struct {
 		broker int32
 		typ    string
 	}
 	routes := map[route][]string{}
-	active := slices.DeleteFunc(groups.sorted(), func(g *sourceGroup) bool { return !g.mayBeActive })
 	for _, g := range active {
 		routes[route{g.coordinator, g.typ}] = append(routes[route{g.coordinator, g.typ}], g.id)
 	}
@@ -42,18 +61,7 @@ func (p *pass) activeGroups(ctx context.Context, groups *sourceGroups) (map[stri
 			}
 		}
 	}
-	byTopic := map[string][]string{}
-	for _, g := range active {
-		topics, ok := known[g.id]
-		if !ok {
-			topics = slices.Collect(maps.Keys(g.offsets))
-		}
-		slices.Sort(topics)
-		for _, topic := range slices.Compact(topics) {
-			byTopic[topic] = append(byTopic[topic], g.id)
-		}
-	}
-	return byTopic, nil
+	return known, nil
 }
 
 func (s subscriptions) describeClassic(ctx context.Context, broker kmsg.Requestor, ids []string) error {

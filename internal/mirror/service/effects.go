@@ -82,7 +82,7 @@ func (s *Service) findAtSource(ctx context.Context, plan *adminv1.ReverseMirrorR
 	if err != nil {
 		return nil, err
 	}
-	consumers, err := metasync.ReadConsumers(ctx, client, plan.GetMirror(), groups, topicNames(plan.GetTopics()))
+	consumers, err := metasync.ReadConsumers(ctx, client, plan.GetMirror(), groups)
 	if err != nil {
 		return nil, sourceError(plan.GetMirror().GetName(), err)
 	}

@@ -3,6 +3,7 @@ package mirror_test
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
@@ -217,5 +218,49 @@ func TestAFailbackReplacesAnOffsetThatAnUndoHasKept(t *testing.T) {
 		_, err = mirrors.Reverse(dst.Ctx, dst.Kafka, failback)
 		dst.Must(err)
 		dst.awaitOffset("app", "t", 1)
+	})
+}
+
+func TestAMovedGroupKeepsAPartitionThatItFirstCommitsInADrill(t *testing.T) {
+	for _, drilled := range []string{"wide", "quiet"} {
+		t.Run(drilled, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				src, dst := startGroupDrill(t)
+				src.CreateTopic("wide", 2, -1)
+				src.Produce("wide", 0, "a", "b", "c")
+				for _, group := range []string{"early", "moved"} {
+					src.commitOffset(group, "wide", 1)
+					dst.awaitOffset(group, "wide", 1)
+					dst.Must(dst.Admin.CommitAllOffsets(dst.Ctx, group, kadm.Offsets{"wide": {1: {Topic: "wide", Partition: 1}}}))
+				}
+				src.joinGroup("early", "wide")
+				awaitOffsetCopy(src, dst)
+				dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER, drilled)
+				dst.awaitWritable(drilled)
+				dst.commitOffset("early", "wide", 3)
+				dst.commitOffset("moved", "wide", 3)
+				endDrill(src, dst)
+				dst.awaitOffset("early", "wide", 1)
+				dst.awaitOffset("moved", "wide", 3)
+			})
+		})
+	}
+}
+
+func TestAnUndoNamesAGroupThatKeepsItsProgressInAnotherTopic(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startGroupDrill(t)
+		for _, group := range []string{"app", "idle"} {
+			src.commitOffset(group, "t", 1)
+			dst.awaitOffset(group, "t", 1)
+			dst.commitOffset(group, "t", 2)
+		}
+		awaitOffsetCopy(src, dst)
+		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "quiet")
+		dst.awaitWritable("quiet")
+		dst.commitOffset("app", "t", 3)
+		plan, err := dst.undo(false)
+		dst.Must(err)
+		wantText(t, mirrors.Texts(plan.GetKeptGroups()), `^\[app\]$`)
 	})
 }
