@@ -101,7 +101,7 @@ func New(o Options) (*Manager, error) {
 		return nil, err
 	}
 	m.loadContents()
-	// A node that has had only this directory may need it until the cluster supports several. It is cordoned afterward.
+	// A node that has had only this directory may need it until the cluster supports several; see separateMetadata.
 	separate := p.Fresh || m.members.several() || len(o.Layout.Secondaries()) > 0
 	if err := m.primary.open(separate && !listsPath(c.LogDirs, p.Path)); err != nil {
 		return nil, err

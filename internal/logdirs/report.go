@@ -52,6 +52,7 @@ func (m *Manager) synchronize(ctx context.Context) {
 	r := &m.report
 	m.forgetFormerPaths()
 	m.applyCordons()
+	m.separateMetadata()
 	m.giveUpObsolete()
 	// A directory is given up after its successor was opened. The controller must know the successor before the
 	// replicas are copied again, or they would go to the other directories.
@@ -65,6 +66,20 @@ func (m *Manager) synchronize(ctx context.Context) {
 		r.awaited = awaited
 		m.set.SetAwaited(awaited)
 		m.o.Replicas.DirectoriesChanged()
+	}
+}
+
+// separateMetadata stops placing logs in a metadata directory that has left log.dirs, as soon as the controller accepts replicas
+// in another directory. A cordon is not enough, because placement falls back to cordoned directories.
+func (m *Manager) separateMetadata() {
+	p := m.primary
+	succeeds := func(d *disk) bool { return d != p && m.listedInImage(d.id) }
+	if p.logs.MetadataOnly() || listsPath(m.o.Config().LogDirs, p.path) || !slices.ContainsFunc(m.logDisks(), succeeds) {
+		return
+	}
+	p.logs.SetMetadataOnly()
+	if err := m.checkAnyOnline(); err != nil { // the other directory may just have failed
+		m.o.Fail(err)
 	}
 }
 

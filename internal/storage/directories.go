@@ -164,7 +164,7 @@ func (s *Directories) ClockReliable() bool {
 func (s *Directories) CopyRoom() int64 {
 	room := int64(math.MinInt64)
 	for _, d := range s.All() {
-		if !d.metadataOnly {
+		if !d.MetadataOnly() {
 			room = max(room, d.CopyRoom())
 		}
 	}

@@ -35,7 +35,7 @@ type Directory struct {
 	blocked      func() bool
 	abandoned    atomic.Int32   // running calls that Try no longer waits for
 	lingering    sync.WaitGroup // of the same calls
-	metadataOnly bool
+	metadataOnly atomic.Bool
 	cordoned     atomic.Bool
 	slow         atomic.Bool
 	clock        clock.Clock
@@ -127,7 +127,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	}
 	o.TailBytes /= int64(set.shares)
 	d := &Directory{
-		id: o.ID, set: set, failure: o.Failure, blocked: o.Blocked, metadataOnly: o.MetadataOnly, metrics: set.metrics, searches: set.searches,
+		id: o.ID, set: set, failure: o.Failure, blocked: o.Blocked, metrics: set.metrics, searches: set.searches,
 		fs: o.FS, path: o.Path, clock: o.Clock, logger: o.Logger, onFlush: o.OnFlush, onFail: o.OnFail, onCorruption: o.OnCorruption, needed: o.Needed,
 		opened: time.Now(), clean: o.Clean, bootID: o.BootID, reserve: o.Reserve, retainNow: make(chan struct{}, 1), defaults: o.Defaults,
 		reclaims:        make(chan int64, 1),
@@ -138,6 +138,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 		maxProducers:   maxAllProducers,
 		logs:           map[logKey]*Log{}, missing: map[string]checkpointEntry{}, deleted: map[string]uint64{},
 	}
+	d.metadataOnly.Store(o.MetadataOnly)
 	d.SetProducerExpiration(cmp.Or(o.ProducerExpiration, 24*time.Hour))
 	if d.clock == nil {
 		d.clock = clock.Wall{}

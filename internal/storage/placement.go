@@ -47,7 +47,10 @@ func (d *Directory) SetSlow(slow bool) { d.slow.Store(slow) }
 func (d *Directory) Slow() bool { return d.slow.Load() }
 
 // MetadataOnly reports whether the directory gets no new logs, because it is not one of log.dirs.
-func (d *Directory) MetadataOnly() bool { return d.metadataOnly }
+func (d *Directory) MetadataOnly() bool { return d.metadataOnly.Load() }
+
+// SetMetadataOnly excludes the directory from placement. It keeps its logs.
+func (d *Directory) SetMetadataOnly() { d.metadataOnly.Store(true) }
 
 // LacksSpace reports whether the disk is full or nearly full.
 func (d *Directory) LacksSpace() bool {
@@ -85,7 +88,7 @@ func (s *Directories) Place(id LogID, usable func(*Directory) bool) (*Directory,
 	p := &s.placement
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	dirs := slices.DeleteFunc(slices.Clone(s.All()), func(d *Directory) bool { return d.metadataOnly || d.Err() != nil || !usable(d) })
+	dirs := slices.DeleteFunc(slices.Clone(s.All()), func(d *Directory) bool { return d.MetadataOnly() || d.Err() != nil || !usable(d) })
 	if len(dirs) == 0 {
 		return nil, ErrNoDirectory
 	}
