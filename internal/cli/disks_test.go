@@ -240,6 +240,49 @@ func TestADrainDoesNotCountADirectoryThatIsCordonedUnderItsFormerPath(t *testing
 	d.serve(0, func() {
 		d.await("cluster disk", "cordoned", 2)
 		d.expect("node drain 0 --dir @a --dry-run", false, "other directories are cordoned")
+		d.expect("node uncordon 0 --dir @c", true, "is cordoned", "former path")
+		d.expect("node uncordon 0 --dir @b", true, "is active")
+		d.await("node uncordon 0 --dir @c", "is active", 1)
+	})
+}
+
+func TestAMetadataDirectoryThatLeavesLogDirsAcceptsNoReplicas(t *testing.T) {
+	t.Parallel()
+	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
+	d.options = strings.Fields(d.expand("-o log.dirs=@a"))
+	d.serve(0, func() {
+		d.expect("topic create orders --partitions 1", true, "orders")
+		d.await("cluster disk --partitions --topic orders", "orders ", 1)
+	})
+	d.options = strings.Fields(d.expand("-o log.dirs=@b,@c -o metadata.log.dir=@a -o cordoned.log.dirs=@c"))
+	d.serve(0, func() {
+		d.await("node drain 0 --dir @b --dry-run", "other directories are cordoned", 1)
+		d.expect("node uncordon 0 --dir @a", true, "is cordoned", "add it to log.dirs")
+		d.expect("node drain 0 --dir @a --timeout 1m", true, "is drained")
+	})
+}
+
+func TestADrainSeesALostDirectoryBehindANewOne(t *testing.T) {
+	t.Parallel()
+	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
+	d.options = strings.Fields(d.expand("-o log.dirs=@b,@c -o metadata.log.dir=@a"))
+	d.serve(0, func() {
+		d.expect("topic create orders --partitions 2", true, "orders")
+		d.await("cluster disk --partitions --topic orders", "orders ", 2)
+		for _, dir := range []string{"@b", "@c"} { // a move waits until the controller has recorded the directory
+			d.expect("node drain 0 --timeout 1m --dir "+dir, true, "is drained")
+			d.expect("node uncordon 0 --dir "+dir, true, "is active")
+			d.await("cluster disk", "cordoned", 0)
+		}
+	})
+	if err := errors.Join(os.RemoveAll(d.expand("@b")), os.RemoveAll(d.expand("@c"))); err != nil {
+		t.Fatal(err)
+	}
+	d.options = append(d.options, "-o", "replace.disk=true")
+	d.serve(1, func() {
+		d.expect("node replace-disk 0 @c", true, "is replaced")
+		d.await("cluster disk", "offline", 0)
+		d.expect("node drain 0 --dir @b --dry-run", true, "to copy from other nodes")
 	})
 }
 

@@ -109,6 +109,9 @@ func (m *Manager) outOfSync(name storage.LogID) bool {
 	return slices.Contains(p.Replicas, m.node) && !slices.Contains(p.ISR, m.node)
 }
 
+// Missing reports whether a directory that was last seen at a path is offline. A new directory may have taken the path.
+func (m *Manager) Missing(path string) bool { return len(m.members.missingAt(path)) > 0 }
+
 // AwaitedElsewhere returns the offline directories whose replicas a drain of the given path does not copy.
 func (m *Manager) AwaitedElsewhere(path string) []metadata.ID {
 	here := m.members.missingAt(path)

@@ -56,6 +56,8 @@ type Server struct {
 	AwaitedElsewhere func(path string) []metadata.ID
 	// HasMetadata is logdirs.Manager.HasMetadata.
 	HasMetadata func(path string) bool
+	// MissingDirectory is logdirs.Manager.Missing.
+	MissingDirectory func(path string) bool
 	// Devices is logdirs.Manager.Devices.
 	Devices func() map[string]uint64
 	// ListedPaths is logdirs.Manager.ListedPaths.

@@ -117,18 +117,19 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 			"uncordon one of them, or omit --dir to drain the node", d)
 	}
 	targets = byFileSystem(targets, needed.GetDevices())
-	if dirs[d.Path].Err != nil {
+	offline := d.offline(dirs, needed)
+	if offline {
 		if names, size := oversizedCopies(dirs, targets, needed.GetReplicas(), c.replicaSizes(ctx)); size > 0 {
 			return dirDrain{}, fmt.Errorf("cannot drain %s: no other directory has room left for %s (%s); replace a failed disk, %s",
 				d, metadata.Clip(strings.Join(names, " ")), text.FormatBytes(size), spaceAdvice)
 		}
 	}
-	work := dirWork(d, dirs, needed.GetReplicas(), false)
+	work := dirWork(d, dirs, needed.GetReplicas(), offline)
 	if names := oversized(dirs[d.Path], targets); len(names) > 0 {
 		work.Waiting = append(work.Waiting, "no other directory has room for "+metadata.Clip(strings.Join(names, " "))+"; "+spaceAdvice)
 	}
 	return dirDrain{
-		nodeDir: d, Offline: dirs[d.Path].Err != nil, Metadata: needed.GetMetadataDirectory(), Replicas: work.GetPartitions(), Bytes: work.GetBytes(),
+		nodeDir: d, Offline: offline, Metadata: needed.GetMetadataDirectory(), Replicas: work.GetPartitions(), Bytes: work.GetBytes(),
 		Waiting: client.NonNil(work.GetWaiting()),
 	}, nil
 }
@@ -136,8 +137,7 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 // targetDirs returns the directories of a node, other than d, that accept replicas.
 func (c *connection) targetDirs(ctx context.Context, d nodeDir, dirs kadm.DescribedLogDirs, devices map[string]uint64) ([]kadm.DescribedLogDir, error) {
 	targets := slices.DeleteFunc(dirs.Sorted(), func(o kadm.DescribedLogDir) bool {
-		_, usable := devices[o.Dir]
-		return !usable || o.Err != nil || o.Dir == d.Path
+		return !acceptsReplicas(devices, o.Dir) || o.Err != nil || o.Dir == d.Path
 	})
 	for _, name := range []string{drainedLogDirs, metadata.CordonedLogDirs} {
 		list, err := c.dirList(ctx, d.Node, name)
@@ -332,7 +332,7 @@ func (c *connection) pollDirDrain(ctx context.Context, d nodeDir, wasOffline *bo
 	if err != nil {
 		return nil, err
 	}
-	*wasOffline = *wasOffline || dirs[d.Path].Err != nil
+	*wasOffline = *wasOffline || d.offline(dirs, needed)
 	work := dirWork(d, dirs, needed.GetReplicas(), *wasOffline)
 	if work.GetPartitions() == 0 {
 		return neededLogs(needed.GetPartitions()), nil

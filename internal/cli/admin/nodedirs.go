@@ -117,6 +117,17 @@ func (d nodeDir) notAmong(dirs kadm.DescribedLogDirs) error {
 	return command.NotFoundf("node %d has no data directory %s; it has %s", d.Node, d.Path, strings.Join(slices.Sorted(maps.Keys(dirs)), ", "))
 }
 
+// offline reports whether the path has an offline directory, possibly in addition to a new one.
+func (d nodeDir) offline(dirs kadm.DescribedLogDirs, needed *adminv1.ListNeededLogsResponse) bool {
+	return dirs[d.Path].Err != nil || needed.GetMissing()
+}
+
+// acceptsReplicas reports whether a directory gets replicas while its path is neither cordoned nor drained.
+func acceptsReplicas(devices map[string]uint64, path string) bool {
+	_, listed := devices[path]
+	return listed
+}
+
 // dirList is the value of a node's property that lists directories.
 type dirList struct {
 	name     string
@@ -200,6 +211,20 @@ func (c *connection) uncordonDir(cmd *cobra.Command, d nodeDir) error {
 		if err := c.setDirState(ctx, d, adminv1.SetDirectoryStateRequest_STATE_ACTIVE); err != nil {
 			return err
 		}
-		return c.printDirState(d, metadata.NodeActive)
+		return c.printUncordoned(ctx, d, dirs)
 	})
+}
+
+// printUncordoned prints the state of a directory whose path is no longer cordoned or drained.
+func (c *connection) printUncordoned(ctx context.Context, d nodeDir, dirs kadm.DescribedLogDirs) error {
+	needed, err := c.listNeededLogs(ctx, d)
+	if err != nil {
+		return fmt.Errorf("cannot read the state of %s after the uncordon: %w", d, err)
+	}
+	if dir, listed := dirs[d.Path]; !listed || dir.Err != nil || acceptsReplicas(needed.GetDevices(), d.Path) {
+		return c.printDirState(d, metadata.NodeActive)
+	}
+	c.Warn("the directory still gets no replicas; add it to log.dirs if it is not listed there, or else uncordon its former path, " +
+		"which 'chronik-server cluster status' shows")
+	return c.printDirState(d, metadata.NodeCordoned)
 }

@@ -121,12 +121,12 @@ func (c *connection) replaceDisk(ctx context.Context, d nodeDir, acceptLoss, dry
 	if err != nil && dryRun {
 		c.Warn("cannot check whether the directory is cordoned: " + client.ErrorText(err, ""))
 	}
-	var needed *adminv1.ListNeededLogsResponse
-	if dirs[d.Path].Err != nil {
-		needed, err = c.listNeededLogs(ctx, d)
-		if err != nil {
-			return replacedDisk{}, err
-		}
+	needed, err := c.listNeededLogs(ctx, d)
+	if err != nil {
+		return replacedDisk{}, err
+	}
+	if !d.offline(dirs, needed) { // no directory is abandoned, so there is nothing to warn of
+		needed = nil
 	}
 	var restored []*adminv1.TopicRestore
 	if acceptLoss { // first, because a restore may finish immediately after the replacement
@@ -178,7 +178,9 @@ func (c *connection) missingSpace(ctx context.Context, d nodeDir, dirs kadm.Desc
 	}
 	devices := map[string]uint64{"": disk.GetDevice()} // withNewDisk adds it without a path
 	maps.Copy(devices, needed.GetDevices())
-	targets = byFileSystem(withNewDisk(dirs, targets, disk, closed), devices)
+	usable := maps.Clone(dirs) // without a separate metadata directory, which is listed while it has logs
+	maps.DeleteFunc(usable, func(path string, _ kadm.DescribedLogDir) bool { return !acceptsReplicas(devices, path) })
+	targets = byFileSystem(withNewDisk(usable, targets, disk, closed), devices)
 	_, size := oversizedCopies(dirs, targets, needed.GetReplicas(), c.replicaSizes(ctx))
 	return size
 }

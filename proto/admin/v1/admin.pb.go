@@ -1618,7 +1618,9 @@ type ListNeededLogsResponse struct {
 	ListedPaths map[string]string `protobuf:"bytes,4,rep,name=listed_paths,json=listedPaths,proto3" json:"listed_paths,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The device number of each online directory in log.dirs, or 0 if it is unknown. It omits the directories that are cordoned
 	// under a former path.
-	Devices       map[string]uint64 `protobuf:"bytes,5,rep,name=devices,proto3" json:"devices,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Devices map[string]uint64 `protobuf:"bytes,5,rep,name=devices,proto3" json:"devices,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// A directory that was last seen at the path is offline. DescribeLogDirs does not show that if a new one has taken the path.
+	Missing       bool `protobuf:"varint,6,opt,name=missing,proto3" json:"missing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1686,6 +1688,13 @@ func (x *ListNeededLogsResponse) GetDevices() map[string]uint64 {
 		return x.Devices
 	}
 	return nil
+}
+
+func (x *ListNeededLogsResponse) GetMissing() bool {
+	if x != nil {
+		return x.Missing
+	}
+	return false
 }
 
 // SetDirectoryStateRequest adds a data directory of the receiving node to cordoned.log.dirs or drained.log.dirs, or
@@ -2134,7 +2143,7 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x12AdoptStoreResponse\x12\x18\n" +
 	"\aadopted\x18\x01 \x01(\bR\aadopted\"+\n" +
 	"\x15ListNeededLogsRequest\x12\x12\n" +
-	"\x04path\x18\x01 \x01(\tR\x04path\"\x86\x05\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\"\xa0\x05\n" +
 	"\x16ListNeededLogsResponse\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\tR\n" +
@@ -2142,7 +2151,8 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x12metadata_directory\x18\x02 \x01(\bR\x11metadataDirectory\x12L\n" +
 	"\breplicas\x18\x03 \x03(\v20.chronik.admin.v1.ListNeededLogsResponse.ReplicaR\breplicas\x12\\\n" +
 	"\flisted_paths\x18\x04 \x03(\v29.chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntryR\vlistedPaths\x12O\n" +
-	"\adevices\x18\x05 \x03(\v25.chronik.admin.v1.ListNeededLogsResponse.DevicesEntryR\adevices\x1a\xa3\x01\n" +
+	"\adevices\x18\x05 \x03(\v25.chronik.admin.v1.ListNeededLogsResponse.DevicesEntryR\adevices\x12\x18\n" +
+	"\amissing\x18\x06 \x01(\bR\amissing\x1a\xa3\x01\n" +
 	"\aReplica\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x17\n" +
