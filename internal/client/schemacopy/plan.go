@@ -89,6 +89,10 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 		from.warnf("cannot read the source's next ID, so the reserved IDs may not cover it: %v; if the source stays in use, repeat the copy", err)
 	}
 	from.repeatsMode = from.retired == nil && from.hasOneMode()
+	if from.repeatsMode && from.subjects[subjects.Global].mode == subjects.ReadOnlyOverride {
+		from.warnf("not copying the modes of subjects, because the source's global mode READONLY_OVERRIDE hides them; " +
+			"if some subjects must stay read-only, set the source's global mode to READONLY, and repeat the copy")
+	}
 	isKarapace, err := source.IsKarapace(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot identify the registry at %s: %w", source.Host(), err)

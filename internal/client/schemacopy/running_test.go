@@ -298,3 +298,19 @@ func TestACopyKeepsTheModeReadWriteUnlessAllSubjectsReportIt(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyWarnsThatAnOverrideHidesTheModesOfSubjects(t *testing.T) {
+	override := map[string]string{"mode": subjects.ReadOnlyOverride}
+	for reported, want := range map[string]bool{subjects.ReadOnlyOverride: true, subjects.ReadOnly: false} {
+		source := fixedRegistry(t, map[string]any{
+			"/subjects": []string{"a"}, "/mode": override, "/mode/a": map[string]string{"mode": reported},
+		}, avroVersion("a", 1, `"int"`))
+		plan, err := Prepare(t.Context(), source, fixedRegistry(t, map[string]any{"/subjects": []string{}}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(strings.Join(plan.Warnings, "\n"), "not copying the modes") != want {
+			t.Errorf("if the subject reports %s, the copy warns %q", reported, plan.Warnings)
+		}
+	}
+}
