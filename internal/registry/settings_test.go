@@ -216,10 +216,34 @@ func TestAVersionWithANullPropertyStaysInTheGroupWithoutIt(t *testing.T) {
 		"POST /compatibility/subjects/b/versions "+withNull, `{"is_compatible":false}`,
 		"POST /subjects/b/versions "+withNull, 409,
 
-		// Release 0.4.0 has stored a null in this form.
-		`POST /subjects/c/versions {"schema":"\"long\"","metadata":{"properties":{"g":""}}}`, `{"id":3}`,
+		// A copy from release 0.4.0 has a null in this form.
+		`PUT /mode/c {"mode":"IMPORT"}`, `{}`,
+		`POST /subjects/c/versions {"id":3,"schema":"\"long\"","metadata":{"properties":{"g":""}}}`, `{"id":3}`,
+		"DELETE /mode/c", `{}`,
 		"POST /subjects/c/versions "+withNull, `{"id":3}`,
 		"POST /subjects/c "+withNull, `{"id":3}`,
 		`POST /subjects/c/versions {"schema":"\"string\"","metadata":{"properties":{"g":null}}}`, 409,
+	)
+}
+
+func TestAnImportedNullStartsNoCompatibilityGroup(t *testing.T) {
+	for value, want := range map[string]any{"null": 409, `""`: `{"version":2}`} {
+		script(t,
+			`PUT /config {"compatibilityGroup":"g"}`, `{}`,
+			`PUT /mode/a {"mode":"IMPORT"}`, `{}`,
+			`POST /subjects/a/versions {"id":1,"schema":"\"int\"","metadata":{"properties":{"g":`+value+`}}}`, `{"id":1}`,
+			"DELETE /mode/a", `{}`,
+			`POST /subjects/a/versions {"schema":"\"string\"","metadata":{"properties":{"owner":"me"}}}`, want,
+		)
+	}
+}
+
+func TestAnEmptyValueDoesNotChangeTheIDOfANull(t *testing.T) {
+	const withNull = `{"schema":"\"int\"","metadata":{"properties":{"owner":null}}}`
+	script(t,
+		"POST /subjects/a/versions "+withNull, `{"id":1}`,
+		`POST /subjects/a/versions {"schema":"\"int\"","metadata":{"properties":{"owner":""}}}`, `{"id":2}`,
+		"POST /subjects/a/versions "+withNull, `{"id":1}`,
+		"POST /subjects/a "+withNull, `{"id":1}`,
 	)
 }

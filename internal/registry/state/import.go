@@ -23,6 +23,9 @@ func (s *State) prepareImport(sub *Submission) (*Registration, error) {
 		version:   Version{Subject: sub.Subject, Number: sub.Version, ID: sub.ID, Millis: sub.Millis, Deleted: sub.Deleted},
 	}
 	r.version.EmptyMetadata = sub.hasEmptyMetadata()
+	if len(sub.NullProperties) == 0 { // a null stays an empty value, so that an import into release 0.4.0 can be repeated
+		r.version.EmptyValues = emptyImported.of(c.Metadata)
+	}
 	if sub.Copied { // Confluent derives the GUID from its own format of the text
 		r.schema.GUID = sub.guid()
 	}
@@ -51,6 +54,7 @@ func (s *State) prepareImport(sub *Submission) (*Registration, error) {
 		return nil, conflict
 	case old != nil:
 		r.version.Number, r.version.Millis = old.Number, cmp.Or(sub.Millis, old.Millis)
+		r.version.EmptyValues = old.EmptyValues
 	case sub.Version <= 0:
 		r.version.Number, err = s.nextVersion(sub.Subject, func(int32) string { return r.schema.digest })
 	}

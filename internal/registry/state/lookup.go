@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
 	"strconv"
@@ -21,7 +20,7 @@ type Submission struct {
 	// Content has nil metadata or rules to inherit those of the latest version, and empty ones to have none.
 	Content
 	// NullProperties are the metadata properties that the client has sent as null. Content has them as empty values, which
-	// finds the versions that release 0.4.0 has stored. A new version omits them.
+	// finds the versions that release 0.4.0 has stored. A registration omits them.
 	NullProperties []string
 	Normalize      bool
 	// Version is 0 unless the client expects a number, or Latest to compare the schema with the latest version only.
@@ -40,22 +39,6 @@ type Submission struct {
 	Deleted bool
 	// Copied means that the content is exactly what another registry has stored, and may be incomplete or invalid.
 	Copied bool
-}
-
-// withoutNulls returns a copy whose metadata lacks the null properties, or nil if it has none.
-func (sub *Submission) withoutNulls() *Submission {
-	if sub.Metadata == nil || len(sub.NullProperties) == 0 {
-		return nil
-	}
-	reduced, metadata := *sub, *sub.Metadata
-	reduced.Metadata, metadata.Properties = &metadata, maps.Clone(metadata.Properties)
-	for _, property := range sub.NullProperties {
-		delete(metadata.Properties, property)
-	}
-	if len(metadata.Properties) == len(sub.Metadata.Properties) {
-		return nil
-	}
-	return &reduced
 }
 
 // candidate is a valid submission in canonical form.
@@ -212,6 +195,9 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 // because equal schemas can have different IDs, and each client must keep finding its own.
 func (s *State) find(ctx context.Context, versions []*Version, sub *Submission, candidates ...*candidate) (*Version, error) {
 	versions, wanted := s.byPreference(versions, sub, candidates[0]), sub.Metadata.property(versionProperty)
+	if sub.withoutNulls() != nil { // the caller searches these versions without the nulls
+		versions = slices.DeleteFunc(versions, func(v *Version) bool { return v.EmptyValues == emptyRegistered })
+	}
 	v, err := s.findFirst(ctx, versions, wanted, candidates)
 	if v != nil || err != nil || candidates[0].Type == schema.Protobuf {
 		return v, err
@@ -357,11 +343,8 @@ func (s *State) conflicts(ctx context.Context, c *candidate, config Config, vers
 	if config.Policy == Lenient {
 		parsed = parsed.WithLenientPolicy()
 	}
-	for _, v := range slices.Backward(versions) {
+	for _, v := range slices.Backward(s.inGroup(c, config.Group, versions)) {
 		stored := s.SchemaOf(v)
-		if config.Group != "" && !c.sharesGroup(stored, config.Group) {
-			continue
-		}
 		old, err := s.Parse(stored, nil)
 		if err != nil && stored.Unparsed {
 			return []string{fmt.Sprintf("Version %d was imported as unparsed text, and cannot be compared; delete that version, "+
@@ -379,12 +362,4 @@ func (s *State) conflicts(ctx context.Context, c *candidate, config Config, vers
 		}
 	}
 	return nil, nil
-}
-
-// sharesGroup reports whether a schema is in the candidate's compatibility group. A null also matches an empty value,
-// which is how release 0.4.0 has stored it.
-func (c *candidate) sharesGroup(stored *Schema, property string) bool {
-	empty := &Metadata{Properties: map[string]string{property: ""}}
-	return stored.Metadata.sharesProperty(c.Metadata, property) ||
-		slices.Contains(c.nullProperties, property) && stored.Metadata.sharesProperty(empty, property)
 }

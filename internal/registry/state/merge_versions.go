@@ -109,7 +109,7 @@ func (m *merger) deletion(v *Version) []coordinator.Record {
 
 // displace returns a version as the only one of a separate subject, or nil if a user has taken that name.
 func (m *merger) displace(v *Version) *Version {
-	moved := &Version{Subject: displacedSubject(v), Number: 1, ID: v.ID, Millis: v.Millis}
+	moved := &Version{Subject: displacedSubject(v), Number: 1, ID: v.ID, Millis: v.Millis, EmptyValues: v.EmptyValues}
 	if old := m.local.versions.get(moved.key()); old != nil && old.ID != v.ID {
 		return nil
 	}

@@ -108,6 +108,8 @@ type Version struct {
 	Deleted bool  `json:"deleted,omitempty"`
 	// EmptyMetadata means that the schema arrived with empty metadata. Its content has none, but Confluent's lookups distinguish them.
 	EmptyMetadata bool `json:"emptyMetadata,omitempty"`
+	// EmptyValues shows whether the empty metadata properties of the schema may stand for nulls. Release 0.4.0 ignores it.
+	EmptyValues EmptyValues `json:"emptyValues,omitempty"`
 }
 
 func (v *Version) key() string { return versionKey(v.Subject, v.Number) }

@@ -99,7 +99,7 @@ func (s *State) prepareVersion(ctx context.Context, sub *Submission, c *candidat
 		Irregular: c.parsed.Irregular(),
 		base:      s,
 		schema:    Schema{Content: c.Content, GUID: c.guid(), digest: c.digest()},
-		version:   Version{Subject: sub.Subject, Number: next, EmptyMetadata: sub.hasEmptyMetadata()},
+		version:   Version{Subject: sub.Subject, Number: next, EmptyMetadata: sub.hasEmptyMetadata(), EmptyValues: emptyRegistered.of(c.Metadata)},
 	}, nil
 }
 
