@@ -86,8 +86,9 @@ func newNode(u url.URL, access Access) (node, error) {
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig, transport.MaxIdleConnsPerHost = access.TLS, Parallelism
+	prepare := func(r *http.Request) error { return cmp.Or(access.authenticate(r), unescapeHTML(r)) }
 	api, err := sr.NewClient(
-		sr.URLs(strings.TrimRight(u.String(), "/")), sr.UserAgent("chronik-server"), sr.PreReq(access.authenticate),
+		sr.URLs(strings.TrimRight(u.String(), "/")), sr.UserAgent("chronik-server"), sr.PreReq(prepare),
 		sr.HTTPClient(&http.Client{Transport: boundedTransport{transport}, CheckRedirect: checkRedirect, Timeout: access.Timeout}))
 	return node{api, u.Host}, err
 }
