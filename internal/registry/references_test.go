@@ -250,6 +250,8 @@ func TestALookupDistinguishesEmptyMetadata(t *testing.T) {
 		lookup("c", empty), `{"id":11}`,
 		lookup("d", empty), `{"id":12}`,
 		lookup("d"), `{"id":13}`,
+		"GET /subjects/d/versions/1", `{"metadata":{}}`, // a copy depends on it
+		"GET /schemas/ids/3", `{"metadata":null}`, // its GUID does not cover the metadata
 	)
 }
 

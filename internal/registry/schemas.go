@@ -38,6 +38,9 @@ func (c *call) entityOf(v *state.Version, s *state.Schema) (*entity, error) {
 		}
 		e.Content = c.state.ForJava(s)
 	}
+	if v.EmptyMetadata && e.Metadata == nil { // without it, lookups in a copy could find another ID
+		e.Metadata = new(state.Metadata)
+	}
 	return e, nil
 }
 
@@ -125,6 +128,10 @@ func (c *call) schemaByID() (*entity, error) {
 	if c.vars["id"] != "" && asked != "" && v.Subject != wanted && c.o.Shadowed(c.ctx, c.state, v.ID, asked) {
 		return nil, state.Errorf(state.CodeSchemaNotFound,
 			"Schema %d of subject '%s' is in a named context of the old registry; use that registry for its records.", v.ID, asked)
+	}
+	if v.EmptyMetadata && c.state.SchemaOf(v).HasDerivedGUID() { // Java's serializers can compute the GUID from this response
+		plain := *v
+		plain.EmptyMetadata, v = false, &plain
 	}
 	return c.formatted(v, c.state.SchemaOf(v))
 }

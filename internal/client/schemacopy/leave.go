@@ -1,12 +1,14 @@
 package schemacopy
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 )
@@ -61,5 +63,30 @@ func (p *Plan) adaptProtobuf() {
 	for _, warning := range slices.Sorted(maps.Keys(affected)) {
 		p.Warnings = append(p.Warnings, fmt.Sprintf(`the schema IDs %s %s; see "Move to Confluent's registry" in docs/applications/protobuf.md`,
 			client.Some(affected[warning]), warning))
+	}
+}
+
+// adaptEmptyMetadata gives all imports of an ID either empty metadata or none, because Confluent treats those as different schemas.
+// Serializers send none, so a new ID keeps empty metadata only if it would otherwise equal another ID of its subject.
+func (p *Plan) adaptEmptyMetadata() {
+	const empty = "{}"
+	needsEmpty := map[int]bool{}
+	for _, v := range p.Imports {
+		isTwin := func(other subjects.Entry) bool {
+			return len(other.Metadata) == 0 && other.ID != v.ID && other.Text == v.Text && sameContent(p.from, v, p.from, other)
+		}
+		if string(v.Metadata) == empty && slices.ContainsFunc(p.from.subjects[v.Subject].versions, isTwin) {
+			needsEmpty[v.ID] = true
+		}
+	}
+	for _, v := range p.to.versions { // an ID keeps its form
+		needsEmpty[v.ID] = string(v.Metadata) == empty
+	}
+	for i, v := range p.Imports {
+		if needsEmpty[v.ID] {
+			p.Imports[i].Metadata = json.RawMessage(empty)
+		} else if string(v.Metadata) == empty {
+			p.Imports[i].Metadata = nil
+		}
 	}
 }

@@ -46,3 +46,27 @@ func TestACopyToConfluentKeepsTheMeaningOfProtobufSchemas(t *testing.T) {
 		}
 	}
 }
+
+func TestConfluentGetsEmptyMetadataIfItDistinguishesTwoIDs(t *testing.T) {
+	version := func(name string, number, id int, metadata string) subjects.Entry {
+		v := avroVersion(name, id, `"int"`)
+		v.Number, v.Metadata = number, []byte(metadata)
+		return subjects.Entry{Version: v}
+	}
+	from, to := newSnapshot(), newSnapshot()
+	from.retired = map[int]string{}
+	from.put(subject{name: "twins", versions: []subjects.Entry{version("twins", 1, 1, ""), version("twins", 2, 2, "{}")}})
+	for _, v := range []subjects.Entry{version("a", 1, 1, "{}"), version("b", 1, 2, ""), version("c", 1, 3, "")} {
+		from.put(subject{name: v.Subject, versions: []subjects.Entry{v}})
+	}
+	to.put(subject{name: "existing", versions: []subjects.Entry{version("existing", 1, 3, "{}")}})
+	imports := newPlan(from, to).Imports
+	if len(imports) != len(from.versions) {
+		t.Fatalf("imports %v", imports)
+	}
+	for _, v := range imports {
+		if want := map[int]string{2: "{}", 3: "{}"}[v.ID]; string(v.Metadata) != want {
+			t.Errorf("%v has the metadata %q, want %q", keyOf(v), v.Metadata, want)
+		}
+	}
+}

@@ -173,6 +173,7 @@ func newPlan(from, to *snapshot) *Plan {
 	}
 	p.omitShadowed()
 	if leavesChronik(from, to) {
+		p.adaptEmptyMetadata()
 		p.adaptProtobuf()
 	}
 	if mode := to.subjects[subjects.Global].mode; strings.HasPrefix(mode, subjects.ReadOnly) && !p.Empty() {

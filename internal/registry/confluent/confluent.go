@@ -52,9 +52,10 @@ func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level)
 	}
 	var out lines
 	var highest int32
+	emptyMetadata := idsWithEmptyMetadata(s)
 	for subject := range s.Subjects("", state.All) {
 		for _, v := range s.Versions(subject, state.All) {
-			out.version(s, v)
+			out.version(s, v, emptyMetadata[v.ID])
 			highest = max(highest, v.ID)
 		}
 	}
@@ -77,9 +78,12 @@ func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level)
 
 type lines struct{ bytes.Buffer }
 
-func (l *lines) version(s *state.State, v *state.Version) {
+func (l *lines) version(s *state.State, v *state.Version, emptyMetadata bool) {
 	stored := s.SchemaOf(v)
 	value := schemaValue{Subject: v.Subject, Version: v.Number, ID: v.ID, Content: s.ForJava(stored), Deleted: v.Deleted}
+	if emptyMetadata {
+		value.Metadata = new(state.Metadata)
+	}
 	if !stored.HasDerivedGUID() || value.Text != stored.Text {
 		value.MD5, _ = hex.DecodeString(strings.ReplaceAll(stored.GUID, "-", "")) // loading has validated it
 	}

@@ -106,3 +106,15 @@ func TestAProtobufTextIsSpelledForJava(t *testing.T) {
 		t.Errorf("got error %v and\n%s", err, got)
 	}
 }
+
+func TestEmptyMetadataIsExportedIfItDistinguishesTwoIDs(t *testing.T) {
+	for subject, want := range map[string]int{"a&b": 2, "other": 0} {
+		got, _, err := Encode(records(
+			derivedGUID, version, strings.Replace(derivedGUID, "/1/", "/2/", 1), `counter/0/ {"lastId":2}`,
+			"version/2/"+subject+` {"id":2,"ts":6,"emptyMetadata":true}`, `version/1/shared {"id":2,"ts":7}`,
+		), 0, "")
+		if err != nil || strings.Count(string(got), `"metadata":{}`) != want {
+			t.Errorf("subject %s: want %d versions with empty metadata, got error %v and\n%s", subject, want, err, got)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package confluent
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 
@@ -48,4 +49,22 @@ func unnormalizedSubjects(s *state.State) (subjects []string) {
 		}
 	}
 	return subjects
+}
+
+// idsWithEmptyMetadata returns the IDs that need empty metadata to differ from another ID of their subject. The others get none,
+// because Confluent's lookups distinguish the two forms, and serializers send no metadata.
+func idsWithEmptyMetadata(s *state.State) map[int32]bool {
+	ids := map[int32]bool{}
+	for subject := range s.Subjects("", state.All) {
+		versions := slices.DeleteFunc(s.Versions(subject, state.All), func(v *state.Version) bool { return s.SchemaOf(v).Metadata != nil })
+		for _, v := range versions {
+			isTwin := func(other *state.Version) bool {
+				return !other.EmptyMetadata && other.ID != v.ID && reflect.DeepEqual(s.SchemaOf(other).Content, s.SchemaOf(v).Content)
+			}
+			if v.EmptyMetadata && slices.ContainsFunc(versions, isTwin) {
+				ids[v.ID] = true
+			}
+		}
+	}
+	return ids
 }
