@@ -247,3 +247,13 @@ func TestAnEmptyValueDoesNotChangeTheIDOfANull(t *testing.T) {
 		"POST /subjects/a "+withNull, `{"id":1}`,
 	)
 }
+
+func TestAnEmptyValueInTheSettingsStartsNoCompatibilityGroup(t *testing.T) {
+	for _, setting := range []string{"defaultMetadata", "overrideMetadata"} {
+		script(t,
+			`POST /subjects/a/versions {"schema":"\"int\""}`, `{"id":1}`,
+			`PUT /config {"compatibilityGroup":"g","`+setting+`":{"properties":{"g":""}}}`, `{}`, // a null of release 0.4.0
+			`POST /subjects/a/versions {"schema":"\"string\""}`, 409,
+		)
+	}
+}

@@ -343,7 +343,7 @@ func (s *State) conflicts(ctx context.Context, c *candidate, config Config, vers
 	if config.Policy == Lenient {
 		parsed = parsed.WithLenientPolicy()
 	}
-	for _, v := range slices.Backward(s.inGroup(c, config.Group, versions)) {
+	for _, v := range slices.Backward(s.inGroup(c, config, versions)) {
 		stored := s.SchemaOf(v)
 		old, err := s.Parse(stored, nil)
 		if err != nil && stored.Unparsed {

@@ -46,7 +46,8 @@ func (sub *Submission) withoutNulls() *Submission {
 }
 
 // inGroup returns those versions of a subject that are in the compatibility group of a candidate.
-func (s *State) inGroup(c *candidate, property string, versions []*Version) []*Version {
+func (s *State) inGroup(c *candidate, config Config, versions []*Version) []*Version {
+	property := config.Group
 	if property == "" || len(versions) == 0 {
 		return versions
 	}
@@ -54,8 +55,9 @@ func (s *State) inGroup(c *candidate, property string, versions []*Version) []*V
 	mayBeNull := func(v *Version) bool {
 		return v.EmptyValues == emptyOrNull && s.SchemaOf(v).Metadata.sharesProperty(empty, property)
 	}
+	inSettings := mergeMetadata(config.DefaultMetadata, config.OverrideMetadata).sharesProperty(empty, property) // they record no origin
 	// One null decides for the whole subject, because later versions inherit it as an empty value.
-	emptyIsMissing := c.Metadata.property(property) == "" && slices.ContainsFunc(s.Versions(versions[0].Subject, All), mayBeNull)
+	emptyIsMissing := c.Metadata.property(property) == "" && (inSettings || slices.ContainsFunc(s.Versions(versions[0].Subject, All), mayBeNull))
 	sentNull := slices.Contains(c.nullProperties, property) // in release 0.4.0, it has also replaced a default value
 	var group []*Version
 	for _, v := range versions {
