@@ -367,3 +367,13 @@ func TestAnUndoThatWouldBeDeniedChangesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestUndoDiscardsTheMarkerOfLostSchemas(t *testing.T) {
+	f := newFixture(t)
+	before := f.tree()
+	f.mustImport()
+	f.write("schemas-lost", "")
+	_, err := Undo(f.fs, f.dirs, accepted)
+	f.ok(err)
+	f.wantTree(before)
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/registry/loss"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -73,6 +74,11 @@ func (n *Node) createRegistryLog(image *kraft.Image) error {
 
 func (n *Node) checkSchemas(r *report, image *kraft.Image) {
 	const subject = "schema registry"
+	// Only the controller can reserve the lost IDs. Once the conversion has started, the node can no longer report them.
+	if n.Metadata != nil && loss.Marked(n.fs, n.dirs.Data) {
+		r.block(subject, "this node has not reported the loss that its file schemas-lost records, so Confluent's registry would assign the lost IDs again",
+			restartRemedy+"; if the file remains, run 'chronik-server cluster upgrade', and restart this node")
+	}
 	for _, id := range registryPartition(image).ISR {
 		r.add(kafkadata.Translated, subject, fmt.Sprintf("Kafka has none, so node %d writes the schemas to %s in its data directory", id, schemasName),
 			"load it into a new topic for Confluent's registry, as in docs/migration/export.md")
