@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/inode"
 )
 
 // The probes find what would stop an undo or an export halfway, when neither broker can start. They change nothing.
@@ -47,6 +49,23 @@ func ProbeLog(fsys vfs.FS, dir string) error {
 	return ignoreMissing(err)
 }
 
+// ProbeReplace fails if this process cannot replace files of a writable directory. An interrupted command of another user
+// may have left their temporary files.
+func ProbeReplace(fsys vfs.FS, dir string, names ...string) (err error) {
+	for _, name := range names {
+		path := filepath.Join(dir, name)
+		err = cmp.Or(err, checkWritable(fsys, path+".tmp"), probeSticky(fsys, path))
+	}
+	return err
+}
+
+func probeSticky(fsys vfs.FS, path string) error {
+	if _, ok := fsys.(vfs.OS); !ok {
+		return nil
+	}
+	return ignoreMissing(inode.CheckSticky(path, os.Geteuid()))
+}
+
 // ProbeRemoval fails if this process cannot remove the given entries of a directory, with their content.
 func ProbeRemoval(fsys vfs.FS, dir string, entries []vfs.FileInfo) error {
 	if len(entries) == 0 {
@@ -54,8 +73,9 @@ func ProbeRemoval(fsys vfs.FS, dir string, entries []vfs.FileInfo) error {
 	}
 	err := cmp.Or(ProbeDir(fsys, dir), probeMountPoints(fsys, dir, entries))
 	for _, e := range entries {
+		path := filepath.Join(dir, e.Name)
+		err = cmp.Or(err, probeSticky(fsys, path))
 		if err == nil && e.IsDir && !e.Symlink {
-			path := filepath.Join(dir, e.Name)
 			content, listErr := fsys.ReadDir(path)
 			err = cmp.Or(listErr, ProbeRemoval(fsys, path, content))
 		}
@@ -80,7 +100,7 @@ func probeMountPoints(fsys vfs.FS, dir string, entries []vfs.FileInfo) error {
 // probeUndo fails if an undo could not discard Chronik's files, or move Kafka's back.
 func (j *journal) probeUndo() (err error) {
 	for _, dir := range j.dirs().All() {
-		err = cmp.Or(err, ignoreMissing(ProbeDir(j.fs, dir)), ignoreMissing(probeDirs(j.fs, originals(dir))))
+		err = cmp.Or(err, ignoreMissing(ProbeDir(j.fs, dir)), ignoreMissing(probeDirs(j.fs, originals(dir))), ProbeReplace(j.fs, dir, metaName))
 	}
 	if j.allMoved() {
 		for _, dir := range slices.Concat(j.dirs().Chronik(), j.added) {

@@ -11,6 +11,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
+// replacedFiles are the files that the conversion writes to a data directory without removing them first.
+var replacedFiles = []string{
+	metaName, manifestName, snapshotName, ".kafka_cleanshutdown",
+	"log-start-offset-checkpoint", "recovery-point-offset-checkpoint", "replication-offset-checkpoint", "cleaner-offset-checkpoint",
+}
+
 // checkWritable blocks a conversion that permissions or mounts would stop halfway. It reports the first obstacle in each
 // directory, because the others usually have the same remedy.
 func (n *Node) checkWritable(r *report) {
@@ -28,7 +34,7 @@ func (n *Node) checkWritable(r *report) {
 	existing, missing := n.metadataAncestors()
 	err := kafkadata.ProbeDir(n.fs, existing)
 	if missing == "" {
-		blockOn(existing, cmp.Or(err, n.probeRemoval(existing, isReplacedMetadata)))
+		blockOn(existing, cmp.Or(err, n.probeRemoval(existing, isReplacedMetadata), kafkadata.ProbeReplace(n.fs, existing, metaName)))
 	} else if err != nil { // the parent may be a system directory, which must keep its owner
 		r.block(n.dirs.Metadata, "it cannot be created: "+err.Error(), "create or mount it for this user, or choose another metadata.log.dir")
 	}
@@ -36,7 +42,7 @@ func (n *Node) checkWritable(r *report) {
 
 func (n *Node) probeDataDir(dir string) error {
 	stale := map[string]bool{}
-	err := kafkadata.ProbeDir(n.fs, dir)
+	err := cmp.Or(kafkadata.ProbeDir(n.fs, dir), kafkadata.ProbeReplace(n.fs, dir, replacedFiles...))
 	for _, l := range n.logsIn(dir) {
 		if n.isStale(l.ID) {
 			stale[l.ID.String()] = true

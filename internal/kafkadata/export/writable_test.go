@@ -78,6 +78,8 @@ func TestTheCheckFindsWhatWouldStopTheConversion(t *testing.T) {
 		{obstacles{denied: "/data/orders-0"}, "/data", "chown"},
 		{obstacles{denied: "/data/orders-0/0.log"}, "/data", "chown"},
 		{obstacles{denied: "/data/kafka.original/orders-0"}, "/data", "chown"},
+		{obstacles{denied: "/data/replication-offset-checkpoint.tmp"}, "/data", "chown"},
+		{obstacles{denied: "/meta/meta.properties.tmp"}, "/meta", "chown"},
 		{obstacles{mounted: "/data/__raft_metadata-0"}, "/data", "mount point"},
 		{obstacles{mounted: "/data/orders-0"}, "/data", passes},
 		{obstacles{denied: "/meta"}, "/meta", "chown"},

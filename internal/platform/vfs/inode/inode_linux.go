@@ -1,7 +1,9 @@
 package inode
 
 import (
+	"cmp"
 	"io/fs"
+	"path/filepath"
 
 	"golang.org/x/sys/unix"
 )
@@ -24,4 +26,17 @@ func OnXFS(name string) (bool, error) {
 		return false, &fs.PathError{Op: "statfs", Path: name, Err: err}
 	}
 	return s.Type == unix.XFS_SUPER_MAGIC, nil
+}
+
+// CheckSticky fails if the sticky bit of a file's directory keeps a user from removing or replacing the file.
+func CheckSticky(name string, uid int) error {
+	var dir, file unix.Stat_t
+	err := cmp.Or(unix.Stat(filepath.Dir(name), &dir), unix.Lstat(name, &file))
+	if err != nil {
+		return &fs.PathError{Op: "stat", Path: name, Err: err}
+	}
+	if dir.Mode&unix.S_ISVTX != 0 && uid != 0 && uid != int(dir.Uid) && uid != int(file.Uid) {
+		return &fs.PathError{Op: "remove", Path: name, Err: unix.EPERM}
+	}
+	return nil
 }
