@@ -23,6 +23,9 @@ const maxDecompressedBytes = math.MaxInt32 - 8
 // create an index that has no room for an entry.
 const minIndexBytes = 36
 
+// lastCodec is the ID of zstd.
+const lastCodec = 4
+
 const onlyTiering = "which only tiered storage uses"
 
 // unusable has the dynamic broker settings that could make Kafka reject all others, with the reason. It compares
@@ -105,6 +108,8 @@ func (t *translation) configs(resourceType metadata.ResourceType, resource strin
 			t.add(kafkadata.Dropped, subject, fmt.Sprintf("%s=%s, %s", name, values[name], unusable[name]), "")
 		case p.IgnoresDynamicValue(): // with it, Kafka may not start, or may reject the other dynamic settings
 			t.add(kafkadata.Dropped, subject, name+", which Chronik has ignored, but Kafka would apply", "")
+		case name == "log.retention.ms" && numberOr(values[name], -1) == 0: // accepted while a broker's own value overrides it
+			t.add(kafkadata.Dropped, subject, name+"=0, which Chronik has ignored, and with which Kafka rejects the other dynamic settings", "")
 		case p.DecidesAdmission() && p.IsStaticInKafka():
 			t.move(subject, resource, name, values[name], "Kafka ignores its dynamic value, and would admit other clients")
 		case name == enabledMechanisms:
@@ -161,12 +166,33 @@ func kafkaValue(kind config.Kind, name, value string) string {
 		return "*"
 	case name == "log.cleaner.threads" && strings.TrimSpace(value) == "0": // Kafka divides by it
 		return "1"
-	case name == "max.connections.per.ip.overrides":
+	case strings.HasSuffix(name, ".topic.compression.codec"):
+		if codec := numberOr(value, 0); codec < 0 || codec > lastCodec {
+			return "0"
+		}
+	case name == "group.coordinator.rebalance.protocols":
+		return kafkaProtocols(value)
+	case name == "group.consumer.migration.policy":
+		if !slices.Contains([]string{"bidirectional", "upgrade", "downgrade", "disabled"}, strings.ToLower(strings.TrimSpace(value))) {
+			return "disabled"
+		}
+	case name == perIPOverrides:
 		return kafkaOverrides(value)
 	case kind == config.KindClientMetrics && name == "match":
 		return kafkaMatch(value)
 	}
 	return value
+}
+
+// kafkaProtocols removes unknown group protocols, and adds the classic one, which Kafka requires and Chronik always enables.
+func kafkaProtocols(value string) string {
+	var protocols []string
+	for _, p := range append(config.Items(strings.ToLower(value)), "classic") {
+		if slices.Contains([]string{"classic", "consumer", "share", "streams"}, p) && !slices.Contains(protocols, p) {
+			protocols = append(protocols, p)
+		}
+	}
+	return strings.Join(protocols, ",")
 }
 
 var kafkaHost = regexp.MustCompile(`^[0-9a-zA-Z%._:-]+$`)

@@ -41,6 +41,7 @@ func TestValuesHaveKafkasForm(t *testing.T) {
 		{config.KindBroker, "log.cleaner.dedupe.buffer.size", "1048576", ""},
 		{config.KindBroker, "cordoned.log.dirs", "/old/path", "*"},
 		{config.KindBroker, "max.connections.per.ip.overrides", "[::1]:5,a/b:1,host:2", "::1:5,host:2"},
+		{config.KindBroker, "log.retention.ms", "0", ""},
 		{config.KindBroker, "log.local.retention.ms", "5", ""},
 		{config.KindClientMetrics, "match", `client_id=(?P<a_b>x)=\=,client_software_name=`, `client_id=(x)\x3D\x3D,client_software_name=^$`},
 	} {

@@ -20,10 +20,11 @@ const minISR, flushMessages = "min.insync.replicas", "log.flush.interval.message
 // server.properties that keep the behavior. It masks secrets.
 func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	var r report
-	moved, corrected := s.movedOn(c.NodeID), correctedSettings(c)
+	moved, corrected := s.movedOn(c.NodeID), correctedSettings(c, s)
 	r.givenSettings(c, s.Image, moved, corrected)
 	r.movedSettings(moved)
 	r.staticLimits(corrected, moved)
+	r.allowedHosts(c, s.Image)
 	r.saslSettings(c, readByKafka(c))
 	r.dynamicMechanisms(c, moved)
 	r.tlsSettings(c)
