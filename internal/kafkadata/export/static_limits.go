@@ -44,7 +44,7 @@ func correctedSettings(c *config.Config, s *Snapshot) map[string]string {
 	raise("replica.socket.timeout.ms", numberInKafka(c, "replica.fetch.wait.max.ms"))
 	raise("group.share.max.share.sessions", numberInKafka(c, "group.share.max.size"))
 	threads := numberOr(s.movedOn(c.NodeID)["log.cleaner.threads"], numberInKafka(c, "log.cleaner.threads"))
-	raise("log.cleaner.dedupe.buffer.size", max(threads, 1)<<20)
+	raise("log.cleaner.dedupe.buffer.size", max(threads, 1)*(1<<20+1)) // Kafka rejects exactly 1 MiB per thread
 	raise("connection.failed.authentication.delay.ms", 0)
 
 	// A limit of 0 requires overrides. Without them, Kafka does not start, or discards all dynamic settings, including retention.

@@ -18,7 +18,7 @@ func TestStaticLinesKeepWithinKafkasLimits(t *testing.T) {
 		"replica.fetch.wait.max.ms=40000":                "replica.socket.timeout.ms=40000",
 		"group.share.max.share.sessions=100":             "group.share.max.share.sessions=200",
 		"log.cleaner.threads=0":                          "log.cleaner.threads=1",
-		"log.cleaner.threads=256":                        "log.cleaner.dedupe.buffer.size=268435456",
+		"log.cleaner.threads=256":                        "log.cleaner.dedupe.buffer.size=268435712",
 		"log.index.size.max.bytes=8":                     "log.index.size.max.bytes=36",
 		"max.connections.per.ip.overrides=[::1]:5":       "max.connections.per.ip.overrides=::1:5",
 		"max.connections.per.ip.overrides=a:1, b:2":      "",
@@ -46,7 +46,7 @@ func TestStaticLinesKeepWithinKafkasLimits(t *testing.T) {
 func TestStaticLinesFitTheDynamicSettings(t *testing.T) {
 	const perIP, placeholder = "max.connections.per.ip", "add max.connections.per.ip.overrides=0.0.0.0:0 "
 	for _, c := range []struct{ static, broker, name, value, want, unwanted string }{
-		{"LOG_CLEANER_DEDUPE_BUFFER_SIZE=2097152", "1", "log.cleaner.threads", "4", "add log.cleaner.dedupe.buffer.size=4194304 ", perIP},
+		{"LOG_CLEANER_DEDUPE_BUFFER_SIZE=2097152", "1", "log.cleaner.threads", "4", "add log.cleaner.dedupe.buffer.size=4194308 ", perIP},
 		{"MAX_CONNECTIONS_PER_IP=9", "", perIP, "0", placeholder, "add " + perIP + "=0"},
 		{"MAX_CONNECTIONS_PER_IP=9", "1", perIP, "0", placeholder, "add " + perIP + "=0"},
 		{"MAX_CONNECTIONS_PER_IP=0", "1", perIP + ".overrides", "a:1", placeholder, "add " + perIP + "=1"},
