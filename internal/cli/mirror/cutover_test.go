@@ -164,3 +164,11 @@ func TestAPromotionWarnsOnceOfEachTopicWithAnOmission(t *testing.T) {
 		t.Errorf("the warnings are %q, want %q", stderr.String(), want)
 	}
 }
+
+func TestACutoverCountsTheMovedGroupsThatItOmits(t *testing.T) {
+	const omitted = "7 more are not shown"
+	notes := mirrors.Mirror{Notes: []mirrors.Note{{Kind: "group-skipped", Message: omitted}}}.MovedGroups()
+	if len(notes) != 1 || !strings.Contains(notes[0].Message, omitted) {
+		t.Errorf("the warnings are %q", notes)
+	}
+}

@@ -97,7 +97,7 @@ func (r *reverser) execute(cmd *cobra.Command, name string, topics []string) err
 			return err
 		}
 		if r.undo {
-			if err := r.checkReopening(ctx, name, result.Topics, r.accept); err != nil {
+			if err := r.checkOtherTopics(ctx, name, result.Topics); err != nil {
 				return err
 			}
 		}

@@ -72,6 +72,28 @@ func (r *reverser) awaitGroups(ctx context.Context, cmd *cobra.Command, topics [
 	}
 }
 
+// checkOtherTopics covers the topics that an undo leaves writable. They may have been the input of the drill.
+func (r *reverser) checkOtherTopics(ctx context.Context, name string, topics []string) error {
+	m, err := r.state(ctx, name, nil)
+	if err != nil {
+		return err
+	}
+	if problem := partialUndo(m, topics); problem != "" {
+		r.Warn(problem)
+	}
+	return r.checkReopening(ctx, name, topics, r.accept)
+}
+
+// partialUndo returns the warning of checkOtherTopics, or "".
+func partialUndo(m mirrors.Mirror, topics []string) string {
+	left := slices.DeleteFunc(inStates(m, mirrors.FailedOver), func(name string) bool { return slices.Contains(topics, name) })
+	if len(topics) == 0 || len(left) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("groups can keep their progress in the topics that stay failed over (%s), and then do not repeat the work whose results are discarded; "+
+		"if those topics belong to the drill, undo them too", client.Some(left))
+}
+
 // checkReopening precedes a step that makes some topics copies again. After the cutover of all topics, that also
 // restarts the copy of the ACLs and quotas, on which the other topics depend. Only a drill should continue with that.
 func (c *connection) checkReopening(ctx context.Context, name string, topics []string, accept bool) error {

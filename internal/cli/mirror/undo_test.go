@@ -74,3 +74,15 @@ func TestReopeningAMirrorConcernsItsOtherTopics(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUndoNamesTheTopicsThatStayFailedOver(t *testing.T) {
+	m := mirrors.Mirror{Topics: []mirrors.Topic{
+		{Name: "in", State: mirrors.FailedOver}, {Name: "out", State: mirrors.FailedOver}, {Name: "moved", State: mirrors.Promoted},
+	}}
+	if got := partialUndo(m, []string{"out"}); !strings.Contains(got, "(in)") {
+		t.Errorf("an undo of only the output warns of %q", got)
+	}
+	if got := partialUndo(m, []string{"in", "out"}); got != "" {
+		t.Errorf("an undo of the whole drill warns of %q", got)
+	}
+}

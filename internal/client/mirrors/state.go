@@ -340,7 +340,12 @@ func (m Mirror) OffsetsAhead() (notes []Note) {
 // MovedGroups returns a note for each group that keeps its own offsets in a cutover.
 func (m Mirror) MovedGroups() (notes []Note) {
 	for _, n := range m.Notes {
-		if n.Is(mirrorv1.SyncStatus_Note_KIND_GROUP_SKIPPED) {
+		switch {
+		case !n.Is(mirrorv1.SyncStatus_Note_KIND_GROUP_SKIPPED):
+		case n.Group == "": // the note counts the omitted groups
+			n.Message = "groups that were used in this cluster, and can skip input: " + n.Message
+			notes = append(notes, n)
+		default:
 			n.Message = "it was used in this cluster, so it lacks the source's offsets and can skip input; reset it unless you have moved its consumers here"
 			notes = append(notes, n)
 		}
