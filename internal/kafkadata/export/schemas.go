@@ -13,12 +13,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
-	"github.com/chronik-stream/chronik/internal/registry/loss"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
 // schemasName is the file with the schemas for Confluent's registry. Kafka ignores it.
 const schemasName = "confluent-schemas.tsv"
+
+// lossMarker is the file of package registry/loss, which this layer cannot import.
+const lossMarker = "schemas-lost"
 
 const registryLog = metadata.SchemaRegistryTopic + "-0"
 
@@ -75,7 +77,10 @@ func (n *Node) createRegistryLog(image *kraft.Image) error {
 func (n *Node) checkSchemas(r *report, image *kraft.Image) {
 	const subject = "schema registry"
 	// Only the controller can reserve the lost IDs. Once the conversion has started, the node can no longer report them.
-	if n.Metadata != nil && loss.Marked(n.fs, n.dirs.Data) {
+	lost, err := vfs.Exists(n.fs, n.path(lossMarker))
+	if err != nil {
+		r.block(subject, err.Error(), kafkadata.ProbeRemedy(err))
+	} else if lost && n.Metadata != nil {
 		r.block(subject, "this node has not reported the loss that its file schemas-lost records, so Confluent's registry would assign the lost IDs again",
 			restartRemedy+"; if the file remains, run 'chronik-server cluster upgrade', and restart this node")
 	}
