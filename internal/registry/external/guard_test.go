@@ -89,7 +89,7 @@ func TestASubjectDoesNotWaitForAnImportThatExceedsARequest(t *testing.T) {
 	tags := func(n int) string {
 		return `"schema":"\"int\"","metadata":{"tags":{"f":[` + strings.Repeat(`"a",`, n) + `"a"]}}`
 	}
-	text := func(n int) string { return `"schema":"` + strings.Repeat("<", n) + `"` } // each takes 6 bytes in a request
+	text := func(n int) string { return `"schema":"` + strings.Repeat(`\u0001`, n) + `"` } // each takes 6 bytes in a request
 	for content, waits := range map[string]bool{
 		tags(state.MaxRequestValues - 100): true, tags(state.MaxRequestValues): false,
 		text(1000): true, text(state.MaxRequestBytes / 6): false,

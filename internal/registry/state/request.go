@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"encoding/json"
 
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
@@ -35,6 +36,9 @@ func CountValues(body []byte) (n int) {
 // FitsRequest reports whether the import of another registry's schema stays within the limits of a request. Escapes can make
 // the request several times as large as the text.
 func FitsRequest(theirs *schemalog.Schema) bool {
-	body, err := json.Marshal(theirs)
-	return err == nil && len(body)+importBytes <= MaxRequestBytes && CountValues(body)+importValues <= MaxRequestValues
+	var body bytes.Buffer
+	encoder := json.NewEncoder(&body)
+	encoder.SetEscapeHTML(false) // like the client of a copy
+	err := encoder.Encode(theirs)
+	return err == nil && body.Len()+importBytes <= MaxRequestBytes && CountValues(body.Bytes())+importValues <= MaxRequestValues
 }
