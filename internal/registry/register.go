@@ -28,6 +28,7 @@ func (c *call) submissionTo(subject string) (*state.Submission, error) {
 		Millis       int64             `json:"ts"`
 		Deleted      bool              `json:"deleted"`
 		Copied       bool              `json:"copied"`
+		EmptyValues  state.EmptyValues `json:"emptyValues"`
 		TagsToAdd    []json.RawMessage `json:"schemaTagsToAdd"`
 		TagsToRemove []json.RawMessage `json:"schemaTagsToRemove"`
 	}
@@ -47,7 +48,7 @@ func (c *call) submissionTo(subject string) (*state.Submission, error) {
 		Subject: subject, Content: body.Content, Normalize: c.flag("normalize"), Version: body.Version, Guard: c.guard,
 		Java: c.flag(javaParameter), NullProperties: sent.Metadata.nullProperties(),
 		FirstLevel: c.o.RequireLevel("placeholders in Protobuf schemas") != nil,
-		ID:         max(body.ID, 0), GUID: body.GUID, Millis: body.Millis, Deleted: body.Deleted, Copied: body.Copied,
+		ID:         max(body.ID, 0), GUID: body.GUID, Millis: body.Millis, Deleted: body.Deleted, Copied: body.Copied, EmptyValues: body.EmptyValues,
 	}, nil
 }
 

@@ -24,13 +24,15 @@ type entity struct {
 	Unparsed bool     `json:"unparsed,omitempty"`
 	Aliases  []string `json:"aliases,omitempty"`
 	MaxID    int32    `json:"maxId,omitempty"`
+
+	EmptyValues state.EmptyValues `json:"emptyValues,omitempty"`
 }
 
 // entityOf returns a version with a text that the client can parse.
 func (c *call) entityOf(v *state.Version, s *state.Schema) (*entity, error) {
 	e := &entity{
 		Subject: v.Subject, Version: v.Number, ID: s.ID, GUID: s.GUID, Content: s.Served(), Millis: v.Millis, Deleted: v.Deleted,
-		Unparsed: s.Unparsed,
+		Unparsed: s.Unparsed, EmptyValues: v.EmptyValues.Reported(),
 	}
 	if c.flag(javaParameter) && s.JavaRejects() {
 		if err := c.takeTurn(); err != nil {

@@ -257,3 +257,29 @@ func TestAnEmptyValueInTheSettingsStartsNoCompatibilityGroup(t *testing.T) {
 		)
 	}
 }
+
+func TestANullKeepsTheFormOfRelease040UntilTheUpgrade(t *testing.T) {
+	const withNull = `{"schema":"\"long\"","metadata":{"properties":{"g":null}}}`
+	r := newRig(t)
+	r.mixed = true
+	r.want(`PUT /config {"compatibilityGroup":"g"}`, `{}`)
+	r.want(register("a", `"int"`), `{"id":1}`)
+	for _, value := range []string{"null", `""`} {
+		r.want(register("a", `"string"`, `"metadata":{"properties":{"g":`+value+`}}`), 409)
+	}
+	r.want("POST /subjects/a/versions "+withNull, `{"id":2,"metadata":{"properties":{"g":""}}}`)
+	r.mixed = false
+	r.want("POST /subjects/a/versions "+withNull, `{"id":2}`)
+	r.want(register("a", `"int"`, `"metadata":{"properties":{"owner":"me"}}`), 409)
+}
+
+func TestAnImportKeepsTheIDOfANull(t *testing.T) {
+	const empty = `"metadata":{"properties":{"owner":""}}`
+	script(t,
+		register("source", `"int"`, empty), `{"id":1,"emptyValues":"registered"}`,
+		`PUT /mode/a {"mode":"IMPORT"}`, `{}`,
+		register("a", `"int"`, `"id":2`), `{"id":2}`,
+		register("a", `"int"`, `"id":1`, empty, `"emptyValues":"registered"`), `{"id":1}`,
+		`POST /subjects/a {"schema":"\"int\"","metadata":{"properties":{"owner":null}}}`, `{"id":2}`,
+	)
+}

@@ -36,6 +36,8 @@ type Version struct {
 	Millis  int64  `json:"ts,omitempty"` // when it was registered
 	// Unparsed marks a schema that Chronik has imported as text.
 	Unparsed bool `json:"unparsed,omitempty"`
+	// EmptyValues is set if Chronik knows that the empty metadata properties were no nulls. An import passes it on.
+	EmptyValues string `json:"emptyValues,omitempty"`
 	Schema
 }
 

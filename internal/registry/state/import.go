@@ -22,10 +22,7 @@ func (s *State) prepareImport(sub *Submission) (*Registration, error) {
 		schema:    Schema{ID: sub.ID, Content: c.Content, Unparsed: c.parsed == nil, GUID: c.guid(), digest: c.digest()},
 		version:   Version{Subject: sub.Subject, Number: sub.Version, ID: sub.ID, Millis: sub.Millis, Deleted: sub.Deleted},
 	}
-	r.version.EmptyMetadata = sub.hasEmptyMetadata()
-	if len(sub.NullProperties) == 0 { // a null stays an empty value, so that an import into release 0.4.0 can be repeated
-		r.version.EmptyValues = emptyImported.of(c.Metadata)
-	}
+	r.version.EmptyMetadata, r.version.EmptyValues = sub.hasEmptyMetadata(), sub.origin().of(c.Metadata)
 	if sub.Copied { // Confluent derives the GUID from its own format of the text
 		r.schema.GUID = sub.guid()
 	}

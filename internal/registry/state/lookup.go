@@ -20,7 +20,7 @@ type Submission struct {
 	// Content has nil metadata or rules to inherit those of the latest version, and empty ones to have none.
 	Content
 	// NullProperties are the metadata properties that the client has sent as null. Content has them as empty values, which
-	// finds the versions that release 0.4.0 has stored. A registration omits them.
+	// finds the versions that release 0.4.0 has stored. A registration omits them, except with FirstLevel.
 	NullProperties []string
 	Normalize      bool
 	// Version is 0 unless the client expects a number, or Latest to compare the schema with the latest version only.
@@ -29,7 +29,8 @@ type Submission struct {
 	Guard Guard
 	// Java means that the client is written in Java, and so cannot send every Protobuf schema as it is.
 	Java bool
-	// FirstLevel means that the cluster may have nodes whose lookups do not know the placeholders of Protobuf texts.
+	// FirstLevel means that the cluster may have nodes whose lookups do not know the placeholders of Protobuf texts,
+	// and find a null property only as an empty value.
 	FirstLevel bool
 
 	// An ID makes the submission an import. The other fields are optional, and apply only to imports.
@@ -39,6 +40,8 @@ type Submission struct {
 	Deleted bool
 	// Copied means that the content is exactly what another registry has stored, and may be incomplete or invalid.
 	Copied bool
+	// EmptyValues is what another Chronik registry reports for the version.
+	EmptyValues EmptyValues
 }
 
 // candidate is a valid submission in canonical form.
@@ -46,6 +49,7 @@ type candidate struct {
 	Content
 	parsed         *schema.Schema
 	nullProperties []string // see Submission
+	firstLevel     bool     // likewise
 	// normalized means that Text is in normal form, and that References are sorted.
 	normalized bool
 	// loose makes the candidate match every schema with its normal form. That requires parsing each of them.
@@ -73,7 +77,8 @@ func (s *State) compile(sub *Submission, f Filter) (*candidate, error) {
 	if err := sub.RuleSet.check(); err != nil {
 		return nil, err
 	}
-	c := &candidate{Content: Content{Metadata: mergeMetadata(sub.Metadata), RuleSet: mergeRuleSets(sub.RuleSet)}, nullProperties: sub.NullProperties}
+	c := &candidate{Content: Content{Metadata: mergeMetadata(sub.Metadata), RuleSet: mergeRuleSets(sub.RuleSet)}}
+	c.nullProperties, c.firstLevel = sub.NullProperties, sub.FirstLevel
 	for _, r := range sub.References {
 		subject, err := ParseSubject(r.Subject)
 		if err != nil || subject == Global || r.Name == "" {
@@ -191,9 +196,30 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 	return nil, ErrNotFound
 }
 
-// find returns the version that has the text of a candidate, or else one with an equal schema. The text comes first,
-// because equal schemas can have different IDs, and each client must keep finding its own.
+// find returns the version that matches the candidates best. For a request without metadata, Confluent prefers the inherited
+// metadata to empty metadata. The versions that it has stored, whose GUIDs cover the empty metadata, keep that order.
 func (s *State) find(ctx context.Context, versions []*Version, sub *Submission, candidates ...*candidate) (*Version, error) {
+	v, err := s.findByContent(ctx, versions, sub, candidates)
+	if v == nil || sub.Metadata != nil || !v.EmptyMetadata {
+		return v, err
+	}
+	stored := s.SchemaOf(v)
+	if stored.Metadata != nil || stored.HasDerivedGUID() {
+		return v, nil
+	}
+	withMetadata := slices.DeleteFunc(slices.Clone(versions), func(other *Version) bool {
+		return other.Deleted || s.SchemaOf(other).Metadata == nil || s.SchemaOf(other).Text != stored.Text
+	})
+	inherited, err := s.findByContent(ctx, withMetadata, sub, candidates)
+	if err != nil {
+		return nil, err
+	}
+	return cmp.Or(inherited, v), nil
+}
+
+// findByContent returns the version that has the text of a candidate, or else one with an equal schema. The text comes first,
+// because equal schemas can have different IDs, and each client must keep finding its own.
+func (s *State) findByContent(ctx context.Context, versions []*Version, sub *Submission, candidates []*candidate) (*Version, error) {
 	versions, wanted := s.byPreference(versions, sub, candidates[0]), sub.Metadata.property(versionProperty)
 	if sub.withoutNulls() != nil { // the caller searches these versions without the nulls
 		versions = slices.DeleteFunc(versions, func(v *Version) bool { return v.EmptyValues == emptyRegistered })

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 )
@@ -21,6 +22,27 @@ const (
 	emptyImported EmptyValues = "imported"
 )
 
+// Reported returns the origin for a response. An import needs only emptyRegistered, without which a null would find the version.
+func (origin EmptyValues) Reported() EmptyValues {
+	if origin == emptyRegistered {
+		return origin
+	}
+	return emptyOrNull
+}
+
+// origin returns the origin of the empty values in the version that a submission adds.
+func (sub *Submission) origin() EmptyValues {
+	switch {
+	case sub.FirstLevel && sub.ID == 0:
+		return emptyOrNull
+	case sub.ID == 0:
+		return emptyRegistered
+	case len(sub.NullProperties) > 0: // a null stays an empty value, so that an import into release 0.4.0 can be repeated
+		return emptyOrNull
+	}
+	return cmp.Or(sub.EmptyValues.Reported(), emptyImported)
+}
+
 // of returns the origin to store in a version with some metadata.
 func (origin EmptyValues) of(m *Metadata) EmptyValues {
 	if m != nil && slices.Contains(slices.Collect(maps.Values(m.Properties)), "") {
@@ -29,9 +51,9 @@ func (origin EmptyValues) of(m *Metadata) EmptyValues {
 	return emptyOrNull
 }
 
-// withoutNulls returns a copy whose metadata lacks the null properties, or nil if it has none.
+// withoutNulls returns a copy whose metadata lacks the null properties, or nil if it has none or must keep them.
 func (sub *Submission) withoutNulls() *Submission {
-	if sub.Metadata == nil || len(sub.NullProperties) == 0 {
+	if sub.Metadata == nil || len(sub.NullProperties) == 0 || sub.FirstLevel {
 		return nil
 	}
 	reduced, metadata := *sub, *sub.Metadata
@@ -57,7 +79,8 @@ func (s *State) inGroup(c *candidate, config Config, versions []*Version) []*Ver
 	}
 	inSettings := mergeMetadata(config.DefaultMetadata, config.OverrideMetadata).sharesProperty(empty, property) // they record no origin
 	// One null decides for the whole subject, because later versions inherit it as an empty value.
-	emptyIsMissing := c.Metadata.property(property) == "" && (inSettings || slices.ContainsFunc(s.Versions(versions[0].Subject, All), mayBeNull))
+	emptyIsMissing := c.Metadata.property(property) == "" &&
+		(c.firstLevel || inSettings || slices.ContainsFunc(s.Versions(versions[0].Subject, All), mayBeNull))
 	sentNull := slices.Contains(c.nullProperties, property) // in release 0.4.0, it has also replaced a default value
 	var group []*Version
 	for _, v := range versions {

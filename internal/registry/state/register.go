@@ -51,6 +51,10 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 	}
 	c := s.completed(sent, &sub)
 	v, err := s.findRegistered(ctx, &sub, sent, c, false)
+	if v != nil && v != last(live) && submitted.isRemoval() { // the latest version would keep its metadata or rules
+		sub.Version = Latest
+		return s.Prepare(ctx, &sub)
+	}
 	if err != nil || v != nil && (sub.Version > 0 || !s.supersedes(sent, v)) {
 		return &Registration{Existing: v}, err
 	}
@@ -70,6 +74,12 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 		}
 	}
 	return r, err
+}
+
+// isRemoval reports whether a submission has no schema and no number, and has empty metadata or rules. No producer sends that.
+func (sub *Submission) isRemoval() bool {
+	hasEmptyRules := sub.RuleSet != nil && mergeRuleSets(sub.RuleSet) == nil
+	return strings.TrimSpace(sub.Text) == "" && sub.Version == 0 && (sub.hasEmptyMetadata() || hasEmptyRules)
 }
 
 // prepareVersion checks a completed candidate as the next version after the live ones.
@@ -99,7 +109,7 @@ func (s *State) prepareVersion(ctx context.Context, sub *Submission, c *candidat
 		Irregular: c.parsed.Irregular(),
 		base:      s,
 		schema:    Schema{Content: c.Content, GUID: c.guid(), digest: c.digest()},
-		version:   Version{Subject: sub.Subject, Number: next, EmptyMetadata: sub.hasEmptyMetadata(), EmptyValues: emptyRegistered.of(c.Metadata)},
+		version:   Version{Subject: sub.Subject, Number: next, EmptyMetadata: sub.hasEmptyMetadata(), EmptyValues: sub.origin().of(c.Metadata)},
 	}, nil
 }
 
