@@ -37,7 +37,7 @@ func readBuiltIn(ctx context.Context, cl *kgo.Client) (*schemacopy.BuiltIn, erro
 	current, lost, added := current.Salvage(metadata.SchemaIDFloor(cluster.Topics[state.Topic].Partitions[0].LeaderEpoch))
 	source := &schemacopy.BuiltIn{
 		Subjects: map[string]schemacopy.BuiltInSubject{}, Retired: map[int]schemacopy.RetiredSchema{},
-		MaxID: int(current.MaxID()), IDFloor: int(current.Floor(0)),
+		MaxID: int(current.MaxID()), IDFloor: int(current.Floor(0)), ClusterID: cluster.Cluster,
 	}
 	for retired := range current.Retired() {
 		source.Retired[int(retired.ID)] = schemacopy.RetiredSchema{GUID: retired.GUID, Record: asResponse[json.RawMessage](retired)}

@@ -14,6 +14,7 @@ import (
 
 // BuiltIn is the content of the topic of a Chronik registry.
 type BuiltIn struct {
+	ClusterID string
 	// Subjects includes Global, and the names that have only settings.
 	Subjects map[string]BuiltInSubject
 	// MaxID is the highest ID that the registry may have assigned. IDFloor is the ID above which it assigns its next one.
@@ -63,7 +64,27 @@ func PrepareFromBuiltIn(ctx context.Context, source *BuiltIn, destination *subje
 			from.put(subject{name: name, config: one.Config, mode: one.Mode, versions: one.Versions})
 		}
 	}
-	return prepare(ctx, from, func(int) bool { return false }, destination)
+	p, err := prepare(ctx, from, func(int) bool { return false }, destination)
+	if err != nil {
+		return nil, err
+	}
+	p.warnOfOwnTopic(ctx, destination)
+	return p, nil
+}
+
+// warnOfOwnTopic reports a copy that may have read the destination's own topic, because its success suggests that a recovery is
+// complete. It is no error, because a node from an offline backup has the same cluster ID.
+func (p *Plan) warnOfOwnTopic(ctx context.Context, destination *subjects.Client) {
+	if len(p.Imports) > 0 || p.to.retired == nil {
+		return
+	}
+	id, err := destination.ClusterID(ctx)
+	if err != nil {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("cannot check that the topic is not the destination's own: %v", err))
+	} else if id == p.from.builtIn.ClusterID {
+		p.Warnings = append(p.Warnings, "the topic and the destination have the same cluster ID, so this may be a copy of the registry "+
+			"to itself; check -b and --to before you remove the source")
+	}
 }
 
 // planRetired selects the permanently deleted IDs that the destination does not know. Without them, a later copy from a backup

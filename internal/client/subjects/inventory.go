@@ -73,6 +73,15 @@ func (c *Client) IDFloor(ctx context.Context) (int, error) {
 	return response.IDFloor, err
 }
 
+// ClusterID returns the ID of the Kafka cluster in which the registry stores its schemas.
+func (c *Client) ClusterID(ctx context.Context) (string, error) {
+	var response struct {
+		Scope struct{ Clusters map[string]string }
+	}
+	err := c.do(ctx, http.MethodGet, "/v1/metadata/id", nil, &response)
+	return response.Scope.Clusters["kafka-cluster"], err
+}
+
 // RetiredIDs returns the permanently deleted IDs with their GUIDs. Only Chronik reports them.
 func (c *Client) RetiredIDs(ctx context.Context) (map[int]string, error) {
 	var retired []Version
