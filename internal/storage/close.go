@@ -62,13 +62,13 @@ func (d *Directory) Close(ctx context.Context) error {
 	return nil
 }
 
-// lacksSnapshot reports whether the log has producers but no snapshot, as after a crash. Recovery would replay the log, but
-// Apache Kafka would not after an export.
+// lacksSnapshot reports whether the log has producers but no usable snapshot, as after a crash. Recovery would replay the log,
+// but an export requires the file; see checkProducers.
 func (l *Log) lacksSnapshot() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, found := l.knownProducersLocked(l.offsets.end.Load())
-	return !found && l.mu.producers.Len() > 0
+	return (!found || l.checkpointing.brokenSnapshot.Load()) && l.mu.producers.Len() > 0
 }
 
 // closeClean writes the indexes and the producer state, and moves the recovery point to the log end. It does

@@ -146,16 +146,21 @@ func (c closedFiles) checkAborted(files []segmentFiles, e *checkpointEntry) erro
 
 func (e *checkpointEntry) noProducers() bool { return !e.snapshot && e.producers >= e.point.offset }
 
-// checkProducers requires the snapshot of a log with producers. Kafka replays the log if that file is corrupt, but
-// without any snapshot it assumes that there are no producers.
+// checkProducers requires the snapshot of a log with producers. Without any, Kafka assumes that there are no producers.
+// With a corrupt one, it replays the log, which restores the producers below a ProducerBarrier.
 func (c closedFiles) checkProducers(e *checkpointEntry) error {
 	if e.noProducers() {
 		return nil
 	}
-	if found, err := vfs.Exists(c.fs, c.path(e.producers, snapshotSuffix)); found || err != nil {
+	p, err := c.read(c.path(e.producers, snapshotSuffix))
+	if err != nil {
 		return err
 	}
-	return errors.New("its producer snapshot is missing, so Kafka could forget open transactions")
+	_, err = producers.Decode(p)
+	if err != nil {
+		return errors.New("its producer snapshot is missing or corrupt, so Kafka could forget open transactions, or drop new batches as duplicates")
+	}
+	return nil
 }
 
 // MayHaveOpenTransaction reports false if the producer state at the log end is known, and has no open transaction.

@@ -60,6 +60,7 @@ func TestFilesThatKafkaTrustsAreChecked(t *testing.T) {
 		"lost topic ID":             {remove: []string{filepath.Join(dataDir, "orders-0", partitionName)}, want: "would discard the log", rebuilt: true},
 		"lost leader epochs":        {remove: []string{filepath.Join(dataDir, "orders-0", epochsName)}, want: "could diverge", rebuilt: true},
 		"lost snapshots":            {remove: snapshots, want: "forget open transactions", rebuilt: true},
+		"corrupt snapshot":          {flip: at(4, snapshotSuffix), want: "as duplicates", rebuilt: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fsys := abortedSegments(t)

@@ -87,8 +87,9 @@ type Log struct {
 	flush flushState
 
 	checkpointing struct {
-		queued      atomic.Bool // the log is in the checkpointer's list
-		brokenIndex atomic.Bool // the index of some segment must be rebuilt
+		queued         atomic.Bool // the log is in the checkpointer's list
+		brokenIndex    atomic.Bool // the index of some segment must be rebuilt
+		brokenSnapshot atomic.Bool // a producer snapshot was unusable, so a clean shutdown must write one
 	}
 
 	// tail is write-locked while a truncation changes the log's offsets in memory, so that Tail sees a

@@ -98,6 +98,7 @@ func (l *Log) producersAt(offset int64) (*producers.State, error) {
 		if tooManyFiles(err) {
 			return state, err
 		}
+		l.checkpointing.brokenSnapshot.Store(true)
 		l.dir.logger.Warn("producer snapshot is unusable; scanning more of the log instead", "log", l.id.String(), "offset", at, "error", err)
 	}
 	state.Touch(l.dir.clock.NowMillis())
