@@ -47,7 +47,7 @@ type topic struct {
 
 // managed lists the properties that a Cluster relies on to find, restart and delete its nodes.
 var managed = []string{
-	"node.id", "process.roles", "data.dir", "peers", "join", "raft.voters", "raft.addr", "raft.advertised.host", "admin.addr",
+	"node.id", "process.roles", "data.dir", "peers", "join", "raft.voters", "raft.addr", "raft.advertised.host", "raft.advertised.port", "admin.addr",
 	"listeners", "advertised.listeners", "bind.addr", "advertised.addr", "kafka.port",
 }
 

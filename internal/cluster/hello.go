@@ -165,7 +165,7 @@ func (c *Cluster) introduce(ctx context.Context) {
 
 // introduceAt performs a handshake with the node at a --join address, and reports whether one has responded.
 //
-// A node advertises the port that it binds. If a container or a proxy maps that port, the --join address may be the only
+// If a container or a proxy maps a node's port, and the node advertises the bound one, the --join address may be the only
 // way to reach the node. An address with the advertised port is not kept, because it may be a name of several nodes.
 func (c *Cluster) introduceAt(ctx context.Context, address string) bool {
 	h, err := c.meet(ctx, address)

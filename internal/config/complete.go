@@ -186,16 +186,16 @@ func (c *Config) Listed() bool {
 // checkPeers leaves this node out of its peers: a list that names all founders can be the same at each.
 func (c *Config) checkPeers() *Error {
 	self := func(p Peer) bool { return p.ID == c.NodeID }
-	if i := slices.IndexFunc(c.Peers, self); i >= 0 && c.Peers[i].Port != c.RaftPort() {
+	if i := slices.IndexFunc(c.Peers, self); i >= 0 && c.Peers[i].Port != c.RaftPort() && c.Peers[i].Port != c.RaftAdvertisedPort() {
 		return &Error{
 			Name: "peers", Why: fmt.Sprintf("lists this node (%s) with a port that differs from raft.addr=%s", c.Peers[i], c.RaftAddr),
-			Hint: "correct the port, or correct node.id if the entry is for another node",
+			Hint: "correct the port, or correct node.id if the entry is for another node; if the port is mapped, set raft.advertised.port",
 		}
 	}
 	c.Peers = slices.DeleteFunc(slices.Clone(c.Peers), self)
 	advertisedHost := cmp.Or(c.RaftAdvertisedHost, c.RaftHost().told.Host)
 	for _, p := range c.Peers {
-		if advertisedHost != "" && p.Host == advertisedHost && p.Port == c.RaftPort() {
+		if advertisedHost != "" && p.Host == advertisedHost && p.Port == c.RaftAdvertisedPort() {
 			return &Error{
 				Name: "peers", Why: fmt.Sprintf("%s is the Raft address of this node, but is listed for node %d", p.Addr(), p.ID),
 				Hint: "use the address of node " + strconv.Itoa(int(p.ID)),

@@ -14,6 +14,7 @@ package config
 //go:generate go test -count=1 -run TestReferenceIsUpToDate . -update
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"net"
@@ -165,6 +166,9 @@ func (c *Config) RaftPort() int32 {
 	n, _ := strconv.ParseInt(port, 10, 32)
 	return int32(n)
 }
+
+// RaftAdvertisedPort returns the port at which the other nodes reach Raft's gRPC server.
+func (c *Config) RaftAdvertisedPort() int32 { return cmp.Or(c.RaftMappedPort, c.RaftPort()) }
 
 // AdminFallback reports whether the admin server may take a free port on the same host when the
 // port of AdminAddr is taken: so it is while the address is the default, Kafka's port + 552.

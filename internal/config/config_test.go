@@ -457,7 +457,7 @@ func TestErrorsAreOneClearLine(t *testing.T) {
 		{
 			"another node's id",
 			Sources{Mode: RaftCluster, Flags: set("node.id=2", "raft.addr=0.0.0.0:5001", "peers=2@a:5002,3@a:5003")},
-			"-o peers: lists this node (2@a:5002) with a port that differs from raft.addr=0.0.0.0:5001; correct the port, or correct node.id if the entry is for another node",
+			"-o peers: lists this node (2@a:5002) with a port that differs from raft.addr=0.0.0.0:5001; correct the port, or correct node.id if the entry is for another node; if the port is mapped, set raft.advertised.port",
 		},
 		{"own address", Sources{Mode: RaftCluster, Flags: set("node.id=1", "advertised.addr=localhost", "peers=2@localhost:5001")}, "-o peers: localhost:5001 is the Raft address of this node, but is listed for node 2; use the address of node 2"},
 		{"duplicate id", Sources{Mode: RaftCluster, Flags: set("node.id=1", "peers=2@b:5001,2@c:5001")}, "-o peers=2@b:5001,2@c:5001: lists node 2 twice, as 2@b:5001 and as 2@c:5001; node ids must be unique"},

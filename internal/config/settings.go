@@ -55,8 +55,9 @@ type Settings struct {
 	JoinAwaitAll       bool
 	OnlyOwnCertificate bool // local.listener.only.own.certificate
 	RaftAdvertisedHost string
-	ReplaceDisk        bool // replace.disk
-	ReplaceDiskAuto    bool // replace.disk.auto
+	RaftMappedPort     int32 // raft.advertised.port; Config.RaftAdvertisedPort reads it
+	ReplaceDisk        bool  // replace.disk
+	ReplaceDiskAuto    bool  // replace.disk.auto
 
 	KafkaImport     bool     // kafka.import
 	KafkaAcceptLoss []string // kafka.accept.loss

@@ -95,6 +95,11 @@ func membershipProperties() []Property {
 			field: func(s *Settings) any { return &s.RaftAdvertisedHost },
 		},
 		{
+			Name: "raft.advertised.port", Type: Int, Own: true, Unset: true, Limit: between(1, 65535),
+			Doc:   "The port at which other nodes reach the Raft port, if a container or a proxy maps it. If unset: the port of raft.addr.",
+			field: func(s *Settings) any { return &s.RaftMappedPort },
+		},
+		{
 			Name: "peers", Type: List, Own: true, Unset: true, Limit: checked("id@host:port,...", checkPeer), Flag: "raft-cluster",
 			Doc: "The initial voters of the cluster and their Raft addresses. Every node can have the same list: the listed nodes " +
 				"bootstrap the cluster, and the others join it. An initial voter may omit itself. After a node's first start, " +

@@ -83,7 +83,7 @@ var (
 		"retention.future.timestamps": true,
 	}
 	brokerMethods = map[string]bool{
-		"kafka.port": true, "bind.addr": true, "advertised.addr": true, "raft.addr": true, // addresses: Listeners, RaftListenAddr
+		"kafka.port": true, "bind.addr": true, "advertised.addr": true, "raft.addr": true, "raft.advertised.port": true, // addresses: Listeners, RaftListenAddr
 		"listeners": true, "advertised.listeners": true, "listener.security.protocol.map": true, "inter.broker.listener.name": true, "security.inter.broker.protocol": true, "raft.new.nodes": true,
 		"log.roll.hours": true, "log.roll.jitter.hours": true, "log.retention.minutes": true, "log.retention.hours": true,
 		"log.flush.scheduler.interval.ms": true, "process.roles": true, "mirror.source.dir": true, KerberosRules: true,

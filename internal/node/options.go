@@ -107,7 +107,7 @@ func (n *Node) configuredClusterOptions() cluster.Options {
 		o.Limits.Imbalance = -1
 	}
 	if o.RaftListen != "" {
-		o.RaftAddr = net.JoinHostPort(n.net.raftHost, strconv.Itoa(int(c.RaftPort())))
+		o.RaftAddr = net.JoinHostPort(n.net.raftHost, strconv.Itoa(int(c.RaftAdvertisedPort())))
 	}
 	o.Listed, o.Join, o.JoinAwaitAll, o.ClusterID = c.Listed(), c.Join, c.JoinAwaitAll, c.ClusterID
 	o.Roles, o.Voters = n.roles(), func() int { return int(n.live.Config().RaftVoters) }

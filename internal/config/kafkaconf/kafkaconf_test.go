@@ -47,6 +47,7 @@ func load(t *testing.T, content string, own ...string) (*config.Config, error) {
 }
 
 func TestTranslations(t *testing.T) {
+	const mapped = combined + "advertised.listeners=IN://a:9092,CTL://a:9094\n"
 	for _, c := range []struct{ name, file, own, want string }{
 		{"Java's syntax", "\\\n! note\r\nbroker.id 7\rlog.dirs : C\\:\\\\d\\u0061\\\n   ta \nnum.partitions=1\nnum.partitions=2", "", `node.id=7 data.dir=C:\data num.partitions=2`},
 		{"Latin-1", "broker.rack=z\xfcrich", "", "broker.rack=zürich"},
@@ -70,6 +71,12 @@ func TestTranslations(t *testing.T) {
 		{"only bootstrap server", combined + quorumServers + "=localhost:9093", "", "peers=0@localhost:9093 join="},
 		{"first bootstrap server", combined + quorumServers + "=b.svc:9093,a.svc:9093", "", "peers=0@a.svc:9093 join=b.svc:9093 join.await.all=true"},
 		{"later bootstrap server", combined + quorumServers + "=a:9093,a:9083", "", "peers= join=a:9083 raft.advertised.host=a"},
+		{"mapped first server", mapped + quorumServers + "=a:9094,a:9095", "", "peers=0@a:9094 join=a:9095 raft.addr=:9093 raft.advertised.port=9094"},
+		{"mapped beside the bound port", mapped + quorumServers + "=a:9093,a:9094", "", "peers= join=a:9093 raft.advertised.port=9094"},
+		{"mapped voter", mapped + quorumVoters + "=0@a:9094,1@a:9093", "", "raft.addr=:9093 raft.advertised.port=9094"},
+		{"mapped but not called", mapped + quorumVoters + "=0@a:9093,1@b:9093", "", "raft.advertised.port="},
+		{"mapped with another host", mapped + quorumServers + "=a:9094,b:9094", "-oraft.advertised.host=inner", "raft.advertised.port="},
+		{"mapped explicitly", mapped + quorumServers + "=a:9093", "-oraft.advertised.port=9094", "peers= join=a:9093"},
 		{
 			"TLS controller listener", controller + trusted + mapping + "CTL:SSL\nlistener.name.ctl.ssl.keystore.location=k", "",
 			mapping + "RAFT:SSL,LOCAL:SSL listener.name.raft.ssl.keystore.location=k listener.name.local.ssl.client.auth=required",

@@ -15,6 +15,7 @@ const (
 	controllerListeners = "controller.listener.names"
 	quorumVoters        = "controller.quorum.voters"
 	quorumServers       = "controller.quorum.bootstrap.servers"
+	advertisedRaftPort  = "raft.advertised.port"
 
 	// raftOffset is the distance from the inter-broker port to the Raft port of a node without a controller listener.
 	// Unlike a fixed port, it lets several brokers share a machine.
@@ -61,6 +62,20 @@ func (s *Set) translateVoters(controller string) {
 	// Java connects to the local machine if the host is empty or a wildcard.
 	s.replace(quorumVoters, strings.NewReplacer("@:", "@localhost:", "@0.0.0.0:", "@localhost:").Replace(s.Text(quorumVoters)))
 	s.rename(quorumVoters, "peers")
+	self, _ := s.voters()
+	s.advertiseMappedPort(controller, []string{self.Addr()}, s.inputs["peers"].Origin)
+}
+
+// advertiseMappedPort adopts the advertised port of the controller listener if it is among the addresses that the other nodes
+// call. Without that evidence, or with an explicit Raft address, the cluster may depend on the bound port.
+func (s *Set) advertiseMappedPort(controller string, called []string, origin config.Origin) {
+	bound, isBound := s.listener(listeners, controller)
+	advertised, _ := s.listener(advertisedListeners, controller)
+	isCalled := slices.ContainsFunc(called, func(addr string) bool { return strings.EqualFold(addr, advertised.Addr()) })
+	explicit := s.Has("raft.addr") || s.Has("raft.advertised.host")
+	if isBound && isCalled && !explicit && advertised.Port != 0 && advertised.Port != bound.Port {
+		s.Fill(advertisedRaftPort, strconv.Itoa(int(advertised.Port)), origin)
+	}
 }
 
 // translateServers handles a dynamic quorum, whose initial voters are arguments of kafka-storage and thus unknown. The
@@ -77,6 +92,7 @@ func (s *Set) translateServers(controller string) {
 		}
 	}
 	slices.Sort(servers)
+	s.advertiseMappedPort(controller, servers, in.Origin)
 	isSelf := func(addr string) bool { return s.isControllerAddr(controller, addr) }
 	if i := slices.IndexFunc(servers, isSelf); i == 0 && !s.Has("peers") {
 		s.Fill("peers", cmp.Or(s.Text("node.id"), "1")+"@"+servers[0], in.Origin)
@@ -96,7 +112,7 @@ func (s *Set) translateServers(controller string) {
 func (s *Set) isControllerAddr(controller, addr string) bool {
 	host, port, _ := net.SplitHostPort(addr)
 	bound, ok := s.listener(listeners, controller)
-	if !ok || port != strconv.Itoa(int(bound.Port)) {
+	if !ok || port != cmp.Or(strings.TrimSpace(s.Text(advertisedRaftPort)), strconv.Itoa(int(bound.Port))) {
 		return false
 	}
 	same := func(own string) bool { return strings.EqualFold(own, host) }

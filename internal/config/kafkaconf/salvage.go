@@ -28,7 +28,7 @@ type Salvaged struct {
 var (
 	// identity matches the properties that say which node this is, and where its data and its quorum are.
 	identity = patterns(`node.id broker.id cluster.id data.dir log.dir log.dirs metadata.log.dir kafka.metadata.dir
-		process.roles peers join raft.addr raft.advertised.host`)
+		process.roles peers join raft.addr raft.advertised.host raft.advertised.port`)
 	// structural matches the properties whose absence causes errors in others.
 	structural = regexp.MustCompile(`listener|ssl\.|sasl\.|security|authorizer|super\.users`)
 )

@@ -46,7 +46,7 @@ func ReadQuorum(log *kraft.Log, quorumState []byte, cfg *config.Config) (Quorum,
 	if slices.Contains(q.Voters, cfg.NodeID) || cfg.Mode() == config.Standalone {
 		r.checkInitialVoter(log, q.Voters, initial)
 	}
-	if q.Dynamic && listener == "" {
+	if q.Dynamic && cfg.HasRole(config.RoleController) && !isAlone(log.Image, cfg.NodeID) {
 		r.checkMappedPort(log.Image, cfg)
 	}
 	if len(log.Image.Voters) > 0 && len(cfg.Peers) > 0 {
@@ -75,27 +75,42 @@ func (r *report) compareVoters(voters []int32, cfg *config.Config) {
 	}
 }
 
-// checkMappedPort reports a voter that Kafka's other nodes reach at another port than it binds. The node advertises its bound
-// port, and after the import, the others know the mapped one only from their bootstrap servers. It does not block, because a
-// node cannot test whether the others reach the bound port too.
+// checkMappedPort reports a controller that Kafka's other nodes reach at another port than it would advertise. It does not
+// block, because a node cannot test whether the others reach that port too.
 func (r *report) checkMappedPort(image *kraft.Image, cfg *config.Config) {
-	for _, v := range image.Voters {
-		if v.VoterID != cfg.NodeID || len(v.Endpoints) == 0 || isAlone(image, cfg.NodeID) || listsOwnAddress(cfg, v.Endpoints[0].Host) {
-			continue
-		}
-		mapped := config.Peer{Host: v.Endpoints[0].Host, Port: int32(v.Endpoints[0].Port)}
-		effect := "unless they reach that port too, the cluster loses its quorum after restarts"
-		if slices.Contains(cfg.Join, mapped.Addr()) {
-			effect = "nodes fall back to their bootstrap servers, but an export gives Kafka the bound port"
-		}
-		r.findings = append(r.findings, kafkadata.Finding{
-			Outcome: kafkadata.Changed, Subject: "controller port",
-			Detail: fmt.Sprintf("Kafka's nodes reach this controller at port %d, but it would advertise port %d, which it binds; %s",
-				mapped.Port, cfg.RaftPort(), effect),
-			Remedy: fmt.Sprintf("give the controller listener port %d in listeners, and forward that port unchanged; "+
-				"or have %s in controller.quorum.bootstrap.servers on all nodes", mapped.Port, mapped.Addr()),
-		})
+	own, port := controllerAddresses(image, cfg.NodeID), cfg.RaftAdvertisedPort()
+	if len(own) == 0 || slices.ContainsFunc(own, func(p config.Peer) bool { return p.Port == port }) {
+		return
 	}
+	// Containers on one host all bind the same port, so the bootstrap server with that port can be another node.
+	taken := slices.ContainsFunc(image.Voters, func(v kraft.Voter) bool {
+		return slices.Contains(controllerAddresses(image, v.VoterID), config.Peer{Host: own[0].Host, Port: port})
+	})
+	if !taken && listsOwnAddress(cfg, own[0].Host) {
+		return
+	}
+	r.findings = append(r.findings, kafkadata.Finding{
+		Outcome: kafkadata.Changed, Subject: "controller port",
+		Detail: fmt.Sprintf("Kafka's nodes reach this controller at port %d, but it would advertise port %d; "+
+			"unless they reach it there too, they can lose contact with it, at the latest after restarts", own[0].Port, port),
+		Remedy: fmt.Sprintf("set raft.advertised.port=%d on this node", own[0].Port),
+	})
+}
+
+// controllerAddresses returns the addresses of a voter, or else those that an observer has registered. They have no ID.
+func controllerAddresses(image *kraft.Image, node int32) (addresses []config.Peer) {
+	for _, v := range image.Voters {
+		if v.VoterID == node {
+			for _, e := range v.Endpoints {
+				addresses = append(addresses, config.Peer{Host: e.Host, Port: int32(e.Port)})
+			}
+			return addresses
+		}
+	}
+	for _, e := range image.Controllers[node].EndPoints {
+		addresses = append(addresses, config.Peer{Host: e.Host, Port: int32(e.Port)})
+	}
+	return addresses
 }
 
 // isAlone reports whether Kafka has no other broker, and no other voter of a dynamic quorum.
@@ -144,7 +159,7 @@ func sourceOf(cfg *config.Config, name string) string {
 func raftListener(voters []kraft.Voter, cfg *config.Config) string {
 	for _, v := range voters {
 		for _, e := range v.Endpoints {
-			if v.VoterID == cfg.NodeID && int32(e.Port) == cfg.RaftPort() {
+			if v.VoterID == cfg.NodeID && int32(e.Port) == cfg.RaftAdvertisedPort() {
 				return e.Name
 			}
 		}

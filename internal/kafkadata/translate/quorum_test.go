@@ -13,30 +13,36 @@ func TestAMappedControllerPortIsReported(t *testing.T) {
 		return kraft.Voter{VoterID: id, Endpoints: []kraft.VoterEndpoint{{Name: "CONTROLLER", Host: host, Port: 19093}}}
 	}
 	two := []kraft.Voter{voter(1, "b"), voter(2, "a")}
+	oneHost := []kraft.Voter{two[0], {VoterID: 2, Endpoints: []kraft.VoterEndpoint{{Host: "b", Port: 9093}}}}
+	const servers = "controller.quorum.bootstrap.servers="
 	for name, c := range map[string]struct {
 		port, extra string
 		voters      []kraft.Voter
 		broker      int32
-		effect      string
+		reported    bool
 	}{
-		"mapped":         {"9093", "", two, 1, "fall back"},
-		"same port":      {"19093", "", two, 1, ""},
-		"listed voters":  {"9093", "controller.quorum.voters=1@b:9093,2@a:9093", two, 1, ""},
-		"single node":    {"9093", "", two[:1], 1, ""},
-		"another broker": {"9093", "", two[:1], 3, "fall back"},
+		"listed":         {"9093", "", two, 1, false},
+		"not listed":     {"9093", servers + "a:19093", two, 1, true},
+		"the remedy":     {"9093", servers + "a:19093\nraft.advertised.port=19093", two, 1, false},
+		"observer":       {"9093", servers + "a:19093", two[1:], 1, true},
+		"same port":      {"19093", "", two, 1, false},
+		"listed voters":  {"9093", "controller.quorum.voters=1@b:9093,2@a:9093", two, 1, false},
+		"single node":    {"9093", servers + "a:19093", two[:1], 1, false},
+		"another broker": {"9093", servers + "a:19093", two[:1], 3, true},
 
-		"bound port among the servers":   {"9093", "controller.quorum.bootstrap.servers=a:9093,b:9093", two, 1, ""},
-		"bound port as the first server": {"9093", "controller.quorum.bootstrap.servers=b:9093,c:9093", two, 1, ""},
-		"only loopback as a server":      {"9093", "controller.quorum.bootstrap.servers=localhost:9093\nraft.advertised.host=b", two, 1, "loses its quorum"},
+		"bound port among the servers":   {"9093", servers + "a:9093,b:9093", two, 1, false},
+		"bound port as the first server": {"9093", servers + "b:9093,c:9093", two, 1, false},
+		"bound port of another voter":    {"9093", servers + "b:9093", oneHost, 1, true},
+		"only loopback as a server":      {"9093", servers + "localhost:9093\nraft.advertised.host=b", two, 1, true},
 	} {
 		cfg := loadProperties(t, "node.id=1\nprocess.roles=broker,controller\ncontroller.listener.names=CONTROLLER\n"+
 			"controller.quorum.bootstrap.servers=a:19093,b:19093\nadvertised.listeners=PLAINTEXT://b:9092,CONTROLLER://b:19093\n"+
 			"listeners=PLAINTEXT://:9092,CONTROLLER://:"+c.port+"\n"+c.extra)
 		log := &kraft.Log{Image: kraft.NewImage(), End: kraft.Position{Offset: 1}}
 		log.Image.Voters, log.Image.Brokers[c.broker] = c.voters, kraft.RegisterBroker{}
+		log.Image.Controllers[1] = kraft.RegisterController{EndPoints: []kraft.Listener{{Host: "b", Port: 19093}}}
 		_, findings := ReadQuorum(log, nil, cfg)
-		text := fmt.Sprint(findings)
-		if strings.Contains(text, "controller port") != (c.effect != "") || !strings.Contains(text, c.effect) || findings.Err() != nil {
+		if strings.Contains(fmt.Sprint(findings), "controller port") != c.reported || findings.Err() != nil {
 			t.Errorf("%s: findings %v", name, findings)
 		}
 	}

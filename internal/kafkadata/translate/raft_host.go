@@ -59,8 +59,8 @@ func RaftHost(ctx context.Context, cfg *config.Config, m config.Machine, log *kr
 func hostInKafka(cfg *config.Config, image *kraft.Image) string {
 	for _, v := range image.Voters {
 		if v.VoterID == cfg.NodeID && len(v.Endpoints) > 0 {
-			bound := slices.IndexFunc(v.Endpoints, func(e kraft.VoterEndpoint) bool { return int32(e.Port) == cfg.RaftPort() })
-			return v.Endpoints[max(0, bound)].Host
+			raft := slices.IndexFunc(v.Endpoints, func(e kraft.VoterEndpoint) bool { return int32(e.Port) == cfg.RaftAdvertisedPort() })
+			return v.Endpoints[max(0, raft)].Host
 		}
 	}
 	for _, e := range image.Brokers[cfg.NodeID].EndPoints {
@@ -69,7 +69,7 @@ func hostInKafka(cfg *config.Config, image *kraft.Image) string {
 		}
 	}
 	for _, e := range image.Controllers[cfg.NodeID].EndPoints { // an observer
-		if int32(e.Port) == cfg.RaftPort() {
+		if int32(e.Port) == cfg.RaftAdvertisedPort() {
 			return e.Host
 		}
 	}
