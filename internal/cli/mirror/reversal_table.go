@@ -71,7 +71,7 @@ func (r *reversal) groupLines(t *command.Table) {
 		t.Line("group %s loses %s that it has committed here", group, which)
 	}
 	for _, group := range r.KeptGroups {
-		t.Line("group %s keeps its progress up to any cut, because it has committed here before the cutover or has no copied offsets", group)
+		t.Line("group %s keeps its progress up to any cut, because it counts as moved here or has no copied offsets", group)
 	}
 	if len(r.KeptGroups) > 0 {
 		t.Line("such a group does not repeat the work whose results are discarded; if only a drill has used it here, " +

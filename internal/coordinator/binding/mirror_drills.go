@@ -39,13 +39,14 @@ func (g *Groups) RevertOffsets(ctx context.Context, req *mirrorv1.RevertRequest)
 
 // drillOf includes the mirror's other copies only after a failover. Consumers that move here after a promotion stay.
 func drillOf(img *metadata.Image, req *mirrorv1.RevertRequest) group.Drill {
-	drill, failover := group.Drill{}, int64(math.MaxInt64)
+	drill, failover, cutover := group.Drill{}, int64(math.MaxInt64), int64(math.MaxInt64)
 	for _, name := range req.GetTopics() {
 		t := img.TopicByName(name)
 		if t == nil || t.Mirror.GetMirror() != req.GetMirror() || t.Mirroring() {
 			continue
 		}
 		drill[name] = group.DrillTopic{ID: t.ID, Undone: true, SinceMillis: t.Mirror.GetSinceMs(), Aborted: firstAborted(t)}
+		cutover = min(cutover, t.Mirror.GetSinceMs())
 		if t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER {
 			failover = min(failover, t.Mirror.GetSinceMs())
 		}
@@ -60,7 +61,7 @@ func drillOf(img *metadata.Image, req *mirrorv1.RevertRequest) group.Drill {
 		}
 	}
 	for name, t := range drill {
-		t.FirstMillis, t.AtSource = min(t.SinceMillis, failover), map[string]bool{}
+		t.FirstMillis, t.DiscardMillis, t.AtSource = min(t.SinceMillis, failover), cutover, map[string]bool{}
 		drill[name] = t
 	}
 	for _, c := range req.GetAtSource() {

@@ -108,8 +108,11 @@ func (g *Groups) revertShareGroups(ctx context.Context, shard int32, drill group
 		return err
 	}
 	for _, copied := range groups {
-		starts, err := g.copiedStarts(ctx, copied, drill)
+		starts, keeps, err := g.copiedStarts(ctx, copied, drill)
 		id := []byte(copied.ID)
+		if keeps && validateOnly {
+			resp.Kept = append(resp.Kept, id)
+		}
 		switch {
 		case err != nil || len(starts) == 0:
 		case validateOnly:
@@ -129,17 +132,23 @@ func (g *Groups) revertShareGroups(ctx context.Context, shard int32, drill group
 	return nil
 }
 
-// copiedStarts returns the start offsets that a share group has replaced in the topics whose cutover is undone.
-func (g *Groups) copiedStarts(ctx context.Context, copied group.CopiedGroup, drill group.Drill) (group.StartOffsets, error) {
+// copiedStarts returns the start offsets that a share group has replaced in the topics whose cutover is undone, and
+// whether it keeps progress in any topic of the drill.
+func (g *Groups) copiedStarts(ctx context.Context, copied group.CopiedGroup, drill group.Drill) (_ group.StartOffsets, keeps bool, _ error) {
 	img, starts := g.Image(), group.StartOffsets{}
 	for id, partitions := range copied.Shared {
 		t := img.TopicByID(id)
-		if t == nil || !drill[t.Name].Undone {
+		if t == nil || drill[t.Name].ID != id {
 			continue
 		}
 		progress, err := g.readProgress(ctx, copied.ID, t, partitions)
 		if err != nil {
-			return nil, err
+			return nil, false, err
+		}
+		undone := drill[t.Name].Undone
+		keeps = keeps || slices.ContainsFunc(progress, func(p shareProgress) bool { return p.used() && (!undone || !p.drilled()) })
+		if !undone {
+			continue
 		}
 		offsets := revertedStarts(progress)
 		if g.settings.Config().ShareGroup(img.Config(metadata.ResourceGroup, copied.ID)).ReadCommitted {
@@ -149,7 +158,7 @@ func (g *Groups) copiedStarts(ctx context.Context, copied group.CopiedGroup, dri
 			starts[id] = offsets
 		}
 	}
-	return starts, nil
+	return starts, keeps, nil
 }
 
 // addAbortedStarts resets the state that an undo would keep, if it may have archived records that the undo revives.

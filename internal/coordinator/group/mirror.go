@@ -35,7 +35,7 @@ type CopyAnswer struct {
 	Err error
 	// Missing has the topics whose offsets were not copied, except those that local members consume.
 	Missing []consumer.TopicID
-	// Kept is set if the group keeps its own progress instead of an offset that differs.
+	// Kept is set if the group keeps its own progress instead of an offset that differs, or that the source lacks.
 	Kept bool
 }
 
@@ -43,6 +43,7 @@ type CopyAnswer struct {
 // that clients have committed here.
 func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOffset, answer func(CopyAnswer)) coordinator.Result {
 	g := m.groups[id]
+	extra := g.hasExtraOffset(offsets)
 	offsets = slices.DeleteFunc(offsets, func(o CopiedOffset) bool { return g.hasOffset(o.Offset) })
 	differing, committed := len(offsets), m.latestOffsets(id)
 	used := map[string]bool{}
@@ -53,7 +54,7 @@ func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOf
 		c := committed[TopicPartition{o.Topic, o.Partition}]
 		return c.outranks(o.Offset.Offset) && (c.TopicID == o.TopicID || c.TopicID == [16]byte{})
 	})
-	reply := copyReply(g, offsets, used, len(offsets) < differing, answer)
+	reply := copyReply(g, offsets, used, extra || len(offsets) < differing, answer)
 	switch {
 	case len(offsets) == 0 || g == nil:
 	case g.types[Share] != nil:
@@ -78,6 +79,31 @@ func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOf
 		res.Records = append(res.Records, OffsetRecord(id, c))
 	}
 	return res
+}
+
+// hasExtraOffset reports whether a client has committed a partition that the source's offsets lack in one of their topics.
+// g may be nil.
+func (g *group) hasExtraOffset(offsets []CopiedOffset) bool {
+	if g == nil {
+		return false
+	}
+	extra := map[TopicPartition]bool{}
+	for tp, c := range g.offsets {
+		if c.Local && !c.wasCopied() {
+			extra[tp] = true
+		}
+	}
+	topics := map[string]bool{}
+	for _, o := range offsets {
+		topics[o.Topic] = true
+		delete(extra, TopicPartition{o.Topic, o.Partition})
+	}
+	for tp := range extra {
+		if topics[tp.Topic] {
+			return true
+		}
+	}
+	return false
 }
 
 // hasOffset reports whether an offset is committed as it is. A rewound offset must still become a copy, but a promotion
@@ -212,7 +238,7 @@ type CopiedGroup struct {
 	// Shared are the partitions of a share group.
 	Shared     consumer.Set
 	HasMembers bool
-	// Moved is set if a client has replaced a copied offset.
+	// Moved is set if a client has committed in a topic with copied offsets.
 	Moved bool
 }
 
@@ -224,12 +250,15 @@ func (m *Machine) ListCopied(topics map[string]bool, answer func([]CopiedGroup, 
 		if s := m.shareGroup(id); s != nil {
 			copied.Shared = s.ledger.Initialized()
 		}
+		local, followed := map[string]bool{}, map[string]bool{}
 		for tp, c := range g.offsets {
 			if !c.Local && topics[tp.Topic] {
 				copied.Topics = append(copied.Topics, tp.Topic)
 				copied.Offsets = append(copied.Offsets, Offset{TopicID: c.TopicID, Partition: tp.Partition, Offset: c.Offset})
 			}
-			copied.Moved = copied.Moved || c.Local && topics[tp.Topic] && c.wasCopied()
+			local[tp.Topic] = local[tp.Topic] || c.Local
+			followed[tp.Topic] = followed[tp.Topic] || c.wasCopied()
+			copied.Moved = copied.Moved || topics[tp.Topic] && local[tp.Topic] && followed[tp.Topic]
 		}
 		slices.Sort(copied.Topics)
 		copied.Topics = slices.Compact(copied.Topics)

@@ -87,6 +87,8 @@ type DrillTopic struct {
 	Undone      bool
 	SinceMillis int64 // the start of the drill in this topic
 	FirstMillis int64 // its start in any topic
+	// DiscardMillis is the time of the first cutover that is undone, which can also be a promotion.
+	DiscardMillis int64
 	// UntilMillis is the time of a later failover that is not undone, or 0. Groups that start after it belong to that failover.
 	UntilMillis int64
 	// AtSource has the groups that still consume the topic at the source, and therefore have not moved here.
@@ -97,12 +99,12 @@ type DrillTopic struct {
 }
 
 // predates reports whether a client has committed the partition here before the drill.
-func (d Drill) predates(c *Committed) bool {
-	t, found := d[c.Topic]
+func (d groupDrill) predates(c *Committed) bool {
+	t, found := d.Drill[c.Topic]
 	switch {
 	case !found || c.Replaced == nil:
 		return false
-	case c.wasCopied(): // the topic may have been the drill's input before its cutover
+	case d.copied: // the topic may have been the drill's input before its cutover
 		return c.Replaced.firstCommit() < t.FirstMillis
 	}
 	return c.Replaced.firstCommit() < t.SinceMillis
@@ -112,6 +114,8 @@ func (d Drill) predates(c *Committed) bool {
 type groupDrill struct {
 	Drill
 	id string
+	// copied is set if the mirror has copied any of its offsets. The source can still lack those of its quiet partitions.
+	copied bool
 	// resident is set if the group was consuming here before the drill. Many clients commit a partition only after its first
 	// record, so that also applies to the partitions without an earlier commit.
 	resident bool
@@ -122,10 +126,13 @@ type groupDrill struct {
 func (d Drill) of(id string, g *group) groupDrill {
 	of := groupDrill{Drill: d, id: id, moved: map[string]bool{}}
 	for _, c := range g.offsets {
+		_, found := d[c.Topic]
+		of.copied = of.copied || found && c.wasCopied()
+	}
+	for _, c := range g.offsets {
 		leftByFailback := c.rewound() && !c.Local
-		if d.predates(&c) && !leftByFailback {
-			of.resident = true
-			of.moved[c.Topic] = of.moved[c.Topic] || c.Replaced.firstCommit() < d[c.Topic].FirstMillis
+		if of.predates(&c) && !leftByFailback {
+			of.resident, of.moved[c.Topic] = true, true
 		}
 	}
 	return of
@@ -149,7 +156,7 @@ func (d groupDrill) reverts(c *Committed) bool {
 	case c.wasCopied():
 		return t.AtSource[d.id] || !d.moved[c.Topic]
 	}
-	return t.Undone && (t.AtSource[d.id] || !d.resident)
+	return t.AtSource[d.id] || !d.resident && (t.Undone || d.copied)
 }
 
 // used reports whether a client has committed an offset in an undone topic since the last truncation.
@@ -170,7 +177,7 @@ func (d groupDrill) changes(c *Committed) bool {
 
 // keeps reports whether an offset stays although it can cover input whose results the undo discards.
 func (d groupDrill) keeps(c *Committed) bool {
-	inDrill := d.covers(c) && c.CommitMillis >= d.Drill[c.Topic].SinceMillis
+	inDrill := d.covers(c) && c.CommitMillis >= d.Drill[c.Topic].DiscardMillis
 	return (d.used(c) || inDrill) && !d.reverts(c)
 }
 

@@ -15,8 +15,9 @@ import (
 
 // errUnknownSubscription names no group, because the caller may lack DESCRIBE on it.
 var errUnknownSubscription = errors.New("a group that has committed here also has members there, whose topics are unknown, as during a rebalance; " +
-	"repeat the command when 'chronik-server group list' shows the source's groups as stable, " +
-	"or keep that group's offsets with 'chronik-server mirror alter --exclude-groups'")
+	"repeat the command when 'chronik-server group list' shows the source's groups as stable; " +
+	"if that group has moved here, you can instead pass it and the current exclusions to 'chronik-server mirror alter --exclude-groups', " +
+	"but restore the list after the undo, because a failover neither has an excluded group's offsets nor warns of it")
 
 // TopicConfig is the configuration of a source topic.
 type TopicConfig struct {

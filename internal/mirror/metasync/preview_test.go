@@ -31,7 +31,7 @@ func TestConsumersAreNotGuessed(t *testing.T) {
 		resp.Topics = []kmsg.MetadataResponseTopic{{Topic: new(metadata.OffsetsTopic), Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: -1}}}}
 		return resp
 	}
-	for want, respond := range map[string]func(kmsg.Request) kmsg.Response{"rebalance": rebalance, "has no leader": offline} {
+	for want, respond := range map[string]func(kmsg.Request) kmsg.Response{"restore the list": rebalance, "has no leader": offline} {
 		onRig(t, &clusterv1.Mirror{}, func(r *rig) {
 			on(r, respond)
 			client, err := r.w.o.Client("m")

@@ -231,7 +231,7 @@ func TestAMovedGroupKeepsAPartitionThatItFirstCommitsInADrill(t *testing.T) {
 				for _, group := range []string{"early", "moved"} {
 					src.commitOffset(group, "wide", 1)
 					dst.awaitOffset(group, "wide", 1)
-					dst.Must(dst.Admin.CommitAllOffsets(dst.Ctx, group, kadm.Offsets{"wide": {1: {Topic: "wide", Partition: 1}}}))
+					dst.commitSecond(group)
 				}
 				src.joinGroup("early", "wide")
 				awaitOffsetCopy(src, dst)
@@ -262,5 +262,85 @@ func TestAnUndoNamesAGroupThatKeepsItsProgressInAnotherTopic(t *testing.T) {
 		plan, err := dst.undo(false)
 		dst.Must(err)
 		wantText(t, mirrors.Texts(plan.GetKeptGroups()), `^\[app\]$`)
+	})
+}
+
+// commitSecond commits partition 1 of the topic "wide".
+func (c *cluster) commitSecond(group string) {
+	c.T.Helper()
+	c.Must(c.Admin.CommitAllOffsets(c.Ctx, group, kadm.Offsets{"wide": {1: {Topic: "wide", Partition: 1}}}))
+}
+
+func TestAnUndoDeletesTheDrillsOffsetInAQuietInput(t *testing.T) {
+	for name, later := range map[string]bool{"still a copy": false, "failed over later": true} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				src, dst := startGroupDrill(t)
+				src.CreateTopic("wide", 2, -1)
+				src.Produce("wide", 0, "a", "b", "c")
+				src.commitSecond("app")
+				src.joinGroup("young", "wide")
+				awaitCopied(src, dst, "wide")
+				awaitOffsetCopy(src, dst)
+				dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "quiet")
+				dst.awaitWritable("quiet")
+				for _, group := range []string{"app", "young", "native"} {
+					dst.commitOffset(group, "wide", 3)
+				}
+				if later {
+					awaitOffsetCopy(src, dst)
+					dst.failOver("t", "wide")
+				}
+				endDrill(src, dst)
+				dst.awaitOffset("app", "wide", -1)
+				dst.awaitOffset("young", "wide", -1)
+				dst.awaitOffset("native", "wide", 3)
+			})
+		})
+	}
+}
+
+func TestAGroupHasMovedIfItCommitsWhereTheSourceHasNoOffset(t *testing.T) {
+	for name, paused := range map[string]bool{"copying": false, "paused": true} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				src, dst := startGroupDrill(t)
+				src.CreateTopic("wide", 2, -1)
+				src.commitOffset("app", "wide", 0)
+				dst.awaitOffset("app", "wide", 0)
+				if paused {
+					dst.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+				}
+				dst.commitSecond("native")
+				dst.commitSecond("app")
+				dst.awaitSyncNote("GROUP_SKIPPED app", true)
+				dst.awaitSyncNote("GROUP_SKIPPED native", false)
+			})
+		})
+	}
+}
+
+func TestTheUndoOfAPromotionNamesTheGroupsThatKeepTheirProgress(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startGroupDrill(t)
+		src.CreateTopic("jobs", 1, -1)
+		src.setOffsetReset("workers", "earliest")
+		src.Produce("jobs", 0, "a")
+		src.work(0)
+		src.Produce("jobs", 0, "b")
+		dst.awaitShareStart(1)
+		dst.commitOffset("idle", "t", 1)
+		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE, "quiet")
+		dst.awaitWritable("quiet")
+		wantKept := func(pattern string) {
+			t.Helper()
+			plan, err := dst.undo(false, "quiet")
+			dst.Must(err)
+			wantText(t, mirrors.Texts(plan.GetKeptGroups()), pattern)
+		}
+		wantKept(`^\[\]$`)
+		dst.commitOffset("app", "t", 3)
+		dst.work(1)
+		wantKept(`^\[app workers\]$`)
 	})
 }
