@@ -56,8 +56,8 @@ func drillOf(img *metadata.Image, req *mirrorv1.RevertRequest) group.Drill {
 		case drill[t.Name].Undone:
 		case t.Mirroring():
 			drill[t.Name] = group.DrillTopic{ID: t.ID, SinceMillis: failover}
-		case t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER && since > failover:
-			drill[t.Name] = group.DrillTopic{ID: t.ID, SinceMillis: failover, UntilMillis: since}
+		case t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER: // an earlier one still shows which groups were here before
+			drill[t.Name] = group.DrillTopic{ID: t.ID, SinceMillis: min(failover, since), UntilMillis: since}
 		}
 	}
 	for name, t := range drill {

@@ -89,7 +89,7 @@ type DrillTopic struct {
 	FirstMillis int64 // its start in any topic
 	// DiscardMillis is the time of the first cutover that is undone, which can also be a promotion.
 	DiscardMillis int64
-	// UntilMillis is the time of a later failover that is not undone, or 0. Groups that start after it belong to that failover.
+	// UntilMillis is the time of a failover that is not undone, or 0. Groups that start after it belong to that failover.
 	UntilMillis int64
 	// AtSource has the groups that still consume the topic at the source, and therefore have not moved here.
 	AtSource map[string]bool
@@ -138,7 +138,7 @@ func (d Drill) of(id string, g *group) groupDrill {
 	return of
 }
 
-// covers reports whether an offset is a client's commit in a topic of the drill, and does not belong to a later failover.
+// covers reports whether an offset is a client's commit in a topic of the drill, and does not belong to another failover.
 func (d Drill) covers(c *Committed) bool {
 	t, found := d[c.Topic]
 	return found && c.Replaced != nil && (t.UntilMillis == 0 || c.Replaced.firstCommit() < t.UntilMillis)

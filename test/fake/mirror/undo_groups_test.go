@@ -344,3 +344,20 @@ func TestTheUndoOfAPromotionNamesTheGroupsThatKeepTheirProgress(t *testing.T) {
 		wantKept(`^\[app workers\]$`)
 	})
 }
+
+func TestAnUndoOfSomeTopicsRecognizesAGroupOfTheStandby(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startGroupDrill(t)
+		dst.commitOffset("native", "t", 3)
+		awaitOffsetCopy(src, dst)
+		dst.failOver("t", "quiet")
+		for _, group := range []string{"native", "drill"} {
+			dst.commitOffset(group, "t", 3)
+			dst.commitOffset(group, "quiet", 2)
+		}
+		_, err := dst.undo(true, "quiet")
+		dst.Must(err)
+		dst.awaitOffset("drill", "quiet", -1)
+		dst.awaitOffset("native", "quiet", 2)
+	})
+}
