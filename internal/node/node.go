@@ -323,6 +323,9 @@ func (n *Node) startSteps(ctx context.Context) error {
 	if err := n.dirs.Recover(ctx); err != nil {
 		return err
 	}
+	if err := n.collectSchemaLoss(); err != nil {
+		return err
+	}
 	n.startComponents(recovered)
 
 	n.setPhase("the controller accepts the broker's registration")

@@ -122,6 +122,28 @@ func (n *Node) buildRegistry() {
 	n.registry.server = registry.NewServer(front)
 }
 
+// collectSchemaLoss moves the markers of lost schemas to the metadata directory, because an operator may create them in any data
+// directory. The failure of another disk must not prevent the start.
+func (n *Node) collectSchemaLoss() error {
+	for _, dir := range n.storage.All() {
+		if dir == n.dirs.Metadata() {
+			continue
+		}
+		marked, err := loss.Exists(dir.FS(), dir.Path())
+		if marked {
+			err = loss.Mark(n.dir.fs, n.dir.path)
+			if err != nil {
+				return err
+			}
+			err = loss.Clear(dir.FS(), dir.Path())
+		}
+		if err != nil {
+			n.log.Warn("cannot check or remove the marker of lost schemas; the next start retries", "data_dir", dir.Path(), "error", err)
+		}
+	}
+	return nil
+}
+
 // clearSchemaLoss removes the marker of lost schemas after a registration that has reported it. The marker stays if the
 // controller may run an earlier release, which ignores the report, or if the metadata cannot record the loss yet.
 func (n *Node) clearSchemaLoss() {

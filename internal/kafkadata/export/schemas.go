@@ -74,10 +74,20 @@ func (n *Node) createRegistryLog(image *kraft.Image) error {
 	return nil
 }
 
+func (n *Node) hasLossMarker() (bool, error) {
+	for _, dir := range n.dirs.Chronik() {
+		exists, err := vfs.Exists(n.fs, filepath.Join(dir, lossMarker))
+		if exists || err != nil {
+			return exists, err
+		}
+	}
+	return false, nil
+}
+
 func (n *Node) checkSchemas(r *report, image *kraft.Image) {
 	const subject = "schema registry"
 	// Only the controller can reserve the lost IDs. Once the conversion has started, the node can no longer report them.
-	lost, err := vfs.Exists(n.fs, n.path(lossMarker))
+	lost, err := n.hasLossMarker()
 	if err != nil {
 		r.block(subject, err.Error(), kafkadata.ProbeRemedy(err))
 	} else if lost && n.Metadata != nil {

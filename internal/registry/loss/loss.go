@@ -21,9 +21,14 @@ func Mark(fsys vfs.FS, dir string) error {
 	return nil
 }
 
+// Exists reports whether a directory has the marker.
+func Exists(fsys vfs.FS, dir string) (bool, error) {
+	return vfs.Exists(fsys, filepath.Join(dir, markerName))
+}
+
 // Marked reports whether a directory may have the marker. If that is unknown, skipping IDs is safer than reusing them.
 func Marked(fsys vfs.FS, dir string) bool {
-	exists, err := vfs.Exists(fsys, filepath.Join(dir, markerName))
+	exists, err := Exists(fsys, dir)
 	return exists || err != nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/registry/loss"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
@@ -235,6 +236,24 @@ func TestTheOnlyReplicaRecoversOnANodeWithOneDirectory(t *testing.T) {
 		c.abandonDisk(n, disk1)
 		c.awaitHealthy()
 		c.Await("the recovery has ended", func() bool { return !c.partitions()[0].Recovering })
+	})
+}
+
+func TestALossOfSchemasCanBeMarkedInAnyDirectory(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 1)
+		n := c.Nodes[0]
+		c.Kill()
+		c.Must(loss.Mark(n.Drive(disk1).Files(), "/"))
+		c.Must(loss.Mark(n.Drive(disk2).Files(), "/"))
+		for range 2 { // only the first start skips IDs
+			c.StartNodes(n)
+			c.Must(c.AwaitReady(c.Ctx))
+			if floor := metadata.SchemaIDFloor(c.Image().FirstRegistryEpoch()); floor != metadata.SchemaIDRange {
+				t.Errorf("the IDs continue after %d", floor)
+			}
+			c.Kill()
+		}
 	})
 }
 
