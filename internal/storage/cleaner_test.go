@@ -356,6 +356,31 @@ func TestWhatIsCleanedWhen(t *testing.T) {
 			t.Fatalf("%+v", p)
 		}
 	})
+	t.Run("deferred", func(t *testing.T) {
+		l := newCleanable(t, LogOptions{MinCleanableDirtyRatio: .01}, CleanerOptions{})
+		until := make(chan struct{})
+		l.DeferCompaction(until)
+		l.put("large=" + strings.Repeat("x", 200))
+		l.seal()
+		if !plan(l).due() {
+			t.Error("a log that has doubled is not due")
+		}
+		l.clean()
+		l.put("k=1")
+		l.seal()
+		if plan(l).due() {
+			t.Error("a deferred log is due")
+		}
+		l.Directory().SetSpace(SpaceForFollowers, errDiskFull)
+		if !plan(l).due() {
+			t.Error("a log on a nearly full disk is not due")
+		}
+		l.Directory().SetSpace(SpaceForAll, nil)
+		close(until)
+		if !plan(l).due() {
+			t.Error("the log is still deferred")
+		}
+	})
 	t.Run("min lag", func(t *testing.T) {
 		l := newCleanable(t, LogOptions{MinCompactionLagMillis: 6000}, CleanerOptions{})
 		fill(l)

@@ -2,7 +2,12 @@ package storage
 
 import (
 	"math"
+
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 )
+
+// deferredDirtyRatio is the dirty ratio of a log that has doubled since its last compaction.
+const deferredDirtyRatio = 0.5
 
 // cleaningPlan is the part of a log that a pass of the cleaner may work on.
 type cleaningPlan struct {
@@ -23,7 +28,18 @@ type cleaningPlan struct {
 func (p *cleaningPlan) ratio() float64 { return float64(p.dirty) / float64(max(1, p.clean+p.dirty)) }
 
 // due reports whether the log is to be cleaned now.
-func (p *cleaningPlan) due() bool { return p.late || p.ratio() > p.options.MinCleanableDirtyRatio }
+func (p *cleaningPlan) due() bool {
+	until := p.log.cleaning.deferredUntil.Load()
+	if until != nil && !chans.Closed(*until) && p.ratio() <= deferredDirtyRatio && p.log.dir.lack.Load() == nil {
+		return false
+	}
+	return p.late || p.ratio() > p.options.MinCleanableDirtyRatio
+}
+
+// DeferCompaction lets a move catch up with the log, because each pass of the cleaner replaces files that the move has already
+// copied. It applies until a channel is closed. A move may be slow, so the log is still compacted if it has doubled, or if
+// its disk is nearly full.
+func (l *Log) DeferCompaction(until <-chan struct{}) { l.cleaning.deferredUntil.Store(&until) }
 
 // raiseReach records the plan in Log.CompactionReach. It reports false instead if the log has been truncated since
 // the plan was made, because the truncation may have lowered that offset.

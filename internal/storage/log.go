@@ -61,6 +61,8 @@ type Log struct {
 		reach  atomic.Int64 // the highest end of a dirty part that a pass has worked on; see CompactionReach
 		passed atomic.Int64 // where the last pass of this process ended; see trustedCleanPoint
 
+		deferredUntil atomic.Pointer[<-chan struct{}] // see DeferCompaction
+
 		// See purges.go.
 		purged    atomic.Int64 // this log's cleaner has purged nothing at or above it
 		inherited atomic.Int64 // a purge offset that was taken from a leader, or stored by a repair

@@ -285,10 +285,10 @@ func (m *Mover) Run(ctx context.Context) error {
 }
 
 // obsolete reports whether a move must not continue: it or its drain was canceled, its replica is gone, or its destination
-// has failed or is being drained.
+// has failed, is being drained or has left log.dirs.
 func (m *Mover) obsolete(j *job) bool {
 	to := j.move.Destination()
-	return m.gone(j.move.ID) || j.ctx.Err() != nil || to.Err() != nil || m.o.Drained(to.Path()) || m.drainCanceled(j)
+	return m.gone(j.move.ID) || j.ctx.Err() != nil || to.Err() != nil || m.o.Drained(to.Path()) || to.MetadataOnly() || m.drainCanceled(j)
 }
 
 // drainCanceled reports whether the log of a drain's move is in a directory that is not drained.
@@ -383,6 +383,7 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 	if err := log.CheckRecoverable(); err != nil { // even an in-sync replica may lack the same file
 		return false, err
 	}
+	log.DeferCompaction(j.ctx.Done())
 	copying, cancel := context.WithCancel(j.ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()

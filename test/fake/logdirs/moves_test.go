@@ -278,6 +278,48 @@ func TestObsoleteMovesEndDuringALongOne(t *testing.T) {
 	})
 }
 
+func TestAMoveFinishesDespiteFrequentCompaction(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		properties := map[string]string{moveRate: "500000", "log.cleaner.backoff.ms": "500"}
+		c := start(t, testcluster.Options{Properties: properties, ClientOptions: uncompressed()}, 1, "cleanup.policy=compact", "max.compaction.lag.ms=1000")
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0))
+		c.awaitMoved(n, disk1, 0)
+		put := func(key, size int) {
+			c.Must(c.Kafka.ProduceSync(c.Ctx, &kgo.Record{Topic: orders, Key: []byte{byte(key)}, Value: make([]byte, size)}).FirstErr())
+		}
+		for key := range 6 {
+			put(key+1, 500_000)
+		}
+		c.Must(c.move(n, disk2, 0))
+		for began := time.Now(); len(c.in(n, disk2, false)) == 0; time.Sleep(time.Second) {
+			if time.Since(began) > 40*time.Second {
+				t.Fatalf("the move does not finish: %s", c.problems(n, problem.Reassignments))
+			}
+			put(0, 1)
+		}
+	})
+}
+
+func TestAMoveDoesNotResumeIntoASeparateMetadataDirectory(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := longMove(t)
+		c.Must(c.move(n, disk0, 0))
+		c.Kill()
+		n.Properties = map[string]string{"log.dirs": disk1 + "," + disk2 + "," + disk3, "metadata.log.dir": disk0}
+		c.StartNodes(n)
+		c.Must(c.AwaitReady(c.Ctx))
+		c.Await("the move has ended", func() bool {
+			files, err := n.Files().ReadDir(disk0)
+			c.Must(err)
+			return !slices.ContainsFunc(files, func(f vfs.FileInfo) bool { return storage.IsMove(f.Name) })
+		})
+		if !slices.Contains(c.in(n, disk3, false), 0) {
+			t.Errorf("the directories are %v", c.describe(n))
+		}
+	})
+}
+
 // longMove starts to move partition 0, with 8 MB, from disk3 to disk1 at 500 kB/s. Partitions 1 and 2 are small, and on disk2.
 func longMove(t *testing.T) (*cluster, *testcluster.Node) {
 	c := start(t, testcluster.Options{Drives: 3, Properties: map[string]string{moveRate: "500000"}, ClientOptions: uncompressed()}, 3, "segment.bytes=1048576")
