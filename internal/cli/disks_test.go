@@ -259,6 +259,8 @@ func TestAMetadataDirectoryThatLeavesLogDirsAcceptsNoReplicas(t *testing.T) {
 		d.await("node drain 0 --dir @b --dry-run", "other directories are cordoned", 1)
 		d.expect("node uncordon 0 --dir @a", true, "is cordoned", "add it to log.dirs")
 		d.expect("node drain 0 --dir @a --timeout 1m", true, "is drained")
+		d.await("cluster disk", "@a", 0)
+		d.expect("node uncordon 0 --dir @a", true, "is cordoned", "add it to log.dirs")
 	})
 }
 

@@ -221,7 +221,9 @@ func (c *connection) printUncordoned(ctx context.Context, d nodeDir, dirs kadm.D
 	if err != nil {
 		return fmt.Errorf("cannot read the state of %s after the uncordon: %w", d, err)
 	}
-	if dir, listed := dirs[d.Path]; !listed || dir.Err != nil || acceptsReplicas(needed.GetDevices(), d.Path) {
+	dir, listed := dirs[d.Path]
+	exists := listed || needed.GetMetadataDirectory() // a separate one is listed only while it has logs
+	if !exists || dir.Err != nil || acceptsReplicas(needed.GetDevices(), d.Path) {
 		return c.printDirState(d, metadata.NodeActive)
 	}
 	c.Warn("the directory still gets no replicas; add it to log.dirs if it is not listed there, or else uncordon its former path, " +
