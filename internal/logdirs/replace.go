@@ -59,6 +59,9 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 			if !found {
 				result.Emptied = append(result.Emptied, name)
 			}
+			if !found && r.state.Access() == metadata.AccessReadOnly {
+				result.Mirrored = append(result.Mirrored, name)
+			}
 			discards.Assignments = append(discards.Assignments,
 				&clusterv1.AssignDirectories_Assignment{TopicId: r.topic.ID[:], Partition: r.state.Index, Discard: true})
 		case r.state.LastAvailableCopy(m.o.Image(), m.node):
@@ -70,6 +73,7 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 	slices.Sort(result.LastCopies)
 	slices.Sort(result.Emptied)
 	slices.Sort(result.Found)
+	slices.Sort(result.Mirrored)
 	if s := m.slotAt(path); s != nil && len(missing) > 0 {
 		err := s.requestReplacement(ctx, req.GetValidateOnly())
 		switch {

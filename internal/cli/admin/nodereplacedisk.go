@@ -22,6 +22,11 @@ import (
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
+const (
+	registryPartition = metadata.SchemaRegistryTopic + ":0"
+	registryRisk      = `consumers cannot decode the records of lost schemas; follow "Recover lost schemas" in docs/applications/schemas.md`
+)
+
 // replacedDisk is the output of node replace-disk. It names partitions as topic:partition.
 type replacedDisk struct {
 	nodeDir
@@ -29,6 +34,7 @@ type replacedDisk struct {
 	Replicas   int32    `json:"replicas"`   // in the old directory
 	LastCopies []string `json:"lastCopies"` // no other node can supply them, so they stay offline
 	Emptied    []string `json:"emptied"`    // they had no other replica, and restart empty
+	Mirrored   []string `json:"mirrored"`   // the partitions in Emptied that a mirror copies again
 	Found      []string `json:"found"`      // they have no other replica, but a log in another directory
 	Unverified []string `json:"unverified"` // their former replicas may have records that the object store has lost
 	Restoring  []string `json:"restoring"`  // they had no other replica, and their unfinished restore starts again
@@ -68,7 +74,7 @@ func (c *connection) nodeReplaceDisk() *cobra.Command {
 				return err
 			}
 			// Before the replacement, no group can have committed an offset of the new records.
-			stale, groupsErr := c.groupsWithOffsets(ctx, r.Emptied)
+			stale, groupsErr := c.groupsWithOffsets(ctx, r.reusingOffsets())
 			missing := r.MissingBytes
 			if !f.dryRun {
 				if err := c.confirmReplacement(ctx, f, r); err != nil {
@@ -96,6 +102,9 @@ func (c *connection) confirmReplacement(ctx context.Context, f consent, r replac
 	}
 	if r.MissingBytes > 0 {
 		risks = append(risks, r.spaceRisk())
+	}
+	if slices.Contains(r.Emptied, registryPartition) {
+		risks = append(risks, registryRisk)
 	}
 	switch {
 	case f.yes:
@@ -149,7 +158,7 @@ func (c *connection) replaceDisk(ctx context.Context, d nodeDir, acceptLoss, dry
 	return replacedDisk{
 		nodeDir: d, DryRun: dryRun, Replicas: r.GetReplicas(), LastCopies: client.NonNil(r.GetLastCopies()),
 		Emptied: client.NonNil(r.GetEmptied()), Found: client.NonNil(r.GetFound()), Unverified: client.NonNil(needed.GetPartitions()),
-		MissingBytes: missing, closed: closed, acceptLoss: acceptLoss,
+		Mirrored: client.NonNil(r.GetMirrored()), MissingBytes: missing, closed: closed, acceptLoss: acceptLoss,
 	}.withRestores(restored), nil
 }
 
@@ -216,6 +225,14 @@ func (r replacedDisk) withRestores(topics []*adminv1.TopicRestore) replacedDisk 
 	return r
 }
 
+// reusingOffsets returns the emptied partitions in which consumers find other records at the old offsets. A mirror restores the
+// same records, and would stop copying the offsets of a group that was reset.
+func (r replacedDisk) reusingOffsets() []string {
+	return slices.DeleteFunc(slices.Clone(r.Emptied), func(partition string) bool {
+		return slices.Contains(r.Mirrored, partition) || partition == registryPartition
+	})
+}
+
 // groupsWithOffsets returns, for each consumer group, the given partitions in which it has committed an offset above 0.
 // With an error, it returns the groups that it could read. It omits share groups, whose state follows a truncated log.
 func (c *connection) groupsWithOffsets(ctx context.Context, partitions []string) (map[string][]string, error) {
@@ -267,7 +284,10 @@ func (r replacedDisk) adviseCoordinators(t *command.Table) {
 	}
 	if emptied(metadata.OffsetsTopic) || emptied(metadata.ShareGroupStateTopic) {
 		t.Line("groups of any topic lose their positions, and can then skip or repeat records; stop their consumers, and reset " +
-			"their offsets after the replacement")
+			"their offsets after the replacement, unless a mirror copies them")
+	}
+	if emptied(metadata.SchemaRegistryTopic) {
+		t.Line("%s", registryRisk)
 	}
 }
 
@@ -301,10 +321,16 @@ func (r replacedDisk) table(t *command.Table) {
 	}
 	if len(r.Emptied) > 0 {
 		t.Line("these partitions restart empty: %s", strings.Join(r.Emptied, " "))
+	}
+	if len(r.reusingOffsets()) > 0 {
 		t.Line("a tiered partition keeps its uploaded records; to recover records from a backup, run 'chronik-server backup restore' " +
 			"with --as, and with a --point from before the replacement")
 		r.adviseResets(t)
-		r.adviseCoordinators(t)
+	}
+	r.adviseCoordinators(t)
+	if len(r.Mirrored) > 0 {
+		t.Line("a mirror copies the source's remaining records of these partitions again, with the same offsets, so do not reset their groups: %s",
+			strings.Join(r.Mirrored, " "))
 	}
 	if len(r.LastCopies) > 0 {
 		t.Line("no available replica has all records of these partitions, so they stay offline: %s", strings.Join(r.LastCopies, " "))

@@ -39,3 +39,18 @@ func TestReplaceDiskAdvisesNoResetForAnUnfinishedRestore(t *testing.T) {
 		}
 	}
 }
+
+func TestReplaceDiskAdvisesNoResetForMirrorsAndSchemas(t *testing.T) {
+	for want, r := range map[string]replacedDisk{
+		"do not reset":         {Emptied: []string{"orders:0"}, Mirrored: []string{"orders:0"}},
+		"Recover lost schemas": {Emptied: []string{"__schema_registry:0"}},
+	} {
+		var out strings.Builder
+		if err := (command.Result{Table: r.table}).Print(&out, "table"); err != nil {
+			t.Fatal(err)
+		}
+		if text := out.String(); !strings.Contains(text, want) || strings.Contains(text, "group reset") {
+			t.Errorf("%s: %s", r.Emptied, text)
+		}
+	}
+}

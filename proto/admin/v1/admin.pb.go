@@ -1827,7 +1827,9 @@ type ReplaceDiskResponse struct {
 	// with that log, and are not in emptied. Otherwise they are in last_copies too.
 	Found []string `protobuf:"bytes,4,rep,name=found,proto3" json:"found,omitempty"`
 	// The disk that takes the place of the offline one. It is unset if the path is not in log.dirs.
-	NewDisk       *ReplaceDiskResponse_Disk `protobuf:"bytes,5,opt,name=new_disk,json=newDisk,proto3" json:"new_disk,omitempty"`
+	NewDisk *ReplaceDiskResponse_Disk `protobuf:"bytes,5,opt,name=new_disk,json=newDisk,proto3" json:"new_disk,omitempty"`
+	// The partitions in emptied that a mirror copies again, with the same offsets.
+	Mirrored      []string `protobuf:"bytes,6,rep,name=mirrored,proto3" json:"mirrored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1893,6 +1895,13 @@ func (x *ReplaceDiskResponse) GetFound() []string {
 func (x *ReplaceDiskResponse) GetNewDisk() *ReplaceDiskResponse_Disk {
 	if x != nil {
 		return x.NewDisk
+	}
+	return nil
+}
+
+func (x *ReplaceDiskResponse) GetMirrored() []string {
+	if x != nil {
+		return x.Mirrored
 	}
 	return nil
 }
@@ -2179,14 +2188,15 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12#\n" +
 	"\rvalidate_only\x18\x02 \x01(\bR\fvalidateOnly\x12\x1f\n" +
 	"\vaccept_loss\x18\x03 \x01(\bR\n" +
-	"acceptLoss\"\xa9\x02\n" +
+	"acceptLoss\"\xc5\x02\n" +
 	"\x13ReplaceDiskResponse\x12\x1a\n" +
 	"\breplicas\x18\x01 \x01(\x05R\breplicas\x12\x1f\n" +
 	"\vlast_copies\x18\x02 \x03(\tR\n" +
 	"lastCopies\x12\x18\n" +
 	"\aemptied\x18\x03 \x03(\tR\aemptied\x12\x14\n" +
 	"\x05found\x18\x04 \x03(\tR\x05found\x12E\n" +
-	"\bnew_disk\x18\x05 \x01(\v2*.chronik.admin.v1.ReplaceDiskResponse.DiskR\anewDisk\x1a^\n" +
+	"\bnew_disk\x18\x05 \x01(\v2*.chronik.admin.v1.ReplaceDiskResponse.DiskR\anewDisk\x12\x1a\n" +
+	"\bmirrored\x18\x06 \x03(\tR\bmirrored\x1a^\n" +
 	"\x04Disk\x12\x1f\n" +
 	"\vtotal_bytes\x18\x01 \x01(\x03R\n" +
 	"totalBytes\x12\x1d\n" +

@@ -7,9 +7,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 // withDisks returns the options of a node with three disks, each with room for less than 6 MiB of mirrored records.
@@ -49,6 +51,33 @@ func TestACopyAtItsReserveMovesToAnotherDisk(t *testing.T) {
 		for _, topic := range []string{"first", "second"} {
 			awaitSameOffsets(src, dst, topic)
 			dst.wantBulk(topic, 0, 32)
+		}
+	})
+}
+
+func TestAReplacementNamesThePartitionsThatAreMirroredAgain(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{
+			Drives: 1, Properties: map[string]string{"cordoned.log.dirs": testcluster.DrivePath(0)},
+		})
+		dst.CreateTopic("local", 1, -1)
+		dst.Produce("local", 0, "lost")
+		src.CreateTopic("copied", 1, -1)
+		src.Produce("copied", 0, "kept")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "copied")
+		path := testcluster.DrivePath(1)
+		dst.Nodes[0].NewDrive().Mount(path)
+		var result *adminv1.ReplaceDiskResponse
+		dst.Await("the disk is replaced", func() bool {
+			resp, err := client.Call(dst.Ctx, dst.Kafka, &adminv1.Request{Operation: &adminv1.Request_ReplaceDisk{
+				ReplaceDisk: &adminv1.ReplaceDiskRequest{Path: path, AcceptLoss: true},
+			}})
+			result = resp.GetReplaceDisk()
+			return err == nil
+		})
+		if strings.Join(result.GetMirrored(), " ") != "copied:0" || len(result.GetEmptied()) < 2 {
+			t.Errorf("the result is %v", result)
 		}
 	})
 }
