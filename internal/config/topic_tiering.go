@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"strconv"
+	"strings"
 )
 
 // Special values of the settings of tiered topics.
@@ -48,6 +49,25 @@ func CheckTiering(defaults Topic, before, after map[string]string) *Error {
 		}
 	}
 	return nil
+}
+
+// FitLocalRetention returns the overrides that a tiered topic needs to pass CheckTiering's comparisons, which a change of
+// the defaults can break. Each makes a limit follow the next larger one, so the total retention is unchanged.
+func FitLocalRetention(t Topic) map[string]string {
+	overrides := map[string]string{}
+	for t.RemoteStorageEnable {
+		conflict := t.checkLocalRetention("")
+		if conflict == nil || overrides[conflict.Name] != "" {
+			break
+		}
+		follow := sameAsRetention
+		if strings.HasPrefix(conflict.Name, "remote.copy.lag.") {
+			follow = sameAsLocalRetention
+		}
+		overrides[conflict.Name] = strconv.Itoa(follow)
+		t = t.with(overrides)
+	}
+	return overrides
 }
 
 // checkLocalRetention requires copy lag <= local retention <= retention. The names in errors start with prefix.

@@ -44,6 +44,13 @@ func (m *Manager) topicConfigs(ctx context.Context, s *source, c *contents, t *m
 		}
 	}
 	maps.Copy(configs, overrides)
+	// The controller rejects a new topic with such a conflict, and the operator cannot change the settings in a point.
+	fitted := config.FitLocalRetention(m.o.Resolve(configs))
+	for _, name := range slices.Sorted(maps.Keys(fitted)) {
+		warnings = append(warnings, fmt.Sprintf("the topic gets %s=%s, because its settings conflict with the current defaults "+
+			"of this cluster; its total retention is unchanged", name, fitted[name]))
+	}
+	maps.Copy(configs, fitted)
 	return configs, warnings, nil
 }
 

@@ -192,3 +192,23 @@ func TestARestoreNamesTheStoreOfBorrowedObjects(t *testing.T) {
 		c.wantKeys("history", 0, history...)
 	})
 }
+
+func TestATieredTopicIsRestoredAlthoughItsSettingsConflictWithTheDefaults(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		const tiered = "remote.storage.enable=true"
+		c := start(t, setup{store: newStore("backups")})
+		c.CreateTopic("fits", 1, 1, tiered)
+		c.CreateTopic("short", 1, 1, tiered, "retention.ms=1000")
+		c.CreateTopic("paused", 1, 1, tiered, "remote.log.copy.disable=true")
+		c.CreateTopic("long", 1, 1, tiered, "local.retention.bytes=9000", "remote.copy.lag.bytes=8000")
+		c.CreateTopic("local", 1, 1, "retention.ms=1000")
+		c.set("log.local.retention.ms", "5000")
+		c.set("log.retention.bytes", "5000")
+		c.backUp()
+		c.wantWarnings(&restoreRequest{Topic: "fits", NewName: "a"})
+		c.wantWarnings(&restoreRequest{Topic: "short", NewName: "b"}, "local.retention.ms=-2")
+		c.wantWarnings(&restoreRequest{Topic: "paused", NewName: "c"}, "local.retention.ms=-2")
+		c.wantWarnings(&restoreRequest{Topic: "long", NewName: "d"}, "local.retention.bytes=-2", "remote.copy.lag.bytes=-1")
+		c.wantWarnings(&restoreRequest{Topic: "local", NewName: "e"})
+	})
+}
