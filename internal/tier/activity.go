@@ -12,7 +12,8 @@ import (
 )
 
 // Activity is the part of an owner object that tells other clusters in the store whether they may delete objects. A
-// running cluster writes an owner object at each start and before each sweep.
+// running cluster writes an owner object at each start, before each sweep, and when it starts to restore another
+// cluster's topic.
 type Activity struct {
 	// Time is when the object was written, in milliseconds. Release 0.4.0 does not record it.
 	Time int64 `json:"time,omitempty"`
@@ -22,9 +23,25 @@ type Activity struct {
 
 // ReadsOtherCluster reports whether a cluster is being restored from another cluster's point, or has yet to copy another
 // cluster's tiered records. It visits all partitions.
-func ReadsOtherCluster(img *metadata.Image) bool {
+func ReadsOtherCluster(img *metadata.Image) bool { return Borrows(img) || restoresOtherCluster(img) }
+
+func restoresOtherCluster(img *metadata.Image) bool {
 	foreign := func(p metadata.BackupPoint) bool { return p.Cluster != img.ClusterID() }
-	return Borrows(img) || slices.ContainsFunc(img.RestoreSources(), foreign)
+	return slices.ContainsFunc(img.RestoreSources(), foreign)
+}
+
+// omitsRestore reports whether other clusters could delete the source of a restore that has started since the write.
+// A broker of release 0.4.0 records no activity, and might also write the object of each further token.
+func (a Activity) omitsRestore(img *metadata.Image) bool {
+	return a.Time > 0 && !a.Borrows && restoresOtherCluster(img)
+}
+
+// startsRestore reports whether a delta has created a topic for a restore.
+func startsRestore(before, img *metadata.Image, d *metadata.Delta) bool {
+	return slices.ContainsFunc(d.Topics(), func(changed *metadata.TopicDelta) bool {
+		t := img.TopicByID(changed.ID)
+		return t != nil && t.Restore.Active() && before.TopicByID(t.ID) == nil
+	})
 }
 
 // ParseOwnerKey returns the cluster of an owner object or a dispute object, and false for all other keys.

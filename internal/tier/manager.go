@@ -152,7 +152,7 @@ func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 	if startsCut(img, d) {
 		chans.Signal(m.scheduleNow)
 	}
-	if d.Cluster || len(d.Brokers()) > 0 {
+	if d.Cluster || len(d.Brokers()) > 0 || startsRestore(m.lastImage, img, d) {
 		chans.Signal(m.checkNow)
 	}
 	if img.StoreOwner().Sweeper == m.o.NodeID && hasCommit(m.lastImage, img, d) {

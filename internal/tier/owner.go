@@ -273,7 +273,8 @@ func (m *Manager) advanceClaim(ctx context.Context, after int64) (done bool, err
 			return false, fmt.Errorf("%w; deletions need this write too, so a full store must be given more space", err)
 		}
 		return false, nil
-	case owner.Sequence <= after, !slices.Equal(stored.Addresses, addresses(img)), img.CanSweep(m.o.NodeID) && !img.CanSweep(owner.Sweeper):
+	case owner.Sequence <= after, !slices.Equal(stored.Addresses, addresses(img)), stored.omitsRestore(img),
+		img.CanSweep(m.o.NodeID) && !img.CanSweep(owner.Sweeper):
 		c := &clusterv1.RenewStoreOwner{BrokerId: m.o.NodeID, Sequence: owner.Sequence + 1, Token: rand.Uint64()}
 		return false, m.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_RenewStoreOwner{RenewStoreOwner: c}})
 	}

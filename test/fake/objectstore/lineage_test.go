@@ -276,3 +276,29 @@ func TestTheSourceStaysIfTheCopyOfAnObjectIsLost(t *testing.T) {
 		wait.For(t, "the deletion", purge)
 	})
 }
+
+// Neither a sweep nor a periodic check runs between the start of the restore and the deletion.
+func TestATopicRestoreKeepsAThirdClusterFromDeletingItsSource(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		w := startWriter(t, 1, "backup.enable=false", "cluster.id=source")
+		w.CreateTopic("t", 1, 1)
+		w.Produce("t", 0, "a")
+		w.backUp()
+		key := w.archive.Ranges(w.log(w.points()[0], "t", 0), 0)[0].Key
+		w.Kill()
+		w.store.Inject(storetest.Rule{Ops: storetest.Get, Key: key, Mode: storetest.Fail})
+
+		reader := start(t, withProperties(setup{store: w.store}, "cluster.id", "reader",
+			"remote.storage.sweep.interval.ms", "3600000", "remote.log.manager.task.interval.ms", "3600000"))
+		reader.backUp() // so its first owner object precedes the restore
+		third := start(t, withProperties(setup{store: w.store}, "cluster.id", "third"))
+		reader.startRestore(&restoreRequest{Topic: "t", Cluster: "source"})
+		wait.For(t, "the obstacle", func() error {
+			plan, err := backups.DeleteCluster(third.Ctx, third.Kafka, &adminv1.DeleteClusterBackupsRequest{ClusterId: "source", DryRun: true})
+			if err == nil && !strings.Contains(fmt.Sprint(plan.GetObstacles()), "cluster reader was copying") {
+				return fmt.Errorf("the plan is %v", plan)
+			}
+			return err
+		})
+	})
+}
