@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
+	"github.com/chronik-stream/chronik/internal/tier/object"
 )
 
 // Activity is the part of an owner object that tells other clusters in the store whether they may delete objects. A
@@ -19,6 +20,10 @@ type Activity struct {
 	Time int64 `json:"time,omitempty"`
 	// Borrows is the result of ReadsOtherCluster at that time.
 	Borrows bool `json:"borrows,omitempty"`
+}
+
+func (a Activity) checksum() uint32 {
+	return object.Checksum(0, fmt.Appendf(nil, "%d %t", a.Time, a.Borrows))
 }
 
 // ReadsOtherCluster reports whether a cluster is being restored from another cluster's point, or has yet to copy another
@@ -65,13 +70,26 @@ func LastActivity(ctx context.Context, store objectstore.Store, cluster string) 
 	if newest == "" {
 		return Activity{}, nil
 	}
-	content, err := objectstore.ReadAll(ctx, store, newest, manifest.MaxSize)
+	var activity Activity
+	err := objectstore.Confirm(func() (err error) {
+		activity, err = readActivity(ctx, store, newest)
+		return err
+	}, ErrCorruptOwner)
+	return activity, err
+}
+
+func readActivity(ctx context.Context, store objectstore.Store, key string) (Activity, error) {
+	content, err := objectstore.ReadAll(ctx, store, key, manifest.MaxSize)
 	if err != nil {
 		return Activity{}, err
 	}
 	owner, err := decodeOwner(content)
 	if err != nil {
-		return Activity{}, fmt.Errorf("%s: %w", newest, err)
+		return Activity{}, fmt.Errorf("%s: %w", key, err)
+	}
+	if owner.ActivityCRC != 0 && owner.ActivityCRC != owner.checksum() {
+		return Activity{}, fmt.Errorf("%s: %w (CRC-32C %08x, expected %08x); wait for that cluster's next sweep; if it is permanently "+
+			"stopped, add --ignore-reader with its ID", key, ErrCorruptOwner, owner.checksum(), owner.ActivityCRC)
 	}
 	return owner.Activity, nil
 }

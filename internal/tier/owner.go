@@ -50,6 +50,8 @@ type ownerObject struct {
 	Addresses []string `json:"addresses"`
 	Lineage   []string `json:"lineage,omitempty"`
 	Activity
+	// ActivityCRC keeps a flipped bit from making a running cluster look dead. Release 0.4.0 omits it.
+	ActivityCRC uint32 `json:"activity_crc,omitempty"`
 }
 
 func decodeOwner(content []byte) (o ownerObject, err error) {
@@ -79,7 +81,7 @@ func disputeKey(img *metadata.Image) string { return ownerPrefix(img) + "dispute
 
 func (m *Manager) putAddresses(ctx context.Context, key string, img *metadata.Image) error {
 	activity := Activity{Time: m.o.Clock.NowMillis(), Borrows: ReadsOtherCluster(img)}
-	content, err := json.Marshal(ownerObject{addresses(img), lineage(img), activity})
+	content, err := json.Marshal(ownerObject{addresses(img), lineage(img), activity, activity.checksum()})
 	if err != nil {
 		return err
 	}
@@ -253,7 +255,7 @@ func (m *Manager) advanceClaim(ctx context.Context, after int64) (done bool, err
 		if err == nil && !stored.lists(self) {
 			err = fmt.Errorf("%w: its owner object lists the addresses %s", errForeign, strings.Join(stored.Addresses, ", "))
 		}
-		// The object has no checksum. If an earlier check has found this broker's address, and no other copy has
+		// The addresses have no checksum. If an earlier check has found this broker's address, and no other copy has
 		// taken the token since, the object lacks that address through corruption, or because it is outdated.
 		corrupt := errors.Is(err, ErrCorruptOwner) || errors.Is(err, errForeign)
 		if corrupt && m.owned.Load() && self != nil {
