@@ -45,6 +45,7 @@ func (b *Bucket) Charge(now, span, most time.Duration, rate, n float64, force bo
 	after := min(missing+needs, most)
 	wait = max(after-span, 0)
 	if missing > span && !force {
+		b.full, b.rate = now+min(missing, most), rate // otherwise the debt would still be repaid at an earlier rate
 		return missing - span, false
 	}
 	b.full, b.rate = now+after, rate

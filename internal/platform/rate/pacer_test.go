@@ -46,3 +46,20 @@ func TestAdmit(t *testing.T) {
 		}
 	})
 }
+
+func TestAWaitingTransferFollowsANewRate(t *testing.T) {
+	for perSecond, want := range map[int64]time.Duration{10_000: time.Second, 100: 100 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			var p Pacer
+			began := time.Now()
+			for _, limit := range []int64{1000, perSecond} {
+				if err := p.Admit(t.Context(), 10_000, func() int64 { return limit }); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if got := time.Since(began); got != want {
+				t.Errorf("at %d bytes per second, admitted after %v, want %v", perSecond, got, want)
+			}
+		})
+	}
+}
