@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"strings"
+
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/backups"
@@ -61,8 +63,12 @@ func (o *origin) advice(s *status) string {
 	case !s.healthy():
 		return unread + " until the backups of this cluster are healthy"
 	case o.Store == s.Store:
+		id := o.ClusterID
+		if strings.HasPrefix(id, "-") { // a generated ID may look like a flag
+			id = "-- " + id
+		}
 		return "the source is no longer needed; remove the restore.* properties; this cluster uses the same store, so delete the " +
-			"source's objects only with 'chronik-server backup delete-cluster " + o.ClusterID + "'"
+			"source's objects only with 'chronik-server backup delete-cluster " + id + "'"
 	}
 	return "the source is no longer needed; remove the restore.* properties"
 }

@@ -27,6 +27,7 @@ func TestStatusClaimsOnlyWhatHolds(t *testing.T) {
 		{func(r *response) { r.RestoredFrom.DroppedTopics = 1 }, "the only copy of 1 topic", unneeded},
 		{func(r *response) { r.RestoredFrom.Dropped = []string{"t"} }, "backup restore t --from east", "delete-cluster"},
 		{func(r *response) { r.Store = r.GetRestoredFrom().GetStore() }, "backup delete-cluster east", "keep"},
+		{func(r *response) { r.Store, r.RestoredFrom.ClusterId = "s3://old", "-4oC" }, "backup delete-cluster -- -4oC", "keep"},
 	} {
 		p := &adminv1.RestorePoint{Id: 1, Time: 1000}
 		r := &response{
