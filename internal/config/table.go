@@ -31,7 +31,7 @@ var sections = []struct {
 	title string
 	rows  func() []Property
 }{
-	{"Node", concat(nodeProperties, membershipProperties, importProperties)},
+	{"Node", concat(nodeProperties, raftAddressProperties, membershipProperties, importProperties)},
 	{"Listeners", listenerProperties},
 	{"TLS", concat(tlsProperties, nodeTLSProperties)},
 	{"SASL authentication", saslProperties},

@@ -80,8 +80,8 @@ func nodeProperties() []Property {
 	}
 }
 
-// membershipProperties declares how a node becomes a member of its cluster.
-func membershipProperties() []Property {
+// raftAddressProperties declares where the other nodes reach a node.
+func raftAddressProperties() []Property {
 	return []Property{
 		{
 			Name: "raft.addr", Type: String, Own: true, Unset: true, Limit: checked("host:port", checkListenAddr), Flag: "raft-cluster",
@@ -99,6 +99,12 @@ func membershipProperties() []Property {
 			Doc:   "The port at which other nodes reach the Raft port, if a container or a proxy maps it. If unset: the port of raft.addr.",
 			field: func(s *Settings) any { return &s.RaftMappedPort },
 		},
+	}
+}
+
+// membershipProperties declares how a node becomes a member of its cluster.
+func membershipProperties() []Property {
+	return []Property{
 		{
 			Name: "peers", Type: List, Own: true, Unset: true, Limit: checked("id@host:port,...", checkPeer), Flag: "raft-cluster",
 			Doc: "The initial voters of the cluster and their Raft addresses. Every node can have the same list: the listed nodes " +

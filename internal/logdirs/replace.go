@@ -75,16 +75,8 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 	slices.Sort(result.Found)
 	slices.Sort(result.Mirrored)
 	if s := m.slotAt(path); s != nil && len(missing) > 0 {
-		err := s.requestReplacement(ctx, req.GetValidateOnly())
-		switch {
-		case errors.Is(err, fs.ErrPermission):
-			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot use %s on node %d: %v; %s", path, m.node, err, permissionAdvice)
-		case err != nil && len(discards.Assignments) > 0: // a drain would wait for these partitions
-			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot use %s on node %d: %v; mount an empty disk there, or "+
-				"restart the node without that path in log.dirs, and repeat this command", path, m.node, err)
-		case err != nil:
-			return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot use %s on node %d: %v; mount an empty disk there, or run "+
-				"'chronik-server node drain %[2]d --dir %[1]s' to copy its replicas to the other directories", path, m.node, err)
+		if err := s.requestReplacement(ctx, req.GetValidateOnly()); err != nil {
+			return nil, m.unusableError(path, err, len(discards.Assignments) > 0)
 		}
 		result.NewDisk = m.measureDisk(path)
 	}
@@ -104,6 +96,19 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 	}
 	chans.Signal(m.changed)
 	return result, nil
+}
+
+// unusableError adds advice to the reason why a path cannot become a new directory.
+func (m *Manager) unusableError(path string, cause error, discardsReplicas bool) error {
+	advice := fmt.Sprintf("mount an empty disk there, or run 'chronik-server node drain %d --dir %s' to copy its replicas to the "+
+		"other directories", m.node, path)
+	switch {
+	case errors.Is(cause, fs.ErrPermission):
+		advice = permissionAdvice
+	case discardsReplicas: // a drain would wait for these partitions
+		advice = "mount an empty disk there, or restart the node without that path in log.dirs, and repeat this command"
+	}
+	return metadata.Errorf(metadata.CodeInvalidRequest, "cannot use %s on node %d: %v; %s", path, m.node, cause, advice)
 }
 
 // measureDisk returns the size of the disk of a directory, which need not exist yet.
