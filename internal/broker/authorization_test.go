@@ -169,6 +169,13 @@ func (w *rightsWorld) topic(name string) metadata.ID {
 		w.ids[name] = topic.TopicID
 		return topic.ErrorCode == codeNone && topic.Partitions[0].Leader >= 0 && topic.Partitions[0].ErrorCode == codeNone
 	})
+	// A leader creates the log after the metadata has the topic, and not all requests wait for that.
+	w.until("the log of "+name, func(super *rawConn) bool {
+		list, end := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
+		end.Timestamp = -1
+		list.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{end}}}
+		return do[*kmsg.ListOffsetsResponse](super, list, 5).Topics[0].Partitions[0].ErrorCode == codeNone
+	})
 	return w.ids[name]
 }
 
