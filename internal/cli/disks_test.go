@@ -32,7 +32,7 @@ func (d *disks) serve(offline int, use func()) {
 		d.await("cluster disk --format json", `"offline": true`, offline)
 		use()
 	})
-	if code != 0 {
+	if code != 0 || d.t.Failed() {
 		d.t.Fatalf("exit code %d:\n%s", code, log)
 	}
 }

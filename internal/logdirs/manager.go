@@ -200,6 +200,7 @@ func (m *Manager) formatIfNoneOnline(ctx context.Context) {
 	for _, s := range m.slots {
 		usable := errors.Is(s.cause(), errNoLevel) || errors.Is(s.cause(), errEmpty) && (c.ReplaceDisk || c.ReplaceDiskAuto)
 		if usable && m.members.several() && len(m.logDisks()) == 0 {
+			s.awaitIdle(ctx)
 			_ = s.open(ctx, true) // open logs the error
 		}
 	}

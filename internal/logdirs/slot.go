@@ -213,6 +213,15 @@ func (s *slot) replace(ctx context.Context, validateOnly bool) error {
 	return err
 }
 
+// awaitIdle lets the previous attempt release the path, which it does in the background. Until then, begin reports a stall.
+func (s *slot) awaitIdle(ctx context.Context) {
+	const limit, pause = 5 * time.Second, time.Millisecond
+	deadline := time.Now().Add(limit)
+	for s.last != nil && !s.last.Idle() && ctx.Err() == nil && time.Now().Before(deadline) {
+		time.Sleep(pause)
+	}
+}
+
 // begin starts an attempt to use the path.
 func (s *slot) begin() (*disk, error) {
 	if s.last != nil && !s.last.Idle() {
