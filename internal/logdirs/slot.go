@@ -88,10 +88,12 @@ func (s *slot) start(ctx context.Context) {
 			d.guard.Detach(err)
 		}
 	case errors.Is(s.cause(), errNoLevel), errors.Is(s.cause(), errEmpty):
+		s.awaitIdle(ctx)
 		if err := s.awaitUnknownDisk(); err != nil {
 			s.m.o.Fail(fmt.Errorf("record the data directory %s: %w", s.path, err))
 			return
 		}
+		s.awaitIdle(ctx) // awaitUnknownDisk may have used the path
 		_ = s.open(ctx, s.mayFormat()) // open logs the error
 	}
 }
@@ -195,6 +197,7 @@ func (s *slot) replace(ctx context.Context, validateOnly bool) error {
 	if s.disk.Load() != nil {
 		return s.cause() // nil if another directory has taken the path
 	}
+	s.awaitIdle(ctx)
 	if validateOnly {
 		d, err := s.begin()
 		if err != nil {
