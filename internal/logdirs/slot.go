@@ -93,7 +93,7 @@ func (s *slot) start(ctx context.Context) {
 			s.m.o.Fail(fmt.Errorf("record the data directory %s: %w", s.path, err))
 			return
 		}
-		s.awaitIdle(ctx) // awaitUnknownDisk may have used the path
+		s.awaitIdle(ctx)               // awaitUnknownDisk may have used the path
 		_ = s.open(ctx, s.mayFormat()) // open logs the error
 	}
 }
