@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/groups"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/client/restores"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/text"
@@ -35,6 +36,7 @@ type replacedDisk struct {
 	LastCopies []string `json:"lastCopies"` // no other node can supply them, so they stay offline
 	Emptied    []string `json:"emptied"`    // they had no other replica, and restart empty
 	Mirrored   []string `json:"mirrored"`   // the partitions in Emptied that a mirror copies again
+	Stopped    []string `json:"stopped"`    // the partitions in Emptied whose mirrored topic has stopped
 	Found      []string `json:"found"`      // they have no other replica, but a log in another directory
 	Unverified []string `json:"unverified"` // their former replicas may have records that the object store has lost
 	Restoring  []string `json:"restoring"`  // they had no other replica, and their unfinished restore starts again
@@ -151,6 +153,13 @@ func (c *connection) replaceDisk(ctx context.Context, d nodeDir, acceptLoss, dry
 		return replacedDisk{}, err
 	}
 	r := resp.GetReplaceDisk()
+	var origins map[string]*mirrors.Origin
+	if len(r.GetMirrored()) > 0 {
+		origins, err = mirrors.Origins(ctx, c.Kafka)
+		if err != nil && dryRun {
+			c.Warn("cannot check for stopped mirrored topics, which are not copied again: " + client.ErrorText(err, ""))
+		}
+	}
 	var missing int64
 	if dryRun && needed != nil {
 		missing = c.missingSpace(ctx, d, dirs, needed, r.GetNewDisk(), closed != "")
@@ -159,7 +168,7 @@ func (c *connection) replaceDisk(ctx context.Context, d nodeDir, acceptLoss, dry
 		nodeDir: d, DryRun: dryRun, Replicas: r.GetReplicas(), LastCopies: client.NonNil(r.GetLastCopies()),
 		Emptied: client.NonNil(r.GetEmptied()), Found: client.NonNil(r.GetFound()), Unverified: client.NonNil(needed.GetPartitions()),
 		Mirrored: client.NonNil(r.GetMirrored()), MissingBytes: missing, closed: closed, acceptLoss: acceptLoss,
-	}.withRestores(restored), nil
+	}.withRestores(restored).withOrigins(origins), nil
 }
 
 // closedState returns "drained" or "cordoned" if new replicas avoid a directory, and otherwise "".
@@ -225,11 +234,26 @@ func (r replacedDisk) withRestores(topics []*adminv1.TopicRestore) replacedDisk 
 	return r
 }
 
+// withOrigins moves the partitions of stopped topics from Mirrored to Stopped. Their source may no longer have the records.
+func (r replacedDisk) withOrigins(origins map[string]*mirrors.Origin) replacedDisk {
+	all := r.Mirrored
+	r.Mirrored, r.Stopped = []string{}, []string{}
+	for _, partition := range all {
+		topic, _, _ := strings.Cut(partition, ":")
+		if origin := origins[topic]; origin != nil && origin.State == mirrors.Stopped {
+			r.Stopped = append(r.Stopped, partition)
+		} else {
+			r.Mirrored = append(r.Mirrored, partition)
+		}
+	}
+	return r
+}
+
 // reusingOffsets returns the emptied partitions in which consumers find other records at the old offsets. A mirror restores the
 // same records, and would stop copying the offsets of a group that was reset.
 func (r replacedDisk) reusingOffsets() []string {
 	return slices.DeleteFunc(slices.Clone(r.Emptied), func(partition string) bool {
-		return slices.Contains(r.Mirrored, partition) || partition == registryPartition
+		return slices.Contains(r.Mirrored, partition) || slices.Contains(r.Stopped, partition) || partition == registryPartition
 	})
 }
 
@@ -322,15 +346,21 @@ func (r replacedDisk) table(t *command.Table) {
 	if len(r.Emptied) > 0 {
 		t.Line("these partitions restart empty: %s", strings.Join(r.Emptied, " "))
 	}
-	if len(r.reusingOffsets()) > 0 {
+	if slices.ContainsFunc(r.Emptied, func(partition string) bool { return partition != registryPartition }) {
 		t.Line("a tiered partition keeps its uploaded records; to recover records from a backup, run 'chronik-server backup restore' " +
 			"with --as, and with a --point from before the replacement")
+	}
+	if len(r.reusingOffsets()) > 0 {
 		r.adviseResets(t)
 	}
 	r.adviseCoordinators(t)
 	if len(r.Mirrored) > 0 {
 		t.Line("a mirror copies the source's remaining records of these partitions again, with the same offsets, so do not reset their groups: %s",
 			strings.Join(r.Mirrored, " "))
+	}
+	if len(r.Stopped) > 0 {
+		t.Line("the mirror of these partitions has stopped, and does not copy them again, so keep the old disk: %s",
+			strings.Join(r.Stopped, " "))
 	}
 	if len(r.LastCopies) > 0 {
 		t.Line("no available replica has all records of these partitions, so they stay offline: %s", strings.Join(r.LastCopies, " "))

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
@@ -43,8 +44,11 @@ func TestReplaceDiskAdvisesNoResetForAnUnfinishedRestore(t *testing.T) {
 func TestReplaceDiskAdvisesNoResetForMirrorsAndSchemas(t *testing.T) {
 	for want, r := range map[string]replacedDisk{
 		"do not reset":         {Emptied: []string{"orders:0"}, Mirrored: []string{"orders:0"}},
+		"backup restore":       {Emptied: []string{"orders:0"}, Mirrored: []string{"orders:0"}},
+		"does not copy":        {Emptied: []string{"deleted:0"}, Mirrored: []string{"deleted:0"}},
 		"Recover lost schemas": {Emptied: []string{"__schema_registry:0"}},
 	} {
+		r = r.withOrigins(map[string]*mirrors.Origin{"deleted": {State: mirrors.Stopped}})
 		var out strings.Builder
 		if err := (command.Result{Table: r.table}).Print(&out, "table"); err != nil {
 			t.Fatal(err)
