@@ -63,7 +63,7 @@ func (p *Plan) linksWork(dir string) bool {
 // begin writes the journal.
 func (p *Plan) begin() (j *journal, err error) {
 	j = &journal{
-		Origin: p.Origin, Identities: p.identities, Others: p.others, Logs: map[string]logEnd{},
+		Origin: p.Origin, DataDir: datadir.Absolute(p.options.Data), Identities: p.identities, Others: p.others, Logs: map[string]logEnd{},
 		fs: p.fs, dir: p.options.Data, phase: cmp.Or(p.phase, datadir.Moving),
 	}
 	for _, l := range p.logs {

@@ -39,6 +39,7 @@ type Defaults struct {
 // journal is the record of an import. The name of its file is the phase.
 type journal struct {
 	Origin      Origin            `json:"origin"`
+	DataDir     string            `json:"dataDir,omitempty"`     // dir at the import; release 0.4.0 omits it
 	MetadataDir string            `json:"metadataDir,omitempty"` // if it is separate
 	Others      []otherDir        `json:"others,omitempty"`
 	Identities  [][]byte          `json:"identities"` // Kafka's meta.properties, in the order of Dirs.All
@@ -47,9 +48,10 @@ type journal struct {
 	fs      vfs.FS
 	dir     string
 	phase   datadir.Phase
-	added   []string // the directories that the node has gained since the import
-	missing []string // added directories that were not found
-	rebuilt bool     // the file is corrupt, so Origin and Logs are unknown
+	added   []otherDir // the directories that the node has gained since the import
+	missing []string   // added directories that were not found
+	moved   bool       // a path differs from the one in the file
+	rebuilt bool       // the file is corrupt, so Origin and Logs are unknown
 }
 
 // logEnd is where a log ended at the import.
@@ -98,7 +100,7 @@ func rebuildJournal(fsys vfs.FS, d Dirs, phase datadir.Phase) (j *journal, err e
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w, and cannot be rebuilt: %w; pass the node's configuration with its log.dirs and metadata.log.dir, "+
-			"or restore the journal from a backup", j.path(), errCorruptJournal, err)
+			"restore the journal from a backup, or use 'chronik-server kafka export'", j.path(), errCorruptJournal, err)
 	}
 	return j, nil
 }
@@ -127,6 +129,13 @@ func (j *journal) dirs() Dirs {
 		d.Others = append(d.Others, other.Path)
 	}
 	return d
+}
+
+func (j *journal) addedPaths() (paths []string) {
+	for _, d := range j.added {
+		paths = append(paths, d.Path)
+	}
+	return paths
 }
 
 func (j *journal) save() error {

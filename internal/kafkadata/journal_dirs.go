@@ -56,19 +56,23 @@ func (j *journal) locate(paths []string) (rest []string, err error) {
 		if at < 0 {
 			return nil, fmt.Errorf("the directory that was imported at %s is missing, unreadable or replaced", other.Path)
 		}
-		j.Others[i].Path = rest[at]
+		j.Others[i].Path, j.moved = rest[at], j.moved || !datadir.SamePath(other.Path, rest[at])
 		rest = slices.Delete(rest, at, at+1)
 	}
 	return rest, nil
 }
 
-// candidates returns the paths at which a secondary directory may be, starting with the configured ones.
+// candidates returns the paths at which a secondary directory may be, starting with the configured ones. The paths of the
+// import come last, because an obsolete copy may remain there.
 func (j *journal) candidates(configured []string, members []datadir.Member) (paths []string) {
-	all := slices.Concat(configured, j.dirs().Others)
+	if j.checkNotCopied(members) != nil {
+		return configured
+	}
+	all := slices.Clone(configured)
 	for _, m := range members {
 		all = append(all, m.Path)
 	}
-	for _, path := range all {
+	for _, path := range append(all, j.dirs().Others...) {
 		if !slices.ContainsFunc(paths, func(p string) bool { return datadir.SamePath(p, path) }) {
 			paths = append(paths, path)
 		}
@@ -76,18 +80,30 @@ func (j *journal) candidates(configured []string, members []datadir.Member) (pat
 	return paths
 }
 
+// ownID returns the ID of the journal's directory, or zero if it is unknown.
+func (j *journal) ownID(members []datadir.Member) (id [16]byte) {
+	meta, err := datadir.LoadMeta(j.fs, j.dir)
+	if err == nil {
+		return meta.DirectoryID
+	}
+	if len(members) > 0 { // the metadata directory is always the first
+		return members[0].ID
+	}
+	return id
+}
+
 // secondaries returns the node's directories among paths, except the known ones, and the paths of the members that it
 // has not found.
 func (j *journal) secondaries(paths []string, members []datadir.Member, known []otherDir) (found []otherDir, missing []string) {
-	own, err := datadir.LoadMeta(j.fs, j.dir)
-	if err != nil { // Kafka's identity is in place
+	own := j.ownID(members)
+	if own == [16]byte{} {
 		return nil, nil
 	}
 	seen := func(id [16]byte) bool {
-		return id == own.DirectoryID || slices.ContainsFunc(slices.Concat(known, found), func(d otherDir) bool { return d.ID == id })
+		return id == own || slices.ContainsFunc(slices.Concat(known, found), func(d otherDir) bool { return d.ID == id })
 	}
 	for _, path := range paths {
-		if meta, err := datadir.LoadMeta(j.fs, path); err == nil && meta.Owner == own.DirectoryID && !seen(meta.DirectoryID) {
+		if meta, err := datadir.LoadMeta(j.fs, path); err == nil && meta.Owner == own && !seen(meta.DirectoryID) {
 			found = append(found, otherDir{Path: path, ID: meta.DirectoryID})
 		}
 	}
@@ -100,21 +116,24 @@ func (j *journal) secondaries(paths []string, members []datadir.Member, known []
 }
 
 // findAll locates the imported directories, and those that the node has gained since.
-func (j *journal) findAll(configured []string) error {
+func (j *journal) findAll(configured Dirs) error {
 	members, err := datadir.LoadMembers(j.fs, j.dir)
 	if err != nil {
 		return err
 	}
-	rest, err := j.locate(j.candidates(configured, members))
+	several := len(j.Others) > 0 || len(members) > 1
+	if several && len(configured.Others) == 0 || j.MetadataDir != "" && !configured.Separate() {
+		err = j.checkNotCopied(members)
+		if err != nil {
+			return err
+		}
+	}
+	rest, err := j.locate(j.candidates(configured.Others, members))
 	if err != nil {
-		return fmt.Errorf("%w; mount it and pass the node's configuration, or use 'chronik-server kafka export'", err)
+		return fmt.Errorf("%w; mount it and pass a configuration that lists it in log.dirs, or use 'chronik-server kafka export'", err)
 	}
 	if j.allMoved() {
-		var added []otherDir
-		added, j.missing = j.secondaries(rest, members, j.Others)
-		for _, d := range added {
-			j.added = append(j.added, d.Path)
-		}
+		j.added, j.missing = j.secondaries(rest, members, j.Others)
 	}
 	return nil
 }

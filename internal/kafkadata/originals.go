@@ -41,7 +41,7 @@ func (s *Space) add(fsys vfs.FS, dir string) error {
 
 // Finish removes the originals of a complete import, if there are any. The node may be running. After a crash, the
 // import cannot be undone, and another call completes the removal.
-// d.Metadata is needed only if the journal is corrupt. The caller then calls FinishOther for each other directory.
+// d.Metadata defaults to the path at the import. The caller then calls FinishOther for each other directory.
 func Finish(fsys vfs.FS, d Dirs) error {
 	phase, err := datadir.ImportPhase(fsys, d.Data)
 	if phase != datadir.Imported && phase != datadir.Finishing {
@@ -52,6 +52,9 @@ func Finish(fsys vfs.FS, d Dirs) error {
 		j = &journal{MetadataDir: d.Metadata, fs: fsys, dir: d.Data, phase: phase}
 	} else if err != nil {
 		return err
+	}
+	if j.MetadataDir != "" && (d.Separate() && importedTogether(fsys, d) || j.checkNotCopied(nil) != nil) {
+		j.MetadataDir = d.Metadata // the recorded path may belong to the node from which this one was copied
 	}
 	if err := j.enter(datadir.Finishing); err != nil {
 		return err

@@ -103,7 +103,7 @@ func (j *journal) probeUndo() (err error) {
 		err = cmp.Or(err, ignoreMissing(ProbeDir(j.fs, dir)), ignoreMissing(probeDirs(j.fs, originals(dir))), ProbeReplace(j.fs, dir, metaName))
 	}
 	if j.allMoved() {
-		for _, dir := range slices.Concat(j.dirs().Chronik(), j.added) {
+		for _, dir := range slices.Concat(j.dirs().Chronik(), j.addedPaths()) {
 			entries, listErr := brokerEntries(j.fs, dir)
 			err = cmp.Or(err, listErr, ProbeRemoval(j.fs, dir, entries))
 		}

@@ -100,11 +100,17 @@ func Undo(fsys vfs.FS, d Dirs, o UndoOptions) (lost Loss, err error) {
 		if j.MetadataDir != "" && d.Separate() {
 			j.MetadataDir = d.Metadata
 		}
-		if err := j.findAll(d.Others); err != nil && needed {
+		err = j.findAll(d)
+		if err != nil && needed {
 			return lost, err
 		}
 		d, locked = j.dirs(), j.dirs()
-		locked.Others = append(locked.Others, j.added...)
+		locked.Others = append(locked.Others, j.addedPaths()...)
+	} else {
+		err = checkNoneImported(fsys, d)
+		if err != nil {
+			return lost, err
+		}
 	}
 	lock, err := Lock(fsys, locked)
 	if err != nil {
@@ -141,7 +147,7 @@ func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
 	if j.phase == datadir.Imported {
 		lost = j.loss(o)
 	}
-	lost.Restored, lost.Added = j.dirs().All(), j.added
+	lost.Restored, lost.Added = j.dirs().All(), j.addedPaths()
 	switch {
 	case o.DryRun:
 		return lost, nil
@@ -162,7 +168,7 @@ func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
 	if err := j.enter(datadir.Restoring); err != nil {
 		return lost, err
 	}
-	if j.rebuilt { // restore removes the only other copy of the identities
+	if j.rebuilt || j.moved { // restore removes the only other copies of the identities and the paths
 		if err := j.save(); err != nil {
 			return lost, err
 		}
@@ -172,12 +178,12 @@ func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
 
 // discardAll removes Chronik's files. An added directory loses its identity last, so that a repetition finds it.
 func (j *journal) discardAll() error {
-	for _, dir := range slices.Concat(j.dirs().Chronik(), j.added) {
+	for _, dir := range slices.Concat(j.dirs().Chronik(), j.addedPaths()) {
 		if err := discard(j.fs, dir); err != nil {
 			return err
 		}
 	}
-	for _, dir := range j.added {
+	for _, dir := range j.addedPaths() {
 		if err := removeScraps(j.fs, dir); err != nil {
 			return err
 		}
@@ -221,7 +227,7 @@ func (j *journal) loss(o UndoOptions) (lost Loss) {
 	if hasRun {
 		lost.ClusterLoss, err = o.ReadClusterLoss(j.dirs())
 	}
-	lost.Unlisted = cmp.Or(logsErr, err)
+	lost.Unlisted = cmp.Or(j.checkAges(), logsErr, err)
 	return lost
 }
 
@@ -251,7 +257,7 @@ func (j *journal) compareLogs(lost *Loss) error {
 
 // readExtents lists the logs of all directories in name order. Of two copies, which a move can leave, it keeps the longer.
 func (j *journal) readExtents() (all []storage.Extent, err error) {
-	for _, dir := range slices.Concat(j.dirs().Chronik(), j.added) {
+	for _, dir := range slices.Concat(j.dirs().Chronik(), j.addedPaths()) {
 		if err := storage.ReplayWAL(j.fs, dir); err != nil {
 			return nil, err
 		}
@@ -261,11 +267,13 @@ func (j *journal) readExtents() (all []storage.Extent, err error) {
 		}
 		all = append(all, extents...)
 	}
-	slices.SortFunc(all, func(a, b storage.Extent) int {
+	recorded, err := j.recordedExtents()
+	all = append(all, recorded...) // last, because they have no epochs
+	slices.SortStableFunc(all, func(a, b storage.Extent) int {
 		return cmp.Or(cmp.Compare(a.ID.String(), b.ID.String()), cmp.Compare(b.End, a.End))
 	})
 	if len(j.missing) > 0 {
-		err = fmt.Errorf("the data directory %s, which was added after the import, is missing", j.missing[0])
+		err = fmt.Errorf("the data directory %s, which was added after the import, is missing or unreadable", j.missing[0])
 	}
 	return slices.CompactFunc(all, func(a, b storage.Extent) bool { return a.ID == b.ID }), err
 }

@@ -82,6 +82,9 @@ func undo(g *command.Globals, dirs kafkadata.Dirs, options kafkadata.UndoOptions
 	for _, dir := range lost.Added {
 		fmt.Fprintln(g.Err, dir, "was added after the import, so the undo empties it; remove it from log.dirs, or format it with kafka-storage.sh")
 	}
+	if lost.Unlisted != nil && err == nil && !options.DryRun {
+		fmt.Fprintln(g.Err, "the list of the loss is incomplete:", lost.Unlisted)
+	}
 	outcome := "is as Kafka left it; undo the import on all other nodes before you start Kafka"
 	switch {
 	case err != nil:

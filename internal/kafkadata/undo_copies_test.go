@@ -1,0 +1,134 @@
+package kafkadata
+
+import (
+	"errors"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+)
+
+func (f *fixture) copyDir(from, to string) {
+	f.ok(vfs.MkdirAllDurable(f.fs, to))
+	for _, e := range must(f.fs.ReadDir(from)) {
+		source, target := filepath.Join(from, e.Name), filepath.Join(to, e.Name)
+		if e.IsDir {
+			f.copyDir(source, target)
+		} else {
+			f.ok(vfs.ReplaceFileDurable(f.fs, target, must(vfs.ReadFile(f.fs, source))))
+		}
+	}
+}
+
+func TestUndoOfACopySparesTheOriginal(t *testing.T) {
+	f := movingFixture(t)
+	f.mustImport()
+	f.addDirectory("/added")
+	f.copyDir(firstDir, "/copy1")
+	f.copyDir(secondDir, "/copy2")
+	imported, added := f.tree(), f.in("/added").tree()
+
+	_, err := Undo(f.fs, Dirs{Data: "/copy1"}, accepted)
+	f.wantError(err, "one is a copy")
+	must(Undo(f.fs, Dirs{Data: "/copy1", Others: []string{"/copy2"}}, accepted))
+	f.wantTree(imported)
+	f.in("/added").wantTree(added)
+}
+
+func TestUndoOrFinishOfACopySparesKafkasMetadata(t *testing.T) {
+	for _, metadataDir := range []string{"", "/copy2"} {
+		f, _ := crashFixture(t)
+		f.mustImport()
+		f.copyDir(firstDir, "/copy1")
+		f.copyDir("/metadata", "/copy2")
+		imported := f.tree()
+
+		_, err := Undo(f.fs, Dirs{Data: "/copy1"}, accepted)
+		f.wantError(err, "one is a copy")
+		f.ok(Finish(f.fs, Dirs{Data: "/copy1", Metadata: metadataDir}))
+		f.wantTree(imported)
+		if kept := must(vfs.Exists(f.fs, originals("/copy2"))); kept != (metadataDir == "") {
+			t.Errorf("with metadata.log.dir=%s, the copy's originals remain: %t", metadataDir, kept)
+		}
+	}
+}
+
+func TestUndoFollowsADirectoryToItsNewPath(t *testing.T) {
+	f := movingFixture(t)
+	f.mustImport()
+	f.copyDir(secondDir, "/new")
+	members := must(datadir.LoadMembers(f.fs, firstDir))
+	members[1].Path = "/new"
+	f.ok(datadir.SaveMembers(f.fs, firstDir, members))
+	former := f.in(secondDir).tree()
+
+	disks := f.fs
+	f.faults().Inject(vfstest.Rule{Ops: vfstest.OpRename, Path: "orders-1", Err: vfstest.ErrCrashed})
+	_, err := Undo(f.fs, Dirs{Data: firstDir}, UndoOptions{})
+	f.wantError(err, vfstest.ErrCrashed.Error())
+	f.fs = disks
+	must(Undo(f.fs, Dirs{Data: firstDir}, UndoOptions{}))
+	f.in(secondDir).wantTree(former)
+	if !datadir.IsKafka(f.fs, "/new") {
+		t.Error("the current directory is not restored")
+	}
+}
+
+func TestUndoOfAnOlderCopyNeedsAccept(t *testing.T) {
+	for older, newer := range map[string]string{firstDir: secondDir, secondDir: firstDir} {
+		f := movingFixture(t)
+		f.mustImport()
+		id := must(datadir.LoadMeta(f.fs, secondDir)).DirectoryID
+		f.ok(datadir.SaveExtent(f.fs, older, id, datadir.Extent{Sequence: 2, Peer: 2}))
+		f.ok(datadir.SaveExtent(f.fs, newer, id, datadir.Extent{Sequence: 3, Peer: 2})) // an interrupted save
+		if lost := must(Undo(f.fs, f.dirs, UndoOptions{DryRun: true})); lost.NeedsAccept() {
+			t.Errorf("the loss is %+v", lost)
+		}
+		f.ok(datadir.SaveExtent(f.fs, newer, id, datadir.Extent{Sequence: 3, Peer: 3}))
+		_, err := Undo(f.fs, f.dirs, UndoOptions{})
+		f.wantError(err, older+" seems to be an older copy")
+		must(Undo(f.fs, f.dirs, accepted))
+	}
+}
+
+func TestUndoListsTheRecordsOfAReplacedDisk(t *testing.T) {
+	f := movingFixture(t)
+	f.mustImport()
+	ends := []datadir.LogEnd{{TopicID: ordersID, Offset: 4}, {TopicID: ordersID, Partition: 1, Offset: 9}}
+	f.ok(datadir.SaveExtent(f.fs, firstDir, [16]byte{7}, datadir.Extent{Sequence: 1, Ends: ends}))
+	lost, err := Undo(f.fs, f.dirs, UndoOptions{})
+	if !errors.Is(err, ErrNotAccepted) || !slices.Equal(lost.Written, []Written{{"orders-1", 2, 8}}) {
+		t.Fatal(lost, err)
+	}
+}
+
+func TestUndoWithAMetadataDirectoryFromBeforeTheImport(t *testing.T) {
+	f := movingFixture(t)
+	f.copyDir(firstDir, "/copy")
+	f.mustImport()
+	_, err := Undo(f.fs, Dirs{Data: "/copy", Others: f.dirs.Others}, accepted)
+	f.wantError(err, "/disk2 is still imported")
+}
+
+func TestUndoFindsAnAddedDirectoryDespiteACorruptIdentity(t *testing.T) {
+	f := movingFixture(t)
+	f.mustImport()
+	f.addDirectory("/added")
+	f.write(metaName, strings.Replace(f.read(metaName), "node.id=1", "node.id=3", 1))
+	if lost := must(Undo(f.fs, Dirs{Data: firstDir}, accepted)); !slices.Equal(lost.Added, []string{"/added"}) {
+		t.Errorf("the loss is %+v", lost)
+	}
+}
+
+func TestUndoWithACorruptJournalAndAnAddedDirectoryAdvisesAnExport(t *testing.T) {
+	f := movingFixture(t)
+	f.mustImport()
+	f.addDirectory("/added")
+	f.corrupt(string(datadir.Imported), 20)
+	_, err := Undo(f.fs, Dirs{Data: firstDir}, accepted)
+	f.wantError(err, "kafka export")
+}
