@@ -384,8 +384,12 @@ func TestMirrorPermissions(t *testing.T) {
 	check("mirror resync dr orders --accept", viewer, alter)
 	admin.await(0, "^b\n", "consume orders")
 
+	admin.expect(0, "", "group reset reports --topic orders --to-latest --execute")
 	check("mirror failover dr orders --yes", viewer, alter)
-	check("mirror undo dr orders --accept", []string{describe}, alter, seeOrders, ordersConfigs)
+	admin.expect(0, "group reports may not belong to the drill\n.*--keep-groups", "mirror undo dr")
+	admin.expect(1, "nothing was changed: .*: reports; .*--revert-groups", "mirror undo dr --accept")
+	admin.expect(0, "group reports loses the offsets", "mirror undo dr --revert-groups reports")
+	check("mirror undo dr orders --keep-groups reports --accept", []string{describe}, alter, seeOrders, ordersConfigs, "--operation describe --group reports")
 	admin.await(0, "^b\n", "consume orders")
 	admin.expect(0, "", "mirror failover dr orders --yes")
 	check("mirror promote dr private", []string{describe, "--operation describe --topic private"}, alter)

@@ -19,7 +19,7 @@ type Mirrors interface {
 	PlanCreate(ctx context.Context, req *adminv1.CreateMirrorRequest) (*clusterv1.Command, *adminv1.CreateMirrorResponse, error)
 	PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error)
 	PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error)
-	PrepareUndo(ctx context.Context, plan *adminv1.ReverseMirrorResponse) error
+	PrepareUndo(ctx context.Context, req *adminv1.UndoCutoverRequest, plan *adminv1.ReverseMirrorResponse) error
 	PlanResync(ctx context.Context, req *adminv1.ResyncMirrorRequest) (*clusterv1.Command, error)
 	Describe(ctx context.Context, name string) ([]*adminv1.MirrorDescription, error)
 	Origins(name string) ([]*adminv1.MirrorDescription, error)
@@ -94,6 +94,11 @@ func (s *Server) reverseMirror(c *call, req *adminv1.Request) (*adminv1.Response
 
 func (s *Server) undoCutover(c *call, req *adminv1.Request) (*adminv1.Response, error) {
 	r := req.GetUndoCutover()
+	for _, id := range slices.Concat(r.GetKeepGroups(), r.GetRevertGroups()) {
+		if err := c.Authorize(acl.Describe, acl.Group, string(id)); err != nil {
+			return nil, err
+		}
+	}
 	commands, result, err := c.planReversal(r.GetTopics(), func() ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
 		return s.Mirrors.PlanUndo(c.ctx, r)
 	})
@@ -104,10 +109,14 @@ func (s *Server) undoCutover(c *call, req *adminv1.Request) (*adminv1.Response, 
 	if !r.GetAccept() {
 		return resp, nil
 	}
+	if undecided := result.GetUndecidedGroups(); len(undecided) > 0 {
+		return nil, metadata.Errorf(metadata.CodePolicyViolation,
+			"group %q may not belong to the drill; repeat the command with that group in --keep-groups or --revert-groups", undecided[0])
+	}
 	if active := result.GetActiveGroups(); len(active) > 0 {
 		return nil, metadata.Errorf(metadata.CodePolicyViolation, "group %q still consumes the topics here; stop it, and repeat the command", active[0])
 	}
-	if err := s.Mirrors.PrepareUndo(c.ctx, result); err != nil {
+	if err := s.Mirrors.PrepareUndo(c.ctx, r, result); err != nil {
 		return nil, err
 	}
 	return resp, c.submitReversal(commands)
@@ -146,7 +155,7 @@ func (c *call) planReversal(topics []string, plan func() ([]*clusterv1.Command, 
 	result.Stranded = slices.DeleteFunc(result.Stranded, hidden)
 	maps.DeleteFunc(result.Skipped, func(name, _ string) bool { return c.hidesTopic(name) })
 	result.RevertedGroups, result.ActiveGroups = c.maskGroups(result.RevertedGroups), c.maskGroups(result.ActiveGroups)
-	result.KeptGroups = c.maskGroups(result.KeptGroups)
+	result.KeptGroups, result.UndecidedGroups = c.maskGroups(result.KeptGroups), c.maskGroups(result.UndecidedGroups)
 	result.EntryChanges, result.Deletions = c.maskChanges(result.EntryChanges), c.maskChanges(result.Deletions)
 	if c.hidesTopic(metadata.SchemaRegistryTopic) {
 		result.SchemaChanges = hideSubjects(result.SchemaChanges)

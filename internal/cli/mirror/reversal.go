@@ -48,6 +48,8 @@ type reversal struct {
 	RevertedGroups []string `json:"revertedGroups"`
 	KeptGroups     []string `json:"keptGroups"`
 	ActiveGroups   []string `json:"activeGroups"`
+	// UndecidedGroups must be named in --keep-groups or --revert-groups.
+	UndecidedGroups []string `json:"undecidedGroups"`
 
 	undo bool
 }
@@ -138,6 +140,7 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		Skipped: map[string]string{}, LocalOnly: client.NonNil(plan.GetLocalOnly()), Deletions: mirrors.Descriptions(plan.GetDeletions()), undo: r.undo,
 		SchemaChanges: mirrors.Texts(plan.GetSchemaChanges()), RevertedGroups: mirrors.Texts(plan.GetRevertedGroups()),
 		KeptGroups: mirrors.Texts(plan.GetKeptGroups()), ActiveGroups: mirrors.Texts(plan.GetActiveGroups()), ConfigChanges: []string{},
+		UndecidedGroups: mirrors.Texts(plan.GetUndecidedGroups()),
 	}
 	if plan.GetMirror().GetPaused() {
 		r.Warn(fmt.Sprintf("mirror %s is paused, and copies nothing until 'chronik-server mirror resume'", name))

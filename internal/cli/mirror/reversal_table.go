@@ -71,13 +71,22 @@ func (r *reversal) groupLines(t *command.Table) {
 		t.Line("group %s loses %s that it has committed here", group, which)
 	}
 	for _, group := range r.KeptGroups {
-		t.Line("group %s keeps its progress up to any cut, because it counts as moved here or has no copied offsets", group)
+		t.Line("group %s keeps its progress up to any cut", group)
 	}
 	if len(r.KeptGroups) > 0 {
 		t.Line("such a group does not repeat the work whose results are discarded; if only a drill has used it here, " +
 			"run 'chronik-server group delete' here once the mirror copies offsets again")
 	}
+	for _, group := range r.UndecidedGroups {
+		t.Line("group %s may not belong to the drill", group)
+	}
+	if len(r.UndecidedGroups) > 0 {
+		t.Line("%s", undecidedAdvice)
+	}
 }
+
+const undecidedAdvice = "name each such group: in --keep-groups if its application runs in this cluster, " +
+	"or in --revert-groups if only drills have used it here"
 
 func activeText(groups []string) string {
 	return fmt.Sprintf("these groups still consume the topics here, and would skip records of the source: %s; "+

@@ -29,23 +29,36 @@ func (c *connection) undo() *cobra.Command {
 		Long: "Ends a drill. Run it against the standby, while the source is intact. It makes the topics read-only, discards what\n" +
 			"was written to them since the cutover, and continues to copy. Without topics, it applies to all that were failed\n" +
 			"over. A promoted topic must be named. Groups return to the offsets that were copied before the drill, so their\n" +
-			"members must have stopped.\n\n" +
+			"members must have stopped. If a consumer group may not belong to the drill, for example because it has committed\n" +
+			"here before, you must name it in --keep-groups or --revert-groups.\n\n" +
 			"Without --accept, it only shows the records that would be lost or revived. With it, the command waits until every\n" +
 			"replica has truncated its log. It can be repeated after an interruption.\n\n" +
 			saveHelp + "\n\n" +
 			"The exit code is 3 if a topic cannot become a copy, for example because the source has lost records that it has.",
-		Example: "  chronik-server mirror undo primary\n  chronik-server mirror undo primary --save drill --accept",
+		Example: "  chronik-server mirror undo primary\n  chronik-server mirror undo primary --keep-groups reports,audit --save drill --accept",
 		Args:    nameTopicsArgs,
 	}
 	r := &reverser{connection: c, undo: true}
 	r.addFlags(cmd)
+	keep := cmd.Flags().StringSlice("keep-groups", nil, "consumer `groups` that run in this cluster, and keep their progress")
+	revert := cmd.Flags().StringSlice("revert-groups", nil, "consumer `groups` that lose their commits here, also those before the drill")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r.send = func(ctx context.Context, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
-			return mirrors.Undo(ctx, c.Kafka, &adminv1.UndoCutoverRequest{Mirror: args[0], Topics: topics, Accept: accept})
+			return mirrors.Undo(ctx, c.Kafka, &adminv1.UndoCutoverRequest{
+				Mirror: args[0], Topics: topics, Accept: accept, KeepGroups: groupIDs(*keep), RevertGroups: groupIDs(*revert),
+			})
 		}
 		return r.execute(cmd, args[0], args[1:])
 	}
 	return cmd
+}
+
+func groupIDs(names []string) [][]byte {
+	ids := make([][]byte, len(names))
+	for i, name := range names {
+		ids[i] = []byte(name)
+	}
+	return ids
 }
 
 // awaitGroups waits for the groups that prevent an undo, because the members of killed instances expire by themselves.
@@ -53,12 +66,15 @@ func (r *reverser) awaitGroups(ctx context.Context, cmd *cobra.Command, topics [
 	limited, cancel := r.Limit(ctx, cmd)
 	defer cancel()
 	for began, noted := time.Now(), false; ; noted = true {
-		var active []string
+		var active, undecided []string
 		err := r.request(ctx, func(ctx context.Context) error {
 			plan, err := r.send(ctx, topics, false)
-			active = mirrors.Texts(plan.GetActiveGroups())
+			active, undecided = mirrors.Texts(plan.GetActiveGroups()), mirrors.Texts(plan.GetUndecidedGroups())
 			return err
 		})
+		if len(undecided) > 0 {
+			return fmt.Errorf("nothing was changed: these groups may not belong to the drill: %s; %s", text.Printable(client.Some(undecided)), undecidedAdvice)
+		}
 		if err != nil || len(active) == 0 {
 			return err
 		}

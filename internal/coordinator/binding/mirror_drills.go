@@ -37,39 +37,39 @@ func (g *Groups) RevertOffsets(ctx context.Context, req *mirrorv1.RevertRequest)
 	return resp, nil
 }
 
-// drillOf includes the mirror's other copies only after a failover. Consumers that move here after a promotion stay.
+// drillOf starts the drill in the mirror's other topics only with a failover. Consumers usually move here after a promotion.
 func drillOf(img *metadata.Image, req *mirrorv1.RevertRequest) group.Drill {
-	drill, failover, cutover := group.Drill{}, int64(math.MaxInt64), int64(math.MaxInt64)
+	topics, failover, cutover := map[string]group.DrillTopic{}, int64(math.MaxInt64), int64(math.MaxInt64)
 	for _, name := range req.GetTopics() {
 		t := img.TopicByName(name)
 		if t == nil || t.Mirror.GetMirror() != req.GetMirror() || t.Mirroring() {
 			continue
 		}
-		drill[name] = group.DrillTopic{ID: t.ID, Undone: true, SinceMillis: t.Mirror.GetSinceMs(), Aborted: firstAborted(t)}
+		topics[name] = group.DrillTopic{ID: t.ID, Undone: true, Aborted: firstAborted(t)}
 		cutover = min(cutover, t.Mirror.GetSinceMs())
 		if t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER {
 			failover = min(failover, t.Mirror.GetSinceMs())
 		}
 	}
 	for t := range img.MirrorTopics(req.GetMirror()) {
-		switch since := t.Mirror.GetSinceMs(); {
-		case drill[t.Name].Undone:
+		switch topic := topics[t.Name]; {
+		case topic.Undone:
+			topic.SinceMillis = min(failover, t.Mirror.GetSinceMs())
+			topics[t.Name] = topic
 		case t.Mirroring():
-			drill[t.Name] = group.DrillTopic{ID: t.ID, SinceMillis: failover}
-		case t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER: // an earlier one still shows which groups were here before
-			drill[t.Name] = group.DrillTopic{ID: t.ID, SinceMillis: min(failover, since), UntilMillis: since}
+			topics[t.Name] = group.DrillTopic{ID: t.ID, SinceMillis: failover}
+		case t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER:
+			topics[t.Name] = group.DrillTopic{ID: t.ID, SinceMillis: failover, UntilMillis: t.Mirror.GetSinceMs()}
 		}
 	}
-	for name, t := range drill {
-		t.FirstMillis, t.DiscardMillis, t.AtSource = min(t.SinceMillis, failover), cutover, map[string]bool{}
-		drill[name] = t
+	decisions := map[string]group.Decision{}
+	for _, id := range req.GetKeepGroups() {
+		decisions[string(id)] = group.KeepCommits
 	}
-	for _, c := range req.GetAtSource() {
-		if t, found := drill[c.GetTopic()]; found {
-			t.AtSource[string(c.GetGroup())] = true
-		}
+	for _, id := range req.GetRevertGroups() {
+		decisions[string(id)] = group.RevertCommits
 	}
-	return drill
+	return group.Drill{Topics: topics, DiscardMillis: cutover, Decisions: decisions}
 }
 
 func firstAborted(t *metadata.Topic) map[int32]int64 {
@@ -93,6 +93,9 @@ func (g *Groups) planRevert(ctx context.Context, partition int32, drill group.Dr
 	}
 	for _, id := range plan.Kept {
 		resp.Kept = append(resp.Kept, []byte(id))
+	}
+	for _, id := range plan.Undecided {
+		resp.Undecided = append(resp.Undecided, []byte(id))
 	}
 	for _, id := range plan.Active {
 		resp.Active = append(resp.Active, []byte(id))

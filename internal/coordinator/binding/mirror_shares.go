@@ -138,21 +138,21 @@ func (g *Groups) copiedStarts(ctx context.Context, copied group.CopiedGroup, dri
 	img, starts := g.Image(), group.StartOffsets{}
 	for id, partitions := range copied.Shared {
 		t := img.TopicByID(id)
-		if t == nil || drill[t.Name].ID != id {
+		if t == nil || drill.Topics[t.Name].ID != id {
 			continue
 		}
 		progress, err := g.readProgress(ctx, copied.ID, t, partitions)
 		if err != nil {
 			return nil, false, err
 		}
-		undone := drill[t.Name].Undone
+		undone := drill.Topics[t.Name].Undone
 		keeps = keeps || slices.ContainsFunc(progress, func(p shareProgress) bool { return p.used() && (!undone || !p.drilled()) })
 		if !undone {
 			continue
 		}
 		offsets := revertedStarts(progress)
 		if g.settings.Config().ShareGroup(img.Config(metadata.ResourceGroup, copied.ID)).ReadCommitted {
-			addAbortedStarts(offsets, progress, drill[t.Name].Aborted)
+			addAbortedStarts(offsets, progress, drill.Topics[t.Name].Aborted)
 		}
 		if len(offsets) > 0 {
 			starts[id] = offsets

@@ -52,7 +52,7 @@ func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOf
 	}
 	offsets = slices.DeleteFunc(offsets, func(o CopiedOffset) bool {
 		c := committed[TopicPartition{o.Topic, o.Partition}]
-		return c.outranks(o.Offset.Offset) && (c.TopicID == o.TopicID || c.TopicID == [16]byte{})
+		return c.Local && (c.TopicID == o.TopicID || c.TopicID == [16]byte{})
 	})
 	reply := copyReply(g, offsets, used, extra || len(offsets) < differing, answer)
 	switch {
@@ -106,8 +106,8 @@ func (g *group) hasExtraOffset(offsets []CopiedOffset) bool {
 	return false
 }
 
-// hasOffset reports whether an offset is committed as it is. A rewound offset must still become a copy, but a promotion
-// need not wait for that while members prevent it. g may be nil.
+// hasOffset reports whether an offset is committed as it is. One that a failback has rewound must still become a copy.
+// g may be nil.
 func (g *group) hasOffset(o Offset) bool {
 	if g == nil {
 		return false
@@ -117,7 +117,7 @@ func (g *group) hasOffset(o Offset) bool {
 		return false
 	}
 	if c.rewound() {
-		return c.Local && !g.empty()
+		return c.Local
 	}
 	return c.LeaderEpoch == o.LeaderEpoch && c.Metadata == o.Metadata
 }

@@ -29,13 +29,6 @@ func (r *Replaced) firstCommit() int64 { return max(r.Millis, -r.Millis, beforeA
 // since. Unless the mirror replaces it, a later drill must not take it for a copy and return to it.
 func (c *Committed) rewound() bool { return c.Replaced != nil && c.Replaced.Millis <= 0 }
 
-// outranks reports whether an offset stays in place of the source's. While a group has no members at the source, an undo
-// cannot tell whether it has moved here, or a drill's instance has started early. Only in the latter case does it continue
-// at the source, and reach the rewound offset. That proves nothing if the group was reset below the copied offset.
-func (c *Committed) outranks(source int64) bool {
-	return c.Local && (!c.rewound() || source < c.Offset || c.Offset < c.Replaced.Offset)
-}
-
 func (r *Replaced) encode() []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, replacedBytes), uint64(r.Offset))
 	b = binary.BigEndian.AppendUint32(b, uint32(r.LeaderEpoch))
@@ -77,97 +70,86 @@ func (m *Machine) markMirrored(id string, c *Committed) {
 // wasCopied reports whether an offset in a mirrored topic is the source's, or has replaced the source's.
 func (c *Committed) wasCopied() bool { return c.Replaced == nil || c.Replaced.Offset >= 0 }
 
-// Drill describes the topics in which groups may have committed because of a cutover that is being undone.
-type Drill map[string]DrillTopic
+// Drill describes the cutovers that are being undone.
+type Drill struct {
+	// Topics are those in which groups may have committed because of the cutovers.
+	Topics map[string]DrillTopic
+	// DiscardMillis is the time of the first cutover, which can also be a promotion.
+	DiscardMillis int64
+	// Decisions has the consumer groups that the operator has named.
+	Decisions map[string]Decision
+}
 
 // DrillTopic is a topic of a Drill.
 type DrillTopic struct {
 	ID consumer.TopicID
-	// Undone is set if the topic becomes a copy again. Any other topic was one during the drill, and may have been the input.
+	// Undone is set if the topic becomes a copy again. Any other topic may have been the drill's input.
 	Undone      bool
-	SinceMillis int64 // the start of the drill in this topic
-	FirstMillis int64 // its start in any topic
-	// DiscardMillis is the time of the first cutover that is undone, which can also be a promotion.
-	DiscardMillis int64
+	SinceMillis int64 // the start of the drill
 	// UntilMillis is the time of a failover that is not undone, or 0. Groups that start after it belong to that failover.
 	UntilMillis int64
-	// AtSource has the groups that still consume the topic at the source, and therefore have not moved here.
-	AtSource map[string]bool
 	// Aborted has by partition the first offset of the transactions that the undone failover has aborted. The source
 	// can commit them.
 	Aborted map[int32]int64
 }
 
-// predates reports whether a client has committed the partition here before the drill.
-func (d groupDrill) predates(c *Committed) bool {
-	t, found := d.Drill[c.Topic]
-	switch {
-	case !found || c.Replaced == nil:
-		return false
-	case d.copied: // the topic may have been the drill's input before its cutover
-		return c.Replaced.firstCommit() < t.FirstMillis
-	}
-	return c.Replaced.firstCommit() < t.SinceMillis
-}
+// Decision is what an undo does with all offsets that a consumer group has committed here.
+type Decision int
+
+// An undecided group keeps its offsets, but prevents an undo that concerns it.
+const (
+	Undecided Decision = iota
+	KeepCommits
+	RevertCommits
+)
 
 // groupDrill is a Drill as it applies to one group.
 type groupDrill struct {
 	Drill
-	id string
-	// copied is set if the mirror has copied any of its offsets. The source can still lack those of its quiet partitions.
-	copied bool
-	// resident is set if the group was consuming here before the drill. Many clients commit a partition only after its first
-	// record, so that also applies to the partitions without an earlier commit.
-	resident bool
-	// moved has the topics in which it was. Copied offsets are judged by topic, because a group can move in steps.
-	moved map[string]bool
+	decision Decision
 }
 
+// of reverts an unnamed group only if the drill explains all its offsets. Offsets do not show whether any other group runs
+// here or at the source, and a wrong guess in either direction makes it skip records.
 func (d Drill) of(id string, g *group) groupDrill {
-	of := groupDrill{Drill: d, id: id, moved: map[string]bool{}}
-	for _, c := range g.offsets {
-		_, found := d[c.Topic]
-		of.copied = of.copied || found && c.wasCopied()
+	if decision := d.Decisions[id]; decision != Undecided {
+		return groupDrill{d, decision}
 	}
 	for _, c := range g.offsets {
-		leftByFailback := c.rewound() && !c.Local
-		if of.predates(&c) && !leftByFailback {
-			of.resident, of.moved[c.Topic] = true, true
+		if !d.explains(&c) {
+			return groupDrill{d, Undecided}
 		}
 	}
-	return of
+	return groupDrill{d, RevertCommits}
+}
+
+// explains reports whether an offset is a copy, or was first committed during the drill. Without a copied offset, a commit in
+// a topic that is not undone can also be that of a new application.
+func (d Drill) explains(c *Committed) bool {
+	t, found := d.Topics[c.Topic]
+	if !found || c.Replaced == nil {
+		return found
+	}
+	return !c.rewound() && c.Replaced.firstCommit() >= t.SinceMillis && (t.Undone || c.wasCopied())
 }
 
 // covers reports whether an offset is a client's commit in a topic of the drill, and does not belong to another failover.
 func (d Drill) covers(c *Committed) bool {
-	t, found := d[c.Topic]
+	t, found := d.Topics[c.Topic]
 	return found && c.Replaced != nil && (t.UntilMillis == 0 || c.Replaced.firstCommit() < t.UntilMillis)
 }
 
-// reverts reports whether an offset belongs to the drill. A group that the source does not have keeps its progress in the
-// topics that have remained copies.
-func (d groupDrill) reverts(c *Committed) bool {
-	t := d.Drill[c.Topic]
-	switch {
-	case !d.covers(c):
-		return false
-	case d.predates(c):
-		return t.Undone && t.AtSource[d.id]
-	case c.wasCopied():
-		return t.AtSource[d.id] || !d.moved[c.Topic]
-	}
-	return t.AtSource[d.id] || !d.resident && (t.Undone || d.copied)
-}
+func (d groupDrill) reverts(c *Committed) bool { return d.decision == RevertCommits && d.covers(c) }
 
 // used reports whether a client has committed an offset in an undone topic since the last truncation.
 func (d Drill) used(c *Committed) bool {
-	return d[c.Topic].Undone && c.Replaced != nil && !c.rewound()
+	return d.Topics[c.Topic].Undone && c.Replaced != nil && !c.rewound()
 }
 
 // passedAborted reports whether a group may have skipped records that the undo revives. That includes the offsets that look
 // like copies, because commits are not marked while the mirror is deleted.
 func (d Drill) passedAborted(c *Committed) bool {
-	first, found := d[c.Topic].Aborted[c.Partition]
+	first, found := d.Topics[c.Topic].Aborted[c.Partition]
 	return found && c.Offset > first
 }
 
@@ -175,15 +157,14 @@ func (d groupDrill) changes(c *Committed) bool {
 	return d.reverts(c) || d.used(c) || d.passedAborted(c)
 }
 
-// keeps reports whether an offset stays although it can cover input whose results the undo discards.
-func (d groupDrill) keeps(c *Committed) bool {
-	inDrill := d.covers(c) && c.CommitMillis >= d.Drill[c.Topic].DiscardMillis
-	return (d.used(c) || inDrill) && !d.reverts(c)
+// concerns reports whether an offset can cover input whose results the undo discards.
+func (d Drill) concerns(c *Committed) bool {
+	return d.used(c) || d.covers(c) && c.CommitMillis >= d.DiscardMillis
 }
 
 // Reversion names the groups that the end of a drill affects.
 type Reversion struct {
-	Reverted, Kept []string
+	Reverted, Kept, Undecided []string
 	// Active are the groups that would commit the drill's progress again.
 	Active []string
 }
@@ -192,12 +173,15 @@ type Reversion struct {
 func (m *Machine) PlanRevert(drill Drill, answer func(Reversion, error)) coordinator.Result {
 	var r Reversion
 	for _, id := range m.sorted() {
-		d := drill.of(id, m.groups[id])
-		if len(m.groups[id].sortedOffsets(d.reverts)) > 0 {
+		g := m.groups[id]
+		d := drill.of(id, g)
+		switch {
+		case len(g.sortedOffsets(d.reverts)) > 0:
 			r.Reverted = append(r.Reverted, id)
-		}
-		if len(m.groups[id].sortedOffsets(d.keeps)) > 0 {
+		case d.decision == KeepCommits && g.types[Share] == nil:
 			r.Kept = append(r.Kept, id)
+		case len(g.sortedOffsets(d.concerns)) > 0:
+			r.Undecided = append(r.Undecided, id)
 		}
 		if m.continuesDrill(id, d) {
 			r.Active = append(r.Active, id)
@@ -216,14 +200,14 @@ func (m *Machine) continuesDrill(id string, d groupDrill) bool {
 		return !g.empty() && (found || !known)
 	}
 	for tp, c := range g.offsets {
-		affected := d.reverts(&c) || d.Drill[tp.Topic].Undone
+		affected := d.reverts(&c) || d.Topics[tp.Topic].Undone
 		if affected && (consumes(tp.Topic) || g.hasPending(tp)) {
 			return true
 		}
 	}
 	if s := m.shareGroup(id); s != nil {
 		initialized := s.ledger.Initialized()
-		for name, t := range d.Drill {
+		for name, t := range d.Topics {
 			if t.Undone && len(initialized[t.ID]) > 0 && consumes(name) {
 				return true
 			}
@@ -268,7 +252,7 @@ func (d groupDrill) revertedRecord(id string, c Committed) coordinator.Record {
 // remains, because the undo of an earlier failover can still revert it.
 func (d Drill) keep(c Committed) Committed {
 	if d.passedAborted(&c) {
-		c.Offset, c.LeaderEpoch = d[c.Topic].Aborted[c.Partition], -1
+		c.Offset, c.LeaderEpoch = d.Topics[c.Topic].Aborted[c.Partition], -1
 	}
 	if d.used(&c) {
 		c.Local, c.Replaced = true, &Replaced{Offset: c.Replaced.Offset, LeaderEpoch: c.Replaced.LeaderEpoch, Millis: -c.Replaced.Millis}

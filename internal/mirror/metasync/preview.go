@@ -2,22 +2,12 @@ package metasync
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
-	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
-	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
-
-// errUnknownSubscription names no group, because the caller may lack DESCRIBE on it.
-var errUnknownSubscription = errors.New("a group that has committed here also has members there, whose topics are unknown, as during a rebalance; " +
-	"repeat the command when 'chronik-server group list' shows the source's groups as stable; " +
-	"if that group has moved here, you can instead pass it and the current exclusions to 'chronik-server mirror alter --exclude-groups', " +
-	"but restore the list after the undo, because a failover neither has an excluded group's offsets nor warns of it")
 
 // TopicConfig is the configuration of a source topic.
 type TopicConfig struct {
@@ -76,45 +66,4 @@ func ReadValues(ctx context.Context, client *source.Client, entries []metadata.M
 		}
 	}
 	return values, nil
-}
-
-// ReadConsumers returns the topics that some consumer groups consume at the source, if the mirror selects those groups.
-// It fails if they are unknown, because an undo makes a group skip records after a wrong guess in either direction.
-func ReadConsumers(ctx context.Context, client *source.Client, m *clusterv1.Mirror, ids [][]byte) ([]*mirrorv1.RevertRequest_Consumer, error) {
-	selection, err := mirror.NewSelection(m)
-	if err != nil || !slices.ContainsFunc(ids, func(id []byte) bool { return selection.Group(string(id)) }) {
-		return nil, err
-	}
-	p := &pass{mirror: m, selection: selection, client: client}
-	groups := p.readGroups(ctx, nil, false)
-	listed, _, err := listTopics(ctx, client)
-	if err != nil {
-		return nil, err
-	}
-	p.checkCoordinators(groups, listed)
-	if len(groups.errs) > 0 {
-		return nil, fmt.Errorf("%w; repeat the command when the source is healthy", groups.errs[0])
-	}
-	var active []*sourceGroup
-	for _, id := range ids {
-		if g := groups.byID[string(id)]; g != nil && g.mayBeActive && g.typ != typeShare {
-			active = append(active, g)
-		}
-	}
-	known, err := p.readSubscriptions(ctx, active)
-	if err != nil {
-		return nil, err
-	}
-	var consumers []*mirrorv1.RevertRequest_Consumer
-	for _, g := range active {
-		topics, found := known[g.id]
-		if !found {
-			return nil, errUnknownSubscription
-		}
-		slices.Sort(topics)
-		for _, topic := range slices.Compact(topics) {
-			consumers = append(consumers, &mirrorv1.RevertRequest_Consumer{Group: []byte(g.id), Topic: topic})
-		}
-	}
-	return consumers, nil
 }

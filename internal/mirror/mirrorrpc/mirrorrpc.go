@@ -186,11 +186,12 @@ func (g *Gatherer) RevertOffsets(ctx context.Context, img *metadata.Image, all *
 		mu.Lock()
 		defer mu.Unlock()
 		merged.Reverted, merged.Active = append(merged.Reverted, resp.GetReverted()...), append(merged.Active, resp.GetActive()...)
-		merged.Kept = append(merged.Kept, resp.GetKept()...)
+		merged.Kept, merged.Undecided = append(merged.Kept, resp.GetKept()...), append(merged.Undecided, resp.GetUndecided()...)
 		return err
 	})
 	slices.SortFunc(merged.Reverted, bytes.Compare)
 	slices.SortFunc(merged.Kept, bytes.Compare)
+	slices.SortFunc(merged.Undecided, bytes.Compare)
 	slices.SortFunc(merged.Active, bytes.Compare)
 	return merged, err
 }

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -43,54 +44,55 @@ func topicNames(topics []*adminv1.ReverseMirrorResponse_Topic) []string {
 }
 
 // addGroups adds the groups that an undo affects to its plan.
-func (s *Service) addGroups(ctx context.Context, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) error {
-	groups, err := s.revert(ctx, img, plan, true)
-	plan.RevertedGroups, plan.KeptGroups, plan.ActiveGroups = groups.GetReverted(), groups.GetKept(), groups.GetActive()
-	return err
+func (s *Service) addGroups(ctx context.Context, img *metadata.Image, req *adminv1.UndoCutoverRequest, plan *adminv1.ReverseMirrorResponse) error {
+	groups, err := s.revert(ctx, img, req, plan, true)
+	if groups == nil {
+		return err
+	}
+	plan.RevertedGroups, plan.KeptGroups = groups.GetReverted(), groups.GetKept()
+	plan.UndecidedGroups, plan.ActiveGroups = groups.GetUndecided(), groups.GetActive()
+	return checkDecisions(req, groups)
+}
+
+// checkDecisions rejects a request that names a group in vain. A group to revert need not exist, because an interrupted undo
+// may have deleted its offsets.
+func checkDecisions(req *adminv1.UndoCutoverRequest, groups *mirrorv1.RevertResponse) error {
+	has := func(ids [][]byte, id []byte) bool {
+		return slices.ContainsFunc(ids, func(other []byte) bool { return bytes.Equal(other, id) })
+	}
+	for _, id := range req.GetKeepGroups() {
+		switch {
+		case has(req.GetRevertGroups(), id):
+			return invalidf("group %q is in both --keep-groups and --revert-groups; remove it from one", id)
+		case !has(groups.GetKept(), id) || has(groups.GetReverted(), id):
+			return invalidf("group %q does not exist here, or is a share group; correct --keep-groups", id)
+		}
+	}
+	for _, id := range req.GetRevertGroups() {
+		if has(groups.GetKept(), id) {
+			return invalidf("group %q is a share group; remove it from --revert-groups, and delete it here after the undo", id)
+		}
+	}
+	return nil
 }
 
 // PrepareUndo reverts the offsets that groups have committed in a drill. It must precede the commands of the plan:
 // these discard the drill's results, and the source may be lost before the mirror has copied its offsets again.
-func (s *Service) PrepareUndo(ctx context.Context, plan *adminv1.ReverseMirrorResponse) error {
-	_, err := s.revert(ctx, s.o.Cluster.Image(), plan, false)
+func (s *Service) PrepareUndo(ctx context.Context, req *adminv1.UndoCutoverRequest, plan *adminv1.ReverseMirrorResponse) error {
+	_, err := s.revert(ctx, s.o.Cluster.Image(), req, plan, false)
 	return err
 }
 
-func (s *Service) revert(ctx context.Context, img *metadata.Image, plan *adminv1.ReverseMirrorResponse, validateOnly bool) (*mirrorv1.RevertResponse, error) {
+func (s *Service) revert(ctx context.Context, img *metadata.Image, req *adminv1.UndoCutoverRequest, plan *adminv1.ReverseMirrorResponse,
+	validateOnly bool,
+) (*mirrorv1.RevertResponse, error) {
 	if len(plan.GetTopics()) == 0 {
 		return nil, nil
 	}
-	req := &mirrorv1.RevertRequest{Mirror: plan.GetMirror().GetName(), Topics: topicNames(plan.GetTopics()), ValidateOnly: true}
-	resp, err := s.sendRevert(ctx, img, req)
-	if err != nil {
-		return nil, err
-	}
-	req.AtSource, err = s.findAtSource(ctx, plan, resp.GetKept())
-	if err != nil || validateOnly && len(req.GetAtSource()) == 0 {
-		return resp, err
-	}
-	req.ValidateOnly = validateOnly
-	return s.sendRevert(ctx, img, req)
-}
-
-// findAtSource tells the groups that have moved here from those whose instances for a drill have started early.
-func (s *Service) findAtSource(ctx context.Context, plan *adminv1.ReverseMirrorResponse, groups [][]byte) ([]*mirrorv1.RevertRequest_Consumer, error) {
-	if len(groups) == 0 {
-		return nil, nil
-	}
-	client, err := s.connect(ctx, plan.GetMirror())
-	if err != nil {
-		return nil, err
-	}
-	consumers, err := metasync.ReadConsumers(ctx, client, plan.GetMirror(), groups)
-	if err != nil {
-		return nil, sourceError(plan.GetMirror().GetName(), err)
-	}
-	return consumers, nil
-}
-
-func (s *Service) sendRevert(ctx context.Context, img *metadata.Image, req *mirrorv1.RevertRequest) (*mirrorv1.RevertResponse, error) {
-	resp, err := s.o.RevertOffsets(ctx, img, req)
+	resp, err := s.o.RevertOffsets(ctx, img, &mirrorv1.RevertRequest{
+		Mirror: plan.GetMirror().GetName(), Topics: topicNames(plan.GetTopics()), ValidateOnly: validateOnly,
+		KeepGroups: req.GetKeepGroups(), RevertGroups: req.GetRevertGroups(),
+	})
 	if status.Code(err) == codes.Unimplemented { // release 0.4.0
 		return nil, invalidf("a node runs a release that cannot revert the offsets of groups; upgrade all nodes, and repeat the command")
 	}

@@ -19,7 +19,7 @@ func TestAnUndoAdvisesTheUpgradeOfAnOldCoordinator(t *testing.T) {
 		return nil, fmt.Errorf("node 2: %w", status.Error(codes.Unimplemented, "unknown method"))
 	}}}
 	plan := &adminv1.ReverseMirrorResponse{Topics: []*adminv1.ReverseMirrorResponse_Topic{{Name: "t"}}}
-	err := s.addGroups(t.Context(), metadata.Empty(), plan)
+	err := s.addGroups(t.Context(), metadata.Empty(), &adminv1.UndoCutoverRequest{}, plan)
 	if err == nil || !strings.Contains(err.Error(), "upgrade all nodes") {
 		t.Errorf("got %v, want the advice to upgrade", err)
 	}

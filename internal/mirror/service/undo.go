@@ -77,7 +77,7 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 	if err := s.checkCompaction(ctx, client, img, m.GetName(), result.Topics); err != nil {
 		return nil, nil, err
 	}
-	if err := s.addGroups(ctx, img, result); err != nil {
+	if err := s.addGroups(ctx, img, req, result); err != nil {
 		return nil, nil, err
 	}
 	if req.GetAccept() {

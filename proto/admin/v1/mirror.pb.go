@@ -1224,8 +1224,10 @@ type ReverseMirrorResponse struct {
 	RevertedGroups [][]byte `protobuf:"bytes,44,rep,name=reverted_groups,json=revertedGroups,proto3" json:"reverted_groups,omitempty"`
 	// The groups that prevent an undo, because they still consume its topics here.
 	ActiveGroups [][]byte `protobuf:"bytes,45,rep,name=active_groups,json=activeGroups,proto3" json:"active_groups,omitempty"`
-	// The consumer groups that keep their progress in the topics of an undo, because they committed here before the cutover.
+	// The groups that keep their progress in an undo.
 	KeptGroups [][]byte `protobuf:"bytes,48,rep,name=kept_groups,json=keptGroups,proto3" json:"kept_groups,omitempty"`
+	// The consumer groups that prevent an undo until the request names them.
+	UndecidedGroups [][]byte `protobuf:"bytes,49,rep,name=undecided_groups,json=undecidedGroups,proto3" json:"undecided_groups,omitempty"`
 	// The quotas and group properties whose values the other cluster's replace. Only without accept.
 	EntryChanges  []*ReverseMirrorResponse_EntryChange `protobuf:"bytes,46,rep,name=entry_changes,json=entryChanges,proto3" json:"entry_changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1346,6 +1348,13 @@ func (x *ReverseMirrorResponse) GetKeptGroups() [][]byte {
 	return nil
 }
 
+func (x *ReverseMirrorResponse) GetUndecidedGroups() [][]byte {
+	if x != nil {
+		return x.UndecidedGroups
+	}
+	return nil
+}
+
 func (x *ReverseMirrorResponse) GetEntryChanges() []*ReverseMirrorResponse_EntryChange {
 	if x != nil {
 		return x.EntryChanges
@@ -1361,8 +1370,11 @@ type UndoCutoverRequest struct {
 	// Empty for all topics that were failed over.
 	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
 	// Without it, nothing changes.
-	Accept        bool  `protobuf:"varint,3,opt,name=accept,proto3" json:"accept,omitempty"`
-	TimeoutMs     int32 `protobuf:"varint,4,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	Accept    bool  `protobuf:"varint,3,opt,name=accept,proto3" json:"accept,omitempty"`
+	TimeoutMs int32 `protobuf:"varint,4,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// Consumer groups that keep the offsets which they have committed here, and those that lose them.
+	KeepGroups    [][]byte `protobuf:"bytes,5,rep,name=keep_groups,json=keepGroups,proto3" json:"keep_groups,omitempty"`
+	RevertGroups  [][]byte `protobuf:"bytes,6,rep,name=revert_groups,json=revertGroups,proto3" json:"revert_groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1423,6 +1435,20 @@ func (x *UndoCutoverRequest) GetTimeoutMs() int32 {
 		return x.TimeoutMs
 	}
 	return 0
+}
+
+func (x *UndoCutoverRequest) GetKeepGroups() [][]byte {
+	if x != nil {
+		return x.KeepGroups
+	}
+	return nil
+}
+
+func (x *UndoCutoverRequest) GetRevertGroups() [][]byte {
+	if x != nil {
+		return x.RevertGroups
+	}
+	return nil
 }
 
 // ResyncMirrorRequest deletes a stopped topic and copies it again. It has no result.
@@ -2380,7 +2406,8 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xf4\t\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\x9f\n" +
+	"\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
@@ -2395,7 +2422,8 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x0freverted_groups\x18, \x03(\fR\x0erevertedGroups\x12#\n" +
 	"\ractive_groups\x18- \x03(\fR\factiveGroups\x12\x1f\n" +
 	"\vkept_groups\x180 \x03(\fR\n" +
-	"keptGroups\x12X\n" +
+	"keptGroups\x12)\n" +
+	"\x10undecided_groups\x181 \x03(\fR\x0fundecidedGroups\x12X\n" +
 	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\xf0\x02\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
@@ -2412,13 +2440,16 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1af\n" +
 	"\vEntryChange\x125\n" +
 	"\x05entry\x18\x01 \x01(\v2\x1f.chronik.cluster.v1.MirrorEntryR\x05entry\x12 \n" +
-	"\vdescription\x18\x02 \x01(\tR\vdescriptionJ\x04\b\x1e\x10\x1f\"{\n" +
+	"\vdescription\x18\x02 \x01(\tR\vdescriptionJ\x04\b\x1e\x10\x1f\"\xc1\x01\n" +
 	"\x12UndoCutoverRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"z\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\x12\x1f\n" +
+	"\vkeep_groups\x18\x05 \x03(\fR\n" +
+	"keepGroups\x12#\n" +
+	"\rrevert_groups\x18\x06 \x03(\fR\frevertGroups\"z\n" +
 	"\x13ResyncMirrorRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x16\n" +

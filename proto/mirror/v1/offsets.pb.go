@@ -216,8 +216,9 @@ type RevertRequest struct {
 	// Partitions of __consumer_offsets that the receiving node leads.
 	Partitions   []int32 `protobuf:"varint,3,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
 	ValidateOnly bool    `protobuf:"varint,4,opt,name=validate_only,json=validateOnly,proto3" json:"validate_only,omitempty"`
-	// Groups that still consume a topic at the source. They have not moved, even if they committed here before the cutover.
-	AtSource      []*RevertRequest_Consumer `protobuf:"bytes,5,rep,name=at_source,json=atSource,proto3" json:"at_source,omitempty"`
+	// Consumer groups that keep the offsets which they have committed here, and those that lose them.
+	KeepGroups    [][]byte `protobuf:"bytes,6,rep,name=keep_groups,json=keepGroups,proto3" json:"keep_groups,omitempty"`
+	RevertGroups  [][]byte `protobuf:"bytes,7,rep,name=revert_groups,json=revertGroups,proto3" json:"revert_groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -280,9 +281,16 @@ func (x *RevertRequest) GetValidateOnly() bool {
 	return false
 }
 
-func (x *RevertRequest) GetAtSource() []*RevertRequest_Consumer {
+func (x *RevertRequest) GetKeepGroups() [][]byte {
 	if x != nil {
-		return x.AtSource
+		return x.KeepGroups
+	}
+	return nil
+}
+
+func (x *RevertRequest) GetRevertGroups() [][]byte {
+	if x != nil {
+		return x.RevertGroups
 	}
 	return nil
 }
@@ -294,7 +302,9 @@ type RevertResponse struct {
 	// The groups of the source that consume the topics here, and would commit again.
 	Active [][]byte `protobuf:"bytes,2,rep,name=active,proto3" json:"active,omitempty"`
 	// The consumer groups that keep their progress in the topics.
-	Kept          [][]byte `protobuf:"bytes,3,rep,name=kept,proto3" json:"kept,omitempty"`
+	Kept [][]byte `protobuf:"bytes,3,rep,name=kept,proto3" json:"kept,omitempty"`
+	// The consumer groups that the request must name, because they may not belong to the drill.
+	Undecided     [][]byte `protobuf:"bytes,4,rep,name=undecided,proto3" json:"undecided,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -346,6 +356,13 @@ func (x *RevertResponse) GetActive() [][]byte {
 func (x *RevertResponse) GetKept() [][]byte {
 	if x != nil {
 		return x.Kept
+	}
+	return nil
+}
+
+func (x *RevertResponse) GetUndecided() [][]byte {
+	if x != nil {
+		return x.Undecided
 	}
 	return nil
 }
@@ -691,58 +708,6 @@ func (x *ListResponse_Group) GetExpired() []*Offset {
 	return nil
 }
 
-type RevertRequest_Consumer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Group         []byte                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	Topic         string                 `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *RevertRequest_Consumer) Reset() {
-	*x = RevertRequest_Consumer{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[11]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *RevertRequest_Consumer) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*RevertRequest_Consumer) ProtoMessage() {}
-
-func (x *RevertRequest_Consumer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[11]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use RevertRequest_Consumer.ProtoReflect.Descriptor instead.
-func (*RevertRequest_Consumer) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{4, 0}
-}
-
-func (x *RevertRequest_Consumer) GetGroup() []byte {
-	if x != nil {
-		return x.Group
-	}
-	return nil
-}
-
-func (x *RevertRequest_Consumer) GetTopic() string {
-	if x != nil {
-		return x.Topic
-	}
-	return ""
-}
-
 type CopyResponse_Failure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The position in CopyRequest.groups.
@@ -758,7 +723,7 @@ type CopyResponse_Failure struct {
 
 func (x *CopyResponse_Failure) Reset() {
 	*x = CopyResponse_Failure{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[12]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -770,7 +735,7 @@ func (x *CopyResponse_Failure) String() string {
 func (*CopyResponse_Failure) ProtoMessage() {}
 
 func (x *CopyResponse_Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[12]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -837,22 +802,22 @@ const file_chronik_mirror_v1_offsets_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x01 \x03(\x05R\n" +
 	"partitions\"\x10\n" +
-	"\x0eRewindResponse\"\x84\x02\n" +
+	"\x0eRewindResponse\"\xd0\x01\n" +
 	"\rRevertRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x03 \x03(\x05R\n" +
 	"partitions\x12#\n" +
-	"\rvalidate_only\x18\x04 \x01(\bR\fvalidateOnly\x12F\n" +
-	"\tat_source\x18\x05 \x03(\v2).chronik.mirror.v1.RevertRequest.ConsumerR\batSource\x1a6\n" +
-	"\bConsumer\x12\x14\n" +
-	"\x05group\x18\x01 \x01(\fR\x05group\x12\x14\n" +
-	"\x05topic\x18\x02 \x01(\tR\x05topic\"X\n" +
+	"\rvalidate_only\x18\x04 \x01(\bR\fvalidateOnly\x12\x1f\n" +
+	"\vkeep_groups\x18\x06 \x03(\fR\n" +
+	"keepGroups\x12#\n" +
+	"\rrevert_groups\x18\a \x03(\fR\frevertGroupsJ\x04\b\x05\x10\x06\"v\n" +
 	"\x0eRevertResponse\x12\x1a\n" +
 	"\breverted\x18\x01 \x03(\fR\breverted\x12\x16\n" +
 	"\x06active\x18\x02 \x03(\fR\x06active\x12\x12\n" +
-	"\x04kept\x18\x03 \x03(\fR\x04kept\"\x87\x01\n" +
+	"\x04kept\x18\x03 \x03(\fR\x04kept\x12\x1c\n" +
+	"\tundecided\x18\x04 \x03(\fR\tundecided\"\x87\x01\n" +
 	"\vCopyRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1a\n" +
@@ -895,43 +860,41 @@ func file_chronik_mirror_v1_offsets_proto_rawDescGZIP() []byte {
 	return file_chronik_mirror_v1_offsets_proto_rawDescData
 }
 
-var file_chronik_mirror_v1_offsets_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_chronik_mirror_v1_offsets_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_chronik_mirror_v1_offsets_proto_goTypes = []any{
-	(*ListRequest)(nil),            // 0: chronik.mirror.v1.ListRequest
-	(*ListResponse)(nil),           // 1: chronik.mirror.v1.ListResponse
-	(*RewindRequest)(nil),          // 2: chronik.mirror.v1.RewindRequest
-	(*RewindResponse)(nil),         // 3: chronik.mirror.v1.RewindResponse
-	(*RevertRequest)(nil),          // 4: chronik.mirror.v1.RevertRequest
-	(*RevertResponse)(nil),         // 5: chronik.mirror.v1.RevertResponse
-	(*CopyRequest)(nil),            // 6: chronik.mirror.v1.CopyRequest
-	(*Group)(nil),                  // 7: chronik.mirror.v1.Group
-	(*Offset)(nil),                 // 8: chronik.mirror.v1.Offset
-	(*CopyResponse)(nil),           // 9: chronik.mirror.v1.CopyResponse
-	(*ListResponse_Group)(nil),     // 10: chronik.mirror.v1.ListResponse.Group
-	(*RevertRequest_Consumer)(nil), // 11: chronik.mirror.v1.RevertRequest.Consumer
-	(*CopyResponse_Failure)(nil),   // 12: chronik.mirror.v1.CopyResponse.Failure
+	(*ListRequest)(nil),          // 0: chronik.mirror.v1.ListRequest
+	(*ListResponse)(nil),         // 1: chronik.mirror.v1.ListResponse
+	(*RewindRequest)(nil),        // 2: chronik.mirror.v1.RewindRequest
+	(*RewindResponse)(nil),       // 3: chronik.mirror.v1.RewindResponse
+	(*RevertRequest)(nil),        // 4: chronik.mirror.v1.RevertRequest
+	(*RevertResponse)(nil),       // 5: chronik.mirror.v1.RevertResponse
+	(*CopyRequest)(nil),          // 6: chronik.mirror.v1.CopyRequest
+	(*Group)(nil),                // 7: chronik.mirror.v1.Group
+	(*Offset)(nil),               // 8: chronik.mirror.v1.Offset
+	(*CopyResponse)(nil),         // 9: chronik.mirror.v1.CopyResponse
+	(*ListResponse_Group)(nil),   // 10: chronik.mirror.v1.ListResponse.Group
+	(*CopyResponse_Failure)(nil), // 11: chronik.mirror.v1.CopyResponse.Failure
 }
 var file_chronik_mirror_v1_offsets_proto_depIdxs = []int32{
 	8,  // 0: chronik.mirror.v1.ListRequest.log_starts:type_name -> chronik.mirror.v1.Offset
 	10, // 1: chronik.mirror.v1.ListResponse.groups:type_name -> chronik.mirror.v1.ListResponse.Group
-	11, // 2: chronik.mirror.v1.RevertRequest.at_source:type_name -> chronik.mirror.v1.RevertRequest.Consumer
-	7,  // 3: chronik.mirror.v1.CopyRequest.groups:type_name -> chronik.mirror.v1.Group
-	8,  // 4: chronik.mirror.v1.Group.offsets:type_name -> chronik.mirror.v1.Offset
-	12, // 5: chronik.mirror.v1.CopyResponse.failures:type_name -> chronik.mirror.v1.CopyResponse.Failure
-	8,  // 6: chronik.mirror.v1.ListResponse.Group.expired:type_name -> chronik.mirror.v1.Offset
-	6,  // 7: chronik.mirror.v1.Offsets.Copy:input_type -> chronik.mirror.v1.CopyRequest
-	2,  // 8: chronik.mirror.v1.Offsets.Rewind:input_type -> chronik.mirror.v1.RewindRequest
-	4,  // 9: chronik.mirror.v1.Offsets.Revert:input_type -> chronik.mirror.v1.RevertRequest
-	0,  // 10: chronik.mirror.v1.Offsets.List:input_type -> chronik.mirror.v1.ListRequest
-	9,  // 11: chronik.mirror.v1.Offsets.Copy:output_type -> chronik.mirror.v1.CopyResponse
-	3,  // 12: chronik.mirror.v1.Offsets.Rewind:output_type -> chronik.mirror.v1.RewindResponse
-	5,  // 13: chronik.mirror.v1.Offsets.Revert:output_type -> chronik.mirror.v1.RevertResponse
-	1,  // 14: chronik.mirror.v1.Offsets.List:output_type -> chronik.mirror.v1.ListResponse
-	11, // [11:15] is the sub-list for method output_type
-	7,  // [7:11] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	7,  // 2: chronik.mirror.v1.CopyRequest.groups:type_name -> chronik.mirror.v1.Group
+	8,  // 3: chronik.mirror.v1.Group.offsets:type_name -> chronik.mirror.v1.Offset
+	11, // 4: chronik.mirror.v1.CopyResponse.failures:type_name -> chronik.mirror.v1.CopyResponse.Failure
+	8,  // 5: chronik.mirror.v1.ListResponse.Group.expired:type_name -> chronik.mirror.v1.Offset
+	6,  // 6: chronik.mirror.v1.Offsets.Copy:input_type -> chronik.mirror.v1.CopyRequest
+	2,  // 7: chronik.mirror.v1.Offsets.Rewind:input_type -> chronik.mirror.v1.RewindRequest
+	4,  // 8: chronik.mirror.v1.Offsets.Revert:input_type -> chronik.mirror.v1.RevertRequest
+	0,  // 9: chronik.mirror.v1.Offsets.List:input_type -> chronik.mirror.v1.ListRequest
+	9,  // 10: chronik.mirror.v1.Offsets.Copy:output_type -> chronik.mirror.v1.CopyResponse
+	3,  // 11: chronik.mirror.v1.Offsets.Rewind:output_type -> chronik.mirror.v1.RewindResponse
+	5,  // 12: chronik.mirror.v1.Offsets.Revert:output_type -> chronik.mirror.v1.RevertResponse
+	1,  // 13: chronik.mirror.v1.Offsets.List:output_type -> chronik.mirror.v1.ListResponse
+	10, // [10:14] is the sub-list for method output_type
+	6,  // [6:10] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_chronik_mirror_v1_offsets_proto_init() }
@@ -945,7 +908,7 @@ func file_chronik_mirror_v1_offsets_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_mirror_v1_offsets_proto_rawDesc), len(file_chronik_mirror_v1_offsets_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -36,9 +37,27 @@ func awaitOffsetCopy(src, dst *cluster) {
 	}
 }
 
-func endDrill(src, dst *cluster) {
+// decisions has the groups that an undo names, separated by spaces.
+type decisions struct{ keep, revert string }
+
+func (c *cluster) undoWith(d decisions, topics ...string) (*adminv1.ReverseMirrorResponse, error) {
+	return mirrors.Undo(c.Ctx, c.Kafka, &adminv1.UndoCutoverRequest{
+		Mirror: mirrorName, Topics: topics, Accept: true, KeepGroups: bytes.Fields([]byte(d.keep)), RevertGroups: bytes.Fields([]byte(d.revert)),
+	})
+}
+
+func (c *cluster) wantUndecided(groups string, topics ...string) {
+	c.T.Helper()
+	plan, err := c.undo(false, topics...)
+	c.Must(err)
+	if got := string(bytes.Join(plan.GetUndecidedGroups(), []byte(" "))); got != groups {
+		c.T.Fatalf("the undecided groups are %q, want %q", got, groups)
+	}
+}
+
+func endDrill(src, dst *cluster, d decisions) {
 	dst.T.Helper()
-	_, err := dst.undo(true)
+	_, err := dst.undoWith(d)
 	dst.Must(err)
 	awaitOffsetCopy(src, dst)
 }
@@ -51,7 +70,7 @@ func TestAGroupOfTheStandbyKeepsAPartitionThatItFirstCommitsInADrill(t *testing.
 		dst.failOver("t", "quiet")
 		dst.Produce("quiet", 0, "drill")
 		dst.commitOffset("native", "quiet", 4)
-		endDrill(src, dst)
+		endDrill(src, dst, decisions{keep: "native"})
 		dst.awaitOffset("native", "quiet", 3)
 	})
 }
@@ -62,7 +81,7 @@ func TestAnUndoDoesNotReportAGroupOfTheStandbyAsDeleted(t *testing.T) {
 		dst.commitOffset("native", "t", 3)
 		awaitOffsetCopy(src, dst)
 		dst.failOver("t", "quiet")
-		endDrill(src, dst)
+		endDrill(src, dst, decisions{keep: "native"})
 		_, err := src.Admin.DeleteGroup(src.Ctx, "clock")
 		src.Must(err)
 		dst.awaitSyncNote("DELETED clock", true)
@@ -81,16 +100,16 @@ func TestAMovedGroupKeepsItsProgressAcrossDrills(t *testing.T) {
 			dst.failOver("t", "quiet")
 			dst.ProduceWith(dst.NewClient(), "t", 0, "drill")
 			dst.commitOffset("moved", "t", 4)
-			endDrill(src, dst)
+			dst.wantUndecided("moved")
+			endDrill(src, dst, decisions{keep: "moved"})
 			dst.awaitOffset("moved", "t", 3)
 			dst.awaitSyncNote("GROUP_SKIPPED moved", true)
 		}
 
-		// A group that continues at the source has not moved: an instance of the drill has started early.
 		src.Produce("t", 0, "d")
 		src.commitOffset("moved", "t", 4)
-		dst.awaitOffset("moved", "t", 4)
-		dst.awaitSyncNote("GROUP_SKIPPED moved", false)
+		awaitOffsetCopy(src, dst)
+		dst.awaitOffset("moved", "t", 3)
 	})
 }
 
@@ -108,8 +127,9 @@ func TestAnUndoRevertsAnInputThatWasFailedOverLater(t *testing.T) {
 				dst.commitOffset("app", "t", 3)
 				awaitOffsetCopy(src, dst)
 				dst.failOver("t")
+				dst.wantUndecided("")
 				for _, topics := range steps {
-					_, err := dst.undo(true, topics...)
+					_, err := dst.undoWith(decisions{revert: "app"}, topics...)
 					dst.Must(err)
 				}
 				dst.awaitOffset("app", "t", 1)
@@ -118,19 +138,27 @@ func TestAnUndoRevertsAnInputThatWasFailedOverLater(t *testing.T) {
 	}
 }
 
-func TestAnUndoRevertsAnEarlyInstanceOfAGroupThatRunsAtTheSource(t *testing.T) {
+func TestAnUndoRequiresADecisionOnGroupsWithEarlierCommits(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startGroupDrill(t)
-		for group, topicAtSource := range map[string]string{"early": "t", "moved": "quiet"} {
+		for _, group := range []string{"early", "moved"} {
 			src.commitOffset(group, "t", 1)
 			dst.awaitOffset(group, "t", 1)
 			dst.commitOffset(group, "t", 3)
-			src.joinGroup(group, topicAtSource)
 		}
 		awaitOffsetCopy(src, dst)
 		dst.failOver("t", "quiet")
 		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE) // so that the mirror replaces no offset
-		plan, err := dst.undo(true)
+		for want, d := range map[string]decisions{
+			`"moved" may not belong`: {revert: "early"},
+			`"early" is in both`:     {keep: "early moved", revert: "early"},
+			`"typo" does not exist`:  {keep: "moved typo", revert: "early"},
+		} {
+			_, err := dst.undoWith(d)
+			wantText(t, err, want)
+		}
+		dst.wantUndecided("early moved")
+		plan, err := dst.undoWith(decisions{keep: "moved", revert: "early"})
 		dst.Must(err)
 		dst.awaitOffset("early", "t", 1)
 		dst.awaitOffset("moved", "t", 3)
@@ -147,7 +175,7 @@ func TestAMovedGroupContinuesItsReplayAfterADrill(t *testing.T) {
 		dst.commitOffset("moved", "t", 1)
 		awaitOffsetCopy(src, dst)
 		dst.failOver("t", "quiet")
-		endDrill(src, dst)
+		endDrill(src, dst, decisions{keep: "moved"})
 		dst.awaitOffset("moved", "t", 1)
 	})
 }
@@ -161,7 +189,7 @@ func TestAnIdleMovedGroupDoesNotBlockAPromotionAfterADrill(t *testing.T) {
 		awaitOffsetCopy(src, dst)
 		dst.failOver("t", "quiet")
 		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE) // so that the member joins before the next copy
-		_, err := dst.undo(true)
+		_, err := dst.undoWith(decisions{keep: "moved"})
 		dst.Must(err)
 		dst.joinGroup("moved", "t")
 		dst.change(clusterv1.ChangeMirror_ACTION_RESUME)
@@ -195,7 +223,7 @@ func TestGroupsReceiveRevivedTransactionsAfterTheMirrorWasDeleted(t *testing.T) 
 		dst.commitOffset("native", "t", 5)
 		src.Must(open.EndTransaction(src.Ctx, kgo.TryCommit))
 		dst.mirrorAll()
-		endDrill(src, dst)
+		endDrill(src, dst, decisions{})
 		dst.awaitOffset("native", "t", 3)
 	})
 }
@@ -206,7 +234,7 @@ func TestAFailbackReplacesAnOffsetThatAnUndoHasKept(t *testing.T) {
 		dst.commitOffset("app", "t", 3)
 		awaitOffsetCopy(src, dst)
 		dst.failOver("t", "quiet")
-		endDrill(src, dst)
+		endDrill(src, dst, decisions{keep: "app"})
 
 		dst.failOver("t", "quiet")
 		failback := &adminv1.ReverseMirrorRequest{Mirror: everything(), Accept: true}
@@ -233,13 +261,13 @@ func TestAMovedGroupKeepsAPartitionThatItFirstCommitsInADrill(t *testing.T) {
 					dst.awaitOffset(group, "wide", 1)
 					dst.commitSecond(group)
 				}
-				src.joinGroup("early", "wide")
 				awaitOffsetCopy(src, dst)
 				dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER, drilled)
 				dst.awaitWritable(drilled)
 				dst.commitOffset("early", "wide", 3)
 				dst.commitOffset("moved", "wide", 3)
-				endDrill(src, dst)
+				dst.wantUndecided("early moved")
+				endDrill(src, dst, decisions{keep: "moved", revert: "early"})
 				dst.awaitOffset("early", "wide", 1)
 				dst.awaitOffset("moved", "wide", 3)
 			})
@@ -247,7 +275,7 @@ func TestAMovedGroupKeepsAPartitionThatItFirstCommitsInADrill(t *testing.T) {
 	}
 }
 
-func TestAnUndoNamesAGroupThatKeepsItsProgressInAnotherTopic(t *testing.T) {
+func TestAnUndoIgnoresAnIdleGroupInAnotherTopic(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startGroupDrill(t)
 		for _, group := range []string{"app", "idle"} {
@@ -259,9 +287,9 @@ func TestAnUndoNamesAGroupThatKeepsItsProgressInAnotherTopic(t *testing.T) {
 		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "quiet")
 		dst.awaitWritable("quiet")
 		dst.commitOffset("app", "t", 3)
-		plan, err := dst.undo(false)
-		dst.Must(err)
-		wantText(t, mirrors.Texts(plan.GetKeptGroups()), `^\[app\]$`)
+		dst.wantUndecided("app")
+		endDrill(src, dst, decisions{keep: "app"})
+		dst.awaitOffset("idle", "t", 2)
 	})
 }
 
@@ -279,7 +307,6 @@ func TestAnUndoDeletesTheDrillsOffsetInAQuietInput(t *testing.T) {
 				src.CreateTopic("wide", 2, -1)
 				src.Produce("wide", 0, "a", "b", "c")
 				src.commitSecond("app")
-				src.joinGroup("young", "wide")
 				awaitCopied(src, dst, "wide")
 				awaitOffsetCopy(src, dst)
 				dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "quiet")
@@ -291,7 +318,10 @@ func TestAnUndoDeletesTheDrillsOffsetInAQuietInput(t *testing.T) {
 					awaitOffsetCopy(src, dst)
 					dst.failOver("t", "wide")
 				}
-				endDrill(src, dst)
+				if !later {
+					dst.wantUndecided("app native young")
+				}
+				endDrill(src, dst, decisions{keep: "native", revert: "app young"})
 				dst.awaitOffset("app", "wide", -1)
 				dst.awaitOffset("young", "wide", -1)
 				dst.awaitOffset("native", "wide", 3)
@@ -341,7 +371,10 @@ func TestTheUndoOfAPromotionNamesTheGroupsThatKeepTheirProgress(t *testing.T) {
 		wantKept(`^\[\]$`)
 		dst.commitOffset("app", "t", 3)
 		dst.work(1)
-		wantKept(`^\[app workers\]$`)
+		wantKept(`^\[workers\]$`)
+		dst.wantUndecided("app", "quiet")
+		_, err := dst.undoWith(decisions{revert: "app workers"}, "quiet")
+		wantText(t, err, `"workers" is a share group`)
 	})
 }
 
@@ -355,9 +388,47 @@ func TestAnUndoOfSomeTopicsRecognizesAGroupOfTheStandby(t *testing.T) {
 			dst.commitOffset(group, "t", 3)
 			dst.commitOffset(group, "quiet", 2)
 		}
-		_, err := dst.undo(true, "quiet")
+		dst.wantUndecided("drill native", "quiet")
+		_, err := dst.undoWith(decisions{keep: "native", revert: "drill"}, "quiet")
 		dst.Must(err)
 		dst.awaitOffset("drill", "quiet", -1)
 		dst.awaitOffset("native", "quiet", 2)
+	})
+}
+
+func TestAnUndoDoesNotGuessFromAGroupsOtherTopics(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startGroupDrill(t)
+		src.CreateTopic("promoted", 1, -1)
+		src.commitOffset("in-steps", "t", 1)
+		dst.CreateTopic("local", 1, -1)
+		awaitCopied(src, dst, "promoted")
+		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE, "promoted")
+		dst.awaitWritable("promoted")
+		earlier := map[string]string{"in-steps": "t", "migrated": "promoted", "native": "local"}
+		for group, topic := range earlier {
+			dst.commitOffset(group, topic, 0)
+		}
+		awaitOffsetCopy(src, dst)
+		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "quiet")
+		dst.awaitWritable("quiet")
+		for group := range earlier {
+			dst.commitOffset(group, "quiet", 2)
+		}
+		dst.wantUndecided("in-steps migrated native")
+	})
+}
+
+func TestAnUndoInStepsDoesNotRevertAGroupThatItHasKept(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startGroupDrill(t)
+		src.commitOffset("app", "t", 1)
+		dst.awaitOffset("app", "t", 1)
+		dst.failOver("t", "quiet")
+		dst.commitOffset("app", "t", 2)
+		dst.commitOffset("app", "quiet", 2)
+		_, err := dst.undoWith(decisions{keep: "app"}, "t")
+		dst.Must(err)
+		dst.wantUndecided("app")
 	})
 }

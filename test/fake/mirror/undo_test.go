@@ -396,12 +396,12 @@ func TestAnUndoRevertsTheOffsetsOfTheDrill(t *testing.T) {
 		}
 		dst.Produce("drilled", 0, "drill")
 		member := dst.joinGroup("app", "drilled")
-		_, err := dst.undo(true)
+		_, err := dst.undoWith(decisions{keep: "moved native"})
 		wantText(t, err, `group "app" still consumes`)
 		dst.awaitOffset("app", "drilled", 3)
 		member.Close()
 
-		plan, err := dst.undo(true)
+		plan, err := dst.undoWith(decisions{keep: "moved native"})
 		testcluster.Must(t, err)
 		wantText(t, mirrors.Texts(plan.GetRevertedGroups()), `^\[app feeder new\]$`)
 		dst.awaitOffset("app", "drilled", 1)
@@ -422,8 +422,6 @@ func TestGroupsOfTheStandbyReceiveTheTransactionsThatAnUndoRevives(t *testing.T)
 		dst.mirrorAll()
 		awaitCopied(src, dst, "jobs")
 		dst.commitOffset("native", "jobs", 1)
-		committed := time.Now()
-		dst.Await("a later millisecond for the drill", func() bool { return time.Since(committed) > time.Millisecond })
 		dst.setOffsetReset("workers", "earliest")
 		dst.setGroupConfig("workers", "share.isolation.level", "read_committed")
 		dst.work(0)
@@ -433,7 +431,7 @@ func TestGroupsOfTheStandbyReceiveTheTransactionsThatAnUndoRevives(t *testing.T)
 		dst.commitOffset("native", "jobs", 4)
 		src.Must(open.EndTransaction(src.Ctx, kgo.TryCommit))
 
-		_, err := dst.undo(true)
+		_, err := dst.undoWith(decisions{keep: "native"})
 		dst.Must(err)
 		awaitCopied(src, dst, "jobs")
 		dst.awaitOffset("native", "jobs", 1)
@@ -452,7 +450,7 @@ func TestAnUndoWaitsForAGroupOfTheStandby(t *testing.T) {
 		member := dst.joinGroup("native", "t")
 		defer member.Close()
 		dst.failOver("t")
-		_, err := dst.undo(true)
+		_, err := dst.undoWith(decisions{keep: "native"})
 		wantText(t, err, `group "native" still consumes`)
 	})
 }
@@ -470,7 +468,7 @@ func TestASecondDrillRevertsOnlyCopiedOffsets(t *testing.T) {
 		dst.awaitOffset("clock", "t", 0) // the drill starts in a later millisecond than those commits
 		dst.failOver("t")
 		src.commitOffset("copied", "t", 1)
-		_, err := dst.undo(true)
+		_, err := dst.undoWith(decisions{keep: "native", revert: "copied"})
 		dst.Must(err)
 		for offset := int64(1); offset <= 2; offset++ { // a complete copy of the offsets
 			src.commitOffset("clock", "t", offset)
@@ -480,7 +478,7 @@ func TestASecondDrillRevertsOnlyCopiedOffsets(t *testing.T) {
 		dst.failOver("t")
 		dst.commitOffset("native", "t", 3)
 		dst.commitOffset("copied", "t", 3)
-		plan, err := dst.undo(true)
+		plan, err := dst.undoWith(decisions{keep: "native"})
 		dst.Must(err)
 		wantText(t, mirrors.Texts(plan.GetRevertedGroups()), `^\[copied\]$`)
 		dst.awaitOffset("native", "t", 3)
@@ -502,6 +500,8 @@ func TestAnUndoRevertsAShareGroup(t *testing.T) {
 		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE) // so that the mirror replaces no offset
 		dst.work(1)
 
+		_, err := dst.undoWith(decisions{keep: "workers"})
+		wantText(t, err, "is a share group")
 		plan, err := dst.undo(true)
 		testcluster.Must(t, err)
 		wantText(t, mirrors.Texts(plan.GetRevertedGroups()), `^\[workers\]$`)
