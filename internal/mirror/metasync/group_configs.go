@@ -29,7 +29,10 @@ type groupDenials struct {
 }
 
 func (p *pass) copyGroupConfigs(ctx context.Context, groups *sourceGroups) {
-	omissions, err := p.omissionsOf(ctx, func(ctx context.Context) error { return p.syncGroupConfigs(ctx, groups) })
+	omissions, err := p.omissionsOf(ctx, func(ctx context.Context) error {
+		p.noteHiddenGroups(groups)
+		return p.syncGroupConfigs(ctx, groups)
+	})
 	if err != nil {
 		p.failEntries(fmt.Errorf("cannot copy the configurations of the source's groups: %w", err), "")
 	}

@@ -120,6 +120,15 @@ func (p *pass) listGroups(ctx context.Context, s *sourceGroups) {
 	}
 }
 
+// noteHiddenGroups doubts an empty listing. Without DESCRIBE on the cluster, which the listing of users also needs, a source
+// silently omits the groups that the user may not describe.
+func (p *pass) noteHiddenGroups(s *sourceGroups) {
+	if len(p.mirror.GetGroups()) > 0 && len(s.byID)+len(s.errs) == 0 && errors.Is(p.users.err, errDenied) {
+		p.notes.add(note{kind: kindNotCopied, message: "no group offsets are copied, because the source has no selected group or hides them all; " +
+			"on the source, grant the mirror's user DESCRIBE on the groups and on the cluster"})
+	}
+}
+
 // checkRead records an error if the source has not responded for one of the groups.
 func (s *sourceGroups) checkRead(groups []*sourceGroup, err error) {
 	if i := slices.IndexFunc(groups, func(g *sourceGroup) bool { return !g.read }); i >= 0 {

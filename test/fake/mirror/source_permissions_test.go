@@ -57,6 +57,7 @@ func TestEachPermissionOnTheSource(t *testing.T) {
 		dst.awaitSyncNote("grant DESCRIBE_CONFIGS on the cluster", true)
 		allow("*", kadm.NewACLs().Clusters(), kadm.OpDescribeConfigs)
 		dst.AwaitImage("the quota", func(img *metadata.Image) bool { return len(img.ClientQuotas()) == 1 })
+		dst.awaitSyncNote("no group offsets are copied", true)
 		offsets, _ := dst.Admin.FetchOffsets(dst.Ctx, "g")
 		if len(offsets) > 0 || dst.Image().ACLs().Len() > 0 {
 			t.Fatal("offsets or ACLs were copied without their permissions")
