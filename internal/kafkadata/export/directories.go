@@ -25,6 +25,8 @@ const OfflineRemedy = "mount its disk, or give it up with 'chronik-server node r
 type Secondary struct {
 	ID   kraft.UUID
 	Logs []string
+	// Sequence is that of its datadir.Extent. It distinguishes the directory from older copies, which have the same ID.
+	Sequence int64 `json:",omitempty"`
 }
 
 // Home returns the node's metadata directory. After an export, only the manifest shows which that was.
@@ -70,7 +72,11 @@ func (n *Node) readOthers() error {
 		if err != nil {
 			return fmt.Errorf("%w; %s", err, restartRemedy)
 		}
-		other := Secondary{ID: meta.DirectoryID}
+		extent, err := datadir.LoadExtent(n.fs, dir, meta.DirectoryID)
+		if err != nil {
+			return err
+		}
+		other := Secondary{ID: meta.DirectoryID, Sequence: extent.Sequence}
 		for _, l := range logs {
 			name := l.ID.String()
 			if found[name] != "" { // Kafka does not start with both
@@ -94,6 +100,14 @@ func (n *Node) locateOthers() error {
 		})
 		if at < 0 {
 			return fmt.Errorf("cannot resume the export without the data directory with directory.id=%s; mount it, and pass the node's log.dirs", other.ID)
+		}
+		extent, err := datadir.LoadExtent(n.fs, rest[at], other.ID) // zero once the conversion has removed it
+		if err != nil {
+			return err
+		}
+		if extent.Sequence > 0 && extent.Sequence < other.Sequence {
+			return fmt.Errorf("cannot resume the export with %s: it started on another copy of that directory, which has later records; "+
+				"mount that disk, and list it in log.dirs", rest[at])
 		}
 		for _, name := range other.Logs {
 			n.homes[name] = rest[at]
