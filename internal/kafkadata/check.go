@@ -179,6 +179,16 @@ func (p *Plan) resume() (err error) {
 	default:
 		p.identities, p.others, p.options.Others = j.Identities, j.Others, j.dirs().Others
 	}
+	for _, other := range p.others {
+		moved, err := vfs.Exists(p.fs, originals(other.Path))
+		if err != nil {
+			return err
+		}
+		if j.allMoved() && !moved { // the conversion would discard Kafka's logs as its own unfinished ones
+			p.Findings.block(other.Path, "it lacks "+datadir.OriginalName+", so it may be a copy from before the import, which was interrupted",
+				"mount the disk that the import started with, or restore all of the node's directories from one backup")
+		}
+	}
 	return nil
 }
 

@@ -376,6 +376,20 @@ func TestResumedImportNeedsAllDirectories(t *testing.T) {
 	f.wantCopies(strings.ReplaceAll(twoLogs, secondDir, "/elsewhere"))
 }
 
+func TestResumedImportSparesADiskThatWasRestoredFromABackup(t *testing.T) {
+	f := movingFixture(t)
+	f.copyDir(secondDir, "/backup")
+	disks, backup := f.fs, f.in("/backup").tree()
+	f.faults().Inject(vfstest.Rule{Ops: vfstest.OpMkdir, Path: "orders-1", Err: vfstest.ErrCrashed})
+	_, err := f.tryImport()
+	f.wantError(err, "start the node again")
+
+	f.fs, f.dirs.Others = disks, []string{"/backup"}
+	_, err = f.tryImport()
+	f.in("/backup").wantTree(backup)
+	f.wantError(err, "copy from before the import")
+}
+
 func TestCorruptJournalOfTwoDisks(t *testing.T) {
 	f := movingFixture(t)
 	before := f.tree()
