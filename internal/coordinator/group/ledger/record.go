@@ -104,7 +104,7 @@ func Parse(b []byte) (Ledger, error) {
 func readOffsets(r *wire.Reader) (map[int32]int64, map[int32]int32) {
 	partitions, offsets, bounds := r.Int32s(), map[int32]int64{}, map[int32]int32{}
 	for _, p := range partitions {
-		offsets[p] = NoOffset
+		offsets[p] = 0 // Kafka stores no offset, and retries at 0, so that "latest" skips no records
 	}
 	r.TaggedFields(func(tag uint32, field *wire.Reader) {
 		switch tag {

@@ -26,7 +26,7 @@ func TestValueHasKafkasFormat(t *testing.T) {
 	if got := hex.EncodeToString(tagged.Encode()); got != goldenTagged {
 		t.Errorf("encoded as\n%s, want\n%s", got, goldenTagged)
 	}
-	for golden, want := range map[string]Ledger{goldenPlain: {Topics: topics(NoOffset)}, goldenTagged: tagged} {
+	for golden, want := range map[string]Ledger{goldenPlain: {Topics: topics(0)}, goldenTagged: tagged} {
 		b, _ := hex.DecodeString(golden)
 		if got, err := Parse(b); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s is read as %x (%v)", golden, got.Encode(), err)
