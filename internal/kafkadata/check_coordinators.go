@@ -168,7 +168,10 @@ func (l *logPlan) readKeys(ctx context.Context, partitions int32) (result coordi
 		default:
 			owners[key] = owner
 		}
-		return err
+		if err != nil || r.Value == nil {
+			return err
+		}
+		return checkCoordinatorValue(l.ID.Topic, r, known)
 	})
 	if err != nil {
 		return coordinatorLog{err: err}
@@ -188,6 +191,24 @@ func parseCoordinatorKey(topic string, b []byte) (key, owner string, known bool,
 	}
 	share, known, err := sharestate.ParseKey(b)
 	return share.String(), share.Group, known, err
+}
+
+// checkCoordinatorValue returns an error if a value would keep the coordinator from loading its whole partition. known is
+// the result of parseCoordinatorKey.
+func checkCoordinatorValue(topic string, r coordinator.Record, known bool) (err error) {
+	switch {
+	case known && topic == metadata.TransactionStateTopic:
+		_, err = txn.ParseValue(r.Value)
+	case known:
+		_, err = sharestate.ParseValue(r.Value)
+	case topic == metadata.ShareGroupStateTopic && r.Transaction == nil:
+		var isUpdate bool
+		_, isUpdate, err = sharestate.ParseUpdateKey(r.Key)
+		if isUpdate {
+			_, err = sharestate.ParseUpdate(r.Value)
+		}
+	}
+	return err
 }
 
 // walkRecords visits the records of all segments. It returns fs.ErrNotExist if a running Kafka has replaced one.

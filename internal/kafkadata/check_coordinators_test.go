@@ -171,3 +171,22 @@ func TestStateOfAnEarlierPartitionCountBlocks(t *testing.T) {
 		})
 	}
 }
+
+func TestAnInvalidValueWithAValidChecksumBlocks(t *testing.T) {
+	snapshotKey := new(sharestate.State).Record(sharestate.Key{Group: "g"}).Key
+	for name, c := range map[string]struct {
+		topic string
+		key   []byte
+	}{
+		"transaction":    {metadata.TransactionStateTopic, txn.Tombstone("g").Key},
+		"share snapshot": {metadata.ShareGroupStateTopic, snapshotKey},
+		"share update":   {metadata.ShareGroupStateTopic, append([]byte{0, 1}, snapshotKey[2:]...)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.coordinatorTopic(c.topic, 1, coordinator.Record{Key: c.key, Value: []byte{0, 9}})
+			f.wantBlocking(f.checkCoordinators(day), "cannot load it")
+			f.wantBlocking(f.checkCoordinators(day, config.LossCorruptState))
+		})
+	}
+}

@@ -48,7 +48,7 @@ func ParseValue(b []byte) (State, error) {
 	var s State
 	r := wire.ReadValue(b)
 	s.SnapshotEpoch, s.StateEpoch, s.LeaderEpoch = r.Int32(), r.Int32(), r.Int32()
-	s.StartOffset, s.CreateMillis, s.WriteMillis = r.Int64(), r.Int64(), r.Int64()
+	s.StartOffset, s.CreateMillis, s.WriteMillis = readStartOffset(r), r.Int64(), r.Int64()
 	s.Batches = readBatches(r)
 	r.TaggedFields(func(tag uint32, field *wire.Reader) {
 		switch tag {
@@ -72,6 +72,15 @@ func ParseValue(b []byte) (State, error) {
 		return State{}, fmt.Errorf("value of a share snapshot: %w", err)
 	}
 	return s, nil
+}
+
+// readStartOffset accepts any negative offset of a reset in Kafka, which then delivers the log from its start.
+func readStartOffset(r *wire.Reader) int64 {
+	offset := r.Int64()
+	if offset < delivery.NoOffset {
+		return 0
+	}
+	return offset
 }
 
 func readBatches(r *wire.Reader) (batches []delivery.Batch) {

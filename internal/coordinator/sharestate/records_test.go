@@ -69,3 +69,16 @@ func FuzzRecord(f *testing.F) {
 		}
 	})
 }
+
+func TestKafkasNegativeStartOffsetsLoad(t *testing.T) {
+	for stored, want := range map[int64]int64{-2: 0, delivery.NoOffset: delivery.NoOffset} {
+		start := delivery.Snapshot{StartOffset: stored}
+		m, state, update := New(Options{}), State{Snapshot: start}, Update{Snapshot: start}
+		for _, r := range []coordinator.Record{state.Record(key), update.record(key, &state)} {
+			err := m.Apply(r)
+			if got := m.states[key].StartOffset; err != nil || got != want {
+				t.Errorf("the start offset %d loads as %d, want %d; error %v", stored, got, want, err)
+			}
+		}
+	}
+}

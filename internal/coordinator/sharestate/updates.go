@@ -27,7 +27,7 @@ func ParseUpdate(b []byte) (Update, error) {
 	var u Update
 	r := wire.ReadValue(b)
 	r.Int32() // the epoch of the amended snapshot
-	u.LeaderEpoch, u.StartOffset, u.Batches = r.Int32(), r.Int64(), readBatches(r)
+	u.LeaderEpoch, u.StartOffset, u.Batches = r.Int32(), readStartOffset(r), readBatches(r)
 	r.TaggedFields(func(tag uint32, field *wire.Reader) {
 		switch tag {
 		case tagSequence:
