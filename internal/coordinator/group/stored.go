@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/ledger"
 )
 
 // Stored describes a group to a tool that reads the log of a stopped node.
@@ -16,6 +17,8 @@ type Stored struct {
 	Modern      bool
 	// Classic is the record of a classic group, or nil.
 	Classic *Metadata
+	// Ledger is empty unless the group is a share group.
+	Ledger ledger.Ledger
 	// Expiring means that a retention check at the given time would delete some of the offsets.
 	Expiring bool
 }
@@ -31,6 +34,9 @@ func (m *Machine) Inspect(now coordinator.Now) []Stored {
 		if !s.Modern && g.saved != nil {
 			s.Classic = &g.loaded
 			m.restore(now, g, g.loaded, &coordinator.Result{})
+		}
+		if share := m.shareGroup(id); share != nil {
+			s.Ledger = share.ledger
 		}
 		for _, tp := range g.pendingPartitions() {
 			for _, p := range g.pending[tp] {

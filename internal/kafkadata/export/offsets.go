@@ -58,6 +58,7 @@ func (n *Node) checkOffsets(r *report, s *Snapshot, retention time.Duration) {
 		for _, g := range groups.Inspect(coordinator.Now{Millis: s.Millis}) {
 			n.checkFailover(r, g)
 			n.checkDeletedTopics(r, g, s.Image)
+			n.checkPendingStarts(r, g, s.Image)
 			if start, found := earlierStart(g); found && start < cutoff {
 				expiring, oldest = append(expiring, g.ID), min(oldest, start)
 			}
@@ -93,6 +94,25 @@ func (n *Node) checkDeletedTopics(r *report, g group.Stored, image *kraft.Image)
 		if _, exists := image.Topics[c.TopicID]; !exists && c.TopicID != (kraft.UUID{}) {
 			r.block("group "+g.ID, "it has offsets of the deleted topic "+c.Topic+", so in Kafka it would skip records of a new topic with that name",
 				"start Chronik with -o offsets.retention.check.interval.ms=1000, and let it run for a minute after 'chronik-server cluster status' is healthy")
+		}
+	}
+}
+
+// checkPendingStarts blocks on the start offsets that a share group has yet to store. Only Chronik reads them from the
+// ledger; Kafka initializes those partitions at offset 0.
+func (n *Node) checkPendingStarts(r *report, g group.Stored, image *kraft.Image) {
+	if n.Metadata == nil { // an earlier run has checked them
+		return
+	}
+	for id, topic := range g.Ledger.Topics {
+		_, exists := image.Topics[id]
+		for _, start := range topic.Initializing {
+			if exists && start != 0 {
+				r.block("share group "+g.ID, "a reset or a new subscription is still pending, so Kafka would deliver its partitions from their start",
+					"start Chronik, and let it run for a minute after 'chronik-server cluster status' is healthy; "+
+						"if it still logs 'cannot initialize or delete share state', fix that cause or delete the group")
+				return
+			}
 		}
 	}
 }

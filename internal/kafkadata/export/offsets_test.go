@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/ledger"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 	"github.com/chronik-stream/chronik/internal/coordinator/txn"
@@ -213,6 +214,43 @@ func TestAShareGroupAfterAnImpliedClassicGroupBlocks(t *testing.T) {
 		err := Blocked(n.CheckGroups(&Snapshot{Image: image}, time.Hour))
 		if (err != nil) != c.blocks || c.blocks && !strings.Contains(err.Error(), "share group g") {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestAPendingStartOffsetOfAShareGroupBlocks(t *testing.T) {
+	existing, deleted := ledger.TopicID{2}, ledger.TopicID{3}
+	for name, c := range map[string]struct {
+		id     ledger.TopicID
+		topic  ledger.Topic
+		blocks bool
+	}{
+		"reset":            {existing, ledger.Topic{Initializing: map[int32]int64{0: 7}}, true},
+		"new subscription": {existing, ledger.Topic{Initializing: map[int32]int64{0: ledger.NoOffset}}, true},
+		"added partition":  {existing, ledger.Topic{Initializing: map[int32]int64{0: 0}}, false},
+		"complete":         {existing, ledger.Topic{Initialized: []int32{0}}, false},
+		"deleted topic":    {deleted, ledger.Topic{Initializing: map[int32]int64{0: 7}}, false},
+	} {
+		l := ledger.Ledger{Topics: map[ledger.TopicID]*ledger.Topic{c.id: &c.topic}}
+		n, image := leaderOf(t, metadata.OffsetsTopic, coordinator.Record{Key: []byte{0, 15, 0, 1, 'g'}, Value: l.Encode()})
+		n.Metadata = &Metadata{Image: metadata.Empty()}
+		addLog(t, n, image, storage.ClosedLog{ID: storage.LogID{Topic: "t", TopicID: existing}}, 1, "0.log", "")
+		err := Blocked(n.CheckGroups(&Snapshot{Image: image}, time.Hour))
+		if (err != nil) != c.blocks || c.blocks && !strings.Contains(err.Error(), "share group g") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestPendingDeadLettersAreReported(t *testing.T) {
+	for stored, want := range map[delivery.State]bool{delivery.Archiving: true, delivery.Archived: false} {
+		l := storage.ClosedLog{ID: storage.LogID{Topic: "t", TopicID: [16]byte{2}}, End: 5}
+		state := sharestate.State{Snapshot: delivery.Snapshot{Batches: []delivery.Batch{{First: 1, Last: 2, State: stored}}}}
+		n, image := leaderOf(t, metadata.ShareGroupStateTopic, state.Record(sharestate.Key{Group: "g", Topic: l.ID.TopicID}))
+		addLog(t, n, image, l, 1, "0.log", "")
+		findings := n.CheckGroups(&Snapshot{Image: image}, time.Hour)
+		if strings.Contains(fmt.Sprint(findings), "dead letters") != want || Blocked(findings) != nil {
+			t.Errorf("with the state %v: findings %v", stored, findings)
 		}
 	}
 }

@@ -61,11 +61,22 @@ func (n *Node) checkShareState(r *report, image *kraft.Image) {
 		for _, key := range slices.SortedFunc(maps.Keys(states), func(a, b sharestate.Key) int { return cmp.Compare(a.String(), b.String()) }) {
 			topic := image.Topics[key.Topic]
 			p, exists := topic.Partitions[key.Partition]
+			if exists && slices.Contains(partitions[index].ISR, n.ID) {
+				r.pendingDeadLetters(key.Group, states[key])
+			}
 			if state := states[key]; exists && state.EpochBound > 0 && state.End() > 0 {
 				l := logs[storage.LogID{Topic: topic.Name, Partition: key.Partition, TopicID: key.Topic}]
 				n.checkSharePartition(r, key.Group, state, l, p, partitions[index])
 			}
 		}
+	}
+}
+
+// pendingDeadLetters does not block, because Kafka writes them too if their topic is available.
+func (r *report) pendingDeadLetters(group string, state delivery.Snapshot) {
+	if slices.ContainsFunc(state.Batches, func(b delivery.Batch) bool { return b.State == delivery.Archiving }) {
+		r.add(kafkadata.Changed, "share group "+group, "it has unwritten dead letters, which Kafka discards if it cannot write them",
+			"make sure that its dead-letter topic exists, is enabled and has leaders before you start the consumers")
 	}
 }
 
