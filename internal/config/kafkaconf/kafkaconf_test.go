@@ -76,6 +76,9 @@ func TestTranslations(t *testing.T) {
 		{"mapped voter", mapped + quorumVoters + "=0@a:9094,1@a:9093", "", "raft.addr=:9093 raft.advertised.port=9094"},
 		{"mapped but not called", mapped + quorumVoters + "=0@a:9093,1@b:9093", "", "raft.advertised.port="},
 		{"mapped with another host", mapped + quorumServers + "=a:9094,b:9094", "-oraft.advertised.host=inner", "raft.advertised.port="},
+		{"mapped and alone", mapped + quorumServers + "=localhost:9093", "-oraft.advertised.port=9094", "peers=0@a:9094 join= raft.advertised.host=a"},
+		{"mapped and listed twice", mapped + quorumServers + "=127.0.0.1:9093,a:9094", "", "peers=0@a:9094 join= raft.advertised.host=a"},
+		{"mapped with a local address", mapped + quorumServers + "=127.0.0.1:9093,a:9090,a:9094", "", "peers= raft.advertised.host=a"},
 		{"mapped explicitly", mapped + quorumServers + "=a:9093", "-oraft.advertised.port=9094", "peers= join=a:9093"},
 		{
 			"TLS controller listener", controller + trusted + mapping + "CTL:SSL\nlistener.name.ctl.ssl.keystore.location=k", "",

@@ -93,6 +93,7 @@ func (s *Set) translateServers(controller string) {
 	}
 	slices.Sort(servers)
 	s.advertiseMappedPort(controller, servers, in.Origin)
+	servers = s.mergeOwnServers(controller, servers)
 	isSelf := func(addr string) bool { return s.isControllerAddr(controller, addr) }
 	if i := slices.IndexFunc(servers, isSelf); i == 0 && !s.Has("peers") {
 		s.Fill("peers", cmp.Or(s.Text("node.id"), "1")+"@"+servers[0], in.Origin)
@@ -108,6 +109,33 @@ func (s *Set) translateServers(controller string) {
 	}
 }
 
+// mergeOwnServers returns only the outer address of a controller with a mapped port, if all servers lead to that controller.
+// It would otherwise wait for itself at the bound port. Any other list must stay, because all controllers sort it alike.
+func (s *Set) mergeOwnServers(controller string, servers []string) []string {
+	bound, isBound := s.listener(listeners, controller)
+	advertised, _ := s.listener(advertisedListeners, controller)
+	mapped := strings.TrimSpace(s.Text(advertisedRaftPort))
+	if !isBound || mapped == "" || advertised.Port != 0 && mapped != strconv.Itoa(int(advertised.Port)) {
+		return servers
+	}
+	outerHost := advertised.Host
+	for _, addr := range servers {
+		host, port, err := net.SplitHostPort(addr)
+		isInner := err == nil && port == strconv.Itoa(int(bound.Port)) && reachesBoundHost(host, bound)
+		if !isInner && !s.isControllerAddr(controller, addr) {
+			return servers
+		}
+		outerHost = cmp.Or(outerHost, host)
+	}
+	return []string{net.JoinHostPort(outerHost, mapped)}
+}
+
+// reachesBoundHost reports whether a connection from this node to host arrives at the interface of one of its listeners.
+func reachesBoundHost(host string, bound config.Listener) bool {
+	return strings.EqualFold(bound.Host, host) ||
+		config.IsLoopback(host) && (config.IsWildcard(bound.Host) || host == "localhost" || bound.Host == "localhost")
+}
+
 // isControllerAddr reports whether an address is that of this node's controller listener.
 func (s *Set) isControllerAddr(controller, addr string) bool {
 	host, port, _ := net.SplitHostPort(addr)
@@ -116,7 +144,7 @@ func (s *Set) isControllerAddr(controller, addr string) bool {
 		return false
 	}
 	same := func(own string) bool { return strings.EqualFold(own, host) }
-	if same(bound.Host) || config.IsLoopback(host) && (config.IsWildcard(bound.Host) || host == "localhost" || bound.Host == "localhost") {
+	if reachesBoundHost(host, bound) {
 		return true
 	}
 	if advertised, _ := s.listener(advertisedListeners, controller); advertised.Host != "" {
