@@ -48,9 +48,9 @@ type Plan struct {
 	Origin
 	Metadata *kraft.Log // nil if a blocking finding concerns the metadata log or the state
 	Findings Findings
-	// OffsetBytes is the memory for the committed offsets of the partitions that prefer this node as their leader.
-	// CheckCoordinators sets it.
-	OffsetBytes int64
+	// StateBytes is the memory for committed offsets, transactional IDs and share state, by internal topic. It covers the
+	// partitions that prefer this node as their leader. CheckCoordinators sets it.
+	StateBytes map[string]int64
 
 	fs         vfs.FS
 	options    Options

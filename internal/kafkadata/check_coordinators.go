@@ -40,17 +40,17 @@ var coordinatorTopics = []struct{ name, owners, effect, remedy string }{
 
 // coordinatorLog is what a partition of an internal topic would lose.
 type coordinatorLog struct {
-	misplaced   []string // groups or transactional IDs
-	overdue     []string // groups whose offsets would expire immediately
-	offsetBytes int64
-	err         error
+	misplaced  []string // groups or transactional IDs
+	overdue    []string // groups whose offsets would expire immediately
+	stateBytes int64
+	err        error
 }
 
 // topicLoss is what this node's partitions of an internal topic would lose.
 type topicLoss struct {
 	misplaced, overdue []string
 	unreadable         map[string]error // by the name of the log
-	offsetBytes        int64            // see Plan
+	stateBytes         int64            // see Plan
 }
 
 // unreadableRemedy leads to repair-log, which keeps all intact records. Kafka can only truncate the segment.
@@ -75,14 +75,13 @@ func (p *Plan) CheckCoordinators(ctx context.Context, retention, interval time.D
 		}
 	}
 	check := offsetsCheck{millis: p.Metadata.Millis - time.Hour.Milliseconds() - interval.Milliseconds(), retention: retention}
+	p.StateBytes = map[string]int64{}
 	for _, topic := range coordinatorTopics {
 		all, err := p.readCoordinatorTopic(ctx, topic.name, check)
 		if err != nil {
 			return err
 		}
-		if topic.name == metadata.OffsetsTopic {
-			p.OffsetBytes = all.offsetBytes
-		}
+		p.StateBytes[topic.name] = all.stateBytes
 		for _, name := range slices.Sorted(maps.Keys(all.unreadable)) {
 			detail := fmt.Sprintf("its %s would be unavailable, because the coordinator cannot load it: %v", topic.owners, all.unreadable[name])
 			report(config.LossCorruptState, name, detail, unreadableRemedy)
@@ -124,7 +123,7 @@ func (p *Plan) readCoordinatorTopic(ctx context.Context, topic string, check off
 		all.misplaced = append(all.misplaced, r.misplaced...)
 		partition := logs[i].partitionIn(p.image())
 		if slices.Index(partition.Replicas, p.NodeID) == 0 {
-			all.offsetBytes += r.offsetBytes
+			all.stateBytes += r.stateBytes
 		}
 		if slices.Contains(completeReplicas(partition), p.NodeID) { // another replica may lack the recent commits
 			all.overdue = append(all.overdue, r.overdue...)
@@ -144,7 +143,7 @@ func (l *logPlan) readGroups(ctx context.Context, partitions int32, check offset
 		return coordinatorLog{err: err}
 	}
 	for _, g := range groups.Inspect(coordinator.Now{Millis: check.millis}) {
-		result.offsetBytes += int64(g.OffsetBytes)
+		result.stateBytes += int64(g.OffsetBytes)
 		switch {
 		case len(g.Offsets) == 0 && !g.Modern: // a share group has no offsets, but lists the partitions that have state
 		case coordinator.PartitionFor(g.ID, partitions) != l.ID.Partition:
@@ -159,6 +158,7 @@ func (l *logPlan) readGroups(ctx context.Context, partitions int32, check offset
 // readKeys reads a partition of __transaction_state or __share_group_state.
 func (l *logPlan) readKeys(ctx context.Context, partitions int32) (result coordinatorLog) {
 	owners := map[string]string{} // by misplaced key
+	sizes := map[string]int64{}
 	err := l.walkRecords(ctx, func(r coordinator.Record) error {
 		key, owner, known, err := parseCoordinatorKey(l.ID.Topic, r.Key)
 		switch {
@@ -168,13 +168,22 @@ func (l *logPlan) readKeys(ctx context.Context, partitions int32) (result coordi
 		default:
 			owners[key] = owner
 		}
-		if err != nil || r.Value == nil {
-			return err
+		switch {
+		case err != nil:
+		case !known:
+			err = checkShareUpdate(l.ID.Topic, r)
+		case r.Value == nil:
+			delete(sizes, key)
+		default:
+			sizes[key], err = measureState(l.ID.Topic, owner, r.Value)
 		}
-		return checkCoordinatorValue(l.ID.Topic, r, known)
+		return err
 	})
 	if err != nil {
 		return coordinatorLog{err: err}
+	}
+	for _, size := range sizes {
+		result.stateBytes += size
 	}
 	for _, owner := range owners {
 		result.misplaced = append(result.misplaced, owner)
@@ -193,20 +202,25 @@ func parseCoordinatorKey(topic string, b []byte) (key, owner string, known bool,
 	return share.String(), share.Group, known, err
 }
 
-// checkCoordinatorValue returns an error if a value would keep the coordinator from loading its whole partition. known is
-// the result of parseCoordinatorKey.
-func checkCoordinatorValue(topic string, r coordinator.Record, known bool) (err error) {
-	switch {
-	case known && topic == metadata.TransactionStateTopic:
-		_, err = txn.ParseValue(r.Value)
-	case known:
-		_, err = sharestate.ParseValue(r.Value)
-	case topic == metadata.ShareGroupStateTopic && r.Transaction == nil:
-		var isUpdate bool
-		_, isUpdate, err = sharestate.ParseUpdateKey(r.Key)
-		if isUpdate {
-			_, err = sharestate.ParseUpdate(r.Value)
-		}
+// measureState returns the memory of a transactional ID or a share snapshot. A value that it cannot decode would keep the
+// coordinator from loading its whole partition.
+func measureState(topic, owner string, value []byte) (int64, error) {
+	if topic == metadata.TransactionStateTopic {
+		md, err := txn.ParseValue(value)
+		return md.Footprint(owner), err
+	}
+	state, err := sharestate.ParseValue(value)
+	return state.Footprint(sharestate.Key{Group: owner}), err
+}
+
+// checkShareUpdate returns an error if r is an update of share state that the coordinator cannot decode.
+func checkShareUpdate(topic string, r coordinator.Record) error {
+	if topic != metadata.ShareGroupStateTopic || r.Value == nil || r.Transaction != nil {
+		return nil
+	}
+	_, isUpdate, err := sharestate.ParseUpdateKey(r.Key)
+	if isUpdate {
+		_, err = sharestate.ParseUpdate(r.Value)
 	}
 	return err
 }

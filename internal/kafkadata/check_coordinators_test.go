@@ -190,3 +190,21 @@ func TestAnInvalidValueWithAValidChecksumBlocks(t *testing.T) {
 		})
 	}
 }
+
+func TestTheMemoryOfLiveStateIsCounted(t *testing.T) {
+	md, state := new(txn.Metadata), new(sharestate.State)
+	for topic, c := range map[string]struct {
+		live, deleted coordinator.Record
+		want          int64
+	}{
+		metadata.TransactionStateTopic: {md.Record("a"), md.Record("b"), md.Footprint("a")},
+		metadata.ShareGroupStateTopic:  {state.Record(sharestate.Key{}), state.Record(sharestate.Key{Partition: 1}), state.Footprint(sharestate.Key{})},
+	} {
+		f := newFixture(t)
+		f.coordinatorTopic(topic, 1, c.live, c.deleted, c.live, coordinator.Record{Key: c.deleted.Key})
+		got := f.checkCoordinators(day).StateBytes[topic]
+		if got != c.want {
+			t.Errorf("%s needs %d bytes, want %d", topic, got, c.want)
+		}
+	}
+}

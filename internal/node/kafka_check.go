@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
+	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/seed"
 	"github.com/chronik-stream/chronik/internal/kafkadata/translate"
@@ -53,8 +54,8 @@ func checkKafka(ctx context.Context, cfg *config.Config, env Env, depth kafkadat
 			plan.Findings = append(plan.Findings, kafkadata.Finding{Outcome: kafkadata.Blocking, Subject: e.Name, Detail: e.Why, Remedy: e.Hint})
 		}
 	}
-	plan.Findings = slices.Concat(plan.Findings, blockers(errs), strandedBrokers(cfg, img), offsetsAboveLimit(cfg, plan.OffsetBytes),
-		changedHosts(ctx, cfg, *env.Machine, img))
+	plan.Findings = slices.Concat(plan.Findings, blockers(errs), strandedBrokers(cfg, img),
+		offsetsAboveLimit(cfg, plan.StateBytes[metadata.OffsetsTopic]), stateAboveLimit(cfg, plan.StateBytes), changedHosts(ctx, cfg, *env.Machine, img))
 	if plan.Metadata != nil {
 		plan.Findings = append(plan.Findings, translate.RaftHost(ctx, cfg, *env.Machine, plan.Metadata)...)
 	}
@@ -197,6 +198,27 @@ func offsetsAboveLimit(cfg *config.Config, bytes int64) kafkadata.Findings {
 			bytes/mib+1, limit/mib),
 		Remedy: fmt.Sprintf("delete unused groups in Kafka, or set memory.limit to at least %d and give the node that memory", (bytes/mib+1)*mib*groupMemoryShare),
 	}}
+}
+
+// stateAboveLimit reports the transactional IDs and the share state that leave no room for more. It does not block, because
+// idle IDs expire early, and existing share partitions keep working.
+func stateAboveLimit(cfg *config.Config, bytes map[string]int64) (findings kafkadata.Findings) {
+	const mib = 1 << 20
+	check := func(topic string, limit int64, state, effect string) {
+		if limit <= 0 || bytes[topic] <= limit {
+			return
+		}
+		need := bytes[topic]/mib + 1
+		findings = append(findings, kafkadata.Finding{
+			Outcome: kafkadata.Changed, Subject: "memory.limit",
+			Detail: fmt.Sprintf("this broker's %s need %d MiB, but may use only %d MiB, so %s", state, need, limit/mib, effect),
+			Remedy: fmt.Sprintf("set memory.limit to %d, which leaves room for growth, and give the node that memory", 2*need*mib*groupMemoryShare),
+		})
+	}
+	transactions := memberMemory(clientMemory(cfg.QueuedMaxRequestBytes, cfg.MemoryLimit), cfg.MemoryLimit)
+	check(metadata.TransactionStateTopic, txn.NewIDLimit(transactions), "transactional IDs", "producers may wait until enough IDs have been idle for an hour")
+	check(metadata.ShareGroupStateTopic, cfg.MemoryLimit/groupMemoryShare, "share partitions", "new share groups and subscriptions get no assignment")
+	return findings
 }
 
 // rehearseStore opens the object store, which reads its files and connects to nothing.

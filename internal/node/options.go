@@ -397,7 +397,7 @@ func memberMemory(clients *memory.Account, limit int64) int64 {
 	return max(limit/groupMemoryShare, clients.Limit()/2)
 }
 
-// groupMemoryShare is the divisor of memory.limit in memberMemory.
+// groupMemoryShare is the divisor of memory.limit in memberMemory, and for the share coordinator.
 const groupMemoryShare = 16
 
 // minMemory is the least that the account must have for a few clients to work at all.

@@ -49,7 +49,7 @@ func (n *Node) newShareStores() (*binding.ShareState, *deadletter.Writer) {
 		SegmentBytes:      max(c.ShareTopicSegmentBytes, minSegmentBytes),
 		WriteTimeout:      c.ShareWriteTimeout,
 	})
-	budget := n.shareBudget("coordinator", c.MemoryLimit/16)
+	budget := n.shareBudget("coordinator", c.MemoryLimit/groupMemoryShare)
 	state := binding.NewShareState(o, int(c.ShareTopicMinISR), budget, n.cluster, sharerpc.NewStateClient(n.cluster.Conn))
 	deadLetters := deadletter.New(deadletter.Options{
 		NodeID: c.NodeID, Image: n.cluster.Image, Config: n.live.Config, Replicas: n.replicas, Memory: n.memory,

@@ -64,7 +64,7 @@ func (m *Machine) Initialize(now coordinator.Now, key Key, stateEpoch int32, sta
 		return reject(key, ErrUnknownPartition, done)
 	case found && stateEpoch < s.StateEpoch:
 		return reject(key, ErrFencedStateEpoch, done)
-	case !found && !m.o.Budget.Admit(s.bytes(key)):
+	case !found && !m.o.Budget.Admit(s.Footprint(key)):
 		return reject(key, errNoRoom, done)
 	case !found || stateEpoch > s.StateEpoch:
 		if !found {
@@ -193,7 +193,7 @@ func (m *Machine) TopicsDeleted(coordinator.Now) coordinator.Result {
 func (m *Machine) Loaded(coordinator.Now) coordinator.Result {
 	m.loaded, m.bytes = true, 0
 	for key, s := range m.states {
-		m.bytes += s.bytes(key)
+		m.bytes += s.Footprint(key)
 	}
 	m.o.Budget.Charge(m.bytes)
 	return coordinator.Result{Timers: m.sweepAfter(SweepInterval)}
@@ -272,7 +272,7 @@ func (m *Machine) Apply(r coordinator.Record) error {
 func (m *Machine) set(key Key, s *State) {
 	var growth int64
 	if old, found := m.states[key]; found && m.loaded {
-		growth -= old.bytes(key)
+		growth -= old.Footprint(key)
 	}
 	if s == nil {
 		delete(m.states, key)
@@ -283,7 +283,7 @@ func (m *Machine) set(key Key, s *State) {
 		return
 	}
 	if s != nil {
-		growth += s.bytes(key)
+		growth += s.Footprint(key)
 	}
 	m.bytes += growth
 	m.o.Budget.Charge(growth)

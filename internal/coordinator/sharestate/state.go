@@ -112,8 +112,8 @@ func NeedsEpochs(img *metadata.Image, key Key) bool {
 	return p != nil && len(p.Replicas) > 1 && len(p.ISR) < len(p.Replicas) && img.FeatureLevel(metadata.QueueVersion) > 0
 }
 
-// bytes estimates the memory of a key's state. Unwritten dead letters cost a goroutine in every sweep.
-func (s *State) bytes(key Key) int64 {
+// Footprint estimates the memory of a key's state. Unwritten dead letters cost a goroutine in every sweep.
+func (s *State) Footprint(key Key) int64 {
 	const entry, batch, epoch, reminder = 256, 24, 16, 4 << 10
 	n := entry + len(key.Group) + batch*len(s.Batches) + epoch*len(s.Epochs)
 	if hasDeadLetters(s.Snapshot) {

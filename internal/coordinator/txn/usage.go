@@ -25,6 +25,12 @@ func footprint(id string, md *Metadata) int64 {
 	return int64(n)
 }
 
+// Footprint returns what a transactional id with this state adds to a Usage.
+func (md *Metadata) Footprint(id string) int64 { return footprint(id, md) }
+
+// NewIDLimit returns the part of a Usage's limit up to which it admits new ids.
+func NewIDLimit(limit int64) int64 { return limit - limit/4 }
+
 // size bounds the bytes that the set takes, in memory and in a record.
 func (s Partitions) size() int {
 	n := len(s) * partitionBytes
@@ -89,7 +95,7 @@ func NewUsage(limit int64, reg prometheus.Registerer) *Usage {
 }
 
 // admitID leaves a quarter of the limit to the transactions of existing ids, so that new ids cannot stall them.
-func (u *Usage) admitID(bytes int64) error { return u.admit(bytes, u.limit-u.limit/4) }
+func (u *Usage) admitID(bytes int64) error { return u.admit(bytes, NewIDLimit(u.limit)) }
 
 func (u *Usage) admitPartitions(bytes int64) error { return u.admit(bytes, u.limit) }
 
