@@ -28,6 +28,8 @@ func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	r.saslSettings(c, readByKafka(c))
 	r.dynamicMechanisms(c, moved)
 	r.tlsSettings(c)
+	r.pluginClasses(c)
+	r.outdatedSettings(c)
 	r.quorum(c, s)
 	r.replicationDefaults(c, s.Image)
 	r.replicaPairs(s.Image)
