@@ -2,6 +2,7 @@ package subjects
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -19,6 +20,7 @@ func TestCharactersOfHTMLDoNotEnlargeARequest(t *testing.T) {
 		if err != nil || got.Text != text || r.ContentLength > int64(2*len(text)) {
 			t.Errorf("the request has %d bytes for a text of %d; equal %t, error %v", r.ContentLength, len(text), got.Text == text, err)
 		}
+		fmt.Fprint(w, `{"id":1}`)
 	}).url)
 	if err := c.Import(t.Context(), Entry{Version: Version{Subject: "s", ID: 1, Schema: Schema{Text: text}}}); err != nil {
 		t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 func (c *Client) Names(ctx context.Context) ([]string, error) {
 	names, errNames := c.Subjects(ctx, true)
 	var configured []string
-	err := c.do(ctx, http.MethodGet, "/chronik/configured-subjects", nil, &configured)
+	err := c.doOptional(ctx, http.MethodGet, "/chronik/configured-subjects", nil, &configured)
 	if isUnsupported(err) {
 		configured, err = c.aliases(ctx)
 	}
@@ -66,7 +66,7 @@ func (c *Client) MaxID(ctx context.Context, existing int) (int, error) {
 // IDFloor returns the ID above which the registry assigns its next one, or 0. Only Chronik reports it.
 func (c *Client) IDFloor(ctx context.Context) (int, error) {
 	var response struct{ IDFloor int }
-	err := c.do(ctx, http.MethodGet, "/chronik/id-floor", nil, &response)
+	err := c.doOptional(ctx, http.MethodGet, "/chronik/id-floor", nil, &response)
 	if isUnsupported(err) {
 		return 0, nil
 	}
@@ -85,7 +85,7 @@ func (c *Client) ClusterID(ctx context.Context) (string, error) {
 // RetiredIDs returns the permanently deleted IDs with their GUIDs. Only Chronik reports them.
 func (c *Client) RetiredIDs(ctx context.Context) (map[int]string, error) {
 	var retired []Version
-	err := c.do(ctx, http.MethodGet, "/chronik/retired-ids", nil, &retired)
+	err := c.doOptional(ctx, http.MethodGet, "/chronik/retired-ids", nil, &retired)
 	if isUnsupported(err) {
 		return nil, nil
 	}
@@ -110,7 +110,7 @@ func (c *Client) IsRetired(ctx context.Context, v Version) (bool, error) {
 	var result struct {
 		Retired bool `json:"retired"`
 	}
-	err := c.do(ctx, http.MethodPost, "/chronik/retired-ids", body, &result)
+	err := c.doOptional(ctx, http.MethodPost, "/chronik/retired-ids", body, &result)
 	if isUnsupported(err) {
 		return false, nil
 	}
@@ -122,7 +122,7 @@ func (c *Client) IsKarapace(ctx context.Context) (bool, error) {
 	var health struct {
 		Version string `json:"karapace_version"`
 	}
-	err := c.do(ctx, http.MethodGet, "/_health", nil, &health)
+	err := c.doOptional(ctx, http.MethodGet, "/_health", nil, &health)
 	if Status(err)/100 == 4 || isUnsupported(err) {
 		return false, nil
 	}

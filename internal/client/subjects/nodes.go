@@ -3,6 +3,7 @@ package subjects
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
@@ -19,6 +20,8 @@ const (
 	shortestPause, longestPause = 50 * time.Millisecond, 2 * time.Second
 	// codeCorruptStore has status 500, but lasts until an operator recovers the schemas.
 	codeCorruptStore = 50001
+	// routeChecks is how often doOptional repeats a request.
+	routeChecks = 2
 )
 
 // nextURL matches the start of a further URL in a list. A comma alone may be part of a password.
@@ -70,6 +73,27 @@ func (c *Client) do(ctx context.Context, method, path string, body, result any, 
 			return err
 		}
 	}
+}
+
+// doOptional is do for a path that a registry may lack. A gateway without a route also responds with status 404, but only for some
+// time or for some requests. After RetryFor, the client accepts that status only if it recurs while a common path works.
+func (c *Client) doOptional(ctx context.Context, method, path string, body, result any, query ...string) error {
+	for repeated := 0; ; repeated++ {
+		err := c.do(ctx, method, path, body, result, query...)
+		if c.patience == 0 || !mayLackRoute(err) || repeated == routeChecks {
+			return err
+		}
+		err = c.do(ctx, http.MethodGet, "/config", nil, nil)
+		if err != nil { // without its status, which would mean that the path is unsupported
+			return fmt.Errorf("cannot check whether the registry has the path %s: %v", path, err)
+		}
+	}
+}
+
+// mayLackRoute reports status 404 without a registry's error code.
+func mayLackRoute(err error) bool {
+	rejection, ok := errors.AsType[*Error](err)
+	return ok && rejection.Status == http.StatusNotFound && rejection.Code == 0
 }
 
 // isFromRegistry reports whether a temporary error shows that the URL is right, which a proxy's error page does not.

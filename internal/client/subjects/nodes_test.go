@@ -177,3 +177,38 @@ func TestATLSAlertRemainsRecognizable(t *testing.T) {
 		t.Errorf("got %v, want %v", err, alert)
 	}
 }
+
+func TestAGatewayWithoutARouteDoesNotHideAMode(t *testing.T) {
+	for name, c := range map[string]struct {
+		lacksRoute func(request int32, path string) bool
+		want       string
+		fails      bool
+	}{
+		"one request":      {func(n int32, _ string) bool { return n == 1 }, ReadOnly, false},
+		"all requests":     {func(int32, string) bool { return true }, "", true},
+		"unsupported path": {func(_ int32, path string) bool { return path == "/mode/s" }, "", false},
+	} {
+		var requests atomic.Int32
+		client := newClient(t, startNode(t, func(w http.ResponseWriter, r *http.Request) {
+			n := requests.Add(1)
+			if c.lacksRoute(n, r.URL.Path) {
+				http.NotFound(w, r)
+				return
+			}
+			fmt.Fprint(w, `{"mode":"READONLY"}`)
+		}).url)
+		client.RetryFor(time.Minute)
+		mode, err := client.Mode(t.Context(), "s", false)
+		if mode != c.want || (err != nil) != c.fails {
+			t.Errorf("%s: got %q, error %v", name, mode, err)
+		}
+	}
+}
+
+func TestAGatewaysPageIsNoSuccessfulImport(t *testing.T) {
+	gateway := startNode(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>maintenance</html>") })
+	err := newClient(t, gateway.url).Import(t.Context(), Entry{Version: Version{Subject: "s", ID: 1}})
+	if err == nil {
+		t.Error("the import has succeeded")
+	}
+}

@@ -18,6 +18,10 @@ const codeTooLarge = 42209
 func list[T any, K comparable](ctx context.Context, c *Client, path string, key func(T) K, query ...string) (all []T, _ error) {
 	seen := map[K]bool{}
 	limit, smallerLimits := "", []string{"128", "16", "2"} // an overlapping page needs two items
+	get := c.do
+	if path == "/schemas" { // older registries lack it
+		get = c.doOptional
+	}
 	for offset, overlaps := 0, false; ; {
 		paged := query
 		if offset > 0 {
@@ -27,7 +31,7 @@ func list[T any, K comparable](ctx context.Context, c *Client, path string, key 
 			paged = append([]string{"limit", limit}, paged...)
 		}
 		var page []T
-		err := c.do(ctx, http.MethodGet, path, nil, &page, paged...)
+		err := get(ctx, http.MethodGet, path, nil, &page, paged...)
 		if rejection, ok := errors.AsType[*Error](err); ok && rejection.Code == codeTooLarge && len(smallerLimits) > 0 {
 			limit, smallerLimits = smallerLimits[0], smallerLimits[1:]
 			continue

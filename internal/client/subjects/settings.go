@@ -68,7 +68,7 @@ type modeBody struct {
 // Mode returns the mode of a subject, or "" if it has none. With inherit, it then returns the global mode.
 func (c *Client) Mode(ctx context.Context, subject string, inherit bool) (string, error) {
 	var body modeBody
-	err := c.do(ctx, http.MethodGet, subjectPath("/mode", subject), nil, &body, "defaultToGlobal", strconv.FormatBool(inherit))
+	err := c.doOptional(ctx, http.MethodGet, subjectPath("/mode", subject), nil, &body, "defaultToGlobal", strconv.FormatBool(inherit))
 	if isUnsupported(err) { // the subject has no mode, or the registry has no modes
 		return "", nil
 	}
