@@ -317,6 +317,7 @@ func (p *Plan) verify(ctx context.Context, destination *subjects.Client) error {
 		return err
 	}
 	p.warnOfDerivedGUIDs(to)
+	p.Omitted = p.from.omitDroppedRules(to)
 	switch rest := newPlan(p.from, to); {
 	case len(rest.Conflicts) > 0:
 		err = errors.New(rest.Conflicts[0])
@@ -326,8 +327,12 @@ func (p *Plan) verify(ctx context.Context, destination *subjects.Client) error {
 		err = fmt.Errorf("%v is missing", keyOf(rest.Imports[0]))
 	case len(rest.Deletions) > 0:
 		err = fmt.Errorf("%v is not soft-deleted", keyOf(rest.Deletions[0]))
+	case len(rest.Settings) > 0 && (rest.Settings[0].Config["defaultRuleSet"] != nil || rest.Settings[0].Config["overrideRuleSet"] != nil):
+		err = fmt.Errorf("the rules of %s: %w", describe(rest.Settings[0].Subject), errDroppedRules)
 	case len(rest.Settings) > 0:
 		err = fmt.Errorf("%s has other settings", describe(rest.Settings[0].Subject))
+	case len(p.Omitted) > 0:
+		return ErrIncomplete
 	default:
 		return nil
 	}
@@ -336,14 +341,22 @@ func (p *Plan) verify(ctx context.Context, destination *subjects.Client) error {
 
 // warnOfDerivedGUIDs reports the imports for which another registry than Chronik has ignored the source's GUID.
 func (p *Plan) warnOfDerivedGUIDs(to *snapshot) {
-	var ids []string
+	ids := map[int]bool{}
 	for _, v := range p.Imports {
 		if to.retired == nil && hasOtherGUID(v, to.versions[keyOf(v)]) {
-			ids = append(ids, strconv.Itoa(v.ID))
+			ids[v.ID] = true
 		}
 	}
 	if len(ids) > 0 {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("the destination has derived other GUIDs for the schema IDs %s; "+
-			"records that have the GUID instead of the ID do not decode there", client.Some(ids)))
+			"records that have the GUID instead of the ID do not decode there", someIDs(ids)))
 	}
+}
+
+func someIDs(ids map[int]bool) string {
+	var texts []string
+	for _, id := range slices.Sorted(maps.Keys(ids)) {
+		texts = append(texts, strconv.Itoa(id))
+	}
+	return client.Some(texts)
 }

@@ -2,6 +2,7 @@ package schemacopy
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -89,4 +90,34 @@ func (p *Plan) adaptEmptyMetadata() {
 			p.Imports[i].Metadata = nil
 		}
 	}
+}
+
+var errDroppedRules = errors.New("the destination has not stored them, as in Confluent's community edition, so its clients do not run them; " +
+	"if you need the rules, copy to an empty registry that supports them")
+
+// omitDroppedRules removes the rules of the IDs that another product has stored without them, and returns that omission. As
+// conflicts, these IDs would stop each later copy.
+func (s *snapshot) omitDroppedRules(to *snapshot) []error {
+	if to.retired != nil {
+		return nil
+	}
+	ruleless, dropped := map[int]subjects.Entry{}, map[int]bool{}
+	for _, v := range to.versions {
+		if sameJSON(v.RuleSet, nil) {
+			ruleless[v.ID] = v
+		}
+	}
+	for _, v := range s.ordered() {
+		existing, found := ruleless[v.ID]
+		hasRules := !sameJSON(v.RuleSet, nil)
+		v.RuleSet = nil
+		if found && hasRules && sameContent(s, v, to, existing) {
+			s.replace(v)
+			dropped[v.ID] = true
+		}
+	}
+	if len(dropped) == 0 {
+		return nil
+	}
+	return []error{fmt.Errorf("the rules of the schema IDs %s: %w", someIDs(dropped), errDroppedRules)}
 }

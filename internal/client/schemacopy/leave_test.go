@@ -70,3 +70,33 @@ func TestConfluentGetsEmptyMetadataIfItDistinguishesTwoIDs(t *testing.T) {
 		}
 	}
 }
+
+func TestDroppedRulesDoNotStopALaterCopy(t *testing.T) {
+	withRules := avroVersion("a", 1, `"int"`)
+	withRules.RuleSet = []byte(`{"domainRules":[{"name":"r"}]}`)
+	source := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}}, withRules)
+	for text, conflicts := range map[string]int{`"int"`: 0, `"long"`: 1} {
+		destination := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}}, avroVersion("a", 1, text))
+		plan, err := Prepare(t.Context(), source, destination)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(plan.Conflicts) != conflicts || len(plan.Omitted) != 1-conflicts {
+			t.Errorf("%s: conflicts %q, omitted %v", text, plan.Conflicts, plan.Omitted)
+		}
+	}
+}
+
+func TestAWarningNamesASharedIDOnce(t *testing.T) {
+	p, to := new(Plan), newSnapshot()
+	for _, name := range []string{"a", "b"} {
+		sent := subjects.Entry{Version: avroVersion(name, 4, `"int"`)}
+		stored := sent
+		sent.GUID, stored.GUID = "sent", "derived"
+		p.Imports, to.versions[keyOf(stored)] = append(p.Imports, sent), stored
+	}
+	p.warnOfDerivedGUIDs(to)
+	if len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], "IDs 4;") {
+		t.Errorf("got %q", p.Warnings)
+	}
+}

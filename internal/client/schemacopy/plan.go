@@ -126,6 +126,7 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 	if to.retired != nil && from.retired == nil {
 		from.keepSpellings(to)
 	}
+	from.omitted = append(from.omitted, from.omitDroppedRules(to)...)
 	if from.fromTopic {
 		if err := from.keepChanges(ctx, destination, to); err != nil {
 			return nil, err
