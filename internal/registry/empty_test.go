@@ -39,3 +39,22 @@ func TestInheritedMetadataPrecedesTheEmptyMetadataOfACopy(t *testing.T) {
 		register("own", `"long"`), `{"id":3}`, // as in release 0.4.0
 	)
 }
+
+func TestARequestWithoutASchemaInheritsWhatItOmits(t *testing.T) {
+	const rules = `"ruleSet":{"domainRules":[{"name":"r","kind":"CONDITION","mode":"WRITE","type":"CEL","expr":"false"}]}`
+	script(t,
+		register("a", `"int"`, rules), `{"version":1}`,
+		`POST /subjects/a/versions {"ruleSet":{},"metadata":{"properties":{"owner":"me"}}}`, `{"version":2}`,
+		"POST /subjects/a/versions {"+rules+"}", `{"version":3,"metadata":{"properties":{"owner":"me"}}}`,
+		"POST /subjects/a/versions {"+rules+"}", `{"version":3}`,
+		register("a", `"int"`, rules), `{"version":1}`,
+	)
+}
+
+func TestRemovingTheMetadataOfAnUnparsedVersionFails(t *testing.T) {
+	r := newRig(t)
+	r.want(`PUT /mode/a {"mode":"IMPORT"}`, `{}`)
+	r.want(register("a", `"unknown"`, `"id":1,"metadata":{"properties":{"owner":"me"}}`), `{"unparsed":true}`)
+	r.want("DELETE /mode/a", `{}`)
+	r.want(`POST /subjects/a/versions {"metadata":{}}`, 42201)
+}

@@ -40,19 +40,26 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 		return s.prepareImport(submitted)
 	}
 	sub, live := *submitted, s.Versions(submitted.Subject, Live)
-	if v := last(live); v != nil && strings.TrimSpace(sub.Text) == "" { // only the metadata or the rules change
-		latest := s.SchemaOf(v)
+	amends := len(live) > 0 && strings.TrimSpace(sub.Text) == "" // only the metadata or the rules change
+	if amends {
+		latest := s.SchemaOf(last(live))
 		sub.Type, sub.Text, sub.References = latest.Type, latest.Text, latest.References
 	}
 	sent, err := s.compile(&sub, Live)
+	if err != nil && amends { // an unparsed version would match, but keep its metadata and rules
+		return nil, err
+	}
 	if err != nil {
 		v, err := s.findUnparsed(&sub, Live, err)
 		return &Registration{Existing: v}, err
 	}
 	c := s.completed(sent, &sub)
+	if amends { // what the request omits is inherited, so an earlier version without it does not match
+		sent = c
+	}
 	v, err := s.findRegistered(ctx, &sub, sent, c, false)
 	if v != nil && v != last(live) && submitted.isRemoval() { // the latest version would keep its metadata or rules
-		sub.Version = Latest
+		sub.Version, sub.Text = Latest, ""
 		return s.Prepare(ctx, &sub)
 	}
 	if err != nil || v != nil && (sub.Version > 0 || !s.supersedes(sent, v)) {
