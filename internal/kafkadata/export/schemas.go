@@ -28,7 +28,10 @@ const registryLog = metadata.SchemaRegistryTopic + "-0"
 type SchemaEncoder func(records []coordinator.Record, leaderEpoch int32) ([]byte, SchemaDifferences, error)
 
 // SchemaDifferences lists the subjects in which Confluent's registry treats producers differently; see checkSchemas.
-type SchemaDifferences struct{ Unnormalized, Placeholders []string }
+type SchemaDifferences struct {
+	Unnormalized, Placeholders []string
+	Respelled                  []int32 // schema IDs
+}
 
 // registryPartition returns the zero value, whose ISR is empty, if the registry was never used.
 func registryPartition(image *kraft.Image) kraft.Partition {
@@ -103,6 +106,11 @@ func (n *Node) checkSchemas(r *report, image *kraft.Image) {
 	for _, name := range differences.Placeholders {
 		r.add(kafkadata.Changed, "subject "+name, "a version has placeholder messages, so Confluent can reject the producers' file as incompatible",
 			"after the load, soft-delete the versions that contain MapEntryPlaceholder, and register the file; their records stay decodable")
+	}
+	if ids := differences.Respelled; len(ids) > 0 {
+		r.add(kafkadata.Changed, subject, fmt.Sprintf("the IDs %v (%d in all) lack their original form, so Confluent can reject their schemas "+
+			"in a further subject with error 42205", ids[:min(len(ids), 10)], len(ids)),
+			"then give that subject a property in defaultMetadata, with which the schema gets a new ID")
 	}
 	for _, name := range differences.Unnormalized {
 		r.add(kafkadata.Changed, "subject "+name, "it has normalize=true, so Confluent's lookups miss its versions that are not normalized",

@@ -7,7 +7,9 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
@@ -52,10 +54,14 @@ func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level)
 	}
 	var out lines
 	var highest int32
-	emptyMetadata := idsWithEmptyMetadata(s)
+	emptyMetadata, respelled := versionsWithEmptyMetadata(s), map[int32]bool{}
 	for subject := range s.Subjects("", state.All) {
 		for _, v := range s.Versions(subject, state.All) {
-			out.version(s, v, emptyMetadata[v.ID])
+			value, isRespelled := valueOf(s, v, emptyMetadata[v])
+			out.schema(value)
+			if isRespelled {
+				respelled[v.ID] = true
+			}
 			highest = max(highest, v.ID)
 		}
 	}
@@ -73,22 +79,30 @@ func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level)
 	for _, subject := range s.ConfiguredSubjects() {
 		out.settings(s, &subject)
 	}
-	return out.Bytes(), Differences{Unnormalized: unnormalizedSubjects(s), Placeholders: subjectsWithPlaceholders(s)}, nil
+	return out.Bytes(), Differences{
+		Unnormalized: unnormalizedSubjects(s), Placeholders: subjectsWithPlaceholders(s), Respelled: slices.Sorted(maps.Keys(respelled)),
+	}, nil
 }
 
-type lines struct{ bytes.Buffer }
-
-func (l *lines) version(s *state.State, v *state.Version, emptyMetadata bool) {
+// valueOf returns the record of a version, and whether its ID belongs in Differences.Respelled.
+func valueOf(s *state.State, v *state.Version, emptyMetadata bool) (_ schemaValue, respelled bool) {
 	stored := s.SchemaOf(v)
 	value := schemaValue{Subject: v.Subject, Version: v.Number, ID: v.ID, Content: s.ForJava(stored), Deleted: v.Deleted}
 	if emptyMetadata {
 		value.Metadata = new(state.Metadata)
 	}
+	original, known := stored.AsCopied()
+	if known && stored.Source != nil { // in all versions of the ID, because Confluent ignores one with another text
+		value.Text = original.Text
+	}
 	if !stored.HasDerivedGUID() || value.Text != stored.Text {
 		value.MD5, _ = hex.DecodeString(strings.ReplaceAll(stored.GUID, "-", "")) // loading has validated it
 	}
-	l.schema(value)
+	isOriginal := known && value.Text == original.Text && (value.Metadata == nil) == (original.Metadata == nil)
+	return value, !isOriginal && s.HasForeignGUID(stored)
 }
+
+type lines struct{ bytes.Buffer }
 
 func (l *lines) schema(v schemaValue) {
 	l.add(key{Type: "SCHEMA", Subject: &v.Subject, Version: v.Version, Magic: 1}, v)

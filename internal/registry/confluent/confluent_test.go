@@ -92,7 +92,7 @@ func TestSubjectsWithPlaceholders(t *testing.T) {
 		`version/1/rejected {"id":1}`, `version/1/plain {"id":2}`, `version/1/deleted {"id":1,"deleted":true}`, `counter/0/ {"lastId":2}`,
 	), 0, "")
 	if err != nil || !slices.Equal(got.Placeholders, []string{"rejected"}) {
-		t.Errorf("got %q, error %v", got, err)
+		t.Errorf("got %v, error %v", got, err)
 	}
 }
 

@@ -1,6 +1,7 @@
 package confluent
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -13,6 +14,8 @@ import (
 type Differences struct {
 	Unnormalized []string // its lookups miss a version
 	Placeholders []string // it can reject the producers' Protobuf file, which lacks a version's placeholder messages
+	// Respelled has the IDs whose GUID derives from another form of the schema. Confluent rejects that form in a further subject.
+	Respelled []int32
 }
 
 func subjectsWithPlaceholders(s *state.State) (subjects []string) {
@@ -51,9 +54,42 @@ func unnormalizedSubjects(s *state.State) (subjects []string) {
 	return subjects
 }
 
-// idsWithEmptyMetadata returns the IDs that need empty metadata to differ from another ID of their subject. The others get none,
-// because Confluent's lookups distinguish the two forms, and serializers send no metadata.
-func idsWithEmptyMetadata(s *state.State) map[int32]bool {
+// versionsWithEmptyMetadata returns the versions to export with empty metadata. Confluent distinguishes it from none, which is what
+// serializers send. If they find no such version, Confluent repeats their lookup with the metadata and rules of the latest version.
+func versionsWithEmptyMetadata(s *state.State) map[*state.Version]bool {
+	twins, selected := twinIDs(s), map[*state.Version]bool{}
+	hadEmpty := func(v *state.Version) bool {
+		stored := s.SchemaOf(v)
+		if !v.EmptyMetadata || stored.Metadata != nil {
+			return false
+		}
+		original, known := stored.AsCopied()
+		return s.HasForeignGUID(stored) && (!known || original.Metadata != nil)
+	}
+	for subject := range s.Subjects("", state.All) {
+		live := s.Versions(subject, state.Live)
+		inheriting := map[string]bool{} // the texts that the repeated lookup finds
+		inherits := len(live) > 0 && (s.SchemaOf(live[len(live)-1]).Metadata != nil || hadEmpty(live[len(live)-1]))
+		for _, v := range live {
+			stored, inherited := s.SchemaOf(v), s.SchemaOf(live[len(live)-1])
+			if inherits && reflect.DeepEqual(stored.Metadata, inherited.Metadata) && reflect.DeepEqual(stored.RuleSet, inherited.RuleSet) {
+				inheriting[textWithReferences(stored)] = true
+			}
+		}
+		for _, v := range s.Versions(subject, state.All) {
+			stored := s.SchemaOf(v)
+			// Without its own GUID, one version that lacks the metadata would take the GUID of the twin, and thereby its lookups.
+			isTwin := twins[v.ID] && (v.EmptyMetadata || stored.HasDerivedGUID())
+			selected[v] = isTwin || hadEmpty(v) && (v.Deleted || inheriting[textWithReferences(stored)])
+		}
+	}
+	return selected
+}
+
+func textWithReferences(s *state.Schema) string { return fmt.Sprint(s.References, s.Text) }
+
+// twinIDs returns the IDs that need empty metadata to differ from another ID of their subject.
+func twinIDs(s *state.State) map[int32]bool {
 	ids := map[int32]bool{}
 	for subject := range s.Subjects("", state.All) {
 		versions := slices.DeleteFunc(s.Versions(subject, state.All), func(v *state.Version) bool { return s.SchemaOf(v).Metadata != nil })

@@ -29,6 +29,10 @@ func (s *State) prepareImport(sub *Submission) (*Registration, error) {
 	if r.schema.GUID, err = s.importedGUID(&r.schema, sub.GUID); err != nil {
 		return nil, err
 	}
+	r.schema.Source, err = sourceOf(sub, c, r.schema.GUID)
+	if err != nil {
+		return nil, err
+	}
 	old := s.versions.get(r.version.key())
 	if sub.Version <= 0 {
 		old = last(collect(s.uses.under(number(sub.ID)+name(sub.Subject)), Live))

@@ -84,6 +84,8 @@ type Schema struct {
 	Content
 	// Unparsed marks an imported schema that is kept as text, because it could not be parsed.
 	Unparsed bool `json:"unparsed,omitempty"`
+	// Source is the Protobuf text as a copy has sent it, compressed by DEFLATE with Text as the dictionary. Only an export reads it.
+	Source []byte `json:"source,omitempty"`
 	// Retired is the digest of a schema that no version uses anymore. It replaces Content, and keeps an import from
 	// giving the ID or the GUID another meaning.
 	Retired string `json:"retired,omitempty"`

@@ -126,7 +126,8 @@ func (t *Translation) translate(v *schemalog.Version) (*Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Schema{ID: v.ID, GUID: guid, Content: c.Content, Unparsed: c.parsed == nil}, nil
+	source, err := sourceOf(sub, c, guid)
+	return &Schema{ID: v.ID, GUID: guid, Content: c.Content, Unparsed: c.parsed == nil, Source: source}, err
 }
 
 // updateSettings translates the settings and modes. sorted has the subjects whose schemas Karapace has sorted. Producers
