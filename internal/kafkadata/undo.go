@@ -140,7 +140,7 @@ func removeScraps(fsys vfs.FS, dir string) error {
 }
 
 func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
-	err = cmp.Or(j.checkOriginals(), j.probeUndo())
+	err = cmp.Or(j.checkOriginals(), j.checkDiscarded(), j.probeUndo())
 	if err != nil {
 		return lost, err
 	}

@@ -53,6 +53,24 @@ func checkNoneImported(fsys vfs.FS, d Dirs) error {
 	return nil
 }
 
+// checkDiscarded returns an error if a directory has Chronik's files although an interrupted undo has removed them. Kafka would
+// get them beside its own.
+func (j *journal) checkDiscarded() error {
+	if j.phase != datadir.Restoring {
+		return nil
+	}
+	for _, d := range j.Others {
+		found, err := vfs.Exists(j.fs, storage.RecoveryPointPath(d.Path))
+		if err != nil {
+			return err
+		}
+		if found {
+			return fmt.Errorf("cannot resume the undo with %s: it started on another copy of that directory; mount that disk, and list it in log.dirs", d.Path)
+		}
+	}
+	return nil
+}
+
 // checkAges returns an error if a directory is an older copy than another one, so that it does not show the whole loss.
 func (j *journal) checkAges() error {
 	const older = "%s seems to be an older copy than %s; list the directories that the node used last"

@@ -132,3 +132,19 @@ func TestUndoWithACorruptJournalAndAnAddedDirectoryAdvisesAnExport(t *testing.T)
 	_, err := Undo(f.fs, Dirs{Data: firstDir}, accepted)
 	f.wantError(err, "kafka export")
 }
+
+func TestUndoDoesNotResumeOnACopyFromBeforeIt(t *testing.T) {
+	f := movingFixture(t)
+	disks, before := f.fs, f.tree()
+	f.mustImport()
+	f.copyDir(secondDir, "/copy")
+	f.faults().Inject(vfstest.Rule{Ops: vfstest.OpRename, Path: "orders-1", Err: vfstest.ErrCrashed})
+	_, err := Undo(f.fs, f.dirs, accepted)
+	f.wantError(err, vfstest.ErrCrashed.Error())
+
+	f.fs = disks
+	_, err = Undo(f.fs, Dirs{Data: firstDir, Others: []string{"/copy"}}, accepted)
+	f.wantError(err, "cannot resume the undo with /copy")
+	must(Undo(f.fs, f.dirs, accepted))
+	f.wantTree(before)
+}
