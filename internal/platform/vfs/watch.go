@@ -34,7 +34,8 @@ type Watch struct {
 	resting atomic.Bool           // Run waits for a call
 	called  chan struct{}         // of capacity 1: one has begun while it did
 	calls   [256]place
-	ticks   int64 // looks in the time that the disk has to answer
+	span    atomic.Uint32 // the number of places in use; it grows with the number of concurrent calls
+	ticks   int64         // looks in the time that the disk has to answer
 	pace    pace
 }
 
@@ -45,6 +46,9 @@ const (
 	watchTicks  = 20
 	longestTick = 100 * time.Millisecond
 )
+
+// placeTries is the number of adjacent places that a call tries before it widens the span.
+const placeTries = 4
 
 // The disk counts as hung a little before the end of its time, so that the node has reacted by then.
 func (w *Watch) probeAfter() int64 { return w.ticks / 4 }
@@ -114,6 +118,7 @@ func NewWatch(fs FS, dir string, timeout time.Duration) *Watch {
 	w.tick = max(min(timeout/watchTicks, longestTick), time.Millisecond)
 	w.ticks = max(int64(timeout/w.tick), watchTicks)
 	w.now.Store(1)
+	w.span.Store(placeTries)
 	return w
 }
 
@@ -156,10 +161,8 @@ func (w *Watch) Run(ctx context.Context) error {
 func (w *Watch) rest(done <-chan struct{}) bool {
 	w.resting.Store(true) // first: a call that is not found below sees it
 	defer w.resting.Store(false)
-	for i := range w.calls {
-		if w.calls[i].packed.Load() != 0 {
-			return false
-		}
+	for range w.running {
+		return false
 	}
 	select {
 	case <-w.called:
@@ -172,11 +175,7 @@ func (w *Watch) rest(done <-chan struct{}) bool {
 func (w *Watch) look() (silent int64, hung bool) {
 	now, flushed := w.now.Add(1), w.flushed.Load()
 	oldest, stuck := call{began: now}, call{began: now}
-	for i := range w.calls {
-		c := w.calls[i].load()
-		if c.began == 0 {
-			continue
-		}
+	for c := range w.running {
 		if c.began < oldest.began {
 			oldest = c
 		}
@@ -222,16 +221,31 @@ func (w *Watch) Err() error {
 // begin notes a call. Without a free place for it the call is not watched: many others are.
 func (w *Watch) begin(kind callKind, name *string) *place {
 	packed := w.now.Load()<<callKindBits | int64(kind)
-	at := rand.Uint32()
-	for i := range uint32(4) {
-		p := &w.calls[(at+i)%uint32(len(w.calls))]
-		if p.packed.Load() == 0 && p.packed.CompareAndSwap(0, packed) {
-			p.name.Store(name)
-			w.rouse()
-			return p
+	for {
+		at, span := rand.Uint32(), w.span.Load()
+		for i := range uint32(placeTries) {
+			p := &w.calls[(at+i)%span]
+			if p.packed.Load() == 0 && p.packed.CompareAndSwap(0, packed) {
+				p.name.Store(name)
+				w.rouse()
+				return p
+			}
+		}
+		if int(span) == len(w.calls) {
+			return nil
+		}
+		w.span.CompareAndSwap(span, 2*span)
+	}
+}
+
+// running yields the calls that are in progress.
+func (w *Watch) running(yield func(call) bool) {
+	for i := range w.span.Load() {
+		c := w.calls[i].load()
+		if c.began != 0 && !yield(c) {
+			return
 		}
 	}
-	return nil
 }
 
 // rouse ends the rest of Run.
@@ -259,12 +273,10 @@ func (w *Watch) flush(kind callKind, name *string, call func() error) error {
 func (w *Watch) Latency() time.Duration {
 	now := w.now.Load()
 	oldest := now
-	for i := range w.calls {
-		switch c := w.calls[i].load(); c.kind {
+	for c := range w.running {
+		switch c.kind {
 		case callWrite, callFlush, callFlushDir, callFlushVolume:
-			if c.began != 0 {
-				oldest = min(oldest, c.began)
-			}
+			oldest = min(oldest, c.began)
 		}
 	}
 	return max(time.Duration(now-oldest-1)*w.tick, w.pace.slowest(time.Now()))
@@ -274,8 +286,8 @@ func (w *Watch) Latency() time.Duration {
 // than one check. That is the case on a frozen file system.
 func (w *Watch) Blocked() bool {
 	now := w.now.Load()
-	for i := range w.calls {
-		if c := w.calls[i].load(); c.began != 0 && c.kind < callRead && now-c.began > 1 {
+	for c := range w.running {
+		if c.kind < callRead && now-c.began > 1 {
 			return true
 		}
 	}

@@ -150,6 +150,24 @@ func TestOneFileHangs(t *testing.T) {
 	})
 }
 
+func TestAStalledWriteIsSeenAmongManyCalls(t *testing.T) {
+	watch(t, func(t *testing.T, w *watched) {
+		w.disk.Inject(vfstest.Rule{Ops: vfstest.OpSync | vfstest.OpWrite, Stall: true})
+		for range 4 { // they take all places of a new Watch
+			go w.file.Datasync()
+		}
+		w.wantWell(t, time.Second)
+		if w.Blocked() {
+			t.Fatal("slow flushes count as a blocked file system")
+		}
+		go w.file.WriteAt([]byte("x"), 0)
+		w.wantWell(t, time.Second)
+		if !w.Blocked() {
+			t.Error("the stalled write was not seen")
+		}
+	})
+}
+
 // The probe file of Watch is gone when the disk has answered.
 func TestWatchLeavesNothing(t *testing.T) {
 	watch(t, func(t *testing.T, w *watched) {
