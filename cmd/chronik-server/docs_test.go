@@ -141,6 +141,10 @@ func TestDocumentsNameWhatIsThere(t *testing.T) {
 		t.Fatal(err)
 	}
 	documents := documents(t)
+	anchors := map[string][]string{}
+	for file, text := range documents {
+		anchors[file] = anchorsOf(text)
+	}
 	links, paths := 0, 0
 	for file, text := range documents {
 		prose := code.ReplaceAllString(text, "") // a Kerberos rule in code looks like a link
@@ -156,7 +160,7 @@ func TestDocumentsNameWhatIsThere(t *testing.T) {
 			links++
 			if _, err := os.Stat(at); err != nil {
 				t.Errorf("%s links to %s, which is not there", file, m[1])
-			} else if anchor != "" && !hasAnchor(documents[at], anchor) {
+			} else if anchor != "" && !slices.Contains(anchors[at], anchor) {
 				t.Errorf("%s links to %s, and there is no such heading", file, m[1])
 			}
 		}
@@ -169,7 +173,7 @@ func TestDocumentsNameWhatIsThere(t *testing.T) {
 		}
 		for _, m := range makeTarget.FindAllStringSubmatch(text, -1) {
 			for _, target := range strings.Fields(m[1] + m[2]) {
-				if !regexp.MustCompile(`(?m)^` + target + `:`).Match(makefile) {
+				if !strings.Contains(string(makefile), "\n"+target+":") {
 					t.Errorf("%s says make %s, and the Makefile has no such target", file, target)
 				}
 			}
@@ -207,15 +211,14 @@ var (
 	fenced    = regexp.MustCompile("(?ms)^ *```.*?^ *```$")
 )
 
-// hasAnchor reports whether a heading of the text has the anchor that GitHub gives it.
-func hasAnchor(text, anchor string) bool {
+// anchorsOf returns the anchors that GitHub gives the headings of the text.
+func anchorsOf(text string) []string {
+	var anchors []string
 	for line := range strings.Lines(fenced.ReplaceAllString(text, "")) { // a shell comment is no heading
 		if title := strings.TrimLeft(line, "#"); title != line {
 			title = notWord.ReplaceAllString(strings.ToLower(strings.TrimSpace(title)), "")
-			if strings.ReplaceAll(title, " ", "-") == anchor {
-				return true
-			}
+			anchors = append(anchors, strings.ReplaceAll(title, " ", "-"))
 		}
 	}
-	return false
+	return anchors
 }

@@ -115,7 +115,7 @@ func TestIndexIsComplete(t *testing.T) {
 }
 
 func TestGuaranteesNameRealTests(t *testing.T) {
-	declaration := regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+	declaration := regexp.MustCompile(`\nfunc (Test\w+)\(`) // the literal prefix makes the search fast
 	declared := map[string]bool{}
 	for _, dir := range []string{"internal", "test"} {
 		err := filepath.WalkDir(filepath.Join(top, dir), func(path string, _ fs.DirEntry, err error) error {

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -359,7 +360,7 @@ func (c *rawConn) read(req kmsg.Request, version int16, id int32) (kmsg.Response
 		return nil, err
 	}
 	// The decoded response must be complete: encoded again it is the same.
-	if again := resp.AppendTo(nil); !slices.Equal(again, body) {
+	if again := resp.AppendTo(nil); !bytes.Equal(again, body) {
 		return nil, fmt.Errorf("the response is %x, decoded and encoded again %x", body, again)
 	}
 	return resp, nil

@@ -175,7 +175,7 @@ func TestLargeBodies(t *testing.T) {
 func TestRequestsAreAsLongAsTheSettingAllows(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		const topics = 300
-		name := func(i int) string { return fmt.Sprintf("%030000d", i) }
+		name := func(i int) string { return strings.Repeat("0", 30_000) + fmt.Sprint(i) }
 		c := b.dial()
 		list, fetch := kmsg.NewPtrListOffsetsRequest(), fetchOf(topicRef{}, 0)
 		fetch.Topics = nil

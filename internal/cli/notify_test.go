@@ -43,7 +43,7 @@ func TestNotify(t *testing.T) {
 		},
 	}
 	done := make(chan int)
-	go func() { done <- p.Main(ctx, nil) }()
+	go func() { done <- p.Main(ctx, []string{}) }()
 	for _, want := range []string{"READY=1\nSTATUS=waiting for a quorum", "READY=1\nSTATUS="} {
 		if got := hear(); got != want {
 			t.Errorf("systemd hears %q, want %q", got, want)
