@@ -178,15 +178,26 @@ func (p *Plan) resume() (err error) {
 			"mount and list those that the import started with: "+strings.Join(recorded.Chronik(), ", "))
 	default:
 		p.identities, p.others, p.options.Others = j.Identities, j.Others, j.dirs().Others
+		return p.checkCopies(j)
 	}
-	for _, other := range p.others {
-		moved, err := vfs.Exists(p.fs, originals(other.Path))
+	return nil
+}
+
+// checkCopies blocks a resumed import if one directory is an older copy. The conversion would discard the logs of the other
+// directories as its own unfinished ones.
+func (p *Plan) checkCopies(j *journal) error {
+	err := j.checkAges()
+	if err != nil {
+		return fmt.Errorf("cannot resume the import: %w", err)
+	}
+	for i, other := range j.Others {
+		unmoved, err := j.unmoved(i + 1)
 		if err != nil {
 			return err
 		}
-		if j.allMoved() && !moved { // the conversion would discard Kafka's logs as its own unfinished ones
-			p.Findings.block(other.Path, "it lacks "+datadir.OriginalName+", so it may be a copy from before the import, which was interrupted",
-				"mount the disk that the import started with, or restore all of the node's directories from one backup")
+		if j.allMoved() && unmoved != "" {
+			p.Findings.block(other.Path, "it lacks "+unmoved+", so it may be a copy from before the import moved Kafka's files",
+				"mount the disk that the import used last, or restore all of the node's directories from one backup")
 		}
 	}
 	return nil

@@ -154,7 +154,25 @@ func (p *Plan) convert(ctx context.Context, j *journal) error {
 	if err := g.Wait(); err != nil {
 		return err
 	}
+	err := j.startExtents()
+	if err != nil {
+		return err
+	}
 	return j.enter(datadir.Imported)
+}
+
+// startExtents gives the directories their first sequence number. The node does not check the age of a directory without one,
+// so a copy from before its first start would always pass as current.
+func (j *journal) startExtents() error {
+	for _, other := range j.Others {
+		for _, dir := range []string{other.Path, j.dir} {
+			err := datadir.SaveExtent(j.fs, dir, other.ID, datadir.Extent{Sequence: 1})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (p *Plan) convertDir(ctx context.Context, d *dirPlan) error {

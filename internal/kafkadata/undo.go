@@ -80,8 +80,8 @@ func Undo(fsys vfs.FS, d Dirs, o UndoOptions) (lost Loss, err error) {
 		return lost, fmt.Errorf("%s is not the node's metadata directory; pass that directory, or the node's configuration", d.Data)
 	}
 	if !restored && (phase == datadir.NoImport || phase == datadir.Finishing) {
-		return lost, fmt.Errorf("%s has no import to undo: it was not imported from Kafka, or 'kafka finish' has removed the originals; "+
-			"check --data-dir, or use 'chronik-server kafka export'", d.Data)
+		return lost, fmt.Errorf("%s has no import to undo: it was not imported from Kafka, its disk was replaced, or 'kafka finish' has "+
+			"removed the originals; check --data-dir, or use 'chronik-server kafka export'", d.Data)
 	}
 	// Without Kafka's meta.properties, the originals are needed. With it, they exist only if an operator copied that file.
 	kept, err := vfs.Exists(fsys, originals(d.Data))
@@ -146,6 +146,9 @@ func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
 	}
 	if j.phase == datadir.Imported {
 		lost = j.loss(o)
+	}
+	if j.phase == datadir.Converting { // the import may have finished on a copy of this directory
+		lost.Unlisted = j.checkAges()
 	}
 	lost.Restored, lost.Added = j.dirs().All(), j.addedPaths()
 	switch {

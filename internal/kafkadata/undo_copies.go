@@ -1,9 +1,11 @@
 package kafkadata
 
 import (
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -53,9 +55,12 @@ func checkNoneImported(fsys vfs.FS, d Dirs) error {
 	return nil
 }
 
-// checkDiscarded returns an error if a directory has Chronik's files although an interrupted undo has removed them. Kafka would
-// get them beside its own.
+// checkDiscarded returns an error if a directory has Chronik's files although an interrupted undo has removed them, or the
+// import has not created them yet. Kafka would get them beside its own.
 func (j *journal) checkDiscarded() error {
+	if j.phase == datadir.Moving {
+		return j.checkAges()
+	}
 	if j.phase != datadir.Restoring {
 		return nil
 	}
@@ -69,6 +74,28 @@ func (j *journal) checkDiscarded() error {
 		}
 	}
 	return nil
+}
+
+// unmoved returns an original that a directory lacks because Kafka's files have not moved there, or "". index is as in logEnd.Dir.
+func (j *journal) unmoved(index int) (string, error) {
+	dir := j.dirs().Chronik()[index]
+	found, err := vfs.Exists(j.fs, originals(dir))
+	if !found {
+		return datadir.OriginalName, err
+	}
+	for name, l := range j.Logs {
+		if l.Dir != index {
+			continue
+		}
+		name = cmp.Or(l.Future, name)
+		moved, movedErr := vfs.Exists(j.fs, filepath.Join(originals(dir), name))
+		left, leftErr := vfs.Exists(j.fs, filepath.Join(dir, name))
+		err = errors.Join(movedErr, leftErr)
+		if err != nil || left && !moved {
+			return filepath.Join(datadir.OriginalName, name), err
+		}
+	}
+	return "", nil
 }
 
 // checkAges returns an error if a directory is an older copy than another one, so that it does not show the whole loss.

@@ -148,3 +148,55 @@ func TestUndoDoesNotResumeOnACopyFromBeforeIt(t *testing.T) {
 	must(Undo(f.fs, f.dirs, accepted))
 	f.wantTree(before)
 }
+
+// interruptImport fails the import at the first such operation on orders-1, which is in the second directory.
+func (f *fixture) interruptImport(op vfstest.Op) {
+	disks := f.fs
+	f.faults().Inject(vfstest.Rule{Ops: op, Path: "orders-1", Err: vfstest.ErrCrashed})
+	_, err := f.tryImport()
+	f.wantError(err, "start the node again")
+	f.fs = disks
+}
+
+func TestAnInterruptedImportThatFinishedOnACopyIsNotResumedOrUndone(t *testing.T) {
+	for _, op := range []vfstest.Op{vfstest.OpRename, vfstest.OpMkdir} {
+		f := movingFixture(t)
+		f.interruptImport(op)
+		f.copyDir(firstDir, "/older")
+		f.mustImport()
+		id := must(datadir.LoadMeta(f.fs, secondDir)).DirectoryID
+		f.ok(datadir.SaveExtent(f.fs, secondDir, id, datadir.Extent{Sequence: 2, Peer: 2})) // the node has run
+		used := f.in(secondDir).tree()
+
+		f.dirs = Dirs{Data: "/older", Others: f.dirs.Others}
+		_, err := f.tryImport()
+		f.wantError(err, "/older seems to be an older copy")
+		_, err = Undo(f.fs, f.dirs, UndoOptions{})
+		f.wantError(err, "/older seems to be an older copy")
+		f.in(secondDir).wantTree(used)
+	}
+}
+
+func TestResumedImportSparesACopyWithUnmovedLogs(t *testing.T) {
+	f := movingFixture(t)
+	f.interruptImport(vfstest.OpRename)
+	f.copyDir(secondDir, "/older")
+	older := f.in("/older").tree()
+	f.interruptImport(vfstest.OpMkdir)
+
+	f.dirs.Others = []string{"/older"}
+	_, err := f.tryImport()
+	f.wantError(err, "it lacks kafka.original/orders-1")
+	f.in("/older").wantTree(older)
+}
+
+func TestImportedDirectoriesHaveASequenceNumber(t *testing.T) {
+	f := movingFixture(t)
+	f.mustImport()
+	id := must(datadir.LoadMeta(f.fs, secondDir)).DirectoryID
+	for _, dir := range f.dirs.Chronik() {
+		if must(datadir.LoadExtent(f.fs, dir, id)).Sequence == 0 {
+			t.Errorf("a node would not recognize a copy of %s as older", dir)
+		}
+	}
+}
