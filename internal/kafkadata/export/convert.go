@@ -218,8 +218,13 @@ func (n *Node) writeCheckpoints(dir string, image *kraft.Image) error {
 		write("recovery-point", logs, func(l storage.ClosedLog) int64 { return l.End }),
 		write("replication", logs, func(l storage.ClosedLog) int64 { return l.HighWatermark }),
 		write("cleaner", cleaned, func(storage.ClosedLog) int64 { return 0 }),
-		vfs.ReplaceFileDurable(n.fs, filepath.Join(dir, ".kafka_cleanshutdown"), fmt.Appendf(nil, `{"version":0,"brokerEpoch":%d}`, n.BrokerEpoch)),
+		vfs.ReplaceFileDurable(n.fs, filepath.Join(dir, cleanShutdownName), n.cleanShutdown()),
 	)
+}
+
+// cleanShutdown returns the content of Kafka's marker of a clean shutdown.
+func (n *Node) cleanShutdown() []byte {
+	return fmt.Appendf(nil, `{"version":0,"brokerEpoch":%d}`, n.BrokerEpoch)
 }
 
 func (n *Node) writeMetadataLog(s *Snapshot) error {

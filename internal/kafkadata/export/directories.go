@@ -1,8 +1,11 @@
 package export
 
 import (
+	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -109,6 +112,10 @@ func (n *Node) locateOthers() error {
 			return fmt.Errorf("cannot resume the export with %s: it started on another copy of that directory, which has later records; "+
 				"mount that disk, and list it in log.dirs", rest[at])
 		}
+		err = n.checkUnusedByKafka(rest[at])
+		if err != nil {
+			return err
+		}
 		for _, name := range other.Logs {
 			n.homes[name] = rest[at]
 		}
@@ -119,6 +126,20 @@ func (n *Node) locateOthers() error {
 		return fmt.Errorf("%s was not part of the earlier export; remove it from log.dirs", rest[0])
 	}
 	return nil
+}
+
+// checkUnusedByKafka returns an error if Kafka has run on an exported directory, which an older copy of the metadata directory
+// does not show. A repeated export would reset Kafka's checkpoints, and deleted records would return.
+func (n *Node) checkUnusedByKafka(dir string) error {
+	if !datadir.IsKafka(n.fs, dir) {
+		return nil
+	}
+	marker, err := vfs.ReadFile(n.fs, filepath.Join(dir, cleanShutdownName))
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !bytes.Equal(marker, n.cleanShutdown()) {
+		return fmt.Errorf("cannot repeat the export: Kafka has run on %s, but not with the metadata in %s, which may be an older copy; "+
+			"start Kafka on the current directories", dir, n.dirs.Metadata)
+	}
+	return err
 }
 
 func hasDirectoryID(properties []byte, id kraft.UUID) bool {

@@ -26,6 +26,8 @@ const (
 	metaName      = "meta.properties"
 	metadataTopic = "__cluster_metadata"
 
+	cleanShutdownName = ".kafka_cleanshutdown"
+
 	restartRemedy = "start Chronik on all nodes, wait until 'chronik-server cluster status' is healthy, and shut it down cleanly"
 	repairRemedy  = "start Chronik, and repair the log as in docs/operations/corruption.md"
 )

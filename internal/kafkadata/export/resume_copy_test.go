@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
@@ -32,6 +33,29 @@ func TestAnExportDoesNotResumeOnAnOlderCopyOfADirectory(t *testing.T) {
 		err := n.locateOthers()
 		if (err != nil) != rejected || rejected && !strings.Contains(err.Error(), "another copy") {
 			t.Errorf("%s: %v", dir, err)
+		}
+	}
+}
+
+func TestAnExportIsNotRepeatedOnADirectoryThatKafkaHasUsed(t *testing.T) {
+	const marker = "/other/.kafka_cleanshutdown"
+	for name, runKafka := range map[string]func(vfs.FS) error{
+		"killed":  func(disk vfs.FS) error { return disk.Remove(marker) },
+		"stopped": func(disk vfs.FS) error { return vfs.ReplaceFile(disk, marker, []byte(`{"version":0,"brokerEpoch":9}`)) },
+	} {
+		disk := vfstest.NewMem()
+		n := &Node{
+			fs: disk, BrokerEpoch: 7, Others: []Secondary{{ID: kraft.UUID{2}}},
+			dirs: kafkadata.Dirs{Data: "/data", Others: []string{"/other"}},
+		}
+		err := errors.Join(disk.MkdirAll("/data"), disk.MkdirAll("/other"), n.writeCheckpoints("/other", nil), n.commit(),
+			n.locateOthers(), runKafka(disk))
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = n.locateOthers()
+		if err == nil || !strings.Contains(err.Error(), "Kafka has run on /other") {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

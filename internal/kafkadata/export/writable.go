@@ -13,7 +13,7 @@ import (
 
 // replacedFiles are the files that the conversion writes to a data directory without removing them first.
 var replacedFiles = []string{
-	metaName, manifestName, snapshotName, ".kafka_cleanshutdown",
+	metaName, manifestName, snapshotName, cleanShutdownName,
 	"log-start-offset-checkpoint", "recovery-point-offset-checkpoint", "replication-offset-checkpoint", "cleaner-offset-checkpoint",
 }
 
