@@ -171,7 +171,7 @@ func (p *Plan) resume() (err error) {
 	}
 	recorded := j.dirs()
 	switch rest, err := j.locate(p.options.Others); {
-	case recorded.Separate() != p.options.Separate():
+	case (j.MetadataDir != "") != p.options.Separate():
 		p.Findings.block("metadata.log.dir", "it has changed since the import was interrupted", "set it to "+cmp.Or(j.MetadataDir, j.dir))
 	case err != nil || len(rest) > 0:
 		p.Findings.block("log.dirs", "its directories have changed since the import was interrupted",

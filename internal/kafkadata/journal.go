@@ -75,10 +75,19 @@ func loadJournal(fsys vfs.FS, dir string, phase datadir.Phase) (*journal, error)
 		return nil, err
 	}
 	body, sum, _ := bytes.Cut(p, []byte("\n"))
-	if !bytes.Equal(sum, checksumLine(body)) || json.Unmarshal(body, j) != nil || len(j.Identities) != len(j.dirs().All()) {
+	if !bytes.Equal(sum, checksumLine(body)) || json.Unmarshal(body, j) != nil || !j.hasAllIdentities() {
 		return nil, fmt.Errorf("%s: %w; run 'chronik-server kafka undo' with the node's configuration, and import it again", j.path(), errCorruptJournal)
 	}
 	return j, nil
+}
+
+// hasAllIdentities does not compare paths, because the journal's directory may now be mounted at the recorded MetadataDir.
+func (j *journal) hasAllIdentities() bool {
+	want := 1 + len(j.Others)
+	if j.MetadataDir != "" {
+		want++
+	}
+	return len(j.Identities) == want
 }
 
 // rebuildJournal derives what an undo needs from the originals. d must name any separate metadata directory.

@@ -121,6 +121,10 @@ func (j *journal) findAll(configured Dirs) error {
 	if err != nil {
 		return err
 	}
+	if j.MetadataDir != "" && !j.dirs().Separate() {
+		return fmt.Errorf("%s was metadata.log.dir at the import, but now has the logs; "+
+			"pass a configuration with the current paths in log.dirs and metadata.log.dir", j.dir)
+	}
 	several := len(j.Others) > 0 || len(members) > 1
 	if several && len(configured.Others) == 0 || j.MetadataDir != "" && !configured.Separate() {
 		err = j.checkNotCopied(members)

@@ -200,3 +200,15 @@ func TestImportedDirectoriesHaveASequenceNumber(t *testing.T) {
 		}
 	}
 }
+
+func TestUndoAfterTheLogsTookThePathOfKafkasMetadata(t *testing.T) {
+	f, _ := crashFixture(t)
+	f.mustImport()
+	f.ok(errors.Join(f.fs.Rename("/metadata", "/swap"), f.fs.Rename(firstDir, "/metadata"), f.fs.Rename("/swap", firstDir)))
+	_, err := Undo(f.fs, Dirs{Data: "/metadata"}, accepted)
+	f.wantError(err, "now has the logs")
+	must(Undo(f.fs, Dirs{Data: "/metadata", Metadata: firstDir}, UndoOptions{}))
+	if !datadir.IsKafka(f.fs, firstDir) || !datadir.IsKafka(f.fs, "/metadata") {
+		t.Error("a directory is not restored")
+	}
+}
