@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -29,8 +30,9 @@ type kafkaOriginals struct {
 	metadataDir string
 	log         *slog.Logger
 
+	imported atomic.Bool
 	finished atomic.Bool
-	wake     chan struct{}          // one token: finished was set
+	wake     chan struct{}          // one token: imported or finished was set
 	warning  atomic.Pointer[string] // nil without originals
 }
 
@@ -40,8 +42,11 @@ func (n *Node) newKafkaOriginals() *kafkaOriginals {
 
 // OnImage implements metadata.Subscriber.
 func (k *kafkaOriginals) OnImage(img *metadata.Image, _ *metadata.Delta) {
-	if img.KafkaOrigin().GetFinished() && !k.finished.Swap(true) {
-		k.wake <- struct{}{}
+	origin := img.KafkaOrigin()
+	if origin != nil && !k.imported.Load() || origin.GetFinished() && !k.finished.Load() {
+		k.finished.Store(origin.GetFinished())
+		k.imported.Store(true)
+		chans.Signal(k.wake)
 	}
 }
 
@@ -55,7 +60,7 @@ func (k *kafkaOriginals) Run(ctx context.Context) error {
 		} else {
 			k.warning.Store(nil)
 		}
-		if k.finished.Load() && k.set.Several() { // a directory may return with its originals
+		if k.imported.Load() && k.set.Several() { // a directory may return with its originals
 			again = time.After(originalsCheck)
 		}
 		select {
@@ -80,7 +85,7 @@ func (k *kafkaOriginals) check() string {
 		}
 		return ""
 	}
-	if !present {
+	if !present && !k.imported.Load() { // the other directories keep their originals if the metadata disk is replaced
 		return ""
 	}
 	space, err := kafkadata.OriginalSpace(k.dir.fs, k.dir.path)
@@ -90,6 +95,9 @@ func (k *kafkaOriginals) check() string {
 	}
 	if err != nil {
 		return fmt.Sprintf("node %d cannot measure Kafka's original files: %v", k.node, err)
+	}
+	if !present && space.Total == 0 {
+		return ""
 	}
 	return fmt.Sprintf("node %d keeps %s of Kafka's original files, which retention cannot free, and needs %s of them only for an undo; "+
 		"remove them with 'chronik-server kafka finish'", k.node, text.FormatBytes(space.Total), text.FormatBytes(space.Held))

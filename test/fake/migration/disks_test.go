@@ -165,3 +165,17 @@ func TestAnImportedLogMayBeInEitherOfTwoMissingDirectories(t *testing.T) {
 		r.awaitStatus("orders-0", 0)
 	})
 }
+
+func TestOriginalsAreReportedAfterTheMetadataDiskIsReplaced(t *testing.T) {
+	run(t, combined, func(r *rig) {
+		r.writeMetadata(1, r.log, r.Nodes...)
+		r.addDisk()
+		r.start(r.a, r.b, r.c)
+		r.awaitStatus("Kafka's original files", 3)
+		n := r.Node(r.a)
+		r.Must(n.Stop())
+		n.LoseDisk()
+		r.start(r.a)
+		r.awaitStatus("Kafka's original files", 3)
+	})
+}
