@@ -84,8 +84,12 @@ func (b *progressBar) line() string {
 		share = 1 - float64(b.work.GetPartitions())/float64(b.partitions)
 	}
 	filled := int(share * barWidth)
-	line := fmt.Sprintf("[%s%s] %s of %s", strings.Repeat("#", filled), strings.Repeat(".", barWidth-filled),
-		text.FormatBytes(last.copied), text.FormatBytes(total))
+	line := "[" + strings.Repeat("#", filled) + strings.Repeat(".", barWidth-filled) + "] "
+	remaining := client.Plural(b.work.GetPartitions(), "partition") + " to go"
+	if total == 0 { // the sizes in an offline directory are unknown
+		return line + remaining
+	}
+	line += text.FormatBytes(last.copied) + " of " + text.FormatBytes(total)
 	if last.copied > first.copied {
 		rate := float64(last.copied-first.copied) / last.at.Sub(first.at).Seconds()
 		line += fmt.Sprintf(", %s/s", text.FormatBytes(int64(rate)))
@@ -93,7 +97,7 @@ func (b *progressBar) line() string {
 			line += fmt.Sprintf(", %v left", time.Duration(left+0.5)*time.Second)
 		}
 	}
-	return line + ", " + client.Plural(b.work.GetPartitions(), "partition") + " to go"
+	return line + ", " + remaining
 }
 
 // explain prints the reasons for waiting that are new.
@@ -126,8 +130,11 @@ func describeWork(work *clusterv1.BalanceStatus_Work) string {
 	if work == nil || work.GetPlanning() {
 		return "planning"
 	}
-	return fmt.Sprintf("%s to go, %d in progress, %s to copy",
-		client.Plural(work.GetPartitions(), "partition"), work.GetInProgress(), text.FormatBytes(work.GetBytes()))
+	counts := fmt.Sprintf("%s to go, %d in progress", client.Plural(work.GetPartitions(), "partition"), work.GetInProgress())
+	if work.GetBytes() == 0 {
+		return counts
+	}
+	return counts + ", " + text.FormatBytes(work.GetBytes()) + " to copy"
 }
 
 func describeRate(rate int64) string {

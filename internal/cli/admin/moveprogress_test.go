@@ -33,3 +33,12 @@ waiting: node 3 is down
 		t.Errorf("got\n%swant\n%s", &out, want)
 	}
 }
+
+func TestProgressOmitsAnUnknownSize(t *testing.T) {
+	var out strings.Builder
+	bar := newProgressBar(&out, false)
+	bar.update(&clusterv1.BalanceStatus_Work{Partitions: 2, InProgress: 1}, 0, time.Now())
+	if got := out.String() + bar.summary(); got != "[..........] 2 partitions to go\n2 partitions to go, 1 in progress" {
+		t.Error(got)
+	}
+}

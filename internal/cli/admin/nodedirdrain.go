@@ -35,6 +35,8 @@ type dirDrain struct {
 	Bytes    int64 `json:"bytes"` // 0 for an offline directory
 	// Waiting explains why some of the replicas cannot be copied.
 	Waiting []string `json:"waiting"`
+
+	emptied bool // see emptiedMetadataDir
 }
 
 func (p dirDrain) result() command.Result {
@@ -78,7 +80,10 @@ func (c *connection) drainDir(cmd *cobra.Command, f moveFlags, d nodeDir) error 
 		}
 		ctx, cancel = context.WithTimeout(untimed, c.Timeout)
 		defer cancel()
-		if err := c.setDirState(ctx, d, adminv1.SetDirectoryStateRequest_STATE_DRAINED); err != nil {
+		if !plan.emptied {
+			err = c.setDirState(ctx, d, adminv1.SetDirectoryStateRequest_STATE_DRAINED)
+		}
+		if err != nil {
 			return err
 		}
 		outcome := "the drain has started; 'chronik-server cluster disk' shows the progress"
@@ -100,7 +105,15 @@ func (c *connection) drainDir(cmd *cobra.Command, f moveFlags, d nodeDir) error 
 
 // planDirDrain fails if the replicas have no directory to go to.
 func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, error) {
-	dirs, err := c.findDir(ctx, d)
+	dirs, err := c.describeDirs(ctx, d.Node)
+	if err != nil {
+		return dirDrain{}, err
+	}
+	emptied, err := c.emptiedMetadataDir(ctx, d, dirs)
+	if emptied || err != nil {
+		return dirDrain{nodeDir: d, Metadata: true, Waiting: []string{}, emptied: true}, err
+	}
+	err = c.checkDir(ctx, d, dirs)
 	if err != nil {
 		return dirDrain{}, err
 	}
@@ -132,6 +145,19 @@ func (c *connection) planDirDrain(ctx context.Context, d nodeDir) (dirDrain, err
 		nodeDir: d, Offline: offline, Metadata: needed.GetMetadataDirectory(), Replicas: work.GetPartitions(), Bytes: work.GetBytes(),
 		Waiting: client.NonNil(work.GetWaiting()),
 	}, nil
+}
+
+// emptiedMetadataDir reports whether an earlier drain has emptied a separate metadata directory, which the node then no longer lists.
+func (c *connection) emptiedMetadataDir(ctx context.Context, d nodeDir, dirs kadm.DescribedLogDirs) (bool, error) {
+	if _, listed := dirs[d.Path]; listed {
+		return false, nil
+	}
+	drained, err := c.dirList(ctx, d.Node, drainedLogDirs)
+	if err != nil || !drained.has(d) {
+		return false, err
+	}
+	needed, err := c.listNeededLogs(ctx, d)
+	return needed.GetMetadataDirectory(), err
 }
 
 // targetDirs returns the directories of a node, other than d, that accept replicas.

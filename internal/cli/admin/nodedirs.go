@@ -84,22 +84,19 @@ func (c *connection) describeDirs(ctx context.Context, node int32) (kadm.Describ
 	return c.Admin.DescribeBrokerLogDirs(ctx, node, nil)
 }
 
-// findDir is describeDirs for a node that must have the directory, and another one.
-func (c *connection) findDir(ctx context.Context, d nodeDir) (kadm.DescribedLogDirs, error) {
-	dirs, err := c.describeDirs(ctx, d.Node)
+// checkDir returns an error unless the node has the directory, and another one.
+func (c *connection) checkDir(ctx context.Context, d nodeDir, dirs kadm.DescribedLogDirs) error {
 	switch _, found := dirs[d.Path]; {
-	case err != nil:
-		return nil, err
 	case !found:
-		return nil, d.notAmong(dirs)
+		return d.notAmong(dirs)
 	case len(dirs) == 1:
-		return nil, fmt.Errorf("%s is the only data directory of node %d; omit --dir to apply the command to the node", d.Path, d.Node)
+		return fmt.Errorf("%s is the only data directory of node %d; omit --dir to apply the command to the node", d.Path, d.Node)
 	}
 	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, c.Kafka)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return dirs, checkDirectoriesEnabled(versions)
+	return checkDirectoriesEnabled(versions)
 }
 
 // checkDirectoriesEnabled rejects a cluster in which any entry of cordoned.log.dirs cordons the whole node.
@@ -180,7 +177,11 @@ func (c *connection) printDirState(d nodeDir, state metadata.NodeState) error {
 
 func (c *connection) cordonDir(cmd *cobra.Command, d nodeDir) error {
 	return c.Run(cmd, false, func(ctx context.Context) error {
-		if _, err := c.findDir(ctx, d); err != nil {
+		dirs, err := c.describeDirs(ctx, d.Node)
+		if err == nil {
+			err = c.checkDir(ctx, d, dirs)
+		}
+		if err != nil {
 			return err
 		}
 		if err := c.setDirState(ctx, d, adminv1.SetDirectoryStateRequest_STATE_CORDONED); err != nil {
