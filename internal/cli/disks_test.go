@@ -260,8 +260,24 @@ func TestAMetadataDirectoryThatLeavesLogDirsAcceptsNoReplicas(t *testing.T) {
 		d.expect("node uncordon 0 --dir @a", true, "is cordoned", "add it to log.dirs")
 		d.expect("node drain 0 --dir @a --timeout 1m", true, "is drained")
 		d.await("cluster disk", "@a", 0)
+		d.expect("node drain 0 --dir @a --timeout 1m", true, "0 replicas to move", "do not remove this disk", "is drained")
 		d.expect("node uncordon 0 --dir @a", true, "is cordoned", "add it to log.dirs")
 	})
+}
+
+func TestASeparateMetadataDirectorySwapsItsMountPoint(t *testing.T) {
+	t.Parallel()
+	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
+	for i, paths := range []string{"-o log.dirs=@b -o metadata.log.dir=@a", "-o log.dirs=@a -o metadata.log.dir=@b"} {
+		d.options = strings.Fields(d.expand(paths))
+		d.serve(0, func() {
+			if i == 0 {
+				d.expect("topic create orders --partitions 1", true, "orders")
+			}
+			d.await("cluster disk --partitions --topic orders", "orders ", 1)
+			d.await("cluster disk", "@a", 0)
+		})
+	}
 }
 
 func TestADrainSeesALostDirectoryBehindANewOne(t *testing.T) {

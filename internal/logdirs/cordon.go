@@ -29,7 +29,7 @@ func (m *Manager) ListedPaths() map[string]string {
 
 func (m *Manager) cordoned(path string) bool {
 	list := m.o.Config().CordonedLogDirs
-	replaced := !listsPath(m.o.Config().LogDirs, path) && m.members.several() // a separate metadata directory
+	replaced := !listsPath(m.logDirs(), path) && m.members.several() // a separate metadata directory
 	return replaced || m.cordonedElsewhere(path) || slices.Contains(list, "*") || listsPath(list, path) || m.Drained(path)
 }
 
@@ -110,7 +110,7 @@ func (m *Manager) CheckCordonEntries(value string) error {
 
 // hasPath reports whether the node has an online or offline directory at a path.
 func (m *Manager) hasPath(path string) bool {
-	return listsPath(m.o.Config().LogDirs, path) || m.HasMetadata(path) || len(m.members.missingAt(path)) > 0
+	return listsPath(m.logDirs(), path) || m.HasMetadata(path) || len(m.members.missingAt(path)) > 0
 }
 
 // leftCordon reports whether a directory is cordoned or drained under its former path, but not under its current one. It then

@@ -138,10 +138,10 @@ type Status struct {
 // Describe returns the directories in the order of log.dirs, followed by the missing ones that are no longer listed.
 // A separate metadata directory comes first, if it has logs.
 func (m *Manager) Describe() (list []Status) {
-	if p := m.primary; !listsPath(m.o.Config().LogDirs, p.path) && len(p.logs.Logs()) > 0 {
+	if p := m.primary; !listsPath(m.logDirs(), p.path) && len(p.logs.Logs()) > 0 {
 		list = append(list, Status{datadir.Absolute(p.path), p.logs})
 	}
-	for _, path := range m.o.Config().LogDirs {
+	for _, path := range m.logDirs() {
 		status := Status{Path: datadir.Absolute(path)}
 		if s := m.slotAt(path); s == nil {
 			status.Logs = m.primary.logs

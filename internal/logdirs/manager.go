@@ -70,6 +70,7 @@ type Manager struct {
 	primary  *disk
 	slots    []*slot
 	members  *members
+	swapped  []string // see swappedLogDirs
 	contents sync.Map // by directory ID; see needed.go
 
 	epoch   atomic.Int64  // the broker epoch; 0 before the registration
@@ -85,14 +86,19 @@ type Manager struct {
 func New(o Options) (*Manager, error) {
 	c := o.Config()
 	m := &Manager{o: o, node: c.NodeID, timeout: c.DiskStallTimeout, changed: make(chan struct{}, 1), listing: make(chan struct{}, 1)}
-	for _, path := range c.LogDirs {
+	p := o.Primary
+	m.primary = &disk{m: m, path: p.Path, id: p.ID, fs: p.Watch, watch: p.Watch, reserve: p.Reserve, clean: p.Clean}
+	m.swapped = m.swappedLogDirs()
+	if m.swapped != nil {
+		o.Logger.Warn("metadata.log.dir has swapped its mount point with a log directory; correct the mounts or the settings",
+			"metadata_dir", o.Primary.Path, "data_dir", c.MetadataDir)
+	}
+	for _, path := range m.logDirs() {
 		if !datadir.SamePath(path, o.Primary.Path) {
 			m.slots = append(m.slots, newSlot(m, path))
 		}
 	}
 	m.set = storage.NewDirectories(len(m.slots)+1, o.Registerer)
-	p := o.Primary
-	m.primary = &disk{m: m, path: p.Path, id: p.ID, fs: p.Watch, watch: p.Watch, reserve: p.Reserve, clean: p.Clean}
 	err := m.primary.mark()
 	if err != nil {
 		return nil, err
@@ -103,7 +109,7 @@ func New(o Options) (*Manager, error) {
 	m.loadContents()
 	// A node that has had only this directory may need it until the cluster supports several; see separateMetadata.
 	separate := p.Fresh || m.members.several() || len(o.Layout.Secondaries()) > 0
-	if err := m.primary.open(separate && !listsPath(c.LogDirs, p.Path)); err != nil {
+	if err := m.primary.open(separate && !listsPath(m.logDirs(), p.Path)); err != nil {
 		return nil, err
 	}
 	m.set.Add(m.primary.logs)
@@ -114,6 +120,25 @@ func New(o Options) (*Manager, error) {
 	}
 	o.Registerer.MustRegister(newCollector(m))
 	return m, nil
+}
+
+// swappedLogDirs returns the actual paths of log.dirs if one of them has swapped its mount point with a separate
+// metadata.log.dir, and otherwise nil. A metadata directory with partitions is not a separate one, so then only the setting is wrong.
+func (m *Manager) swappedLogDirs() []string {
+	c := m.o.Config()
+	at := slices.IndexFunc(c.LogDirs, m.HasMetadata)
+	if at < 0 || listsPath(c.LogDirs, c.MetadataDir) || !listsPath(m.o.Layout.Secondaries(), c.MetadataDir) || m.primary.hasLogs() {
+		return nil
+	}
+	return slices.Replace(slices.Clone(c.LogDirs), at, at+1, c.MetadataDir)
+}
+
+// logDirs returns the paths of the directories that get partitions.
+func (m *Manager) logDirs() []string {
+	if m.swapped != nil {
+		return m.swapped
+	}
+	return m.o.Config().LogDirs
 }
 
 // Set returns the directories that are online.

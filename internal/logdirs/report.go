@@ -74,7 +74,7 @@ func (m *Manager) synchronize(ctx context.Context) {
 func (m *Manager) separateMetadata() {
 	p := m.primary
 	succeeds := func(d *disk) bool { return d != p && m.listedInImage(d.id) }
-	if p.logs.MetadataOnly() || listsPath(m.o.Config().LogDirs, p.path) || !slices.ContainsFunc(m.logDisks(), succeeds) {
+	if p.logs.MetadataOnly() || listsPath(m.logDirs(), p.path) || !slices.ContainsFunc(m.logDisks(), succeeds) {
 		return
 	}
 	p.logs.SetMetadataOnly()
