@@ -57,6 +57,9 @@ func Survey(fsys vfs.FS, metadataDir string, logDirs []string, timeout time.Dura
 		path, separate := paths[i], listed < 0 && i == 0
 		switch {
 		case separate && s.leftToKafka(len(logDirs)):
+		case listed < 0 && s.guards(y.Found[metadataDir]):
+			return y, fmt.Errorf("%w: %s is Kafka's metadata directory, and %s has the imported logs; swap their mount points, or their "+
+				"paths in log.dirs and metadata.log.dir", ErrIdentity, path, metadataDir)
 		case s.meta == nil && s.claim > strongest:
 			candidates, strongest = slices.Insert(candidates, 0, path), s.claim
 		case s.meta == nil:
@@ -102,6 +105,11 @@ func (s surveyed) leftToKafka(logDirs int) bool {
 		return s.meta.Guarded && s.meta.ClusterID == "" && s.claim != inConversion
 	}
 	return logDirs == 1 && s.claim != noClaim && s.claim != inConversion
+}
+
+// guards reports whether the directory is the one that the import of a node has left to Kafka. It has that node's directory ID.
+func (s surveyed) guards(node *Meta) bool {
+	return s.meta != nil && node != nil && s.meta.DirectoryID == node.DirectoryID && s.leftToKafka(1)
 }
 
 // claim ranks the directories without an identity, to choose the metadata directory among them.

@@ -18,7 +18,7 @@ func TestSurvey(t *testing.T) {
 		for path, meta := range map[string]*Meta{
 			"/main": {DirectoryID: [16]byte{1}}, "/second": {DirectoryID: [16]byte{2}, Owner: [16]byte{1}},
 			"/copy": {DirectoryID: [16]byte{2}, Owner: [16]byte{1}}, "/other": {DirectoryID: [16]byte{3}},
-			"/third": {DirectoryID: [16]byte{4}, Owner: [16]byte{1}},
+			"/third": {DirectoryID: [16]byte{4}, Owner: [16]byte{1}}, "/guard": {DirectoryID: [16]byte{1}, Guarded: true},
 		} {
 			if err := errors.Join(mem.Mkdir(path), SaveMeta(mem, path, meta)); err != nil {
 				t.Fatal(err)
@@ -44,6 +44,8 @@ func TestSurvey(t *testing.T) {
 			{"/a", "/a,/a/disk1,/a-1,/b/disk-1", "/a"},
 			{"/a", "/a/disk-1,/a/disk-2", "/a"},
 			{"/main", "/main,/second,/copy", "the same directory.id"},
+			{"/guard", "/main", "/main"},
+			{"/main", "/guard", "swap their mount points"},
 			{"/main", "/main,/other", "identity of a node"},
 			{"/second", "/second,/third", "none of"},
 		} {
