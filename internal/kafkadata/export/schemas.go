@@ -29,8 +29,8 @@ type SchemaEncoder func(records []coordinator.Record, leaderEpoch int32) ([]byte
 
 // SchemaDifferences lists the subjects in which Confluent's registry treats producers differently; see checkSchemas.
 type SchemaDifferences struct {
-	Unnormalized, Placeholders []string
-	Respelled                  []int32 // schema IDs
+	Unnormalized, Placeholders, EmptyMetadata []string
+	Respelled                                 []int32 // schema IDs
 }
 
 // registryPartition returns the zero value, whose ISR is empty, if the registry was never used.
@@ -112,8 +112,12 @@ func (n *Node) checkSchemas(r *report, image *kraft.Image) {
 			"in a further subject with error 42205", ids[:min(len(ids), 10)], len(ids)),
 			"then give that subject a property in defaultMetadata, with which the schema gets a new ID")
 	}
+	for _, name := range differences.EmptyMetadata {
+		r.add(kafkadata.Changed, "subject "+name, "Confluent distinguishes empty metadata from none, so producers can get another ID there",
+			"if producers have auto.register.schemas=false, register their schemas again after the load")
+	}
 	for _, name := range differences.Unnormalized {
-		r.add(kafkadata.Changed, "subject "+name, "it has normalize=true, so Confluent's lookups miss its versions that are not normalized",
+		r.add(kafkadata.Changed, "subject "+name, "it has normalize=true, so Confluent's lookups miss any of its versions that is not normalized",
 			"if producers have auto.register.schemas=false, register their schemas again after the load")
 	}
 	if err != nil {

@@ -54,7 +54,8 @@ func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level)
 	}
 	var out lines
 	var highest int32
-	emptyMetadata, respelled := versionsWithEmptyMetadata(s), map[int32]bool{}
+	emptyMetadata, affected := versionsWithEmptyMetadata(s)
+	respelled := map[int32]bool{}
 	for subject := range s.Subjects("", state.All) {
 		for _, v := range s.Versions(subject, state.All) {
 			value, isRespelled := valueOf(s, v, emptyMetadata[v])
@@ -80,7 +81,8 @@ func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level)
 		out.settings(s, &subject)
 	}
 	return out.Bytes(), Differences{
-		Unnormalized: unnormalizedSubjects(s), Placeholders: subjectsWithPlaceholders(s), Respelled: slices.Sorted(maps.Keys(respelled)),
+		Unnormalized: unnormalizedSubjects(s), Placeholders: subjectsWithPlaceholders(s), EmptyMetadata: affected,
+		Respelled: slices.Sorted(maps.Keys(respelled)),
 	}, nil
 }
 

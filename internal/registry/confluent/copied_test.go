@@ -12,7 +12,13 @@ import (
 )
 
 // exportAfter returns the exported content of each submission. Those with an ID are copies.
-func exportAfter(t *testing.T, submissions ...state.Submission) (contents []state.Content, _ Differences) {
+func exportAfter(t *testing.T, submissions ...state.Submission) ([]state.Content, Differences) {
+	t.Helper()
+	return exportWith(t, "{}", submissions...)
+}
+
+// exportWith is exportAfter with global settings, which follow the submissions.
+func exportWith(t *testing.T, config string, submissions ...state.Submission) (contents []state.Content, _ Differences) {
 	t.Helper()
 	log := records()
 	var versions []string
@@ -36,7 +42,7 @@ func exportAfter(t *testing.T, submissions ...state.Submission) (contents []stat
 		}
 		log, versions = append(log, added...), append(versions, fmt.Sprint(v.Subject, v.Number))
 	}
-	file, differences, err := Encode(log, 0, "")
+	file, differences, err := Encode(append(log, records("config/0/ "+config)...), 0, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,21 +79,29 @@ func TestCopiedEmptyMetadataIsExportedUnlessSerializersWouldMissTheSchema(t *tes
 		return state.Submission{Subject: subject, ID: id, Content: state.Content{Text: text, Metadata: metadata}}
 	}
 	for name, c := range map[string]struct {
-		later []state.Submission
-		want  string // whether each version has metadata
+		later  []state.Submission
+		config string
+		want   string // whether each version has metadata, and the reported subjects
 	}{
-		"unchanged":          {nil, "[true]"},
-		"inherited metadata": {[]state.Submission{send("a", 2, `"int"`, owner)}, "[true true]"},
-		"later version":      {[]state.Submission{send("a", 0, `"long"`, nil)}, "[false false]"},
-		"shared twin":        {[]state.Submission{send("a", 2, `"int"`, nil), send("b", 0, `"int"`, nil)}, "[true false false]"},
+		"unchanged":          {nil, "{}", "[true] []"},
+		"default metadata":   {nil, `{"defaultMetadata":{"properties":{"a":"b"}}}`, "[false] [a]"},
+		"default rules":      {nil, `{"defaultRuleSet":{"domainRules":[{"name":"r"}]}}`, "[false] [a]"},
+		"inherited metadata": {[]state.Submission{send("a", 2, `"int"`, owner)}, "{}", "[true true] []"},
+		"later version":      {[]state.Submission{send("a", 0, `"long"`, nil)}, "{}", "[false false] [a]"},
+		"not copied":         {[]state.Submission{send("b", 0, `"long"`, empty)}, "{}", "[true false] [b]"},
+		"shared twin":        {[]state.Submission{send("a", 2, `"int"`, nil), send("b", 0, `"int"`, nil)}, "{}", "[true false false] []"},
+		"twin in another subject": {
+			[]state.Submission{send("a", 2, `"int"`, nil), send("b", 1, `"int"`, empty), send("b", 0, `"long"`, nil)},
+			"{}", "[true false false false] [b]",
+		},
 	} {
-		contents, _ := exportAfter(t, slices.Insert(c.later, 0, send("a", 1, `"int"`, empty))...)
+		contents, differences := exportWith(t, c.config, slices.Insert(c.later, 0, send("a", 1, `"int"`, empty))...)
 		var got []bool
 		for _, content := range contents {
 			got = append(got, content.Metadata != nil)
 		}
-		if fmt.Sprint(got) != c.want {
-			t.Errorf("%s: got %v, want %s", name, got, c.want)
+		if fmt.Sprint(got, differences.EmptyMetadata) != c.want {
+			t.Errorf("%s: got %v %v, want %s", name, got, differences.EmptyMetadata, c.want)
 		}
 	}
 }
@@ -99,5 +113,13 @@ func TestAllVersionsOfAnIDAreExportedWithOneText(t *testing.T) {
 	got, _ := exportAfter(t, state.Submission{Subject: "a", ID: 1, Content: empty}, state.Submission{Subject: "b", Content: plain})
 	if got[0].Text != got[1].Text {
 		t.Errorf("got %q and %q", got[0].Text, got[1].Text)
+	}
+}
+
+func TestARestoredTextIsReportedIfItsSubjectNormalizes(t *testing.T) {
+	relative := state.Content{Type: schema.Protobuf, Text: `syntax = "proto3"; message M { M m = 1; }`}
+	_, differences := exportWith(t, `{"normalize":true}`, state.Submission{Subject: "a", ID: 1, Content: relative})
+	if !slices.Equal(differences.Unnormalized, []string{"a"}) {
+		t.Errorf("got %v", differences)
 	}
 }

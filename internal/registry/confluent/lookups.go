@@ -12,8 +12,9 @@ import (
 
 // Differences lists the subjects in which Confluent's registry treats producers differently.
 type Differences struct {
-	Unnormalized []string // its lookups miss a version
-	Placeholders []string // it can reject the producers' Protobuf file, which lacks a version's placeholder messages
+	Unnormalized  []string // its lookups miss a version
+	Placeholders  []string // it can reject the producers' Protobuf file, which lacks a version's placeholder messages
+	EmptyMetadata []string // its lookups can miss a version or find another, because they distinguish empty metadata from none
 	// Respelled has the IDs whose GUID derives from another form of the schema. Confluent rejects that form in a further subject.
 	Respelled []int32
 }
@@ -35,12 +36,15 @@ func subjectsWithPlaceholders(s *state.State) (subjects []string) {
 	return subjects
 }
 
-// unnormalizedSubjects returns the subjects that normalize, but have a live version that is not in normal form. Chronik's
+// unnormalizedSubjects returns the subjects that normalize, but have a live version that may not be in normal form. Chronik's
 // lookups find such a version. Confluent's do not, because they normalize only the schema in the request. Exporting the
 // normal form instead would change the order of the fields for consumers such as Kafka Connect.
 func unnormalizedSubjects(s *state.State) (subjects []string) {
 	unnormalized := func(v *state.Version) bool {
 		stored := s.SchemaOf(v)
+		if stored.Source != nil { // only Confluent's printer can tell whether the restored text is its normal form
+			return true
+		}
 		parsed, err := s.Parse(stored, nil)
 		sorted := slices.IsSortedFunc(stored.References, func(a, b state.Reference) int { return strings.Compare(a.Name, b.Name) })
 		return !sorted || err == nil && parsed.Normalized() != stored.Text
@@ -54,36 +58,60 @@ func unnormalizedSubjects(s *state.State) (subjects []string) {
 	return subjects
 }
 
-// versionsWithEmptyMetadata returns the versions to export with empty metadata. Confluent distinguishes it from none, which is what
-// serializers send. If they find no such version, Confluent repeats their lookup with the metadata and rules of the latest version.
-func versionsWithEmptyMetadata(s *state.State) map[*state.Version]bool {
+// versionsWithEmptyMetadata returns the versions to export with empty metadata, and Differences.EmptyMetadata.
+func versionsWithEmptyMetadata(s *state.State) (_ map[*state.Version]bool, affected []string) {
 	twins, selected := twinIDs(s), map[*state.Version]bool{}
-	hadEmpty := func(v *state.Version) bool {
-		stored := s.SchemaOf(v)
-		if !v.EmptyMetadata || stored.Metadata != nil {
-			return false
-		}
-		original, known := stored.AsCopied()
-		return s.HasForeignGUID(stored) && (!known || original.Metadata != nil)
-	}
 	for subject := range s.Subjects("", state.All) {
-		live := s.Versions(subject, state.Live)
-		inheriting := map[string]bool{} // the texts that the repeated lookup finds
-		inherits := len(live) > 0 && (s.SchemaOf(live[len(live)-1]).Metadata != nil || hadEmpty(live[len(live)-1]))
-		for _, v := range live {
-			stored, inherited := s.SchemaOf(v), s.SchemaOf(live[len(live)-1])
-			if inherits && reflect.DeepEqual(stored.Metadata, inherited.Metadata) && reflect.DeepEqual(stored.RuleSet, inherited.RuleSet) {
-				inheriting[textWithReferences(stored)] = true
-			}
-		}
+		found, isAffected := foundBySerializers(s, subject), false
 		for _, v := range s.Versions(subject, state.All) {
 			stored := s.SchemaOf(v)
+			harmless := v.Deleted || found[textWithReferences(stored)]
 			// Without its own GUID, one version that lacks the metadata would take the GUID of the twin, and thereby its lookups.
-			isTwin := twins[v.ID] && (v.EmptyMetadata || stored.HasDerivedGUID())
-			selected[v] = isTwin || hadEmpty(v) && (v.Deleted || inheriting[textWithReferences(stored)])
+			forced := twins[v.ID] && stored.HasDerivedGUID()
+			isTwin := twins[v.ID] && v.EmptyMetadata && (harmless || stored.RuleSet != nil)
+			selected[v] = forced || isTwin || harmless && hadEmptyMetadata(s, v)
+			if !v.Deleted && stored.Metadata == nil && (selected[v] != v.EmptyMetadata || selected[v] && !harmless) {
+				isAffected = true
+			}
+		}
+		if isAffected {
+			affected = append(affected, subject)
 		}
 	}
-	return selected
+	return selected, affected
+}
+
+// hadEmptyMetadata reports whether the GUID of a copied version may cover its empty metadata.
+func hadEmptyMetadata(s *state.State, v *state.Version) bool {
+	stored := s.SchemaOf(v)
+	if !v.EmptyMetadata || stored.Metadata != nil {
+		return false
+	}
+	original, known := stored.AsCopied()
+	return s.HasForeignGUID(stored) && (!known || original.Metadata != nil)
+}
+
+// foundBySerializers returns the texts that serializers find in a subject even if its copied versions keep their empty metadata.
+// They send no metadata and no rules. If no version matches that, Confluent repeats the lookup with the inherited ones.
+func foundBySerializers(s *state.State, subject string) map[string]bool {
+	live, found := s.Versions(subject, state.Live), map[string]bool{}
+	if len(live) == 0 {
+		return nil
+	}
+	metadata, rules := s.Inherited(subject)
+	hasInherited := func(v *state.Version) bool {
+		return reflect.DeepEqual(s.SchemaOf(v).Metadata, metadata) && reflect.DeepEqual(s.SchemaOf(v).RuleSet, rules)
+	}
+	latest := live[len(live)-1]
+	inheritsEmpty := hadEmptyMetadata(s, latest) && hasInherited(latest)
+	for _, v := range live {
+		stored := s.SchemaOf(v)
+		isBare := !v.EmptyMetadata && stored.Metadata == nil && stored.RuleSet == nil
+		if isBare || hasInherited(v) && (metadata != nil || inheritsEmpty && v.EmptyMetadata) {
+			found[textWithReferences(stored)] = true
+		}
+	}
+	return found
 }
 
 func textWithReferences(s *state.Schema) string { return fmt.Sprint(s.References, s.Text) }

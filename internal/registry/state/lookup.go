@@ -160,6 +160,12 @@ func (s *State) completedWith(c *candidate, sub *Submission, config Config) *can
 	return &full
 }
 
+// Inherited returns the metadata and the rules that a registration without either gets in a subject.
+func (s *State) Inherited(subject string) (*Metadata, *RuleSet) {
+	c := s.completed(new(candidate), &Submission{Subject: subject})
+	return c.Metadata, c.RuleSet
+}
+
 // Lookup returns the version of a subject that has a schema. Among equally good ones, it returns the newest.
 func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version, error) {
 	if err := s.CheckSubject(sub.Subject, f); err != nil {
