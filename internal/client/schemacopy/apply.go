@@ -65,7 +65,12 @@ func (p *Plan) Apply(ctx context.Context, destination *subjects.Client) error {
 		return err
 	}
 	p.Settings = slices.DeleteFunc(p.Settings, func(s Setting) bool { return len(s.Config) == 0 && s.Mode == "" })
-	if err := p.finishIncomplete(ctx, destination); err != nil {
+	err := p.finishIncomplete(ctx, destination)
+	if errors.Is(err, ErrIncomplete) && p.to.retired == nil { // another product can also drop parts of what it has accepted
+		_, errRead := p.readLosses(ctx, destination)
+		return cmp.Or(errRead, err)
+	}
+	if err != nil {
 		return err
 	}
 	return p.verify(ctx, destination)
@@ -310,14 +315,24 @@ func (p *Plan) importReservation(ctx context.Context, destination *subjects.Clie
 	return destination.Import(ctx, subjects.Entry{Version: v})
 }
 
+// readLosses reads the destination after the writes, and reports the GUIDs and rules that it has not stored.
+func (p *Plan) readLosses(ctx context.Context, destination *subjects.Client) (*snapshot, error) {
+	to, err := readDestination(ctx, destination, p.from)
+	if err != nil {
+		return nil, err
+	}
+	p.warnOfDerivedGUIDs(to)
+	p.Omitted = append(p.Omitted, p.from.omitDroppedRules(to)...)
+	p.omitDroppedRuleSettings(to)
+	return to, nil
+}
+
 // verify detects a destination that accepts an import, but stores something else.
 func (p *Plan) verify(ctx context.Context, destination *subjects.Client) error {
-	to, err := readDestination(ctx, destination, p.from)
+	to, err := p.readLosses(ctx, destination)
 	if err != nil {
 		return err
 	}
-	p.warnOfDerivedGUIDs(to)
-	p.Omitted = p.from.omitDroppedRules(to)
 	switch rest := newPlan(p.from, to); {
 	case len(rest.Conflicts) > 0:
 		err = errors.New(rest.Conflicts[0])
@@ -327,8 +342,6 @@ func (p *Plan) verify(ctx context.Context, destination *subjects.Client) error {
 		err = fmt.Errorf("%v is missing", keyOf(rest.Imports[0]))
 	case len(rest.Deletions) > 0:
 		err = fmt.Errorf("%v is not soft-deleted", keyOf(rest.Deletions[0]))
-	case len(rest.Settings) > 0 && (rest.Settings[0].Config["defaultRuleSet"] != nil || rest.Settings[0].Config["overrideRuleSet"] != nil):
-		err = fmt.Errorf("the rules of %s: %w", describe(rest.Settings[0].Subject), errDroppedRules)
 	case len(rest.Settings) > 0:
 		err = fmt.Errorf("%s has other settings", describe(rest.Settings[0].Subject))
 	case len(p.Omitted) > 0:
@@ -339,11 +352,12 @@ func (p *Plan) verify(ctx context.Context, destination *subjects.Client) error {
 	return fmt.Errorf("the destination differs from the source after the copy: %w", err)
 }
 
-// warnOfDerivedGUIDs reports the imports for which another registry than Chronik has ignored the source's GUID.
+// warnOfDerivedGUIDs reports the IDs for which another registry than Chronik has ignored the source's GUID. It includes those of
+// earlier copies, which may have been interrupted before this warning.
 func (p *Plan) warnOfDerivedGUIDs(to *snapshot) {
 	ids := map[int]bool{}
-	for _, v := range p.Imports {
-		if to.retired == nil && hasOtherGUID(v, to.versions[keyOf(v)]) {
+	for k, v := range p.from.versions {
+		if to.retired == nil && to.versions[k].ID == v.ID && hasOtherGUID(v, to.versions[k]) {
 			ids[v.ID] = true
 		}
 	}

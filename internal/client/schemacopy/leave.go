@@ -1,7 +1,6 @@
 package schemacopy
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -67,31 +66,6 @@ func (p *Plan) adaptProtobuf() {
 	}
 }
 
-// adaptEmptyMetadata gives all imports of an ID either empty metadata or none, because Confluent treats those as different schemas.
-// Serializers send none, so a new ID keeps empty metadata only if it would otherwise equal another ID of its subject.
-func (p *Plan) adaptEmptyMetadata() {
-	const empty = "{}"
-	needsEmpty := map[int]bool{}
-	for _, v := range p.Imports {
-		isTwin := func(other subjects.Entry) bool {
-			return len(other.Metadata) == 0 && other.ID != v.ID && other.Text == v.Text && sameContent(p.from, v, p.from, other)
-		}
-		if string(v.Metadata) == empty && slices.ContainsFunc(p.from.subjects[v.Subject].versions, isTwin) {
-			needsEmpty[v.ID] = true
-		}
-	}
-	for _, v := range p.to.versions { // an ID keeps its form
-		needsEmpty[v.ID] = string(v.Metadata) == empty
-	}
-	for i, v := range p.Imports {
-		if needsEmpty[v.ID] {
-			p.Imports[i].Metadata = json.RawMessage(empty)
-		} else if string(v.Metadata) == empty {
-			p.Imports[i].Metadata = nil
-		}
-	}
-}
-
 var errDroppedRules = errors.New("the destination has not stored them, as in Confluent's community edition, so its clients do not run them; " +
 	"if you need the rules, copy to an empty registry that supports them")
 
@@ -120,4 +94,18 @@ func (s *snapshot) omitDroppedRules(to *snapshot) []error {
 		return nil
 	}
 	return []error{fmt.Errorf("the rules of the schema IDs %s: %w", someIDs(dropped), errDroppedRules)}
+}
+
+// omitDroppedRuleSettings removes the rules from the plan that the destination has accepted as settings, but has not stored.
+func (p *Plan) omitDroppedRuleSettings(to *snapshot) {
+	for _, s := range p.Settings {
+		for _, setting := range []string{"defaultRuleSet", "overrideRuleSet"} {
+			if s.Config[setting] != nil && to.subjects[s.Subject].config[setting] == nil {
+				if !sameValue(s.Config[setting], nil) {
+					p.Omitted = append(p.Omitted, fmt.Errorf("the rules in %s of %s: %w", setting, describe(s.Subject), errDroppedRules))
+				}
+				p.dropSetting(s.Subject, setting)
+			}
+		}
+	}
 }

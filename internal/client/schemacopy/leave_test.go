@@ -1,6 +1,7 @@
 package schemacopy
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -88,15 +89,36 @@ func TestDroppedRulesDoNotStopALaterCopy(t *testing.T) {
 }
 
 func TestAWarningNamesASharedIDOnce(t *testing.T) {
-	p, to := new(Plan), newSnapshot()
+	p, to := &Plan{from: newSnapshot()}, newSnapshot()
 	for _, name := range []string{"a", "b"} {
 		sent := subjects.Entry{Version: avroVersion(name, 4, `"int"`)}
 		stored := sent
 		sent.GUID, stored.GUID = "sent", "derived"
-		p.Imports, to.versions[keyOf(stored)] = append(p.Imports, sent), stored
+		p.from.versions[keyOf(sent)], to.versions[keyOf(stored)] = sent, stored
 	}
 	p.warnOfDerivedGUIDs(to)
 	if len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0], "IDs 4;") {
 		t.Errorf("got %q", p.Warnings)
+	}
+}
+
+func TestAnIncompleteCopyReportsWhatTheDestinationHasDropped(t *testing.T) {
+	sent, stored := avroVersion("a", 1, `"int"`), avroVersion("a", 1, `"int"`)
+	sent.GUID, stored.GUID, sent.RuleSet = "sent", "derived", []byte(`{"domainRules":[{"name":"r"}]}`)
+	source := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}, "/config": subjects.Config{"defaultRuleSet": sent.RuleSet}}, sent)
+	destination := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}, "/config": subjects.Config{}}, stored)
+	plan, err := Prepare(t.Context(), source, destination)
+	if err != nil {
+		t.Fatal(err)
+	}
+	plan.ReservedID = 0
+	err = plan.Apply(t.Context(), destination)
+	if !errors.Is(err, ErrIncomplete) {
+		t.Fatalf("got %v", err)
+	}
+	for _, want := range []string{"other GUIDs for the schema IDs 1;", "the rules of the schema IDs 1:", "the rules in defaultRuleSet"} {
+		if got := fmt.Sprint(plan.Warnings, plan.Omitted); strings.Count(got, want) != 1 {
+			t.Errorf("want %q once in %s", want, got)
+		}
 	}
 }
