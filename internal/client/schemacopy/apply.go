@@ -156,6 +156,10 @@ func (p *Plan) writeVersions(ctx context.Context, destination *subjects.Client) 
 			return fmt.Errorf("cannot import %v: %w", keyOf(v), err)
 		}
 	}
+	err := p.recheckRelease(ctx, destination)
+	if err != nil {
+		return err
+	}
 	for _, v := range p.Deletions { // Chronik has imported some as deleted, and no longer finds them
 		if _, err := destination.DeleteVersion(ctx, v.Subject, v.Number, false); isRejection(err) {
 			p.Omitted = append(p.Omitted, fmt.Errorf("the deletion of %v: %w", keyOf(v), err))

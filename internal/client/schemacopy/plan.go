@@ -132,7 +132,12 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 			return nil, err
 		}
 	}
-	return newPlan(from, to), nil
+	p := newPlan(from, to)
+	err = p.checkRelease(ctx, destination)
+	if errors.Is(err, errOldDestination) {
+		return nil, fmt.Errorf("%w; upgrade all nodes, run 'chronik-server cluster upgrade', and repeat the copy", err)
+	}
+	return p, err
 }
 
 func newPlan(from, to *snapshot) *Plan {

@@ -21,7 +21,10 @@ func fixedRegistry(t *testing.T, responses map[string]any, versions ...subjects.
 		responses[fmt.Sprint("/schemas/ids/", v.ID)] = v
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		response, found := responses[r.URL.RequestURI()]
+		response, found := responses[r.Method+" "+r.URL.Path]
+		if !found {
+			response, found = responses[r.URL.RequestURI()]
+		}
 		if !found {
 			response, found = responses[r.URL.Path]
 		}

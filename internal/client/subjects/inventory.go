@@ -117,6 +117,16 @@ func (c *Client) IsRetired(ctx context.Context, v Version) (bool, error) {
 	return result.Retired, err
 }
 
+// IgnoresCopied reports whether a Chronik registry runs release 0.4.0, which treats an Import like a manual import. Only that
+// release rejects the method of IsRetired.
+func (c *Client) IgnoresCopied(ctx context.Context) (bool, error) {
+	err := c.doOptional(ctx, http.MethodPost, "/chronik/retired-ids", Version{ID: 1, Schema: Schema{Text: `"null"`}}, new(struct{}))
+	if isUnsupported(err) {
+		return Status(err) == http.StatusMethodNotAllowed, nil
+	}
+	return false, err
+}
+
 // IsKarapace reports whether the registry is Karapace, which names itself in its health check.
 func (c *Client) IsKarapace(ctx context.Context) (bool, error) {
 	var health struct {
