@@ -6,8 +6,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
-	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
@@ -35,12 +36,15 @@ func (p *Plan) adaptEmptyMetadata() {
 	isAffected := func(v subjects.Entry) bool {
 		return !v.Deleted && (needsEmpty[v.ID] != hasEmptyMetadata(v) || needsEmpty[v.ID] && !p.from.keepsLookup(v, needsEmpty))
 	}
-	affected := slices.DeleteFunc(p.changedSubjects(), func(name string) bool {
-		return !slices.ContainsFunc(p.from.subjects[name].versions, isAffected)
-	})
+	var affected []string
+	for _, name := range p.changedSubjects() {
+		if slices.ContainsFunc(p.from.subjects[name].versions, isAffected) {
+			affected = append(affected, strconv.Quote(name))
+		}
+	}
 	if len(affected) > 0 {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("Confluent distinguishes empty metadata from none, so producers of the subjects %s "+
-			"can get another ID there; if they have auto.register.schemas=false, register their schemas again", client.Some(affected)))
+			"can get another ID there; if they have auto.register.schemas=false, register their schemas again", strings.Join(affected, ", ")))
 	}
 }
 

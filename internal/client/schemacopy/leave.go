@@ -93,7 +93,8 @@ func (s *snapshot) omitDroppedRules(to *snapshot) []error {
 	if len(dropped) == 0 {
 		return nil
 	}
-	return []error{fmt.Errorf("the rules of the schema IDs %s: %w", someIDs(dropped), errDroppedRules)}
+	return []error{fmt.Errorf("the rules of the schema IDs %s: %w; producers of the same schemas without rules can now get these IDs",
+		someIDs(dropped), errDroppedRules)}
 }
 
 // omitDroppedRuleSettings removes the rules from the plan that the destination has accepted as settings, but has not stored.

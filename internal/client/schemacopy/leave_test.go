@@ -116,7 +116,7 @@ func TestAnIncompleteCopyReportsWhatTheDestinationHasDropped(t *testing.T) {
 	if !errors.Is(err, ErrIncomplete) {
 		t.Fatalf("got %v", err)
 	}
-	for _, want := range []string{"other GUIDs for the schema IDs 1;", "the rules of the schema IDs 1:", "the rules in defaultRuleSet"} {
+	for _, want := range []string{"other GUIDs for the schema IDs 1;", "the rules of the schema IDs 1:", "the rules in defaultRuleSet", "get these IDs"} {
 		if got := fmt.Sprint(plan.Warnings, plan.Omitted); strings.Count(got, want) != 1 {
 			t.Errorf("want %q once in %s", want, got)
 		}
