@@ -29,21 +29,25 @@ const NormalLagSeconds = 10
 // gets its own note, because it needs its own reset.
 func (d *Description) Notes(conditions ...Condition) (notes []string) {
 	for _, condition := range conditions {
-		var affected []Partition
+		var affected, copying []Partition
 		for _, p := range d.Partitions {
 			switch {
 			case p.Condition != condition:
 			case p.DivergedAt != nil:
 				notes = append(notes, p.explain(d.Type))
+			case p.AwaitsCopy:
+				copying = append(copying, p)
 			default:
 				affected = append(affected, p)
 			}
 		}
-		switch n := len(affected); {
-		case n == 1:
-			notes = append(notes, affected[0].explain(d.Type))
-		case n > 1:
-			notes = append(notes, fmt.Sprintf("%s (likewise in %s)", affected[0].explain(d.Type), client.Plural(n-1, "more partition")))
+		for _, alike := range [][]Partition{affected, copying} {
+			switch n := len(alike); {
+			case n == 1:
+				notes = append(notes, alike[0].explain(d.Type))
+			case n > 1:
+				notes = append(notes, fmt.Sprintf("%s (likewise in %s)", alike[0].explain(d.Type), client.Plural(n-1, "more partition")))
+			}
 		}
 	}
 	return notes
@@ -59,6 +63,10 @@ func (p Partition) explain(groupType string) string {
 	}
 	switch p.Condition {
 	case PastEnd:
+		if p.AwaitsCopy {
+			return fmt.Sprintf("offset %d is past the end of %s, which is %d, because its mirror has not caught up; "+
+				"do not start or reset the group here until it has", *p.Committed, name, *p.End)
+		}
 		return fmt.Sprintf("offset %d is past the end of %s, which is %d; the log was truncated or the commit is wrong; "+
 			"reset the offset, or the group may skip new records", *p.Committed, name, *p.End)
 	case BeforeStart:

@@ -5,22 +5,50 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/health"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 )
 
 // AddDivergence marks the partitions whose log has lost records below the committed offset, as in an unclean election.
 // New records reuse those offsets, so the lag looks normal once the log has grown past the commit. It needs AddLag, and
 // skips the offsets that were committed without a leader epoch.
 func (c Client) AddDivergence(ctx context.Context, d *Description) {
-	if len(d.commitEpochs) == 0 {
-		return
+	if len(d.commitEpochs) > 0 {
+		ends, _ := c.Admin.OffsetForLeaderEpoch(ctx, d.commitEpochs) // the lag already shows which leaders do not respond
+		d.setDivergence(ends)
 	}
-	ends, _ := c.Admin.OffsetForLeaderEpoch(ctx, d.commitEpochs) // the lag already shows which leaders do not respond
-	d.setDivergence(ends)
+	incomplete := c.incompleteCopies(ctx)
+	for i := range d.Partitions {
+		if p := &d.Partitions[i]; p.Condition == PastEnd && incomplete()[key{p.Topic, p.Partition}] {
+			p.DivergedAt, p.AwaitsCopy = nil, true
+		}
+	}
+}
+
+// incompleteCopies returns a lazy lookup of the partitions whose missing records a mirror will still copy. A reset there would
+// discard a valid offset, and stop the group from following the source.
+func (c Client) incompleteCopies(ctx context.Context) func() map[key]bool {
+	return sync.OnceValue(func() map[key]bool {
+		list, err := health.DescribeMirrors(ctx, c.Kafka, "")
+		if err != nil { // the broker may be Kafka, or the user may lack DESCRIBE on the cluster
+			return nil
+		}
+		incomplete := map[key]bool{}
+		for _, d := range list {
+			for _, t := range mirrors.Of(d).Topics {
+				for _, p := range t.Incomplete() {
+					incomplete[key{t.Name, p.Partition}] = t.State != mirrors.Stopped
+				}
+			}
+		}
+		return incomplete
+	})
 }
 
 func (d *Description) setDivergence(ends kadm.OffsetsForLeaderEpochs) {
@@ -58,6 +86,7 @@ func (c Client) ListDiverged(ctx context.Context) ([]string, error) {
 		})
 	}
 	var diverged []string
+	incomplete := c.incompleteCopies(ctx)
 	for _, req := range epochRequests(commits) {
 		ends, err := c.Admin.OffsetForLeaderEpoch(ctx, req)
 		failure = cmp.Or(failure, unexpected(err))
@@ -65,7 +94,7 @@ func (c Client) ListDiverged(ctx context.Context) ([]string, error) {
 			for partition, end := range partitions {
 				failure = cmp.Or(failure, unexpected(end.Err))
 				for _, commit := range commits[key{topic, partition}][req[topic][partition]] {
-					if endsBelow(end, commit.offset) {
+					if endsBelow(end, commit.offset) && !incomplete()[key{topic, partition}] {
 						diverged = append(diverged, commit.group)
 					}
 				}

@@ -31,6 +31,7 @@ type Partition struct {
 	Condition  Condition `json:"condition,omitempty"`
 	Start      *int64    `json:"logStart,omitempty"`   // only with BeforeStart
 	DivergedAt *int64    `json:"divergedAt,omitempty"` // the first lost offset; only with Diverged or PastEnd
+	AwaitsCopy bool      `json:"awaitsCopy,omitempty"` // only with PastEnd: a mirror has not caught up yet
 }
 
 type key struct {

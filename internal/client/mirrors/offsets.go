@@ -39,3 +39,9 @@ func BelowStart(ctx context.Context, admin *kadm.Client, topics []string) (group
 	slices.Sort(affected)
 	return slices.Compact(groups), slices.Compact(affected), err
 }
+
+// Incomplete returns the partitions of a read-only topic that have not caught up since they were created or truncated. A valid
+// offset can be past their end.
+func (t Topic) Incomplete() []Partition {
+	return slices.DeleteFunc(slices.Clone(t.Partitions), func(p Partition) bool { return t.Writable() || p.Seconds != nil })
+}
