@@ -363,7 +363,7 @@ func (c *connection) await(ctx context.Context, name string, topics []string, ob
 			return m, err
 		case err == nil:
 			observe(m)
-			pending := slices.DeleteFunc(slices.Clone(m.Topics), func(t mirrors.Topic) bool { return !slices.Contains(transient, t.State) })
+			pending := slices.DeleteFunc(slices.Clone(m.Topics), func(t mirrors.Topic) bool { return !t.In(transient...) })
 			if len(pending) == 0 {
 				return m, nil
 			}

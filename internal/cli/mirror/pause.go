@@ -63,7 +63,7 @@ func closedWithoutCutover(m mirrors.Mirror) bool {
 }
 
 func inStates(m mirrors.Mirror, states ...string) []string {
-	return topicNames(slices.DeleteFunc(slices.Clone(m.Topics), func(t mirrors.Topic) bool { return !slices.Contains(states, t.State) }))
+	return topicNames(slices.DeleteFunc(slices.Clone(m.Topics), func(t mirrors.Topic) bool { return !t.In(states...) }))
 }
 
 func (c *connection) change(action clusterv1.ChangeMirror_Action, done string, effect effect) func(*cobra.Command, []string) error {

@@ -65,6 +65,12 @@ type Topic struct {
 	Partitions          []Partition `json:"partitions"`
 }
 
+// In reports whether the topic is in one of the states. A truncation continues during a pause, so a topic can be in both.
+func (t Topic) In(states ...string) bool {
+	truncating := t.State == Paused && slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Phase == Truncating })
+	return slices.Contains(states, t.State) || truncating && slices.Contains(states, Truncating)
+}
+
 // Origin is the mirror of a topic.
 type Origin struct {
 	Mirror          string `json:"name"`

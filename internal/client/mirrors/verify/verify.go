@@ -183,8 +183,10 @@ func (v *verifier) describeLocal(ctx context.Context, topic string) (local, erro
 
 func (v *verifier) topic(ctx context.Context, t mirrors.Topic) error {
 	about := Finding{Topic: t.Name}
-	if t.State == mirrors.Truncating || t.State == mirrors.Opening {
-		return fmt.Errorf("it is %s; try again when that has finished", t.State)
+	for _, state := range []string{mirrors.Truncating, mirrors.Opening} {
+		if t.In(state) {
+			return fmt.Errorf("it is %s; try again when that has finished", state)
+		}
 	}
 	if t.State == mirrors.Stopped {
 		v.differ(about, "stopped: %s", t.Reason)
