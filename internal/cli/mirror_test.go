@@ -211,6 +211,33 @@ func TestAConflictWithARelatedTopicNeedsNoDeletion(t *testing.T) {
 	b.expect(0, "undid the cutover of 1 topic", "mirror undo dr orders --accept")
 }
 
+func TestAnUndoReportsWhatBecomesOfTheNamedGroups(t *testing.T) {
+	t.Parallel()
+	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")
+	a.expect(0, "", "topic create prices -c cleanup.policy=compact")
+	a.expect(0, "", "produce prices --key k one")
+	b.expect(0, "", "topic create local")
+	b.setSource("dr", a.at["PLAINTEXT"])
+	b.expect(0, "", "mirror create dr")
+	b.await(0, `prices +mirroring +\S+ +1 +0 +\ds`, "mirror describe dr")
+	b.expect(0, "", "mirror failover dr --yes")
+	b.expect(0, "", "produce prices --key k drill")
+	b.expect(0, "", "group reset app --topic prices --topic local --to-latest --execute")
+	b.expect(0, "", "mirror pause dr")
+	b.expect(0, "can skip input there: app;.*\n.*no effect on these groups: typo;", "mirror undo dr --revert-groups app,typo")
+	b.expect(0, "group app loses some offsets.*\nNothing", "mirror undo dr --revert-groups app")
+
+	const undo = "mirror undo dr --keep-groups app --accept"
+	b.expect(0, "warning: do not start the kept groups until the copy of prices", undo)
+	b.await(0, "offset 1 is past the end of prices-0, which is 0, because its mirror has not caught up", "group describe app")
+	if out := b.expect(0, "mirror dr", "cluster status"); strings.Contains(out, "lost records") {
+		t.Errorf("the status advises a reset:\n%s", out)
+	}
+	b.expect(0, "", "mirror resume dr")
+	b.expect(0, "", undo)
+	b.expect(0, "^one\n$", "consume prices")
+}
+
 func TestMirrorFailoverAndFailback(t *testing.T) {
 	t.Parallel()
 	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")

@@ -51,7 +51,8 @@ type reversal struct {
 	// UndecidedGroups must be named in --keep-groups or --revert-groups.
 	UndecidedGroups []string `json:"undecidedGroups"`
 
-	undo bool
+	undo         bool
+	revertGroups []string // as the operator has named them
 }
 
 // loss is the effect of a reversal on one partition.
@@ -69,8 +70,9 @@ func (l loss) name() string { return fmt.Sprintf("%s-%d", l.Topic, l.Partition) 
 // reverser has the flags and the request of a command that reverses topics.
 type reverser struct {
 	*connection
-	undo, accept bool
-	saveDir      string
+	undo, accept             bool
+	saveDir                  string
+	keepGroups, revertGroups []string
 	// send plans the reversal of some topics, or of all, and starts it with accept.
 	send func(ctx context.Context, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error)
 }
@@ -99,6 +101,7 @@ func (r *reverser) execute(cmd *cobra.Command, name string, topics []string) err
 			return err
 		}
 		if r.undo {
+			r.warnOfUnreverted(result)
 			if err := r.checkOtherTopics(ctx, name, result.Topics); err != nil {
 				return err
 			}
@@ -115,6 +118,11 @@ func (r *reverser) execute(cmd *cobra.Command, name string, topics []string) err
 			ctx, cancel := r.Limit(ctx, cmd)
 			defer cancel()
 			if _, err := r.await(ctx, name, reversed, func(mirrors.Mirror) {}, mirrors.Truncating); err != nil {
+				return err
+			}
+		}
+		if r.undo && r.accept {
+			if err := r.awaitKeptOffsets(ctx, cmd, result); err != nil {
 				return err
 			}
 		}
@@ -140,7 +148,7 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		Skipped: map[string]string{}, LocalOnly: client.NonNil(plan.GetLocalOnly()), Deletions: mirrors.Descriptions(plan.GetDeletions()), undo: r.undo,
 		SchemaChanges: mirrors.Texts(plan.GetSchemaChanges()), RevertedGroups: mirrors.Texts(plan.GetRevertedGroups()),
 		KeptGroups: mirrors.Texts(plan.GetKeptGroups()), ActiveGroups: mirrors.Texts(plan.GetActiveGroups()), ConfigChanges: []string{},
-		UndecidedGroups: mirrors.Texts(plan.GetUndecidedGroups()),
+		UndecidedGroups: mirrors.Texts(plan.GetUndecidedGroups()), revertGroups: r.revertGroups,
 	}
 	if plan.GetMirror().GetPaused() {
 		r.Warn(fmt.Sprintf("mirror %s is paused, and copies nothing until 'chronik-server mirror resume'", name))

@@ -62,6 +62,11 @@ func (r *reversal) table(t *command.Table) {
 	r.summary(t)
 }
 
+// kept omits the groups that keep some offsets despite --revert-groups.
+func (r *reversal) kept() []string {
+	return slices.DeleteFunc(slices.Clone(r.KeptGroups), func(group string) bool { return slices.Contains(r.revertGroups, group) })
+}
+
 func (r *reversal) groupLines(t *command.Table) {
 	for _, group := range r.RevertedGroups {
 		which := "the offsets"
@@ -70,10 +75,11 @@ func (r *reversal) groupLines(t *command.Table) {
 		}
 		t.Line("group %s loses %s that it has committed here", group, which)
 	}
-	for _, group := range r.KeptGroups {
+	kept := r.kept()
+	for _, group := range kept {
 		t.Line("group %s keeps its progress up to any cut", group)
 	}
-	if len(r.KeptGroups) > 0 {
+	if len(kept) > 0 {
 		t.Line("such a group does not repeat the work whose results are discarded; if only a drill has used it here, " +
 			"run 'chronik-server group delete' here once the mirror copies offsets again")
 	}

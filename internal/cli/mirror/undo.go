@@ -1,15 +1,20 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/groups"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/text"
@@ -32,7 +37,7 @@ func (c *connection) undo() *cobra.Command {
 			"members must have stopped. If a consumer group may not belong to the drill, for example because it has committed\n" +
 			"here before, you must name it in --keep-groups or --revert-groups.\n\n" +
 			"Without --accept, it only shows the records that would be lost or revived. With it, the command waits until every\n" +
-			"replica has truncated its log. It can be repeated after an interruption.\n\n" +
+			"replica has truncated its log, and the copies have reached the kept offsets. It can be repeated after an interruption.\n\n" +
 			saveHelp + "\n\n" +
 			"The exit code is 3 if a topic cannot become a copy, for example because the source has lost records that it has.",
 		Example: "  chronik-server mirror undo primary\n  chronik-server mirror undo primary --keep-groups reports,audit --save drill --accept",
@@ -40,12 +45,12 @@ func (c *connection) undo() *cobra.Command {
 	}
 	r := &reverser{connection: c, undo: true}
 	r.addFlags(cmd)
-	keep := cmd.Flags().StringSlice("keep-groups", nil, "consumer `groups` that run in this cluster, and keep their progress")
-	revert := cmd.Flags().StringSlice("revert-groups", nil, "consumer `groups` that lose their commits here, also those before the drill")
+	cmd.Flags().StringSliceVar(&r.keepGroups, "keep-groups", nil, "consumer `groups` that run in this cluster, and keep their progress")
+	cmd.Flags().StringSliceVar(&r.revertGroups, "revert-groups", nil, "consumer `groups` that lose their commits here, also those before the drill")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r.send = func(ctx context.Context, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
 			return mirrors.Undo(ctx, c.Kafka, &adminv1.UndoCutoverRequest{
-				Mirror: args[0], Topics: topics, Accept: accept, KeepGroups: groupIDs(*keep), RevertGroups: groupIDs(*revert),
+				Mirror: args[0], Topics: topics, Accept: accept, KeepGroups: groupIDs(r.keepGroups), RevertGroups: groupIDs(r.revertGroups),
 			})
 		}
 		return r.execute(cmd, args[0], args[1:])
@@ -88,6 +93,100 @@ func (r *reverser) awaitGroups(ctx context.Context, cmd *cobra.Command, topics [
 	}
 }
 
+// awaitKeptOffsets waits for the logs that the undo has emptied, such as compacted ones. A consumer that starts beyond the log
+// end fails or resets its position.
+func (r *reverser) awaitKeptOffsets(ctx context.Context, cmd *cobra.Command, result *reversal) error {
+	kept := slices.Concat(r.keepGroups, result.kept()) // the plan of a repeated command has no groups
+	if len(kept) == 0 {
+		return nil
+	}
+	slices.Sort(kept)
+	kept = slices.Compact(kept)
+	ctx, cancel := r.Limit(ctx, cmd)
+	defer cancel()
+	for noted := ""; ; {
+		var behind []mirrors.Topic
+		m, err := r.state(ctx, result.Name, nil)
+		if err == nil {
+			err = r.request(ctx, func(ctx context.Context) (err error) {
+				behind, err = r.behindGroups(ctx, m.Topics, kept)
+				return err
+			})
+		}
+		reason := fmt.Sprintf("do not start the kept groups until the copy of %s has reached their offsets, or they lose their position",
+			client.Some(topicNames(behind)))
+		switch {
+		case client.Denied(err) || errors.Is(err, kerr.ResourceNotFound):
+			return err
+		case err != nil:
+			reason = "cannot compare the kept offsets with the copies: " + client.ErrorText(err, "")
+		case len(behind) == 0:
+			return nil
+		case !slices.ContainsFunc(behind, func(t mirrors.Topic) bool { return t.State == mirrors.Mirroring }):
+			r.Warn(reason)
+			return nil
+		}
+		if reason != noted {
+			r.Notef("chronik-server: waiting: %s", reason)
+			noted = reason
+		}
+		if err := clock.Sleep(ctx, sessionPoll); err != nil {
+			return r.unfinished(ctx, []string{reason})
+		}
+	}
+}
+
+// behindGroups returns the topics with an incomplete partition that may end below an offset of the groups.
+func (r *reverser) behindGroups(ctx context.Context, topics []mirrors.Topic, names []string) ([]mirrors.Topic, error) {
+	topics = slices.DeleteFunc(topics, func(t mirrors.Topic) bool { return len(t.Incomplete()) == 0 })
+	if len(topics) == 0 {
+		return nil, nil
+	}
+	ops, highest := groups.Client{Kafka: r.Kafka, Admin: r.Admin}, kadm.Offsets{}
+	for name, g := range ops.FetchCommitted(ctx, names...) {
+		share := len(g.Fetched) == 0 && (g.Err == nil || errors.Is(g.Err, kerr.GroupIDNotFound))
+		if share {
+			g.Fetched, g.Err = ops.ShareStartOffsets(ctx, name)
+		}
+		if err := cmp.Or(g.Err, g.Fetched.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) && !client.Denied(err) {
+			return nil, err
+		}
+		g.Fetched.Each(func(o kadm.OffsetResponse) {
+			if share { // its reported start offset never exceeds the log end, so the copy must catch up
+				o.At = math.MaxInt64
+			}
+			highest.AddOffset(o.Topic, o.Partition, max(o.At, highest[o.Topic][o.Partition].At), -1)
+		})
+	}
+	return slices.DeleteFunc(topics, func(t mirrors.Topic) bool {
+		return !slices.ContainsFunc(t.Incomplete(), func(p mirrors.Partition) bool {
+			offset := highest[t.Name][p.Partition].At
+			return offset > 0 && (p.End == nil || *p.End < offset)
+		})
+	}), nil
+}
+
+// warnOfUnreverted names the groups to which --revert-groups applies only partly, or not at all.
+func (r *reverser) warnOfUnreverted(result *reversal) {
+	var kept, unchanged []string
+	for _, group := range r.revertGroups {
+		switch {
+		case slices.Contains(result.KeptGroups, group):
+			kept = append(kept, group)
+		case !slices.Contains(result.RevertedGroups, group):
+			unchanged = append(unchanged, group)
+		}
+	}
+	if len(kept) > 0 {
+		r.Warn(fmt.Sprintf("these groups keep their offsets in topics that stay writable or belong to another mirror, and can skip input there: %s; "+
+			"undo those topics too, or run 'chronik-server group reset' for them", text.Printable(client.Some(kept))))
+	}
+	if len(unchanged) > 0 {
+		r.Warn(fmt.Sprintf("--revert-groups has no effect on these groups: %s; check their offsets with 'chronik-server group describe'",
+			text.Printable(client.Some(unchanged))))
+	}
+}
+
 // checkOtherTopics covers the topics that an undo leaves writable. They may have been the input of the drill.
 func (r *reverser) checkOtherTopics(ctx context.Context, name string, topics []string) error {
 	m, err := r.state(ctx, name, nil)
@@ -102,11 +201,16 @@ func (r *reverser) checkOtherTopics(ctx context.Context, name string, topics []s
 
 // partialUndo returns the warning of checkOtherTopics, or "".
 func partialUndo(m mirrors.Mirror, topics []string) string {
-	left := slices.DeleteFunc(inStates(m, mirrors.FailedOver), func(name string) bool { return slices.Contains(topics, name) })
+	undone := func(name string) bool { return slices.Contains(topics, name) }
+	left := inStates(m, mirrors.FailedOver)
+	if promoted := inStates(m, mirrors.Promoted); slices.ContainsFunc(promoted, undone) {
+		left = append(left, promoted...)
+	}
+	left = slices.DeleteFunc(left, undone)
 	if len(topics) == 0 || len(left) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("groups can keep their progress in the topics that stay failed over (%s), and then do not repeat the work whose results are discarded; "+
+	return fmt.Sprintf("groups can keep their progress in the topics that stay writable (%s), and then do not repeat the work whose results are discarded; "+
 		"if those topics belong to the drill, undo them too", client.Some(left))
 }
 

@@ -85,4 +85,18 @@ func TestAnUndoNamesTheTopicsThatStayFailedOver(t *testing.T) {
 	if got := partialUndo(m, []string{"in", "out"}); got != "" {
 		t.Errorf("an undo of the whole drill warns of %q", got)
 	}
+	m.Topics[0].State = mirrors.Promoted
+	if got := partialUndo(m, []string{"out", "moved"}); !strings.Contains(got, "(in)") {
+		t.Errorf("an undo of one of two promotions warns of %q", got)
+	}
+}
+
+func TestAPauseDoesNotHideATruncation(t *testing.T) {
+	m := mirrors.Mirror{Topics: []mirrors.Topic{
+		{Name: "done", State: mirrors.Paused, Partitions: []mirrors.Partition{{Phase: "copying"}}},
+		{Name: "busy", State: mirrors.Paused, Partitions: []mirrors.Partition{{Phase: "copying"}, {Phase: "truncating"}}},
+	}}
+	if got := strings.Join(inStates(m, mirrors.Truncating), " "); got != "busy" {
+		t.Errorf("the truncating topics are %q, want busy", got)
+	}
 }

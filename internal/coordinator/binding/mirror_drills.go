@@ -45,7 +45,7 @@ func drillOf(img *metadata.Image, req *mirrorv1.RevertRequest) group.Drill {
 		if t == nil || t.Mirror.GetMirror() != req.GetMirror() || t.Mirroring() {
 			continue
 		}
-		topics[name] = group.DrillTopic{ID: t.ID, Undone: true, Aborted: firstAborted(t)}
+		topics[name] = group.DrillTopic{ID: t.ID, Undone: true, CutoverMillis: t.Mirror.GetSinceMs(), Aborted: firstAborted(t)}
 		cutover = min(cutover, t.Mirror.GetSinceMs())
 		if t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER {
 			failover = min(failover, t.Mirror.GetSinceMs())

@@ -18,10 +18,10 @@ import (
 
 // This file compares the progress of share groups with the start offsets that a mirror has copied.
 
-// shareMirror returns false unless the key's partition belongs to an existing mirror.
+// shareMirror returns false unless the key's partition belongs to an existing mirror, or has a failover that can be undone.
 func shareMirror(img *metadata.Image, key sharestate.Key) (sharestate.Mirror, bool) {
 	t, p := img.TopicByID(key.Topic), img.Partition(key.Topic, key.Partition)
-	if p == nil || img.Mirror(t.Mirror.GetMirror()) == nil {
+	if p == nil || img.Mirror(t.Mirror.GetMirror()) == nil && t.Mirror.GetState() != clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER {
 		return sharestate.Mirror{}, false
 	}
 	return sharestate.Mirror{
@@ -110,7 +110,11 @@ func (g *Groups) revertShareGroups(ctx context.Context, shard int32, drill group
 	for _, copied := range groups {
 		starts, keeps, err := g.copiedStarts(ctx, copied, drill)
 		id := []byte(copied.ID)
-		if keeps && validateOnly {
+		switch {
+		case !keeps || !validateOnly:
+		case drill.Decisions[copied.ID] == group.RevertCommits: // the decision cannot apply
+			resp.Undecided = append(resp.Undecided, id)
+		default:
 			resp.Kept = append(resp.Kept, id)
 		}
 		switch {

@@ -39,7 +39,7 @@ func (m *Machine) commit(now coordinator.Now, req CommitRequest, res *coordinato
 			Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata,
 			CommitMillis: now.Millis, ExpireMillis: -1,
 		}
-		m.markMirrored(req.Group, &c)
+		m.markMirrored(req.Group, &c, req.RetentionMillis >= 0)
 		if req.RetentionMillis >= 0 && c.Replaced == nil { // the record with an expiry time has no room for tags
 			c.ExpireMillis = now.Millis + req.RetentionMillis
 		}

@@ -45,12 +45,16 @@ func parseReplaced(b []byte) *Replaced {
 	}
 }
 
-// markMirrored sets Local and Replaced of an offset that a client commits.
-func (m *Machine) markMirrored(id string, c *Committed) {
+// markMirrored sets Local and Replaced of an offset that a client commits. A failover can still be undone after its mirror was
+// deleted. That state can last forever, so the marks then do not displace an expiry time.
+func (m *Machine) markMirrored(id string, c *Committed, expires bool) {
 	if m.o.Mirroring == nil {
 		return
 	}
 	mirrored, copying := m.o.Mirroring(c.Topic, c.Partition)
+	if !mirrored && !expires && m.o.FailoverPoint != nil {
+		_, mirrored = m.o.FailoverPoint(c.TopicPartition)
+	}
 	if !mirrored {
 		return
 	}
@@ -84,8 +88,9 @@ type Drill struct {
 type DrillTopic struct {
 	ID consumer.TopicID
 	// Undone is set if the topic becomes a copy again. Any other topic may have been the drill's input.
-	Undone      bool
-	SinceMillis int64 // the start of the drill
+	Undone        bool
+	SinceMillis   int64 // the start of the drill
+	CutoverMillis int64 // of an undone topic
 	// UntilMillis is the time of a failover that is not undone, or 0. Groups that start after it belong to that failover.
 	UntilMillis int64
 	// Aborted has by partition the first offset of the transactions that the undone failover has aborted. The source
@@ -147,14 +152,20 @@ func (d Drill) used(c *Committed) bool {
 }
 
 // passedAborted reports whether a group may have skipped records that the undo revives. That includes the offsets that look
-// like copies, because commits are not marked while the mirror is deleted.
+// like copies, because not all commits are marked while the mirror is deleted.
 func (d Drill) passedAborted(c *Committed) bool {
 	first, found := d.Topics[c.Topic].Aborted[c.Partition]
 	return found && c.Offset > first
 }
 
+// keepsUnmarked reports whether a kept offset looks like a copy, but is too recent for one. The mirror would replace it.
+func (d groupDrill) keepsUnmarked(c *Committed) bool {
+	t := d.Topics[c.Topic]
+	return d.decision == KeepCommits && t.Undone && c.Replaced == nil && c.CommitMillis > t.CutoverMillis
+}
+
 func (d groupDrill) changes(c *Committed) bool {
-	return d.reverts(c) || d.used(c) || d.passedAborted(c)
+	return d.reverts(c) || d.used(c) || d.passedAborted(c) || d.keepsUnmarked(c)
 }
 
 // concerns reports whether an offset can cover input whose results the undo discards.
@@ -164,6 +175,7 @@ func (d Drill) concerns(c *Committed) bool {
 
 // Reversion names the groups that the end of a drill affects.
 type Reversion struct {
+	// Kept includes the groups that the operator wants to revert, if they have commits outside the drill's topics.
 	Reverted, Kept, Undecided []string
 	// Active are the groups that would commit the drill's progress again.
 	Active []string
@@ -183,11 +195,28 @@ func (m *Machine) PlanRevert(drill Drill, answer func(Reversion, error)) coordin
 		case len(g.sortedOffsets(d.concerns)) > 0:
 			r.Undecided = append(r.Undecided, id)
 		}
+		if drill.Decisions[id] == RevertCommits && m.hasUncoveredCommit(g, drill) {
+			r.Kept = append(r.Kept, id)
+		}
 		if m.continuesDrill(id, d) {
 			r.Active = append(r.Active, id)
 		}
 	}
 	return coordinator.Result{Reads: true, Replies: []coordinator.Reply{func(err error) { answer(r, err) }}}
+}
+
+// hasUncoveredCommit reports whether a client has committed an offset that the undo cannot revert.
+func (m *Machine) hasUncoveredCommit(g *group, d Drill) bool {
+	for _, c := range g.offsets {
+		mirrored := false
+		if m.o.Mirroring != nil {
+			mirrored, _ = m.o.Mirroring(c.Topic, c.Partition)
+		}
+		if !d.covers(&c) && (c.Replaced != nil || !mirrored) {
+			return true
+		}
+	}
+	return false
 }
 
 // continuesDrill reports whether a group has a member or an open transaction that can commit the drill's progress again.
@@ -250,7 +279,10 @@ func (d groupDrill) revertedRecord(id string, c Committed) coordinator.Record {
 
 // keep returns an offset that outlasts the drill. Rewind then lowers it to the cut. The time of its first commit
 // remains, because the undo of an earlier failover can still revert it.
-func (d Drill) keep(c Committed) Committed {
+func (d groupDrill) keep(c Committed) Committed {
+	if d.keepsUnmarked(&c) {
+		c.Replaced, c.ExpireMillis = &Replaced{Offset: -1, LeaderEpoch: -1, Millis: c.CommitMillis}, -1
+	}
 	if d.passedAborted(&c) {
 		c.Offset, c.LeaderEpoch = d.Topics[c.Topic].Aborted[c.Partition], -1
 	}

@@ -69,7 +69,7 @@ func checkDecisions(req *adminv1.UndoCutoverRequest, groups *mirrorv1.RevertResp
 		}
 	}
 	for _, id := range req.GetRevertGroups() {
-		if has(groups.GetKept(), id) {
+		if has(groups.GetUndecided(), id) {
 			return invalidf("group %q is a share group; remove it from --revert-groups, and delete it here after the undo", id)
 		}
 	}
