@@ -70,7 +70,7 @@ func (r *report) saslSettings(c *config.Config, inKafkasForm map[config.Origin]b
 		for _, v := range c.Values() {
 			name := v.Property.Name
 			if isOfMechanism(name) && name != config.KerberosModule && !c.Given(prefix+name) {
-				r.changedDefault("Kafka ignores "+name+" without a listener", prefix+name, v.Shown())
+				r.changedDefault("Kafka ignores "+name+" without a listener", prefix+name, currentHandler(v.Shown()))
 			}
 		}
 		for _, mechanism := range config.Items(c.ForListener(l.Name, enabledMechanisms).Text) {

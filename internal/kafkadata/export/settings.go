@@ -176,6 +176,8 @@ func kafkaValue(kind config.Kind, name, value string) string {
 		if !slices.Contains([]string{"bidirectional", "upgrade", "downgrade", "disabled"}, strings.ToLower(strings.TrimSpace(value))) {
 			return "disabled"
 		}
+	case strings.HasSuffix(name, ".callback.handler.class"):
+		return currentHandler(value)
 	case name == perIPOverrides:
 		return kafkaOverrides(value)
 	case kind == config.KindClientMetrics && name == "match":
