@@ -153,7 +153,12 @@ func (p *Plan) checkState() error {
 		case p.blockIfDenied(err) != nil:
 			return fmt.Errorf("%w%s", err, o.offlineRemedy(dir))
 		}
-		if found, _ := vfs.Exists(p.fs, originals(dir)); found {
+		switch found, _ := vfs.Exists(p.fs, originals(dir)); {
+		case found && isClaimed(p.fs, dir): // the originals may be the only copy
+			p.Findings.block(dir, "it is still imported, but "+o.Data+" is not",
+				"list the directories that the node used last, or restore all of them from one backup")
+			content = nil // checkIdentity would take it for Kafka's
+		case found:
 			p.Findings.block(originals(dir), "it remains from an earlier import", "move it out of the directory")
 		}
 		p.identities[i] = content
@@ -173,6 +178,9 @@ func (p *Plan) resume() (err error) {
 	switch rest, err := j.locate(p.options.Others); {
 	case (j.MetadataDir != "") != p.options.Separate():
 		p.Findings.block("metadata.log.dir", "it has changed since the import was interrupted", "set it to "+cmp.Or(j.MetadataDir, j.dir))
+	case p.options.Separate() && !j.isMetadataDir(p.options.Metadata):
+		p.Findings.block(p.options.Metadata, "it is unreadable, or not the metadata.log.dir of the interrupted import",
+			"mount the volume that the import started with at "+j.MetadataDir)
 	case err != nil || len(rest) > 0:
 		p.Findings.block("log.dirs", "its directories have changed since the import was interrupted",
 			"mount and list those that the import started with: "+strings.Join(recorded.Chronik(), ", "))
@@ -190,14 +198,22 @@ func (p *Plan) checkCopies(j *journal) error {
 	if err != nil {
 		return fmt.Errorf("cannot resume the import: %w", err)
 	}
+	const remedy = "mount the disk that the import used last, or restore all of the node's directories from one backup"
+	copied, err := copyFromBefore(p.fs, p.options.Dirs)
+	if err != nil {
+		return err
+	}
+	if copied != "" {
+		p.Findings.block(copied, "it is a copy from before the import moved Kafka's files, and may lack records", remedy)
+		return nil
+	}
 	for i, other := range j.Others {
 		unmoved, err := j.unmoved(i + 1)
 		if err != nil {
 			return err
 		}
 		if j.allMoved() && unmoved != "" {
-			p.Findings.block(other.Path, "it lacks "+unmoved+", so it may be a copy from before the import moved Kafka's files",
-				"mount the disk that the import used last, or restore all of the node's directories from one backup")
+			p.Findings.block(other.Path, "it lacks "+unmoved+", so it may be a copy from before the import moved Kafka's files", remedy)
 		}
 	}
 	return nil
@@ -226,7 +242,9 @@ func (p *Plan) checkIdentity() error {
 		p.ClusterID = cmp.Or(p.ClusterID, cluster)
 		switch {
 		case meta["metadata.directory.id"] != "":
-			p.Findings.block(dir, "it is a Chronik data directory that was not exported to Kafka", "remove it from log.dirs; you can empty it, and add it after the import")
+			p.Findings.block(dir, "it is a Chronik data directory that was not exported to Kafka",
+				"if "+o.Data+" is an older copy, list the current one, or restore all directories from one backup; otherwise remove this one "+
+					"from log.dirs, and keep its files until the imported cluster has all records")
 		case syntaxErr != nil || version != "0" && version != "1":
 			p.Findings.block(dir, "meta.properties is corrupt, or has an unknown version", "restore the file that Kafka wrote")
 		case node == "" || cluster == "":

@@ -98,6 +98,27 @@ func Detect(fsys vfs.FS, d Dirs) (State, error) {
 	return Other, err
 }
 
+// isClaimed reports whether a directory has Chronik's identity.
+func isClaimed(fsys vfs.FS, dir string) bool {
+	_, err := datadir.LoadMeta(fsys, dir)
+	return err == nil
+}
+
+// CheckDataMounted returns an error if d.Data is empty although the separate metadata directory shows an unfinished import.
+// A single node would start a new cluster there.
+func CheckDataMounted(fsys vfs.FS, d Dirs) error {
+	_, err := datadir.LoadMeta(fsys, d.Data)
+	if !errors.Is(err, datadir.ErrNoMeta) || !d.Separate() || !isClaimed(fsys, d.Metadata) {
+		return nil
+	}
+	unfinished, err := vfs.Exists(fsys, metadataLogDir(fsys, d))
+	if !unfinished {
+		return err
+	}
+	return fmt.Errorf("%s is empty, but %s has the metadata of an import from Kafka; mount the data volume. If it is permanently lost, "+
+		"start the node with --replace-disk or, for a new cluster, without kafka.import", d.Data, d.Metadata)
+}
+
 func originals(dir string) string { return filepath.Join(dir, datadir.OriginalName) }
 
 // brokerEntries lists what a broker has created in a directory, which may be missing. Everything else, such as

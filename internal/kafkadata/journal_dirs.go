@@ -62,6 +62,21 @@ func (j *journal) locate(paths []string) (rest []string, err error) {
 	return rest, nil
 }
 
+// isMetadataDir reports whether path has the identity of the separate metadata directory, at any step of an import or undo.
+func (j *journal) isMetadataDir(path string) bool {
+	for _, dir := range []string{path, originals(path)} {
+		content, err := vfs.ReadFile(j.fs, filepath.Join(dir, metaName))
+		if err == nil && bytes.Equal(content, j.Identities[1]) {
+			return true
+		}
+	}
+	if importedTogether(j.fs, Dirs{Data: j.dir, Metadata: path}) {
+		return true
+	}
+	meta, err := datadir.LoadMeta(j.fs, path) // a resumed import replaces the ID in one directory after the other
+	return err == nil && meta.Guarded && meta.ClusterID == "" && meta.NodeID == j.Origin.NodeID
+}
+
 // candidates returns the paths at which a secondary directory may be, starting with the configured ones. The paths of the
 // import come last, because an obsolete copy may remain there.
 func (j *journal) candidates(configured []string, members []datadir.Member) (paths []string) {

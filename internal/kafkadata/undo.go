@@ -203,13 +203,26 @@ func (j *journal) allMoved() bool { return j.phase != datadir.Moving && j.phase 
 // checkOriginals prevents an undo from discarding the only copy of a log.
 func (j *journal) checkOriginals() error {
 	if !j.allMoved() {
-		return nil
+		if j.MetadataDir != "" && !j.isMetadataDir(j.MetadataDir) { // with Kafka's identity, an empty one would start an empty cluster
+			return fmt.Errorf("%s is unreadable, or not the metadata.log.dir that was imported; mount that volume, and pass the node's configuration",
+				j.MetadataDir)
+		}
+		copied, err := copyFromBefore(j.fs, j.dirs())
+		if copied != "" {
+			return fmt.Errorf("%s is a copy from before the import, and may lack records; mount the disk that was imported, "+
+				"or restore all of the node's directories from one backup", copied)
+		}
+		return err
 	}
 	const remedy = "mount or restore it, or use 'chronik-server kafka export'"
 	for i, dir := range j.dirs().All() {
 		if p, _ := vfs.ReadFile(j.fs, filepath.Join(originals(dir), metaName)); !bytes.Equal(p, j.Identities[i]) {
 			return fmt.Errorf("%s is missing, unreadable, or belongs to another node; %s", originals(dir), remedy)
 		}
+	}
+	if j.MetadataDir != "" && isClaimed(j.fs, j.dir) && isClaimed(j.fs, j.MetadataDir) && !importedTogether(j.fs, j.dirs()) {
+		return fmt.Errorf("%s and %s are from different imports; pass a configuration with the directories that the node used last, "+
+			"or use 'chronik-server kafka export'", j.dir, j.MetadataDir)
 	}
 	needed := []string{metadataLogDir(j.fs, j.dirs())}
 	homes := j.dirs().Chronik()

@@ -45,9 +45,9 @@ func sameDirectory(fsys vfs.FS, a, b string) bool {
 
 // checkNoneImported returns an error if d.Data, which has no journal, is listed with a directory that still needs an undo.
 func checkNoneImported(fsys vfs.FS, d Dirs) error {
-	for _, dir := range d.Others {
+	for _, dir := range d.All()[1:] {
 		meta, err := datadir.LoadMeta(fsys, dir)
-		if err == nil && meta.Secondary() && datadir.IsKafka(fsys, originals(dir)) {
+		if err == nil && (meta.Secondary() || dir == d.Metadata) && datadir.IsKafka(fsys, originals(dir)) {
 			return fmt.Errorf("%s belongs to Kafka, but %s is still imported; list the directories that the node used last, and no copy of one",
 				d.Data, dir)
 		}
@@ -96,6 +96,26 @@ func (j *journal) unmoved(index int) (string, error) {
 		}
 	}
 	return "", nil
+}
+
+// copyFromBefore returns a directory that must be from before an interrupted import or undo, or "". Kafka's identities are
+// replaced before the first kafka.original is created, and restored after the last is removed.
+func copyFromBefore(fsys vfs.FS, d Dirs) (copied string, _ error) {
+	var anyMoved bool
+	for _, dir := range d.All() {
+		moved, err := vfs.Exists(fsys, originals(dir))
+		if err != nil {
+			return "", err
+		}
+		anyMoved = anyMoved || moved
+		if !moved && datadir.IsKafka(fsys, dir) {
+			copied = dir
+		}
+	}
+	if !anyMoved {
+		return "", nil
+	}
+	return copied, nil
 }
 
 // checkAges returns an error if a directory is an older copy than another one, so that it does not show the whole loss.

@@ -212,3 +212,114 @@ func TestUndoAfterTheLogsTookThePathOfKafkasMetadata(t *testing.T) {
 		t.Error("a directory is not restored")
 	}
 }
+
+// After a reboot, the metadata volume may be unmounted, or another node's may be in its place.
+func TestAnInterruptedCommandNeedsItsMetadataDirectory(t *testing.T) {
+	for _, interrupted := range []string{"import", "undo"} {
+		t.Run(interrupted, func(t *testing.T) {
+			f, _ := crashFixture(t)
+			disks, dirs, before := f.fs, f.dirs, f.tree()
+			f.ok(f.fs.MkdirAll("/unmounted"))
+			f.copyDir("/metadata", "/foreign")
+			f.write("/foreign/"+metaName, strings.Replace(kafkaMeta, "node.id=1", "node.id=2", 1))
+			if interrupted == "undo" {
+				f.mustImport()
+			}
+			f.faults().Inject(vfstest.Rule{Ops: vfstest.OpRename, Path: metadataLogName, Err: vfstest.ErrCrashed})
+			var err error
+			if interrupted == "undo" {
+				_, err = Undo(f.fs, dirs, accepted)
+			} else {
+				_, err = f.tryImport()
+			}
+			f.wantError(err, vfstest.ErrCrashed.Error())
+
+			f.fs = disks
+			for _, wrong := range []string{"/foreign", "/unmounted"} {
+				f.dirs.Metadata = wrong
+				if interrupted == "import" {
+					_, err = f.tryImport()
+					f.wantError(err, "not the metadata.log.dir")
+				}
+				_, err = Undo(f.fs, f.dirs, accepted)
+				f.wantError(err, "not the metadata.log.dir")
+			}
+			f.dirs = dirs
+			must(Undo(f.fs, dirs, accepted))
+			f.wantTree(before)
+		})
+	}
+}
+
+func TestResumedImportRejectsKafkasMetadataFromABackup(t *testing.T) {
+	f, _ := crashFixture(t)
+	f.copyDir("/metadata", "/backup")
+	disks := f.fs
+	f.faults().Inject(vfstest.Rule{Ops: vfstest.OpMkdir, Path: "orders-0", Err: vfstest.ErrCrashed})
+	_, err := f.tryImport()
+	f.wantError(err, "start the node again")
+
+	f.fs, f.dirs.Metadata = disks, "/backup"
+	_, err = f.tryImport()
+	f.wantError(err, "copy from before the import")
+}
+
+func TestUndoWithALogDirectoryFromBeforeTheImport(t *testing.T) {
+	f, _ := crashFixture(t)
+	f.copyDir(firstDir, "/copy")
+	f.mustImport()
+	_, err := Undo(f.fs, Dirs{Data: "/copy", Metadata: "/metadata"}, accepted)
+	f.wantError(err, "/metadata is still imported")
+}
+
+func TestImportWithOneDirectoryFromBeforeAnEarlierImport(t *testing.T) {
+	separate, _ := crashFixture(t)
+	for _, f := range []*fixture{separate, movingFixture(t)} {
+		f.copyDir(firstDir, "/copy")
+		f.mustImport()
+		f.dirs.Data = "/copy"
+		_, err := f.tryImport()
+		f.wantError(err, "it is still imported")
+		if strings.Contains(err.Error(), "empty it") || strings.Contains(err.Error(), "move it out") {
+			t.Errorf("the advice discards the originals: %v", err)
+		}
+	}
+}
+
+func TestAnUnfinishedImportRevealsAnUnmountedDataVolume(t *testing.T) {
+	f, _ := crashFixture(t)
+	unmounted := Dirs{Data: "/unmounted", Metadata: f.dirs.Metadata}
+	f.mustImport()
+	f.ok(CheckDataMounted(f.fs, f.dirs))
+	f.wantError(CheckDataMounted(f.fs, unmounted), "mount the data volume")
+	f.ok(Finish(f.fs, f.dirs))
+	f.ok(CheckDataMounted(f.fs, unmounted))
+}
+
+func TestUndoOfACopySparesALaterImport(t *testing.T) {
+	f, _ := crashFixture(t)
+	f.mustImport()
+	f.copyDir(firstDir, "/copy")
+	must(Undo(f.fs, f.dirs, accepted))
+	f.mustImport()
+	imported := f.tree()
+	_, err := Undo(f.fs, Dirs{Data: "/copy"}, accepted)
+	f.wantError(err, "different imports")
+	f.wantTree(imported)
+}
+
+func TestAnInterruptedMoveDoesNotResumeOnABackup(t *testing.T) {
+	f := movingFixture(t)
+	f.copyDir(secondDir, "/backup")
+	disks := f.fs
+	f.faults().Inject(vfstest.Rule{Ops: vfstest.OpRename, Path: metadataLogName, Err: vfstest.ErrCrashed})
+	_, err := f.tryImport()
+	f.wantError(err, "start the node again")
+
+	f.ok(disks.Remove(filepath.Join(secondDir, metaName))) // so that the undo cannot find the imported disk
+	f.fs, f.dirs.Others = disks, []string{"/backup"}
+	_, err = f.tryImport()
+	f.wantError(err, "copy from before the import")
+	_, err = Undo(f.fs, f.dirs, accepted)
+	f.wantError(err, "copy from before the import")
+}

@@ -21,6 +21,12 @@ func (n *Node) convertKafka(ctx context.Context) error {
 		return nil
 	}
 	dirs := seed.DirsAt(n.cfg, n.layout.Metadata)
+	if !n.cfg.ReplaceDisk && !n.cfg.ReplaceDiskAuto {
+		err := kafkadata.CheckDataMounted(n.env.FS, dirs)
+		if err != nil {
+			return mistake{err}
+		}
+	}
 	if state, err := kafkadata.Detect(n.env.FS, dirs); err != nil || state != kafkadata.Kafka && state != kafkadata.Importing {
 		return err
 	}
