@@ -96,8 +96,8 @@ func (n *Node) build(ctx context.Context) (err error) {
 		// The coordinators follow the replicas, because a partition must be led here before a coordinator loads it.
 		n.shares.components(),
 		[]component{
-			{name: "groups", stage: recovered, run: n.groups.Run, images: n.groups},
-			{name: "transactions", stage: recovered, run: n.txns.Run, images: n.txns},
+			{name: "groups", stage: recovered, run: n.groups.Run, images: n.groups, problems: n.groups.Problems},
+			{name: "transactions", stage: recovered, run: n.txns.Run, images: n.txns, problems: n.txns.Problems},
 		},
 		n.registry.components(),
 		[]component{

@@ -46,6 +46,7 @@ const maxPendingMembers = 10_000
 type Groups struct {
 	*Coordinator[*group.Machine]
 	settings GroupSettings
+	account  *group.Account
 	// assignable is the last image that changed what assignments depend on. Groups recheck their topics and patterns
 	// for each such image, and not for every change of a leader or an ISR.
 	assignable atomic.Pointer[metadata.Image]
@@ -56,7 +57,7 @@ type Groups struct {
 
 // NewGroups returns a group coordinator without shards.
 func NewGroups(o Options, s GroupSettings) *Groups {
-	g := &Groups{settings: s}
+	g := &Groups{settings: s, account: group.NewAccount(maxPendingMembers, s.MemberBytes, o.Registerer)}
 	g.assignable.Store(metadata.Empty())
 	machine := group.Options{
 		MinSessionTimeout:     s.MinSessionTimeout,
@@ -67,7 +68,7 @@ func NewGroups(o Options, s GroupSettings) *Groups {
 		Retention:             s.OffsetsRetention,
 		RetentionCheck:        s.OffsetsRetentionCheck,
 		MaxRecordBytes:        o.Topic.MaxEventBytes(),
-		Account:               group.NewAccount(maxPendingMembers, s.MemberBytes, o.Registerer),
+		Account:               g.account,
 		Deleted:               g.isDeleted,
 		PausedUntil:           g.pausedUntil,
 		Mirrored:              g.mirrored.Load,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
@@ -48,6 +49,7 @@ type Transactions struct {
 	settings TransactionSettings
 	writers  sync.WaitGroup
 	warnings logging.Limiter
+	rejected atomic.Pointer[time.Time] // when a request last exceeded the memory limit
 }
 
 // NewTransactions returns a transaction coordinator without shards. It writes the markers of __consumer_offsets
@@ -112,6 +114,7 @@ func (t *Transactions) Handle(ctx context.Context, r txn.Request) (txn.Producer,
 	if errors.Is(err, txn.ErrNoRoom) {
 		t.makeRoom(ctx)
 		if p, err = Await(ctx, t.SubmitWrite, r.TransactionalID(), handle); errors.Is(err, txn.ErrNoRoom) {
+			t.rejected.Store(new(time.Now()))
 			const msg = "transaction coordinator is at its memory limit"
 			t.warnings.Warn(t.o.Logger, msg, msg, "advice", "raise memory.limit, or use fewer transactional ids")
 		}

@@ -168,6 +168,15 @@ func (a *Account) warns(now coordinator.Now, kind int) bool {
 	return (last == nil || now.Time.Sub(*last) >= warnEvery) && a.warnedOf[kind].CompareAndSwap(last, &now.Time)
 }
 
+// Rejecting reports whether members and committed offsets were recently rejected for lack of memory.
+func (a *Account) Rejecting(now time.Time) (members, offsets bool) {
+	recent := func(kind int) bool {
+		last := a.warnedOf[kind].Load()
+		return last != nil && now.Sub(*last) < 2*warnEvery // a further rejection renews the time only after warnEvery
+	}
+	return recent(ofMembers), recent(ofOffsets)
+}
+
 // refuseMember returns ErrNoRoom, and logs that at most every warnEvery.
 func (m *Machine) refuseMember(now coordinator.Now, groupID string) error {
 	if a := m.o.Account; a.warns(now, ofMembers) {

@@ -24,7 +24,10 @@ const (
 	Kerberos      Kind = "kerberos" // a listener's keytab is unusable
 )
 
-// Kinds returns the kinds that this release reports.
+// Memory is the kind of a coordinator's memory limit. Such a problem is always a warning, so it has no /healthz check.
+const Memory Kind = "memory"
+
+// Kinds returns the kinds that have a /healthz check in this release.
 func Kinds() []Kind {
 	return []Kind{DiskSpace, Logs, Records, Links, Quorum, Reassignments, Transactions, Queues, ObjectStore, Backup, Registry, Mirror, Kerberos}
 }
