@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -22,11 +23,13 @@ func TestLookupsSkipABrokerThatRejectsTheTicket(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cluster.Close()
+	var rejections atomic.Int32
 	cluster.Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
 		cluster.KeepControl()
 		resp := req.ResponseKind()
 		result, isToken := resp.(*kmsg.SASLAuthenticateResponse)
 		if isToken && cluster.CurrentNode() == 1 {
+			rejections.Add(1)
 			result.ErrorCode = kerr.SaslAuthenticationFailed.Code
 		}
 		return resp, nil, isToken || kmsg.Key(req.Key()) == kmsg.SASLHandshake
@@ -37,7 +40,7 @@ func TestLookupsSkipABrokerThatRejectsTheTicket(t *testing.T) {
 	c.security = &properties.Security{Logins: []sasl.Mechanism{oneToken(properties.ByKerberos)}, Kerberos: &kerberos.Client{}}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return c.Run(cmd, false, func(ctx context.Context) error {
-			for range 8 {
+			for rejections.Load() < 2 { // the client picks a random broker for each lookup
 				if _, err := c.Kafka.Request(ctx, kmsg.NewPtrMetadataRequest()); err != nil {
 					return err
 				}
