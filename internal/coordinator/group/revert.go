@@ -129,7 +129,7 @@ func (d Drill) of(id string, g *group) groupDrill {
 }
 
 // explains reports whether an offset is a copy, or was first committed during the drill. Without a copied offset, a commit in
-// a topic that is not undone can also be that of a new application.
+// a topic that is not undone can also come from a new application.
 func (d Drill) explains(c *Committed) bool {
 	t, found := d.Topics[c.Topic]
 	if !found || c.Replaced == nil {

@@ -28,7 +28,7 @@ const OfflineRemedy = "mount its disk, or give it up with 'chronik-server node r
 type Secondary struct {
 	ID   kraft.UUID
 	Logs []string
-	// Sequence is that of its datadir.Extent. It distinguishes the directory from older copies, which have the same ID.
+	// Sequence comes from its datadir.Extent. It distinguishes the directory from older copies, which have the same ID.
 	Sequence int64 `json:",omitempty"`
 }
 
