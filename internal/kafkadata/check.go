@@ -153,7 +153,10 @@ func (p *Plan) checkState() error {
 		case p.blockIfDenied(err) != nil:
 			return fmt.Errorf("%w%s", err, o.offlineRemedy(dir))
 		}
-		switch found, _ := vfs.Exists(p.fs, originals(dir)); {
+		found, statErr := vfs.Exists(p.fs, originals(dir))
+		switch {
+		case statErr != nil && err == nil: // an unreadable identity already blocks the import
+			return statErr
 		case found && isClaimed(p.fs, dir): // the originals may be the only copy
 			p.Findings.block(dir, "it is still imported, but "+o.Data+" is not",
 				"list the directories that the node used last, or restore all of them from one backup")

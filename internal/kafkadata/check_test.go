@@ -185,3 +185,11 @@ func TestReadOnlyDirectoryNamesTheRemedy(t *testing.T) {
 	_, err := Lock(f.fs, f.dirs)
 	f.wantError(err, "add /data to ReadWritePaths=")
 }
+
+func TestAFailedLookupOfEarlierOriginalsFailsTheCheck(t *testing.T) {
+	f := newFixture(t)
+	disk := vfstest.NewFaults(f.fs)
+	disk.Inject(vfstest.Rule{Ops: vfstest.OpStat, Path: "kafka.original", Err: syscall.EIO})
+	_, err := Check(t.Context(), disk, Options{Dirs: f.dirs, NodeID: 1})
+	f.wantError(err, "kafka.original")
+}
