@@ -23,7 +23,11 @@ func (p *Plan) CheckLinks(fsys vfs.FS) error {
 	for _, dir := range p.options.All() {
 		errs = append(errs, p.checkEntryLinks(lister, dir))
 	}
-	errs = append(errs, p.checkFileLinks(lister, metadataLogDir(p.fs, p.options.Dirs)))
+	metadataLog, err := metadataLogDir(p.fs, p.options.Dirs)
+	if err == nil {
+		err = p.checkFileLinks(lister, metadataLog)
+	}
+	errs = append(errs, err)
 	for _, l := range p.logs {
 		errs = append(errs, p.checkFileLinks(lister, l.dir))
 	}

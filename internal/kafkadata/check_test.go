@@ -193,3 +193,17 @@ func TestAFailedLookupOfEarlierOriginalsFailsTheCheck(t *testing.T) {
 	_, err := Check(t.Context(), disk, Options{Dirs: f.dirs, NodeID: 1})
 	f.wantError(err, "kafka.original")
 }
+
+func TestFailedLookupsAreNotTakenForMissingFiles(t *testing.T) {
+	f := newFixtureOn(t, vfstest.NewMem(), Dirs{Data: "/data", Metadata: "/metadata"})
+	f.mustImport()
+	disk := vfstest.NewFaults(f.fs)
+	disk.Inject(vfstest.Rule{Ops: vfstest.OpStat, Path: "kafka.original/" + metadataLogName, Err: syscall.EIO})
+	f.wantError(CheckDataMounted(disk, Dirs{Data: "/unmounted", Metadata: "/metadata"}), syscall.EIO.Error())
+	_, err := MetadataFile(disk, f.dirs, "quorum-state")
+	f.wantError(err, syscall.EIO.Error())
+
+	disk.Inject(vfstest.Rule{Ops: vfstest.OpStat, Path: lockName, Err: syscall.EIO})
+	_, err = Lock(disk, f.dirs)
+	f.wantError(err, syscall.EIO.Error())
+}

@@ -111,9 +111,9 @@ func CheckDataMounted(fsys vfs.FS, d Dirs) error {
 	if !errors.Is(err, datadir.ErrNoMeta) || !d.Separate() || !isClaimed(fsys, d.Metadata) {
 		return nil
 	}
-	unfinished, err := vfs.Exists(fsys, metadataLogDir(fsys, d))
-	if !unfinished {
-		return err
+	err = statMetadataLog(fsys, d)
+	if err != nil {
+		return ignoreMissing(err)
 	}
 	return fmt.Errorf("%s is empty, but %s has the metadata of an import from Kafka; mount the data volume. If it is permanently lost, "+
 		"start the node with --replace-disk or, for a new cluster, without kafka.import", d.Data, d.Metadata)
@@ -167,8 +167,11 @@ func LockOnline(fsys vfs.FS, d Dirs, remedy string) (io.Closer, error) {
 	l := &locks{fs: fsys, held: map[string]io.Closer{}}
 	for _, dir := range d.All() {
 		name := filepath.Join(dir, lockName)
-		existed, _ := vfs.Exists(fsys, name)
-		held, err := fsys.Lock(name)
+		var held io.Closer
+		existed, err := vfs.Exists(fsys, name)
+		if err == nil {
+			held, err = fsys.Lock(name)
+		}
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			continue

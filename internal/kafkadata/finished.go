@@ -14,10 +14,14 @@ func markFinished(fsys vfs.FS, dataDir string) error {
 	return vfs.ReplaceFileDurable(fsys, filepath.Join(dataDir, finishedName), nil)
 }
 
-// FromKafka reports whether a data directory holds Kafka's data, or is in or past any phase of an import. It leaves I/O
-// errors to the code that opens the directory.
+// FromKafka reports whether a data directory holds Kafka's data, or is in or past any phase of an import. An unreadable
+// directory does not count, because a failed disk must not make a node ignore a misspelled security setting. The code that opens
+// the directory reports the error.
 func FromKafka(fsys vfs.FS, dataDir string) bool {
-	phase, _ := datadir.ImportPhase(fsys, dataDir)
-	finished, _ := vfs.Exists(fsys, filepath.Join(dataDir, finishedName))
-	return phase != datadir.NoImport || finished || datadir.IsKafka(fsys, dataDir)
+	phase, err := datadir.ImportPhase(fsys, dataDir)
+	if err == nil && phase != datadir.NoImport {
+		return true
+	}
+	finished, err := vfs.Exists(fsys, filepath.Join(dataDir, finishedName))
+	return err == nil && finished || datadir.IsKafka(fsys, dataDir)
 }

@@ -79,7 +79,7 @@ func (f *fixture) metadataSegment(base int64, records ...any) {
 		f.ok(err)
 		b.Add(firstTime, nil, value)
 	}
-	f.write(filepath.Join(metadataLogDir(f.fs, f.dirs), offsetName(base, logSuffix)), string(must(b.Build())))
+	f.write(filepath.Join(must(metadataLogDir(f.fs, f.dirs)), offsetName(base, logSuffix)), string(must(b.Build())))
 }
 
 func (f *fixture) path(name string) string {

@@ -105,7 +105,7 @@ func rebuildJournal(fsys vfs.FS, d Dirs, phase datadir.Phase) (j *journal, err e
 		j.Identities, err = append(j.Identities, identity), cmp.Or(err, readErr)
 	}
 	if err == nil {
-		_, err = fsys.Stat(metadataLogDir(fsys, d))
+		err = statMetadataLog(fsys, d)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w, and cannot be rebuilt: %w; pass the node's configuration with its log.dirs and metadata.log.dir, "+

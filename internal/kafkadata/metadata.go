@@ -10,22 +10,43 @@ import (
 )
 
 // metadataLogDir returns the current location of Kafka's metadata log.
-func metadataLogDir(fsys vfs.FS, d Dirs) string {
+func metadataLogDir(fsys vfs.FS, d Dirs) (string, error) {
 	dir := cmp.Or(d.Metadata, d.Data)
-	if moved, _ := vfs.Exists(fsys, filepath.Join(originals(dir), metadataLogName)); moved && !datadir.IsKafka(fsys, dir) {
+	if datadir.IsKafka(fsys, dir) {
+		return filepath.Join(dir, metadataLogName), nil
+	}
+	moved, err := vfs.Exists(fsys, filepath.Join(originals(dir), metadataLogName))
+	if moved {
 		dir = originals(dir)
 	}
-	return filepath.Join(dir, metadataLogName)
+	return filepath.Join(dir, metadataLogName), err
+}
+
+// statMetadataLog returns an error if Kafka's metadata log is missing or unreadable.
+func statMetadataLog(fsys vfs.FS, d Dirs) error {
+	dir, err := metadataLogDir(fsys, d)
+	if err != nil {
+		return err
+	}
+	_, err = fsys.Stat(dir)
+	return err
 }
 
 // MetadataFile reads a file in the directory of Kafka's metadata log, before or after an import.
 func MetadataFile(fsys vfs.FS, d Dirs, name string) ([]byte, error) {
-	return vfs.ReadFile(fsys, filepath.Join(metadataLogDir(fsys, d), name))
+	dir, err := metadataLogDir(fsys, d)
+	if err != nil {
+		return nil, err
+	}
+	return vfs.ReadFile(fsys, filepath.Join(dir, name))
 }
 
 // ReadMetadata replays Kafka's metadata log, before or after an import.
 func ReadMetadata(fsys vfs.FS, d Dirs) (*kraft.Log, error) {
-	dir := metadataLogDir(fsys, d)
+	dir, err := metadataLogDir(fsys, d)
+	if err != nil {
+		return nil, err
+	}
 	infos, err := fsys.ReadDir(dir)
 	if err != nil {
 		return nil, err

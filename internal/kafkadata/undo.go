@@ -224,7 +224,11 @@ func (j *journal) checkOriginals() error {
 		return fmt.Errorf("%s and %s are from different imports; pass a configuration with the directories that the node used last, "+
 			"or use 'chronik-server kafka export'", j.dir, j.MetadataDir)
 	}
-	needed := []string{metadataLogDir(j.fs, j.dirs())}
+	metadataLog, err := metadataLogDir(j.fs, j.dirs())
+	if err != nil {
+		return err
+	}
+	needed := []string{metadataLog}
 	homes := j.dirs().Chronik()
 	for name, l := range j.Logs {
 		needed = append(needed, filepath.Join(originals(homes[l.Dir]), cmp.Or(l.Future, name)))

@@ -90,7 +90,11 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 	if err != nil {
 		return err
 	}
-	dirs = seed.DirsAt(cfg, export.Home(e.fs, dirs))
+	home, err := export.Home(e.fs, dirs)
+	if err != nil {
+		return err
+	}
+	dirs = seed.DirsAt(cfg, home)
 	lock, err := kafkadata.LockOnline(e.fs, dirs, export.OfflineRemedy)
 	if err != nil {
 		return err

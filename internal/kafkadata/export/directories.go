@@ -33,15 +33,19 @@ type Secondary struct {
 }
 
 // Home returns the node's metadata directory. After an export, only the manifest shows which that was.
-func Home(fsys vfs.FS, dirs kafkadata.Dirs) string {
+func Home(fsys vfs.FS, dirs kafkadata.Dirs) (string, error) {
 	if datadir.IsKafka(fsys, dirs.Data) {
 		for _, dir := range dirs.All() {
-			if found, _ := vfs.Exists(fsys, filepath.Join(dir, manifestName)); found {
-				return dir
+			found, err := vfs.Exists(fsys, filepath.Join(dir, manifestName))
+			if err != nil {
+				return "", fmt.Errorf("cannot look for an earlier export: %w; check the directory's disk and permissions", err)
+			}
+			if found {
+				return dir, nil
 			}
 		}
 	}
-	return dirs.Data
+	return dirs.Data, nil
 }
 
 // home returns the directory that has a log.
