@@ -158,6 +158,10 @@ func (p *Plan) convert(ctx context.Context, j *journal) error {
 	if err != nil {
 		return err
 	}
+	err = j.recordSizes()
+	if err != nil {
+		return err
+	}
 	return j.enter(datadir.Imported)
 }
 

@@ -44,6 +44,8 @@ type journal struct {
 	Others      []otherDir        `json:"others,omitempty"`
 	Identities  [][]byte          `json:"identities"` // Kafka's meta.properties, in the order of Dirs.All
 	Logs        map[string]logEnd `json:"logs"`
+	// Sizes has the result of originalSize for the entries of each kafka.original, in the order of Dirs.All. Release 0.4.0 omits it.
+	Sizes []map[string]int64 `json:"sizes,omitempty"`
 
 	fs      vfs.FS
 	dir     string

@@ -48,6 +48,8 @@ type Loss struct {
 	ClusterLoss
 	// Unlisted is why the other fields are incomplete, or nil.
 	Unlisted error
+	// Incomplete lists the originals that have lost files. It is empty without AcceptIncomplete, because Undo then fails.
+	Incomplete []string
 
 	Restored []string // Kafka's directories
 	Added    []string // the directories that the node has gained since the import; the undo empties them
@@ -55,13 +57,15 @@ type Loss struct {
 
 // NeedsAccept reports whether the undo may lose anything.
 func (l Loss) NeedsAccept() bool {
-	return len(l.Written)+len(l.Deleted)+len(l.Changes)+len(l.OtherBrokers)+len(l.RemovedBrokers) > 0 || l.Unlisted != nil
+	return len(l.Written)+len(l.Deleted)+len(l.Changes)+len(l.OtherBrokers)+len(l.RemovedBrokers)+len(l.Incomplete) > 0 || l.Unlisted != nil
 }
 
 // UndoOptions configure Undo.
 type UndoOptions struct {
 	// Accept permits a Loss.
 	Accept bool
+	// AcceptIncomplete permits an undo although files were deleted from Kafka's original logs.
+	AcceptIncomplete bool
 	// DryRun only checks the originals and returns the Loss. It still replays the write-ahead log of a crashed node.
 	DryRun bool
 	// ReadClusterLoss reads Chronik's metadata log. Undo calls it under the lock, unless the node has no such log.
@@ -145,7 +149,12 @@ func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
 		return lost, err
 	}
 	if j.phase == datadir.Imported {
+		incomplete, err := j.checkSizes(o.AcceptIncomplete)
+		if err != nil {
+			return lost, err
+		}
 		lost = j.loss(o)
+		lost.Incomplete = incomplete
 	}
 	if j.phase == datadir.Converting { // the import may have finished on a copy of this directory
 		lost.Unlisted = j.checkAges()

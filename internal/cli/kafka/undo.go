@@ -28,6 +28,7 @@ type undoResult struct {
 	Changes        []string            `json:"changes"`
 	OtherBrokers   []int32             `json:"otherBrokers"`
 	RemovedBrokers []int32             `json:"removedBrokers"`
+	Incomplete     []string            `json:"incomplete,omitempty"`
 }
 
 func undoCommand(g *command.Globals) *cobra.Command {
@@ -49,6 +50,7 @@ func undoCommand(g *command.Globals) *cobra.Command {
 	}
 	command.FormatVar(cmd.Flags(), &format)
 	cmd.Flags().BoolVar(&options.Accept, "accept", false, "accept the loss of everything written since the import")
+	cmd.Flags().BoolVar(&options.AcceptIncomplete, "accept-incomplete", false, "restore Kafka's logs even if some of their files were deleted from kafka.original")
 	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "check Kafka's files and list the loss, but do not restore the directory")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 1 && args[0] == "" {
@@ -97,6 +99,8 @@ func undo(g *command.Globals, dirs kafkadata.Dirs, options kafkadata.UndoOptions
 		outcome = "can be restored with --accept; check all other nodes before you undo the first"
 	case options.DryRun:
 		outcome = "can be restored without a loss"
+	case len(lost.Incomplete) > 0:
+		outcome = "is restored without the lost files; undo the import on all other nodes before you start Kafka"
 	case export.IsPending(vfs.OS{}, dirs):
 		outcome = "is as the export left it; before you start Kafka, repeat the undo on the other exported nodes, and export the rest"
 	}
@@ -116,6 +120,7 @@ func describeLoss(lost kafkadata.Loss, restored bool) command.Result {
 		Restored: restored, NeedsAccept: lost.NeedsAccept(), Written: append([]kafkadata.Written{}, lost.Written...),
 		Deleted: append([]kafkadata.Deleted{}, lost.Deleted...), Changes: append([]string{}, lost.Changes...),
 		OtherBrokers: append([]int32{}, lost.OtherBrokers...), RemovedBrokers: append([]int32{}, lost.RemovedBrokers...),
+		Incomplete: lost.Incomplete,
 	}}
 	for _, w := range lost.Written {
 		r.Names = append(r.Names, w.Log)
@@ -129,6 +134,9 @@ func describeLoss(lost kafkadata.Loss, restored bool) command.Result {
 		}
 		for _, d := range lost.Deleted {
 			t.Line("since the import: deleted offsets %d to %d of %s, which an undo brings back", d.First, d.Last, d.Log)
+		}
+		for _, path := range lost.Incomplete {
+			t.Line("since the import: %s has lost data, which an undo does not restore", path)
 		}
 		for _, change := range lost.Changes {
 			t.Line("since the import: %s", change)

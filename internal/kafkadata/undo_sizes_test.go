@@ -1,0 +1,57 @@
+package kafkadata
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
+)
+
+func TestUndoRejectsOriginalsThatLostFiles(t *testing.T) {
+	const data = "/data/kafka.original/"
+	for path, needed := range map[string]bool{
+		data + ordersFile(0, logSuffix):      true,
+		data + ordersFile(3, logSuffix):      true,
+		data + ordersFile(0, txnIndexSuffix): true,
+		data + "orders-0/partition.metadata": true,
+		data + logStartsName:                 true,
+		data + ordersFile(0, indexSuffix):    false,
+
+		"/metadata/kafka.original/" + metadataLogName + "/" + offsetName(0, logSuffix): true,
+	} {
+		t.Run(path, func(t *testing.T) {
+			f := newFixtureOn(t, vfstest.NewMem(), Dirs{Data: "/data", Metadata: "/metadata"})
+			f.segment(0, batch(0, inTransaction(7)), abortMarker(2, 7))
+			f.segment(3, batch(3))
+			f.checkpoint(logStartsName, 1)
+			f.mustImport()
+			f.remove(path)
+			if needed {
+				before := f.tree()
+				_, err := Undo(f.fs, f.dirs, accepted)
+				f.wantError(err, "deleted or truncated")
+				lost, err := Undo(f.fs, f.dirs, UndoOptions{AcceptIncomplete: true})
+				if !errors.Is(err, ErrNotAccepted) || len(lost.Incomplete) != 1 {
+					t.Fatal(lost, err)
+				}
+				f.wantTree(before)
+			}
+			must(Undo(f.fs, f.dirs, UndoOptions{Accept: needed, AcceptIncomplete: needed}))
+		})
+	}
+}
+
+func TestUndoWithAJournalWithoutSizes(t *testing.T) {
+	f := newFixture(t)
+	f.segment(0, batch(0))
+	f.mustImport()
+	j := must(loadJournal(f.fs, f.dirs.Data, datadir.Imported))
+	j.Sizes = nil
+	f.ok(j.save())
+	must(Undo(f.fs, f.dirs, UndoOptions{DryRun: true}))
+
+	f.remove("kafka.original/" + ordersFile(0, logSuffix))
+	_, err := Undo(f.fs, f.dirs, accepted)
+	f.wantError(err, "deleted or truncated")
+}
