@@ -273,6 +273,12 @@ func retryMissing[T any](read func() (T, error)) (result T, err error) {
 	return result, err
 }
 
+// MetadataLogRemedy is the remedy for a metadata log that lacks records. Kafka truncates that log at a corrupt batch, and only
+// another controller can supply the rest.
+const MetadataLogRemedy = "if another controller has an intact metadata log, run Kafka on all nodes until this one has caught up, and shut it down " +
+	"cleanly; otherwise do not start or restart Kafka, which can forget topics and discard their logs: restore the node from a backup or, " +
+	"if Kafka is still running, mirror the topics to a new cluster"
+
 func (p *Plan) checkMetadata() (err error) {
 	const migrateFirst = "complete Kafka's migration to KRaft, or mirror the topics to a new cluster"
 	p.Metadata, err = retryMissing(func() (*kraft.Log, error) { return ReadMetadata(p.fs, p.options.Dirs) })
@@ -290,7 +296,7 @@ func (p *Plan) checkMetadata() (err error) {
 	case errors.Is(err, kraft.ErrUnknownType), errors.Is(err, kraft.ErrUnknownVersion):
 		p.Findings.block(metadataLogName, err.Error(), "only Apache Kafka 3.3 to 4.4 is supported; upgrade Chronik, or mirror the topics to a new cluster")
 	case err != nil:
-		p.Findings.block(metadataLogName, strings.ReplaceAll(err.Error(), "\n", "; "), "start Kafka, let this node catch up with the quorum, and shut it down cleanly")
+		p.Findings.block(metadataLogName, strings.ReplaceAll(err.Error(), "\n", "; "), MetadataLogRemedy)
 	case p.Metadata.TornBytes > 0 || p.Metadata.UnfinishedRecords > 0:
 		p.Findings.note(Dropped, metadataLogName, "%d bytes of a torn batch, and %d records of an unfinished transaction",
 			p.Metadata.TornBytes, p.Metadata.UnfinishedRecords)

@@ -207,3 +207,10 @@ func TestFailedLookupsAreNotTakenForMissingFiles(t *testing.T) {
 	_, err = Lock(disk, f.dirs)
 	f.wantError(err, syscall.EIO.Error())
 }
+
+func TestTheRemedyForACorruptMetadataLogSparesTheOnlyCopy(t *testing.T) {
+	f := newFixture(t)
+	f.metadataSegment(2, kraft.Topic{Name: "later", TopicID: kraft.UUID{8}})
+	f.corrupt(metadataLogName+"/"+offsetName(0, logSuffix), 70)
+	f.wantError(f.check(Quick).Findings.Err(), "otherwise do not start or restart Kafka")
+}

@@ -195,7 +195,7 @@ func (r *report) checkInitialVoter(log *kraft.Log, voters, initial []int32) {
 			"start the node with Kafka's configuration, or list the controllers in controller.quorum.voters")
 	case log.End.Offset == 0:
 		r.block(subject, "this controller's metadata log is empty",
-			"run Kafka until this controller has caught up, or use an empty directory if Kafka has never run")
+			"if Kafka has never run, use an empty directory; "+kafkadata.MetadataLogRemedy)
 	default:
 		r.add(kafkadata.Kept, subject, "voters %v; the import starts when all of them are running", present)
 	}
