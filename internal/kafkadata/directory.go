@@ -116,7 +116,8 @@ func CheckDataMounted(fsys vfs.FS, d Dirs) error {
 		return ignoreMissing(err)
 	}
 	return fmt.Errorf("%s is empty, but %s has the metadata of an import from Kafka; mount the data volume. If it is permanently lost, "+
-		"start the node with --replace-disk or, for a new cluster, without kafka.import", d.Data, d.Metadata)
+		"rejoin the other nodes with --replace-disk. If no other controller remains, remove kafka.import, "+
+		"and restore a backup or start a new cluster", d.Data, d.Metadata)
 }
 
 func originals(dir string) string { return filepath.Join(dir, datadir.OriginalName) }

@@ -292,6 +292,7 @@ func TestAnUnfinishedImportRevealsAnUnmountedDataVolume(t *testing.T) {
 	f.mustImport()
 	f.ok(CheckDataMounted(f.fs, f.dirs))
 	f.wantError(CheckDataMounted(f.fs, unmounted), "mount the data volume")
+	f.wantError(CheckDataMounted(f.fs, unmounted), "If no other controller remains") // --replace-disk would wait forever
 	f.ok(Finish(f.fs, f.dirs))
 	f.ok(CheckDataMounted(f.fs, unmounted))
 }
