@@ -90,6 +90,7 @@ func (p *Plan) checkLogs(ctx context.Context) (err error) {
 	}
 	p.logs = slices.DeleteFunc(logs, func(l *logPlan) bool { return l == nil })
 	p.summarize()
+	p.checkUnknownPartitions()
 	if slices.ContainsFunc(p.logs, func(l *logPlan) bool { return l.unconfirmed }) {
 		p.Clean = false // the broker then leaves the ISRs, and leads only after a comparison of logs
 	}
@@ -251,6 +252,25 @@ func (p *Plan) summarize() {
 		p.Findings.note(Dropped, "offline partitions", "%s have no other replica that is known to be complete; if you can recover their logs, "+
 			"do that first, because they cannot be imported later", strings.Join(last, ", "))
 	}
+}
+
+// checkUnknownPartitions reports the records that this node's metadata does not account for. It does not block, because the
+// controllers may have newer metadata, or a running Kafka may be creating or deleting the topic.
+func (p *Plan) checkUnknownPartitions() {
+	var unknown []string
+	for _, l := range p.logs {
+		if l.End > l.Start && len(l.partitionIn(p.image()).Replicas) == 0 {
+			unknown = append(unknown, l.ID.String())
+		}
+	}
+	if p.Metadata == nil || len(unknown) == 0 {
+		return
+	}
+	p.Findings = append(p.Findings, Finding{
+		Outcome: Dropped, Subject: "logs of unknown partitions",
+		Detail: "this node's metadata lacks " + examples(unknown) + ", whose records are deleted unless a controller has newer metadata",
+		Remedy: "unless those topics were just created or deleted, check that the controllers' metadata logs are complete, and not from an older backup",
+	})
 }
 
 // completeReplicas returns the replicas that may lead without an unclean election.

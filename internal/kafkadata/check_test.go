@@ -214,3 +214,20 @@ func TestTheRemedyForACorruptMetadataLogSparesTheOnlyCopy(t *testing.T) {
 	f.corrupt(metadataLogName+"/"+offsetName(0, logSuffix), 70)
 	f.wantError(f.check(Quick).Findings.Err(), "otherwise do not start or restart Kafka")
 }
+
+func TestCheckNamesTheLogsThatTheMetadataLacks(t *testing.T) {
+	f := newFixture(t)
+	f.segment(0, batch(0))
+	reported := func() bool {
+		findings := f.check(Quick).Findings
+		f.ok(findings.Err())
+		return slices.ContainsFunc(findings, func(x Finding) bool { return strings.Contains(x.Detail, "metadata lacks orders-0") })
+	}
+	if reported() {
+		t.Error("a known partition is reported")
+	}
+	f.metadataSegment(0, kraft.Topic{Name: "earlier", TopicID: kraft.UUID{8}})
+	if !reported() {
+		t.Error("the log counts as kept")
+	}
+}
