@@ -194,7 +194,9 @@ func checkDataDirListed(cfg *config.Config, dir string) error {
 	if v, _ := cfg.Lookup("data.dir"); len(cfg.LogDirs) == 1 && v.Origin.Kind == config.FromFlag {
 		return nil
 	}
-	if _, err := datadir.LoadMeta(vfs.OS{}, dir); err != nil {
+	_, err := datadir.LoadMeta(vfs.OS{}, dir)
+	corrupt := errors.Is(err, datadir.ErrChecksum) && !datadir.IsKafka(vfs.OS{}, dir)
+	if err != nil && !corrupt {
 		return nil
 	}
 	return fmt.Errorf("log.dirs omits %s (CHRONIK_DATA_DIR), which has the data of a node; add that directory to log.dirs, or move it away", dir)
@@ -203,7 +205,7 @@ func checkDataDirListed(cfg *config.Config, dir string) error {
 // newNode reports whether a node belongs to no cluster yet. The node itself reports directories that it cannot use.
 func newNode(cfg *config.Config) bool {
 	layout, err := datadir.Survey(vfs.OS{}, cfg.MetadataDir, cfg.LogDirs, cfg.DiskStallTimeout)
-	if err != nil || layout.Found[layout.Metadata] == nil && len(layout.Secondaries()) > 0 && !cfg.ReplaceDisk && !cfg.ReplaceDiskAuto {
+	if err != nil || layout.Found[layout.Metadata] == nil && len(layout.Secondaries())+len(layout.Unreadable) > 0 && !cfg.ReplaceDisk && !cfg.ReplaceDiskAuto {
 		return false
 	}
 	meta, err := datadir.LoadMeta(vfs.OS{}, layout.Metadata)

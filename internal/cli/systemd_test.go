@@ -49,3 +49,13 @@ func TestSeveralDirectoriesUnderTheUnit(t *testing.T) {
 		}
 	}
 }
+
+func TestDataWithACorruptIdentityIsNotAbandoned(t *testing.T) {
+	s := &secured{t: t, dir: t.TempDir()}
+	s.write("meta.properties", []byte("node.id=1\ncrc32c=00000000\n"))
+	environ := []string{"CHRONIK_DATA_DIR=" + s.dir, "CHRONIK_KAFKA_PORT=0"}
+	code, log := withNode(t, environ, []string{"-o", "log.dirs=" + t.TempDir() + "," + t.TempDir()}, func(string) {})
+	if code == 0 || !strings.Contains(log, "add that directory to log.dirs") {
+		t.Errorf("exit code %d:\n%s", code, log)
+	}
+}

@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -121,7 +120,7 @@ func (d *disk) hasLogs() bool {
 	if d.recovered.Load() {
 		return len(d.logs.Logs()) > 0
 	}
-	return slices.ContainsFunc(datadir.LogNames(d.fs, d.path), func(name string) bool { return name != "__raft_metadata-0" })
+	return datadir.CountPartitions(d.fs, d.path) > 0
 }
 
 func (d *disk) startWatching() {

@@ -22,7 +22,7 @@ import (
 // claimDirectories locks the metadata directory, and checks that the other directories belong to it.
 func (n *Node) claimDirectories() (err error) {
 	path, secondaries := n.layout.Metadata, n.layout.Secondaries()
-	if err := n.checkOverriddenMetadata(); err != nil {
+	if err := cmp.Or(n.checkOverriddenMetadata(), n.checkUnreadableMetadata()); err != nil {
 		return mistake{err}
 	}
 	if n.layout.Found[path] == nil && len(secondaries) > 0 && !n.cfg.ReplaceDisk && !n.cfg.ReplaceDiskAuto {
@@ -53,6 +53,24 @@ func (n *Node) checkOverriddenMetadata() error {
 		if meta, err := datadir.LoadMeta(n.env.FS, other); err == nil && meta.DirectoryID == n.layout.Found[path].Owner {
 			return fmt.Errorf("%s is the metadata directory of %s, but is not configured as such; set metadata.log.dir=%[1]s "+
 				"in the same place as log.dirs", other, path)
+		}
+	}
+	return nil
+}
+
+// checkUnreadableMetadata keeps the node from creating an identity while an unreadable directory may have one. A single node would
+// serve an empty cluster.
+func (n *Node) checkUnreadableMetadata() error {
+	y := n.layout
+	replaces := (n.cfg.ReplaceDisk || n.cfg.ReplaceDiskAuto) && len(n.cfg.Peers)+len(n.cfg.Join) > 0
+	if y.Found[y.Metadata] != nil || y.Unreadable[y.Metadata] != nil || replaces { // the claim reports an error of y.Metadata
+		return nil
+	}
+	for _, path := range n.cfg.LogDirs {
+		if err := y.Unreadable[path]; err != nil {
+			return fmt.Errorf("cannot find the node's metadata: %s has none, and %s is unreadable (%w); repair or mount the disk that has "+
+				"it. If the node is new, remove %[2]s from log.dirs. If the metadata is permanently lost and the cluster has other nodes, "+
+				"start the node with --replace-disk", y.Metadata, path, err)
 		}
 	}
 	return nil

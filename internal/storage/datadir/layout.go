@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -18,6 +19,8 @@ type Layout struct {
 	Metadata string
 	// Found has the identities that could be read, by path.
 	Found map[string]*Meta
+	// Unreadable has the errors of the directories that may have an identity, by path.
+	Unreadable map[string]error
 }
 
 // Secondaries returns the paths of the directories that hold only logs, in sorted order.
@@ -34,7 +37,7 @@ func (y Layout) Secondaries() (paths []string) {
 // Survey reads the identities of a node's directories: metadata.log.dir, which may be one of log.dirs, and log.dirs. It
 // skips a directory that cannot be read within the timeout. It reads nothing if there is only one path.
 func Survey(fsys vfs.FS, metadataDir string, logDirs []string, timeout time.Duration) (Layout, error) {
-	y := Layout{Metadata: logDirs[0], Found: map[string]*Meta{}}
+	y := Layout{Metadata: logDirs[0], Found: map[string]*Meta{}, Unreadable: map[string]error{}}
 	if err := checkDistinct(logDirs); err != nil {
 		return y, err
 	}
@@ -55,6 +58,9 @@ func Survey(fsys vfs.FS, metadataDir string, logDirs []string, timeout time.Dura
 	strongest, homes := noClaim, logHomes{}
 	for i, s := range surveyAll(fsys, paths, timeout) {
 		path, separate := paths[i], listed < 0 && i == 0
+		if s.err != nil {
+			y.Unreadable[path] = s.err
+		}
 		switch {
 		case separate && s.leftToKafka(len(logDirs)):
 		case listed < 0 && s.guards(y.Found[metadataDir]):
@@ -81,8 +87,7 @@ func Survey(fsys vfs.FS, metadataDir string, logDirs []string, timeout time.Dura
 	}
 	switch {
 	case len(primaries) > 1:
-		return y, fmt.Errorf("%w: each of %s has the identity of a node; keep the one that this node used last, and remove or empty the others",
-			ErrIdentity, strings.Join(primaries, " and "))
+		return y, y.severalIdentities(fsys, primaries)
 	case len(primaries)+len(candidates) == 0:
 		return y, fmt.Errorf("%w: none of %s has the node's metadata; add the directory that has it to log.dirs, or set metadata.log.dir",
 			ErrIdentity, strings.Join(paths, ", "))
@@ -91,11 +96,28 @@ func Survey(fsys vfs.FS, metadataDir string, logDirs []string, timeout time.Dura
 	return y, nil
 }
 
+// severalIdentities returns the error for more than one metadata directory. The latest one need not have the node's data: a node
+// whose only disk is not mounted creates an identity in a directory that was just added.
+func (y Layout) severalIdentities(fsys vfs.FS, paths []string) error {
+	var described []string
+	for _, path := range paths {
+		described = append(described, fmt.Sprintf("%s (cluster: %s, partitions: %d)", path, cmp.Or(y.Found[path].ClusterID, "none"), CountPartitions(fsys, path)))
+	}
+	return fmt.Errorf("%w: each of %s has the identity of a node; keep the one of your cluster, and remove the others from the configuration; "+
+		"if several belong to your cluster, keep the one that this node used last", ErrIdentity, strings.Join(described, " and "))
+}
+
+// CountPartitions returns the number of logs in a directory, without the metadata log.
+func CountPartitions(fsys vfs.FS, dir string) int {
+	return len(slices.DeleteFunc(LogNames(fsys, dir), func(name string) bool { return name == "__raft_metadata-0" }))
+}
+
 // surveyed is the result of reading one directory.
 type surveyed struct {
 	meta  *Meta // nil if there is none, or if it cannot be read
 	claim claim
 	logs  []string
+	err   error // why the identity is unknown; nil for an empty directory, and for one with a claim
 }
 
 // leftToKafka reports whether a separate metadata.log.dir remains Kafka's, as it does after the import of a single log
@@ -127,9 +149,12 @@ func survey(fsys vfs.FS, path string) surveyed {
 	phase, _ := ImportPhase(fsys, path)
 	switch {
 	case phase != NoImport || errors.Is(err, ErrExporting):
-		return surveyed{meta, inConversion, LogNames(fsys, path)}
+		return surveyed{meta: meta, claim: inConversion, logs: LogNames(fsys, path)}
 	case meta != nil || !IsKafka(fsys, path):
-		return surveyed{meta, noClaim, LogNames(fsys, path)}
+		if errors.Is(err, ErrNoMeta) {
+			err = nil
+		}
+		return surveyed{meta: meta, logs: LogNames(fsys, path), err: err}
 	}
 	if found, _ := vfs.Exists(fsys, filepath.Join(path, KafkaMetadataLog)); found {
 		return surveyed{claim: kafkaMetadata}
@@ -147,7 +172,7 @@ func surveyAll(fsys vfs.FS, paths []string, timeout time.Duration) []surveyed {
 	for i, path := range paths {
 		go func() { results <- result{survey(fsys, path), i} }()
 	}
-	all := make([]surveyed, len(paths))
+	all := slices.Repeat([]surveyed{{err: vfs.ErrHung}}, len(paths))
 	expired := time.NewTimer(timeout)
 	defer expired.Stop()
 	for range paths {

@@ -46,13 +46,17 @@ func TestSurvey(t *testing.T) {
 			{"/main", "/main,/second,/copy", "the same directory.id"},
 			{"/guard", "/main", "/main"},
 			{"/main", "/guard", "swap their mount points"},
-			{"/main", "/main,/other", "identity of a node"},
+			{"/main", "/main,/other", "and /other (cluster: none, partitions: 0) has the identity of a node"},
 			{"/second", "/second,/third", "none of"},
 		} {
 			y, err := Survey(faults, c.metadata, strings.Split(c.logs, ","), time.Second)
 			if err == nil && y.Metadata != c.want || err != nil && (c.want[0] == '/' || !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("%s and %s: got %s, %v, want %s", c.metadata, c.logs, y.Metadata, err, c.want)
 			}
+		}
+		y, err := Survey(faults, "/a", []string{"/a", "/stalled", "/kafka", "/second"}, time.Second)
+		if err != nil || len(y.Unreadable) != 1 || !errors.Is(y.Unreadable["/stalled"], vfs.ErrHung) {
+			t.Errorf("got the unreadable directories %v, and %v", y.Unreadable, err)
 		}
 	})
 }
