@@ -194,6 +194,10 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 				"or restart the node without that path in log.dirs", d.Path, m.node, metadata.Clip(strings.Join(partitions, " ")))
 		}
 	}
+	if m.swapped != nil {
+		add(problem.Logs, true, "on node %d, metadata.log.dir (%s) has swapped its mount point with %s, which now has the metadata and "+
+			"gets no replicas; stop the node, and swap the mounts or the two settings", m.node, m.o.Config().MetadataDir, m.primary.path)
+	}
 	for _, warning := range m.cordonWarnings() {
 		add(problem.Logs, true, "%s", warning)
 	}

@@ -88,6 +88,14 @@ func New(o Options) (*Manager, error) {
 	m := &Manager{o: o, node: c.NodeID, timeout: c.DiskStallTimeout, changed: make(chan struct{}, 1), listing: make(chan struct{}, 1)}
 	p := o.Primary
 	m.primary = &disk{m: m, path: p.Path, id: p.ID, fs: p.Watch, watch: p.Watch, reserve: p.Reserve, clean: p.Clean}
+	err := m.primary.mark()
+	if err != nil {
+		return nil, err
+	}
+	m.members, err = loadMembers(m)
+	if err != nil {
+		return nil, err
+	}
 	m.swapped = m.swappedLogDirs()
 	if m.swapped != nil {
 		o.Logger.Warn("metadata.log.dir has swapped its mount point with a log directory; correct the mounts or the settings",
@@ -99,13 +107,6 @@ func New(o Options) (*Manager, error) {
 		}
 	}
 	m.set = storage.NewDirectories(len(m.slots)+1, o.Registerer)
-	err := m.primary.mark()
-	if err != nil {
-		return nil, err
-	}
-	if m.members, err = loadMembers(m); err != nil {
-		return nil, err
-	}
 	m.loadContents()
 	// A node that has had only this directory may need it until the cluster supports several; see separateMetadata.
 	separate := p.Fresh || m.members.several() || len(o.Layout.Secondaries()) > 0
@@ -127,7 +128,10 @@ func New(o Options) (*Manager, error) {
 func (m *Manager) swappedLogDirs() []string {
 	c := m.o.Config()
 	at := slices.IndexFunc(c.LogDirs, m.HasMetadata)
-	if at < 0 || listsPath(c.LogDirs, c.MetadataDir) || !listsPath(m.o.Layout.Secondaries(), c.MetadataDir) || m.primary.hasLogs() {
+	// The log directory may be missing now. It has then taken the former path of the metadata directory; see seenAt.
+	taken := listsPath(m.o.Layout.Secondaries(), c.MetadataDir) ||
+		slices.ContainsFunc(m.members.all(), func(d datadir.Member) bool { return datadir.SamePath(d.Path, c.MetadataDir) })
+	if at < 0 || listsPath(c.LogDirs, c.MetadataDir) || !taken || m.primary.hasLogs() {
 		return nil
 	}
 	return slices.Replace(slices.Clone(c.LogDirs), at, at+1, c.MetadataDir)

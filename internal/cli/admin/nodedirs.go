@@ -227,7 +227,7 @@ func (c *connection) printUncordoned(ctx context.Context, d nodeDir, dirs kadm.D
 	if !exists || dir.Err != nil || acceptsReplicas(needed.GetDevices(), d.Path) {
 		return c.printDirState(d, metadata.NodeActive)
 	}
-	c.Warn("the directory still gets no replicas; add it to log.dirs if it is not listed there, or else uncordon its former path, " +
-		"which 'chronik-server cluster status' shows")
+	c.Warn("the directory still gets no replicas; add it to log.dirs if it is not listed there, or else see " +
+		"'chronik-server cluster status' for a cordon of its former path, or for swapped mount points")
 	return c.printDirState(d, metadata.NodeCordoned)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
 
-// The ID of a new cluster does not distinguish it from the lost one if cluster.id is set.
 // A flag or variable for log.dirs turns the metadata.log.dir of a properties file into kafka.metadata.dir.
 func TestAnOverriddenMetadataDirectoryIsNotReplaced(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
@@ -24,6 +23,44 @@ func TestAnOverriddenMetadataDirectoryIsNotReplaced(t *testing.T) {
 	})
 }
 
+func TestANewDirectoryDoesNotReplaceAnUnreadableMetadataDirectory(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Properties: map[string]string{"log.dirs": disk1, "data.dir": disk1}}, 1)
+		n := c.Nodes[0]
+		c.write(2, 1)
+		c.Must(n.Stop())
+		n.Properties = map[string]string{"log.dirs": disk2 + "," + disk1, "data.dir": disk2, "replace.disk.auto": "true"}
+		c.Must(n.Drive(disk1).Files().Rename("/meta.properties", "/saved"))
+		n.Start()
+		c.awaitExit(n, disk1+" is unreadable")
+		c.Must(n.Drive(disk1).Files().Rename("/saved", "/meta.properties"))
+		c.StartAll()
+		c.verify()
+	})
+}
+
+func TestADiskReturnsAtTheMountPointOfTheMetadataDirectory(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		properties := map[string]string{"log.dirs": disk1 + "," + disk2, "metadata.log.dir": disk3, "data.dir": disk1}
+		c := start(t, testcluster.Options{Drives: 3, Properties: properties}, 2)
+		n := c.Nodes[0]
+		c.write(2, 1)
+		c.Must(n.Stop())
+		logs, meta := n.Drive(disk1), n.Drive(disk3)
+		logs.Unmount()
+		meta.Unmount()
+		meta.Mount(disk1)
+		c.StartAll()
+		if text := c.problems(n, problem.Logs); !strings.Contains(text, "has swapped its mount point with "+disk1) {
+			t.Errorf("the problems are %q", text)
+		}
+		logs.Mount(disk3)
+		c.awaitHealthy()
+		c.verify()
+	})
+}
+
+// The ID of a new cluster does not distinguish it from the lost one if cluster.id is set.
 func TestANewClusterWithTheSameIDDoesNotTakeTheLogsOfALostOne(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		properties := map[string]string{"replace.disk.auto": "true", "cluster.id": metadata.FormatID(metadata.ID{7})}
