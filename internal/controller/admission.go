@@ -49,7 +49,7 @@ func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metada
 		return slices.ContainsFunc(req.GetKeptDirectories(), func(id []byte) bool { return bytes.Equal(id, dir[:]) })
 	}
 	if last := d.lastCopies(old.ID, kept); len(last) > 0 {
-		return nil, d.lostLastCopies(old.ID, last)
+		return nil, d.lostLastCopies(old, last, kept)
 	}
 	for t, p := range d.img.BrokerPartitions(old.ID, metadata.RoleReplica) {
 		if n := withoutRecords(p, old.ID); n != nil && !kept(p) && !d.change(t, p, n) {
@@ -61,12 +61,21 @@ func (d *decision) admitNode(c *clusterv1.AdmitNode) (*clusterv1.Answer, *metada
 
 // lostLastCopies returns the rejection of a node whose lost disk had the last copies of some partitions. While the node is down,
 // cluster status cannot distinguish them from those in its other directories, so its commands would abandon both.
-func (d *decision) lostLastCopies(broker int32, lost []string) *metadata.Error {
+func (d *decision) lostLastCopies(old *metadata.Broker, lost []string, kept func(*metadata.Partition) bool) *metadata.Error {
+	broker := old.ID
 	remedy := "run 'chronik-server cluster status' on another node to see how to accept the data loss"
 	if all := d.lastCopies(broker, func(*metadata.Partition) bool { return false }); len(all) > len(lost) {
 		remedy = fmt.Sprintf("abandon only these partitions: run 'chronik-server partition move TOPIC:PARTITION --from %d' for those with one "+
 			"replica, and then 'chronik-server partition elect --unclean TOPIC:PARTITION' for all. Do not use the commands that "+
 			"'chronik-server cluster status' prints, because they also abandon intact partitions in the node's other directories", broker)
+	}
+	elsewhere := d.lastCopies(broker, func(p *metadata.Partition) bool {
+		dir, _ := p.Directory(broker)
+		return kept(p) || dir == old.MetadataDirectory || metadata.ReservedID(dir)
+	})
+	if old.HasSeveralDirectories() && len(elsewhere) > 0 { // that disk may only be unmounted
+		remedy += fmt.Sprintf(". First mount or repair the node's other disks: a missing directory other than the metadata directory had %s",
+			someOf(elsewhere))
 	}
 	return metadata.Errorf(metadata.CodeInvalidRegistration,
 		"the lost disk of node %d had the last complete copy of %s; restore the disk, or %s", broker, someOf(lost), remedy)

@@ -157,6 +157,9 @@ func TestTheLossOfTheMetadataDirectoryAbandonsOnlyItsPartitions(t *testing.T) {
 		n.LoseDisk()
 		n.Start()
 		c.awaitExit(n, fmt.Sprintf("copy of orders:%d; restore the disk, or abandon only these partitions", own[0]))
+		n.Drive(disk1).Unmount()
+		n.Start()
+		c.awaitExit(n, fmt.Sprintf("other than the metadata directory had orders:%d", own[1]))
 	})
 }
 
