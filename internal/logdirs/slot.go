@@ -82,40 +82,51 @@ func (s *slot) serves() bool {
 
 // start completes the identity of a directory that Recover has opened, or else formats a new one.
 func (s *slot) start(ctx context.Context) {
-	switch d := s.disk.Load(); {
-	case d != nil:
+	if d := s.disk.Load(); d != nil {
 		if err := s.adopt(d); err != nil {
 			d.guard.Detach(err)
 		}
-	case errors.Is(s.cause(), errNoLevel), errors.Is(s.cause(), errEmpty):
+		return
+	}
+	empty := errors.Is(s.cause(), errNoLevel) || errors.Is(s.cause(), errEmpty)
+	err := s.awaitUnknownDisk(ctx, empty)
+	if err != nil {
+		s.m.o.Fail(fmt.Errorf("record the data directory %s: %w", s.path, err))
+	} else if empty {
 		s.awaitIdle(ctx)
-		if err := s.awaitUnknownDisk(); err != nil {
-			s.m.o.Fail(fmt.Errorf("record the data directory %s: %w", s.path, err))
-			return
-		}
-		s.awaitIdle(ctx)               // awaitUnknownDisk may have used the path
 		_ = s.open(ctx, s.mayFormat()) // open logs the error
 	}
 }
 
-// awaitUnknownDisk lists an empty path on the root file system as missing, if the node has just replaced its metadata
-// directory. The list of its directories was lost with that one, and the path may be the mount point of a disk.
-func (s *slot) awaitUnknownDisk() error {
+// awaitUnknownDisk lists a path as missing if the node has just replaced its metadata directory, and has lost the list of its
+// directories with it. An empty path on the root file system may be a mount point. An unusable path becomes an empty mount point
+// when the operator removes its disk.
+func (s *slot) awaitUnknownDisk(ctx context.Context, empty bool) error {
 	m := s.m
-	if c := m.o.Config(); !m.o.Primary.Fresh || !c.ReplaceDisk || c.ReplaceDiskAuto || !m.o.Image().HasDirectories() {
+	if c := m.o.Config(); !m.o.Primary.Fresh || !c.ReplaceDisk || c.ReplaceDiskAuto || !m.o.Image().HasDirectories() || m.Missing(s.path) {
 		return nil
 	}
-	d, err := s.begin()
-	if err != nil {
-		return nil // a disk that stalls is mounted
-	}
-	defer d.release()
-	if top := d.mountPoint(); top != filepath.Dir(top) {
+	top := s.ownMountPoint(ctx)
+	if empty && top != "" {
 		return nil
 	}
 	var placeholder metadata.ID // giveUpObsolete removes it once the path has a directory
 	rand.Read(placeholder[:])
-	return m.members.found(placeholder, s.path, "")
+	return m.members.found(placeholder, s.path, top)
+}
+
+// ownMountPoint returns the mount point of the path, or "" if it is on the root file system or its disk stalls.
+func (s *slot) ownMountPoint(ctx context.Context) string {
+	s.awaitIdle(ctx)
+	d, err := s.begin()
+	if err != nil {
+		return ""
+	}
+	defer d.release()
+	if top := d.mountPoint(); top != filepath.Dir(top) {
+		return top
+	}
+	return ""
 }
 
 // keep takes the directory offline when it fails, and opens the next one, until ctx ends.

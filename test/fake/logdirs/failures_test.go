@@ -476,6 +476,26 @@ func TestANewMetadataDirectoryDoesNotFormatAMountPoint(t *testing.T) {
 	}
 }
 
+func TestANewMetadataDirectoryRemembersAnUnreadableDisk(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Nodes: 3}, 3)
+		n := c.Nodes[2]
+		c.write(2, 1)
+		c.Must(n.Stop())
+		c.Must(n.Drive(disk2).Files().Remove("/meta.properties"))
+		n.LoseDisk()
+		c.StartAll()
+		n.Drive(disk2).Unmount()
+		c.Await("the mount point stays offline", func() bool { return strings.Contains(c.problems(n, problem.Logs), "its disk is not mounted") })
+		n.NewDrive().Mount(disk2)
+		_, err := c.replaceDisk(n, disk2)
+		c.Must(err)
+		c.awaitOffline(n, disk2, false)
+		c.awaitHealthy()
+		c.verify()
+	})
+}
+
 func TestANewClusterDoesNotTakeTheLogsOfALostOne(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		c := start(t, testcluster.Options{Properties: map[string]string{"replace.disk.auto": "true"}}, 3)
