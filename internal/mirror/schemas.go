@@ -18,7 +18,7 @@ func SchemaFailure(s *mirrorv1.SchemaStatus) error {
 	case len(s.GetReason()) > 0:
 		return fmt.Errorf("cannot copy the schemas: %s; %s", s.GetReason(), schemaExclusion)
 	case len(s.GetConflicts()) > 0:
-		return errors.New(`the source's schemas conflict with local ones; follow "Resolve conflicts" in docs/operations/mirrored-schemas.md; ` +
+		return errors.New(`the source's schemas conflict with local ones or are invalid; follow "Resolve conflicts" in docs/operations/mirrored-schemas.md; ` +
 			schemaExclusion)
 	}
 	return nil

@@ -10,15 +10,17 @@ import (
 type replay interface {
 	apply(schemalog.Record) error
 	bytes() int64
-	// result returns the same pointer until a record is applied. notes describe what it omits.
-	result(local *state.State) (_ *state.State, notes []string, _ error)
+	// result returns the same pointer until a record is applied.
+	result(local *state.State) (*state.State, state.Omissions, error)
 }
 
 func newReplay(topic string) replay {
 	if topic == state.Topic {
 		return &builtInReplay{current: state.Empty("")}
 	}
-	return &externalReplay{log: schemalog.New()}
+	r := &externalReplay{}
+	r.log = r.translation.NewLog()
+	return r
 }
 
 // builtInReplay replays the topic of a Chronik registry.
@@ -34,8 +36,8 @@ func (r *builtInReplay) apply(record schemalog.Record) error {
 
 func (r *builtInReplay) bytes() int64 { return r.current.Usage().Bytes }
 
-func (r *builtInReplay) result(*state.State) (*state.State, []string, error) {
-	return r.current, nil, nil
+func (r *builtInReplay) result(*state.State) (*state.State, state.Omissions, error) {
+	return r.current, state.Omissions{}, nil
 }
 
 // externalReplay replays the topic of Confluent Schema Registry or Karapace.
@@ -43,7 +45,7 @@ type externalReplay struct {
 	log         *schemalog.Log
 	translation state.Translation
 	current     *state.State // nil if the log has changed since
-	notes       []string
+	omitted     state.Omissions
 }
 
 func (r *externalReplay) apply(record schemalog.Record) error {
@@ -54,13 +56,13 @@ func (r *externalReplay) apply(record schemalog.Record) error {
 
 func (r *externalReplay) bytes() int64 { return r.log.Bytes() }
 
-func (r *externalReplay) result(local *state.State) (*state.State, []string, error) {
+func (r *externalReplay) result(local *state.State) (*state.State, state.Omissions, error) {
 	if r.current == nil {
-		current, notes, err := r.translation.Update(r.log, local)
+		current, omitted, err := r.translation.Update(r.log, local)
 		if err != nil {
-			return nil, nil, err
+			return nil, state.Omissions{}, err
 		}
-		r.current, r.notes = current, notes
+		r.current, r.omitted = current, omitted
 	}
-	return r.current, r.notes, nil
+	return r.current, r.omitted, nil
 }

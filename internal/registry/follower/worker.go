@@ -151,7 +151,7 @@ func (w *worker) mergeOnce(ctx context.Context, p *progress) (done bool, _ error
 	if err != nil {
 		return false, fmt.Errorf("cannot read this cluster's registry: %w", err)
 	}
-	source, notes, err := w.replay.result(local)
+	source, omitted, err := w.replay.result(local)
 	if err != nil {
 		return false, err
 	}
@@ -166,7 +166,8 @@ func (w *worker) mergeOnce(ctx context.Context, p *progress) (done bool, _ error
 	}
 	w.merged = current
 	p.subjects, p.versions = merge.Subjects, merge.Versions
-	p.conflicts, p.notes = findings(merge.Conflicts), findings(slices.Concat(merge.Notes, notes))
+	p.conflicts = findings(slices.Concat(merge.Conflicts, omitted.Conflicts))
+	p.notes = findings(slices.Concat(merge.Notes, omitted.Notes))
 	return true, nil
 }
 

@@ -364,14 +364,14 @@ func TestAMirrorAvoidsTheIDsOfNamedContexts(t *testing.T) {
 
 func TestTranslationOfAnotherRegistry(t *testing.T) {
 	a, b := newSites(t)
-	log := schemalog.New()
 	var translation Translation
-	var notes []string
+	log := translation.NewLog()
+	var omitted Omissions
 	add := func(key, value string) {
 		t.Helper()
 		log.Apply(schemalog.Record{Key: []byte(key), Value: []byte(value)})
 		var err error
-		a.State, notes, err = translation.Update(log, b.State)
+		a.State, omitted, err = translation.Update(log, b.State)
 		a.write(nil, err)
 		wantFindings(t, b.mirror(a, Unclaimed, false).Conflicts)
 	}
@@ -385,7 +385,7 @@ func TestTranslationOfAnotherRegistry(t *testing.T) {
 	add(`{"keytype":"CONFIG","subject":"base"}`, `{"compatibilityLevel":"FULL"}`)
 	add(`{"keytype":"CONFIG","subject":"user"}`, `{"compatibilityLevel":"SOME"}`)
 	b.want("*base/1=7 *broken/1=8 *sorted/1=9 *user/1=3")
-	wantFindings(t, notes, `the settings of subject "user" are not copied`)
+	wantFindings(t, omitted.Notes, `the setting "compatibilityLevel" of subject "user" is not copied`)
 	if b.Schema(3).Unparsed || !b.Schema(8).Unparsed || b.Config("base").Level != schema.Full {
 		t.Error("a reference, an invalid schema or a setting is not translated")
 	}
@@ -466,11 +466,14 @@ type otherRegistry struct {
 	copy        *site
 	log         *schemalog.Log
 	translation Translation
+	omitted     Omissions
 }
 
 func newOtherRegistry(t *testing.T) (*otherRegistry, *site) {
 	a, b := newSites(t)
-	return &otherRegistry{site: a, copy: b, log: schemalog.New()}, b
+	o := &otherRegistry{site: a, copy: b}
+	o.log = o.translation.NewLog()
+	return o, b
 }
 
 func (o *otherRegistry) add(subject string, number, id int, text, references string) {
@@ -491,7 +494,7 @@ func (o *otherRegistry) alias(target string) {
 func (o *otherRegistry) sync() *Merge {
 	o.t.Helper()
 	var err error
-	o.State, _, err = o.translation.Update(o.log, o.copy.State)
+	o.State, o.omitted, err = o.translation.Update(o.log, o.copy.State)
 	o.write(nil, err)
 	return o.copy.mirror(o.site, Unclaimed, false)
 }

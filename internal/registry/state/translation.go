@@ -2,13 +2,11 @@ package state
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
-	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
@@ -17,28 +15,53 @@ import (
 type Translation struct {
 	state   State
 	schemas map[int32]*schemalog.Schema // from which the schemas of state were translated
+	purged  map[int32]string            // the GUIDs of the IDs that the log has deleted permanently since the last update
 
 	// The remaining fields are valid during an update.
 	log     *schemalog.Log
 	local   *State
 	pending map[string]*schemalog.Version // by the key of the version
-	notes   []string
+	omitted Omissions
 	err     error
 }
 
-// Update returns the state of a log, and notes about what it omits. Schemas that local has imported keep their form.
-func (t *Translation) Update(log *schemalog.Log, local *State) (_ *State, notes []string, _ error) {
+// Omissions describe what a Translation lacks, like the same fields of a Merge.
+type Omissions struct{ Conflicts, Notes []string }
+
+// NewLog returns the log to pass to Update. It reports its permanent deletions, which its state does not show.
+func (t *Translation) NewLog() *schemalog.Log {
+	log := schemalog.New()
+	log.OnRemove = func(removed *schemalog.Schema, reason schemalog.Removal) {
+		if reason != schemalog.Purged {
+			delete(t.purged, removed.ID)
+			return
+		}
+		if t.purged == nil {
+			t.purged = map[int32]string{}
+		}
+		t.purged[removed.ID] = sourceGUID(removed)
+	}
+	return log
+}
+
+// sourceGUID returns the GUID of another registry's schema. Confluent derives it from its own format of the text.
+func sourceGUID(theirs *schemalog.Schema) string {
+	content := contentOf(theirs, theirs.Spelled)
+	return cmp.Or(ExplicitGUID(theirs), content.guid())
+}
+
+// Update returns the state of a log, and what that state omits. Schemas that local has imported keep their form.
+func (t *Translation) Update(log *schemalog.Log, local *State) (*State, Omissions, error) {
 	if t.schemas == nil {
 		t.schemas = map[int32]*schemalog.Schema{}
 	}
-	t.log, t.local, t.pending, t.notes = log, local, map[string]*schemalog.Version{}, slices.Clone(log.Warnings())
-	if len(log.Foreign) > 0 {
-		t.notef("the subjects of named contexts are not copied, such as %.100q", slices.Min(slices.Collect(maps.Keys(log.Foreign))))
-	}
+	t.log, t.local, t.pending, t.omitted = log, local, map[string]*schemalog.Version{}, Omissions{Notes: log.Warnings()}
+	t.state.level = local.level // the log lacks the startup level, so operators set the same one here
+	t.reportSkipped()
 	versions, sorted := log.Versions(), map[string]bool{}
 	for _, v := range versions {
 		if _, err := ParseSubject(v.Subject); err != nil {
-			t.notef("ID %d is not copied: %v", v.ID, err)
+			t.conflictf("ID %d is not copied: %v", v.ID, err)
 			continue
 		}
 		t.pending[versionKey(v.Subject, v.Number)] = v
@@ -50,12 +73,34 @@ func (t *Translation) Update(log *schemalog.Log, local *State) (_ *State, notes 
 	for _, v := range versions {
 		t.add(versionKey(v.Subject, v.Number))
 	}
-	t.updateSettings(log, sorted)
-	return new(t.state), t.notes, t.err
+	t.retirePurged()
+	t.updateSettings(sorted)
+	return new(t.state), t.omitted, t.err
+}
+
+// reportSkipped describes the versions that the log does not list.
+func (t *Translation) reportSkipped() {
+	if len(t.log.Foreign) > 0 {
+		t.notef("the subjects of named contexts are not copied, such as %.100q; keep the old registry for their records, "+
+			"whose IDs can have other schemas here", slices.Min(slices.Collect(maps.Keys(t.log.Foreign))))
+	}
+	for _, v := range t.log.Duplicates() {
+		t.conflictf("version %d of subject %q is not copied: the source has also assigned ID %d to another schema", v.Number, v.Subject, v.ID)
+	}
+	for _, v := range t.log.WithoutID() {
+		t.conflictf("version %d of subject %q is not copied: its ID 0 is invalid", v.Number, v.Subject)
+	}
+	if t.log.Misplaced() > 0 {
+		t.conflictf("some writes of Redpanda's registry are not copied, because they are at other offsets than it expects")
+	}
+}
+
+func (t *Translation) conflictf(format string, args ...any) {
+	t.omitted.Conflicts = append(t.omitted.Conflicts, fmt.Sprintf(format, args...))
 }
 
 func (t *Translation) notef(format string, args ...any) {
-	t.notes = append(t.notes, fmt.Sprintf(format, args...))
+	t.omitted.Notes = append(t.omitted.Notes, fmt.Sprintf(format, args...))
 }
 
 func (t *Translation) apply(records ...coordinator.Record) {
@@ -74,11 +119,27 @@ func (t *Translation) removeDeleted() {
 			continue
 		}
 		t.apply(v.recordKey().tombstone())
-		if first(t.state.Uses(v.ID)) == nil {
+		if first(t.state.Uses(v.ID)) != nil {
+			continue
+		}
+		if t.purged[v.ID] != "" {
 			t.apply(t.state.retired(t.state.SchemaOf(v)).record())
-			delete(t.schemas, v.ID)
+		} else { // its version was overwritten, so a merge must keep the ID readable
+			t.apply(Key{Kind: KindSchema, Number: v.ID}.tombstone())
+		}
+		delete(t.schemas, v.ID)
+	}
+}
+
+// retirePurged retires the local schemas that the source has deleted before this Translation saw them, as during a restart.
+func (t *Translation) retirePurged() {
+	for id, guid := range t.purged {
+		ours := t.local.Schema(id)
+		if ours != nil && ours.GUID == guid && t.state.Assigned(id) == nil {
+			t.apply(t.local.retired(ours).record())
 		}
 	}
+	t.purged = nil
 }
 
 // add translates a pending version, after the versions that it references.
@@ -96,7 +157,7 @@ func (t *Translation) add(key string) {
 	if t.schemas[v.ID] != v.Schema {
 		translated, err := t.translate(v)
 		if err != nil {
-			t.notef("ID %d is not copied: %v", v.ID, err)
+			t.conflictf("ID %d is not copied: %v", v.ID, err)
 			return
 		}
 		t.schemas[v.ID] = v.Schema
@@ -116,7 +177,7 @@ func (t *Translation) translate(v *schemalog.Version) (*Schema, error) {
 		return ours, nil
 	}
 	sub := &Submission{Subject: v.Subject, ID: v.ID, Normalize: v.Sorted, Copied: true, Content: contentOf(v.Schema, v.Spelled)}
-	guid := cmp.Or(ExplicitGUID(v.Schema), sub.guid()) // Confluent derives it from its own format of the text
+	guid := sourceGUID(v.Schema)
 	for i, r := range v.References {
 		if r.Version == int(Latest) { // like a copy, so that no later version changes the meaning of the ID
 			sub.References[i].Version = cmp.Or(t.log.Referenced(r), &schemalog.Version{Number: 1}).Number
@@ -128,46 +189,4 @@ func (t *Translation) translate(v *schemalog.Version) (*Schema, error) {
 	}
 	source, err := sourceOf(sub, c, guid)
 	return &Schema{ID: v.ID, GUID: guid, Content: c.Content, Unparsed: c.parsed == nil, Source: source}, err
-}
-
-// updateSettings translates the settings and modes. sorted has the subjects whose schemas Karapace has sorted. Producers
-// send those in their original order, so only a normalizing lookup finds them.
-func (t *Translation) updateSettings(log *schemalog.Log, sorted map[string]bool) {
-	names := append(t.state.ConfiguredSubjects(), Global)
-	names = slices.AppendSeq(slices.AppendSeq(names, maps.Keys(log.Configs)), maps.Keys(log.Modes))
-	for _, subject := range sortedSet(slices.AppendSeq(names, maps.Keys(sorted))) {
-		if _, err := ParseSubject(subject); err != nil {
-			continue
-		}
-		config, err := translateConfig(log.Configs[subject], sorted[subject])
-		if err != nil {
-			t.notef("the settings of subject %q are not copied: %v", subject, err)
-		}
-		t.apply(Key{Kind: KindConfig, Subject: subject}.replace(t.state.configs.get(subject), config)...)
-		var own *modeValue
-		if mode, err := ParseMode(log.Modes[subject]); err == nil {
-			own = &modeValue{Mode: mode}
-		}
-		t.apply(Key{Kind: KindMode, Subject: subject}.replace(t.state.modes.get(subject), own)...)
-	}
-}
-
-// translateConfig returns nil for a subject without settings.
-func translateConfig(stored map[string]any, normalize bool) (*Config, error) {
-	if stored == nil && !normalize {
-		return nil, nil
-	}
-	data, _ := json.Marshal(schema.WithoutNulls(stored)) // it was decoded from JSON
-	var decoded Config
-	if err := json.Unmarshal(data, &decoded); err != nil {
-		return nil, err
-	}
-	if normalize {
-		decoded.Normalize = new(true)
-	}
-	config, _, err := new(State).UpdateConfig(Global, func(c *Config) { *c = decoded })
-	if err != nil {
-		return nil, err
-	}
-	return &config, nil
 }

@@ -34,6 +34,15 @@ type Version struct {
 	*Schema
 }
 
+// Removal is the reason why a version is gone.
+type Removal int
+
+// The reasons.
+const (
+	Purged      Removal = iota // it was deleted permanently
+	Overwritten                // another record has taken its number
+)
+
 // Log is the state of a registry's default context. It is not safe for concurrent use.
 type Log struct {
 	// Configs holds the settings of each subject, by the names under which the API returns them.
@@ -46,6 +55,8 @@ type Log struct {
 	MaxID int32
 	// Trimmed is the number of offsets that retention or a deletion has removed from the start of the topic. The reader sets it.
 	Trimmed int64
+	// OnRemove, unless it is nil, receives each schema that loses its last version.
+	OnRemove func(*Schema, Removal)
 
 	subjects        map[string]map[int32]*Version
 	schemas         map[int32]*Schema
@@ -242,7 +253,7 @@ func (l *Log) put(v *Version) {
 		l.warnf("ID %d is not copied, because ID %d has overwritten version %d of %q; if records have ID %[1]d, "+
 			"import its schema from the topic under another subject", old.ID, v.ID, v.Number, v.Subject)
 	}
-	l.remove(v.Subject, v.Number)
+	l.remove(v.Subject, v.Number, Overwritten)
 	if l.subjects[v.Subject] == nil {
 		l.subjects[v.Subject] = map[int32]*Version{}
 	}
@@ -255,7 +266,7 @@ func (l *Log) put(v *Version) {
 func (l *Log) purge(subject string, number int32) {
 	v := l.subjects[subject][number]
 	l.removeDuplicate(subject, number)
-	l.remove(subject, number)
+	l.remove(subject, number, Purged)
 	if v != nil && v.byKarapace && l.schemas[v.ID] == nil {
 		l.lingering[v.ID] = true
 		l.bytes += entryBytes
@@ -266,7 +277,7 @@ func (l *Log) purge(subject string, number int32) {
 }
 
 // remove deletes a version permanently, and its schema unless another version has it.
-func (l *Log) remove(subject string, number int32) {
+func (l *Log) remove(subject string, number int32, reason Removal) {
 	v := l.subjects[subject][number]
 	if v == nil {
 		return
@@ -280,6 +291,9 @@ func (l *Log) remove(subject string, number int32) {
 	if v.uses == 0 {
 		delete(l.schemas, v.ID)
 		l.bytes -= v.size
+		if l.OnRemove != nil {
+			l.OnRemove(v.Schema, reason)
+		}
 		l.admitDuplicates(v.ID)
 	}
 }
@@ -316,7 +330,7 @@ func (l *Log) clear(subject string) {
 	for _, name := range names {
 		for number, v := range l.subjects[name] {
 			if v.Deleted {
-				l.remove(name, number)
+				l.remove(name, number, Purged)
 			}
 		}
 	}

@@ -1,0 +1,99 @@
+package state
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/schema"
+)
+
+var errUnsupportedSetting = errors.New("it is not supported")
+
+// updateSettings translates the settings and modes. sorted has the subjects whose schemas Karapace has sorted. Producers
+// send those in their original order, so only a normalizing lookup finds them.
+func (t *Translation) updateSettings(sorted map[string]bool) {
+	names := append(t.state.ConfiguredSubjects(), Global)
+	names = slices.AppendSeq(slices.AppendSeq(names, maps.Keys(t.log.Configs)), maps.Keys(t.log.Modes))
+	for _, subject := range sortedSet(slices.AppendSeq(names, maps.Keys(sorted))) { // Global comes first
+		if _, err := ParseSubject(subject); err != nil {
+			continue
+		}
+		config := t.translateConfig(subject)
+		if sorted[subject] {
+			config = cmp.Or(config, &Config{})
+			config.Normalize = new(true)
+		}
+		t.apply(Key{Kind: KindConfig, Subject: subject}.replace(t.state.configs.get(subject), config)...)
+		t.apply(Key{Kind: KindMode, Subject: subject}.replace(t.state.modes.get(subject), t.translateMode(subject))...)
+	}
+}
+
+func (t *Translation) translateMode(subject string) *modeValue {
+	stored := t.log.Modes[subject]
+	mode, err := ParseMode(stored)
+	if err == nil {
+		return &modeValue{Mode: mode}
+	}
+	if stored != "" && subject != Global {
+		t.notef("the mode of subject %q is not copied: %v", subject, err)
+	}
+	return nil
+}
+
+// translateConfig returns nil for a subject without settings. Like a copy, it omits only the settings that a request could not set.
+func (t *Translation) translateConfig(subject string) *Config {
+	stored := t.log.Configs[subject]
+	if stored == nil {
+		return nil
+	}
+	var config Config
+	for _, name := range slices.Sorted(maps.Keys(stored)) {
+		next, err := withSetting(config, subject, name, stored[name])
+		switch {
+		case err == nil:
+			config = next
+		case subject == Global:
+			t.notef("the global setting %.40q is not copied: %v", name, err)
+		default:
+			t.notef("the setting %.40q of subject %q is not copied: %v", name, subject, err)
+		}
+	}
+	// Confluent applies its startup level to a subject with other settings, where Chronik would apply the global one.
+	startup := cmp.Or(t.state.level, schema.Backward)
+	if subject != Global && config.Level == "" && config.Alias == "" && t.state.Config(Global).Level != startup {
+		config.Level = startup
+	}
+	return &config
+}
+
+// withSetting adds one of another registry's settings.
+func withSetting(c Config, subject, name string, value any) (Config, error) {
+	if value == nil {
+		return c, nil
+	}
+	data, err := json.Marshal(map[string]any{name: schema.WithoutNulls(value)})
+	if err != nil {
+		return c, err
+	}
+	err = json.Unmarshal(data, &c)
+	if err != nil {
+		return c, err
+	}
+	if !isSetting(name) || c.ValidateRules != nil && *c.ValidateRules || subject == Global && c.Alias != "" {
+		return c, errUnsupportedSetting
+	}
+	next, _, err := new(State).UpdateConfig(Global, func(edited *Config) { *edited = c })
+	return next, err
+}
+
+// isSetting reports whether Config has a JSON member.
+func isSetting(name string) bool {
+	decoder := json.NewDecoder(bytes.NewReader(fmt.Appendf(nil, `{%q:null}`, name)))
+	decoder.DisallowUnknownFields()
+	return decoder.Decode(new(Config)) == nil
+}
