@@ -67,7 +67,9 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 	if from.verify() != nil {
 		return nil, fmt.Errorf("the source's %s has lost records; run 'chronik-server cluster status' there", Topic)
 	}
-	m := &merger{MergeOptions: o, local: s, from: from, follows: map[string]bool{}}
+	source := *from
+	source.level = s.level // the records lack the startup level, so operators set the same one in both clusters
+	m := &merger{MergeOptions: o, local: s, from: &source, follows: map[string]bool{}}
 	m.write(Key{Kind: KindSource, Subject: o.Source}.replace(s.sources.get(o.Source), &sourceValue{IDFloor: s.floorFor(o.Pair, from)})...)
 	subjects := m.subjects()
 	for _, subject := range subjects {
@@ -78,6 +80,7 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 	for _, subject := range subjects {
 		m.mergeSettings(s, subject)
 		m.review(subject)
+		m.recordCopied(subject)
 	}
 	m.noteDisplaced()
 	m.noteDeleted()
@@ -174,7 +177,7 @@ func (m *merger) mark(subject string, follows bool) {
 func (m *merger) sameConfig(subject string) bool {
 	ours, _ := m.local.OwnConfig(subject)
 	theirs, _ := m.from.OwnConfig(subject)
-	// If neither side sets a level, each cluster uses its configured level, which the records do not show.
+	// If neither side sets a level, any difference is in the global settings.
 	unset := &Config{}
 	if cmp.Or(m.local.configs.get(subject), unset).Level == cmp.Or(m.from.configs.get(subject), unset).Level {
 		ours.Level = theirs.Level

@@ -56,21 +56,36 @@ func (m *merger) removeVersions() {
 		return !m.follows[v.Subject] || m.isShared(v)
 	})
 	slices.SortStableFunc(extra, byID)
-	for _, v := range slices.Backward(extra) {
-		deleted := sameSchema(m.local.SchemaOf(v), m.from.Assigned(v.ID))
-		switch {
-		case m.local.isReferenced(v.Subject, v.Number): // another version in its place would change the referrer's meaning
-		case m.awaitsImport(v) && m.from.Schema(v.ID) != nil: // the ID may have arrived in another subject first
-		case deleted:
-			m.write(m.deletion(v)...)
-			m.noteChange(v, "is deleted, as in the other cluster")
-		case m.awaitsImport(v):
-		case m.from.has(v.Subject):
-			// The source never had it, or has lost it. Records and producers may still have its ID.
-			if moved := m.displace(v); moved != nil {
-				m.write(moved.record(), v.recordKey().tombstone())
-				m.noteChange(v, fmt.Sprintf("moves to subject %q, because the other cluster lacks it", moved.Subject))
+	slices.Reverse(extra)
+	for len(extra) > 0 { // a referrer can have a lower ID than the version that it keeps in place
+		var referenced []*Version
+		for _, v := range extra {
+			if m.local.isReferenced(v.Subject, v.Number) { // another version in its place would change the referrer's meaning
+				referenced = append(referenced, v)
+			} else {
+				m.removeVersion(v)
 			}
+		}
+		if len(referenced) == len(extra) {
+			return
+		}
+		extra = referenced
+	}
+}
+
+func (m *merger) removeVersion(v *Version) {
+	deleted := sameSchema(m.local.SchemaOf(v), m.from.Assigned(v.ID))
+	switch {
+	case m.awaitsImport(v) && m.from.Schema(v.ID) != nil: // the ID may have arrived in another subject first
+	case deleted:
+		m.write(m.deletion(v)...)
+		m.noteChange(v, "is deleted, as in the other cluster")
+	case m.awaitsImport(v):
+	case m.from.has(v.Subject):
+		// The source never had it, or has lost it. Records and producers may still have its ID.
+		if moved := m.displace(v); moved != nil {
+			m.write(moved.record(), v.recordKey().tombstone())
+			m.noteChange(v, fmt.Sprintf("moves to subject %q, because the other cluster lacks it", moved.Subject))
 		}
 	}
 }
@@ -178,14 +193,40 @@ func (m *merger) addVersion(v *Version, diverged bool) (conflict string) {
 // isWanted reports whether a subject that does not follow the source gains a version. What was deleted here stays deleted.
 func (m *merger) isWanted(v *Version) bool {
 	ours := m.local.Assigned(v.ID)
-	related := m.local.CopiedFrom(v.Subject) == m.Source || m.from.CopiedFrom(v.Subject) == m.Cluster
 	switch {
-	case ours != nil && (ours.Retired != "" || related):
+	case ours != nil && (ours.Retired != "" || m.mayHaveHad(v)):
 		return false
 	case m.Claim(v.Subject) == LocalClaim:
 		return m.from.isReferenced(v.Subject, v.Number)
 	}
 	return true
+}
+
+// mayHaveHad reports whether one of the source's versions may have been in the local subject.
+func (m *merger) mayHaveHad(v *Version) bool {
+	mark := m.local.copies.get(v.Subject)
+	copied := mark != nil && mark.Source == m.Source && (mark.Version == 0 || v.Number <= mark.Version)
+	return copied || m.from.CopiedFrom(v.Subject) == m.Cluster
+}
+
+// recordCopied updates copyValue.Version. Only the source's deletions lower it.
+func (m *merger) recordCopied(subject string) {
+	mark := m.local.copies.get(subject)
+	if mark == nil || mark.Source != m.Source {
+		return
+	}
+	next := *mark
+	if m.follows[subject] {
+		next.Version = 0
+	}
+	for _, v := range m.from.Versions(subject, All) {
+		if ours := m.local.versions.get(v.key()); ours != nil && ours.ID == v.ID {
+			next.Version = max(next.Version, v.Number)
+		}
+	}
+	if next != *mark {
+		m.write(Key{Kind: KindCopy, Subject: subject}.record(next))
+	}
 }
 
 // insert writes a version, and the source's schema with its ID if that is missing.
