@@ -28,6 +28,7 @@ func (p *Plan) Apply(ctx context.Context, destination *subjects.Client) error {
 		return fmt.Errorf("cannot reserve ID %d: %w", p.ReservedID, err)
 	}
 	if p.Empty() {
+		p.warnOfDerivedGUIDs(p.to)
 		return cmp.Or(p.closeJournal(ctx, destination, nil), p.finishIncomplete(ctx, destination))
 	}
 	// These come first, because a copy from a topic keeps the global level once the destination has some of its versions.

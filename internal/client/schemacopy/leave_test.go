@@ -122,3 +122,19 @@ func TestAnIncompleteCopyReportsWhatTheDestinationHasDropped(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyWithoutWritesReportsDerivedGUIDs(t *testing.T) {
+	sent, stored := avroVersion("a", 1, `"int"`), avroVersion("a", 1, `"int"`)
+	sent.GUID, stored.GUID = "sent", "derived"
+	source := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}}, sent)
+	destination := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}}, stored)
+	plan, err := Prepare(t.Context(), source, destination)
+	if err != nil {
+		t.Fatal(err)
+	}
+	plan.ReservedID = 0
+	err = plan.Apply(t.Context(), destination)
+	if err != nil || !plan.Empty() || !strings.Contains(fmt.Sprint(plan.Warnings), "other GUIDs for the schema IDs 1;") {
+		t.Errorf("got %v with the plan %+v", err, plan)
+	}
+}
