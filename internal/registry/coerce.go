@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// unmarshal is json.Unmarshal with the conversions of Confluent's parser: numbers and Booleans may be in quotes, and
-// strings may be numbers or Booleans. Tools that fill in templates rely on them.
+// unmarshal is json.Unmarshal with the conversions of Confluent's parser: numbers and Booleans may be in quotes,
+// Booleans may be integers, and strings may be numbers or Booleans. Tools that fill in templates rely on them.
 func unmarshal(body []byte, target any) error {
 	err := json.Unmarshal(body, target)
 	if !errors.As(err, new(*json.UnmarshalTypeError)) {
@@ -47,6 +47,10 @@ func coerce(value any, t reflect.Type) any {
 	case json.Number:
 		if t.Kind() == reflect.String {
 			return v.String()
+		}
+		n, err := v.Int64()
+		if t.Kind() == reflect.Bool && err == nil {
+			return n != 0
 		}
 	case bool:
 		if t.Kind() == reflect.String {
