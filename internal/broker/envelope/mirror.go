@@ -18,6 +18,7 @@ import (
 type Mirrors interface {
 	PlanCreate(ctx context.Context, req *adminv1.CreateMirrorRequest) (*clusterv1.Command, *adminv1.CreateMirrorResponse, error)
 	PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error)
+	PrepareReverse(ctx context.Context, plan *adminv1.ReverseMirrorResponse) error
 	PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error)
 	PrepareUndo(ctx context.Context, req *adminv1.UndoCutoverRequest, plan *adminv1.ReverseMirrorResponse) error
 	PlanResync(ctx context.Context, req *adminv1.ResyncMirrorRequest) (*clusterv1.Command, error)
@@ -86,10 +87,14 @@ func (s *Server) reverseMirror(c *call, req *adminv1.Request) (*adminv1.Response
 	commands, result, err := c.planReversal(r.GetTopics(), func() ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
 		return s.Mirrors.PlanReverse(c.ctx, r)
 	})
-	if err == nil && r.GetAccept() {
-		err = c.submitReversal(commands)
+	resp := &adminv1.Response{Result: &adminv1.Response_ReverseMirror{ReverseMirror: result}}
+	if err != nil || !r.GetAccept() {
+		return resp, err
 	}
-	return &adminv1.Response{Result: &adminv1.Response_ReverseMirror{ReverseMirror: result}}, err
+	if err := s.Mirrors.PrepareReverse(c.ctx, result); err != nil {
+		return nil, err
+	}
+	return resp, c.submitReversal(commands)
 }
 
 func (s *Server) undoCutover(c *call, req *adminv1.Request) (*adminv1.Response, error) {

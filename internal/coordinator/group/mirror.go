@@ -220,12 +220,17 @@ func (p FailoverPoint) Limits(c *Committed) bool {
 // cut the copy below it, and the group would then skip the new records at those offsets. The stored offset is left as it
 // is, so that a failover needs no coordinator.
 func (m *Machine) limitToFailover(c *Committed) {
-	if m.o.FailoverPoint == nil {
-		return
-	}
-	if point, found := m.o.FailoverPoint(c.TopicPartition); found && point.Limits(c) {
+	if point, limited := m.failoverLimit(c); limited {
 		c.Offset, c.LeaderEpoch = point.Offset, point.LeaderEpoch
 	}
+}
+
+func (m *Machine) failoverLimit(c *Committed) (_ FailoverPoint, limited bool) {
+	if m.o.FailoverPoint == nil {
+		return FailoverPoint{}, false
+	}
+	point, found := m.o.FailoverPoint(c.TopicPartition)
+	return point, found && point.Limits(c)
 }
 
 // CopiedGroup is a group with offsets that a mirror may have stored.

@@ -245,14 +245,21 @@ func (m *Machine) continuesDrill(id string, d groupDrill) bool {
 	return false
 }
 
-// Revert restores the offsets that the commits of a drill have replaced, without their metadata. It writes one batch,
-// and answers whether it must be repeated.
+// Revert restores the offsets that the commits of a drill have replaced, without their metadata. It also stores the results
+// of limitToFailover, because a topic loses its failover point when it becomes a copy again. It writes one batch, and answers
+// whether it must be repeated.
 func (m *Machine) Revert(drill Drill, answer func(more bool, err error)) coordinator.Result {
 	size := 0
 	res := coordinator.Result{Replies: []coordinator.Reply{func(err error) { answer(m.full(size), err) }}}
 	for _, id := range m.sorted() {
-		d := drill.of(id, m.groups[id])
-		for _, c := range m.groups[id].sortedOffsets(d.changes) {
+		g := m.groups[id]
+		d := drill.of(id, g)
+		changes := func(c *Committed) bool {
+			_, limited := m.failoverLimit(c)
+			return d.changes(c) || limited && !g.hasPending(c.TopicPartition) // the record would supersede a pending commit
+		}
+		for _, c := range g.sortedOffsets(changes) {
+			m.limitToFailover(&c)
 			rec := d.revertedRecord(id, c)
 			size += coordinator.Size([]coordinator.Record{rec})
 			if m.full(size) {

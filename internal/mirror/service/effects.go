@@ -97,10 +97,33 @@ func (s *Service) revert(ctx context.Context, img *metadata.Image, req *adminv1.
 		return nil, invalidf("a node runs a release that cannot revert the offsets of groups; upgrade all nodes, and repeat the command")
 	}
 	if err != nil {
-		return nil, metadata.Errorf(metadata.CodeRequestTimedOut,
-			"cannot reach the offsets of all groups: %v; check 'chronik-server cluster status', and repeat the command", err)
+		return nil, unreachableOffsets(err)
 	}
 	return resp, nil
+}
+
+// PrepareReverse makes the coordinators store the offsets that this cluster's failover has lowered. It must precede the
+// commands of the plan, which replace the failover points. An idle group would otherwise return to its higher offset.
+func (s *Service) PrepareReverse(ctx context.Context, plan *adminv1.ReverseMirrorResponse) error {
+	img := s.o.Cluster.Image()
+	failedOver := func(name string) bool {
+		t := img.TopicByName(name)
+		return t != nil && t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER
+	}
+	if !slices.ContainsFunc(topicNames(plan.GetTopics()), failedOver) {
+		return nil
+	}
+	// A request without topics reverts no commit.
+	_, err := s.o.RevertOffsets(ctx, img, &mirrorv1.RevertRequest{})
+	if err != nil && status.Code(err) != codes.Unimplemented { // release 0.4.0 lowers no offsets
+		return unreachableOffsets(err)
+	}
+	return nil
+}
+
+func unreachableOffsets(err error) error {
+	return metadata.Errorf(metadata.CodeRequestTimedOut,
+		"cannot reach the offsets of all groups: %v; check 'chronik-server cluster status', and repeat the command", err)
 }
 
 // cut is where a reversal truncates a partition.

@@ -249,6 +249,30 @@ func TestAFailbackReplacesAnOffsetThatAnUndoHasKept(t *testing.T) {
 	})
 }
 
+func TestAFailbackDoesNotReviveAnOffsetBeyondTheFailoverPoint(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startGroupDrill(t)
+		dst.commitOffset("idle", "t", 5) // as if the copy had been cut or emptied since
+		awaitOffsetCopy(src, dst)
+		dst.failOver("t", "quiet")
+		dst.Produce("t", 0, "d", "e", "f")
+		dst.commitOffset("busy", "t", 5)
+		dst.awaitOffset("idle", "t", 3)
+
+		failback := &adminv1.ReverseMirrorRequest{Mirror: everything(), Accept: true}
+		failback.Mirror.ExcludeGroups = []string{"idle", "busy"}
+		_, err := mirrors.Reverse(src.Ctx, src.Kafka, failback)
+		src.Must(err)
+		awaitCopied(dst, src, "t")
+		src.failOver("t")
+		_, err = mirrors.Reverse(dst.Ctx, dst.Kafka, &adminv1.ReverseMirrorRequest{Mirror: everything(), Accept: true})
+		dst.Must(err)
+		awaitCopied(src, dst, "t")
+		dst.awaitOffset("idle", "t", 3)
+		dst.awaitOffset("busy", "t", 5)
+	})
+}
+
 func TestAMovedGroupKeepsAPartitionThatItFirstCommitsInADrill(t *testing.T) {
 	for _, drilled := range []string{"wide", "quiet"} {
 		t.Run(drilled, func(t *testing.T) {
