@@ -23,31 +23,47 @@ func (c Client) AddDivergence(ctx context.Context, d *Description) {
 		ends, _ := c.Admin.OffsetForLeaderEpoch(ctx, d.commitEpochs) // the lag already shows which leaders do not respond
 		d.setDivergence(ends)
 	}
-	incomplete := c.incompleteCopies(ctx)
+	lagging := c.findLaggingCopies(ctx)
 	for i := range d.Partitions {
-		if p := &d.Partitions[i]; p.Condition == PastEnd && incomplete()[key{p.Topic, p.Partition}] {
+		if p := &d.Partitions[i]; p.Condition == PastEnd && lagging().has(key{p.Topic, p.Partition}) {
 			p.DivergedAt, p.AwaitsCopy = nil, true
 		}
 	}
 }
 
-// incompleteCopies returns a lazy lookup of the partitions whose missing records a mirror will still copy. A reset there would
-// discard a valid offset, and stop the group from following the source.
-func (c Client) incompleteCopies(ctx context.Context) func() map[key]bool {
-	return sync.OnceValue(func() map[key]bool {
+// laggingCopies has the end offsets of the partitions whose missing records a mirror will still copy. A reset of a later
+// offset would discard a valid position, and stop the group from following the source.
+type laggingCopies map[key]int64
+
+func (l laggingCopies) has(k key) bool {
+	_, found := l[k]
+	return found
+}
+
+func (l laggingCopies) endsBelow(k key, offset int64) bool { return l.has(k) && l[k] < offset }
+
+// findLaggingCopies returns a lazy lookup. It includes the copies that were complete before, because an unclean election can
+// have cut them.
+func (c Client) findLaggingCopies(ctx context.Context) func() laggingCopies {
+	return sync.OnceValue(func() laggingCopies {
 		list, err := health.DescribeMirrors(ctx, c.Kafka, "")
 		if err != nil { // the broker may be Kafka, or the user may lack DESCRIBE on the cluster
 			return nil
 		}
-		incomplete := map[key]bool{}
+		lagging := laggingCopies{}
 		for _, d := range list {
 			for _, t := range mirrors.Of(d).Topics {
-				for _, p := range t.Incomplete() {
-					incomplete[key{t.Name, p.Partition}] = t.State != mirrors.Stopped
+				if t.Writable() || t.State == mirrors.Stopped {
+					continue
+				}
+				for _, p := range t.Partitions {
+					if p.Seconds == nil || *p.Seconds > 0 {
+						lagging[key{t.Name, p.Partition}] = *cmp.Or(p.End, new(int64))
+					}
 				}
 			}
 		}
-		return incomplete
+		return lagging
 	})
 }
 
@@ -86,7 +102,7 @@ func (c Client) ListDiverged(ctx context.Context) ([]string, error) {
 		})
 	}
 	var diverged []string
-	incomplete := c.incompleteCopies(ctx)
+	lagging := c.findLaggingCopies(ctx)
 	for _, req := range epochRequests(commits) {
 		ends, err := c.Admin.OffsetForLeaderEpoch(ctx, req)
 		failure = cmp.Or(failure, unexpected(err))
@@ -94,7 +110,7 @@ func (c Client) ListDiverged(ctx context.Context) ([]string, error) {
 			for partition, end := range partitions {
 				failure = cmp.Or(failure, unexpected(end.Err))
 				for _, commit := range commits[key{topic, partition}][req[topic][partition]] {
-					if endsBelow(end, commit.offset) && !incomplete()[key{topic, partition}] {
+					if endsBelow(end, commit.offset) && !lagging().endsBelow(key{topic, partition}, commit.offset) {
 						diverged = append(diverged, commit.group)
 					}
 				}

@@ -8,8 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/client/groups"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
@@ -261,5 +263,27 @@ func TestLateWritesOfASourceThatReturnsFromASnapshot(t *testing.T) {
 		a.StartAll()
 		a.ProduceWith(a.NewClient(), "t", 0, "late", "writes")
 		b.awaitSyncNote("LATE_WRITES t: the source has 2 offsets", true)
+	})
+}
+
+// An unclean election leaves such offsets, and the mirror then copies their records again.
+func TestAnOffsetPastALaggingCopyNeedsNoReset(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		_, dst := startGroupDrill(t)
+		offsets := kadm.Offsets{}
+		offsets.AddOffset("t", 0, 5, 0)
+		wait.For(t, "the commit", func() error { return dst.Admin.CommitAllOffsets(dst.Ctx, "g", offsets) })
+		awaitDiverged := func(want ...string) {
+			wait.For(t, "the diverged groups", func() error {
+				got, err := groups.Client{Kafka: dst.Kafka, Admin: dst.Admin}.ListDiverged(dst.Ctx)
+				if err == nil && !slices.Equal(got, want) {
+					return fmt.Errorf("got %q, want %q", got, want)
+				}
+				return err
+			})
+		}
+		awaitDiverged("g")
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		awaitDiverged()
 	})
 }
