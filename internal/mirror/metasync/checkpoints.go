@@ -17,6 +17,8 @@ import (
 // catchUpPause lets a copy with little lag reach a checkpoint within the pass that has read it.
 const catchUpPause = 250 * time.Millisecond
 
+const offsetsUnstored = "the last attempt to store its offsets here failed; after a failover, it starts at older offsets or at its auto.offset.reset"
+
 // checkpoint has the offsets of the source's groups, and the ends that its topics had just after they were read.
 //
 // An application commits an offset after it has written the results of the records below it, to any topic. Those
@@ -104,12 +106,15 @@ func (p *pass) copyCheckpoint(ctx context.Context, c *checkpoint, r *reading) []
 		g := c.groups.byID[n.group]
 		return p.compared || g != nil && len(g.offsets) > 0 // the source may fail for only some groups
 	})
+	var unstored []note // their errors end with this pass, but a failover must still name the groups
 	for _, f := range failures {
 		if f.skipped {
 			kept = append(kept, f.note())
+		} else {
+			unstored = append(unstored, note{kind: kindNotCopied, group: f.group, message: offsetsUnstored})
 		}
 	}
-	p.found(check{kind: checkKeptOffsets}, slices.Compact(kept)...)
+	p.found(check{kind: checkKeptOffsets}, slices.Compact(append(kept, unstored...))...)
 	return failures
 }
 
@@ -223,7 +228,7 @@ func (p *pass) noteHeld() {
 	p.found(check{kind: checkOffsets}, notes...)
 }
 
-// noteSkipped repeats the notes of the groups that keep local offsets. Like noteAhead, it needs no source.
+// noteSkipped repeats the notes of the groups whose offsets are not the source's. Like noteAhead, it needs no source.
 func (p *pass) noteSkipped(ctx context.Context) {
 	if len(p.copies()) == 0 {
 		p.localOffsets = nil

@@ -235,3 +235,19 @@ func TestOffsetsThatAreDeletedWithoutTheSourceAreNoted(t *testing.T) {
 		}, kfake.SeedTopics(1, "a", "b"))
 	}
 }
+
+func TestOffsetsThatCannotBeStoredStayNotedForAFailover(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		const unstored = "NOT_COPIED g: the last attempt to store its offsets here failed"
+		r.produce("a", 1)
+		r.commit("g", "a", 1)
+		r.failure = &mirrorv1.CopyResponse_Failure{Message: []byte("no memory")}
+		r.wantNote(r.passes(), unstored)
+		r.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		r.electController()
+		r.wantNote(r.pass(), unstored)
+		r.failure = nil
+		r.change(clusterv1.ChangeMirror_ACTION_RESUME)
+		r.wantNoNote(r.pass(), unstored)
+	}, kfake.SeedTopics(1, "a"))
+}
