@@ -396,8 +396,9 @@ func (c *connection) unfinished(ctx context.Context, reasons []string) error {
 
 func obstacles(m mirrors.Mirror, pending []mirrors.Topic) []string {
 	reasons := mirrors.Errors(pending)
+	needsSource := slices.ContainsFunc(pending, func(t mirrors.Topic) bool { return t.State == mirrors.Promoting })
 	for _, n := range m.Notes {
-		if n.Is(mirrorv1.SyncStatus_Note_KIND_PROMOTION_BLOCKED) || n.Is(mirrorv1.SyncStatus_Note_KIND_ERROR) {
+		if needsSource && (n.Is(mirrorv1.SyncStatus_Note_KIND_PROMOTION_BLOCKED) || n.Is(mirrorv1.SyncStatus_Note_KIND_ERROR)) {
 			reasons = append(reasons, n.String())
 		}
 	}

@@ -172,3 +172,12 @@ func TestACutoverCountsTheMovedGroupsThatItOmits(t *testing.T) {
 		t.Errorf("the warnings are %q", notes)
 	}
 }
+
+func TestOnlyAPromotionWaitsForTheSource(t *testing.T) {
+	m := mirrors.Mirror{Notes: []mirrors.Note{{Kind: "error", Message: "the source is unreachable"}}}
+	for state, want := range map[string]int{mirrors.Promoting: 1, mirrors.Opening: 0, mirrors.Truncating: 0} {
+		if got := obstacles(m, []mirrors.Topic{{Name: "t", State: state}}); len(got) != want {
+			t.Errorf("a topic that is %s waits for %q, want %d reasons", state, got, want)
+		}
+	}
+}

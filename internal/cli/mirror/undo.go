@@ -113,8 +113,7 @@ func (r *reverser) awaitKeptOffsets(ctx context.Context, cmd *cobra.Command, res
 				return err
 			})
 		}
-		reason := fmt.Sprintf("do not start the kept groups until the copy of %s has reached their offsets, or they lose their position",
-			client.Some(topicNames(behind)))
+		reason := keptOffsetsReason(behind)
 		switch {
 		case client.Denied(err) || errors.Is(err, kerr.ResourceNotFound):
 			return err
@@ -134,6 +133,15 @@ func (r *reverser) awaitKeptOffsets(ctx context.Context, cmd *cobra.Command, res
 			return r.unfinished(ctx, []string{reason})
 		}
 	}
+}
+
+func keptOffsetsReason(behind []mirrors.Topic) string {
+	reason := fmt.Sprintf("do not start the kept groups until the copy of %s has reached their offsets, or they lose their position",
+		client.Some(topicNames(behind)))
+	if errs := mirrors.Errors(behind); len(errs) > 0 {
+		reason += "; " + text.Printable(errs[0])
+	}
+	return reason
 }
 
 // behindGroups returns the topics with an incomplete partition that may end below an offset of the groups.

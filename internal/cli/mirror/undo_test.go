@@ -99,4 +99,15 @@ func TestAPauseDoesNotHideATruncation(t *testing.T) {
 	if got := strings.Join(inStates(m, mirrors.Truncating), " "); got != "busy" {
 		t.Errorf("the truncating topics are %q, want busy", got)
 	}
+	m.Topics[0].Partitions[0].Error, m.Topics[1].Partitions[1].Error = "from before the pause", "node 2 is down"
+	if got := strings.Join(obstacles(m, m.Topics), " "); got != "busy-0: node 2 is down" {
+		t.Errorf("the obstacles are %q, want only that of the truncation", got)
+	}
+}
+
+func TestTheWaitForKeptOffsetsNamesWhyACopyStalls(t *testing.T) {
+	behind := []mirrors.Topic{{Name: "t", State: mirrors.Mirroring, Partitions: []mirrors.Partition{{Error: "the disk is full"}}}}
+	if got := keptOffsetsReason(behind); !strings.HasSuffix(got, "; t-0: the disk is full") {
+		t.Errorf("the reason is %q", got)
+	}
 }

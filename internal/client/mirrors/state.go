@@ -244,7 +244,7 @@ func Errors(topics []Topic) (lines []string) {
 			continue
 		}
 		for _, p := range t.Partitions {
-			if p.Error != "" && t.State != Paused {
+			if p.Error != "" && (t.State != Paused || p.Phase == Truncating) {
 				affected[p.Error] = append(affected[p.Error], fmt.Sprintf("%s-%d", t.Name, p.Partition))
 			}
 		}
