@@ -161,6 +161,11 @@ func (n *Node) notPendingError() error {
 	case exported && !configured:
 		return fmt.Errorf("%s is already exported, but its metadata log is not in %s; mount the metadata.log.dir of the earlier export, "+
 			"and set it for this command and for Kafka, which may otherwise start as an empty cluster", n.dirs.Data, n.dirs.Metadata)
+	case exported:
+		_, err = n.fs.ReadDir(n.metadataLog())
+		if err != nil {
+			return fmt.Errorf("cannot read the metadata log of the earlier export: %w; check its disk and permissions", err)
+		}
 	}
 	return fmt.Errorf("%s already belongs to Apache Kafka, so it cannot be exported; unless an export has converted it, it lacks "+
 		"the records that Chronik has written, and Kafka would truncate the exported replicas to match it; "+
