@@ -78,10 +78,11 @@ test-tools: build ## 10 s | - | test the benchmark program and the tools of the 
 
 # Each test binary gets one processor: on two, the timers of a synctest bubble can crash the race detector
 # (https://go.dev/issue/78156). Without atexit_sleep_ms, each would also sleep for a second at its end.
+# Below clear_shadow_mmap_threshold, the detector clears a new buffer's shadow memory in place, which saves page faults.
 # The slowest packages start first, as in "make test".
 PACKAGES ?= ./test/fake/... ./...
 race: export CGO_ENABLED = 1
-race: export GORACE += atexit_sleep_ms=0
+race: export GORACE += atexit_sleep_ms=0 clear_shadow_mmap_threshold=8388608
 race: ## 12 min | C compiler | run the short tests with the race detector; PACKAGES (all)
 	$(TEST) -vet=off -race -short -cpu 1 -timeout 30m -tags $(TAGS) $(TESTFLAGS) $(PACKAGES)
 	cd test/embedded && $(TEST) -vet=off -race -tags $(TAGS) $(TESTFLAGS) ./...

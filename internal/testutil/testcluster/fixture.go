@@ -138,6 +138,19 @@ func (f *Fixture) Await(what string, condition func() bool) {
 	})
 }
 
+// AwaitCostly is Await for a lasting condition that is costly to evaluate, because it collects all metrics or makes TLS
+// connections. It evaluates the condition about once per second.
+func (f *Fixture) AwaitCostly(what string, condition func() bool) {
+	f.T.Helper()
+	f.Await(what, func() bool {
+		if condition() {
+			return true
+		}
+		time.Sleep(time.Second)
+		return false
+	})
+}
+
 // AwaitImage waits until the newest metadata meets a condition.
 func (f *Fixture) AwaitImage(what string, condition func(*metadata.Image) bool) {
 	f.T.Helper()

@@ -261,7 +261,7 @@ func (c *cluster) objects() (keys []string) {
 // awaitClean waits until the relay has left neither objects nor memory.
 func (c *cluster) awaitClean() {
 	c.T.Helper()
-	c.Await("the relay is empty", func() bool { return len(c.objects()) == 0 && c.Counter("chronik_zone_relay_memory_bytes") == 0 })
+	c.AwaitCostly("the relay is empty", func() bool { return len(c.objects()) == 0 && c.Counter("chronik_zone_relay_memory_bytes") == 0 })
 }
 
 // problems returns the messages of a node's problems with the relay.

@@ -221,10 +221,10 @@ func TestAnUntrustedRaftCertificateIsReported(t *testing.T) {
 			return err == nil && strings.Contains(strings.Join(status.Problems, "\n"), "node 1 cannot open new connections")
 		}
 		s.Nodes[0].WriteFile("/keys/ca.pem", certstest.New(s.T, "other").PEM)
-		s.Await("the problem", reported)
+		s.AwaitCostly("the problem", reported)
 		s.expectProbe(s.Nodes[0], "safe-to-stop", "certificate")
 		s.Nodes[0].WriteFile("/keys/ca.pem", ca.PEM)
-		s.Await("the end of the problem", func() bool { return !reported() })
+		s.AwaitCostly("the end of the problem", func() bool { return !reported() })
 		s.expectProbe(s.Nodes[0], "safe-to-stop", "")
 	})
 }
@@ -238,9 +238,9 @@ func TestARejectedRenewalIsReported(t *testing.T) {
 		}
 		giveKeys(certstest.New(s.T, "other"), s.Nodes[0])
 		s.Nodes[0].WriteFile("/keys/ca.pem", ca.PEM)
-		s.Await("the warning", reported)
+		s.AwaitCostly("the warning", reported)
 		giveKeys(ca, s.Nodes[0])
-		s.Await("the end of the warning", func() bool { return !reported() })
+		s.AwaitCostly("the end of the warning", func() bool { return !reported() })
 	})
 }
 
