@@ -141,6 +141,8 @@ func (m *merger) shouldFollow(subject string) bool {
 	switch {
 	case !claim.Follows() || slices.ContainsFunc(m.from.Versions(subject, All), m.hasTwoMeanings):
 		return false
+	case m.isMissing(subject) && !m.from.has(subject):
+		return false
 	case claim == SourceClaim || returned && m.Failback:
 		return true
 	case returned: // the clusters mirror each other, and one of them must accept changes
@@ -148,7 +150,19 @@ func (m *merger) shouldFollow(subject string) bool {
 	case origin != "":
 		return origin == m.Source
 	}
-	return m.isEarlierCopy(subject)
+	return m.hasReappeared(subject) || m.isEarlierCopy(subject)
+}
+
+// isMissing reports whether an earlier merge has kept a copy that the source no longer had.
+func (m *merger) isMissing(subject string) bool {
+	mark := m.local.copies.get(subject)
+	return mark != nil && mark.Source == m.Source && mark.Missing
+}
+
+// hasReappeared reports whether a missing subject has versions in the source again, and has gained none here.
+func (m *merger) hasReappeared(subject string) bool {
+	isNew := func(v *Version) bool { return v.Number > m.local.copies.get(subject).Version }
+	return m.isMissing(subject) && m.from.subjects.get(subject) != nil && !slices.ContainsFunc(m.local.Versions(subject, All), isNew)
 }
 
 // isEarlierCopy reports whether following the source would replace nothing that was registered or configured here.
@@ -231,7 +245,7 @@ func (m *merger) review(subject string) {
 	})
 	switch {
 	case !m.from.has(subject):
-		m.mark(subject, false)
+		m.release(subject, ours)
 	case m.Claim(subject) == LocalClaim:
 	case subject == Global && !m.sameConfig(Global):
 		m.Notes = append(m.Notes, "the global settings differ from the source's, and are kept")
@@ -241,6 +255,24 @@ func (m *merger) review(subject string) {
 		m.Subjects++
 		m.Versions += len(ours)
 	}
+}
+
+// release makes a subject writable that the source no longer has. After compaction, a permanent deletion looks like a loss, so
+// the operator decides about the versions that remain.
+func (m *merger) release(subject string, remaining []*Version) {
+	key := Key{Kind: KindCopy, Subject: subject}
+	if !m.follows[subject] && !m.isMissing(subject) {
+		return
+	}
+	if len(remaining) == 0 {
+		m.write(key.tombstone())
+		return
+	}
+	if m.follows[subject] {
+		m.write(key.record(copyValue{Source: m.Source, Version: remaining[len(remaining)-1].Number, Missing: true}))
+	}
+	m.Notes = append(m.Notes, fmt.Sprintf("the source no longer has subject %q, which is kept here; if it was deleted on purpose, "+
+		"delete it permanently here too", subject))
 }
 
 func (m *merger) noteDisplaced() {

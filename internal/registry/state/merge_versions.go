@@ -74,7 +74,8 @@ func (m *merger) removeVersions() {
 }
 
 func (m *merger) removeVersion(v *Version) {
-	deleted := sameSchema(m.local.SchemaOf(v), m.from.Assigned(v.ID))
+	// Another registry's topic does not show whether it has lost records, so only a replayed deletion counts.
+	deleted := sameSchema(m.local.SchemaOf(v), m.from.Assigned(v.ID)) && (m.from.purges == nil || m.from.purges.includes(v))
 	switch {
 	case m.awaitsImport(v) && m.from.Schema(v.ID) != nil: // the ID may have arrived in another subject first
 	case deleted:
@@ -205,14 +206,14 @@ func (m *merger) isWanted(v *Version) bool {
 // mayHaveHad reports whether one of the source's versions may have been in the local subject.
 func (m *merger) mayHaveHad(v *Version) bool {
 	mark := m.local.copies.get(v.Subject)
-	copied := mark != nil && mark.Source == m.Source && (mark.Version == 0 || v.Number <= mark.Version)
+	copied := mark != nil && mark.Source == m.Source && !mark.Missing && (mark.Version == 0 || v.Number <= mark.Version)
 	return copied || m.from.CopiedFrom(v.Subject) == m.Cluster
 }
 
 // recordCopied updates copyValue.Version. Only the source's deletions lower it.
 func (m *merger) recordCopied(subject string) {
 	mark := m.local.copies.get(subject)
-	if mark == nil || mark.Source != m.Source {
+	if mark == nil || mark.Source != m.Source || mark.Missing {
 		return
 	}
 	next := *mark

@@ -19,13 +19,15 @@ type copyValue struct {
 	Source string `json:"source"`
 	// Version is the highest version that was copied, or 0 if none is known. A higher one cannot have been deleted here.
 	Version int32 `json:"version,omitempty"`
+	// Missing means that the source no longer has the subject. It then counts as local, so that an operator can delete it.
+	Missing bool `json:"missing,omitempty"`
 
 	subject string
 }
 
 // CopiedFrom returns the ID of the cluster from which a mirror has copied a subject, or "".
 func (s *State) CopiedFrom(subject string) string {
-	if mark := s.copies.get(subject); mark != nil {
+	if mark := s.copies.get(subject); mark != nil && !mark.Missing {
 		return mark.Source
 	}
 	return ""

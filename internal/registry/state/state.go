@@ -34,6 +34,8 @@ type State struct {
 	aliases   tree[*Config]  // by target and subject
 
 	bytes int64
+
+	purges purges // nil unless a Translation has created the state
 }
 
 // Empty returns the empty registry with the compatibility level that applies unless one is set.

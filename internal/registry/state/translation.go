@@ -16,6 +16,7 @@ type Translation struct {
 	state   State
 	schemas map[int32]*schemalog.Schema // from which the schemas of state were translated
 	purged  map[int32]string            // the GUIDs of the IDs that the log has deleted permanently since the last update
+	purges  purges
 
 	// The remaining fields are valid during an update.
 	log     *schemalog.Log
@@ -23,6 +24,20 @@ type Translation struct {
 	pending map[string]*schemalog.Version // by the key of the version
 	omitted Omissions
 	err     error
+}
+
+// purges holds the timestamps of the permanent deletions in another registry's topic.
+type purges map[purgedVersion]int64
+
+type purgedVersion struct {
+	key string
+	id  int32
+}
+
+// includes reports whether a local version was deleted. A version that is newer than its deletion was registered again.
+func (p purges) includes(v *Version) bool {
+	millis, found := p[purgedVersion{v.key(), v.ID}]
+	return found && millis >= v.Millis
 }
 
 // Omissions describe what a Translation lacks, like the same fields of a Merge.
@@ -41,6 +56,12 @@ func (t *Translation) NewLog() *schemalog.Log {
 		}
 		t.purged[removed.ID] = sourceGUID(removed)
 	}
+	log.OnPurge = func(v *schemalog.Version, millis int64) {
+		if t.purges == nil {
+			t.purges = purges{}
+		}
+		t.purges[purgedVersion{versionKey(v.Subject, v.Number), v.ID}] = max(millis, v.Millis, 0)
+	}
 	return log
 }
 
@@ -58,10 +79,10 @@ func (t *Translation) Update(log *schemalog.Log, local *State) (*State, Omission
 	t.log, t.local, t.pending, t.omitted = log, local, map[string]*schemalog.Version{}, Omissions{Notes: log.Warnings()}
 	t.state.level = local.level // the log lacks the startup level, so operators set the same one here
 	t.reportSkipped()
+	t.publishPurges()
 	versions, sorted := log.Versions(), map[string]bool{}
 	for _, v := range versions {
 		if _, err := ParseSubject(v.Subject); err != nil {
-			t.conflictf("ID %d is not copied: %v", v.ID, err)
 			continue
 		}
 		t.pending[versionKey(v.Subject, v.Number)] = v
@@ -73,9 +94,31 @@ func (t *Translation) Update(log *schemalog.Log, local *State) (*State, Omission
 	for _, v := range versions {
 		t.add(versionKey(v.Subject, v.Number))
 	}
+	t.reportInvalidSubjects(versions)
 	t.retirePurged()
 	t.updateSettings(sorted)
 	return new(t.state), t.omitted, t.err
+}
+
+// publishPurges gives the state the deletions that a merge may still have to repeat.
+func (t *Translation) publishPurges() {
+	maps.DeleteFunc(t.purges, func(v purgedVersion, _ int64) bool { return t.local.versions.get(v.key) == nil })
+	t.state.purges = purges{} // earlier states are immutable
+	maps.Copy(t.state.purges, t.purges)
+}
+
+// reportInvalidSubjects reports a conflict, which blocks a promotion, only if records would not decode.
+func (t *Translation) reportInvalidSubjects(versions []*schemalog.Version) {
+	for _, v := range versions {
+		_, err := ParseSubject(v.Subject)
+		switch {
+		case err == nil:
+		case t.state.Schema(v.ID) == nil:
+			t.conflictf("ID %d is not copied: %v", v.ID, err)
+		default:
+			t.notef("ID %d is copied only in its other subjects: %v", v.ID, err)
+		}
+	}
 }
 
 // reportSkipped describes the versions that the log does not list.

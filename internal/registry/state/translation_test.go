@@ -19,8 +19,7 @@ func TestAMirrorRepeatsADeletionFromBeforeItsRestart(t *testing.T) {
 	a.add("t", 1, 2, recordSchema("y"), "")
 	a.sync()
 
-	a.translation = Translation{}
-	a.log = a.translation.NewLog()
+	a.restart()
 	a.add("s", 1, 1, recordSchema("x"), "")
 	a.add("t", 1, 2, recordSchema("unrelated"), "")
 	a.put("SCHEMA", "s", "")
@@ -83,4 +82,70 @@ func TestAVersionThatAMirrorCannotCopyIsAConflict(t *testing.T) {
 	a.log.Apply(schemalog.Record{Offset: 9, Key: []byte(`{"keytype":"CONFIG","seq":5}`), Value: []byte(`{}`)})
 	a.sync()
 	wantFindings(t, a.omitted.Conflicts, "Redpanda")
+}
+
+// restart makes the mirror read an empty topic, to which the test adds the records that remain.
+func (o *otherRegistry) restart() {
+	o.translation = Translation{}
+	o.log = o.translation.NewLog()
+}
+
+func TestAMirrorReportsASubjectThatCompactionHasRemoved(t *testing.T) {
+	a, b := newOtherRegistry(t)
+	for i, subject := range []string{"changed", "deleted", "returns"} {
+		a.add(subject, 1, i+1, recordSchema(subject), "")
+	}
+	a.sync()
+	for range 2 {
+		a.restart()
+		a.put("SCHEMA", "deleted", "") // a tombstone alone does not show which schema it has deleted
+		wantFindings(t, a.sync().Notes, `no longer has subject "changed"`, `no longer has subject "deleted"`, `no longer has subject "returns"`)
+		b.want("changed/1=1 deleted/1=2 returns/1=3")
+	}
+
+	b.register("changed", "ours")
+	b.remove("deleted", 1, false, true)
+	a.add("changed", 1, 4, recordSchema("x"), "")
+	a.add("returns", 1, 5, recordSchema("y"), "")
+	wantFindings(t, a.sync().Notes, `"changed" differs`, "changed.displaced-4", "returns.displaced-3")
+	b.want("changed/1=1 changed/2=60001 changed.displaced-4/1=4 *returns/1=5 returns.displaced-3/1=3")
+	if b.copies.get("deleted") != nil {
+		t.Error("the mark of the deleted subject remains")
+	}
+}
+
+func TestAnIDInAnotherSubjectProvesNoDeletionInAnotherRegistry(t *testing.T) {
+	a, b := newOtherRegistry(t)
+	for _, subject := range []string{"kept", "purged", "lost"} {
+		a.add(subject, 1, 1, `"int"`, "")
+	}
+	a.sync()
+	a.restart()
+	a.add("kept", 1, 1, `"int"`, "")
+	a.add("purged", 1, 1, `"int"`, "")
+	a.put("SCHEMA", "purged", "")
+	a.sync()
+	b.want("*kept/1=1 lost/1=1")
+}
+
+func TestAMirrorRepeatsNoDeletionThatALostRecordHasUndone(t *testing.T) {
+	a, b := newOtherRegistry(t)
+	const value = `{"id":1,"schema":"\"int\""}`
+	for _, topic := range [][]string{{value, "", value}, {value, ""}} {
+		a.restart()
+		for i, v := range topic {
+			a.log.Apply(schemalog.Record{Millis: int64(i), Key: []byte(`{"keytype":"SCHEMA","subject":"s","version":1}`), Value: []byte(v)})
+		}
+		a.sync()
+	}
+	b.want("s/1=1")
+}
+
+func TestAnInvalidSubjectIsNoConflictIfItsIDIsCopied(t *testing.T) {
+	a, _ := newOtherRegistry(t)
+	a.add("in\tvalid", 1, 1, `"int"`, "")
+	a.add("valid", 1, 1, `"int"`, "")
+	a.sync()
+	wantFindings(t, a.omitted.Conflicts)
+	wantFindings(t, a.omitted.Notes, "ID 1 is copied only in its other subjects")
 }

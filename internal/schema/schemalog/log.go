@@ -57,6 +57,8 @@ type Log struct {
 	Trimmed int64
 	// OnRemove, unless it is nil, receives each schema that loses its last version.
 	OnRemove func(*Schema, Removal)
+	// OnPurge, unless it is nil, receives each version that is deleted permanently, and the timestamp of the deletion.
+	OnPurge func(v *Version, millis int64)
 
 	subjects        map[string]map[int32]*Version
 	schemas         map[int32]*Schema
@@ -70,6 +72,7 @@ type Log struct {
 	lingering       map[int32]bool      // the IDs without a version that Karapace still serves
 	settingBytes    map[recordKey]int64 // what each current CONFIG and MODE record adds to bytes
 	sequence        sequence
+	millis          int64 // of the record that is being applied
 	bytes           int64
 	warnings        []string
 	omitted         int // warnings beyond maxWarnings
@@ -154,6 +157,7 @@ type recordKey struct {
 
 // Apply replays the next record. It retains neither the key nor the value.
 func (l *Log) Apply(r Record) {
+	l.millis = r.Millis
 	if err := l.apply(r); err != nil {
 		l.warnf("skipped the record at offset %d: %v", r.Offset, err)
 	}
@@ -281,6 +285,9 @@ func (l *Log) remove(subject string, number int32, reason Removal) {
 	v := l.subjects[subject][number]
 	if v == nil {
 		return
+	}
+	if reason == Purged && l.OnPurge != nil {
+		l.OnPurge(v, l.millis)
 	}
 	delete(l.subjects[subject], number)
 	if len(l.subjects[subject]) == 0 {
