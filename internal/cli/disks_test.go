@@ -278,6 +278,26 @@ func TestASeparateMetadataDirectorySwapsItsMountPoint(t *testing.T) {
 			d.await("cluster disk", "@a", 0)
 		})
 	}
+	const export = "kafka export --write-snapshot @snapshot --yes "
+	d.write("server.properties", []byte(d.expand("log.dirs=@a\nmetadata.log.dir=@b\n")))
+	for _, swapped := range []string{"--config @server.properties", "-o log.dirs=@a -o metadata.log.dir=@b"} {
+		d.expect(export+swapped, false, "has swapped its mount point", "set log.dirs=@b and metadata.log.dir=@a ")
+	}
+	d.expect(export+"-o log.dirs=@b -o metadata.log.dir=@a", true, "exported;", "log.dirs=@b and metadata.log.dir=@a")
+}
+
+func TestAnExportNamesALogDirectoryInMetadataLogDir(t *testing.T) {
+	t.Parallel()
+	d := &disks{secured: &secured{t: t, dir: t.TempDir()}}
+	d.serve(0, func() {
+		d.expect("node cordon 0 --dir @b", true, "is cordoned")
+		d.expect("node cordon 0 --dir @c", true, "is cordoned")
+		d.await("cluster disk", "cordoned", 2)
+		d.expect("topic create orders --partitions 1", true, "orders")
+		d.await("cluster disk --partitions --topic orders", "orders ", 1)
+	})
+	d.expect("kafka export --write-snapshot @snapshot --yes -o log.dirs=@a,@c -o metadata.log.dir=@b", false,
+		"add @b to log.dirs, and set metadata.log.dir=@a,")
 }
 
 func TestADrainSeesALostDirectoryBehindANewOne(t *testing.T) {

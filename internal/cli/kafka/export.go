@@ -107,6 +107,10 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 	if cfg.Given("node.id") && cfg.NodeID != node.ID { // the report would have another node's addresses, stores and principals
 		return fmt.Errorf("%s belongs to node %d, but the configuration has node.id=%d; pass the configuration of node %[2]d", dirs.Data, node.ID, cfg.NodeID)
 	}
+	err = node.CheckSwappedMetadata(cfg)
+	if err != nil {
+		return err
+	}
 	cfg.NodeID = node.ID // selects the dynamic settings; the command does not require node.id
 	node.SkipSpaceCheck = e.skipSpaceCheck
 	node.EncodeSchemas = func(records []coordinator.Record, leaderEpoch int32) ([]byte, export.SchemaDifferences, error) {

@@ -57,6 +57,30 @@ func (n *Node) logsIn(dir string) []storage.ClosedLog {
 	return slices.DeleteFunc(slices.Clone(n.Logs), func(l storage.ClosedLog) bool { return n.home(l.ID) != dir })
 }
 
+// CheckSwappedMetadata returns an error if one of the node's log directories is at the path of a separate metadata.log.dir. A running
+// node follows such a swap. The export does not, because Kafka would find neither the metadata nor those logs with these settings.
+func (n *Node) CheckSwappedMetadata(c *config.Config) error {
+	path := c.MetadataDir
+	if n.dirs.Separate() {
+		path = n.dirs.Metadata
+	}
+	if slices.ContainsFunc(n.dirs.Chronik(), func(dir string) bool { return datadir.SamePath(dir, path) }) {
+		return nil
+	}
+	meta, err := datadir.LoadMeta(n.fs, path)
+	own := err == nil && meta.Secondary() && meta.Owner == n.Directory
+	if !own {
+		return nil // Check reports an unreadable or foreign directory if the export needs it
+	}
+	if n.dirs.MetadataOnly || len(n.logsIn(n.dirs.Data)) > 0 { // swapped settings would omit a directory with logs
+		return fmt.Errorf("metadata.log.dir (%s) is a log directory of this node, and %s has the metadata; add %[1]s to log.dirs, and "+
+			"set metadata.log.dir=%[2]s, for this command and for Kafka", path, n.dirs.Data)
+	}
+	return fmt.Errorf("metadata.log.dir (%s) has swapped its mount point with %s, which now has the metadata; swap the mounts back, or "+
+		"set log.dirs=%s and metadata.log.dir=%[2]s for this command and for Kafka", path, n.dirs.Data,
+		strings.Join(append([]string{path}, n.dirs.Others...), ","))
+}
+
 // readOthers adds the logs of the secondary directories. Each must have been online at the node's shutdown.
 func (n *Node) readOthers() error {
 	n.homes = map[string]string{}
