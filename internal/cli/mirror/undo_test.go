@@ -101,7 +101,7 @@ func TestAPauseDoesNotHideATruncation(t *testing.T) {
 	}
 	m.Topics[0].Partitions[0].Error, m.Topics[1].Partitions[1].Error = "from before the pause", "node 2 is down"
 	if got := strings.Join(obstacles(m, m.Topics), " "); got != "busy-0: node 2 is down" {
-		t.Errorf("the obstacles are %q, want only that of the truncation", got)
+		t.Errorf("the obstacles are %q, want only the truncation's error", got)
 	}
 }
 
