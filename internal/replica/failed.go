@@ -201,9 +201,12 @@ func (m *Manager) renewed(p *Partition, log *storage.Log) {
 // corrupt, or for a log that failed again before it was in sync, which needs new files.
 func (m *Manager) reopen(p *Partition) bool {
 	p.mu.Lock()
-	log, corrupt := p.log, p.corrupt != nil
+	log, corrupt, truncated := p.log, p.corrupt != nil, p.want.state.Mirror().GetTruncatedEpoch() > 0
 	p.mu.Unlock()
 	if found := m.dirs.Log(p.Topic, p.Index); found != nil && errors.Is(found.Err(), storage.ErrIncomplete) {
+		if truncated {
+			return false // an older copy may have records that the mirror has replaced in the same leader epochs
+		}
 		log = found // the log was offline from startup because it lacks its last records; Reopen keeps the rest
 	}
 	if r := m.renewals[p]; log == nil || corrupt || errors.Is(log.Err(), storage.ErrCorrupt) || r != nil && r.behind {

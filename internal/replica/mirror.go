@@ -287,7 +287,8 @@ func (m *Manager) FormerlyCompacted() (partitions []*Partition) {
 // outdatesLog reports whether a new replica of a mirrored partition must not use a log that it finds. After the
 // deletion of a topic, a mirror can create it again with the same ID, and a broker may have missed both steps. The
 // new topic starts with a truncation to offset 0, which does not reach the replicas that are added later. These
-// cannot be elected yet, so they have nothing to lose.
+// cannot be elected yet, so they have nothing to lose. The controller also makes a replica new if its directory is an
+// older copy.
 func (m *Manager) outdatesLog(part *metadata.Partition, directory metadata.ID) bool {
 	switch {
 	case created(directory) || part.Mirror().GetTruncatedEpoch() == 0:
@@ -296,4 +297,11 @@ func (m *Manager) outdatesLog(part *metadata.Partition, directory metadata.ID) b
 		return true
 	}
 	return !slices.Contains(part.ISR, m.opts.NodeID) && !slices.Contains(part.ELR, m.opts.NodeID)
+}
+
+// predates reports whether p belongs to an earlier replica than this broker's new one in part.
+func (p *Partition) predates(part *metadata.Partition) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.want.epoch < part.Mirror().GetTruncatedEpoch() || created(p.want.directory)
 }

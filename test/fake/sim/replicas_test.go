@@ -129,6 +129,10 @@ func (v *replicas) sample(t *testing.T, n *testcluster.Node, process *node.Node,
 	}
 	at := seen.at[process]
 	if at == nil {
+		// An older copy of a disk may have records that a failback has discarded. It must drop them before it serves.
+		if serves := n.Ready() && slices.Contains(state.ISR, n.ID); seen.truncatedIn > 0 && !serves {
+			return
+		}
 		at = &replicaSeen{leads: -1, scanned: log.LocalStart()}
 		seen.at[process] = at
 	}

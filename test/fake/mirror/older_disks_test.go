@@ -1,0 +1,135 @@
+package mirror_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// restoreTime is how long a node is down for the restore of its disk.
+const restoreTime = 5 * time.Second
+
+// replicaOf returns the node with replica i of a topic's first partition.
+func (c *cluster) replicaOf(topic string, i int) *testcluster.Node {
+	return c.Node(c.Image().TopicByName(topic).Partitions[0].Replicas[i])
+}
+
+// snapshotNode copies a node's disk, and returns a function that restarts the node with that copy.
+func (c *cluster) snapshotNode(n *testcluster.Node) (revert func()) {
+	c.Must(n.Stop())
+	restore := n.Backup()
+	c.StartNodes(n)
+	return func() {
+		c.Must(n.Stop())
+		time.Sleep(restoreTime)
+		restore()
+		c.StartNodes(n)
+	}
+}
+
+// snapshotDrive copies a node's second disk, and returns a function that mounts the copy while the node runs.
+func (c *cluster) snapshotDrive(n *testcluster.Node) (revert func()) {
+	path := testcluster.DrivePath(1)
+	older := n.Drive(path).Snapshot()
+	return func() {
+		n.Drive(path).Unmount()
+		c.AwaitImage("the disk is offline", func(img *metadata.Image) bool { return len(img.Broker(n.ID).Directories) == 1 })
+		older.Mount(path)
+	}
+}
+
+// A snapshot of a running node is not recognized after a crash, so the leader epochs must reveal these records.
+func TestADiskSnapshotDoesNotReviveADrill(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3})
+		src.CreateTopic("t", 1, -1)
+		src.Produce("t", 0, "shared")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "t")
+		dst.failOver("t")
+		dst.ProduceWith(dst.NewClient(), "t", 0, "drill")
+		awaitCopied(dst, dst, "t")
+		n := dst.replicaOf("t", 1)
+		dst.Must(n.Stop()) // stores a high watermark above the drill's record
+		dst.StartNodes(n)
+		older := n.Snapshot()
+		_, err := dst.undo(true)
+		dst.Must(err)
+		src.Produce("t", 0, "real")
+		awaitCopied(src, dst, "t")
+
+		n.Kill()
+		n.Restore(older)
+		dst.StartNodes(n)
+		awaitCopied(src, dst, "t")
+	})
+}
+
+// The old and the new record have the same offset and leader epoch.
+func TestADiskSnapshotDoesNotUndoAResync(t *testing.T) {
+	for name, c := range map[string]struct {
+		options  testcluster.Options
+		snapshot func(*cluster, *testcluster.Node) func()
+	}{
+		"of a node": {testcluster.Options{Nodes: 3}, (*cluster).snapshotNode},
+		"of one disk": {
+			testcluster.Options{Nodes: 3, Drives: 1, Properties: map[string]string{"cordoned.log.dirs": testcluster.DrivePath(0)}},
+			(*cluster).snapshotDrive,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				src, dst := startPair(t, testcluster.Options{}, c.options)
+				src.CreateTopic("t", 1, -1)
+				revertSource := src.snapshotNode(src.Node(1))
+				src.Produce("t", 0, "old")
+				dst.mirrorAll()
+				awaitCopied(src, dst, "t")
+				revert := c.snapshot(dst, dst.replicaOf("t", 1))
+
+				revertSource()
+				src.Produce("t", 0, "new")
+				src.Produce("t", 0, "newer")
+				dst.awaitState("t", clusterv1.MirrorState_MIRROR_STATE_STOPPED)
+				dst.Must(mirrors.Resync(dst.Ctx, dst.Kafka, mirrorName, "t", true))
+				awaitCopied(src, dst, "t")
+
+				revert()
+				awaitCopied(src, dst, "t")
+			})
+		})
+	}
+}
+
+func TestADiskSnapshotKeepsTheLastLogOfAPartition(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3, Properties: map[string]string{"default.replication.factor": "2"}})
+		src.CreateTopic("t", 1, -1)
+		src.Produce("t", 0, "kept")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "t")
+		dst.failOver("t")
+		_, err := dst.undo(true)
+		dst.Must(err)
+		src.Produce("t", 0, "kept too")
+		awaitCopied(src, dst, "t")
+		lost, n := dst.replicaOf("t", 0), dst.replicaOf("t", 1)
+		dst.Must(n.Stop())
+		restore := n.Backup()
+		dst.StartNodes(n)
+		dst.Must(n.Stop())
+		lost.Kill()
+
+		time.Sleep(restoreTime)
+		restore()
+		dst.StartNodes(n)
+		log, err := readLog(n, "t", 0)
+		if err != nil || len(log.batches) != 2 {
+			t.Errorf("the log has %d batches (%v), want 2", len(log.batches), err)
+		}
+	})
+}
