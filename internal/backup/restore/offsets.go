@@ -32,6 +32,7 @@ func (s *source) committedOffsets(ctx context.Context, c *contents, topic string
 		}
 		undecided = cmp.Or(decisions, undecided)
 		for _, o := range r.state.list(c) {
+			c.limitToCopy(&o.Committed)
 			list = append(list, &adminv1.RestoreTopicResponse_Offset{
 				Group: []byte(o.group), Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: []byte(o.Metadata),
 			})
@@ -40,6 +41,19 @@ func (s *source) committedOffsets(ctx context.Context, c *contents, topic string
 	slices.SortFunc(list, compareOffsets)
 	lost.ranges, lost.causes = append(lost.ranges, undecided.ranges...), append(lost.causes, undecided.causes...)
 	return list, lost, nil
+}
+
+// limitToCopy lowers an offset that lies beyond the records which a mirror has copied. A topic restore creates a topic without
+// a mirror, so the coordinator cannot do that, and the group would skip the new records at those offsets.
+func (c *contents) limitToCopy(o *group.Committed) {
+	failover, found := group.FindFailoverPoint(c.image, o.TopicPartition)
+	if found && failover.Limits(o) {
+		o.Offset, o.LeaderEpoch = failover.Offset, failover.LeaderEpoch
+	}
+	t := c.image.TopicByName(o.Topic)
+	if end := c.Log(t.ID, o.Partition).End; t.Mirror != nil && o.Offset > end {
+		o.Offset, o.LeaderEpoch = end, record.NoLeaderEpoch
+	}
 }
 
 func compareOffsets(a, b *adminv1.RestoreTopicResponse_Offset) int {

@@ -109,6 +109,39 @@ func TestBackupsAfterAFailback(t *testing.T) {
 	})
 }
 
+func TestARestoredTopicHasNoOffsetBeyondTheCopiedRecords(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, withStore(storetest.NewMem()))
+		wantRestored := func(as string, want ...string) {
+			t.Helper()
+			dst.backUp()
+			resp, err := client.Call(dst.Ctx, dst.Kafka, &adminv1.Request{Operation: &adminv1.Request_RestoreTopic{
+				RestoreTopic: &adminv1.RestoreTopicRequest{Topic: "t", NewName: as, Offsets: true},
+			}})
+			dst.Must(err)
+			var got []string
+			for _, o := range resp.GetRestoreTopic().GetOffsets() {
+				got = append(got, fmt.Sprintf("%s=%d", o.GetGroup(), o.GetOffset()))
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("topic %s has the offsets %q, want %q", as, got, want)
+			}
+		}
+		src.CreateTopic("t", 1, -1)
+		src.Produce("t", 0, "a", "b", "c")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "t")
+		dst.commitOffset("idle", "t", 5) // as if the copy had been cut or emptied since
+		awaitOffsetCopy(src, dst)
+		wantRestored("before", "clock=1", "idle=3")
+
+		dst.failOver("t")
+		dst.Produce("t", 0, "d", "e", "f")
+		dst.commitOffset("busy", "t", 5)
+		wantRestored("after", "busy=5", "clock=1", "idle=3")
+	})
+}
+
 func (c *cluster) backUp() {
 	c.T.Helper()
 	wait.For(c.T, "a restore point", func() error {
