@@ -49,6 +49,9 @@ func (m *Machine) Usage(limit int) (list []Usage, leftOut int) {
 		if u.Incomplete = !known; known {
 			u.Offsets = sortOffsets(offsets, nil)
 		}
+		for i := range u.Offsets {
+			m.limitToFailover(&u.Offsets[i])
+		}
 		list = append(list, u)
 	}
 	return list, leftOut

@@ -86,3 +86,20 @@ func TestMetricsIncludeAStalledTruncation(t *testing.T) {
 		src.awaitFailingPartitions(0)
 	})
 }
+
+func TestTheLagOfAGroupStartsAtTheFailoverPoint(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startGroupDrill(t)
+		dst.commitOffset("idle", "t", 9) // as if the copy had been cut or emptied since
+		awaitOffsetCopy(src, dst)
+		dst.failOver("t", "quiet")
+		dst.Produce("t", 0, "d", "e")
+		wait.For(t, "the lag of the groups idle and clock", func() error {
+			got, want := slices.Sorted(slices.Values(dst.gauges("kafka_consumergroup_lag"))), []float64{2, 4}
+			if !slices.Equal(got, want) {
+				return fmt.Errorf("got %v, want %v", got, want)
+			}
+			return nil
+		})
+	})
+}
