@@ -9,9 +9,15 @@ type Position struct {
 	LeaderEpoch int32
 }
 
+// BelowMinISR is the error of a partition whose fetches succeed, but whose high watermark cannot advance. Nodes of other
+// releases report the same text.
+const BelowMinISR = "the partition has fewer in-sync replicas than min.insync.replicas"
+
 // Verified reports whether a partition's leader has found its log to be a prefix of the source's. Otherwise the
 // source's offsets may refer to other records. s may be nil.
-func Verified(s *mirrorv1.PartitionStatus) bool { return s.GetFetchedMs() != 0 && s.GetError() == "" }
+func Verified(s *mirrorv1.PartitionStatus) bool {
+	return s.GetFetchedMs() != 0 && (s.GetError() == "" || s.GetError() == BelowMinISR)
+}
 
 // Cap limits a position to the records that are committed here. After a failover, new records take the offsets above
 // them, and a group that was ahead would skip those.

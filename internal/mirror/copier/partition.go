@@ -223,7 +223,7 @@ func (p *partition) status() *mirrorv1.PartitionStatus {
 	case p.trouble.err != nil:
 		s.Error = metadata.Clip(p.trouble.err.Error())
 	case !p.replica.InSync():
-		s.Error = "the partition has fewer in-sync replicas than min.insync.replicas"
+		s.Error = mirror.BelowMinISR
 	}
 	if err := p.checkStoredLocked(); err != nil {
 		s.StoreError = metadata.Clip(err.Error())
