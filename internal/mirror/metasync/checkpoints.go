@@ -1,6 +1,7 @@
 package metasync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,8 +43,8 @@ func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) []copyFailure
 	defer p.noteHeld()
 	noOffsets := !r.groups.hasOffsets() && len(r.groups.errs) == 0
 	if noOffsets && !p.anyAhead() {
-		p.held, p.compared = nil, true
-		p.found(check{kind: checkKeptOffsets})
+		p.held = nil
+		p.findUncopiedGroups(r, nil)
 		return nil
 	}
 	current := &checkpoint{groups: r.groups, ends: p.readAllEnds(ctx, r)}
@@ -100,22 +101,47 @@ func (p *pass) advance(ctx context.Context, current *checkpoint, r *reading) *ch
 
 // copyCheckpoint copies the offsets of a checkpoint that has no obstacles.
 func (p *pass) copyCheckpoint(ctx context.Context, c *checkpoint, r *reading) []copyFailure {
-	failures := p.copyOffsets(ctx, &reading{groups: c.groups, local: r.local, listed: r.listed})
-	p.compared = len(c.groups.errs) == 0
-	kept := slices.DeleteFunc(p.findings[check{kind: checkKeptOffsets}], func(n note) bool {
-		g := c.groups.byID[n.group]
+	copied := &reading{groups: c.groups, local: r.local, listed: r.listed}
+	failures := p.copyOffsets(ctx, copied)
+	p.findUncopiedGroups(copied, failures)
+	return failures
+}
+
+// findUncopiedGroups notes the groups whose offsets are not those of a reading, which has just been copied. A group keeps its
+// earlier notes unless all of its offsets were compared.
+func (p *pass) findUncopiedGroups(r *reading, failures []copyFailure) {
+	omitted := r.omittedTopics()
+	p.compared, p.omitted = len(r.groups.errs) == 0, len(omitted)+len(r.groups.suspended) > 0
+	notes := slices.DeleteFunc(p.findings[check{kind: checkKeptOffsets}], func(n note) bool {
+		g := r.groups.byID[n.group]
+		if g != nil && (g.suspended || slices.ContainsFunc(omitted, func(name string) bool { return len(g.offsets[name]) > 0 })) {
+			return false
+		}
 		return p.compared || g != nil && len(g.offsets) > 0 // the source may fail for only some groups
 	})
-	var unstored []note // their errors end with this pass, but a failover must still name the groups
 	for _, f := range failures {
 		if f.skipped {
-			kept = append(kept, f.note())
-		} else {
-			unstored = append(unstored, note{kind: kindNotCopied, group: f.group, message: offsetsUnstored})
+			notes = append(notes, f.note())
+		} else { // its error ends with this pass, but a failover must still name the group
+			notes = append(notes, note{kind: kindNotCopied, group: f.group, message: offsetsUnstored})
 		}
 	}
-	p.found(check{kind: checkKeptOffsets}, slices.Compact(append(kept, unstored...))...)
-	return failures
+	// The skipped groups come first, because the stored findings may be cut off.
+	slices.SortFunc(notes, func(a, b note) int {
+		return cmp.Or(cmp.Compare(b.kind, a.kind), cmp.Compare(a.group, b.group), cmp.Compare(a.message, b.message))
+	})
+	p.found(check{kind: checkKeptOffsets}, slices.Compact(notes)...)
+}
+
+// omittedTopics returns the topics that were read, but in which some offsets cannot be copied now.
+func (r *reading) omittedTopics() (names []string) {
+	unverified := func(s *mirrorv1.PartitionStatus) bool { return !mirror.Verified(s) }
+	for name, t := range r.groups.topics {
+		if !r.hasOffsetsOf(name) || slices.ContainsFunc(r.local[t.ID], unverified) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // readAllEnds returns the source's ends of all topics that are or may be copied further.
@@ -237,7 +263,7 @@ func (p *pass) noteSkipped(ctx context.Context) {
 	for _, n := range p.findings[check{kind: checkKeptOffsets}] {
 		p.notes.add(n)
 	}
-	if p.compared {
+	if p.compared && !p.omitted {
 		return
 	}
 	// Only the coordinators know the groups that have moved since the last comparison.

@@ -251,3 +251,42 @@ func TestOffsetsThatCannotBeStoredStayNotedForAFailover(t *testing.T) {
 		r.wantNoNote(r.pass(), unstored)
 	}, kfake.SeedTopics(1, "a"))
 }
+
+func TestGroupsStayNotedWhileTheOffsetsInTheirTopicAreNotCompared(t *testing.T) {
+	for name, interrupt := range map[string]func(*rig){
+		"paused":  func(r *rig) { r.change(clusterv1.ChangeMirror_ACTION_PAUSE, "a") },
+		"failing": func(r *rig) { r.status = func(s *mirrorv1.PartitionStatus) { s.Error = "denied" } },
+	} {
+		t.Run(name, func(t *testing.T) {
+			onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+				r.produce("a", 1)
+				r.commit("early", "a", 1)
+				r.failure = &mirrorv1.CopyResponse_Failure{Message: []byte("in use"), Skipped: true}
+				r.wantNote(r.passes(), "GROUP_SKIPPED early")
+
+				interrupt(r)
+				r.failure, r.groups = nil, []*mirrorv1.ListResponse_Group{{Id: []byte("late"), Moved: true}}
+				notes := r.passes()
+				r.wantNote(notes, "GROUP_SKIPPED early")
+				r.wantNote(notes, "GROUP_SKIPPED late")
+
+				r.status = nil
+				r.change(clusterv1.ChangeMirror_ACTION_RESUME)
+				r.wantNoNote(r.passes(), "GROUP_SKIPPED")
+			}, kfake.SeedTopics(1, "a", "b"))
+		})
+	}
+}
+
+// The lag time of such a copy stays at 0, so a failover could not show that its offsets are outdated.
+func TestOffsetsAreCopiedInAnIdleTopicBelowItsMinISR(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.status = func(s *mirrorv1.PartitionStatus) {
+			s.Error = "the partition has fewer in-sync replicas than min.insync.replicas" // as release 0.4.0 reports it
+		}
+		r.produce("a", 1)
+		r.commit("g", "a", 1)
+		r.passes()
+		r.wantNote(r.copied(), "g a-0=1")
+	}, kfake.SeedTopics(1, "a"))
+}

@@ -31,6 +31,7 @@ type sourceGroup struct {
 	mayBeActive bool
 	offsets     map[string][]sourceOffset // by topic
 	read        bool                      // the source has responded for the group
+	suspended   bool                      // it also has offsets in a paused or stopped topic
 }
 
 type sourceOffset struct {
@@ -43,6 +44,8 @@ type sourceOffset struct {
 type sourceGroups struct {
 	byID   map[string]*sourceGroup
 	topics map[string]*metadata.Topic
+	// suspended has the paused and stopped topics, whose offsets are not copied.
+	suspended map[string]bool
 	// errs are failures that may have hidden any group, and topicErrs those that concern one topic.
 	errs      []error
 	topicErrs map[string]error
@@ -69,6 +72,10 @@ func (p *pass) readGroups(ctx context.Context, topics []*metadata.Topic, stable 
 	}
 	for _, t := range topics {
 		s.topics[t.Name] = t
+	}
+	s.suspended = map[string]bool{}
+	for _, t := range p.topics(statePaused, stateStopped) {
+		s.suspended[t.Name] = true
 	}
 	p.listGroups(ctx, s)
 	if len(topics) == 0 {
@@ -157,6 +164,7 @@ func (s *sourceGroups) responded(id string, code int16) *sourceGroup {
 func (s *sourceGroups) add(g *sourceGroup, topic string, o sourceOffset, code int16) {
 	switch err := codeError(code); {
 	case s.topics[topic] == nil:
+		g.suspended = g.suspended || s.suspended[topic]
 	case errors.Is(err, kerr.UnstableOffsetCommit):
 		s.topicErrs[topic] = fmt.Errorf("group %q has offsets in an open transaction on the source; commit or abort it", g.id)
 	case err != nil:
