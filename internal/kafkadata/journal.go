@@ -44,8 +44,9 @@ type journal struct {
 	Others      []otherDir        `json:"others,omitempty"`
 	Identities  [][]byte          `json:"identities"` // Kafka's meta.properties, in the order of Dirs.All
 	Logs        map[string]logEnd `json:"logs"`
-	// Sizes has the result of originalSize for the entries of each kafka.original, in the order of Dirs.All. Release 0.4.0 omits it.
-	Sizes []map[string]int64 `json:"sizes,omitempty"`
+	// Sizes has the files that Kafka needs after an undo, by their directory in each kafka.original. It is in the order of Dirs.All.
+	// Release 0.4.0 omits it.
+	Sizes []map[string]fileSizes `json:"fileSizes,omitempty"`
 
 	fs      vfs.FS
 	dir     string

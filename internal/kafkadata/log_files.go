@@ -25,6 +25,8 @@ const (
 	cleanedSuffix   = ".cleaned"
 	swapSuffix      = ".swap"
 
+	leaderEpochsName = "leader-epoch-checkpoint"
+
 	offsetDigits = 20
 )
 

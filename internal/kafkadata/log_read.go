@@ -41,7 +41,7 @@ type logReader struct {
 }
 
 func (r *logReader) read(ctx context.Context) error {
-	content, err := readText(r.fs, filepath.Join(r.dir, "leader-epoch-checkpoint"))
+	content, err := readText(r.fs, filepath.Join(r.dir, leaderEpochsName))
 	if err != nil {
 		return err
 	}

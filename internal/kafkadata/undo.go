@@ -48,7 +48,7 @@ type Loss struct {
 	ClusterLoss
 	// Unlisted is why the other fields are incomplete, or nil.
 	Unlisted error
-	// Incomplete lists the originals that have lost files. It is empty without AcceptIncomplete, because Undo then fails.
+	// Incomplete lists the original files that were deleted or truncated. It is empty without AcceptIncomplete, because Undo then fails.
 	Incomplete []string
 
 	Restored []string // Kafka's directories

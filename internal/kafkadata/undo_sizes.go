@@ -3,8 +3,10 @@ package kafkadata
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
@@ -12,22 +14,41 @@ import (
 // A cleanup job or an operator with a full disk may delete files in kafka.original. The node does not notice, because its logs have
 // their own links, but an undo would remove those too.
 
-// neededSuffixes are those of the files in a log that Kafka does not rebuild after a clean shutdown.
-var neededSuffixes = []string{logSuffix, swapSuffix, txnIndexSuffix, snapshotSuffix, ".checkpoint", ".metadata"}
+// fileSizes has the sizes of the files in a directory, by name.
+type fileSizes map[string]int64
 
-// originalSize returns the size of a file, or of the needed files of a log. A missing one has size 0.
-func originalSize(fsys vfs.FS, path string) (size int64, _ error) {
-	info, err := fsys.Stat(path)
-	if err != nil || !info.IsDir {
-		return info.Size, ignoreMissing(err)
+// neededSuffixes are those of the files in a log that Kafka does not rebuild after a clean shutdown.
+var neededSuffixes = []string{logSuffix, swapSuffix, timeIndexSuffix, txnIndexSuffix, snapshotSuffix, ".checkpoint", ".metadata"}
+
+func isNeeded(name string, size int64) bool {
+	if size == 0 { // after retention has emptied a log, only the name of its segment holds the end offset
+		return filepath.Ext(name) == logSuffix && name != offsetName(0, logSuffix)
 	}
-	files, err := fsys.ReadDir(path)
+	if name == "bootstrap.checkpoint" { // the metadata log has replaced it
+		return false
+	}
+	return name == logStartsName || name == leaderEpochsName || slices.Contains(neededSuffixes, filepath.Ext(name))
+}
+
+// readSizes lists a directory, which may be missing.
+func readSizes(fsys vfs.FS, dir string) (fileSizes, error) {
+	files, err := fsys.ReadDir(dir)
+	sizes := fileSizes{}
 	for _, f := range files {
-		if slices.Contains(neededSuffixes, filepath.Ext(f.Name)) {
-			size += f.Size
-		}
+		sizes[f.Name] = f.Size
 	}
-	return size, err
+	return sizes, ignoreMissing(err)
+}
+
+// lacks reports whether Kafka would miss a file that had the given size. Kafka rebuilds a time index only if the offset index
+// is missing.
+func (s fileSizes) lacks(name string, imported int64) bool {
+	base, isTimeIndex := strings.CutSuffix(name, timeIndexSuffix)
+	if _, indexed := s[base+indexSuffix]; isTimeIndex && !indexed {
+		return false
+	}
+	size, exists := s[name]
+	return !exists || size < imported
 }
 
 // recordSizes saves the sizes of the originals that Kafka needs after an undo.
@@ -37,13 +58,14 @@ func (j *journal) recordSizes() error {
 		names[homes[l.Dir]] = append(names[homes[l.Dir]], cmp.Or(l.Future, name))
 	}
 	for _, dir := range j.dirs().All() {
-		sizes := map[string]int64{}
-		for _, name := range append(names[dir], metadataLogName, logStartsName) {
-			size, err := originalSize(j.fs, filepath.Join(originals(dir), name))
+		sizes := map[string]fileSizes{}
+		for _, sub := range append(names[dir], metadataLogName, ".") {
+			files, err := readSizes(j.fs, filepath.Join(originals(dir), sub))
 			if err != nil {
 				return err
 			}
-			sizes[name] = size
+			maps.DeleteFunc(files, func(name string, size int64) bool { return !isNeeded(name, size) })
+			sizes[sub] = files
 		}
 		j.Sizes = append(j.Sizes, sizes)
 	}
@@ -61,21 +83,23 @@ func (j *journal) checkSizes(accepted bool) ([]string, error) {
 	if err != nil || len(incomplete) == 0 || accepted {
 		return incomplete, err
 	}
-	return nil, fmt.Errorf("some of Kafka's original files were deleted or truncated since the import (%s), so Kafka could lose records, "+
-		"or serve aborted or deleted ones; restore the files, or use 'chronik-server kafka export' on all nodes; "+
+	return nil, fmt.Errorf("some of Kafka's original files were deleted or truncated since the import (%s), so Kafka could lose records "+
+		"on all replicas, or serve aborted or deleted ones; restore the files, or use 'chronik-server kafka export' on all nodes; "+
 		"to undo the import without them, add --accept-incomplete", examples(incomplete))
 }
 
 func (j *journal) shrunkOriginals() (paths []string, _ error) {
 	for i, dir := range j.dirs().All() {
-		for name, imported := range j.Sizes[i] {
-			path := filepath.Join(originals(dir), name)
-			size, err := originalSize(j.fs, path)
+		for sub, imported := range j.Sizes[i] {
+			path := filepath.Join(originals(dir), sub)
+			files, err := readSizes(j.fs, path)
 			if err != nil {
 				return nil, err
 			}
-			if size < imported {
-				paths = append(paths, path)
+			for name, size := range imported {
+				if files.lacks(name, size) {
+					paths = append(paths, filepath.Join(path, name))
+				}
 			}
 		}
 	}

@@ -11,12 +11,15 @@ import (
 func TestUndoRejectsOriginalsThatLostFiles(t *testing.T) {
 	const data = "/data/kafka.original/"
 	for path, needed := range map[string]bool{
-		data + ordersFile(0, logSuffix):      true,
-		data + ordersFile(3, logSuffix):      true,
-		data + ordersFile(0, txnIndexSuffix): true,
-		data + "orders-0/partition.metadata": true,
-		data + logStartsName:                 true,
-		data + ordersFile(0, indexSuffix):    false,
+		data + ordersFile(0, logSuffix):           true,
+		data + ordersFile(3, logSuffix):           true,
+		data + ordersFile(0, txnIndexSuffix):      true,
+		data + "orders-0/partition.metadata":      true,
+		data + "orders-0/leader-epoch-checkpoint": true,
+		data + ordersFile(5, logSuffix):           true, // it is empty, but its name is the log end offset
+		data + ordersFile(0, timeIndexSuffix):     true,
+		data + logStartsName:                      true,
+		data + ordersFile(0, indexSuffix):         false,
 
 		"/metadata/kafka.original/" + metadataLogName + "/" + offsetName(0, logSuffix): true,
 	} {
@@ -24,6 +27,7 @@ func TestUndoRejectsOriginalsThatLostFiles(t *testing.T) {
 			f := newFixtureOn(t, vfstest.NewMem(), Dirs{Data: "/data", Metadata: "/metadata"})
 			f.segment(0, batch(0, inTransaction(7)), abortMarker(2, 7))
 			f.segment(3, batch(3))
+			f.segment(5)
 			f.checkpoint(logStartsName, 1)
 			f.mustImport()
 			f.remove(path)
@@ -40,6 +44,25 @@ func TestUndoRejectsOriginalsThatLostFiles(t *testing.T) {
 			must(Undo(f.fs, f.dirs, UndoOptions{Accept: needed, AcceptIncomplete: needed}))
 		})
 	}
+}
+
+func TestUndoAcceptsASegmentWithoutBothIndexes(t *testing.T) {
+	f := newFixture(t)
+	f.threeSegments()
+	f.mustImport()
+	f.remove("kafka.original/" + ordersFile(0, indexSuffix))
+	f.remove("kafka.original/" + ordersFile(0, timeIndexSuffix))
+	must(Undo(f.fs, f.dirs, UndoOptions{}))
+}
+
+func TestAnotherSegmentDoesNotHideALostOriginal(t *testing.T) {
+	f := newFixture(t)
+	f.segment(0, batch(0))
+	f.mustImport()
+	f.remove("kafka.original/" + ordersFile(0, logSuffix))
+	f.write("kafka.original/"+ordersFile(2, logSuffix), string(batch(2)))
+	_, err := Undo(f.fs, f.dirs, accepted)
+	f.wantError(err, ordersFile(0, logSuffix))
 }
 
 func TestUndoWithAJournalWithoutSizes(t *testing.T) {

@@ -3,9 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -17,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
 // originalsCheck is the interval at which Kafka's files are measured, or their removal is retried.
@@ -74,8 +73,8 @@ func (k *kafkaOriginals) Run(ctx context.Context) error {
 
 // check removes the originals if that is due, and describes those that remain.
 func (k *kafkaOriginals) check() string {
-	_, err := kafkadata.LoadOrigin(k.dir.fs, k.dir.path)
-	present := !errors.Is(err, fs.ErrNotExist)
+	phase, err := datadir.ImportPhase(k.dir.fs, k.dir.path)
+	present := phase == datadir.Imported || err != nil
 	if k.finished.Load() {
 		if err := k.finish(); err != nil {
 			return fmt.Sprintf("node %d cannot remove Kafka's original files, and retries every minute: %v", k.node, err)
