@@ -28,8 +28,10 @@ func CheckKafkaData(img *metadata.Image, node int32, data *clusterv1.KafkaData) 
 			"metadata; stop the controllers, and start them on Kafka's volumes with kafka.import=true", node)
 	default:
 		return metadata.Errorf(metadata.CodeInvalidRegistration, "node %d has newer Kafka metadata (epoch %d, offset %d) than the controllers "+
-			"(epoch %d, offset %d); run 'chronik-server kafka undo' on all converted nodes, check that the controllers have their current volumes, "+
-			"run Kafka until its quorum has a leader, and import again", node, own.GetEpoch(), own.GetOffset(), imported.GetEpoch(), imported.GetOffset())
+			"(epoch %d, offset %d); run 'chronik-server kafka undo' on all converted nodes, and check that the controllers have their current volumes; "+
+			"if they do, replace their __cluster_metadata-0 with a copy of that node's; then import again; "+
+			"do not start Kafka first, which would discard the topics that the controllers lack",
+			node, own.GetEpoch(), own.GetOffset(), imported.GetEpoch(), imported.GetOffset())
 	}
 }
 

@@ -56,6 +56,7 @@ func TestAnExportedMemberIsNotAdvisedToUndoTheCluster(t *testing.T) {
 		"member of another cluster":     {[]*metadata.Record{orders, member}, "export the others too"},
 		"member of an empty cluster":    {[]*metadata.Record{member}, "bootstrapped without Kafka's metadata"},
 		"awaited broker":                {[]*metadata.Record{origin, awaited}, "has newer Kafka metadata"},
+		"only copy of the metadata":     {[]*metadata.Record{origin, awaited}, "do not start Kafka"},
 	} {
 		img, _ := metadata.Empty().Apply(1, append([]*metadata.Record{metadata.FeatureRecord(metadata.MetadataVersion, metadata.LevelReplication)}, c.records...))
 		err := CheckKafkaData(img, 1, &clusterv1.KafkaData{MetadataEnd: &clusterv1.KafkaPosition{Epoch: 5, Offset: 130}})

@@ -273,11 +273,12 @@ func retryMissing[T any](read func() (T, error)) (result T, err error) {
 	return result, err
 }
 
-// MetadataLogRemedy is the remedy for a metadata log that lacks records. Kafka truncates that log at a corrupt batch, and only
-// another controller can supply the rest.
-const MetadataLogRemedy = "if another controller has an intact metadata log, run Kafka on all nodes until this one has caught up, and shut it down " +
-	"cleanly; otherwise do not start or restart Kafka, which can forget topics and discard their logs: restore the node from a backup or, " +
-	"if Kafka is still running, mirror the topics to a new cluster"
+// MetadataLogRemedy is the remedy for a metadata log that lacks records. Kafka does not start with a corrupt or missing snapshot.
+// It truncates the log at a corrupt batch, and a majority of such controllers then truncates the intact logs too.
+const MetadataLogRemedy = "if a majority of the controllers have intact metadata logs, run Kafka on those until they have a leader, " +
+	"move this node's " + metadataLogName + " out of its directory while it is stopped, and run it until it has caught up; " +
+	"otherwise do not start or restart Kafka, which can forget topics and discard their logs, " +
+	"and see 'Corrupt metadata logs' in docs/migration/history.md"
 
 func (p *Plan) checkMetadata() (err error) {
 	const migrateFirst = "complete Kafka's migration to KRaft, or mirror the topics to a new cluster"
@@ -317,6 +318,7 @@ func (p *Plan) requireSpace(d *dirPlan, links bool) error {
 		nodeBytes   = 128 << 20 // the reserve, the write-ahead log and the Raft log
 		filesPerLog = 8
 		blockBytes  = 4096
+		listedBytes = 200 // the journal lists the files of each segment
 	)
 	if p.phase == datadir.Converting {
 		return nil // the interrupted attempt holds space that the next one reuses
@@ -325,6 +327,7 @@ func (p *Plan) requireSpace(d *dirPlan, links bool) error {
 	files, bytes := uint64(filesPerLog*(len(logs)+4)), uint64(nodeBytes)
 	for _, l := range logs {
 		for _, s := range l.segments {
+			bytes += listedBytes
 			copied := s.torn || !links || s.files[logSuffix].Symlink
 			if copied {
 				bytes += uint64(s.size)

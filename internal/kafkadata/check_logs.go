@@ -255,11 +255,11 @@ func (p *Plan) summarize() {
 }
 
 // checkUnknownPartitions reports the records that this node's metadata does not account for. It does not block, because the
-// controllers may have newer metadata, or a running Kafka may be creating or deleting the topic.
+// controllers may have newer metadata, or a running Kafka may be creating, reassigning or deleting the partition.
 func (p *Plan) checkUnknownPartitions() {
 	var unknown []string
 	for _, l := range p.logs {
-		if l.End > l.Start && len(l.partitionIn(p.image()).Replicas) == 0 {
+		if l.End > l.Start && !slices.Contains(l.partitionIn(p.image()).Replicas, p.NodeID) {
 			unknown = append(unknown, l.ID.String())
 		}
 	}
@@ -268,8 +268,9 @@ func (p *Plan) checkUnknownPartitions() {
 	}
 	p.Findings = append(p.Findings, Finding{
 		Outcome: Dropped, Subject: "logs of unknown partitions",
-		Detail: "this node's metadata lacks " + examples(unknown) + ", whose records are deleted unless a controller has newer metadata",
-		Remedy: "unless those topics were just created or deleted, check that the controllers' metadata logs are complete, and not from an older backup",
+		Detail: "this node's metadata does not assign " + examples(unknown) + " to it, so those logs are deleted unless a controller has newer metadata",
+		Remedy: "unless those partitions were just created, reassigned or deleted, check that the controllers' metadata logs are complete, " +
+			"and not from an older backup",
 	})
 }
 

@@ -212,7 +212,10 @@ func TestTheRemedyForACorruptMetadataLogSparesTheOnlyCopy(t *testing.T) {
 	f := newFixture(t)
 	f.metadataSegment(2, kraft.Topic{Name: "later", TopicID: kraft.UUID{8}})
 	f.corrupt(metadataLogName+"/"+offsetName(0, logSuffix), 70)
-	f.wantError(f.check(Quick).Findings.Err(), "otherwise do not start or restart Kafka")
+	err := f.check(Quick).Findings.Err()
+	f.wantError(err, "if a majority of the controllers")
+	f.wantError(err, "move this node's __cluster_metadata-0")
+	f.wantError(err, "otherwise do not start or restart Kafka")
 }
 
 func TestCheckNamesTheLogsThatTheMetadataLacks(t *testing.T) {
@@ -221,7 +224,7 @@ func TestCheckNamesTheLogsThatTheMetadataLacks(t *testing.T) {
 	reported := func() bool {
 		findings := f.check(Quick).Findings
 		f.ok(findings.Err())
-		return slices.ContainsFunc(findings, func(x Finding) bool { return strings.Contains(x.Detail, "metadata lacks orders-0") })
+		return slices.ContainsFunc(findings, func(x Finding) bool { return strings.Contains(x.Detail, "does not assign orders-0") })
 	}
 	if reported() {
 		t.Error("a known partition is reported")
@@ -229,5 +232,9 @@ func TestCheckNamesTheLogsThatTheMetadataLacks(t *testing.T) {
 	f.metadataSegment(0, kraft.Topic{Name: "earlier", TopicID: kraft.UUID{8}})
 	if !reported() {
 		t.Error("the log counts as kept")
+	}
+	f.metadataSegment(0, kraft.Topic{Name: "orders", TopicID: ordersID}, kraft.Partition{TopicID: ordersID, Replicas: []int32{2}, LeaderEpoch: 4})
+	if !reported() {
+		t.Error("the log of a partition that is assigned to another broker counts as kept")
 	}
 }
