@@ -123,13 +123,23 @@ func (p *pass) reviseAhead(ctx context.Context, r *reading, copied *checkpoint, 
 	proves := copied != nil && !copied.overtaken
 	// Without the offsets of all groups, a purge may be hidden, and offsets from before a reversal may remain.
 	complete := proves && len(copied.groups.errs)+len(r.groups.errs) == 0
-	replaced := complete && !slices.ContainsFunc(failures, func(f copyFailure) bool { return !f.skipped })
+	replaced := complete && !p.omittedReversal() && !slices.ContainsFunc(failures, func(f copyFailure) bool { return !f.skipped })
 	return p.changeAhead(ctx, func(t *metadata.Topic, a *ahead) {
 		a.purged = purged[t.Name] || a.purged && !complete
 		waited := proves && copied.ends[t.ID] != nil && r.exemptionOf(t) == notExempt
 		if waited && (a.exemption != exemptReversal || replaced) {
 			a.exemption = notExempt
 		}
+	})
+}
+
+// omittedReversal reports whether a topic whose offsets were not copied may still have those from before its reversal. They
+// can cover input whose results were discarded in any other topic.
+func (p *pass) omittedReversal() bool {
+	img := p.img.Load()
+	return slices.ContainsFunc(p.omitted, func(name string) bool {
+		t := img.TopicByName(name)
+		return t != nil && p.aheadOf(t).exemption == exemptReversal
 	})
 }
 

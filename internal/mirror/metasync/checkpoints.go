@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -111,7 +112,7 @@ func (p *pass) copyCheckpoint(ctx context.Context, c *checkpoint, r *reading) []
 // earlier notes unless all of its offsets were compared.
 func (p *pass) findUncopiedGroups(r *reading, failures []copyFailure) {
 	omitted := r.omittedTopics()
-	p.compared, p.omitted = len(r.groups.errs) == 0, len(omitted)+len(r.groups.suspended) > 0
+	p.compared, p.omitted = len(r.groups.errs) == 0, slices.AppendSeq(omitted, maps.Keys(r.groups.suspended))
 	notes := slices.DeleteFunc(p.findings[check{kind: checkKeptOffsets}], func(n note) bool {
 		g := r.groups.byID[n.group]
 		if g != nil && (g.suspended || slices.ContainsFunc(omitted, func(name string) bool { return len(g.offsets[name]) > 0 })) {
@@ -263,7 +264,7 @@ func (p *pass) noteSkipped(ctx context.Context) {
 	for _, n := range p.findings[check{kind: checkKeptOffsets}] {
 		p.notes.add(n)
 	}
-	if p.compared && !p.omitted {
+	if p.compared && len(p.omitted) == 0 {
 		return
 	}
 	// Only the coordinators know the groups that have moved since the last comparison.

@@ -290,3 +290,20 @@ func TestOffsetsAreCopiedInAnIdleTopicBelowItsMinISR(t *testing.T) {
 		r.wantNote(r.copied(), "g a-0=1")
 	}, kfake.SeedTopics(1, "a"))
 }
+
+func TestAReversalStaysNotedUntilTheOffsetsInAllItsTopicsAreReplaced(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.status = func(s *mirrorv1.PartitionStatus) { s.SyncedMs = 1 }
+		r.commit("g", "in", 0)
+		r.passes()
+		r.change(clusterv1.ChangeMirror_ACTION_PAUSE, "in", "other")
+		r.must(r.w.changeAhead(r.t.Context(), func(t *metadata.Topic, a *ahead) {
+			if t.Name != "other" {
+				a.exemption = exemptReversal
+			}
+		}))
+		r.wantNote(r.passes(), "OFFSETS_AHEAD out")
+		r.change(clusterv1.ChangeMirror_ACTION_RESUME, "in")
+		r.wantNoNote(r.passes(), "OFFSETS_AHEAD")
+	}, kfake.SeedTopics(1, "in", "out", "other"))
+}

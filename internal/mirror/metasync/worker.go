@@ -151,7 +151,7 @@ type pass struct {
 	lagging   []obstacle              // to the offsets that this pass has read
 	waits     []obstacle              // that hold back the offsets
 	compared  bool                    // the offsets of all groups were compared with the source's
-	omitted   bool                    // that comparison has omitted some topics
+	omitted   []string                // the topics that this comparison has omitted
 	tracked   bool                    // localOffsets was compared with the coordinators
 	notes     notes
 
