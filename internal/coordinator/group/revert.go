@@ -1,7 +1,9 @@
 package group
 
 import (
+	"cmp"
 	"encoding/binary"
+	"errors"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
@@ -13,6 +15,9 @@ const (
 	// beforeAnyDrill replaces the time of a first commit that a failback has discarded.
 	beforeAnyDrill = 1
 )
+
+var errLimitPending = errors.New("an open transaction commits an offset that the failover has lowered; " +
+	"wait until it ends, or abort it with 'chronik-server txn abort'")
 
 // Replaced is the offset that a mirror had copied when a client first committed the partition in this cluster. Later
 // commits carry it along, so that the end of a drill can restore it without the source.
@@ -247,8 +252,11 @@ func (m *Machine) continuesDrill(id string, d groupDrill) bool {
 
 // Revert restores the offsets that the commits of a drill have replaced, without their metadata. It also stores the results
 // of limitToFailover, because a topic loses its failover point when it becomes a copy again. It writes one batch, and answers
-// whether it must be repeated.
+// whether it must be repeated. A failback passes no topics.
 func (m *Machine) Revert(drill Drill, answer func(more bool, err error)) coordinator.Result {
+	if len(drill.Topics) == 0 && m.limitsPending() { // after an undo, Rewind lowers such an offset to the same point
+		return coordinator.Result{Replies: []coordinator.Reply{func(err error) { answer(false, cmp.Or(err, errLimitPending)) }}}
+	}
 	size := 0
 	res := coordinator.Result{Replies: []coordinator.Reply{func(err error) { answer(m.full(size), err) }}}
 	for _, id := range m.sorted() {
@@ -269,6 +277,19 @@ func (m *Machine) Revert(drill Drill, answer func(more bool, err error)) coordin
 		}
 	}
 	return res
+}
+
+// limitsPending reports whether the abort of a transaction would leave an offset beyond its failover point.
+func (m *Machine) limitsPending() bool {
+	for _, g := range m.groups {
+		for tp := range g.pending {
+			c, committed := g.offsets[tp]
+			if _, limited := m.failoverLimit(&c); committed && limited {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (d groupDrill) revertedRecord(id string, c Committed) coordinator.Record {

@@ -126,3 +126,26 @@ func TestPendingOffsetsStayWithinTheMemoryLimit(t *testing.T) {
 		t.Errorf("%d bytes are used; the last commit: %v", used, last)
 	}
 }
+
+func TestAFailbackWaitsForATransactionThatCanReviveALoweredOffset(t *testing.T) {
+	b := newBench(t)
+	b.o.FailoverPoint = func(TopicPartition) (FailoverPoint, bool) {
+		return FailoverPoint{Offset: 3, Millis: b.when().Millis + 1}, true
+	}
+	b.reload(nil)
+	prepare := func() (err error) {
+		b.take(b.m.Revert(Drill{}, func(_ bool, result error) { err = result }))
+		return err
+	}
+	b.take(b.m.Commit(b.when(), commitRequest("g", 0, 0, 5), func(CommitAnswer) {}))
+	b.take(b.m.Commit(b.when(), commitRequest("g", 1, 0, 4), func(CommitAnswer) {}))
+	err := prepare()
+	if err == nil {
+		t.Error("the failback does not wait for the transaction")
+	}
+	b.take(b.m.EndTransaction(marker(1, false), func(error) {}))
+	err = prepare()
+	if got := b.m.groups["g"].offsets[TopicPartition{"t", 0}].Offset; err != nil || got != 3 {
+		t.Errorf("the stored offset is %d with the error %v, want 3", got, err)
+	}
+}

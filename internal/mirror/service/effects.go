@@ -123,7 +123,7 @@ func (s *Service) PrepareReverse(ctx context.Context, plan *adminv1.ReverseMirro
 
 func unreachableOffsets(err error) error {
 	return metadata.Errorf(metadata.CodeRequestTimedOut,
-		"cannot reach the offsets of all groups: %v; check 'chronik-server cluster status', and repeat the command", err)
+		"cannot check or change the offsets of all groups: %v; check 'chronik-server cluster status', and repeat the command", err)
 }
 
 // cut is where a reversal truncates a partition.
