@@ -10,7 +10,7 @@ import (
 type replay interface {
 	apply(schemalog.Record) error
 	bytes() int64
-	// result returns the same pointer until a record is applied.
+	// result returns the same pointer until a record is applied or local changes.
 	result(local *state.State) (*state.State, state.Omissions, error)
 }
 
@@ -27,7 +27,7 @@ func newReplay(topic string) replay {
 type builtInReplay struct{ current *state.State }
 
 func (r *builtInReplay) apply(record schemalog.Record) error {
-	next, err := r.current.Apply(coordinator.Record{Key: record.Key, Value: record.Value})
+	next, err := r.current.ApplyMirrored(coordinator.Record{Key: record.Key, Value: record.Value}, record.Millis)
 	if err == nil {
 		r.current = next
 	}
@@ -36,7 +36,8 @@ func (r *builtInReplay) apply(record schemalog.Record) error {
 
 func (r *builtInReplay) bytes() int64 { return r.current.Usage().Bytes }
 
-func (r *builtInReplay) result(*state.State) (*state.State, state.Omissions, error) {
+func (r *builtInReplay) result(local *state.State) (*state.State, state.Omissions, error) {
+	r.current = r.current.TrimPurges(local)
 	return r.current, state.Omissions{}, nil
 }
 

@@ -159,10 +159,9 @@ func (m *merger) isMissing(subject string) bool {
 	return mark != nil && mark.Source == m.Source && mark.Missing
 }
 
-// hasReappeared reports whether a missing subject has versions in the source again, and has gained none here.
+// hasReappeared reports whether a missing subject has versions in the source again. A registration here removes its mark.
 func (m *merger) hasReappeared(subject string) bool {
-	isNew := func(v *Version) bool { return v.Number > m.local.copies.get(subject).Version }
-	return m.isMissing(subject) && m.from.subjects.get(subject) != nil && !slices.ContainsFunc(m.local.Versions(subject, All), isNew)
+	return m.isMissing(subject) && m.from.subjects.get(subject) != nil
 }
 
 // isEarlierCopy reports whether following the source would replace nothing that was registered or configured here.
@@ -202,8 +201,7 @@ func (m *merger) sameConfig(subject string) bool {
 // mergeSettings copies the settings of a subject. The global mode stays local, because operators set it to freeze the source.
 func (m *merger) mergeSettings(before *State, subject string) {
 	lost := !m.from.has(subject) && m.local.subjects.get(subject) != nil
-	isNew := !before.has(subject) && m.Claim(subject) == SharedClaim && m.local.subjects.get(subject) != nil
-	if lost || !m.follows[subject] && !isNew {
+	if lost || !m.follows[subject] {
 		return
 	}
 	// schema copy writes a subject's settings after its versions, and a failover can come in between.
@@ -214,6 +212,28 @@ func (m *merger) mergeSettings(before *State, subject string) {
 	if subject != Global {
 		m.replaceSetting(before, Key{Kind: KindMode, Subject: subject}, "mode", m.local.modes.get(subject), m.from.modes.get(subject))
 	}
+}
+
+// adoption returns the records that accompany a version of a shared subject. The mark keeps a version that is deleted here from
+// returning. A new subject gets its settings in the same batch, because no later merge changes them.
+func (m *merger) adoption(v *Version) (records []coordinator.Record) {
+	subject := v.Subject
+	if m.Claim(subject) != SharedClaim {
+		return nil
+	}
+	if m.local.CopiedFrom(subject) == "" && m.from.CopiedFrom(subject) != m.Cluster && m.isEarlierCopy(subject) {
+		records = append(records, Key{Kind: KindCopy, Subject: subject}.record(copyValue{Source: m.Source}))
+	}
+	if m.local.has(subject) {
+		return records
+	}
+	if config := m.from.configs.get(subject); config != nil && m.local.checkAlias(subject, config.Alias, true) == nil {
+		records = append(records, Key{Kind: KindConfig, Subject: subject}.record(config))
+	}
+	if mode := m.from.modes.get(subject); mode != nil && mode.Mode != Import { // the end of the import would not be copied
+		records = append(records, Key{Kind: KindMode, Subject: subject}.record(mode))
+	}
+	return records
 }
 
 // replaceSetting writes the result of Key.replace, and describes the change unless the subject is new here.
@@ -269,7 +289,7 @@ func (m *merger) release(subject string, remaining []*Version) {
 		return
 	}
 	if m.follows[subject] {
-		m.write(key.record(copyValue{Source: m.Source, Version: remaining[len(remaining)-1].Number, Missing: true}))
+		m.write(key.record(copyValue{Source: m.Source, Missing: true}))
 	}
 	m.Notes = append(m.Notes, fmt.Sprintf("the source no longer has subject %q, which is kept here; if it was deleted on purpose, "+
 		"delete it permanently here too", subject))

@@ -18,6 +18,7 @@ type site struct {
 	t       *testing.T
 	cluster string
 	source  string // the cluster that it has mirrored last
+	now     int64
 }
 
 func newSites(t *testing.T) (a, b *site) {
@@ -26,8 +27,11 @@ func newSites(t *testing.T) (a, b *site) {
 
 func (s *site) write(records []coordinator.Record, err error) {
 	s.t.Helper()
-	if err == nil {
-		s.State, err = s.Apply(records...)
+	s.now++
+	for _, r := range records {
+		if err == nil {
+			s.State, err = s.ApplyMirrored(r, s.now)
+		}
 	}
 	if err == nil {
 		err = s.verify()
@@ -54,7 +58,7 @@ func (s *site) submit(subject string, content Content) int32 {
 	if s.source != "" {
 		r.IDFloor = s.FloorBeside(Pair{s.cluster, s.source}, 0)
 	}
-	v, _, records, err := r.Commit(s.State, 5)
+	v, _, records, err := r.Commit(s.State, s.now)
 	s.write(records, err)
 	return v.ID
 }
@@ -250,7 +254,7 @@ func TestAnIDInAnotherSubjectProvesNoDeletionDuringAnImport(t *testing.T) {
 	b.want("*other/1=1 *s/2=1")
 	a.write(a.SetMode("s", ReadWrite, false))
 	b.mirror(a, SourceClaim, false)
-	b.want("*other/1=1")
+	b.want("*other/1=1 s.displaced-1/1=1")
 }
 
 func TestSettingsStayWhileTheSourceImportsTheirSubject(t *testing.T) {
@@ -270,7 +274,7 @@ func TestSettingsStayWhileTheSourceImportsTheirSubject(t *testing.T) {
 
 func TestAPartialCutoverKeepsLocalChanges(t *testing.T) {
 	for claim, want := range map[Claim]string{
-		SharedClaim: "*kept/1=1 *kept/2=60001 kept.displaced-3/1=3 new/1=4",
+		SharedClaim: "*kept/1=1 *kept/2=60001 kept.displaced-3/1=3 *new/1=4",
 		LocalClaim:  "*kept/1=1 *kept/2=60001",
 	} {
 		a, b := newSites(t)

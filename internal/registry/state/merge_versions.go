@@ -74,21 +74,37 @@ func (m *merger) removeVersions() {
 }
 
 func (m *merger) removeVersion(v *Version) {
-	// Another registry's topic does not show whether it has lost records, so only a replayed deletion counts.
-	deleted := sameSchema(m.local.SchemaOf(v), m.from.Assigned(v.ID)) && (m.from.purges == nil || m.from.purges.includes(v))
+	deleted := m.isDeleted(v)
 	switch {
 	case m.awaitsImport(v) && m.from.Schema(v.ID) != nil: // the ID may have arrived in another subject first
-	case deleted:
+	case deleted && !m.holdsID(v):
 		m.write(m.deletion(v)...)
 		m.noteChange(v, "is deleted, as in the other cluster")
 	case m.awaitsImport(v):
-	case m.from.has(v.Subject):
-		// The source never had it, or has lost it. Records and producers may still have its ID.
+	case deleted || m.from.has(v.Subject): // records and producers may still have its ID
 		if moved := m.displace(v); moved != nil {
 			m.write(moved.record(), v.recordKey().tombstone())
 			m.noteChange(v, fmt.Sprintf("moves to subject %q, because the other cluster lacks it", moved.Subject))
 		}
 	}
+}
+
+// isDeleted reports whether the source has deleted or renumbered a version that it lacks. Otherwise it never had the version,
+// or has lost it.
+func (m *merger) isDeleted(v *Version) bool {
+	theirs := m.from.schemas.get(number(v.ID)) // Assigned would omit the placeholder of a schema copy
+	renumbered := first(m.from.uses.under(number(v.ID)+name(v.Subject))) != nil
+	return sameSchema(m.local.SchemaOf(v), theirs) && (renumbered || m.from.hasPurged(v))
+}
+
+// holdsID reports whether only a version keeps an ID readable here, which the source has in subjects that are not copied.
+func (m *merger) holdsID(v *Version) bool {
+	for theirs := range m.from.Uses(v.ID) {
+		if m.follows[theirs.Subject] || m.isWanted(theirs) {
+			return false
+		}
+	}
+	return m.from.Schema(v.ID) != nil && !m.local.usedOutside(v.ID, map[*Version]bool{v: true}, All)
 }
 
 // awaitsImport reports whether the source may be about to get a version. schema copy sets the mode of all its subjects first.
@@ -118,7 +134,9 @@ func (m *merger) noteRevived(v *Version) {
 func (m *merger) deletion(v *Version) []coordinator.Record {
 	records := []coordinator.Record{v.recordKey().tombstone()}
 	if m.from.Schema(v.ID) == nil && !m.local.usedOutside(v.ID, map[*Version]bool{v: true}, All) {
-		records = append(records, m.local.retired(m.local.SchemaOf(v)).record())
+		retired := m.local.retired(m.local.SchemaOf(v))
+		retired.ByMirror = true
+		records = append(records, retired.record())
 	}
 	return records
 }
@@ -136,7 +154,7 @@ func (m *merger) displace(v *Version) *Version {
 func (m *merger) addVersions() {
 	diverged := map[string]bool{}
 	for subject := range m.from.Subjects("", All) {
-		diverged[subject] = !m.follows[subject] && m.diverges(subject)
+		diverged[subject] = !m.follows[subject] && slices.ContainsFunc(m.local.Versions(subject, All), m.isSeparate)
 	}
 	pending := slices.SortedStableFunc(m.from.versions.under(""), byID)
 	for progress := true; progress; {
@@ -151,6 +169,15 @@ func (m *merger) addVersions() {
 		})
 		progress = len(pending) < count && !m.More
 	}
+}
+
+// isSeparate reports whether the source's new versions cannot follow a local one. They can follow a copy that the source has
+// deleted since, unless it has reused the number.
+func (m *merger) isSeparate(v *Version) bool {
+	if m.from.versions.get(v.key()) != nil {
+		return !m.isShared(v)
+	}
+	return !m.isDeleted(v)
 }
 
 // addVersion copies one of the source's versions, unless that is unnecessary. It returns the conflict that prevents it, or "".
@@ -176,7 +203,7 @@ func (m *merger) addVersion(v *Version, diverged bool) (conflict string) {
 		return ""
 	case old == nil && !diverged:
 		ours := m.local.Assigned(v.ID)
-		conflict = m.insert(v)
+		conflict = m.insert(v, m.adoption(v)...)
 		if conflict == "" && ours != nil && ours.Retired != "" {
 			m.noteRevived(v)
 		}
@@ -195,7 +222,7 @@ func (m *merger) addVersion(v *Version, diverged bool) (conflict string) {
 func (m *merger) isWanted(v *Version) bool {
 	ours := m.local.Assigned(v.ID)
 	switch {
-	case ours != nil && (ours.Retired != "" || m.mayHaveHad(v)):
+	case ours != nil && !ours.ByMirror && (ours.Retired != "" || m.mayHaveHad(v)):
 		return false
 	case m.Claim(v.Subject) == LocalClaim:
 		return m.from.isReferenced(v.Subject, v.Number)
@@ -206,7 +233,7 @@ func (m *merger) isWanted(v *Version) bool {
 // mayHaveHad reports whether one of the source's versions may have been in the local subject.
 func (m *merger) mayHaveHad(v *Version) bool {
 	mark := m.local.copies.get(v.Subject)
-	copied := mark != nil && mark.Source == m.Source && !mark.Missing && (mark.Version == 0 || v.Number <= mark.Version)
+	copied := mark != nil && mark.Source == m.Source && !mark.Missing && v.Number <= mark.Version
 	return copied || m.from.CopiedFrom(v.Subject) == m.Cluster
 }
 
@@ -230,10 +257,10 @@ func (m *merger) recordCopied(subject string) {
 	}
 }
 
-// insert writes a version, and the source's schema with its ID if that is missing.
-func (m *merger) insert(v *Version) (conflict string) {
+// insert writes a version, and the source's schema with its ID if that is missing. The extra records are in the same batch.
+func (m *merger) insert(v *Version, extra ...coordinator.Record) (conflict string) {
 	if m.local.Schema(v.ID) != nil {
-		m.write(v.record())
+		m.write(append(extra, v.record())...)
 		return ""
 	}
 	theirs := m.from.SchemaOf(v)
@@ -247,7 +274,7 @@ func (m *merger) insert(v *Version) (conflict string) {
 	if v.ID > m.local.lastID {
 		records = append(records, Key{Kind: KindCounter}.record(counterValue{LastID: v.ID}))
 	}
-	m.write(records...)
+	m.write(append(records, extra...)...)
 	return ""
 }
 

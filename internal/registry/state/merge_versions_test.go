@@ -1,8 +1,10 @@
 package state
 
 import (
+	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
@@ -38,6 +40,157 @@ func TestAMirrorAssumesItsStartupLevelInTheSource(t *testing.T) {
 		wantFindings(t, b.mirror(a, Unclaimed, false).Notes, notes...)
 		if got := b.Config(Global).Level; got != level {
 			t.Errorf("the level has changed from %s to %s", level, got)
+		}
+	}
+}
+
+// restore imports version 1 with its original timestamp, like schema copy. The subject stays in the mode IMPORT.
+func (s *site) restore(subject string, id int32, text string) {
+	s.t.Helper()
+	s.write(s.SetMode(subject, Import, true))
+	r, err := s.Prepare(s.t.Context(), &Submission{Subject: subject, Version: 1, ID: id, Millis: 1, Content: Content{Text: text}})
+	s.write(nil, err)
+	_, _, records, err := r.Commit(s.State, s.now)
+	s.write(records, err)
+}
+
+func TestAMirrorDeletesNothingThatItsSourceHasLost(t *testing.T) {
+	a, b := newSites(t)
+	a.register("kept", "x")
+	a.register("restored", "y")
+	a.remove("restored", 1, false, true)
+	earlier := a.State
+	a.register("shared", "x")
+	a.restore("restored", 2, recordSchema("y"))
+	b.mirror(a, Unclaimed, false)
+	a.State = earlier
+	b.mirror(a, Unclaimed, false)
+	b.want("*kept/1=1 restored/1=2 shared/1=1")
+}
+
+func TestAMirrorRepeatsDeletionsAfterCompaction(t *testing.T) {
+	a, b := newSites(t)
+	a.register("renumbered", "x")
+	compacted := a.State
+	a.register("shared", "x")
+	a.register("retired", "y")
+	b.mirror(a, Unclaimed, false)
+	remaining := []coordinator.Record{
+		Key{Kind: KindCounter}.record(counterValue{LastID: 2}),
+		Key{Kind: KindVersion, Number: 1, Subject: "shared"}.tombstone(),
+		a.retired(a.Schema(2)).record(),
+	}
+	a.State = compacted
+	a.remove("renumbered", 1, false)
+	a.register("renumbered", "x")
+	a.purges = tree[*purge]{}
+	a.write(remaining, nil)
+	a.State = a.TrimPurges(b.State)
+	b.mirror(a, Unclaimed, false)
+	b.want("*renumbered/2=1")
+	if n := a.TrimPurges(b.State).purges.len(); n > 0 {
+		t.Errorf("%d repeated deletions stay in memory", n)
+	}
+}
+
+func TestAMirrorDeletesThePlaceholderOfACopy(t *testing.T) {
+	a, b := newSites(t)
+	a.restore("placeholder", 7, schema.Reservation(7))
+	b.mirror(a, Unclaimed, false)
+	a.remove("placeholder", 1, false, true)
+	b.mirror(a, Unclaimed, false)
+	b.want("")
+}
+
+func TestAMissingSubjectKeepsAVersionThatReusesANumber(t *testing.T) {
+	a, b := newSites(t)
+	a.register("other", "x")
+	earlier := a.State
+	a.register("s", "lost")
+	b.mirror(a, Unclaimed, false)
+	a.State = earlier
+	b.mirror(a, Unclaimed, false)
+	b.remove("s", 1, false, true)
+	b.register("s", "ours")
+	wantFindings(t, b.mirror(a, Unclaimed, false).Notes)
+	a.register("s", "x")
+	b.mirror(a, Unclaimed, false)
+	b.want("*other/1=1 s/1=60001")
+}
+
+func TestAMirrorKeepsAnIDThatMovesToASubjectThatIsCutOver(t *testing.T) {
+	a, b := newSites(t)
+	a.register("mirrored", "x")
+	b.mirror(a, SourceClaim, false)
+	a.register("promoted", "x")
+	a.remove("mirrored", 1, false, true)
+	claims := map[string]Claim{"mirrored": SourceClaim, "promoted": LocalClaim}
+	merge, err := b.Merge(a.State, MergeOptions{Pair: Pair{"b", "a"}, Claim: func(subject string) Claim { return claims[subject] }})
+	b.write(nil, err)
+	b.write(merge.Records, nil)
+	b.want("mirrored.displaced-1/1=1")
+}
+
+func TestASharedSubjectGainsASchemaThatTheSourceRestores(t *testing.T) {
+	a, b := newSites(t)
+	a.register("s", "x")
+	b.mirror(a, Unclaimed, false)
+	a.remove("s", 1, false, true)
+	b.mirror(a, Unclaimed, false)
+	a.restore("s", 1, recordSchema("x"))
+	b.mirror(a, SharedClaim, false)
+	b.want("*s/1=1")
+	b.remove("s", 1, false, true)
+	b.mirror(a, SharedClaim, false)
+	b.want("")
+}
+
+func TestASharedSubjectAcceptsRegistrationsAfterTheSourcesImport(t *testing.T) {
+	a, b := newSites(t)
+	a.restore("s", 1, recordSchema("x"))
+	b.mirror(a, SharedClaim, false)
+	b.register("s", "y")
+}
+
+func TestASharedSubjectGainsItsFirstVersionOnce(t *testing.T) {
+	for _, subject := range []string{"configured", "new"} {
+		t.Run(subject, func(t *testing.T) {
+			a, b := newSites(t)
+			a.register("base", "x")
+			a.configure("configured", schema.Full)
+			b.mirror(a, Unclaimed, false)
+			a.register(subject, "x")
+			b.mirror(a, SharedClaim, false)
+			b.remove(subject, 1, false, true)
+			b.mirror(a, SharedClaim, false)
+			b.want("*base/1=1")
+		})
+	}
+}
+
+func TestASharedSubjectGainsVersionsAfterTheSourceDeletesOne(t *testing.T) {
+	a, b := newSites(t)
+	a.register("s", "x")
+	a.register("s", "y")
+	b.mirror(a, Unclaimed, false)
+	a.remove("s", 1, false, true)
+	a.register("s", "z")
+	b.mirror(a, SharedClaim, false)
+	b.want("*s/1=1 *s/2=2 *s/3=3")
+}
+
+func TestNewSharedSubjectsGetTheirSettingsInEveryBatch(t *testing.T) {
+	a, b := newSites(t)
+	subjects := []string{"s", "t", "u"}
+	for _, subject := range subjects {
+		a.configure(subject, schema.Full)
+		a.register(subject, strings.Repeat(subject, maxMergeBytes/2))
+		a.write(a.SetMode(subject, ReadOnly, false))
+	}
+	b.mirror(a, SharedClaim, false)
+	for _, subject := range subjects {
+		if b.Config(subject).Level != schema.Full || b.Mode(subject) != ReadOnly {
+			t.Errorf("subject %s lacks its settings", subject)
 		}
 	}
 }

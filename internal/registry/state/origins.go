@@ -17,7 +17,7 @@ type sourceValue struct {
 // copyValue marks a subject, or the global settings, as a copy. The mark outlasts a cutover, which may be undone.
 type copyValue struct {
 	Source string `json:"source"`
-	// Version is the highest version that was copied, or 0 if none is known. A higher one cannot have been deleted here.
+	// Version is the highest version that was copied, or 0 if there is none. A higher one cannot have been deleted here.
 	Version int32 `json:"version,omitempty"`
 	// Missing means that the source no longer has the subject. It then counts as local, so that an operator can delete it.
 	Missing bool `json:"missing,omitempty"`

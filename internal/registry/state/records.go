@@ -93,6 +93,8 @@ type Schema struct {
 	// ignores both.
 	Pins    []pin  `json:"pins,omitempty"`
 	Closure string `json:"closure,omitempty"`
+	// ByMirror means that a mirror has retired the schema, so it returns if the source imports it again.
+	ByMirror bool `json:"byMirror,omitempty"`
 
 	digest string
 	size   int // of the record's value
@@ -108,6 +110,8 @@ type Version struct {
 	// Millis is the time of the registration.
 	Millis  int64 `json:"ts"`
 	Deleted bool  `json:"deleted,omitempty"`
+	// ImportMillis is the time of an import that has set Millis. Release 0.4.0 ignores it.
+	ImportMillis int64 `json:"importTs,omitempty"`
 	// EmptyMetadata means that the schema arrived with empty metadata. Its content has none, but Confluent's lookups distinguish them.
 	EmptyMetadata bool `json:"emptyMetadata,omitempty"`
 	// EmptyValues shows whether the empty metadata properties of the schema may stand for nulls. Release 0.4.0 ignores it.

@@ -224,8 +224,14 @@ func (r *Registration) Commit(s *State, nowMillis int64) (*Version, *Schema, []c
 			}
 		}
 	}
-	if v.ID = stored.ID; v.Millis == 0 {
+	if mark := s.copies.get(v.Subject); mark != nil && mark.Missing { // the subject now has a separate history
+		records = append(records, Key{Kind: KindCopy, Subject: v.Subject}.tombstone())
+	}
+	v.ID = stored.ID
+	if v.Millis == 0 {
 		v.Millis = nowMillis
+	} else {
+		v.ImportMillis = nowMillis
 	}
 	return &v, stored, append(records, v.record()), nil
 }

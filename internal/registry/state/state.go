@@ -35,7 +35,7 @@ type State struct {
 
 	bytes int64
 
-	purges purges // nil unless a Translation has created the state
+	purges tree[*purge] // only in the state of a mirror's source
 }
 
 // Empty returns the empty registry with the compatibility level that applies unless one is set.

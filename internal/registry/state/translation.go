@@ -16,7 +16,6 @@ type Translation struct {
 	state   State
 	schemas map[int32]*schemalog.Schema // from which the schemas of state were translated
 	purged  map[int32]string            // the GUIDs of the IDs that the log has deleted permanently since the last update
-	purges  purges
 
 	// The remaining fields are valid during an update.
 	log     *schemalog.Log
@@ -24,20 +23,6 @@ type Translation struct {
 	pending map[string]*schemalog.Version // by the key of the version
 	omitted Omissions
 	err     error
-}
-
-// purges holds the timestamps of the permanent deletions in another registry's topic.
-type purges map[purgedVersion]int64
-
-type purgedVersion struct {
-	key string
-	id  int32
-}
-
-// includes reports whether a local version was deleted. A version that is newer than its deletion was registered again.
-func (p purges) includes(v *Version) bool {
-	millis, found := p[purgedVersion{v.key(), v.ID}]
-	return found && millis >= v.Millis
 }
 
 // Omissions describe what a Translation lacks, like the same fields of a Merge.
@@ -57,10 +42,7 @@ func (t *Translation) NewLog() *schemalog.Log {
 		t.purged[removed.ID] = sourceGUID(removed)
 	}
 	log.OnPurge = func(v *schemalog.Version, millis int64) {
-		if t.purges == nil {
-			t.purges = purges{}
-		}
-		t.purges[purgedVersion{versionKey(v.Subject, v.Number), v.ID}] = max(millis, v.Millis, 0)
+		t.state.addPurge(&purge{version: versionKey(v.Subject, v.Number), id: v.ID, millis: max(millis, v.Millis, 0)})
 	}
 	return log
 }
@@ -79,7 +61,7 @@ func (t *Translation) Update(log *schemalog.Log, local *State) (*State, Omission
 	t.log, t.local, t.pending, t.omitted = log, local, map[string]*schemalog.Version{}, Omissions{Notes: log.Warnings()}
 	t.state.level = local.level // the log lacks the startup level, so operators set the same one here
 	t.reportSkipped()
-	t.publishPurges()
+	t.state = *t.state.TrimPurges(local)
 	versions, sorted := log.Versions(), map[string]bool{}
 	for _, v := range versions {
 		if _, err := ParseSubject(v.Subject); err != nil {
@@ -98,13 +80,6 @@ func (t *Translation) Update(log *schemalog.Log, local *State) (*State, Omission
 	t.retirePurged()
 	t.updateSettings(sorted)
 	return new(t.state), t.omitted, t.err
-}
-
-// publishPurges gives the state the deletions that a merge may still have to repeat.
-func (t *Translation) publishPurges() {
-	maps.DeleteFunc(t.purges, func(v purgedVersion, _ int64) bool { return t.local.versions.get(v.key) == nil })
-	t.state.purges = purges{} // earlier states are immutable
-	maps.Copy(t.state.purges, t.purges)
 }
 
 // reportInvalidSubjects reports a conflict, which blocks a promotion, only if records would not decode.
