@@ -48,9 +48,8 @@ func coerce(value any, t reflect.Type) any {
 		if t.Kind() == reflect.String {
 			return v.String()
 		}
-		n, err := v.Int64()
-		if t.Kind() == reflect.Bool && err == nil {
-			return n != 0
+		if t.Kind() == reflect.Bool && !strings.ContainsAny(v.String(), ".eE") {
+			return v != "0" && v != "-0"
 		}
 	case bool:
 		if t.Kind() == reflect.String {

@@ -6,7 +6,7 @@ func TestABooleanMayBeAnInteger(t *testing.T) {
 	var got struct {
 		Normalize *bool `json:"normalize"`
 	}
-	for text, want := range map[string]bool{"0": false, "1": true, "-2": true} {
+	for text, want := range map[string]bool{"0": false, "1": true, "-2": true, "100000000000000000000": true} {
 		err := unmarshal([]byte(`{"normalize":`+text+`}`), &got)
 		if err != nil || got.Normalize == nil || *got.Normalize != want {
 			t.Errorf("%s is not read as %t: %v", text, want, err)
