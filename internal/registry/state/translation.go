@@ -58,7 +58,11 @@ func (t *Translation) Update(log *schemalog.Log, local *State) (*State, Omission
 	if t.schemas == nil {
 		t.schemas = map[int32]*schemalog.Schema{}
 	}
-	t.log, t.local, t.pending, t.omitted = log, local, map[string]*schemalog.Version{}, Omissions{Notes: log.Warnings()}
+	notes := log.WarningsFor(func(theirs *schemalog.Schema) bool {
+		ours := local.Schema(theirs.ID)
+		return ours != nil && ours.GUID == sourceGUID(theirs)
+	})
+	t.log, t.local, t.pending, t.omitted = log, local, map[string]*schemalog.Version{}, Omissions{Notes: notes}
 	t.state.level = local.level // the log lacks the startup level, so operators set the same one here
 	t.reportSkipped()
 	t.state = *t.state.TrimPurges(local)

@@ -149,3 +149,16 @@ func TestAnInvalidSubjectIsNoConflictIfItsIDIsCopied(t *testing.T) {
 	wantFindings(t, a.omitted.Conflicts)
 	wantFindings(t, a.omitted.Notes, "ID 1 is copied only in its other subjects")
 }
+
+func TestAMirrorNotesAnOverwrittenIDOnlyWhileItIsMissing(t *testing.T) {
+	a, _ := newOtherRegistry(t)
+	a.add("s", 1, 1, recordSchema("copied"), "")
+	a.sync()
+	a.add("s", 1, 2, recordSchema("missed"), "")
+	a.add("s", 1, 3, recordSchema("current"), "")
+	a.sync()
+	wantFindings(t, a.omitted.Notes, "ID 2 is not copied")
+	a.add("t", 1, 2, recordSchema("missed"), "")
+	a.sync()
+	wantFindings(t, a.omitted.Notes)
+}

@@ -74,8 +74,13 @@ type Log struct {
 	sequence        sequence
 	millis          int64 // of the record that is being applied
 	bytes           int64
-	warnings        []string
+	warnings        []warning
 	omitted         int // warnings beyond maxWarnings
+}
+
+type warning struct {
+	text    string
+	missing *Schema // unless it is nil, the warning applies only while this schema is not copied
 }
 
 // New returns the state of an empty topic.
@@ -113,8 +118,16 @@ func (l *Log) HighestID() int32 {
 func (l *Log) Bytes() int64 { return l.bytes }
 
 // Warnings describes the records that were skipped or are incomplete.
-func (l *Log) Warnings() []string {
-	all, omitted := slices.Clone(l.warnings), l.omitted
+func (l *Log) Warnings() []string { return l.WarningsFor(func(*Schema) bool { return false }) }
+
+// WarningsFor is Warnings for a destination that may have copied an ID before its version was overwritten.
+func (l *Log) WarningsFor(has func(*Schema) bool) (all []string) {
+	for _, w := range l.warnings {
+		if w.missing == nil || !l.has(w.missing) && !has(w.missing) {
+			all = append(all, w.text)
+		}
+	}
+	omitted := l.omitted
 	for _, v := range l.duplicates {
 		if len(all) < maxWarnings {
 			all = append(all, describeDuplicate(v))
@@ -135,12 +148,19 @@ func (l *Log) Warnings() []string {
 	return all
 }
 
-func (l *Log) warnf(format string, args ...any) {
+func (l *Log) has(s *Schema) bool {
+	known := l.schemas[s.ID]
+	return known != nil && l.same(known, s)
+}
+
+func (l *Log) warnf(format string, args ...any) { l.warn(warning{text: fmt.Sprintf(format, args...)}) }
+
+func (l *Log) warn(w warning) {
 	if len(l.warnings) == maxWarnings {
 		l.omitted++
 		return
 	}
-	l.warnings = append(l.warnings, fmt.Sprintf(format, args...))
+	l.warnings = append(l.warnings, w)
 }
 
 // Record is a record of the topic. A nil Value is a tombstone.
@@ -254,8 +274,9 @@ func (l *Log) put(v *Version) {
 	}
 	v.uses++
 	if old := l.subjects[v.Subject][v.Number]; old != nil && old.ID != v.ID && old.uses == 1 {
-		l.warnf("ID %d is not copied, because ID %d has overwritten version %d of %q; if records have ID %[1]d, "+
+		text := fmt.Sprintf("ID %d is not copied, because ID %d has overwritten version %d of %q; if records have ID %[1]d, "+
 			"import its schema from the topic under another subject", old.ID, v.ID, v.Number, v.Subject)
+		l.warn(warning{text: text, missing: old.Schema})
 	}
 	l.remove(v.Subject, v.Number, Overwritten)
 	if l.subjects[v.Subject] == nil {
