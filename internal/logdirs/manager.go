@@ -180,10 +180,8 @@ func (m *Manager) Recover(ctx context.Context) error {
 	errs := make([]error, len(m.slots)+1)
 	var opening sync.WaitGroup
 	for i, s := range m.slots {
-		// A new node needs one directory whatever the feature level. The others wait for Start.
-		first := i == 0 && m.primary.logs.MetadataOnly() && !m.members.several()
 		opening.Go(func() {
-			if err := s.open(ctx, first); errors.Is(err, vfs.ErrLocked) || errors.Is(err, errForeign) || errors.Is(err, errOlderMetadata) {
+			if err := s.open(ctx, false); errors.Is(err, vfs.ErrLocked) || errors.Is(err, errForeign) || errors.Is(err, errOlderMetadata) {
 				errs[i+1] = err
 			}
 		})
@@ -222,13 +220,23 @@ func (m *Manager) findRelocated() {
 	}
 }
 
-// formatIfNoneOnline lets a node with a separate metadata directory start after the loss of all other disks. Replace
-// needs a running node, so this formats one path that is new, or whose replacement the configuration permits.
+// formatIfNoneOnline lets a node with a separate metadata directory start if it is new, or has lost all other disks. It
+// needs one directory whatever the feature level, and Replace needs a running node. So this formats one path that is new, or
+// whose replacement the configuration permits. The others wait for Start.
 func (m *Manager) formatIfNoneOnline(ctx context.Context) {
 	c := m.o.Config()
+	replaces := c.ReplaceDisk || c.ReplaceDiskAuto
+	var preferred, doubtful []*slot
 	for _, s := range m.slots {
-		usable := errors.Is(s.cause(), errNoLevel) || errors.Is(s.cause(), errEmpty) && (c.ReplaceDisk || c.ReplaceDiskAuto)
-		if usable && m.members.several() && len(m.logDisks()) == 0 {
+		if replaces && isRoot(s.firstMount) { // it may be a mount point
+			doubtful = append(doubtful, s)
+		} else {
+			preferred = append(preferred, s)
+		}
+	}
+	for _, s := range slices.Concat(preferred, doubtful) {
+		usable := errors.Is(s.cause(), errNoLevel) || errors.Is(s.cause(), errEmpty) && replaces
+		if usable && len(m.logDisks()) == 0 {
 			s.awaitIdle(ctx)
 			_ = s.open(ctx, true) // open logs the error
 		}

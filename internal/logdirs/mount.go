@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
@@ -26,6 +27,13 @@ func (d *disk) mountPoint() string {
 			return top
 		}
 	}
+}
+
+func isRoot(mountPoint string) bool { return mountPoint == filepath.Dir(mountPoint) }
+
+// OnRootFileSystem reports whether a path, or its closest existing parent, is on the root file system.
+func OnRootFileSystem(fsys vfs.FS, path string) bool {
+	return isRoot((&disk{fs: fsys, path: path}).mountPoint())
 }
 
 // climb returns a path to the root of the file system into which a symbolic link leads. It returns other paths unchanged.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -50,6 +51,10 @@ type slot struct {
 	last     *vfs.Detachable // of the last attempt, whose calls must end before the next one
 	pause    time.Duration
 	failedAt time.Time
+
+	// Until the list of members has the path, only these fields show that its disk was unmounted.
+	firstMount string // its mount point at the first attempt
+	hadIOError bool   // a failed XFS rejects even the calls that would find the mount point
 
 	relocated storage.Relocated // applies only at startup
 }
@@ -100,10 +105,10 @@ func (s *slot) start(ctx context.Context) {
 
 // awaitUnknownDisk lists a path as missing if the node has just replaced its metadata directory, and has lost the list of its
 // directories with it. An empty path on the root file system may be a mount point. An unusable path becomes an empty mount point
-// when the operator removes its disk.
+// when the operator removes its disk. The metadata directory need not be fresh: an earlier start may have stopped after the join.
 func (s *slot) awaitUnknownDisk(ctx context.Context, empty bool) error {
 	m := s.m
-	if c := m.o.Config(); !m.o.Primary.Fresh || !c.ReplaceDisk || c.ReplaceDiskAuto || !m.o.Image().HasDirectories() || m.Missing(s.path) {
+	if c := m.o.Config(); !c.ReplaceDisk || c.ReplaceDiskAuto || m.Missing(s.path) || !m.o.Image().HasDirectories() {
 		return nil
 	}
 	top := s.ownMountPoint(ctx)
@@ -123,7 +128,7 @@ func (s *slot) ownMountPoint(ctx context.Context) string {
 		return ""
 	}
 	defer d.release()
-	if top := d.mountPoint(); top != filepath.Dir(top) {
+	if top := d.mountPoint(); !isRoot(top) {
 		return top
 	}
 	return ""
@@ -275,6 +280,9 @@ func (s *slot) open(ctx context.Context, format bool) error {
 func (s *slot) claim(d *disk, format bool) error {
 	m := s.m
 	meta, err := d.loadMeta()
+	if err != nil && s.firstMount == "" && !m.Missing(s.path) {
+		s.firstMount, s.hadIOError = d.mountPoint(), errors.Is(err, syscall.EIO)
+	}
 	corrupt := (errors.Is(err, datadir.ErrChecksum) || errors.Is(err, datadir.ErrLostMeta)) && s.checkNotKafka(d) == nil
 	if corrupt {
 		meta, err = s.recognize(d, err)
@@ -293,6 +301,12 @@ func (s *slot) claim(d *disk, format bool) error {
 	}
 	if err := errors.Join(datadir.CheckNotKafka(d.fs, s.path), m.o.Primary.Owns(s.path, meta)); err != nil {
 		return fmt.Errorf("%w: %w", errForeign, err)
+	}
+	// A start without any disk leaves such a directory on the mount point, although the cluster rejects the node.
+	if meta.ClusterID == "" && meta.Owner != m.primary.id {
+		if err := s.checkMounted(d); err != nil {
+			return err
+		}
 	}
 	d.id = meta.DirectoryID
 	d.unowned.Store(meta.Owner != m.primary.id && m.epoch.Load() == 0)
@@ -391,8 +405,20 @@ func (s *slot) checkEmpty(d *disk) error {
 	if err := s.checkNotKafka(d); err != nil {
 		return err
 	}
-	for _, missing := range s.m.members.missingAt(s.path) {
-		if unmounted(missing, d.mountPoint()) {
+	return s.checkMounted(d)
+}
+
+// checkMounted returns an error if the path had a disk that is no longer mounted.
+func (s *slot) checkMounted(d *disk) error {
+	now, before := d.mountPoint(), s.m.members.missingAt(s.path)
+	if s.hadIOError && isRoot(now) {
+		return errEmpty
+	}
+	if len(before) == 0 {
+		before = []datadir.Member{{Path: datadir.Absolute(s.path), MountPoint: s.firstMount}}
+	}
+	for _, missing := range before {
+		if unmounted(missing, now) {
 			return fmt.Errorf("%w: nothing is mounted at %s", errEmpty, missing.MountPoint)
 		}
 	}
@@ -520,6 +546,8 @@ func (s *slot) advice() string {
 		return permissionAdvice
 	case errors.Is(cause, datadir.ErrIdentity) && len(s.m.members.missingAt(s.path)) == 0:
 		return "a new directory must be empty; if you have moved logs into it, move them back while the node is stopped"
+	case errors.Is(cause, errEmpty) && !s.m.Missing(s.path):
+		return "mount its disk, or remove the path from log.dirs; a restart would create the directory without that disk"
 	case s.disk.Load() == nil && len(s.m.members.missingAt(s.path)) == 0:
 		return "check the disk and the permissions of the directory"
 	}

@@ -67,3 +67,29 @@ func TestAnAttemptWaitsForTheReleaseOfItsPathButNotForAStall(t *testing.T) {
 		}
 	}
 }
+
+// A failed XFS also rejects stat, so its mount point remains unknown.
+func TestThePathOfAFailedFileSystemIsNotFormattedAfterItsUnmount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := releasingSlot(t, 0).m
+		mounts, failed := vfstest.NewMounts(vfstest.NewMem()), vfstest.NewFaults(vfstest.NewMem())
+		failed.Inject(vfstest.Rule{Err: syscall.EIO})
+		m.o.FS = mounts
+		s := newSlot(m, "/new")
+		mounts.Mount(s.path, failed)
+		err := s.open(t.Context(), false)
+		if !errors.Is(err, syscall.EIO) {
+			t.Fatalf("the failed disk returned %v", err)
+		}
+		mounts.Unmount(s.path)
+		err = s.replace(t.Context(), true)
+		if !errors.Is(err, errEmpty) {
+			t.Errorf("the mount point returned %v", err)
+		}
+		mounts.Mount(s.path, vfstest.NewMem())
+		err = s.replace(t.Context(), true)
+		if err != nil {
+			t.Errorf("the new disk returned %v", err)
+		}
+	})
+}
