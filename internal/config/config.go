@@ -122,6 +122,12 @@ func (c *Config) Given(name string) bool {
 	return ok && v.Origin.Kind != FromDefault
 }
 
+// GivenDirectly is Given, but excludes a default that follows another property.
+func (c *Config) GivenDirectly(name string) bool {
+	v, ok := c.Lookup(name)
+	return ok && v.Origin.Kind != FromDefault && !v.followed
+}
+
 // WithoutEffect lists the properties that a person has set and that change nothing, in the table's order, and then
 // the settings that the translator ignored.
 func (c *Config) WithoutEffect() []string {

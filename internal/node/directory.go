@@ -43,8 +43,11 @@ func (mistake) Mistake() bool { return true }
 
 // unwritableHint returns the remedy for a data directory that cannot be written. In a container, the usual cause is a
 // volume of another user.
-func unwritableHint(err error) string {
-	const hint = "specify a writable --data-dir"
+func unwritableHint(err error, c *config.Config) string {
+	hint := "specify a writable --data-dir"
+	if len(c.LogDirs) > 1 || !datadir.SamePath(c.MetadataDir, c.DataDir) { // that flag would hide the other directories
+		hint = "repair its disk; if the node is new or has lost its metadata, set metadata.log.dir to a writable directory"
+	}
 	if uid := os.Getuid(); uid >= 0 && errors.Is(err, os.ErrPermission) {
 		return fmt.Sprintf("this process runs as user %d: change the owner of the directory or volume (chown -R %[1]d), run as its owner, or %s", uid, hint)
 	}
@@ -56,19 +59,20 @@ func unwritableHint(err error) string {
 
 // claimDirectory locks the data directory and checks that it belongs to this node. A new directory gets its
 // directory id.
-func claimDirectory(fs vfs.FS, path string, nodeID int32) (d *dataDirectory, err error) {
+func claimDirectory(fs vfs.FS, path string, c *config.Config) (d *dataDirectory, err error) {
+	nodeID := c.NodeID
 	if err := datadir.CheckNotKafka(fs, path); err != nil {
 		return nil, mistake{err}
 	}
 	if err := fs.MkdirAll(path); err != nil {
-		return nil, fmt.Errorf("cannot create the data directory %s: %w; %s", path, err, unwritableHint(err))
+		return nil, fmt.Errorf("cannot create the data directory %s: %w; %s", path, err, unwritableHint(err, c))
 	}
 	lock, err := datadir.Lock(fs, path)
 	switch {
 	case errors.Is(err, vfs.ErrLocked):
 		return nil, err
 	case err != nil:
-		return nil, fmt.Errorf("cannot use the data directory %s: %w; %s", path, err, unwritableHint(err))
+		return nil, fmt.Errorf("cannot use the data directory %s: %w; %s", path, err, unwritableHint(err, c))
 	}
 	defer func() {
 		if err != nil {
@@ -87,7 +91,7 @@ func claimDirectory(fs vfs.FS, path string, nodeID int32) (d *dataDirectory, err
 		}
 		d.id = d.meta.DirectoryID
 		if err != nil {
-			return nil, fmt.Errorf("cannot write to the data directory %s: %w; specify a writable --data-dir", path, err)
+			return nil, fmt.Errorf("cannot write to the data directory %s: %w; %s", path, err, unwritableHint(err, c))
 		}
 		return d, nil
 	case err != nil:

@@ -22,7 +22,7 @@ import (
 // claimDirectories locks the metadata directory, and checks that the other directories belong to it.
 func (n *Node) claimDirectories() (err error) {
 	path, secondaries := n.layout.Metadata, n.layout.Secondaries()
-	if err := cmp.Or(n.checkOverriddenMetadata(), n.checkUnreadableMetadata()); err != nil {
+	if err := cmp.Or(n.checkOverriddenMetadata(), n.checkUnreadableMetadata(), n.checkReplacedPath()); err != nil {
 		return mistake{err}
 	}
 	if n.layout.Found[path] == nil && len(secondaries) > 0 && !n.cfg.ReplaceDisk && !n.cfg.ReplaceDiskAuto {
@@ -31,7 +31,8 @@ func (n *Node) claimDirectories() (err error) {
 				"permanently lost and the cluster has other nodes, start the node with --replace-disk; otherwise restore a backup", secondaries[0], err)}
 		}
 	}
-	if n.dir, err = claimDirectory(n.env.FS, path, n.cfg.NodeID); err != nil {
+	n.dir, err = claimDirectory(n.env.FS, path, n.cfg)
+	if err != nil {
 		return err
 	}
 	for _, path := range secondaries {
@@ -62,7 +63,8 @@ func (n *Node) checkOverriddenMetadata() error {
 // serve an empty cluster.
 func (n *Node) checkUnreadableMetadata() error {
 	y := n.layout
-	replaces := (n.cfg.ReplaceDisk || n.cfg.ReplaceDiskAuto) && len(n.cfg.Peers)+len(n.cfg.Join) > 0
+	alone := n.cfg.Listed() && len(n.cfg.Peers) == 0 // with replace.disk.auto, it may bootstrap a cluster
+	replaces := (n.cfg.ReplaceDisk || n.cfg.ReplaceDiskAuto && !alone) && len(n.cfg.Peers)+len(n.cfg.Join) > 0
 	if y.Found[y.Metadata] != nil || y.Unreadable[y.Metadata] != nil || replaces { // the claim reports an error of y.Metadata
 		return nil
 	}
@@ -71,6 +73,24 @@ func (n *Node) checkUnreadableMetadata() error {
 			return fmt.Errorf("cannot find the node's metadata: %s has none, and %s is unreadable (%w); repair or mount the disk that has "+
 				"it. If the node is new, remove %[2]s from log.dirs. If the metadata is permanently lost and the cluster has other nodes, "+
 				"start the node with --replace-disk", y.Metadata, path, err)
+		}
+	}
+	return nil
+}
+
+// checkReplacedPath keeps the replacement of a metadata disk off the mount point of another disk. The lost directory need not have
+// been the first of log.dirs, and the metadata cannot be moved later.
+func (n *Node) checkReplacedPath() error {
+	y := n.layout
+	empty := func(path string) bool { return y.Found[path] == nil && y.Unreadable[path] == nil }
+	guessed := n.cfg.ReplaceDisk && !n.cfg.GivenDirectly("metadata.log.dir") && len(y.Secondaries()) > 0
+	if !guessed || !empty(y.Metadata) || !logdirs.OnRootFileSystem(n.env.FS, y.Metadata) {
+		return nil
+	}
+	for _, path := range n.cfg.LogDirs {
+		if empty(path) && !logdirs.OnRootFileSystem(n.env.FS, path) {
+			return fmt.Errorf("cannot choose the new metadata directory: %s and %s are both empty, and %[1]s is on the root file system, so "+
+				"its disk may not be mounted; mount that disk, or set metadata.log.dir to one of these paths", y.Metadata, path)
 		}
 	}
 	return nil
