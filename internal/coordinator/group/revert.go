@@ -268,6 +268,9 @@ func (m *Machine) Revert(drill Drill, answer func(more bool, err error)) coordin
 		}
 		for _, c := range g.sortedOffsets(changes) {
 			m.limitToFailover(&c)
+			if d.reverts(&c) {
+				m.limitReplaced(&c)
+			}
 			rec := d.revertedRecord(id, c)
 			size += coordinator.Size([]coordinator.Record{rec})
 			if m.full(size) {
@@ -277,6 +280,15 @@ func (m *Machine) Revert(drill Drill, answer func(more bool, err error)) coordin
 		}
 	}
 	return res
+}
+
+// limitReplaced is limitToFailover for the copy that a revert restores. The restored offset has the time of the last commit,
+// so it would pass for one from after the failover.
+func (m *Machine) limitReplaced(c *Committed) {
+	point, limited := m.failoverLimit(&Committed{TopicPartition: c.TopicPartition, Offset: c.Replaced.Offset})
+	if limited {
+		c.Replaced = &Replaced{Offset: point.Offset, LeaderEpoch: point.LeaderEpoch, Millis: c.Replaced.Millis}
+	}
 }
 
 // limitsPending reports whether the abort of a transaction would leave an offset beyond its failover point.

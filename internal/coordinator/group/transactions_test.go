@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -147,5 +148,26 @@ func TestAFailbackWaitsForATransactionThatCanReviveALoweredOffset(t *testing.T) 
 	err = prepare()
 	if got := b.m.groups["g"].offsets[TopicPartition{"t", 0}].Offset; err != nil || got != 3 {
 		t.Errorf("the stored offset is %d with the error %v, want 3", got, err)
+	}
+}
+
+// The topic stays writable if the undo omits it, or is interrupted.
+func TestARevertDoesNotReviveALoweredOffset(t *testing.T) {
+	for copied, want := range map[int64]int64{2: 2, 5: 3} {
+		b := newBench(t)
+		b.jumped = time.Second // a first commit at the time 0 would look rewound
+		failedOver, point := false, FailoverPoint{Offset: 3, Millis: b.when().Millis}
+		b.o.Mirroring = func(string, int32) (mirrored, copying bool) { return failedOver, false }
+		b.o.FailoverPoint = func(TopicPartition) (FailoverPoint, bool) { return point, failedOver }
+		b.reload(nil)
+		b.take(b.m.Commit(b.when(), commitRequest("g", 0, 0, copied), func(CommitAnswer) {}))
+		failedOver = true
+		b.take(b.m.Commit(b.when(), commitRequest("g", 0, 0, 4), func(CommitAnswer) {}))
+
+		var err error
+		b.take(b.m.Revert(Drill{Topics: map[string]DrillTopic{"t": {}}}, func(_ bool, result error) { err = result }))
+		if got := b.m.groups["g"].offsets[TopicPartition{"t", 0}].Offset; err != nil || got != want {
+			t.Errorf("the copied offset %d returns as %d with the error %v, want %d", copied, got, err, want)
+		}
 	}
 }
