@@ -109,29 +109,40 @@ func (p *pass) copyCheckpoint(ctx context.Context, c *checkpoint, r *reading) []
 }
 
 // findUncopiedGroups notes the groups whose offsets are not those of a reading, which has just been copied. A group keeps its
-// earlier notes unless all of its offsets were compared.
+// earlier notes unless all offsets that can have caused them were compared.
 func (p *pass) findUncopiedGroups(r *reading, failures []copyFailure) {
-	omitted := r.omittedTopics()
-	p.compared, p.omitted = len(r.groups.errs) == 0, slices.AppendSeq(omitted, maps.Keys(r.groups.suspended))
+	p.compared, p.omitted = len(r.groups.errs) == 0, slices.AppendSeq(r.omittedTopics(), maps.Keys(r.groups.suspended))
 	notes := slices.DeleteFunc(p.findings[check{kind: checkKeptOffsets}], func(n note) bool {
 		g := r.groups.byID[n.group]
-		if g != nil && (g.suspended || slices.ContainsFunc(omitted, func(name string) bool { return len(g.offsets[name]) > 0 })) {
+		mayCause := func(name string) bool {
+			return (len(g.offsets[name]) > 0 || slices.Contains(g.suspended, name)) && !slices.Contains(p.unrelated[n], name)
+		}
+		if g != nil && slices.ContainsFunc(p.omitted, mayCause) {
 			return false
 		}
 		return p.compared || g != nil && len(g.offsets) > 0 // the source may fail for only some groups
 	})
+	unrelated := map[note][]string{}
+	for _, n := range notes {
+		unrelated[n] = p.unrelated[n]
+	}
 	for _, f := range failures {
-		if f.skipped {
-			notes = append(notes, f.note())
-		} else { // its error ends with this pass, but a failover must still name the group
-			notes = append(notes, note{kind: kindNotCopied, group: f.group, message: offsetsUnstored})
+		n := f.note()
+		if !f.skipped { // its error ends with this pass, but a failover must still name the group
+			n = note{kind: kindNotCopied, group: f.group, message: offsetsUnstored}
+		}
+		if earlier, noted := unrelated[n]; noted {
+			unrelated[n] = slices.DeleteFunc(slices.Clone(earlier), func(name string) bool { return !slices.Contains(p.omitted, name) })
+		} else {
+			notes, unrelated[n] = append(notes, n), p.omitted
 		}
 	}
+	p.unrelated = unrelated
 	// The skipped groups come first, because the stored findings may be cut off.
 	slices.SortFunc(notes, func(a, b note) int {
 		return cmp.Or(cmp.Compare(b.kind, a.kind), cmp.Compare(a.group, b.group), cmp.Compare(a.message, b.message))
 	})
-	p.found(check{kind: checkKeptOffsets}, slices.Compact(notes)...)
+	p.found(check{kind: checkKeptOffsets}, notes...)
 }
 
 // omittedTopics returns the topics that were read, but in which some offsets cannot be copied now.

@@ -278,6 +278,35 @@ func TestGroupsStayNotedWhileTheOffsetsInTheirTopicAreNotCompared(t *testing.T) 
 	}
 }
 
+func TestAPausedTopicProlongsOnlyTheNotesThatItCanHaveCaused(t *testing.T) {
+	for kind, skipped := range map[string]bool{"GROUP_SKIPPED": true, "NOT_COPIED": false} {
+		t.Run(kind, func(t *testing.T) {
+			onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+				for _, topic := range []string{"a", "b"} {
+					r.produce(topic, 1)
+					r.commit("g", topic, 1)
+				}
+				r.passes()
+				r.change(clusterv1.ChangeMirror_ACTION_PAUSE, "a")
+				failure := &mirrorv1.CopyResponse_Failure{Message: []byte("rejected"), Skipped: skipped}
+				r.failure = failure
+				r.wantNote(r.passes(), kind+" g")
+				r.failure = nil
+				r.wantNoNote(r.passes(), kind+" g")
+
+				r.failure = failure
+				r.passes()
+				r.change(clusterv1.ChangeMirror_ACTION_RESUME, "a")
+				r.passes()
+				r.change(clusterv1.ChangeMirror_ACTION_PAUSE, "a")
+				r.passes()
+				r.failure = nil
+				r.wantNote(r.passes(), kind+" g")
+			}, kfake.SeedTopics(1, "a", "b"))
+		})
+	}
+}
+
 // The lag time of such a copy stays at 0, so a failover could not show that its offsets are outdated.
 func TestOffsetsAreCopiedInAnIdleTopicBelowItsMinISR(t *testing.T) {
 	onRig(t, &clusterv1.Mirror{}, func(r *rig) {

@@ -31,7 +31,7 @@ type sourceGroup struct {
 	mayBeActive bool
 	offsets     map[string][]sourceOffset // by topic
 	read        bool                      // the source has responded for the group
-	suspended   bool                      // it also has offsets in a paused or stopped topic
+	suspended   []string                  // the paused and stopped topics in which it also has offsets
 }
 
 type sourceOffset struct {
@@ -164,7 +164,9 @@ func (s *sourceGroups) responded(id string, code int16) *sourceGroup {
 func (s *sourceGroups) add(g *sourceGroup, topic string, o sourceOffset, code int16) {
 	switch err := codeError(code); {
 	case s.topics[topic] == nil:
-		g.suspended = g.suspended || s.suspended[topic]
+		if s.suspended[topic] && !slices.Contains(g.suspended, topic) {
+			g.suspended = append(g.suspended, topic)
+		}
 	case errors.Is(err, kerr.UnstableOffsetCommit):
 		s.topicErrs[topic] = fmt.Errorf("group %q has offsets in an open transaction on the source; commit or abort it", g.id)
 	case err != nil:

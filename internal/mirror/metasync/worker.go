@@ -62,6 +62,8 @@ type worker struct {
 
 	unreplicated map[string]*unreplicated // by topic, from the last pass
 	localOffsets map[groupTopic]bool      // the copied offsets that the coordinators have listed
+	// unrelated has the topics that cannot have caused a note of a group, because every comparison that found it omitted them.
+	unrelated map[note][]string
 }
 
 func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelFunc) *worker {
