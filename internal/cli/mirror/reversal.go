@@ -377,7 +377,7 @@ func (r *reverser) apply(ctx context.Context, result *reversal) error {
 		_, err := r.send(ctx, result.Topics, true)
 		return err
 	})
-	if err != nil {
+	if err != nil && !errors.Is(err, kerr.OperationNotAttempted) {
 		r.Notef("chronik-server: some topics may already be truncated; repeat the command to continue")
 	}
 	result.Accepted = err == nil

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -121,8 +122,9 @@ func (s *Service) PrepareReverse(ctx context.Context, plan *adminv1.ReverseMirro
 	return nil
 }
 
+// unreachableOffsets has a separate code, from which the command knows that no topic was truncated.
 func unreachableOffsets(err error) error {
-	return metadata.Errorf(metadata.CodeRequestTimedOut,
+	return metadata.Errorf(kerr.OperationNotAttempted.Code,
 		"cannot check or change the offsets of all groups: %v; check 'chronik-server cluster status', and repeat the command", err)
 }
 

@@ -2,10 +2,12 @@ package service
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -22,5 +24,16 @@ func TestAnUndoAdvisesTheUpgradeOfAnOldCoordinator(t *testing.T) {
 	err := s.addGroups(t.Context(), metadata.Empty(), &adminv1.UndoCutoverRequest{}, plan)
 	if err == nil || !strings.Contains(err.Error(), "upgrade all nodes") {
 		t.Errorf("got %v, want the advice to upgrade", err)
+	}
+}
+
+func TestAFailedRevertReportsThatNoTruncationWasAttempted(t *testing.T) {
+	s := &Service{o: Options{RevertOffsets: func(context.Context, *metadata.Image, *mirrorv1.RevertRequest) (*mirrorv1.RevertResponse, error) {
+		return nil, errors.New("a transaction is open")
+	}}}
+	plan := &adminv1.ReverseMirrorResponse{Topics: []*adminv1.ReverseMirrorResponse_Topic{{Name: "t"}}}
+	_, err := s.revert(t.Context(), metadata.Empty(), &adminv1.UndoCutoverRequest{}, plan, false)
+	if coded, ok := errors.AsType[*metadata.Error](err); !ok || coded.Code != kerr.OperationNotAttempted.Code {
+		t.Errorf("got %#v, want OPERATION_NOT_ATTEMPTED", err)
 	}
 }
