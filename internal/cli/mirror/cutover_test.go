@@ -8,6 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/mirror"
 )
 
 func TestAFailoverNamesTheIncompleteCopies(t *testing.T) {
@@ -85,11 +86,13 @@ func TestADescriptionDoesNotOverstateTheAgeOfOffsets(t *testing.T) {
 		{State: mirrors.Stopped},
 		{State: mirrors.Truncating},
 		{State: mirrors.Mirroring, Partitions: []mirrors.Partition{{Error: "the local disk is full"}}},
+		{State: mirrors.Mirroring, Partitions: []mirrors.Partition{{Error: mirror.BelowMinISR}}},
 	} {
 		m.Topics[0] = topic
 		check(false)
 	}
-	m.Topics[0] = mirrors.Topic{}
+	m.Topics[0] = mirrors.Topic{Partitions: []mirrors.Partition{{Error: mirror.BelowMinISR, Fetched: true}}}
+	check(true)
 	m.Notes = []mirrors.Note{{Kind: "offsets-held"}}
 	check(false)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
@@ -73,14 +74,14 @@ func (c *connection) describe() *cobra.Command {
 	return cmd
 }
 
-// metadataLine shows the age of the copied metadata. A pass also succeeds if it holds the offsets back, or has nothing
-// left to copy.
 // copiesOffsets reports whether the mirror stores the source's group offsets in all partitions of a topic.
 func copiesOffsets(t mirrors.Topic) bool {
 	return !slices.Contains([]string{mirrors.Paused, mirrors.Stopped, mirrors.Truncating}, t.State) &&
-		!slices.ContainsFunc(t.Partitions, func(p mirrors.Partition) bool { return p.Error != "" })
+		!slices.ContainsFunc(t.Partitions, func(p mirrors.Partition) bool { return p.Error != "" && (p.Error != mirror.BelowMinISR || !p.Fetched) })
 }
 
+// metadataLine shows the age of the copied metadata. A pass also succeeds if it holds the offsets back, or has nothing
+// left to copy.
 func metadataLine(t *command.Table, m mirrors.Mirror) {
 	held := slices.ContainsFunc(m.Notes, func(n mirrors.Note) bool { return n.Is(mirrorv1.SyncStatus_Note_KIND_OFFSETS_HELD) })
 	behind := topicNames(slices.DeleteFunc(slices.Clone(m.Topics), copiesOffsets))

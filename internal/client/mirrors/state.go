@@ -103,6 +103,7 @@ type Partition struct {
 	AbortedTransactions int32         `json:"abortedTransactions"`
 	Aborted             []Transaction `json:"aborted"` // the first 100
 	OwnEpoch            int32         `json:"-"`       // the first leader epoch after the cutover, or 0
+	Fetched             bool          `json:"-"`       // its current leader has fetched from the source
 }
 
 // Transaction is a transaction that a failover has aborted.
@@ -204,7 +205,7 @@ func partitionOf(index int32, p *adminv1.MirroredPartition) Partition {
 	state, status := p.GetState(), p.GetStatus()
 	partition := Partition{
 		Partition: index, Leader: p.GetLeader(), Phase: enumName(state.GetPhase(), "MIRROR_PHASE_"), MirrorLag: health.MirrorLagOf(p),
-		Error: status.GetError(), Unaudited: status.GetUnaudited(), Unreadable: status.GetUnreadable(),
+		Error: status.GetError(), Unaudited: status.GetUnaudited(), Unreadable: status.GetUnreadable(), Fetched: status.GetFetchedMs() != 0,
 		AbortedTransactions: state.GetAbortedCount(), Aborted: []Transaction{}, OwnEpoch: state.GetOwnEpoch(),
 	}
 	if progress := state.GetProgress(); progress != nil && progress.GetSourceEnd() >= 0 {
