@@ -49,7 +49,7 @@ type Merge struct {
 	// Conflicts describe the source's IDs that cannot be read here, and Notes the other differences.
 	Conflicts, Notes []string
 	// Changes describes the local versions that Records take out of their subjects, the deleted ones that they revive, and
-	// the settings that they replace.
+	// the settings that they replace. It also has the versions that only a reference keeps in place.
 	Changes []string
 }
 
@@ -75,13 +75,14 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 	for _, subject := range subjects {
 		m.mark(subject, m.shouldFollow(subject))
 	}
-	m.removeVersions()
+	referenced := m.removeVersions()
 	m.addVersions()
 	for _, subject := range subjects {
 		m.mergeSettings(s, subject)
 		m.review(subject)
 		m.recordCopied(subject)
 	}
+	m.noteReferenced(referenced)
 	m.noteDisplaced()
 	m.noteDeleted()
 	return &m.Merge, m.err

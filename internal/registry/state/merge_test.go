@@ -229,6 +229,23 @@ func TestAReferencedVersionIsNotDisplaced(t *testing.T) {
 	b.want("*s/1=60001 s.displaced-1/1=1 user/1=60002")
 }
 
+func TestAnUndoNamesTheVersionsThatAReferenceKeepsInPlace(t *testing.T) {
+	a, b := newSites(t)
+	a.register("s", "x")
+	a.configure("user", schema.None)
+	b.mirror(a, Unclaimed, false)
+	b.register("s", "drill")
+	b.submit("user", Content{Text: `["null","R"]`, References: []Reference{{Name: "R", Subject: "s", Version: 2}}})
+
+	const stays = `version 2 of subject "s" (ID 60001) stays although the other cluster lacks it, because schema 60002 references it`
+	merge := b.mirror(a, Unclaimed, true)
+	wantFindings(t, merge.Changes, stays)
+	wantFindings(t, merge.Notes, `"s" differs`, stays, "user.displaced-60002")
+
+	b.remove("user.displaced-60002", 1, false, true)
+	wantFindings(t, b.mirror(a, Unclaimed, true).Notes, "s.displaced-60001")
+}
+
 func TestAVersionIsNotDisplacedWhileTheSourceImportsItsSubject(t *testing.T) {
 	a, b := newSites(t)
 	b.source = "a"

@@ -50,8 +50,9 @@ func (m *merger) diverges(subject string) bool {
 	return slices.ContainsFunc(m.local.Versions(subject, All), func(v *Version) bool { return !m.isShared(v) })
 }
 
-// removeVersions removes the versions that the source lacks from the subjects that follow it.
-func (m *merger) removeVersions() {
+// removeVersions removes the versions that the source lacks from the subjects that follow it. It returns those that must stay,
+// because schemas reference them.
+func (m *merger) removeVersions() []*Version {
 	extra := slices.DeleteFunc(slices.Collect(m.local.versions.under("")), func(v *Version) bool {
 		return !m.follows[v.Subject] || m.isShared(v)
 	})
@@ -67,9 +68,24 @@ func (m *merger) removeVersions() {
 			}
 		}
 		if len(referenced) == len(extra) {
-			return
+			break
 		}
 		extra = referenced
+	}
+	return extra
+}
+
+// noteReferenced reports versions before they cause a conflict, which happens once the source assigns their numbers.
+func (m *merger) noteReferenced(versions []*Version) {
+	for _, v := range versions {
+		referrer := first(m.local.dependents(v.Subject, v.Number, true))
+		if m.More || referrer == nil || !m.from.has(v.Subject) || m.awaitsImport(v) || m.from.Schema(referrer.ID) != nil {
+			continue
+		}
+		text := fmt.Sprintf("version %d of subject %q (ID %d) stays although the other cluster lacks it, because schema %d references it; "+
+			"schemas that reference the other cluster's version %[1]d cannot be copied, so delete schema %[4]d permanently once no record needs it",
+			v.Number, v.Subject, v.ID, referrer.ID)
+		m.Changes, m.Notes = append(m.Changes, text), append(m.Notes, text)
 	}
 }
 
