@@ -32,6 +32,8 @@ const (
 	recheckInterval = 10 * time.Second
 	// lookupTimeout bounds how long a request for an ID waits for the topic.
 	lookupTimeout = 2 * time.Second
+	// mirrorPatience is how long the registry may lack the schemas of a mirrored topic without a warning.
+	mirrorPatience = 10 * time.Second
 )
 
 // Options are what a Guard needs from its node. All fields are required.
@@ -59,6 +61,7 @@ type Guard struct {
 	matches     map[match]bool
 	fitting     map[*schemalog.Schema]bool // the results of state.FitsRequest
 	recheckedAt time.Time
+	behindSince time.Time // since when the registry lacks schemas of the mirrored topic
 }
 
 // match is a pair of schemas with one ID. Comparing them may require parsing, so the result is kept.
@@ -136,12 +139,26 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 			g.findings = g.find(t.ID, state)
 			g.latest.Store(g.findings)
 		}
-		g.report(g.describe(g.findings))
+		g.reportFindings(t)
 	}
 	if g.findings == nil {
 		return nil, err
 	}
 	return g.findings, nil
+}
+
+// reportFindings gives a mirror time to add new schemas, because it copies the topic and the registry separately.
+func (g *Guard) reportFindings(t *metadata.Topic) {
+	switch {
+	case !t.Mirroring() || len(g.findings.missing) == 0:
+		g.behindSince = time.Time{}
+	case g.behindSince.IsZero():
+		g.behindSince = time.Now()
+		return
+	case time.Since(g.behindSince) < mirrorPatience:
+		return
+	}
+	g.report(g.describe(g.findings))
 }
 
 // isStale reports whether the topic has regained records that the replay has skipped, or whether subjects wait for a copy

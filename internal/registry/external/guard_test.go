@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/registry/state"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // leader is a Source in which offset i has version 1 of subjects[i], with the ID i+1.
@@ -76,6 +77,23 @@ func TestRepairedRecordsAreReplayed(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAMirrorGetsTimeToCopyANewSchema(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := &leader{}
+		g, topic := watch(t, source, state.Empty(""))
+		mirrored := *topic
+		mirrored.Mirror = &clusterv1.MirrorTopic{State: clusterv1.MirrorState_MIRROR_STATE_MIRRORING}
+		source.subjects = []string{"a"}
+		for i, want := range []int{0, 0, 1} {
+			g.poll(t.Context(), &mirrored)
+			if got := g.Problems(); len(got) != want {
+				t.Errorf("poll %d finds the problems %v, want %d", i, got, want)
+			}
+			time.Sleep(6 * time.Second)
+		}
+	})
 }
 
 func TestMisplacedWritesAreReported(t *testing.T) {
