@@ -1,12 +1,15 @@
 package mirror_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -131,5 +134,33 @@ func TestADiskSnapshotKeepsTheLastLogOfAPartition(t *testing.T) {
 		if err != nil || len(log.batches) != 2 {
 			t.Errorf("the log has %d batches (%v), want 2", len(log.batches), err)
 		}
+	})
+}
+
+func TestADiskSnapshotOfTheOnlyReplicaIsNamedAsACause(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3, Properties: map[string]string{"default.replication.factor": "1"}})
+		src.CreateTopic("t", 1, -1)
+		src.Produce("t", 0, "shared")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "t")
+		dst.failOver("t")
+		dst.ProduceWith(dst.NewClient(), "t", 0, "drill")
+		revert := dst.snapshotNode(dst.replicaOf("t", 0))
+		awaitCopied(dst, dst, "t")
+		_, err := dst.undo(true)
+		dst.Must(err)
+		src.Produce("t", 0, "real")
+		awaitCopied(src, dst, "t")
+
+		revert()
+		dst.setSource(mirrorName, src) // the snapshot lacks the unsynced file
+		wait.For(t, "the advice", func() error {
+			described, err := mirrors.Describe(dst.Ctx, dst.Kafka, mirrorName)
+			if err == nil && !strings.Contains(described.String(), "delete the topic here") {
+				return fmt.Errorf("the description is %v", described)
+			}
+			return err
+		})
 	})
 }
