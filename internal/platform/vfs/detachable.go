@@ -288,6 +288,9 @@ func (d *Detachable) Inodes(name string) (total, free uint64, err error) {
 func (d *Detachable) count(call func(string) (uint64, uint64, error), name string) (total, free uint64, err error) {
 	n, err := detachable(d, func() (n [2]uint64, err error) {
 		n[0], n[1], err = call(name)
+		if err == nil { // after an unmount, these are the numbers of another file system
+			err = d.checkMarker()
+		}
 		return n, err
 	})
 	return n[0], n[1], err

@@ -53,6 +53,7 @@ func TestAnEmptyMountPointDetaches(t *testing.T) {
 		"remove":  func(f vfs.FS) error { return f.Remove("/mnt/file") },
 		"list":    func(f vfs.FS) error { _, err := f.ReadDir("/mnt"); return err },
 		"syncdir": func(f vfs.FS) error { return f.SyncDir("/mnt") },
+		"usage":   func(f vfs.FS) error { _, _, err := f.Usage("/mnt"); return err },
 	} {
 		root := vfstest.NewMem()
 		mounts := vfstest.NewMounts(root)
