@@ -204,7 +204,7 @@ func noMeta(fsys vfs.FS, dir string) error {
 	})
 	if i >= 0 {
 		return fmt.Errorf("%w: %s has data (%s) but %w, so its node and cluster are unknown; restore that file, or use another data "+
-			"directory (--data-dir)",
+			"directory (in log.dirs if that is set, otherwise with --data-dir)",
 			ErrIdentity, dir, infos[i].Name, ErrLostMeta)
 	}
 	return fmt.Errorf("%w in %s", ErrNoMeta, dir)

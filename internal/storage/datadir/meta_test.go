@@ -83,7 +83,7 @@ func TestDataWithoutMeta(t *testing.T) {
 	if !errors.Is(err, ErrIdentity) || strings.Contains(err.Error(), "\n") {
 		t.Fatal(err)
 	}
-	for _, word := range []string{"data", "orders-0", "meta.properties", "--data-dir"} {
+	for _, word := range []string{"data", "orders-0", "meta.properties", "log.dirs", "--data-dir"} {
 		if !strings.Contains(err.Error(), word) {
 			t.Errorf("%q does not say %q", err, word)
 		}
