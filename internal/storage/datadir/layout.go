@@ -56,13 +56,15 @@ func Survey(fsys vfs.FS, metadataDir string, logDirs []string, timeout time.Dura
 	}
 	var primaries, candidates []string
 	strongest, homes := noClaim, logHomes{}
-	for i, s := range surveyAll(fsys, paths, timeout) {
+	all := surveyAll(fsys, paths, timeout)
+	for i, s := range all {
 		path, separate := paths[i], listed < 0 && i == 0
 		if s.err != nil {
 			y.Unreadable[path] = s.err
 		}
 		switch {
 		case separate && s.leftToKafka(len(logDirs)):
+		case separate && s.unjoined() && slices.ContainsFunc(all, surveyed.joined):
 		case listed < 0 && s.guards(y.Found[metadataDir]):
 			return y, fmt.Errorf("%w: %s is Kafka's metadata directory, and %s has the imported logs; swap their mount points, or their "+
 				"paths in log.dirs and metadata.log.dir", ErrIdentity, path, metadataDir)
@@ -127,6 +129,17 @@ func (s surveyed) leftToKafka(logDirs int) bool {
 		return s.meta.Guarded && s.meta.ClusterID == "" && s.claim != inConversion
 	}
 	return logDirs == 1 && s.claim != noClaim && s.claim != inConversion
+}
+
+// unjoined reports whether the directory has only the identity of a new node. A node that keeps its metadata in a log directory
+// leaves one in its unused metadata.log.dir when it starts without its disk, although the cluster rejects that start.
+func (s surveyed) unjoined() bool {
+	return s.meta != nil && !s.meta.Secondary() && s.meta.ClusterID == "" && s.claim == noClaim
+}
+
+// joined reports whether the directory is the metadata directory of a cluster's member.
+func (s surveyed) joined() bool {
+	return s.meta != nil && !s.meta.Secondary() && s.meta.ClusterID != ""
 }
 
 // guards reports whether the directory is the one that the import of a node has left to Kafka. It has that node's directory ID.

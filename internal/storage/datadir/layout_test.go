@@ -19,6 +19,7 @@ func TestSurvey(t *testing.T) {
 			"/main": {DirectoryID: [16]byte{1}}, "/second": {DirectoryID: [16]byte{2}, Owner: [16]byte{1}},
 			"/copy": {DirectoryID: [16]byte{2}, Owner: [16]byte{1}}, "/other": {DirectoryID: [16]byte{3}},
 			"/third": {DirectoryID: [16]byte{4}, Owner: [16]byte{1}}, "/guard": {DirectoryID: [16]byte{1}, Guarded: true},
+			"/member": {DirectoryID: [16]byte{5}, ClusterID: "a"}, "/foreign": {DirectoryID: [16]byte{6}, ClusterID: "b"},
 		} {
 			if err := errors.Join(mem.Mkdir(path), SaveMeta(mem, path, meta)); err != nil {
 				t.Fatal(err)
@@ -45,6 +46,9 @@ func TestSurvey(t *testing.T) {
 			{"/a", "/a/disk-1,/a/disk-2", "/a"},
 			{"/main", "/main,/second,/copy", "the same directory.id"},
 			{"/guard", "/main", "/main"},
+			{"/other", "/member", "/member"},
+			{"/other", "/second", "/other"},
+			{"/foreign", "/member", "has the identity of a node"},
 			{"/main", "/guard", "swap their mount points"},
 			{"/main", "/main,/other", "and /other (cluster: none, partitions: 0) has the identity of a node"},
 			{"/second", "/second,/third", "none of"},
