@@ -71,6 +71,7 @@ type Manager struct {
 	slots    []*slot
 	members  *members
 	swapped  []string // see swappedLogDirs
+	mounts   []string // the mount points that Recover has found
 	contents sync.Map // by directory ID; see needed.go
 
 	epoch   atomic.Int64  // the broker epoch; 0 before the registration
@@ -195,6 +196,7 @@ func (m *Manager) Recover(ctx context.Context) error {
 	if err := errors.Join(errs...); err != nil || ctx.Err() != nil {
 		return errors.Join(err, ctx.Err())
 	}
+	m.mounts = m.findMounts()
 	m.formatIfNoneOnline(ctx)
 	m.applyCordons()
 	return m.checkAnyOnline()
@@ -228,7 +230,7 @@ func (m *Manager) formatIfNoneOnline(ctx context.Context) {
 	replaces := c.ReplaceDisk || c.ReplaceDiskAuto
 	var preferred, doubtful []*slot
 	for _, s := range m.slots {
-		if replaces && isRoot(s.firstMount) { // it may be a mount point
+		if replaces && m.hasMountPoints(s.firstMount) {
 			doubtful = append(doubtful, s)
 		} else {
 			preferred = append(preferred, s)

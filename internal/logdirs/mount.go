@@ -2,6 +2,7 @@ package logdirs
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -31,9 +32,34 @@ func (d *disk) mountPoint() string {
 
 func isRoot(mountPoint string) bool { return mountPoint == filepath.Dir(mountPoint) }
 
-// OnRootFileSystem reports whether a path, or its closest existing parent, is on the root file system.
-func OnRootFileSystem(fsys vfs.FS, path string) bool {
-	return isRoot((&disk{fs: fsys, path: path}).mountPoint())
+// encloses reports whether one mount point is below another.
+func encloses(outer, inner string) bool {
+	const separator = string(filepath.Separator)
+	outer, inner = trimUps(outer), trimUps(inner)
+	return outer != "" && outer != inner && strings.HasPrefix(inner, strings.TrimSuffix(outer, separator)+separator)
+}
+
+// MountedBelow reports whether the disk of one path is mounted below the file system of another. The paths need not exist.
+func MountedBelow(fsys vfs.FS, path, other string) bool {
+	return encloses((&disk{fs: fsys, path: other}).mountPoint(), (&disk{fs: fsys, path: path}).mountPoint())
+}
+
+// hasMountPoints reports whether an empty path on a file system may be the mount point of a missing disk. Besides the root, that
+// applies to one below which another disk of the node is mounted, such as /var with /var/mnt/disk1.
+func (m *Manager) hasMountPoints(top string) bool {
+	return isRoot(top) || slices.ContainsFunc(m.mounts, func(other string) bool { return encloses(top, other) })
+}
+
+// findMounts returns the known mount points of all directories. No slot may be opening its directory.
+func (m *Manager) findMounts() []string {
+	mounts := []string{m.primary.mountPoint()}
+	for _, d := range m.members.all() {
+		mounts = append(mounts, d.MountPoint)
+	}
+	for _, s := range m.slots {
+		mounts = append(mounts, s.firstMount)
+	}
+	return mounts
 }
 
 // climb returns a path to the root of the file system into which a symbolic link leads. It returns other paths unchanged.

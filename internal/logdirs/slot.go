@@ -104,7 +104,7 @@ func (s *slot) start(ctx context.Context) {
 }
 
 // awaitUnknownDisk lists a path as missing if the node has just replaced its metadata directory, and has lost the list of its
-// directories with it. An empty path on the root file system may be a mount point. An unusable path becomes an empty mount point
+// directories with it. An empty path without a dedicated disk may be a mount point. An unusable path becomes an empty mount point
 // when the operator removes its disk. The metadata directory need not be fresh: an earlier start may have stopped after the join.
 func (s *slot) awaitUnknownDisk(ctx context.Context, empty bool) error {
 	m := s.m
@@ -120,7 +120,7 @@ func (s *slot) awaitUnknownDisk(ctx context.Context, empty bool) error {
 	return m.members.found(placeholder, s.path, top)
 }
 
-// ownMountPoint returns the mount point of the path, or "" if it is on the root file system or its disk stalls.
+// ownMountPoint returns the mount point of the path, or "" if its disk may not be mounted, or stalls.
 func (s *slot) ownMountPoint(ctx context.Context) string {
 	s.awaitIdle(ctx)
 	d, err := s.begin()
@@ -128,7 +128,7 @@ func (s *slot) ownMountPoint(ctx context.Context) string {
 		return ""
 	}
 	defer d.release()
-	if top := d.mountPoint(); !isRoot(top) {
+	if top := d.mountPoint(); !s.m.hasMountPoints(top) {
 		return top
 	}
 	return ""
@@ -309,6 +309,9 @@ func (s *slot) claim(d *disk, format bool) error {
 		}
 	}
 	d.id = meta.DirectoryID
+	if err := s.checkUncovered(d); err != nil {
+		return err
+	}
 	d.unowned.Store(meta.Owner != m.primary.id && m.epoch.Load() == 0)
 	if err := m.checkReturn(d.id); err != nil {
 		return err
@@ -334,6 +337,33 @@ func (s *slot) claim(d *disk, format bool) error {
 		m.o.Logger.Warn("rewrote corrupt or missing meta.properties of data directory; check its disk", "data_dir", s.path)
 	}
 	return m.members.found(d.id, s.path, d.mountPoint())
+}
+
+// checkUncovered rejects an outdated directory that the unmount of a disk has revealed: one that the node created before that disk
+// was mounted, or the original of files that were copied to it. Replicas in it would disappear when the disk returns.
+func (s *slot) checkUncovered(d *disk) error {
+	now := d.mountPoint()
+	for _, missing := range s.m.members.missingAt(s.path) {
+		if !unmounted(missing, now) {
+			continue
+		}
+		// An operator may have unmounted the disk to reach the last copies of some partitions. Before the registration, the
+		// image may be too old to show that.
+		needed := s.m.epoch.Load() > 0 && len(s.m.replicasIn([]datadir.Member{{ID: d.id}})) > 0
+		outdated := !needed && indexOf(s.m.members.all(), d.id) < 0
+		if missing.ID == d.id {
+			recorded, own, err := d.loadExtents()
+			if err != nil {
+				return err
+			}
+			outdated = own.Sequence > 0 && own.Sequence < recorded.Peer
+		}
+		if outdated {
+			return fmt.Errorf("nothing is mounted at %s, and the files on the mount point are outdated; to use them anyway, move them "+
+				"to another path of log.dirs", missing.MountPoint)
+		}
+	}
+	return nil
 }
 
 // whyEmpty returns the error for the empty path of a missing directory.
@@ -411,7 +441,7 @@ func (s *slot) checkEmpty(d *disk) error {
 // checkMounted returns an error if the path had a disk that is no longer mounted.
 func (s *slot) checkMounted(d *disk) error {
 	now, before := d.mountPoint(), s.m.members.missingAt(s.path)
-	if s.hadIOError && isRoot(now) {
+	if s.hadIOError && s.m.hasMountPoints(now) {
 		return errEmpty
 	}
 	if len(before) == 0 {

@@ -84,12 +84,12 @@ func (n *Node) checkReplacedPath() error {
 	y := n.layout
 	empty := func(path string) bool { return y.Found[path] == nil && y.Unreadable[path] == nil }
 	guessed := n.cfg.ReplaceDisk && !n.cfg.GivenDirectly("metadata.log.dir") && len(y.Secondaries()) > 0
-	if !guessed || !empty(y.Metadata) || !logdirs.OnRootFileSystem(n.env.FS, y.Metadata) {
+	if !guessed || !empty(y.Metadata) {
 		return nil
 	}
 	for _, path := range n.cfg.LogDirs {
-		if empty(path) && !logdirs.OnRootFileSystem(n.env.FS, path) {
-			return fmt.Errorf("cannot choose the new metadata directory: %s and %s are both empty, and %[1]s is on the root file system, so "+
+		if empty(path) && logdirs.MountedBelow(n.env.FS, path, y.Metadata) {
+			return fmt.Errorf("cannot choose the new metadata directory: %s and %s are both empty, and %[1]s has no dedicated file system, so "+
 				"its disk may not be mounted; mount that disk, or set metadata.log.dir to one of these paths", y.Metadata, path)
 		}
 	}

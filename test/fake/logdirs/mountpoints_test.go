@@ -1,10 +1,12 @@
 package logdirs
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 )
@@ -118,6 +120,94 @@ func TestTheDirectoryOfARejectedStartIsNotUsed(t *testing.T) {
 		c.awaitUnmounted(n, disk1)
 		drive.Mount(disk1)
 		c.awaitOffline(n, disk1, false)
+	})
+}
+
+func TestAnUnmountDoesNotRevealAnOutdatedDirectory(t *testing.T) {
+	for _, successor := range []string{"copy", "replacement"} {
+		t.Run(successor, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c, n := onDisk1(t)
+				c.Must(n.Stop())
+				path := disk3 + "/data"
+				n.NewDrive().Mount(disk3)
+				n.Properties = map[string]string{"log.dirs": disk0 + "," + disk1 + "," + path}
+				c.StartAll()
+				c.Must(n.Stop())
+				drive := n.NewDrive()
+				if successor == "copy" {
+					c.copyFiles(drive.Files(), "/", n.Drive(disk3).Files(), "/data")
+				}
+				drive.Mount(path)
+				c.StartAll()
+				if successor == "replacement" {
+					_, err := c.replaceDisk(n, path)
+					c.Must(err)
+				}
+				c.awaitOffline(n, path, false)
+				outdated := func() bool { return strings.Contains(c.problems(n, problem.Logs), "mount point are outdated") }
+				drive.Unmount()
+				c.Await("the directory is rejected", outdated)
+				c.Must(n.Stop())
+				c.StartAll()
+				c.Await("the directory is rejected at startup", outdated)
+				drive.Mount(path)
+				c.awaitOffline(n, path, false)
+			})
+		})
+	}
+}
+
+// copyFiles copies the files of a directory, without its subdirectories.
+func (c *cluster) copyFiles(to vfs.FS, toDir string, from vfs.FS, fromDir string) {
+	c.T.Helper()
+	files, err := from.ReadDir(fromDir)
+	c.Must(err)
+	for _, f := range files {
+		if !f.IsDir {
+			content, err := vfs.ReadFile(from, filepath.Join(fromDir, f.Name))
+			c.Must(err)
+			c.Must(vfs.ReplaceFileDurable(to, filepath.Join(toDir, f.Name), content))
+		}
+	}
+}
+
+func TestAnUnmountRevealsTheLastCopyOfAPartition(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Drives: 1, Properties: map[string]string{"log.dirs": disk0 + "," + disk2}}, 1)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk2, 0))
+		c.Await("the log has moved", func() bool { return len(c.in(n, disk2, false)) == 1 })
+		c.write(2, 1)
+		c.Must(n.Stop())
+		n.NewDrive().Mount(disk2)
+		c.StartAll()
+		_, err := c.replaceDisk(n, disk2)
+		c.Must(err)
+		c.Must(n.Stop())
+		n.Drive(disk2).Unmount()
+		c.StartAll()
+		c.awaitHealthy()
+		c.verify()
+	})
+}
+
+func TestAReplacementDoesNotFormatMountPointsOutsideTheRootFileSystem(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Nodes: 3, Drives: 1}, 1)
+		n := c.Nodes[2]
+		c.Must(n.Stop())
+		n.LoseDisk()
+		const unmounted, replaced = "/var/disk1", "/var/disk2"
+		n.NewDrive().Mount("/var")
+		n.NewDrive().Mount(replaced)
+		n.Properties = map[string]string{"log.dirs": unmounted + "," + replaced + "," + disk1, "data.dir": unmounted}
+		n.Start()
+		c.awaitExit(n, "cannot choose the new metadata directory")
+		n.Properties["metadata.log.dir"] = replaced
+		c.StartAll()
+		c.awaitUnmounted(n, unmounted)
+		c.awaitHealthy()
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 // Mounts is a file system with other file systems mounted on its directories. Files that are open keep working
-// after Unmount, as after "umount -l". Mounts cannot be nested.
+// after Unmount, as after "umount -l".
 type Mounts struct {
 	root vfs.FS
 
@@ -52,12 +52,14 @@ func (m *Mounts) resolve(name string) (fs vfs.FS, inner string, device uint64) {
 	const separator = string(filepath.Separator)
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	fs, inner = m.root, name
+	var longest int
 	for path, at := range m.points {
-		if rest, ok := strings.CutPrefix(filepath.Clean(name)+separator, path+separator); ok {
-			return at.fs, filepath.Clean(separator + rest), at.device
+		if rest, ok := strings.CutPrefix(filepath.Clean(name)+separator, path+separator); ok && len(path) > longest {
+			fs, inner, device, longest = at.fs, filepath.Clean(separator+rest), at.device, len(path)
 		}
 	}
-	return m.root, name, 0
+	return fs, inner, device
 }
 
 // Stat implements vfs.FS.
