@@ -49,7 +49,7 @@ func AwaitApproval(ctx context.Context, o Options, approver Approver) error {
 		case m := <-met:
 			err := m.err
 			if m.hello.GetState() == clusterv1.NodeState_NODE_STATE_MEMBER {
-				err = checkPreset(o.ClusterID, m.hello)
+				err = o.checkPreset(m.hello)
 			}
 			if errors.As(err, new(*FatalError)) {
 				return err

@@ -101,11 +101,17 @@ func networkID(id string, initialVoters []metadata.InitialVoter) string {
 }
 
 // checkPreset returns an error if a member belongs to another cluster than the one that cluster.id names.
-func checkPreset(preset string, member *clusterv1.Hello) error {
-	if id, _, _ := strings.Cut(member.GetClusterId(), "#"); preset != "" && id != preset {
-		return fatalf(ReasonUnwanted, "cluster.id is %s, but node %d belongs to cluster %s; correct cluster.id, --peers or --join", preset, member.GetNodeId(), id)
+func (o *Options) checkPreset(member *clusterv1.Hello) error {
+	id, _, _ := strings.Cut(member.GetClusterId(), "#")
+	switch {
+	case o.ClusterID == "" || id == o.ClusterID:
+		return nil
+	case o.importsKafka(): // the ID comes from Kafka's files, so no setting can correct it
+		return fatalf(ReasonUnwanted, "this node has the data of Kafka's cluster %s, but node %d belongs to cluster %s; if the controllers have "+
+			"started without Kafka's data, stop them, and start them on Kafka's volumes with kafka.import=true; otherwise check this node's "+
+			"volume and the controllers' addresses", o.ClusterID, member.GetNodeId(), id)
 	}
-	return nil
+	return fatalf(ReasonUnwanted, "cluster.id is %s, but node %d belongs to cluster %s; correct cluster.id, --peers or --join", o.ClusterID, member.GetNodeId(), id)
 }
 
 // bootstrap is what a node with an empty data directory knows about the other initial voters. Only the
@@ -252,7 +258,7 @@ func (b *bootstrap) meetMember(h *clusterv1.Hello) ([]metadata.InitialVoter, err
 	initialVoters := decodeInitialVoters(h.GetFoundingSet())
 	at := slices.IndexFunc(initialVoters, func(f metadata.InitialVoter) bool { return f.Node == b.opts.NodeID })
 	registered := slices.ContainsFunc(h.GetMembers(), func(m *clusterv1.PeerAddress) bool { return m.GetNodeId() == b.opts.NodeID })
-	switch err := checkPreset(b.opts.ClusterID, h); {
+	switch err := b.opts.checkPreset(h); {
 	case err != nil, at < 0:
 		return nil, err
 	case initialVoters[at].Directory != b.opts.DirectoryID && registered && !b.opts.mayReplaceDisk():

@@ -99,7 +99,7 @@ func (c *Cluster) askToJoin(ctx context.Context, m sighting, takenSince *time.Ti
 	if h.GetState() != clusterv1.NodeState_NODE_STATE_MEMBER {
 		return nil, errors.New("the node at " + m.address + " does not belong to a cluster yet")
 	}
-	if err := checkPreset(c.opts.ClusterID, h); err != nil {
+	if err := c.opts.checkPreset(h); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)

@@ -254,6 +254,17 @@ func TestControllersWithoutTheirVolumes(t *testing.T) {
 	})
 }
 
+func TestEmptyControllersWithANewClusterID(t *testing.T) {
+	run(t, dedicated, func(r *rig) {
+		r.healthy()
+		for _, n := range r.Nodes[:3] {
+			r.Must(n.Files().RemoveAll(testcluster.DataDir))
+		}
+		r.start(1, 2, 3)
+		r.expectExit(r.a, "if the controllers have started without Kafka's data")
+	})
+}
+
 func TestBrokersProvideTheMinISR(t *testing.T) {
 	run(t, dedicated, func(r *rig) {
 		r.healthy()
