@@ -76,7 +76,7 @@ func (j *journal) recordSizes() error {
 func (j *journal) checkSizes(accepted bool) ([]string, error) {
 	find := j.shrunkOriginals
 	if len(j.Sizes) != len(j.dirs().All()) {
-		find = j.originalsWithoutSegments
+		find = j.inconsistentOriginals
 	}
 	incomplete, err := find()
 	slices.Sort(incomplete)
@@ -106,19 +106,45 @@ func (j *journal) shrunkOriginals() (paths []string, _ error) {
 	return paths, nil
 }
 
-// originalsWithoutSegments is for a journal without sizes. Kafka keeps a segment even if a log is empty.
-func (j *journal) originalsWithoutSegments() (paths []string, _ error) {
+// inconsistentOriginals is for a journal without sizes. Kafka keeps a segment even if a log is empty.
+func (j *journal) inconsistentOriginals() (paths []string, _ error) {
 	homes := j.dirs().Chronik()
 	for name, l := range j.Logs {
+		if l.Offset == 0 {
+			continue
+		}
 		path := filepath.Join(originals(homes[l.Dir]), cmp.Or(l.Future, name))
-		files, err := j.fs.ReadDir(path)
+		files, err := readSizes(j.fs, path)
 		if err != nil {
 			return nil, err
 		}
-		hasSegment := slices.ContainsFunc(files, func(f vfs.FileInfo) bool { return filepath.Ext(f.Name) == logSuffix })
-		if l.Offset > 0 && !hasSegment {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(files)), func(file string) bool { return filepath.Ext(file) == logSuffix }) {
 			paths = append(paths, path)
+			continue
+		}
+		for file := range files.implied() {
+			if files.lacks(file, 0) {
+				paths = append(paths, filepath.Join(path, file))
+			}
 		}
 	}
 	return paths, nil
+}
+
+// implied returns the needed files that Kafka keeps together with the remaining files of a log.
+func (s fileSizes) implied() map[string]bool {
+	names := map[string]bool{}
+	for name, size := range s {
+		suffix := filepath.Ext(name)
+		base := strings.TrimSuffix(name, suffix)
+		_, swapping := s[base+logSuffix+swapSuffix]
+		_, deleting := s[base+logSuffix+".deleted"]
+		switch {
+		case suffix == logSuffix && size > 0:
+			names[base+timeIndexSuffix], names[leaderEpochsName] = true, true
+		case (suffix == indexSuffix || suffix == timeIndexSuffix) && !swapping && !deleting:
+			names[base+logSuffix] = true
+		}
+	}
+	return names
 }

@@ -78,3 +78,20 @@ func TestUndoWithAJournalWithoutSizes(t *testing.T) {
 	_, err := Undo(f.fs, f.dirs, accepted)
 	f.wantError(err, "deleted or truncated")
 }
+
+func TestUndoWithoutSizesInfersLostFiles(t *testing.T) {
+	for _, lost := range []string{ordersFile(6, logSuffix), ordersFile(6, timeIndexSuffix), "orders-0/" + leaderEpochsName} {
+		f := newFixture(t)
+		f.threeSegments()
+		f.ok(f.fs.Rename(f.path(ordersFile(0, logSuffix)), f.path(ordersFile(0, ".log.deleted")))) // Kafka was killed during retention
+		f.mustImport()
+		j := must(loadJournal(f.fs, f.dirs.Data, datadir.Imported))
+		j.Sizes = nil
+		f.ok(j.save())
+		must(Undo(f.fs, f.dirs, UndoOptions{DryRun: true}))
+
+		f.remove("kafka.original/" + lost)
+		_, err := Undo(f.fs, f.dirs, accepted)
+		f.wantError(err, lost)
+	}
+}
