@@ -12,7 +12,7 @@ import (
 )
 
 func (t *translator) topics() {
-	partitions, reassignments := 0, 0
+	partitions, reassignments, recovering := 0, 0, 0
 	for _, name := range sortedKeys(t.from.TopicIDs) {
 		id, subject := t.from.TopicIDs[name], "topic "+name
 		if t.reserved(name) {
@@ -37,6 +37,9 @@ func (t *translator) topics() {
 			if len(p.Adding)+len(p.Removing) > 0 {
 				reassignments++
 			}
+			if p.Recovering {
+				recovering++
+			}
 		}
 		if r := metadata.ConfigRecord(name, t.topicSettings(subject, name)); r != nil {
 			t.emit(subject, r)
@@ -45,6 +48,10 @@ func (t *translator) topics() {
 	t.keep("topics", len(t.from.Topics))
 	t.keep("partitions", partitions)
 	t.keep("reassignments in progress", reassignments)
+	if recovering > 0 {
+		t.add(kafkadata.Changed, "unclean elections", "%d in Kafka, after which no replica has rejoined the ISR; 'cluster status' lists them with the "+
+			"time of the import, and transactions without a marker there may be aborted; see docs/migration/transactions.md", recovering)
+	}
 }
 
 // reserved reports whether an ordinary Kafka topic has a name that Chronik needs.
@@ -67,7 +74,7 @@ func (t *translator) partition(from kraft.Partition) *metadata.Partition {
 	}
 	p := &metadata.Partition{
 		Index: from.PartitionID, Leader: metadata.NoLeader, LeaderEpoch: from.LeaderEpoch + 1, PartitionEpoch: from.PartitionEpoch + 1,
-		Replicas: from.Replicas, ISR: replicasIn(from.ISR, nil), Recovering: from.LeaderRecoveryState != 0,
+		Replicas: from.Replicas, ISR: replicasIn(from.ISR, nil), Recovering: isRecovering(from),
 		Adding: replicasIn(from.AddingReplicas, nil), Removing: replicasIn(from.RemovingReplicas, from.AddingReplicas),
 	}
 	if t.from.Features[metadata.ELRVersion] > 0 || len(p.ISR) == 0 { // without the feature, an ISR commits records that the ELR lacks
@@ -85,6 +92,10 @@ func (t *translator) partition(from kraft.Partition) *metadata.Partition {
 	}
 	return p
 }
+
+// isRecovering reports whether no other replica has joined the leader of an unclean election. Kafka clears that state only with
+// a change of the ISR, so a sole replica keeps it forever once its broker was killed. It would cast doubt on all later transactions.
+func isRecovering(p kraft.Partition) bool { return p.LeaderRecoveryState != 0 && len(p.Replicas) > 1 }
 
 // topicSettings returns a topic's configuration, with the values that a coordinator needs for its topic.
 func (t *translator) topicSettings(subject, topic string) map[string]string {

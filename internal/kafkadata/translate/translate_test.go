@@ -150,6 +150,17 @@ func TestPartitionState(t *testing.T) {
 	}
 }
 
+func TestOnlyAReplicatedPartitionIsStillRecovering(t *testing.T) {
+	for want, replicas := range map[bool][]int32{false: {1}, true: {1, 3}} {
+		elected := kraft.PartitionChange{TopicID: orders, Leader: 1, Replicas: replicas, ISR: []int32{1}, LeaderRecoveryState: 1}
+		image, findings := Metadata(replayed(t, elected), nil)
+		p := image.Partition(orders, 0)
+		if p.Recovering != want || has(findings, kafkadata.Changed, "unclean elections") != want {
+			t.Errorf("replicas %v: %+v, findings %v", replicas, p, findings)
+		}
+	}
+}
+
 func TestSettings(t *testing.T) {
 	cfg, err := config.Load(config.Sources{Flags: []config.Setting{{Name: "replica.lag.time.max.ms", Value: "5000", Flag: "-o"}}})
 	if err != nil {
