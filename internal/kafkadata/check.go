@@ -302,6 +302,9 @@ func (p *Plan) checkMetadata() (err error) {
 		p.Findings.note(Dropped, metadataLogName, "%d bytes of a torn batch, and %d records of an unfinished transaction",
 			p.Metadata.TornBytes, p.Metadata.UnfinishedRecords)
 	}
+	if err == nil { // the remedies for a corrupt log need the newest copy
+		p.Findings.note(Kept, "metadata log", "this node's copy ends at epoch %d, offset %d", p.Metadata.End.Epoch, p.Metadata.End.Offset)
+	}
 	return nil
 }
 
@@ -309,6 +312,25 @@ func (p *Plan) checkMetadata() (err error) {
 func (p *Plan) checkSpace() (err error) {
 	for _, d := range p.dirs {
 		err = cmp.Or(err, ignoreMissing(p.requireSpace(d, true))) // checkState has reported a missing directory
+	}
+	return cmp.Or(err, ignoreMissing(p.checkMetadataSpace()))
+}
+
+// checkMetadataSpace covers a separate metadata.log.dir, in which the import creates the lock, kafka.original and two identities.
+func (p *Plan) checkMetadataSpace() error {
+	const files, bytes = 4, 1 << 20 // XFS reserves room for the worst case of each operation
+	dir := p.options.Metadata
+	if !p.options.Separate() || p.phase == datadir.Converting {
+		return nil
+	}
+	total, free, err := p.fs.Usage(dir)
+	if err != nil {
+		return err
+	}
+	inodes, freeInodes, err := p.fs.Inodes(dir)
+	if total > 0 && free < bytes || inodes > 0 && freeInodes < files {
+		p.Findings.block(dir, fmt.Sprintf("the volume of metadata.log.dir is full; the import needs %d MiB and %d inodes there", bytes>>20, files),
+			"enlarge the volume, or remove files that are not Kafka's")
 	}
 	return err
 }

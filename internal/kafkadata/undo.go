@@ -328,9 +328,20 @@ func (j *journal) restore() error {
 		}
 	}
 	for i, dir := range slices.Backward(j.dirs().All()) {
-		if err := vfs.ReplaceFileDurable(j.fs, filepath.Join(dir, metaName), j.Identities[i]); err != nil {
+		err := restoreIdentity(j.fs, dir, j.Identities[i])
+		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// restoreIdentity needs no space in a directory that was too full for the import to claim it.
+func restoreIdentity(fsys vfs.FS, dir string, identity []byte) error {
+	path := filepath.Join(dir, metaName)
+	current, err := vfs.ReadFile(fsys, path)
+	if err == nil && bytes.Equal(current, identity) {
+		return removeAll(fsys, dir, metaName+".tmp") // also syncs the rename of an interrupted undo
+	}
+	return vfs.ReplaceFileDurable(fsys, path, identity)
 }

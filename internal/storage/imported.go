@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -120,7 +121,10 @@ func (s *logSegment) unshare() error {
 	if !s.shared() {
 		return nil
 	}
-	err := vfs.Unshare(s.log.dir.fs, s.path(logSuffix))
+	err := s.checkRoomToUnshare()
+	if err == nil {
+		err = vfs.Unshare(s.log.dir.fs, s.path(logSuffix))
+	}
 	s.mu.Lock() // drop the old handle even after an error, because the copy may already be in place
 	s.generation++
 	s.mu.Unlock()
@@ -128,6 +132,18 @@ func (s *logSegment) unshare() error {
 	if err != nil {
 		return fmt.Errorf("%w: %s: copy Kafka's original segment before changing it: %w; free space, or run 'chronik-server kafka finish'",
 			ErrStorage, s.log.id, err)
+	}
+	return nil
+}
+
+// checkRoomToUnshare fails if a copy of the segment cannot fit. The callers retry, and each attempt would fill the disk
+// for all other logs. It counts the allocated bytes, because the file system may compress.
+func (s *logSegment) checkRoomToUnshare() error {
+	info, statErr := s.log.dir.fs.Stat(s.path(logSuffix))
+	total, free, err := s.log.dir.Usage()
+	need := min(info.Size, info.Allocated)
+	if statErr == nil && err == nil && total > 0 && uint64(need) > free { // if a size is unknown, the attempt decides
+		return fmt.Errorf("it needs %d MiB, but %d MiB are free: %w", need>>20+1, free>>20, syscall.ENOSPC)
 	}
 	return nil
 }
