@@ -96,6 +96,7 @@ func (p *Plan) checkLogs(ctx context.Context) (err error) {
 	}
 	p.checkFutureTimestamps()
 	p.checkUnsavedDeletions()
+	p.checkLostMarkers()
 	p.Findings = append(p.Findings, slices.Concat(findings...)...)
 	p.checkRegistryLog()
 	if len(retired) > 0 {
@@ -271,6 +272,26 @@ func (p *Plan) checkUnknownPartitions() {
 		Detail: "this node's metadata does not assign " + examples(unknown) + " to it, so those logs are deleted unless a controller has newer metadata",
 		Remedy: "unless those partitions were just created, reassigned or deleted, check that the controllers' metadata logs are complete, " +
 			"and not from an older backup",
+	})
+}
+
+// checkLostMarkers reports the transactions whose markers an election may have lost. It does not block, because Kafka keeps no
+// record of whether an election was unclean, and each shutdown causes clean ones.
+func (p *Plan) checkLostMarkers() {
+	var names []string
+	for _, l := range p.logs {
+		if l.openAtElection {
+			names = append(names, l.ID.String())
+		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	p.Findings = append(p.Findings, Finding{
+		Outcome: Changed, Subject: "open transactions",
+		Detail: "in " + examples(names) + ", a transaction has been open since before a leader election; if that election was unclean, " +
+			"the import can commit aborted records",
+		Remedy: "in that case, first run 'kafka-transactions.sh find-hanging', and abort them; see docs/migration/transactions.md",
 	})
 }
 

@@ -238,3 +238,22 @@ func TestCheckNamesTheLogsThatTheMetadataLacks(t *testing.T) {
 		t.Error("the log of a partition that is assigned to another broker counts as kept")
 	}
 }
+
+func TestCheckReportsTheEndOfTheMetadataLog(t *testing.T) {
+	found := fmt.Sprint(newFixture(t).check(Quick).Findings)
+	if !strings.Contains(found, "ends at epoch 1, offset 2") {
+		t.Error(found)
+	}
+}
+
+func TestCheckReportsATransactionThatWasOpenAtAnElection(t *testing.T) {
+	for epochs, want := range map[string]bool{"0\n1\n1 0\n": false, "0\n2\n1 0\n2 2\n": true} {
+		f := newFixture(t)
+		f.segment(0, batch(0, inTransaction(7)))
+		f.write("orders-0/"+leaderEpochsName, epochs)
+		found := f.check(Quick).Findings
+		if strings.Contains(fmt.Sprint(found), "find-hanging") != want || found.Err() != nil {
+			t.Errorf("epochs %q: %v", epochs, found)
+		}
+	}
+}

@@ -51,6 +51,8 @@ type logPlan struct {
 	replayFrom  int64   // the offset of the last of them, or 0
 	epochsStart int64   // the offset at which Kafka's leader epochs start, or 0
 	lastBatch   int64   // the base offset of the last batch
+
+	openAtElection bool // a transaction without a marker started before the last leader epoch
 }
 
 // segmentPlan is one of Kafka's segments.

@@ -64,6 +64,10 @@ func (r *logReader) verifySegments(ctx context.Context) (hasOpen bool, err error
 			return false, err
 		}
 	}
+	first := txns.firstOpen(segment.NoEnd)
+	for _, e := range slices.Concat(r.Epochs, r.saved) { // only Kafka's file has an epoch without records
+		r.openAtElection = r.openAtElection || first < e.Start
+	}
 	return len(txns.open) > 0, nil
 }
 
