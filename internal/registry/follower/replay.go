@@ -46,6 +46,7 @@ type externalReplay struct {
 	log         *schemalog.Log
 	translation state.Translation
 	current     *state.State // nil if the log has changed since
+	local       *state.State // for which current was translated
 	omitted     state.Omissions
 }
 
@@ -58,12 +59,12 @@ func (r *externalReplay) apply(record schemalog.Record) error {
 func (r *externalReplay) bytes() int64 { return r.log.Bytes() }
 
 func (r *externalReplay) result(local *state.State) (*state.State, state.Omissions, error) {
-	if r.current == nil {
+	if r.current == nil || r.local != local {
 		current, omitted, err := r.translation.Update(r.log, local)
 		if err != nil {
 			return nil, state.Omissions{}, err
 		}
-		r.current, r.omitted = current, omitted
+		r.current, r.local, r.omitted = current, local, omitted
 	}
 	return r.current, r.omitted, nil
 }

@@ -60,7 +60,7 @@ func (t *Translation) Update(log *schemalog.Log, local *State) (*State, Omission
 	}
 	notes := log.WarningsFor(func(theirs *schemalog.Schema) bool {
 		ours := local.Schema(theirs.ID)
-		return ours != nil && ours.GUID == sourceGUID(theirs)
+		return ours != nil && (ours.GUID == sourceGUID(theirs) || local.Matches(ours, theirs))
 	})
 	t.log, t.local, t.pending, t.omitted = log, local, map[string]*schemalog.Version{}, Omissions{Notes: notes}
 	t.state.level = local.level // the log lacks the startup level, so operators set the same one here
