@@ -11,6 +11,9 @@ import (
 // highest ID in its topic, from which compaction removes a permanently deleted one.
 const ReservedSubject = "_chronik-reserved-ids"
 
+// PlaceholderSubject has a Reservation for a moment, in a registry that keeps a counter.
+const PlaceholderSubject = "chronik-schema-copy-placeholder"
+
 // RoomAbove returns an ID that leaves another registry at least 10,000 IDs above its highest one, if that many remain. Its step
 // is small enough to stay within the ranges of metadata.SchemaIDFloor.
 func RoomAbove(highest int32) int32 {

@@ -16,7 +16,7 @@ import (
 )
 
 // placeholder is the subject that briefly holds a reserved ID. The API has no other way to advance the counter.
-const placeholder = "chronik-schema-copy-placeholder"
+const placeholder = schema.PlaceholderSubject
 
 // Apply writes a plan to the destination, and then verifies that the destination matches what was read from the source.
 // Only the subjects that change are in the mode IMPORT meanwhile, so the others remain writable.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // maxMergeBytes is the size at which the records of a merge continue in another batch.
@@ -58,6 +59,8 @@ type merger struct {
 	MergeOptions
 	local, from *State // local includes Records
 	follows     map[string]bool
+	diverged    map[string]bool   // the subjects that the source's new versions cannot join
+	needed      map[*Version]bool // the source's versions that a copied schema references
 	bytes       int
 	err         error
 }
@@ -69,11 +72,15 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 	}
 	source := *from
 	source.level = s.level // the records lack the startup level, so operators set the same one in both clusters
-	m := &merger{MergeOptions: o, local: s, from: &source, follows: map[string]bool{}}
+	m := &merger{
+		MergeOptions: o, local: s, from: &source,
+		follows: map[string]bool{}, diverged: map[string]bool{}, needed: map[*Version]bool{},
+	}
 	m.write(Key{Kind: KindSource, Subject: o.Source}.replace(s.sources.get(o.Source), &sourceValue{IDFloor: s.floorFor(o.Pair, from)})...)
 	subjects := m.subjects()
 	for _, subject := range subjects {
 		m.mark(subject, m.shouldFollow(subject))
+		m.diverged[subject] = !m.follows[subject] && slices.ContainsFunc(m.local.Versions(subject, All), m.isSeparate)
 	}
 	referenced := m.removeVersions()
 	m.addVersions()
@@ -83,6 +90,7 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 		m.recordCopied(subject)
 	}
 	m.noteReferenced(referenced)
+	m.resolveUnparsed()
 	m.noteDisplaced()
 	m.noteDeleted()
 	return &m.Merge, m.err
@@ -128,8 +136,11 @@ func (m *merger) subjects() []string {
 			names = append(names, mark.subject)
 		}
 	}
-	return sortedSet(names)
+	return slices.DeleteFunc(sortedSet(names), isPlaceholder)
 }
+
+// isPlaceholder reports whether a subject is never copied, because the source may give its ID to another schema.
+func isPlaceholder(subject string) bool { return subject == schema.PlaceholderSubject }
 
 func (s *State) has(subject string) bool {
 	return subject == Global || s.subjects.get(subject) != nil || s.configs.get(subject) != nil || s.modes.get(subject) != nil
@@ -309,7 +320,7 @@ func (m *merger) noteDisplaced() {
 func (m *merger) noteDeleted() {
 	deleted := func(v *Version) bool { return sameSchema(m.local.SchemaOf(v), m.from.Assigned(v.ID)) }
 	for mark := range m.from.copies.under("") {
-		if mark.Source == m.Cluster && !m.from.has(mark.subject) && slices.ContainsFunc(m.local.Versions(mark.subject, All), deleted) {
+		if mark.Source == m.Cluster && !mark.Local && !m.from.has(mark.subject) && slices.ContainsFunc(m.local.Versions(mark.subject, All), deleted) {
 			m.Notes = append(m.Notes, fmt.Sprintf("the source has deleted subject %q after its cutover; delete it here too, or it returns", mark.subject))
 		}
 	}

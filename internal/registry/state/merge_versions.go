@@ -108,9 +108,14 @@ func (m *merger) removeVersion(v *Version) {
 // isDeleted reports whether the source has deleted or renumbered a version that it lacks. Otherwise it never had the version,
 // or has lost it.
 func (m *merger) isDeleted(v *Version) bool {
-	theirs := m.from.schemas.get(number(v.ID)) // Assigned would omit the placeholder of a schema copy
+	theirs := m.from.schemas.get(number(v.ID)) // Assigned would omit a reservation
 	renumbered := first(m.from.uses.under(number(v.ID)+name(v.Subject))) != nil
-	return sameSchema(m.local.SchemaOf(v), theirs) && (renumbered || m.from.hasPurged(v))
+	return sameSchema(m.local.SchemaOf(v), theirs) && (renumbered || m.from.hasPurged(v) || m.from.hasRetired(v) && m.wasShared(v))
+}
+
+// wasShared reports whether a mirror has copied the number of a local version, in either direction.
+func (m *merger) wasShared(v *Version) bool {
+	return m.local.hasCopied(v, m.Source) || m.from.hasCopied(v, m.Cluster)
 }
 
 // holdsID reports whether only a version keeps an ID readable here, which the source has in subjects that are not copied.
@@ -168,16 +173,12 @@ func (m *merger) displace(v *Version) *Version {
 
 // addVersions adds the source's versions. One that references a later one needs another round.
 func (m *merger) addVersions() {
-	diverged := map[string]bool{}
-	for subject := range m.from.Subjects("", All) {
-		diverged[subject] = !m.follows[subject] && slices.ContainsFunc(m.local.Versions(subject, All), m.isSeparate)
-	}
 	pending := slices.SortedStableFunc(m.from.versions.under(""), byID)
 	for progress := true; progress; {
 		count := len(pending)
 		m.Conflicts = nil
 		pending = slices.DeleteFunc(pending, func(v *Version) bool {
-			conflict := m.addVersion(v, diverged[v.Subject])
+			conflict := m.addVersion(v)
 			if conflict != "" {
 				m.Conflicts = append(m.Conflicts, fmt.Sprintf("version %d of subject %q (ID %d) is not copied: %s", v.Number, v.Subject, v.ID, conflict))
 			}
@@ -188,16 +189,17 @@ func (m *merger) addVersions() {
 }
 
 // isSeparate reports whether the source's new versions cannot follow a local one. They can follow a copy that the source has
-// deleted since, unless it has reused the number.
+// deleted or lost since, unless either cluster has reused the number.
 func (m *merger) isSeparate(v *Version) bool {
 	if m.from.versions.get(v.key()) != nil {
 		return !m.isShared(v)
 	}
-	return !m.isDeleted(v)
+	isCopy := m.local.hasCopied(v, m.Source) && !m.inRange(v.ID-1) // compaction may have removed the deletion
+	return !isCopy && !m.isDeleted(v)
 }
 
 // addVersion copies one of the source's versions, unless that is unnecessary. It returns the conflict that prevents it, or "".
-func (m *merger) addVersion(v *Version, diverged bool) (conflict string) {
+func (m *merger) addVersion(v *Version) (conflict string) {
 	if m.More {
 		return ""
 	}
@@ -213,11 +215,13 @@ func (m *merger) addVersion(v *Version, diverged bool) (conflict string) {
 			if v.Deleted {
 				m.noteChange(v, "is soft-deleted, as in the other cluster")
 			}
+		} else if m.follows[v.Subject] && m.isAddedAgain(old, v) {
+			m.write(v.record())
 		}
 		return ""
 	case !m.follows[v.Subject] && !m.isWanted(v):
 		return ""
-	case old == nil && !diverged:
+	case old == nil && !m.diverged[v.Subject]:
 		ours := m.local.Assigned(v.ID)
 		conflict = m.insert(v, m.adoption(v)...)
 		if conflict == "" && ours != nil && ours.Retired != "" {
@@ -234,28 +238,50 @@ func (m *merger) addVersion(v *Version, diverged bool) (conflict string) {
 	return m.insert(moved)
 }
 
-// isWanted reports whether a subject that does not follow the source gains a version. What was deleted here stays deleted.
+// isAddedAgain reports whether the source has deleted and restored a version between two merges. The copy needs the new time, or
+// the deletion would apply if the source lost the version.
+func (m *merger) isAddedAgain(ours, theirs *Version) bool {
+	return theirs.addedMillis() > ours.addedMillis() && (m.from.hasPurged(ours) || m.from.hasRetired(ours))
+}
+
+// isWanted reports whether a subject that does not follow the source gains a version. A version that was deleted here returns
+// only if a new schema needs it.
 func (m *merger) isWanted(v *Version) bool {
 	ours := m.local.Assigned(v.ID)
 	switch {
-	case ours != nil && !ours.ByMirror && (ours.Retired != "" || m.mayHaveHad(v)):
+	case isPlaceholder(v.Subject):
 		return false
-	case m.Claim(v.Subject) == LocalClaim:
-		return m.from.isReferenced(v.Subject, v.Number)
+	case m.needed[v]:
+		return true
+	case ours == nil || ours.ByMirror:
+	case m.mayHaveHad(v):
+		return false
+	case ours.Retired != "":
+		return m.Claim(v.Subject) == SharedClaim && m.recordsCopies(v.Subject)
 	}
-	return true
+	return m.Claim(v.Subject) != LocalClaim || m.from.isReferenced(v.Subject, v.Number)
 }
 
 // mayHaveHad reports whether one of the source's versions may have been in the local subject.
 func (m *merger) mayHaveHad(v *Version) bool {
-	mark := m.local.copies.get(v.Subject)
-	copied := mark != nil && mark.Source == m.Source && !mark.Missing && v.Number <= mark.Version
-	return copied || m.from.CopiedFrom(v.Subject) == m.Cluster
+	return m.local.hasCopied(v, m.Source) || m.from.CopiedFrom(v.Subject) == m.Cluster
+}
+
+// recordsCopies reports whether the mark of a subject will cover its next version, which then arrives only once.
+func (m *merger) recordsCopies(subject string) bool {
+	if m.Claim(subject) == LocalClaim || m.diverged[subject] || m.from.CopiedFrom(subject) == m.Cluster {
+		return false
+	}
+	mark := m.local.copies.get(subject)
+	return mark == nil || mark.Source == m.Source && !mark.Missing
 }
 
 // recordCopied updates copyValue.Version. Only the source's deletions lower it.
 func (m *merger) recordCopied(subject string) {
 	mark := m.local.copies.get(subject)
+	if mark == nil && m.recordsCopies(subject) {
+		mark = &copyValue{Source: m.Source, Local: true}
+	}
 	if mark == nil || mark.Source != m.Source || mark.Missing {
 		return
 	}
@@ -281,9 +307,12 @@ func (m *merger) insert(v *Version, extra ...coordinator.Record) (conflict strin
 	}
 	theirs := m.from.SchemaOf(v)
 	for _, r := range theirs.References {
+		if !theirs.Unparsed {
+			m.supply(r)
+		}
 		// The references of an unparsed schema may be missing, or form a cycle.
 		if m.local.versions.get(r.key()) == nil && !theirs.Unparsed || m.leadsElsewhere(r) {
-			return fmt.Sprintf("it references version %d of subject %q, which is missing or differs here", r.Version, r.Subject)
+			return unresolved(r)
 		}
 	}
 	records := []coordinator.Record{theirs.record(), v.record()}
@@ -292,14 +321,4 @@ func (m *merger) insert(v *Version, extra ...coordinator.Record) (conflict strin
 	}
 	m.write(append(records, extra...)...)
 	return ""
-}
-
-// leadsElsewhere reports whether a reference leads to another schema here than in the source, now or once its subject has the
-// source's alias.
-func (m *merger) leadsElsewhere(r Reference) bool {
-	theirs := m.from.Referenced(r)
-	return slices.ContainsFunc([]string{m.local.Target(r.Subject), m.from.Target(r.Subject)}, func(target string) bool {
-		ours := m.local.served(r, target)
-		return ours != nil && (theirs == nil || theirs.ID != ours.ID || m.hasTwoMeanings(theirs))
-	})
 }

@@ -93,11 +93,11 @@ func TestAMirrorRepeatsDeletionsAfterCompaction(t *testing.T) {
 	}
 }
 
-func TestAMirrorDeletesThePlaceholderOfACopy(t *testing.T) {
+func TestAMirrorRepeatsTheDeletionOfAReservation(t *testing.T) {
 	a, b := newSites(t)
-	a.restore("placeholder", 7, schema.Reservation(7))
+	a.restore(schema.ReservedSubject, 7, schema.Reservation(7))
 	b.mirror(a, Unclaimed, false)
-	a.remove("placeholder", 1, false, true)
+	a.remove(schema.ReservedSubject, 1, false, true)
 	b.mirror(a, Unclaimed, false)
 	b.want("")
 }
@@ -192,5 +192,109 @@ func TestNewSharedSubjectsGetTheirSettingsInEveryBatch(t *testing.T) {
 		if b.Config(subject).Level != schema.Full || b.Mode(subject) != ReadOnly {
 			t.Errorf("subject %s lacks its settings", subject)
 		}
+	}
+}
+
+func TestAMirrorCopiesNoPlaceholder(t *testing.T) {
+	const subject = schema.PlaceholderSubject
+	for _, claim := range []Claim{Unclaimed, SharedClaim} {
+		a, b := newSites(t)
+		a.restore(subject, 7, schema.Reservation(7))
+		wantFindings(t, b.mirror(a, claim, false).Notes)
+		a.remove(subject, 1, false, true)
+		a.restore("s", 7, recordSchema("x"))
+		b.mirror(a, claim, false)
+		b.want("*s/1=7")
+	}
+}
+
+func TestAnUndoKeepsAVersionWhoseIDTheSourceHasDeletedElsewhere(t *testing.T) {
+	for _, isCompacted := range []bool{false, true} {
+		a, b := newSites(t)
+		a.register("s", "x")
+		earlier := a.State
+		a.register("deleted", "y")
+		b.mirror(a, SourceClaim, false)
+		b.register("s", "y")
+		a.now += b.now
+		a.remove("deleted", 1, false, true)
+		if isCompacted {
+			remaining := []coordinator.Record{Key{Kind: KindCounter}.record(counterValue{LastID: 2}), a.Assigned(2).record()}
+			a.State = earlier
+			a.write(remaining, nil)
+		}
+		b.mirror(a, SourceClaim, false)
+		b.want("*s/1=1 s.displaced-2/1=2")
+	}
+}
+
+func TestAMirrorKeepsALostVersionWhoseIDTheSourceHasDeletedElsewhere(t *testing.T) {
+	a, b := newSites(t)
+	a.register("deleted", "x")
+	earlier := a.State
+	a.register("lost", "x")
+	b.mirror(a, Unclaimed, false)
+	a.State = earlier
+	a.remove("deleted", 1, false, true)
+	b.mirror(a, Unclaimed, false)
+	b.want("lost/1=1")
+}
+
+func TestAMirrorKeepsALostVersionThatWasRestoredBetweenTwoMerges(t *testing.T) {
+	a, b := newSites(t)
+	a.register("s", "x")
+	b.mirror(a, Unclaimed, false)
+	a.remove("s", 1, false, true)
+	earlier := a.State
+	a.restore("s", 1, recordSchema("x"))
+	b.mirror(a, Unclaimed, false)
+	a.State = earlier
+	b.mirror(a, Unclaimed, false)
+	b.want("s/1=1")
+}
+
+func TestASharedSubjectGainsANewVersionWhoseIDWasDeletedHere(t *testing.T) {
+	a, b := newSites(t)
+	a.register("old", "x")
+	b.mirror(a, Unclaimed, false)
+	b.remove("old", 1, false, true)
+	a.register("new", "x")
+	b.mirror(a, SharedClaim, false)
+	b.want("*new/1=1")
+	b.remove("new", 1, false, true)
+	b.mirror(a, SharedClaim, false)
+	b.want("")
+}
+
+func TestASharedSubjectGainsVersionsAfterCompactionHidesADeletion(t *testing.T) {
+	a, b := newSites(t)
+	for _, subject := range []string{"copy", "own"} {
+		a.register(subject, "x")
+		a.register(subject, "y")
+	}
+	b.mirror(a, Unclaimed, false)
+	b.remove("own", 1, false, true)
+	b.remove("own", 2, false, true)
+	b.register("own", "ours")
+	for _, subject := range []string{"copy", "own"} {
+		a.remove(subject, 1, false, true)
+		a.register(subject, "z")
+	}
+	a.purges = tree[*purge]{}
+	b.mirror(a, SharedClaim, false)
+	b.want("*copy/1=1 *copy/2=2 *copy/3=3 *own/1=60001")
+}
+
+func TestASubjectWithLocalSettingsGainsAVersionOnce(t *testing.T) {
+	for _, claim := range []Claim{Unclaimed, SharedClaim} {
+		a, b := newSites(t)
+		b.configure("s", schema.Full)
+		a.register("base", "x")
+		a.register("s", "x")
+		a.register("s", "y")
+		b.mirror(a, claim, false)
+		b.remove("s", 1, false, true)
+		b.mirror(a, claim, false)
+		b.want("*base/1=1 s/2=2")
 	}
 }

@@ -21,16 +21,24 @@ type copyValue struct {
 	Version int32 `json:"version,omitempty"`
 	// Missing means that the source no longer has the subject. It then counts as local, so that an operator can delete it.
 	Missing bool `json:"missing,omitempty"`
+	// Local means that the subject is no copy, because it has other settings here. It only gains the source's versions.
+	Local bool `json:"local,omitempty"`
 
 	subject string
 }
 
 // CopiedFrom returns the ID of the cluster from which a mirror has copied a subject, or "".
 func (s *State) CopiedFrom(subject string) string {
-	if mark := s.copies.get(subject); mark != nil && !mark.Missing {
+	if mark := s.copies.get(subject); mark != nil && !mark.Missing && !mark.Local {
 		return mark.Source
 	}
 	return ""
+}
+
+// hasCopied reports whether a mirror has copied a subject from a source up to the number of a version.
+func (s *State) hasCopied(v *Version, source string) bool {
+	mark := s.copies.get(v.Subject)
+	return mark != nil && mark.Source == source && !mark.Missing && v.Number <= mark.Version
 }
 
 func (s *State) applySource(key Key, value []byte) error {

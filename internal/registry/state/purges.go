@@ -20,12 +20,15 @@ func (s *State) addPurge(p *purge) { s.purges.set(p.key(), p, true) }
 // hasPurged reports whether a source has deleted another registry's version. A version that is newer than its deletion was
 // added again.
 func (s *State) hasPurged(v *Version) bool {
-	for _, wanted := range []purge{{version: v.key(), id: v.ID}, {version: v.key()}, {id: v.ID}} {
-		if p := s.purges.get(wanted.key()); p != nil && p.millis >= v.addedMillis() {
-			return true
-		}
-	}
-	return false
+	return s.purgedAfter(v, purge{version: v.key(), id: v.ID}) || s.purgedAfter(v, purge{version: v.key()})
+}
+
+// hasRetired is hasPurged for the ID of a version. It does not show that the source has ever had that version.
+func (s *State) hasRetired(v *Version) bool { return s.purgedAfter(v, purge{id: v.ID}) }
+
+func (s *State) purgedAfter(v *Version, wanted purge) bool {
+	p := s.purges.get(wanted.key())
+	return p != nil && p.millis >= v.addedMillis()
 }
 
 func (v *Version) addedMillis() int64 { return cmp.Or(v.ImportMillis, v.Millis) }
@@ -45,7 +48,8 @@ func (s *State) ApplyMirrored(r coordinator.Record, millis int64) (*State, error
 		version := versionKey(key.Subject, key.Number)
 		old := cmp.Or(s.versions.get(version), &Version{})
 		next.addPurge(&purge{version: version, id: old.ID, millis: max(millis, old.addedMillis())}) // leaders' clocks differ
-	case key.Kind == KindSchema && next.Schema(key.Number) == nil:
+	case key.Kind == KindSchema && next.Schema(key.Number) == nil && s.Schema(key.Number) == nil:
+		// Compaction has removed the schema's text, and may have removed the tombstones that name its versions.
 		next.addPurge(&purge{id: key.Number, millis: millis})
 	}
 	return next, nil
