@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
@@ -39,7 +41,8 @@ type Schemas struct {
 	*binding.Coordinator[*state.Machine]
 	options  binding.Options
 	settings SchemaOptions
-	empty    *state.State // the state while the topic does not exist
+	empty    *state.State        // the state while the topic does not exist
+	updates  *semaphore.Weighted // each Update holds one unit, and Exclusive all
 
 	term        atomic.Pointer[schemaTerm]
 	published   atomic.Pointer[publishedSchemas] // nil unless this node is the leader
@@ -55,6 +58,7 @@ type publishedSchemas struct {
 // NewSchemas returns a registry without a shard. o.Topic.WriteTimeout also bounds the calls to the leader.
 func NewSchemas(o binding.Options, settings SchemaOptions) *Schemas {
 	s := &Schemas{options: o, settings: settings, empty: state.Empty(settings.Level), unannounced: make(chan struct{}, 1)}
+	s.updates = semaphore.NewWeighted(math.MaxInt64)
 	s.term.Store(newSchemaTerm(o.NodeID, -1))
 	s.Coordinator = binding.New(o, state.Topic, func(int32) *state.Machine {
 		var own *publishedSchemas // a machine may be dropped after its successor has loaded
@@ -186,6 +190,25 @@ func (s *Schemas) absent(ctx context.Context) (bool, error) {
 
 // Update applies a change on the leader. If wrote is set together with an error, the change may still take effect.
 func (s *Schemas) Update(ctx context.Context, change state.Change) (wrote bool, _ error) {
+	err := s.updates.Acquire(ctx, 1)
+	if err != nil {
+		return false, err
+	}
+	defer s.updates.Release(1)
+	return s.update(ctx, change)
+}
+
+// Exclusive delays all calls of Update while it runs work, which must write with its argument. Reads continue.
+func (s *Schemas) Exclusive(ctx context.Context, work func(state.Updater) error) error {
+	err := s.updates.Acquire(ctx, math.MaxInt64)
+	if err != nil {
+		return err
+	}
+	defer s.updates.Release(math.MaxInt64)
+	return work(s.update)
+}
+
+func (s *Schemas) update(ctx context.Context, change state.Change) (wrote bool, _ error) {
 	switch absent, err := s.absent(ctx); {
 	case err != nil:
 		return false, err

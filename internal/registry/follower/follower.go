@@ -33,6 +33,8 @@ type Store interface {
 	Served() *state.State
 	Read(ctx context.Context) (*state.State, error)
 	Update(ctx context.Context, change state.Change) (wrote bool, err error)
+	// Exclusive delays all other updates while it runs work.
+	Exclusive(ctx context.Context, work func(state.Updater) error) error
 }
 
 // Reader reads the topic with a source's schemas. schemasource.Reader implements it.

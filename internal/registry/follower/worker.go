@@ -137,14 +137,20 @@ func (w *worker) merge(ctx context.Context, p *progress) error {
 		}
 	}
 	for {
-		done, err := w.mergeOnce(ctx, p)
+		done, err := w.mergeOnce(ctx, p, w.o.Store.Update)
+		if errors.Is(err, state.ErrChanged) { // in a large registry, steady registrations would overtake every merge
+			err = w.o.Store.Exclusive(ctx, func(update state.Updater) (err error) {
+				done, err = w.mergeOnce(ctx, p, update)
+				return err
+			})
+		}
 		if done || err != nil && !errors.Is(err, state.ErrChanged) {
 			return err
 		}
 	}
 }
 
-func (w *worker) mergeOnce(ctx context.Context, p *progress) (done bool, _ error) {
+func (w *worker) mergeOnce(ctx context.Context, p *progress, update state.Updater) (done bool, _ error) {
 	readCtx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	local, err := w.o.Store.Read(readCtx)
@@ -162,7 +168,7 @@ func (w *worker) mergeOnce(ctx context.Context, p *progress) (done bool, _ error
 		return false, err
 	}
 	if len(merge.Records) > 0 {
-		return false, w.write(ctx, local, merge.Records)
+		return false, w.write(ctx, update, local, merge.Records)
 	}
 	w.merged = current
 	p.subjects, p.versions = merge.Subjects, merge.Versions
@@ -172,10 +178,10 @@ func (w *worker) mergeOnce(ctx context.Context, p *progress) (done bool, _ error
 }
 
 // write returns state.ErrChanged unless the registry is still in the state base.
-func (w *worker) write(ctx context.Context, base *state.State, records []coordinator.Record) error {
+func (w *worker) write(ctx context.Context, update state.Updater, base *state.State, records []coordinator.Record) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	_, err := w.o.Store.Update(ctx, func(newest *state.State, _ int64) ([]coordinator.Record, error) {
+	_, err := update(ctx, func(newest *state.State, _ int64) ([]coordinator.Record, error) {
 		if newest != base {
 			return nil, state.ErrChanged
 		}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
@@ -10,6 +11,9 @@ import (
 
 // Change returns the records of a write, given the newest state. It runs on the shard's goroutine and must be quick.
 type Change func(s *State, nowMillis int64) ([]coordinator.Record, error)
+
+// Updater applies a change, and waits until it is committed.
+type Updater func(context.Context, Change) (wrote bool, err error)
 
 // Options connect a machine to its node.
 type Options struct {

@@ -1,0 +1,59 @@
+package follower
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/registry/state"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// busyStore is a registry in which another write precedes each Update.
+type busyStore struct {
+	current   *state.State
+	overtaken int
+}
+
+func (s *busyStore) Served() *state.State { return s.current }
+
+func (s *busyStore) Read(context.Context) (*state.State, error) { return s.current, nil }
+
+func (s *busyStore) Update(ctx context.Context, change state.Change) (bool, error) {
+	s.overtaken++
+	if s.overtaken > 10 {
+		return false, errors.New("other writes overtake every merge")
+	}
+	s.current = new(*s.current)
+	return s.update(ctx, change)
+}
+
+func (s *busyStore) Exclusive(_ context.Context, work func(state.Updater) error) error {
+	return work(s.update)
+}
+
+func (s *busyStore) update(_ context.Context, change state.Change) (bool, error) {
+	records, err := change(s.current, 0)
+	if err != nil {
+		return false, err
+	}
+	s.current, err = s.current.Apply(records...)
+	return true, err
+}
+
+func TestSteadyLocalWritesDoNotStallAMerge(t *testing.T) {
+	store := &busyStore{current: state.Empty("")}
+	f := New(Options{Store: store, MaxBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler)})
+	w := newWorker(f, &clusterv1.Mirror{Name: "m", SourceClusterId: "source"}, nil)
+	record := schemalog.Record{Key: []byte(`{"keytype":"SCHEMA","subject":"s","version":1}`), Value: []byte(`{"id":1,"schema":"\"int\""}`)}
+	err := w.apply(schemalog.Chunk{Topic: "_schemas", First: true, Records: []schemalog.Record{record}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = w.merge(t.Context(), &progress{})
+	if err != nil || store.current.Schema(1) == nil {
+		t.Errorf("the schema is not copied: %v", err)
+	}
+}
