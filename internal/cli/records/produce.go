@@ -170,10 +170,12 @@ func ProducerOptions(codec, acks string, timeout time.Duration) []kgo.Opt {
 	codecs := map[string]kgo.CompressionCodec{
 		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 	}
+	retries := max(1, int(timeout/command.RetryPause))
 	opts := []kgo.Opt{
 		kgo.ProducerBatchCompression(codecs[codec]),
 		kgo.AllowAutoTopicCreation(),
-		kgo.RecordRetries(max(1, int(timeout/command.RetryPause))),
+		kgo.RecordRetries(retries),
+		kgo.RequestRetries(retries), // with this pause, the default would wait only a second for a coordinator
 		kgo.RetryBackoffFn(func(int) time.Duration { return command.RetryPause }),
 	}
 	switch acks {

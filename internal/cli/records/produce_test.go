@@ -168,3 +168,29 @@ func TestProduceReadsNoFurtherThanItCanWrite(t *testing.T) {
 		t.Errorf("exit code %d, %d bytes were read, want %d at most: %s%s", code, in.n.Load(), most, &out, &log)
 	}
 }
+
+func TestProduceWaitsForItsCoordinator(t *testing.T) {
+	t.Parallel()
+	const failures = 50 // the client library's default is 20 retries
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	var attempts atomic.Int32
+	cluster.ControlKey(int16(kmsg.InitProducerID), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		if attempts.Add(1) > failures {
+			return nil, nil, false
+		}
+		resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
+		resp.ErrorCode = kerr.CoordinatorNotAvailable.Code
+		return resp, nil, true
+	})
+	var out, log bytes.Buffer
+	env := command.Env{In: strings.NewReader(""), Out: &out, Err: &log}
+	code := produce(t.Context(), env, "orders", "x", "--transactional-id", "till", "--timeout", "5m", "-b", cluster.ListenAddrs()[0])
+	if code != 0 {
+		t.Errorf("exit code %d after %d attempts: %s%s", code, attempts.Load(), &out, &log)
+	}
+}
