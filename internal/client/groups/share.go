@@ -148,6 +148,7 @@ func (o shareOffsets) caughtUp(ends map[string]map[int32]int64) (reached bool, w
 			switch k := (key{topic, partition}); {
 			case !found || start.Err != nil:
 				reached = false
+			case start.At >= 0 && o.lags[k] == 0: // Kafka stores the start offset from before the last acknowledgment, and an import keeps it
 			case start.At < end:
 				w := o.waits[k]
 				reached = reached && w.Count() > 0 && w.Records >= o.lags[k]

@@ -19,6 +19,8 @@ func TestAQueueHasCaughtUpWhenNothingIsDue(t *testing.T) {
 		"one record is due":        {4, 3, &Waiting{Records: 2}, false, 2},
 		"the waits are unknown":    {4, 3, nil, false, 0},
 		"no member has fetched it": {-1, -1, nil, false, 0},
+		"settled in Kafka":         {4, 0, nil, true, 0},
+		"the lag is unknown":       {4, -1, nil, false, 0},
 	} {
 		k := key{"jobs", 0}
 		o := shareOffsets{lags: map[key]int64{k: tc.lag}, waits: map[key]*Waiting{k: tc.waits}}
