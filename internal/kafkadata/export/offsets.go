@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -38,15 +39,16 @@ func earlierStart(g group.Stored) (millis int64, found bool) {
 // reads this node's replicas of the coordinators' topics. retention is offsets.retention.minutes.
 func (n *Node) CheckGroups(s *Snapshot, retention time.Duration) kafkadata.Findings {
 	var r report
-	n.checkOffsets(&r, s, retention)
+	initialized := n.checkOffsets(&r, s, retention)
 	n.checkGroupTypes(&r, s.Image)
-	n.checkShareState(&r, s.Image)
+	n.checkShareState(&r, s.Image, initialized)
 	n.checkTransactions(&r, s.Image)
 	return r.findings()
 }
 
-// checkOffsets reports the offsets that Kafka would expire soon after it starts, and earlier than Chronik.
-func (n *Node) checkOffsets(r *report, s *Snapshot, retention time.Duration) {
+// checkOffsets reports the offsets that Kafka would expire soon after it starts, and earlier than Chronik. It returns the
+// share partitions that this node's groups have initialized.
+func (n *Node) checkOffsets(r *report, s *Snapshot, retention time.Duration) (initialized []sharestate.Key) {
 	var expiring []string
 	oldest, cutoff := s.Millis, s.Millis-(retention-min(retention/2, 24*time.Hour)).Milliseconds()
 	partitions := s.Image.Topics[s.Image.TopicIDs[metadata.OffsetsTopic]].Partitions
@@ -59,6 +61,11 @@ func (n *Node) checkOffsets(r *report, s *Snapshot, retention time.Duration) {
 			n.checkFailover(r, g)
 			n.checkDeletedTopics(r, g, s.Image)
 			n.checkPendingStarts(r, g, s.Image)
+			for id, topic := range g.Ledger.Topics {
+				for _, partition := range topic.Initialized {
+					initialized = append(initialized, sharestate.Key{Group: g.ID, Topic: id, Partition: partition})
+				}
+			}
 			if start, found := earlierStart(g); found && start < cutoff {
 				expiring, oldest = append(expiring, g.ID), min(oldest, start)
 			}
@@ -69,6 +76,7 @@ func (n *Node) checkOffsets(r *report, s *Snapshot, retention time.Duration) {
 		r.add(kafkadata.Changed, "group "+id, "Kafka counts the retention of its offsets from an earlier time, and deletes them soon unless it has members",
 			fmt.Sprintf("add offsets.retention.minutes=%d or more to server.properties on all brokers", minutes))
 	}
+	return initialized
 }
 
 // checkFailover blocks on the offsets that Chronik lowers to the point of a failover whenever it returns them.

@@ -25,8 +25,7 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// leaderOf returns a node that has led the only partition of a coordinator's topic.
-func leaderOf(t *testing.T, topic string, records ...coordinator.Record) (*Node, *kraft.Image) {
+func batchOf(t *testing.T, records []coordinator.Record) string {
 	t.Helper()
 	b := record.NewBuilder()
 	for _, r := range records {
@@ -36,8 +35,14 @@ func leaderOf(t *testing.T, topic string, records ...coordinator.Record) (*Node,
 	if err != nil {
 		t.Fatal(err)
 	}
+	return string(batch)
+}
+
+// leaderOf returns a node that has led the only partition of a coordinator's topic.
+func leaderOf(t *testing.T, topic string, records ...coordinator.Record) (*Node, *kraft.Image) {
+	t.Helper()
 	n, image := &Node{ID: 1, fs: vfstest.NewMem(), dirs: kafkadata.Dirs{Data: "/data"}}, kraft.NewImage()
-	addLog(t, n, image, storage.ClosedLog{ID: storage.LogID{Topic: topic, TopicID: [16]byte{1}}}, 1, "0.log", string(batch))
+	addLog(t, n, image, storage.ClosedLog{ID: storage.LogID{Topic: topic, TopicID: [16]byte{1}}}, 1, "0.log", batchOf(t, records))
 	return n, image
 }
 
@@ -235,6 +240,9 @@ func TestAPendingStartOffsetOfAShareGroupBlocks(t *testing.T) {
 		n, image := leaderOf(t, metadata.OffsetsTopic, coordinator.Record{Key: []byte{0, 15, 0, 1, 'g'}, Value: l.Encode()})
 		n.Metadata = &Metadata{Image: metadata.Empty()}
 		addLog(t, n, image, storage.ClosedLog{ID: storage.LogID{Topic: "t", TopicID: existing}}, 1, "0.log", "")
+		state, states := sharestate.State{}, storage.LogID{Topic: metadata.ShareGroupStateTopic, TopicID: [16]byte{4}}
+		stored := []coordinator.Record{state.Record(sharestate.Key{Group: "g", Topic: existing})}
+		addLog(t, n, image, storage.ClosedLog{ID: states}, 1, "0.log", batchOf(t, stored))
 		err := Blocked(n.CheckGroups(&Snapshot{Image: image}, time.Hour))
 		if (err != nil) != c.blocks || c.blocks && !strings.Contains(err.Error(), "share group g") {
 			t.Errorf("%s: %v", name, err)
@@ -251,6 +259,40 @@ func TestPendingDeadLettersAreReported(t *testing.T) {
 		findings := n.CheckGroups(&Snapshot{Image: image}, time.Hour)
 		if strings.Contains(fmt.Sprint(findings), "dead letters") != want || Blocked(findings) != nil {
 			t.Errorf("with the state %v: findings %v", stored, findings)
+		}
+	}
+}
+
+func TestAShareGroupThatHasLostItsStateBlocks(t *testing.T) {
+	key := sharestate.Key{Group: "g", Topic: [16]byte{2}}
+	state := sharestate.State{}
+	own, other := state.Record(key), state.Record(sharestate.Key{Group: "other", Topic: key.Topic})
+	for name, c := range map[string]struct {
+		states                     []coordinator.Record // nil if their topic does not exist
+		elsewhere, deleted, blocks bool
+	}{
+		"intact":                {states: []coordinator.Record{own}},
+		"deleted state topic":   {blocks: true},
+		"recreated state topic": {states: []coordinator.Record{other}, blocks: true},
+		"state on other nodes":  {states: []coordinator.Record{other}, elsewhere: true},
+		"deleted topic":         {deleted: true},
+	} {
+		l := ledger.Ledger{Topics: map[ledger.TopicID]*ledger.Topic{key.Topic: {Initialized: []int32{0}}}}
+		n, image := leaderOf(t, metadata.OffsetsTopic, coordinator.Record{Key: []byte{0, 15, 0, 1, 'g'}, Value: l.Encode()})
+		n.Metadata = &Metadata{Image: metadata.Empty()}
+		if !c.deleted {
+			addLog(t, n, image, storage.ClosedLog{ID: storage.LogID{Topic: "t", TopicID: key.Topic}}, 1, "0.log", "")
+		}
+		if c.states != nil {
+			id := storage.LogID{Topic: metadata.ShareGroupStateTopic, TopicID: [16]byte{3}}
+			addLog(t, n, image, storage.ClosedLog{ID: id}, 2, "0.log", batchOf(t, c.states))
+		}
+		if c.elsewhere {
+			n.Logs = n.Logs[:len(n.Logs)-1]
+		}
+		err := Blocked(n.CheckGroups(&Snapshot{Image: image}, time.Hour))
+		if (err != nil) != c.blocks || c.blocks && !strings.Contains(err.Error(), "group reset g --topic t:0 ") {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

@@ -2,9 +2,11 @@ package export
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
@@ -45,7 +47,8 @@ func (all shareStates) apply(r coordinator.Record) error {
 
 // checkShareState finds the share partitions whose state covers records that their log has lost, as after an unclean
 // election. Chronik corrects such state when a consumer next uses it. Kafka would take the new records for acknowledged.
-func (n *Node) checkShareState(r *report, image *kraft.Image) {
+// It also finds the initialized share partitions without state, unless that belongs on other nodes.
+func (n *Node) checkShareState(r *report, image *kraft.Image, initialized []sharestate.Key) {
 	logs := map[storage.LogID]storage.ClosedLog{}
 	for _, l := range n.Logs {
 		if !n.isStale(l.ID) {
@@ -53,11 +56,21 @@ func (n *Node) checkShareState(r *report, image *kraft.Image) {
 		}
 	}
 	partitions := image.Topics[image.TopicIDs[metadata.ShareGroupStateTopic]].Partitions
+	lost := map[int32][]sharestate.Key{} // by the partition that should have their state
+	for _, key := range initialized {
+		index := coordinator.PartitionFor(key.String(), max(int32(len(partitions)), 1))
+		lost[index] = append(lost[index], key)
+	}
 	for _, index := range slices.Sorted(maps.Keys(partitions)) {
 		states := shareStates{}
-		if _, err := n.walk(metadata.ShareGroupStateTopic, partitions[index], states.apply); err != nil {
+		local, err := n.walk(metadata.ShareGroupStateTopic, partitions[index], states.apply)
+		if err != nil {
 			r.block(metadata.ShareGroupStateTopic, "Kafka could not load it: "+err.Error(), repairRemedy)
 		}
+		lost[index] = slices.DeleteFunc(lost[index], func(key sharestate.Key) bool {
+			_, found := states[key]
+			return found || !local || err != nil
+		})
 		for _, key := range slices.SortedFunc(maps.Keys(states), func(a, b sharestate.Key) int { return cmp.Compare(a.String(), b.String()) }) {
 			topic := image.Topics[key.Topic]
 			p, exists := topic.Partitions[key.Partition]
@@ -69,6 +82,30 @@ func (n *Node) checkShareState(r *report, image *kraft.Image) {
 				n.checkSharePartition(r, key.Group, state, l, p, partitions[index])
 			}
 		}
+	}
+	if n.Metadata != nil { // otherwise an earlier run has checked them
+		r.blockLostState(image, slices.Concat(slices.Collect(maps.Values(lost))...))
+	}
+}
+
+// blockLostState blocks on share partitions without state. Chronik initializes them again at the next fetch, but Kafka fails
+// every fetch. The remedy starts with a healthy cluster, because a follower's copy of the state may only be behind.
+func (r *report) blockLostState(image *kraft.Image, keys []sharestate.Key) {
+	type queue struct{ group, topic string }
+	partitions := map[queue][]string{}
+	slices.SortFunc(keys, func(a, b sharestate.Key) int { return cmp.Compare(a.Partition, b.Partition) })
+	for _, key := range keys {
+		if topic, exists := image.Topics[key.Topic]; exists {
+			q := queue{key.Group, topic.Name}
+			partitions[q] = append(partitions[q], fmt.Sprint(key.Partition))
+		}
+	}
+	byName := func(a, b queue) int { return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic)) }
+	for _, q := range slices.SortedFunc(maps.Keys(partitions), byName) {
+		selected := q.topic + ":" + strings.Join(partitions[q], ",")
+		r.block("share group "+q.group, metadata.ShareGroupStateTopic+" lacks its state of "+selected+", so Kafka would fail its fetches",
+			fmt.Sprintf("start Chronik, and wait until it is healthy; if 'chronik-server group describe %s' shows no start offset there, choose one, "+
+				"for example with 'chronik-server group reset %[1]s --topic %s --to-earliest --execute'", q.group, selected))
 	}
 }
 
