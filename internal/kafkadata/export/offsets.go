@@ -40,7 +40,7 @@ func earlierStart(g group.Stored) (millis int64, found bool) {
 func (n *Node) CheckGroups(s *Snapshot, retention time.Duration) kafkadata.Findings {
 	var r report
 	initialized := n.checkOffsets(&r, s, retention)
-	n.checkGroupTypes(&r, s.Image)
+	n.checkGroupReplay(&r, s.Image)
 	n.checkShareState(&r, s.Image, initialized)
 	n.checkTransactions(&r, s.Image)
 	return r.findings()

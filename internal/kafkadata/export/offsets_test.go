@@ -212,12 +212,12 @@ func TestAShareGroupAfterAnImpliedClassicGroupBlocks(t *testing.T) {
 		"deleted share group":    {[]coordinator.Record{commit, deleted, share, {Key: share.Key}}, true},
 		"compacted":              {[]coordinator.Record{deleted, share, share}, false},
 		"deleted classic group":  {[]coordinator.Record{commit, deleted, {Key: []byte{0, 2, 0, 1, 'g'}}, share}, false},
-		"deleted consumer group": {[]coordinator.Record{commit, consumer, deleted, {Key: consumer.Key}, share}, false},
+		"deleted consumer group": {[]coordinator.Record{commit, consumer, deleted, groupRecord(-6), {Key: consumer.Key}, share}, false},
 	} {
 		n, image := leaderOf(t, metadata.OffsetsTopic, c.records...)
 		n.Metadata = &Metadata{Image: metadata.Empty()}
 		err := Blocked(n.CheckGroups(&Snapshot{Image: image}, time.Hour))
-		if (err != nil) != c.blocks || c.blocks && !strings.Contains(err.Error(), "share group g") {
+		if (err != nil) != c.blocks || c.blocks && !strings.Contains(err.Error(), "group g: its records conflict") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
