@@ -93,6 +93,7 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 	m.resolveUnparsed()
 	m.noteDisplaced()
 	m.noteDeleted()
+	m.noteRetired()
 	return &m.Merge, m.err
 }
 
@@ -311,6 +312,22 @@ func (m *merger) noteDisplaced() {
 	for subject := range m.local.Subjects("", Live) {
 		if origin := Undisplaced(subject); origin != subject {
 			m.Notes = append(m.Notes, fmt.Sprintf("subject %q keeps a version of %q that only one cluster had", subject, origin))
+		}
+	}
+}
+
+// noteRetired notes the IDs that were deleted here, although the records of mirrored topics may have them.
+func (m *merger) noteRetired() {
+	for ours := range m.local.schemas.under("") {
+		if ours.Retired == "" || ours.ByMirror || !sameSchema(ours, m.from.Schema(ours.ID)) {
+			continue
+		}
+		for v := range m.from.Uses(ours.ID) {
+			if m.Claim(v.Subject) != LocalClaim && !isPlaceholder(v.Subject) {
+				m.Notes = append(m.Notes, fmt.Sprintf("ID %d was deleted permanently here, but the source has it as version %d of subject %q; "+
+					"if mirrored records use it, import that version into an unused subject here", v.ID, v.Number, v.Subject))
+				break
+			}
 		}
 	}
 }

@@ -113,7 +113,7 @@ func (m *merger) isDeleted(v *Version) bool {
 	return sameSchema(m.local.SchemaOf(v), theirs) && (renumbered || m.from.hasPurged(v) || m.from.hasRetired(v) && m.wasShared(v))
 }
 
-// wasShared reports whether a mirror has copied the number of a local version, in either direction.
+// wasShared reports whether a mirror has copied the number of a version, in either direction.
 func (m *merger) wasShared(v *Version) bool {
 	return m.local.hasCopied(v, m.Source) || m.from.hasCopied(v, m.Cluster)
 }
@@ -254,44 +254,41 @@ func (m *merger) isWanted(v *Version) bool {
 	case m.needed[v]:
 		return true
 	case ours == nil || ours.ByMirror:
-	case m.mayHaveHad(v):
+	case m.wasShared(v):
 		return false
 	case ours.Retired != "":
-		return m.Claim(v.Subject) == SharedClaim && m.recordsCopies(v.Subject)
+		mark := m.markOf(v.Subject)
+		return m.Claim(v.Subject) != LocalClaim && mark != nil && v.Number > mark.Readable
 	}
 	return m.Claim(v.Subject) != LocalClaim || m.from.isReferenced(v.Subject, v.Number)
 }
 
-// mayHaveHad reports whether one of the source's versions may have been in the local subject.
-func (m *merger) mayHaveHad(v *Version) bool {
-	return m.local.hasCopied(v, m.Source) || m.from.CopiedFrom(v.Subject) == m.Cluster
-}
-
-// recordsCopies reports whether the mark of a subject will cover its next version, which then arrives only once.
-func (m *merger) recordsCopies(subject string) bool {
-	if m.Claim(subject) == LocalClaim || m.diverged[subject] || m.from.CopiedFrom(subject) == m.Cluster {
-		return false
+// markOf returns the mark that makes each of the source's versions arrive only once, or nil if the subject cannot have one.
+func (m *merger) markOf(subject string) *copyValue {
+	switch mark := m.local.copies.get(subject); {
+	case mark == nil && m.Claim(subject) != LocalClaim:
+		return &copyValue{Source: m.Source, Local: true}
+	case mark != nil && mark.Source == m.Source && !mark.Missing:
+		return mark
 	}
-	mark := m.local.copies.get(subject)
-	return mark == nil || mark.Source == m.Source && !mark.Missing
+	return nil
 }
 
-// recordCopied updates copyValue.Version. Only the source's deletions lower it.
+// recordCopied updates the version numbers in a mark. Only the source's deletions lower them.
 func (m *merger) recordCopied(subject string) {
-	mark := m.local.copies.get(subject)
-	if mark == nil && m.recordsCopies(subject) {
-		mark = &copyValue{Source: m.Source, Local: true}
-	}
-	if mark == nil || mark.Source != m.Source || mark.Missing {
+	mark := m.markOf(subject)
+	if mark == nil {
 		return
 	}
 	next := *mark
 	if m.follows[subject] {
-		next.Version = 0
+		next.Version, next.Readable = 0, 0
 	}
 	for _, v := range m.from.Versions(subject, All) {
 		if ours := m.local.versions.get(v.key()); ours != nil && ours.ID == v.ID {
 			next.Version = max(next.Version, v.Number)
+		} else if m.local.Schema(v.ID) != nil {
+			next.Readable = max(next.Readable, v.Number)
 		}
 	}
 	if next != *mark {

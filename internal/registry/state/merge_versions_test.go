@@ -298,3 +298,36 @@ func TestASubjectWithLocalSettingsGainsAVersionOnce(t *testing.T) {
 		b.want("*base/1=1 s/2=2")
 	}
 }
+
+func TestASharedSubjectGainsKnownSchemasAfterAFailback(t *testing.T) {
+	a, b := newSites(t)
+	a.register("deleted", "x")
+	a.register("kept", "y")
+	a.register("s", "z")
+	b.mirror(a, Unclaimed, false)
+	a.mirror(b, Unclaimed, true)
+	a.remove("deleted", 1, false, true)
+	b.register("s", "x")
+	b.register("s", "y")
+	a.mirror(b, SharedClaim, true)
+	a.want("*kept/1=2 *s/1=3 *s/2=1 *s/3=2")
+	a.remove("s", 2, false, true)
+	a.remove("s", 3, false, true)
+	a.mirror(b, SharedClaim, true)
+	a.want("*kept/1=2 *s/1=3")
+}
+
+func TestADeletedIDReturnsOnceBesideLocalVersions(t *testing.T) {
+	a, b := newSites(t)
+	a.register("old", "x")
+	b.mirror(a, Unclaimed, false)
+	b.remove("old", 1, false, true)
+	b.register("s", "ours")
+	a.register("s", "x")
+	b.mirror(a, SharedClaim, false)
+	b.want("s/1=60001 s.displaced-1/1=1")
+	b.remove("s.displaced-1", 1, false, true)
+	notes := b.mirror(a, SharedClaim, false).Notes
+	b.want("s/1=60001")
+	wantFindings(t, notes, `"old" differs`, `"s" differs`, "ID 1 was deleted permanently here")
+}

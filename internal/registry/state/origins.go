@@ -19,9 +19,11 @@ type copyValue struct {
 	Source string `json:"source"`
 	// Version is the highest version that was copied, or 0 if there is none. A higher one cannot have been deleted here.
 	Version int32 `json:"version,omitempty"`
+	// Readable is the highest version of the source whose ID was readable here only through another version, such as a displaced one.
+	Readable int32 `json:"readable,omitempty"`
 	// Missing means that the source no longer has the subject. It then counts as local, so that an operator can delete it.
 	Missing bool `json:"missing,omitempty"`
-	// Local means that the subject is no copy, because it has other settings here. It only gains the source's versions.
+	// Local means that the subject is no copy, because it has other settings or versions here. It only gains the source's versions.
 	Local bool `json:"local,omitempty"`
 
 	subject string
