@@ -184,3 +184,12 @@ func TestOnlyAPromotionWaitsForTheSource(t *testing.T) {
 		}
 	}
 }
+
+func TestAMirrorWithUnstoredOffsetsIsUnhealthy(t *testing.T) {
+	for message, want := range map[string]bool{mirrors.OffsetsUnstored: false, "a property is not copied": true} {
+		m := mirrors.Mirror{Notes: []mirrors.Note{{Kind: "not-copied", Group: "g", Message: message}}}
+		if m.Healthy() != want {
+			t.Errorf("with the note %q, Healthy is %t", message, !want)
+		}
+	}
+}

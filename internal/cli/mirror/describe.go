@@ -58,8 +58,8 @@ func (c *connection) describe() *cobra.Command {
 		Long: "Shows a mirror's settings, its topics, and what it cannot copy. With topics, it also shows their partitions.\n\n" +
 			"LAG counts the offsets that the source had at the last contact and the copy lacks. LAG TIME is the time since the\n" +
 			"copy was last complete, so it grows while the source is unreachable. After a cutover, both are the last known values.\n\n" +
-			"The exit code is 3 if a topic has stopped, is in conflict or cannot be copied, or if the source was written to\n" +
-			"after a cutover.",
+			"The exit code is 3 if a topic has stopped, is in conflict or cannot be copied, if the offsets of a group were\n" +
+			"not stored, or if the source was written to after a cutover.",
 		Example: "  chronik-server mirror describe legacy --watch\n  chronik-server mirror describe legacy orders",
 		Args:    nameTopicsArgs,
 	}

@@ -113,6 +113,9 @@ type Transaction struct {
 	FirstOffset   int64 `json:"firstOffset"`
 }
 
+// OffsetsUnstored is the note of a group whose offsets a cluster has failed to store. It outlasts the error, as in a pause.
+const OffsetsUnstored = "the last attempt to store its offsets here failed; after a failover, it starts at older offsets or at its auto.offset.reset"
+
 // Note is a finding of the metadata copy.
 type Note struct {
 	Kind    string `json:"kind"`
@@ -372,7 +375,8 @@ func (m Mirror) Deleted(topic string) bool {
 
 // Serious reports whether records or metadata are missing from the copy because of the note's cause.
 func (n Note) Serious() bool {
-	return n.Is(mirrorv1.SyncStatus_Note_KIND_CONFLICT) || n.Is(mirrorv1.SyncStatus_Note_KIND_LATE_WRITES) || n.Is(mirrorv1.SyncStatus_Note_KIND_ERROR)
+	return n.Is(mirrorv1.SyncStatus_Note_KIND_CONFLICT) || n.Is(mirrorv1.SyncStatus_Note_KIND_LATE_WRITES) ||
+		n.Is(mirrorv1.SyncStatus_Note_KIND_ERROR) || n.Message == OffsetsUnstored
 }
 
 // IsOmission reports whether the note names something that is not copied.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
@@ -18,8 +19,6 @@ import (
 
 // catchUpPause lets a copy with little lag reach a checkpoint within the pass that has read it.
 const catchUpPause = 250 * time.Millisecond
-
-const offsetsUnstored = "the last attempt to store its offsets here failed; after a failover, it starts at older offsets or at its auto.offset.reset"
 
 // checkpoint has the offsets of the source's groups, and the ends that its topics had just after they were read.
 //
@@ -40,13 +39,13 @@ type obstacle struct {
 }
 
 // copyReachedOffsets copies the offsets of the newest checkpoint that the topics have reached.
-func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) []copyFailure {
+func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) {
 	defer p.noteHeld()
 	noOffsets := !r.groups.hasOffsets() && len(r.groups.errs) == 0
 	if noOffsets && !p.anyAhead() {
 		p.held = nil
 		p.findUncopiedGroups(r, nil)
-		return nil
+		return
 	}
 	current := &checkpoint{groups: r.groups, ends: p.readAllEnds(ctx, r)}
 	reached := p.advance(ctx, current, r)
@@ -55,7 +54,7 @@ func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) []copyFailure
 	}
 	if err := p.markExempt(ctx, r); err != nil {
 		p.notes.fail(err)
-		return nil
+		return
 	}
 	var failures []copyFailure
 	if reached != nil {
@@ -64,7 +63,6 @@ func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) []copyFailure
 	if err := p.reviseAhead(ctx, r, reached, failures); err != nil {
 		p.notes.fail(err)
 	}
-	return failures
 }
 
 // advance returns the newest checkpoint that the topics have reached, or nil. Under steady load with some lag that is
@@ -126,10 +124,12 @@ func (p *pass) findUncopiedGroups(r *reading, failures []copyFailure) {
 	for _, n := range notes {
 		unrelated[n] = p.unrelated[n]
 	}
+	p.storeErrors = nil
 	for _, f := range failures {
 		n := f.note()
-		if !f.skipped { // its error ends with this pass, but a failover must still name the group
-			n = note{kind: kindNotCopied, group: f.group, message: offsetsUnstored}
+		if !f.skipped { // a pause or an outage ends its error, but a failover must still name the group
+			p.storeErrors = append(p.storeErrors, n)
+			n = note{kind: kindNotCopied, group: f.group, message: mirrors.OffsetsUnstored}
 		}
 		if earlier, noted := unrelated[n]; noted {
 			unrelated[n] = slices.DeleteFunc(slices.Clone(earlier), func(name string) bool { return !slices.Contains(p.omitted, name) })

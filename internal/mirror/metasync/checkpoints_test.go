@@ -72,6 +72,20 @@ func TestOffsetsWaitForTheOutput(t *testing.T) {
 	})
 }
 
+func TestAFailureToStoreOffsetsLastsUntilTheNextAttempt(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		const failure = "ERROR g: cannot store the group's offsets: no memory"
+		p.failure = &mirrorv1.CopyResponse_Failure{Message: []byte("no memory")}
+		p.wantNote(p.pass(), failure)
+		p.copyOutputUpTo(1)
+		p.process()
+		p.wantNote(p.passes(), failure)
+		p.failure = nil
+		p.copyOutputUpTo(2)
+		p.want(p.pass(), "")
+	})
+}
+
 func TestOffsetsWaitForATopicThatMayBeCopiedFurther(t *testing.T) {
 	for want, obstruct := range map[string]func(*pipeline){
 		"partition 0 is copied only up to offset 1": func(p *pipeline) {

@@ -64,6 +64,8 @@ type worker struct {
 	localOffsets map[groupTopic]bool      // the copied offsets that the coordinators have listed
 	// unrelated has the topics that cannot have caused a note of a group, because every comparison that found it omitted them.
 	unrelated map[note][]string
+	// storeErrors are those of the last attempt to store offsets. A pass whose offsets wait for records makes no attempt.
+	storeErrors []note
 }
 
 func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelFunc) *worker {
@@ -274,8 +276,11 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 	p.noteUnreplicated(ctx, r)
 	// A group's configuration precedes its offsets, because it decides which records the group receives.
 	p.copyGroupConfigs(ctx, r.groups)
-	for _, f := range p.copyReachedOffsets(ctx, r) {
-		p.notes.add(f.note())
+	p.copyReachedOffsets(ctx, r)
+	for _, n := range p.storeErrors {
+		if r.groups.byID[n.group] != nil {
+			p.notes.add(n)
+		}
 	}
 	p.noteDeletedOffsets(ctx, r)
 	return p.promote(ctx, r)
