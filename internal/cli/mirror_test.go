@@ -395,6 +395,8 @@ func TestMirrorPermissions(t *testing.T) {
 	if out := alice.expect(0, `(?s)omitted: 1 topic.*orders`, "mirror describe dr"); strings.Contains(out, "private") {
 		t.Errorf("describe shows a hidden topic:\n%s", out)
 	}
+	grantOnly(describe, seeOrders, ordersConfigs)
+	alice.expect(1, "cannot compare topic orders", "mirror verify dr")
 	check("mirror verify dr", []string{seeOrders}, describe, readOrders, ordersConfigs)
 	alice.expect(0, "1 topic, 1 partition, 0 groups", "mirror verify dr")
 	check("mirror alter dr --quotas", viewer, alter)

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -42,7 +43,12 @@ func (c *connection) verify() *cobra.Command {
 				progress.Update("compared %d of %s, %s", r.Topics, client.Plural(len(m.Topics), "topic"), text.FormatBytes(r.Bytes))
 			}
 			r, err := verify.Run(ctx, c.Kafka, m, o)
-			if progress.Erase(); err != nil {
+			progress.Erase()
+			// The explanation of a Kafka error or a timeout omits its context.
+			if failed, ok := errors.AsType[*verify.TopicError](err); ok && ctx.Err() == nil {
+				c.Notef("chronik-server: cannot compare topic %s; to skip it, name the other topics", failed.Topic)
+			}
+			if err != nil {
 				return err
 			}
 			if err := c.Print(command.Result{Value: r, Names: r.DifferentTopics(), Table: func(t *command.Table) { verifyTable(t, r) }}); err != nil {

@@ -65,7 +65,7 @@ func Discards(ctx context.Context, admin *kadm.Client, topics []*adminv1.Reverse
 	logEnds, err0 := LogEnds(ctx, admin, names...) // first, so that records in flight do not count as unreplicated
 	starts, err1 := admin.ListStartOffsets(ctx, names...)
 	ends, err2 := admin.ListEndOffsets(ctx, names...)
-	compacted, err3 := CompactedTopics(ctx, admin, names...)
+	compacted, err3 := compactedTopics(ctx, admin, names...)
 	switch err := cmp.Or(err0, err1, err2, err3, starts.Error(), ends.Error()); {
 	case errors.Is(err, kerr.OffsetNotAvailable):
 		return nil, fmt.Errorf("cannot determine what would be discarded; start this cluster's replicas, or lower min.insync.replicas: %w", err)
@@ -148,8 +148,8 @@ func (d *Discard) count(point, stable int64) {
 	d.Expired = !d.Recopied && !d.FormerlyCompacted && d.Cut > d.Start && d.SourceStart > d.Cut
 }
 
-// CompactedTopics reports for each topic whether it is compacted.
-func CompactedTopics(ctx context.Context, admin *kadm.Client, topics ...string) (map[string]bool, error) {
+// compactedTopics reports for each topic whether it is compacted.
+func compactedTopics(ctx context.Context, admin *kadm.Client, topics ...string) (map[string]bool, error) {
 	described, err := admin.DescribeTopicConfigs(ctx, topics...)
 	compacted := map[string]bool{}
 	for _, t := range described {

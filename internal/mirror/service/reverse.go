@@ -9,15 +9,16 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/client"
-	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/mirror/metasync"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -107,12 +108,17 @@ func (s *Service) checkCompaction(ctx context.Context, client *source.Client, im
 	if len(kept) == 0 {
 		return nil
 	}
-	compacted, err := mirrors.CompactedTopics(ctx, kadm.NewClient(client.Client), kept...)
+	configs, err := metasync.ReadConfigs(ctx, client, img, kept)
 	if err != nil {
 		return sourceError(name, err)
 	}
-	if i := slices.IndexFunc(kept, func(topic string) bool { return compacted[topic] }); i >= 0 {
-		return invalidf("topic %s is compacted only on the other cluster; set the same cleanup.policy here, so that it is copied from the start", kept[i])
+	for _, topic := range kept {
+		switch c := configs[topic]; {
+		case c.Err != nil:
+			return sourceError(name, fmt.Errorf("the configuration of topic %s: %w", topic, c.Err))
+		case strings.Contains(c.Settings["cleanup.policy"].Value, "compact"):
+			return invalidf("topic %s is compacted only on the other cluster; set the same cleanup.policy here, so that it is copied from the start", topic)
+		}
 	}
 	return nil
 }

@@ -76,8 +76,8 @@ func (e *explained) Error() string { return strings.TrimSuffix(e.err.Error(), ".
 
 func (e *explained) Unwrap() error { return e.err }
 
-// Explain adds the remedy to an error of a connection, of TLS, of SASL or of authorization. It returns other errors,
-// and errors that are already explained, unchanged.
+// Explain adds the remedy to an error of a connection, of TLS, of SASL, of authorization or of storage. It returns
+// other errors, and errors that are already explained, unchanged.
 func Explain(err error) error {
 	if err == nil || is[*explained](err) || is[*blocked](err) {
 		return err
@@ -121,6 +121,8 @@ func remedy(err error) string {
 		return "on the source, grant the mirror's user DESCRIBE on the group"
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return "on the source, grant the mirror's user DESCRIBE and DESCRIBE_CONFIGS on the cluster"
+	case errors.Is(err, kerr.CorruptMessage), errors.Is(err, kerr.KafkaStorageError):
+		return "the source cannot read its records; if this persists, check its brokers' logs, and repair the partition there"
 	case errors.Is(err, kerr.OffsetNotAvailable):
 		return "if this persists, start the source's replicas, or lower min.insync.replicas there"
 	case op != nil && (op.Op == "dial" || op.Timeout()), errors.Is(err, context.DeadlineExceeded):

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,5 +34,13 @@ func TestRequestWithoutATicketHasNotReachedTheSource(t *testing.T) {
 	}
 	if NotConnected(io.EOF) {
 		t.Error("a closed connection may be the source's rejection of the request")
+	}
+}
+
+func TestUnreadableRecordsAreAttributedToTheSource(t *testing.T) {
+	for _, err := range []error{kerr.CorruptMessage, kerr.KafkaStorageError} {
+		if got := Explain(err); !strings.Contains(got.Error(), "the source cannot read") || !errors.Is(got, err) {
+			t.Errorf("%v is explained as %q", err, got)
+		}
 	}
 }

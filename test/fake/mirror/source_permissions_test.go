@@ -119,6 +119,10 @@ func TestAFailbackSkipsATopicThatTheOtherClusterHides(t *testing.T) {
 		a.Must(err)
 		wantText(t, plan.GetSkipped(), `^map\[payments:the other cluster denies access`)
 		wantText(t, plan.GetLocalOnly(), `^\[late\]$`)
+
+		b.deny(kadm.OpDescribeConfigs, func() *kadm.ACLBuilder { return kadm.NewACLs().Topics("orders") })
+		_, err = a.reverse(false)
+		wantText(t, err, "topic orders: .*grant DESCRIBE_CONFIGS")
 	})
 }
 

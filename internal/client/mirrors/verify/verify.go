@@ -80,6 +80,16 @@ func (r *Report) DifferentTopics() (names []string) {
 	return slices.Compact(names)
 }
 
+// TopicError is a failure to compare one topic.
+type TopicError struct {
+	Topic string
+	Err   error
+}
+
+func (e *TopicError) Error() string { return fmt.Sprintf("topic %s: %v", e.Topic, e.Err) }
+
+func (e *TopicError) Unwrap() error { return e.Err }
+
 type verifier struct {
 	Options
 	kafka   *kgo.Client
@@ -110,7 +120,7 @@ func Run(ctx context.Context, cl *kgo.Client, m mirrors.Mirror, o Options) (*Rep
 	v.schemas(m.Schemas)
 	for _, t := range m.Topics {
 		if err := v.topic(ctx, t); err != nil {
-			return nil, fmt.Errorf("topic %s: %w", t.Name, err)
+			return nil, &TopicError{t.Name, err}
 		}
 		v.report.Topics++
 	}
