@@ -38,6 +38,8 @@ type Topic struct {
 	Name              string
 	ReplicationFactor int
 	PartitionBytes    map[int32]int64
+	// Unmeasured means that a partition has only remote records, so its size is unknown.
+	Unmeasured bool
 	// NewID means that the copy cannot have the source's topic ID.
 	NewID    bool
 	Settings map[string]mirror.Setting
@@ -131,6 +133,9 @@ func (p *Plan) topicRisks(t *Topic) (risks []string) {
 	if t.tiered() && !p.CanTier {
 		risks = append(risks, "tiered at the source, but the copy keeps the whole history on disk; "+
 			"set remote.storage.url on all brokers, and run 'chronik-server cluster upgrade' if that is pending")
+	}
+	if t.Unmeasured {
+		risks = append(risks, "the size omits the partitions whose records are all in the source's object store; check their size there")
 	}
 	if (!t.tiered() || !p.CanTier) && p.exceedsEveryDisk(t) {
 		risks = append(risks, "a partition is larger than the free disk space of any broker; add space, or tier the topic here")

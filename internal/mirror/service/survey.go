@@ -92,11 +92,15 @@ func measure(ctx context.Context, admin *kadm.Client, topics []forecast.Topic) e
 	if err := cmp.Or(startErr, localErr, endErr, starts.Error(), localStarts.Error(), ends.Error()); err != nil {
 		return err
 	}
-	for _, name := range tiered {
-		for index, bytes := range sizes[name] {
-			start, localStart, end := starts[name][index].Offset, localStarts[name][index].Offset, ends[name][index].Offset
-			if start < localStart && localStart < end {
-				sizes[name][index] = int64(float64(bytes) * float64(end-start) / float64(end-localStart))
+	for i, t := range topics {
+		for index, bytes := range t.PartitionBytes {
+			start, localStart, end := starts[t.Name][index].Offset, localStarts[t.Name][index].Offset, ends[t.Name][index].Offset
+			switch {
+			case start >= localStart: // all records are local, as in a topic that is not tiered
+			case localStart < end:
+				t.PartitionBytes[index] = int64(float64(bytes) * float64(end-start) / float64(end-localStart))
+			default:
+				topics[i].Unmeasured = true
 			}
 		}
 	}

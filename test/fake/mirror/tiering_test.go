@@ -206,6 +206,8 @@ func TestATieredCopyFollowsItsSource(t *testing.T) {
 		src, dst := startPair(t, withTiering(storetest.NewMem(), 1, 0), withTiering(storetest.NewMem(), 1, 0))
 		src.CreateTopic("t", 1, -1, append(slices.Clone(eagerTiering), "local.retention.ms=7200000")...)
 		src.Produce("t", 0, "deleted", "kept")
+		src.awaitEvicted("t", 2)
+		wantText(t, dst.dryRun().GetRisks(), "the size omits")
 		dst.mirrorAll()
 		dst.awaitEvicted("t", 2)
 		testcluster.Must(t, src.deleteBefore("t", 1))
