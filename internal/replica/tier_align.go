@@ -159,8 +159,10 @@ func (p *Partition) align(ctx context.Context, log *storage.Log, w *want) error 
 			return cut[0].Err
 		}
 		invariant.Sometimes(true, "a leader that lacks uploaded records continues at the tiered end")
-		p.manager.opts.Logger.Warn("leader lacks uploaded records; continuing at the tiered end",
-			"topic", p.Topic, "partition", p.Index, "log_end", end, "tiered_end", state.End)
+		if end > 0 || !awaitsRecopy(w.state) {
+			p.manager.opts.Logger.Warn("leader lacks uploaded records; continuing at the tiered end",
+				"topic", p.Topic, "partition", p.Index, "log_end", end, "tiered_end", state.End)
+		}
 	}
 	if w.state.Access().KeepsForeignEpochs() {
 		return nil
@@ -177,6 +179,11 @@ func (p *Partition) align(ctx context.Context, log *storage.Log, w *want) error 
 		err = cmp.Or(err, markers[i].Err)
 	}
 	return err
+}
+
+// awaitsRecopy reports whether a mirror has copied nothing since a failback or an undo, which may empty a tiered log.
+func awaitsRecopy(p *metadata.Partition) bool {
+	return p.Access().KeepsForeignEpochs() && p.Mirror().GetTruncatedEpoch() > 0 && p.Mirror().GetProgress() == nil
 }
 
 func (p *Partition) tieredState(ctx context.Context, w *want) (TieredState, error) {

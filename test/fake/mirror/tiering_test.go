@@ -244,6 +244,8 @@ func TestRetentionOvertakesATieredFirstCopy(t *testing.T) {
 }
 
 // The leader continues at the tiered end, inside a transaction whose marker it must take from the source.
+const lacksUploads = "leader lacks uploaded records"
+
 func TestACopyThatLacksUploadedRecordsContinuesAtTheTieredEnd(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, withTiering(storetest.NewMem(), 1, 0))
@@ -264,6 +266,9 @@ func TestACopyThatLacksUploadedRecordsContinuesAtTheTieredEnd(t *testing.T) {
 		src.produceBulk("t", 11, 12)
 		awaitSameOffsets(src, dst, "t")
 		dst.wantCommittedKeys("t", strings.Fields("0 1 2 3 4 5 6 7 8 9 11")...)
+		if !strings.Contains(dst.RecentLogs(), lacksUploads) {
+			t.Error("the node does not warn of the records that it has lost")
+		}
 	})
 }
 
@@ -297,6 +302,9 @@ func TestFailbackOfATieredTopic(t *testing.T) {
 		for _, topic := range topics {
 			awaitSameOffsets(b, a, topic)
 			a.wantCommittedKeys(topic, "0", "1", "new")
+		}
+		if strings.Contains(a.RecentLogs(), lacksUploads) {
+			t.Error("the failback warns of the logs that it has emptied")
 		}
 		a.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
 		a.awaitWritable(topics...)
