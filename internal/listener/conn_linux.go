@@ -50,11 +50,12 @@ type rawConn struct {
 	try      func(fd uintptr) bool
 	tryFn    func(fd uintptr)
 
-	file   int // descriptor
+	file   syscall.RawConn
+	socket int // descriptor
 	off    int64
 	left   int
-	fileFn func(fd uintptr) bool // trySend, called with the socket
-	withFn func(fd uintptr)      // withFile, called with the file
+	withFn func(fd uintptr) bool // withFile, called with the socket
+	fileFn func(fd uintptr)      // trySend, called with the file
 }
 
 func newRawConn(c *net.TCPConn, raw syscall.RawConn) *rawConn {
@@ -160,10 +161,11 @@ func (c *rawConn) tryWrite(fd uintptr) bool {
 func (c *rawConn) SendFile(f FileRange, wait bool) (int, error) {
 	sent := 0
 	if file, err := f.File.SyscallConn(); err == nil {
-		c.off, c.left, c.sent, c.wait, c.writeErr = f.Off, f.N, 0, wait, nil
-		if err := file.Control(c.withFn); err != nil {
-			return 0, &fileError{err}
+		c.file, c.off, c.left, c.sent, c.wait, c.writeErr = file, f.Off, f.N, 0, wait, nil
+		if err := c.withSocket(c.withFn); err != nil {
+			c.writeErr = err
 		}
+		c.file = nil
 		if c.writeErr == nil || errors.Is(c.writeErr, os.ErrDeadlineExceeded) {
 			return c.sent, c.writeErr
 		}
@@ -197,18 +199,20 @@ func (c *rawConn) HungUp() (yes, known bool) {
 	return yes, true
 }
 
-// withFile sends the file whose descriptor is fd. file.Control keeps that open meanwhile.
-func (c *rawConn) withFile(fd uintptr) {
-	c.file = int(fd)
-	if err := c.withSocket(c.fileFn); err != nil {
+// withFile makes one attempt to send the file to the socket fd, and reports false if the writer must wait. It holds the
+// file's descriptor only for that attempt, or a client that does not read would keep a failed disk from being unmounted.
+func (c *rawConn) withFile(fd uintptr) bool {
+	c.socket = int(fd)
+	if err := c.file.Control(c.fileFn); err != nil {
 		c.writeErr = err
 	}
+	return c.left == 0 || c.writeErr != nil || !c.wait
 }
 
-// trySend sends the file to the socket fd as far as that does not block.
-func (c *rawConn) trySend(fd uintptr) bool {
+// trySend sends the file fd to the socket as far as that does not block.
+func (c *rawConn) trySend(fd uintptr) {
 	for c.left > 0 {
-		n, err := unix.Sendfile(int(fd), c.file, &c.off, c.left)
+		n, err := unix.Sendfile(c.socket, int(fd), &c.off, c.left)
 		if n > 0 {
 			c.taken.Add(int64(n))
 			c.left -= n
@@ -218,14 +222,13 @@ func (c *rawConn) trySend(fd uintptr) bool {
 		case err == unix.EINTR:
 			continue
 		case err == unix.EAGAIN:
-			return !c.wait
+			return
 		case err != nil:
 			c.writeErr = os.NewSyscallError("sendfile", err)
-			return true
+			return
 		case n == 0:
 			c.writeErr = io.ErrUnexpectedEOF
-			return true
+			return
 		}
 	}
-	return true
 }

@@ -3,10 +3,12 @@ package listener
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 	"unsafe"
@@ -15,6 +17,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
 
 // TestClientsThatDoNotReadHoldLittle: the system takes some hundred kilobytes for a client that reads nothing, not megabytes.
@@ -124,5 +127,49 @@ func TestFastReadersMayHaveMore(t *testing.T) {
 	c.checkSpeed()
 	if c.fast.Load() || l.fastReaders.Load() != 3 {
 		t.Errorf("a client that has stopped to read still counts as quick, one of %d", l.fastReaders.Load())
+	}
+}
+
+// TestAWaitForTheClientKeepsNoFileOpen: the files of a failed disk are closed, so that the operator can unmount it.
+func TestAWaitForTheClientKeepsNoFileOpen(t *testing.T) {
+	const size = 16 << 20
+	name := filepath.Join(t.TempDir(), "segment")
+	f, err := vfs.OS{}.Create(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	raw, err := f.SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var link string
+	if err := errors.Join(f.Truncate(size), raw.Control(func(fd uintptr) { link = fmt.Sprint("/proc/self/fd/", fd) })); err != nil {
+		t.Fatal(err)
+	}
+	server, client := tcpPair(t)
+	defer client.Close()
+	conn := newConn(server)
+	defer conn.Close()
+	result := make(chan error, 1)
+	go func() {
+		_, err := conn.SendFile(FileRange{File: f, N: size}, true)
+		result <- err
+	}()
+	if _, err := client.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	target, err := os.Readlink(link)
+	if err := errors.Join(err, f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	wait.For(t, "the descriptor is closed", func() error {
+		if now, err := os.Readlink(link); err == nil && now == target {
+			return fmt.Errorf("%s is still open", name)
+		}
+		return nil
+	})
+	go io.Copy(io.Discard, client)
+	if err := <-result; !Unreadable(err) {
+		t.Errorf("sending the rest of a closed file: %v", err)
 	}
 }
