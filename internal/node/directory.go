@@ -45,6 +45,9 @@ func (mistake) Mistake() bool { return true }
 // volume of another user.
 func unwritableHint(err error, c *config.Config) string {
 	hint := "specify a writable --data-dir"
+	if errors.Is(err, syscall.EIO) { // with another path, the node would start without its data
+		hint = "check the system log for disk errors, and repair or replace the disk"
+	}
 	if len(c.LogDirs) > 1 || !datadir.SamePath(c.MetadataDir, c.DataDir) { // that flag would hide the other directories
 		hint = "repair its disk; if the node is new or has lost its metadata, set metadata.log.dir to a writable directory"
 	}
@@ -65,6 +68,9 @@ func claimDirectory(fs vfs.FS, path string, c *config.Config) (d *dataDirectory,
 		return nil, mistake{err}
 	}
 	if err := fs.MkdirAll(path); err != nil {
+		if _, cause := fs.Stat(path); cause != nil && errors.Is(err, os.ErrExist) {
+			err = cause // a name exists but cannot be examined, like the mount point of a failed XFS
+		}
 		return nil, fmt.Errorf("cannot create the data directory %s: %w; %s", path, err, unwritableHint(err, c))
 	}
 	lock, err := datadir.Lock(fs, path)

@@ -27,8 +27,9 @@ func (n *Node) claimDirectories() (err error) {
 	}
 	if n.layout.Found[path] == nil && len(secondaries) > 0 && !n.cfg.ReplaceDisk && !n.cfg.ReplaceDiskAuto {
 		if _, err := datadir.LoadMeta(n.env.FS, path); err != nil { // an import may have written it since
-			return mistake{fmt.Errorf("%s has logs of this node, but its metadata directory is missing (%w); mount that disk. If it is "+
-				"permanently lost and the cluster has other nodes, start the node with --replace-disk; otherwise restore a backup", secondaries[0], err)}
+			return mistake{fmt.Errorf("%s has logs of this node, but its metadata directory is missing or corrupt (%w); mount or repair "+
+				"that disk. If it is permanently lost and the cluster has other nodes, start the node with an empty directory there and "+
+				"--replace-disk; otherwise restore a backup", secondaries[0], err)}
 		}
 	}
 	n.dir, err = claimDirectory(n.env.FS, path, n.cfg)

@@ -204,3 +204,14 @@ func TestASecondaryDirectoryIsNotMistakenForTheMetadataDirectory(t *testing.T) {
 		c.verify()
 	})
 }
+
+func TestTheRemedyForACorruptIdentityOfTheMetadataDirectory(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Drives: 1}, 1)
+		n := c.Nodes[0]
+		c.Must(n.Stop())
+		n.WriteFile(disk0+"/meta.properties", []byte("corrupt"))
+		n.Start()
+		c.awaitExit(n, "start the node with an empty directory there and --replace-disk")
+	})
+}
