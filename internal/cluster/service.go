@@ -80,6 +80,7 @@ func (c *Cluster) registerLocally(ctx context.Context, req *clusterv1.RegisterRe
 	}
 	return &clusterv1.RegisterResponse{
 		BrokerEpoch: a.GetRegisterBroker().GetBrokerEpoch(), Index: a.GetIndex(), Code: a.GetCode(), Message: a.GetMessage(),
+		RolledBack: a.GetRegisterBroker().GetRolledBack(),
 	}, nil
 }
 

@@ -74,7 +74,7 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 		d.rebalanceForNewNode(b)
 	}
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_RegisterBroker{
-		RegisterBroker: &clusterv1.RegisterBrokerAnswer{Clean: clean, LostReplicas: lost},
+		RegisterBroker: &clusterv1.RegisterBrokerAnswer{Clean: clean, LostReplicas: lost, RolledBack: len(d.rolledBack) > 0},
 	}}, nil
 }
 

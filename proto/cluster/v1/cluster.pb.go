@@ -2154,9 +2154,11 @@ type RegisterResponse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	BrokerEpoch int64                  `protobuf:"varint,1,opt,name=broker_epoch,json=brokerEpoch,proto3" json:"broker_epoch,omitempty"`
 	// The entry that holds the registration: the broker waits for it.
-	Index         uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
-	Code          int32  `protobuf:"varint,3,opt,name=code,proto3" json:"code,omitempty"`
-	Message       string `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	Index   uint64 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	Code    int32  `protobuf:"varint,3,opt,name=code,proto3" json:"code,omitempty"`
+	Message string `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	// See RegisterBrokerAnswer.
+	RolledBack    bool `protobuf:"varint,5,opt,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2217,6 +2219,13 @@ func (x *RegisterResponse) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *RegisterResponse) GetRolledBack() bool {
+	if x != nil {
+		return x.RolledBack
+	}
+	return false
 }
 
 type Beat struct {
@@ -5583,7 +5592,9 @@ type RegisterBrokerAnswer struct {
 	// The last stop left nothing unflushed, as far as can be known.
 	Clean bool `protobuf:"varint,2,opt,name=clean,proto3" json:"clean,omitempty"`
 	// Replicas of this broker whose directory is gone.
-	LostReplicas  int32 `protobuf:"varint,3,opt,name=lost_replicas,json=lostReplicas,proto3" json:"lost_replicas,omitempty"`
+	LostReplicas int32 `protobuf:"varint,3,opt,name=lost_replicas,json=lostReplicas,proto3" json:"lost_replicas,omitempty"`
+	// A directory lacks the record of the broker's last registration or shutdown, so it counts as an older copy.
+	RolledBack    bool `protobuf:"varint,4,opt,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5637,6 +5648,13 @@ func (x *RegisterBrokerAnswer) GetLostReplicas() int32 {
 		return x.LostReplicas
 	}
 	return 0
+}
+
+func (x *RegisterBrokerAnswer) GetRolledBack() bool {
+	if x != nil {
+		return x.RolledBack
+	}
+	return false
 }
 
 type FenceBroker struct {
@@ -9225,12 +9243,14 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\fschemas_lost\x18Q \x01(\bR\vschemasLost\"R\n" +
 	"\x10AnnounceRegistry\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
-	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\"y\n" +
+	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\"\x9a\x01\n" +
 	"\x10RegisterResponse\x12!\n" +
 	"\fbroker_epoch\x18\x01 \x01(\x03R\vbrokerEpoch\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\x05R\x04code\x12\x18\n" +
-	"\amessage\x18\x04 \x01(\tR\amessage\"\xea\x02\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\x12\x1f\n" +
+	"\vrolled_back\x18\x05 \x01(\bR\n" +
+	"rolledBack\"\xea\x02\n" +
 	"\x04Beat\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
 	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\x12 \n" +
@@ -9603,11 +9623,13 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"partitions\"t\n" +
 	"\x0eRegisterBroker\x12=\n" +
 	"\arequest\x18\x01 \x01(\v2#.chronik.cluster.v1.RegisterRequestR\arequest\x12#\n" +
-	"\rsession_alive\x18\x02 \x01(\bR\fsessionAlive\"t\n" +
+	"\rsession_alive\x18\x02 \x01(\bR\fsessionAlive\"\x95\x01\n" +
 	"\x14RegisterBrokerAnswer\x12!\n" +
 	"\fbroker_epoch\x18\x01 \x01(\x03R\vbrokerEpoch\x12\x14\n" +
 	"\x05clean\x18\x02 \x01(\bR\x05clean\x12#\n" +
-	"\rlost_replicas\x18\x03 \x01(\x05R\flostReplicas\"\x83\x01\n" +
+	"\rlost_replicas\x18\x03 \x01(\x05R\flostReplicas\x12\x1f\n" +
+	"\vrolled_back\x18\x04 \x01(\bR\n" +
+	"rolledBack\"\x83\x01\n" +
 	"\vFenceBroker\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
 	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\x124\n" +

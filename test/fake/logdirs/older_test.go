@@ -486,3 +486,29 @@ func TestAFailedDiskWithUnflushedRecordsReturnsAfterAnOlderCopy(t *testing.T) {
 		c.awaitEnd(n, 6)
 	})
 }
+
+// A copy of all directories is consistent in itself, so only the controller can recognize it.
+func TestANodeWarnsThatAllItsDirectoriesAreOlderCopies(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Nodes: 3, Drives: 1}, 1)
+		n := c.Nodes[2]
+		warned := func() bool { return strings.Contains(c.RecentLogs(), "older copy of its data") }
+		c.Must(n.Stop())
+		n.LoseDisk()
+		c.StartAll()
+		c.awaitHealthy()
+		c.Must(n.Stop())
+		revert, old := n.Backup(), n.Drive(disk1).Snapshot()
+		c.StartAll()
+		n.Kill()
+		c.StartAll()
+		if warned() {
+			t.Error("a disk replacement or a crash caused the warning")
+		}
+		c.Must(n.Stop())
+		revert()
+		old.Mount(disk1)
+		c.StartAll()
+		c.Await("the node warns", warned)
+	})
+}
