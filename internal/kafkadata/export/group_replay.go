@@ -101,6 +101,29 @@ func (k kafkaReplay) applyModern(key group.Key, tombstone bool) bool {
 	return true
 }
 
+// replayGroups loads a local replica into own, and as Kafka does. The conflicts include those of the compacted log, because the
+// export seals the active segment, and Kafka can compact it before it loads the groups.
+func (n *Node) replayGroups(p kraft.Partition, own *group.Machine) (kafkaReplay, error) {
+	whole := kafkaReplay{groups: map[string]*kafkaGroup{}, conflicts: map[string]bool{}}
+	remaining := map[string]int{} // the number of records, by key
+	_, err := n.walk(metadata.OffsetsTopic, p, func(r coordinator.Record) error {
+		remaining[string(r.Key)]++
+		return cmp.Or(whole.apply(r), own.Apply(r))
+	})
+	if err != nil {
+		return whole, err
+	}
+	compacted := kafkaReplay{groups: map[string]*kafkaGroup{}, conflicts: whole.conflicts}
+	_, err = n.walk(metadata.OffsetsTopic, p, func(r coordinator.Record) error {
+		remaining[string(r.Key)]--
+		if remaining[string(r.Key)] > 0 {
+			return nil
+		}
+		return compacted.apply(r)
+	})
+	return whole, err
+}
+
 // checkGroupReplay blocks on the groups that Kafka would not load as Chronik does. It also reads the followers, because each
 // replica compacts its own log.
 func (n *Node) checkGroupReplay(r *report, image *kraft.Image) {
@@ -109,8 +132,8 @@ func (n *Node) checkGroupReplay(r *report, image *kraft.Image) {
 	}
 	partitions := image.Topics[image.TopicIDs[metadata.OffsetsTopic]].Partitions
 	for _, index := range slices.Sorted(maps.Keys(partitions)) {
-		own, kafka := group.New(group.Options{}), kafkaReplay{groups: map[string]*kafkaGroup{}, conflicts: map[string]bool{}}
-		_, err := n.walk(metadata.OffsetsTopic, partitions[index], func(rec coordinator.Record) error { return cmp.Or(kafka.apply(rec), own.Apply(rec)) })
+		own := group.New(group.Options{})
+		kafka, err := n.replayGroups(partitions[index], own)
 		if err != nil {
 			r.block(metadata.OffsetsTopic, "Kafka could not load it: "+err.Error(), repairRemedy)
 			continue

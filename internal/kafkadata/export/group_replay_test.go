@@ -49,6 +49,7 @@ func TestGroupRecordsThatKafkaCannotReplayBlock(t *testing.T) {
 		"remaining assignment":           {"8 -5", fails},
 		"remaining target epoch":         {"3 6 -3", fails},
 		"compacted types":                {"1 -5 -19 3", fails},
+		"types before Kafka compacts":    {"1 3 -5 -6 -3 20 -20 -17 3", fails},
 		"late classic tombstone":         {"1 3 -2", hides},
 		"deleted group":                  {"1 2 -1 -2", ""},
 	} {
