@@ -290,7 +290,7 @@ func (p *Plan) checkLostMarkers() {
 	p.Findings = append(p.Findings, Finding{
 		Outcome: Changed, Subject: "open transactions",
 		Detail: "in " + examples(names) + ", a transaction has been open since before a leader election; if that election was unclean, " +
-			"the import can commit aborted records",
+			"the import may not find its outcome",
 		Remedy: "in that case, first run 'kafka-transactions.sh find-hanging', and abort them; see docs/migration/transactions.md",
 	})
 }

@@ -136,13 +136,16 @@ func markerRequest(img *metadata.Image, m *txn.Markers, partitions []markerTarge
 		ProducerId: m.Producer.ID, ProducerEpoch: int32(m.Producer.Epoch), Version2: m.Version2,
 		Kind: &txnv1.Request_WriteMarkers{WriteMarkers: &txnv1.WriteMarkers{Commit: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch}},
 	}
+	var aborted map[txn.Partition]int64
 	if at := m.Imported; at != nil {
-		req.GetWriteMarkers().Imported = &txnv1.Period{StartMillis: at.StartMillis, EndMillis: at.EndMillis}
+		aborted = at.AbortedMillis
+		req.GetWriteMarkers().Imported = &txnv1.Period{StartMillis: at.StartMillis, EndMillis: at.EndMillis, HistoryMillis: at.HistoryMillis}
 	}
 	for _, p := range partitions {
 		topic := img.TopicByName(p.Topic)
 		req.Partitions = append(req.Partitions, &txnv1.Partition{
 			TopicId: topic.ID[:], Index: p.Index, LeaderEpoch: topic.Partitions[p.Index].LeaderEpoch, Overrides: p.overrides,
+			AbortedMillis: aborted[p.Partition],
 		})
 	}
 	return req
@@ -165,7 +168,7 @@ func (t *Transactions) serveMarkers(ctx context.Context, req *txnv1.Request, err
 		}
 		marker, needed := marker, true
 		if period := req.GetWriteMarkers().GetImported(); period != nil && err == nil {
-			marker, needed, err = t.missingMarker(p, at.GetLeaderEpoch(), marker, period)
+			marker, needed, err = t.missingMarker(p, at, marker, period)
 		}
 		errs[i] = err
 		if err == nil && needed {

@@ -1,6 +1,7 @@
 package binding
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/txn"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 	txnv1 "github.com/chronik-stream/chronik/proto/txn/v1"
 )
@@ -39,36 +41,55 @@ func replayImported(ctx context.Context, p *replica.Partition, epoch int32, o re
 }
 
 // missingMarker returns the marker that a partition still needs for a transaction that Kafka has completed.
-func (t *Transactions) missingMarker(p *replica.Partition, leaderEpoch int32, m replica.Marker, period *txnv1.Period) (_ replica.Marker, needed bool, _ error) {
-	log, _, err := p.LeaderLog(leaderEpoch)
+func (t *Transactions) missingMarker(p *replica.Partition, at *txnv1.Partition, m replica.Marker, period *txnv1.Period) (_ replica.Marker, needed bool, _ error) {
+	log, _, err := p.LeaderLog(at.GetLeaderEpoch())
 	if err != nil {
 		return m, false, err
 	}
-	open, marker := log.ImportedTransaction(m.ProducerID)
-	switch {
+	epoch := m.ProducerEpoch // of the transaction's records
+	if m.Version2 {
+		epoch--
+	}
+	// Records of another transaction are aborted: their outcome is unknown, and the producer's next commit would cover them.
+	belong := true
+	switch open, marker := log.ImportedTransaction(m.ProducerID); {
 	case marker >= p.HighWatermark():
 		return m, false, unavailable("the producer's last marker is not committed yet")
-	case open == nil || open.Epoch > m.ProducerEpoch:
+	case open == nil || open.Epoch > epoch:
 		return m, false, nil
-	case belongs(open, m, period):
-	case open.LostTail && !m.Version2: // the outcome is unknown, and the producer's next commit would cover the records
-		m.Commit = false
-	default:
-		return m, false, nil
+	case open.Epoch < epoch || m.Version2:
+		belong = open.Epoch == epoch
+	case open.LastTimestamp > period.GetEndMillis(): // the transaction log may have lost its tail
+		if !open.LostTail {
+			return m, false, nil
+		}
+		belong = false
+	case m.Commit:
+		after := at.GetAbortedMillis()
+		if open.LostTail {
+			after = max(after, cmp.Or(period.GetHistoryMillis(), period.GetStartMillis())-1)
+		}
+		if belong, err = writtenAfter(log, open, after, period.GetEndMillis()); err != nil {
+			return m, false, err
+		}
 	}
-	t.o.Logger.Warn("writing missing marker of imported transaction", "topic", p.Topic, "partition", p.Index,
-		"producer_id", m.ProducerID, "commit", m.Commit)
+	msg := "writing missing marker of imported transaction"
+	if m.Commit && !belong {
+		msg, m.Commit = "aborting imported records whose marker was lost", false
+	}
+	t.o.Logger.Warn(msg, "topic", p.Topic, "partition", p.Index, "producer_id", m.ProducerID, "commit", m.Commit)
 	return m, true, nil
 }
 
-// belongs reports whether open records are those of the marker's transaction. They are a later one's if the
-// transaction log has lost its tail, and may be an earlier one's if the partition has. In version 1, only their
-// timestamp shows that.
-func belongs(open *producers.Unmarked, m replica.Marker, period *txnv1.Period) bool {
-	if m.Version2 {
-		return open.Epoch == m.ProducerEpoch-1
+// writtenAfter reports whether the log shows that open records were written after a time, or the time is 0. Their own
+// timestamps may be event times, so an earlier batch counts too: usually the previous marker, which has a broker's
+// time. A timestamp beyond latest proves nothing.
+func writtenAfter(log *storage.Log, open *producers.Unmarked, millis, latest int64) (bool, error) {
+	if millis == 0 || open.LastTimestamp > millis {
+		return true, nil
 	}
-	return open.LastTimestamp <= period.GetEndMillis() && (!open.LostTail || open.LastTimestamp >= period.GetStartMillis())
+	found, err := log.OffsetForTime(millis)
+	return err == nil && found.Offset >= 0 && found.Offset < open.FirstOffset && found.Timestamp <= latest, err
 }
 
 // checkRecords returns the error for the commit of an imported transaction, unless all partitions have records of it.
@@ -85,7 +106,8 @@ func (t *Transactions) checkRecords(ctx context.Context, of txn.Transaction, unc
 			return txn.ErrConcurrent
 		}
 		byLeader[p.Leader] = append(byLeader[p.Leader], &txnv1.Partition{
-			TopicId: topic.ID[:], Index: at.Index, LeaderEpoch: p.LeaderEpoch, MarkedMillis: unchecked.MarkedMillis[at],
+			TopicId: topic.ID[:], Index: at.Index, LeaderEpoch: p.LeaderEpoch,
+			MarkedMillis: unchecked.Previous[at].EndMillis, AbortedMillis: unchecked.Previous[at].AbortedMillis[at],
 		})
 	}
 	for leader, led := range byLeader {
@@ -125,7 +147,13 @@ func (t *Transactions) findRecords(ctx context.Context, req *txnv1.Request, at *
 		return txn.ErrNotInTransaction
 	}
 	open, _ := log.ImportedTransaction(req.GetProducerId())
-	if open == nil || !open.LostTail || at.GetMarkedMillis() == 0 {
+	if open == nil {
+		return nil
+	}
+	if ok, err := writtenAfter(log, open, at.GetAbortedMillis(), t.o.Clock.NowMillis()); !ok {
+		return cmp.Or(err, txn.ErrNotInTransaction)
+	}
+	if !open.LostTail || at.GetMarkedMillis() == 0 {
 		return nil
 	}
 	// If Kafka's part of the log ends before the previous marker was sent, the open records are an earlier transaction's.

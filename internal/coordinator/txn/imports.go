@@ -12,19 +12,28 @@ import (
 //     (KRaftMetadataCache.getPartitionLeaderEndpoint), which is common during a shutdown. So the machine resends the
 //     last marker of each partition before the producer may write there again.
 //   - An ongoing transaction may lack records, because Kafka does not flush. So its commit is checked.
+//
+// After an unclean election, a partition's open records may also be those of an earlier transaction. In version 1
+// they have the same epoch, so the leader needs the time of the last abort to decide whether a commit may cover them.
 
 // resendWindow is how long before Kafka's last record a transaction may have ended for its markers to be resent.
 const resendWindow = time.Hour
 
-// Period is the lifetime of a transaction.
-type Period struct{ StartMillis, EndMillis int64 }
+// Completed describes a transaction that Kafka has completed.
+type Completed struct {
+	StartMillis, EndMillis int64
+	// HistoryMillis is the time of the transactional id's first remaining record.
+	HistoryMillis int64
+	// AbortedMillis is when Kafka decided a partition's last abort with the same epoch, including this transaction.
+	AbortedMillis map[Partition]int64
+}
 
 // UncheckedError asks the caller to check that partitions have records of the transaction, and to repeat End with the
 // result. Clients never see it.
 type UncheckedError struct {
 	Partitions Partitions
-	// MarkedMillis is when Kafka sent a partition the marker of the previous transaction with the same epoch.
-	MarkedMillis map[Partition]int64
+	// Previous has each partition's previous transaction, if that had the same epoch.
+	Previous map[Partition]Completed
 }
 
 func (UncheckedError) Error() string { return "the records of an imported transaction must be checked" }
@@ -35,12 +44,20 @@ type ongoingImport struct {
 	unchecked   UncheckedError
 }
 
+// history is what Kafka's log shows of a transactional id.
+type history struct {
+	startMillis int64
+	// previous has the transactions of the same epoch that the open one follows.
+	previous map[Partition]Completed
+}
+
 // imports tracks Kafka's last transactions by transactional id. The zero value has none.
 type imports struct {
 	ongoing map[string]ongoingImport
 	// last has the latest completed transaction of each partition, while the log is loading.
 	last      map[string]map[Partition]*Markers
-	endMillis int64 // of Kafka's last record
+	histories map[string]*history // while the log is loading
+	endMillis int64               // of Kafka's last record
 	// resending has the markers that are being written, each with its cancel function.
 	resending map[string]map[*Markers]func()
 }
@@ -55,40 +72,53 @@ func (s *imports) apply(id string, before, md *Metadata, imported bool) {
 		maps.DeleteFunc(s.last[id], func(_ Partition, m *Markers) bool { return !m.Version2 })
 		return
 	}
-	marked := s.ongoing[id].unchecked.MarkedMillis
-	if marked == nil {
-		marked = map[Partition]int64{}
+	if s.last == nil {
+		s.ongoing, s.last, s.histories = map[string]ongoingImport{}, map[string]map[Partition]*Markers{}, map[string]*history{}
+	}
+	h := s.histories[id]
+	if h == nil {
+		h = &history{md.UpdateMillis, map[Partition]Completed{}}
+		s.histories[id], s.last[id] = h, map[Partition]*Markers{}
 	}
 	for _, p := range md.Partitions {
 		if m := s.last[id][p]; m != nil && !m.Version2 && m.Producer == md.Producer {
-			marked[p] = m.Imported.EndMillis
+			h.previous[p] = *m.Imported
 			delete(s.last[id], p)
 		}
-	}
-	if s.last == nil {
-		s.ongoing, s.last = map[string]ongoingImport{}, map[string]map[Partition]*Markers{}
 	}
 	s.endMillis = md.UpdateMillis
 	switch {
 	case md.State == Ongoing:
-		s.ongoing[id] = ongoingImport{md.StartMillis, UncheckedError{md.Partitions, marked}}
+		s.ongoing[id] = ongoingImport{md.StartMillis, UncheckedError{md.Partitions, h.previous}}
 	case before != nil && before.State.preparing() && !md.State.open(): // only the decision lists the partitions
-		m := &Markers{
-			ID: id, Producer: before.Producer, Commit: before.State == PrepareCommit, Version2: before.Version2,
-			Imported: &Period{before.StartMillis, md.UpdateMillis},
-		}
-		if s.last[id] == nil {
-			s.last[id] = map[Partition]*Markers{}
-		}
+		m := h.complete(id, before, md.UpdateMillis)
 		for _, p := range before.Partitions {
 			s.last[id][p] = m
 		}
 	}
 }
 
+// complete ends the open transaction, and returns its markers without their partitions.
+func (h *history) complete(id string, decision *Metadata, endMillis int64) *Markers {
+	commit, aborted := decision.State == PrepareCommit, map[Partition]int64{}
+	for _, p := range decision.Partitions {
+		if !commit {
+			aborted[p] = decision.UpdateMillis
+		} else if millis, ok := h.previous[p].AbortedMillis[p]; ok {
+			aborted[p] = millis
+		}
+	}
+	clear(h.previous)
+	return &Markers{
+		ID: id, Producer: decision.Producer, Commit: commit, Version2: decision.Version2,
+		Imported: &Completed{StartMillis: decision.StartMillis, EndMillis: endMillis, HistoryMillis: h.startMillis, AbortedMillis: aborted},
+	}
+}
+
 func (s *imports) forget(id string) {
 	delete(s.ongoing, id)
 	delete(s.last, id)
+	delete(s.histories, id)
 }
 
 // resend starts the markers of the loaded transactions.
@@ -106,7 +136,7 @@ func (s *imports) resend(coordinatorEpoch int32, write func(*Markers) (cancel fu
 			recent[m] = write(m)
 		}
 	}
-	s.last = nil
+	s.last, s.histories = nil, nil
 }
 
 func (s *imports) written(m *Markers) {

@@ -43,7 +43,7 @@ type Markers struct {
 	Version2   bool
 	Partitions Partitions
 	// Imported is set if Kafka has completed the transaction. Only the markers that are missing are written.
-	Imported *Period
+	Imported *Completed
 	// Earlier are imported markers that must be written first.
 	Earlier []*Markers
 }

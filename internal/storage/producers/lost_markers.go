@@ -53,6 +53,7 @@ func (s *State) checkLostMarker(p *producer, b record.Batch, rules Rules) error 
 // Unmarked describes the records of a producer that no marker follows.
 type Unmarked struct {
 	Epoch         int16
+	FirstOffset   int64
 	LastTimestamp int64
 	// LostTail is set if the log may have lost batches after the first of them.
 	LostTail bool
@@ -66,7 +67,7 @@ func (s *State) UnmarkedBelow(id, offset int64) (open *Unmarked, marker int64) {
 		return nil, -1
 	}
 	if p.txnStart >= 0 && p.txnStart < offset {
-		open = &Unmarked{Epoch: p.epoch, LastTimestamp: p.lastTimestamp, LostTail: p.txnStart < s.lostFrom}
+		open = &Unmarked{Epoch: p.epoch, FirstOffset: p.txnStart, LastTimestamp: p.lastTimestamp, LostTail: p.txnStart < s.lostFrom}
 	}
 	return open, p.marker
 }

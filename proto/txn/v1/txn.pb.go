@@ -339,7 +339,10 @@ type Partition struct {
 	// epoch is therefore not a successor's, and does not fence this marker.
 	Overrides int32 `protobuf:"varint,4,opt,name=overrides,proto3" json:"overrides,omitempty"`
 	// Only for FindRecords: when Kafka sent the marker of the previous transaction with this producer epoch, or 0.
-	MarkedMillis  int64 `protobuf:"varint,5,opt,name=marked_millis,json=markedMillis,proto3" json:"marked_millis,omitempty"`
+	MarkedMillis int64 `protobuf:"varint,5,opt,name=marked_millis,json=markedMillis,proto3" json:"marked_millis,omitempty"`
+	// Only for FindRecords and imported markers: when Kafka decided the last abort in this partition with this producer
+	// epoch, or 0.
+	AbortedMillis int64 `protobuf:"varint,6,opt,name=aborted_millis,json=abortedMillis,proto3" json:"aborted_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -405,6 +408,13 @@ func (x *Partition) GetOverrides() int32 {
 func (x *Partition) GetMarkedMillis() int64 {
 	if x != nil {
 		return x.MarkedMillis
+	}
+	return 0
+}
+
+func (x *Partition) GetAbortedMillis() int64 {
+	if x != nil {
+		return x.AbortedMillis
 	}
 	return 0
 }
@@ -520,9 +530,11 @@ func (x *WriteMarkers) GetImported() *Period {
 
 // Period is the lifetime of a transaction, by its coordinator's clock.
 type Period struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	StartMillis   int64                  `protobuf:"varint,1,opt,name=start_millis,json=startMillis,proto3" json:"start_millis,omitempty"`
-	EndMillis     int64                  `protobuf:"varint,2,opt,name=end_millis,json=endMillis,proto3" json:"end_millis,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	StartMillis int64                  `protobuf:"varint,1,opt,name=start_millis,json=startMillis,proto3" json:"start_millis,omitempty"`
+	EndMillis   int64                  `protobuf:"varint,2,opt,name=end_millis,json=endMillis,proto3" json:"end_millis,omitempty"`
+	// The time of the transactional ID's first remaining record. Compaction may have removed earlier aborts.
+	HistoryMillis int64 `protobuf:"varint,3,opt,name=history_millis,json=historyMillis,proto3" json:"history_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -567,6 +579,13 @@ func (x *Period) GetStartMillis() int64 {
 func (x *Period) GetEndMillis() int64 {
 	if x != nil {
 		return x.EndMillis
+	}
+	return 0
+}
+
+func (x *Period) GetHistoryMillis() int64 {
+	if x != nil {
+		return x.HistoryMillis
 	}
 	return 0
 }
@@ -746,23 +765,25 @@ const file_chronik_txn_v1_txn_proto_rawDesc = "" +
 	"\x06verify\x18\x06 \x01(\v2\x16.chronik.txn.v1.VerifyH\x00R\x06verify\x12C\n" +
 	"\rwrite_markers\x18\a \x01(\v2\x1c.chronik.txn.v1.WriteMarkersH\x00R\fwriteMarkers\x12@\n" +
 	"\ffind_records\x18\b \x01(\v2\x1b.chronik.txn.v1.FindRecordsH\x00R\vfindRecordsB\x06\n" +
-	"\x04kind\"\xa2\x01\n" +
+	"\x04kind\"\xc9\x01\n" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
 	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\x12\x1c\n" +
 	"\toverrides\x18\x04 \x01(\x05R\toverrides\x12#\n" +
-	"\rmarked_millis\x18\x05 \x01(\x03R\fmarkedMillis\"3\n" +
+	"\rmarked_millis\x18\x05 \x01(\x03R\fmarkedMillis\x12%\n" +
+	"\x0eaborted_millis\x18\x06 \x01(\x03R\rabortedMillis\"3\n" +
 	"\x06Verify\x12)\n" +
 	"\x10transactional_id\x18\x01 \x01(\fR\x0ftransactionalId\"\x87\x01\n" +
 	"\fWriteMarkers\x12\x16\n" +
 	"\x06commit\x18\x01 \x01(\bR\x06commit\x12+\n" +
 	"\x11coordinator_epoch\x18\x02 \x01(\x05R\x10coordinatorEpoch\x122\n" +
-	"\bimported\x18\x03 \x01(\v2\x16.chronik.txn.v1.PeriodR\bimported\"J\n" +
+	"\bimported\x18\x03 \x01(\v2\x16.chronik.txn.v1.PeriodR\bimported\"q\n" +
 	"\x06Period\x12!\n" +
 	"\fstart_millis\x18\x01 \x01(\x03R\vstartMillis\x12\x1d\n" +
 	"\n" +
-	"end_millis\x18\x02 \x01(\x03R\tendMillis\"\r\n" +
+	"end_millis\x18\x02 \x01(\x03R\tendMillis\x12%\n" +
+	"\x0ehistory_millis\x18\x03 \x01(\x03R\rhistoryMillis\"\r\n" +
 	"\vFindRecords\"L\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x120\n" +

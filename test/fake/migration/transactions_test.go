@@ -22,7 +22,7 @@ import (
 )
 
 // history is what a transactional producer does in its own topic, one step per character: a letter is a record, "+"
-// commits, and "-" aborts.
+// commits, "-" aborts, and "^" restarts the producer on Kafka.
 type history struct {
 	name string
 	// onKafka are the acknowledged steps. The partition lacks the last lost of them, and the coordinator the last forgotten.
@@ -44,25 +44,37 @@ var anyShutdown = []history{
 	{name: "skipped-commit", onKafka: "a-b+", lost: 1, onChronik: "c-", want: "b"},
 	{name: "skipped-abort", onKafka: "a+b-", lost: 1, onChronik: "c+", want: "ac"},
 	{name: "skipped-idle", onKafka: "a+", lost: 1, want: "a"},
+	{name: "skipped-event-time", onKafka: "a+b-c+", lost: 1, want: "ac", age: time.Minute},
+	{name: "event-time-after-abort", onKafka: "a-b", onChronik: "+", want: "b", age: time.Minute},
+
+	// If the replicas have caught up since an unclean election, Kafka's metadata has no sign of these losses.
+	{name: "lost-abort", onKafka: "a-b", lost: 2, onChronik: "+", want: "?"},
+	{name: "lost-next", onKafka: "a+b-c+", lost: 3, want: "a"},
+	{name: "lost-event-time", onKafka: "a+b-c+d+", lost: 5, want: "a", age: time.Minute},
+	{name: "lost-restart", onKafka: "a-^b+", lost: 3},
 }
 
 var powerLoss = []history{
 	{name: "lost-all", onKafka: "a+b", lost: 1, onChronik: "+", want: "a?"},
 	{name: "lost-some", onKafka: "a+bc", lost: 1, onChronik: "d+", want: "a?"},
 	{name: "lost-producer", onKafka: "a", lost: 1, onChronik: "b+", want: "?"},
-	{name: "lost-abort", onKafka: "a-b", lost: 2, onChronik: "+", want: "?"},
-	{name: "lost-two", onKafka: "a-b+", lost: 3, onChronik: "c+", want: "?"},
 }
 
 // In version 2, these records keep the transaction open until the producer's next abort in the partition.
 var lostState = history{name: "lost-state", onKafka: "a+b", forgotten: 1, want: "a", onChronik: "c-"}
+
+// In version 1, the next write follows a gap in the sequence.
+var lostTwo = map[int]history{
+	1: {name: "lost-two", onKafka: "a-b+", lost: 3, onChronik: "c+", want: "?"},
+	2: {name: "lost-two", onKafka: "a-b+", lost: 3, onChronik: "c+", want: "c"},
+}
 
 func TestTransactions(t *testing.T) {
 	for shutdown, histories := range map[string][]history{"clean": anyShutdown, "killed": slices.Concat(anyShutdown, powerLoss)} {
 		for _, version := range []int{1, 2} {
 			t.Run(fmt.Sprint(shutdown, "/version", version), func(t *testing.T) {
 				run(t, combined, func(r *rig) {
-					histories := slices.Clone(histories)
+					histories := append(slices.Clone(histories), lostTwo[version])
 					if shutdown == "killed" && version == 1 {
 						histories = append(histories, lostState)
 					}
@@ -161,6 +173,11 @@ func (p *producer) runOnKafka() (data, states []record.Batch) {
 	data = append(data, p.r.plainBatch(nil, nil))
 	for _, step := range []byte(p.onKafka) {
 		time.Sleep(time.Millisecond)
+		if step == '^' {
+			p.Epoch, p.sequence = p.Epoch+1, 0
+			enter(txn.Empty)
+			continue
+		}
 		ending, ends := map[byte][2]txn.State{'+': {txn.PrepareCommit, txn.CompleteCommit}, '-': {txn.PrepareAbort, txn.CompleteAbort}}[step]
 		if ends {
 			p.ended()
@@ -223,7 +240,7 @@ func (p *producer) resume() {
 	if got+rejected != p.want || ctx.Err() != nil {
 		r.T.Errorf("%s: got %q (error: %v), want %q", p.name, got+rejected, ctx.Err(), p.want)
 	}
-	if want := int64(1 + len(p.onKafka)); p.onChronik == "" && last.Offset != want {
+	if want := int64(1 + len(p.onKafka)); p.onChronik == "" && p.lost <= 1 && last.Offset != want {
 		r.T.Errorf("%s: the log ends at offset %d, want %d", p.name, last.Offset, want)
 	}
 }
