@@ -38,9 +38,6 @@ type Env struct {
 	// Absent is the set of absent brokers: they are still unfenced in the image, but their heartbeats have
 	// stopped arriving, so they may be dead.
 	Absent map[int32]bool
-	// Alive reports whether a broker's latest heartbeats have arrived. That is more than not being Absent, because a
-	// new controller gives every broker time to reach it. If Alive is nil, no broker is known to be alive.
-	Alive func(broker int32) bool
 	// Features are the features that the controller supports; nil stands for metadata.SupportedFeatures.
 	Features []metadata.FeatureRange
 	// Limits bound one decision. A zero field means the value in DefaultLimits.

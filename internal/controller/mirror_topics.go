@@ -178,11 +178,14 @@ func (d *decision) phaseRecords(topic metadata.ID, p *metadata.Partition, state 
 	n := *p
 	n.LeaderEpoch, n.PartitionEpoch = max(p.LeaderEpoch+1, minEpoch), p.PartitionEpoch+1
 	state.TruncatedEpoch = p.Mirror().GetTruncatedEpoch()
+	state.Stamps, state.Stamp = false, p.Mirror().GetStamp()
 	if state.GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
-		state.TruncatedEpoch = n.LeaderEpoch
+		state.TruncatedEpoch, state.Stamps = n.LeaderEpoch, d.img.FeatureLevel(metadata.MirrorVersion) >= metadata.LevelStandby
 		// Clear the producer barrier, the offset below which the log keeps no producer state. After the
 		// truncation, the barrier could lie above the start of the source's open transactions.
 		n.Barrier = metadata.ProducerBarrier{}
+	} else if p.Mirror().GetStamps() {
+		state.Stamp = state.GetTruncatedEpoch()
 	}
 	return []*metadata.Record{d.changeRecord(topic, p, n), metadata.MirrorPartitionRecord(topic, p.Index, state)}
 }

@@ -378,24 +378,7 @@ func (d *decision) election(t *metadata.Topic, p *metadata.Partition) election {
 // the entry.
 func (d *decision) elect(t *metadata.Topic, p *metadata.Partition) bool {
 	n, changed := d.election(t, p).next(p)
-	if i := d.outdatedReplica(&n); i >= 0 {
-		// Without a directory the replica counts as new, so its broker discards the log. The new leader epoch makes
-		// the leader forget how far that log had reached.
-		n.Directories = slices.Clone(n.Directories)
-		n.Directories[i] = metadata.ID{}
-		n.LeaderEpoch, n.PartitionEpoch, changed = p.LeaderEpoch+1, p.PartitionEpoch+1, true
-	}
 	return !changed || d.change(t, p, &n)
-}
-
-// outdatedReplica returns the index of a replica that must be copied again, or -1. An older copy of a directory may
-// predate a failback, undo or resync. Leader epochs would not reveal its discarded records, because the mirror's
-// source may have used the same epochs for others. Without a live leader the log is kept, because it may be the last one.
-func (d *decision) outdatedReplica(p *metadata.Partition) int {
-	if len(d.rolledBack) == 0 || p.Mirror().GetTruncatedEpoch() == 0 || d.env.Alive == nil || !d.env.Alive(p.Leader) {
-		return -1
-	}
-	return slices.IndexFunc(p.Directories, func(dir metadata.ID) bool { return slices.Contains(d.rolledBack, dir) })
 }
 
 // change emits the record that turns p into n. It returns false if the entry is full.

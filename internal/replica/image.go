@@ -74,7 +74,7 @@ func (m *Manager) updatePartition(n *Notifications, t *metadata.Topic, part *met
 	}
 	switch {
 	case p == nil:
-	case m.outdatesLog(part, directory) && p.predates(part):
+	case p.view.Load().epoch < part.Mirror().GetTruncatedEpoch() && m.outdatesLog(part, directory):
 		m.removePartition(n, p, ErrNotLeader, part.Leader, part.LeaderEpoch)
 	default:
 		p.update(n, part, directory, changed)

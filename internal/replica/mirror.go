@@ -184,6 +184,7 @@ func (p *Partition) Truncated(epoch int32) Truncation {
 func (m *Manager) truncateForFailback(partitions ...*Partition) {
 	var cuts []storage.Truncation
 	var outcomes []Truncation
+	var states []*clusterv1.MirrorPartition
 	var of []*Partition
 	for _, p := range partitions {
 		p.mu.Lock()
@@ -201,7 +202,7 @@ func (m *Manager) truncateForFailback(partitions ...*Partition) {
 			}
 			cut, outcome := m.failbackCut(log, &w)
 			cuts = append(cuts, cut)
-			outcomes = append(outcomes, outcome)
+			outcomes, states = append(outcomes, outcome), append(states, w.state.Mirror())
 			of = append(of, p)
 		}
 	}
@@ -211,6 +212,9 @@ func (m *Manager) truncateForFailback(partitions ...*Partition) {
 	m.dirs.TruncateTo(cuts)
 	for i, cut := range cuts {
 		p := of[i]
+		if cut.Err == nil && states[i].GetStamps() {
+			cut.Err = cut.Log.SetStamp(states[i].GetTruncatedEpoch())
+		}
 		if cut.Err != nil {
 			err := fmt.Errorf("cannot truncate %s-%d for a failback: %w", p.Topic, p.Index, cut.Err)
 			m.opts.Logger.Error("partition is offline", "topic", p.Topic, "partition", p.Index, "error", err)
@@ -287,8 +291,7 @@ func (m *Manager) FormerlyCompacted() (partitions []*Partition) {
 // outdatesLog reports whether a new replica of a mirrored partition must not use a log that it finds. After the
 // deletion of a topic, a mirror can create it again with the same ID, and a broker may have missed both steps. The
 // new topic starts with a truncation to offset 0, which does not reach the replicas that are added later. These
-// cannot be elected yet, so they have nothing to lose. The controller also makes a replica new if its directory is an
-// older copy.
+// cannot be elected yet, so they have nothing to lose.
 func (m *Manager) outdatesLog(part *metadata.Partition, directory metadata.ID) bool {
 	switch {
 	case created(directory) || part.Mirror().GetTruncatedEpoch() == 0:
@@ -299,9 +302,18 @@ func (m *Manager) outdatesLog(part *metadata.Partition, directory metadata.ID) b
 	return !slices.Contains(part.ISR, m.opts.NodeID) && !slices.Contains(part.ELR, m.opts.NodeID)
 }
 
-// predates reports whether p belongs to an earlier replica than this broker's new one in part.
-func (p *Partition) predates(part *metadata.Partition) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.want.epoch < part.Mirror().GetTruncatedEpoch() || created(p.want.directory)
+// checkStamp takes a log offline that has missed a truncation, such as one from a disk snapshot. Leader epochs may not reveal
+// its discarded records. That log is stamped too, so that it serves again if the operator accepts it with repair-log.
+func checkStamp(log *storage.Log, stamp int32) error {
+	if log.Stamp() >= stamp {
+		return nil
+	}
+	if log.End() > 0 {
+		const reason = "it predates a failback, undo or resync of the topic, so it may lack later records, and may have discarded ones, " +
+			"which repair-log would keep; if the topic is still mirrored, deleting it here copies it again"
+		if err := log.MarkIncomplete(reason, storage.MissingTail{Open: true}); err != nil {
+			return err
+		}
+	}
+	return errors.Join(log.SetStamp(stamp), log.Err())
 }

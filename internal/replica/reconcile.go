@@ -245,6 +245,11 @@ func (m *Manager) reconcile(p *Partition) {
 
 // serve makes a partition whose log is open lead or follow.
 func (m *Manager) serve(p *Partition, w want, log *storage.Log) {
+	if err := checkStamp(log, w.state.Mirror().GetStamp()); err != nil {
+		m.opts.Logger.Error("partition is offline", "topic", p.Topic, "partition", p.Index, "error", err)
+		p.fail(err)
+		return
+	}
 	log.SetReplicated(len(w.state.Replicas) > 1)
 	log.SetProducerBarrier(storage.ProducerBarrier(w.state.Barrier))
 	log.SetOwnEpoch(w.state.Mirror().GetOwnEpoch())

@@ -78,7 +78,7 @@ func (d *Directory) abandonTail(l *Log) error {
 	return clearIncomplete(d.fs, l.dirPath())
 }
 
-// MarkIncomplete durably takes a log offline that was just recovered, because it is known to be outdated.
+// MarkIncomplete durably takes a log offline, because it is known to be outdated.
 func (l *Log) MarkIncomplete(reason string, lost MissingTail) error {
 	text := reason + missingTailPrefix + fmt.Sprintf(missingTailFormat, lost.End, lost.Open)
 	if err := l.dir.reserve.Room(func() error { return markIncomplete(l.dir.fs, l.dirPath(), text) }); err != nil {

@@ -70,6 +70,7 @@ type Log struct {
 	}
 
 	importedEnd atomic.Int64 // Kafka may have written the segments below it; see imported.go
+	stamp       atomic.Int32 // see stamp.go
 
 	health struct {
 		failure      atomic.Pointer[FailedError]

@@ -18,6 +18,7 @@ const (
 	timeIndexSuffix = ".timeindex"
 	txnIndexSuffix  = ".txnindex"
 	snapshotSuffix  = ".snapshot"
+	stampSuffix     = ".stamp"
 	deletedSuffix   = ".deleted" // a file of a segment that was deleted, to be unlinked
 	cleanedSuffix   = ".cleaned" // a replacement segment that compaction or a repair is writing
 	swapSuffix      = ".swap"    // a complete replacement segment that is about to be renamed into place
@@ -93,7 +94,7 @@ func ownName(name string) bool {
 			break
 		}
 	}
-	for _, suffix := range []string{logSuffix, indexSuffix, timeIndexSuffix, txnIndexSuffix, snapshotSuffix} {
+	for _, suffix := range []string{logSuffix, indexSuffix, timeIndexSuffix, txnIndexSuffix, snapshotSuffix, stampSuffix} {
 		if _, ok := parseOffsetName(name, suffix); ok {
 			return true
 		}

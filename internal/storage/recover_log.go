@@ -204,6 +204,9 @@ func (r *recovery) list() (there bool, err error) {
 		if base, ok := parseOffsetName(name, txnIndexSuffix); ok {
 			r.aborts.files = append(r.aborts.files, base)
 		}
+		if epoch, ok := parseOffsetName(name, stampSuffix); ok {
+			r.log.stamp.Store(max(r.log.Stamp(), int32(epoch)))
+		}
 		r.aborts.described = r.aborts.described || name == txnCheckpointName
 		r.marked = r.marked || name == incompleteName
 		r.hasEpochs = r.hasEpochs || name == epochsName

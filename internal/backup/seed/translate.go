@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -205,13 +207,12 @@ func (t *translator) partition(topic *metadata.Topic, from *metadata.Partition, 
 }
 
 // withReplicas returns the mirror state of a partition on other brokers. Each of them must confirm a pending truncation.
+// A backup has no stamps.
 func withReplicas(state *clusterv1.MirrorPartition, replicas []int32) *clusterv1.MirrorPartition {
-	if state.GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
-		return state
+	state = proto.CloneOf(state)
+	state.Stamp = 0
+	if state.GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
+		state.Unconfirmed = replicas
 	}
-	return &clusterv1.MirrorPartition{
-		Phase: state.GetPhase(), Point: state.GetPoint(), TruncatedEpoch: state.GetTruncatedEpoch(), TierLimit: state.TierLimit,
-		Failback:    state.GetFailback(),
-		Unconfirmed: replicas,
-	}
+	return state
 }

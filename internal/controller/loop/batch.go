@@ -44,7 +44,7 @@ func (l *Loop) gather(lead *leadership) *batch {
 	b := &batch{}
 	draft := metadata.NewDraft(lead.log.Image())
 	env := l.env()
-	env.Absent, env.Alive = l.absent(draft.Image()), l.sessions.alive
+	env.Absent = l.absent(draft.Image())
 	if j := l.queue.popPostponed(); j != nil {
 		l.decide(lead, b, draft, env, j) // always fits, because the batch is empty
 	}

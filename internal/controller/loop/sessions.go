@@ -308,22 +308,9 @@ func (s *sessions) otherProcessAlive(req *clusterv1.RegisterRequest) bool {
 	}
 	now := time.Now()
 	if s.lead != nil && s.sharesDirectory(req) {
-		return s.beating(sess, now)
+		return now.Sub(sess.heard) < 2*s.opts.Beat+s.opts.Beat/2
 	}
 	return now.Before(sess.expires)
-}
-
-// beating reports whether a session has missed fewer than two heartbeats.
-func (s *sessions) beating(sess *session, now time.Time) bool {
-	return now.Sub(sess.heard) < 2*s.opts.Beat+s.opts.Beat/2
-}
-
-// alive implements controller.Env.Alive.
-func (s *sessions) alive(broker int32) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	sess := s.byBroker[broker]
-	return sess != nil && s.beating(sess, time.Now())
 }
 
 func (s *sessions) sharesDirectory(req *clusterv1.RegisterRequest) bool {

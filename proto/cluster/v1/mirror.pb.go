@@ -854,7 +854,11 @@ type MirrorPartition struct {
 	// logs, and the leader drops the objects that end above this offset. From chronik.mirror.version 2 on.
 	TierLimit *int64 `protobuf:"varint,150,opt,name=tier_limit,json=tierLimit,proto3,oneof" json:"tier_limit,omitempty"`
 	// TRUNCATING: the other cluster has taken over, so this is not an undo. From chronik.mirror.version 2 on.
-	Failback      bool `protobuf:"varint,151,opt,name=failback,proto3" json:"failback,omitempty"`
+	Failback bool `protobuf:"varint,151,opt,name=failback,proto3" json:"failback,omitempty"`
+	// TRUNCATING: the replicas stamp their logs with truncated_epoch. From chronik.mirror.version 2 on.
+	Stamps bool `protobuf:"varint,152,opt,name=stamps,proto3" json:"stamps,omitempty"`
+	// The stamp of the last such truncation that has ended, or 0. A log with a lower stamp may have discarded records.
+	Stamp         int32 `protobuf:"varint,153,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -957,6 +961,20 @@ func (x *MirrorPartition) GetFailback() bool {
 		return x.Failback
 	}
 	return false
+}
+
+func (x *MirrorPartition) GetStamps() bool {
+	if x != nil {
+		return x.Stamps
+	}
+	return false
+}
+
+func (x *MirrorPartition) GetStamp() int32 {
+	if x != nil {
+		return x.Stamp
+	}
+	return 0
 }
 
 // PutMirror creates a mirror, or replaces the selection and the rate limit of an existing one.
@@ -2133,7 +2151,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12%\n" +
 	"\x0eproducer_epoch\x18\x02 \x01(\x05R\rproducerEpoch\x12!\n" +
-	"\ffirst_offset\x18\x03 \x01(\x03R\vfirstOffset\"\xdf\x03\n" +
+	"\ffirst_offset\x18\x03 \x01(\x03R\vfirstOffset\"\x8f\x04\n" +
 	"\x0fMirrorPartition\x125\n" +
 	"\x05phase\x18\x01 \x01(\x0e2\x1f.chronik.cluster.v1.MirrorPhaseR\x05phase\x12>\n" +
 	"\bprogress\x18\x02 \x01(\v2\".chronik.cluster.v1.MirrorProgressR\bprogress\x125\n" +
@@ -2145,7 +2163,9 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x0ftruncated_epoch\x18\x8c\x01 \x01(\x05R\x0etruncatedEpoch\x12#\n" +
 	"\n" +
 	"tier_limit\x18\x96\x01 \x01(\x03H\x00R\ttierLimit\x88\x01\x01\x12\x1b\n" +
-	"\bfailback\x18\x97\x01 \x01(\bR\bfailbackB\r\n" +
+	"\bfailback\x18\x97\x01 \x01(\bR\bfailback\x12\x17\n" +
+	"\x06stamps\x18\x98\x01 \x01(\bR\x06stamps\x12\x15\n" +
+	"\x05stamp\x18\x99\x01 \x01(\x05R\x05stampB\r\n" +
 	"\v_tier_limit\"W\n" +
 	"\tPutMirror\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12\x16\n" +

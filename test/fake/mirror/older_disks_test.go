@@ -1,15 +1,15 @@
 package mirror_test
 
 import (
-	"fmt"
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
-	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -34,6 +34,16 @@ func (c *cluster) snapshotNode(n *testcluster.Node) (revert func()) {
 	}
 }
 
+// snapshotRunning is snapshotNode for a copy that the controller cannot recognize, because the node crashes in the same run.
+func (c *cluster) snapshotRunning(n *testcluster.Node) (revert func()) {
+	older := n.Snapshot()
+	return func() {
+		n.Kill()
+		n.Restore(older)
+		c.StartNodes(n)
+	}
+}
+
 // snapshotDrive copies a node's second disk, and returns a function that mounts the copy while the node runs.
 func (c *cluster) snapshotDrive(n *testcluster.Node) (revert func()) {
 	path := testcluster.DrivePath(1)
@@ -45,40 +55,14 @@ func (c *cluster) snapshotDrive(n *testcluster.Node) (revert func()) {
 	}
 }
 
-// A snapshot of a running node is not recognized after a crash, so the leader epochs must reveal these records.
-func TestADiskSnapshotDoesNotReviveADrill(t *testing.T) {
-	testcluster.RunLong(t, func(t *testing.T) {
-		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3})
-		src.CreateTopic("t", 1, -1)
-		src.Produce("t", 0, "shared")
-		dst.mirrorAll()
-		awaitCopied(src, dst, "t")
-		dst.failOver("t")
-		dst.ProduceWith(dst.NewClient(), "t", 0, "drill")
-		awaitCopied(dst, dst, "t")
-		n := dst.replicaOf("t", 1)
-		dst.Must(n.Stop()) // stores a high watermark above the drill's record
-		dst.StartNodes(n)
-		older := n.Snapshot()
-		_, err := dst.undo(true)
-		dst.Must(err)
-		src.Produce("t", 0, "real")
-		awaitCopied(src, dst, "t")
-
-		n.Kill()
-		n.Restore(older)
-		dst.StartNodes(n)
-		awaitCopied(src, dst, "t")
-	})
-}
-
 // The old and the new record have the same offset and leader epoch.
 func TestADiskSnapshotDoesNotUndoAResync(t *testing.T) {
 	for name, c := range map[string]struct {
 		options  testcluster.Options
 		snapshot func(*cluster, *testcluster.Node) func()
 	}{
-		"of a node": {testcluster.Options{Nodes: 3}, (*cluster).snapshotNode},
+		"of a node":         {testcluster.Options{Nodes: 3}, (*cluster).snapshotNode},
+		"of a running node": {testcluster.Options{Nodes: 3}, (*cluster).snapshotRunning},
 		"of one disk": {
 			testcluster.Options{Nodes: 3, Drives: 1, Properties: map[string]string{"cordoned.log.dirs": testcluster.DrivePath(0)}},
 			(*cluster).snapshotDrive,
@@ -137,7 +121,7 @@ func TestADiskSnapshotKeepsTheLastLogOfAPartition(t *testing.T) {
 	})
 }
 
-func TestADiskSnapshotOfTheOnlyReplicaIsNamedAsACause(t *testing.T) {
+func TestADiskSnapshotOfTheOnlyReplicaNeedsConsent(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3, Properties: map[string]string{"default.replication.factor": "1"}})
 		src.CreateTopic("t", 1, -1)
@@ -152,15 +136,26 @@ func TestADiskSnapshotOfTheOnlyReplicaIsNamedAsACause(t *testing.T) {
 		dst.Must(err)
 		src.Produce("t", 0, "real")
 		awaitCopied(src, dst, "t")
+		dst.failOver("t")
 
 		revert()
-		dst.setSource(mirrorName, src) // the snapshot lacks the unsynced file
-		wait.For(t, "the advice", func() error {
-			described, err := mirrors.Describe(dst.Ctx, dst.Kafka, mirrorName)
-			if err == nil && !strings.Contains(described.String(), "delete the topic here") {
-				return fmt.Errorf("the description is %v", described)
-			}
-			return err
-		})
+		n := dst.replicaOf("t", 0)
+		for range 2 {
+			dst.Await("the log is offline", func() bool {
+				p, err := n.Node().Replicas().ByName([]byte("t"), 0)
+				return err == nil && errors.Is(p.CheckWritable(), storage.ErrIncomplete)
+			})
+			dst.Must(n.Stop())
+			dst.StartNodes(n)
+		}
+
+		dst.Must(n.Stop())
+		found, err := storage.FindCorruptLogs(n.Files(), testcluster.DataDir)
+		if err != nil || len(found) != 1 || !strings.Contains(found[0].Reason.Error(), "discarded") {
+			t.Fatalf("repair-log finds %v (%v)", found, err)
+		}
+		dst.Must(found[0].Repair(n.Files(), testcluster.DataDir))
+		dst.StartNodes(n)
+		dst.expectCommitted("t", "shared", "drill")
 	})
 }
