@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
+	"github.com/chronik-stream/chronik/internal/coordinator/group/membership"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/streams"
 )
 
@@ -38,4 +39,15 @@ func TestAnImportedStreamsGroupKeepsItsEpoch(t *testing.T) {
 	r.view.setTopic("log", 6)
 	r.reload(nil)
 	r.want(r.stream(10, threads...), "[3+3 3+3]")
+}
+
+func TestAnImportedMemberMayAwaitItsFirstAssignment(t *testing.T) {
+	r := newStreamsRig(t)
+	r.stream(5, r.thread("a", "p"))
+	s := r.m.streamsGroup("g")
+	waiting := membership.Current[streams.Role]{Epoch: 1}
+	r.log = append(r.log, s.record(streams.KeyTargetEpoch, "", nil), s.record(streams.KeyTarget, "a", nil),
+		s.record(streams.KeyCurrent, "a", s.format.encodeCurrent(&waiting)))
+	r.reload(nil)
+	r.want(r.m.streamsGroup("g").Len(), "1")
 }

@@ -120,7 +120,7 @@ func (r *roster[K, S]) start(now coordinator.Now) coordinator.Result {
 		res.Then = append(res.Then, r.settle)
 		return res
 	}
-	if r.Len() > 0 || r.TargetEpoch != 0 { // Kafka writes no target epoch for a group that has never had members
+	if len(broken) > 0 || r.TargetEpoch != 0 { // Kafka writes no target epoch before a group's first assignment
 		r.m.o.Logger.Warn("repairing group with inconsistent records", "group", r.id, "removed_members", broken)
 	}
 	if r.TargetEpoch <= 0 {

@@ -208,12 +208,13 @@ func (g *Group[K, S]) update(id string, change func(*Member[K, S])) {
 }
 
 // Inconsistent returns the sorted ids of the members that no complete log can produce: those that lack a part, are
-// ahead of the target epoch, or share an instance id or an exclusive partition.
+// ahead of the target epoch, or share an instance id or an exclusive partition. In Kafka, the target epoch is 1
+// before it has a record.
 func (g *Group[K, S]) Inconsistent(exclusive func(K) bool) []string {
 	var ids []string
 	for id, mb := range g.members {
 		if mb.Profile == nil || mb.Current == nil || mb.Target == nil && len(mb.Current.Assigned) > 0 ||
-			mb.Current.Epoch > g.TargetEpoch || len(g.static.ids[mb.Profile.InstanceID]) > 1 {
+			mb.Current.Epoch > max(g.TargetEpoch, 1) || len(g.static.ids[mb.Profile.InstanceID]) > 1 {
 			ids = append(ids, id)
 		}
 	}
