@@ -330,7 +330,8 @@ func (n *Node) checkMetadataDir(r *report) error {
 		return nil
 	}
 	if err == nil && !hasDirectoryID(p, n.Directory) {
-		r.block(n.dirs.Metadata, "it belongs to another node", "set metadata.log.dir to this node's directory, or to an empty one")
+		r.block(n.dirs.Metadata, "it belongs to another node, or has the identity from a start of this node without its disk",
+			"set metadata.log.dir to this node's directory, or to an empty one")
 	}
 	return err
 }
