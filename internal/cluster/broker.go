@@ -65,6 +65,10 @@ func (c *Cluster) Register(ctx context.Context, b Broker) (epoch int64, err erro
 		return 0, fatalf(ReasonUnwanted, "the controller runs a release without process.roles; remove that property until all nodes "+
 			"are upgraded and 'chronik-server cluster upgrade' has run")
 	}
+	// A new metadata directory has no record of the last shutdown, so the intact directories beside it count as older too.
+	if epochs := req.GetDirectoryEpochs(); r.GetRolledBack() && len(epochs) > 0 && epochs[0] != 0 {
+		c.noteOlderCopy()
+	}
 	// The image contains this broker's registration, so it is at least as new as this process. Subscribers can
 	// safely act on it.
 	c.images.startDelivery()

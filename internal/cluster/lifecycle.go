@@ -46,6 +46,7 @@ type lifecycle struct {
 	wake        chan struct{} // signals that a heartbeat is due now
 	mayShutdown chan struct{} // closed when the controller allows a draining broker to stop
 	responded   atomic.Pointer[respondedBeat]
+	olderCopy   atomic.Pointer[metadata.Image] // see noteOlderCopy
 
 	shutdownOnce sync.Once
 }
@@ -82,12 +83,6 @@ func (l *lifecycle) register(ctx context.Context, req *clusterv1.RegisterRequest
 		switch code := int16(r.GetCode()); {
 		case err == nil && code == metadata.CodeNone:
 			l.log.Debug("registered as broker", "node", l.cluster.opts.NodeID, "broker_epoch", r.GetBrokerEpoch(), "took", time.Since(start).Round(time.Millisecond))
-			// A new metadata directory has no record of the last shutdown, so the intact directories beside it count as older too.
-			if epochs := req.GetDirectoryEpochs(); r.GetRolledBack() && len(epochs) > 0 && epochs[0] != 0 {
-				l.log.Warn("node may have started with an older copy of its data; unreplicated partitions then lack later records",
-					"node", l.cluster.opts.NodeID, "advice", "unless you have restored a backup, check that the current disks are mounted; "+
-						"if they are not, stop the node before clients write to it, and mount them")
-			}
 			return r, nil
 		case err == nil && code == metadata.CodeDuplicateBrokerRegistration:
 			if takenSince.IsZero() {

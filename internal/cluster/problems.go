@@ -11,5 +11,6 @@ func (c *Cluster) Problems() (problems []problem.Problem) {
 	if change := c.pendingVoterChange(); change != "" {
 		problems = append(problems, problem.VoterChange(change))
 	}
+	problems = append(problems, c.olderCopyProblems()...)
 	return append(problems, c.balancer.Problems()...)
 }

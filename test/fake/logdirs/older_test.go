@@ -497,6 +497,10 @@ func TestANodeWarnsThatAllItsDirectoriesAreOlderCopies(t *testing.T) {
 		n.LoseDisk()
 		c.StartAll()
 		c.awaitHealthy()
+		c.CreateTopic("single", 3, 1)
+		c.Await("its logs exist", func() bool {
+			return !slices.ContainsFunc(c.Image().TopicByName("single").Partitions, func(p *metadata.Partition) bool { return p.Directories[0] == metadata.ID{} })
+		})
 		c.Must(n.Stop())
 		revert, old := n.Backup(), n.Drive(disk1).Snapshot()
 		c.StartAll()
@@ -510,5 +514,8 @@ func TestANodeWarnsThatAllItsDirectoriesAreOlderCopies(t *testing.T) {
 		old.Mount(disk1)
 		c.StartAll()
 		c.Await("the node warns", warned)
+		if got := c.problems(n, problem.Records); strings.Count(got, "older copy of its data") != 1 {
+			t.Errorf("the problems are %q, want one for its unreplicated partition", got)
+		}
 	})
 }
