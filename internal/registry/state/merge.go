@@ -235,7 +235,9 @@ func (m *merger) adoption(v *Version) (records []coordinator.Record) {
 		return nil
 	}
 	if m.local.CopiedFrom(subject) == "" && m.from.CopiedFrom(subject) != m.Cluster && m.isEarlierCopy(subject) {
-		records = append(records, Key{Kind: KindCopy, Subject: subject}.record(copyValue{Source: m.Source}))
+		mark := *cmp.Or(m.markOf(subject), &copyValue{Source: m.Source})
+		mark.Local = false
+		records = append(records, Key{Kind: KindCopy, Subject: subject}.record(mark))
 	}
 	if m.local.has(subject) {
 		return records
@@ -310,8 +312,14 @@ func (m *merger) release(subject string, remaining []*Version) {
 
 func (m *merger) noteDisplaced() {
 	for subject := range m.local.Subjects("", Live) {
-		if origin := Undisplaced(subject); origin != subject {
+		origin := Undisplaced(subject)
+		isMissing := func(v *Version) bool { return first(m.local.uses.under(number(v.ID)+name(origin))) == nil }
+		switch {
+		case origin == subject:
+		case slices.ContainsFunc(m.local.Versions(subject, All), isMissing):
 			m.Notes = append(m.Notes, fmt.Sprintf("subject %q keeps a version of %q that only one cluster had", subject, origin))
+		default:
+			m.Notes = append(m.Notes, fmt.Sprintf("subject %q is no longer needed here, because %q has its ID", subject, origin))
 		}
 	}
 }

@@ -32,6 +32,20 @@ func TestASharedSubjectGainsASchemaThatAnotherSubjectHas(t *testing.T) {
 	b.want("*s/1=1 *t/1=2")
 }
 
+func TestASubjectThatRejoinsItsSourceKeepsItsDeletions(t *testing.T) {
+	a, b := newSites(t)
+	b.mirror(a, SharedClaim, false)
+	b.register("s", "ours")
+	a.register("s", "kept")
+	a.register("s", "deleted")
+	b.mirror(a, SharedClaim, false)
+	b.remove("s.displaced-2", 1, false, true)
+	b.remove("s", 1, false, true)
+	notes := b.mirror(a, SharedClaim, false).Notes
+	wantFindings(t, notes, `subject "s" differs`, `"s.displaced-1" is no longer needed`, "ID 2 was deleted permanently here")
+	b.want("*s/1=1 s.displaced-1/1=1")
+}
+
 func TestAMirrorAssumesItsStartupLevelInTheSource(t *testing.T) {
 	for level, notes := range map[schema.Level][]string{schema.Full: nil, schema.Backward: {"the global settings differ"}} {
 		a, b := newSites(t)
