@@ -149,7 +149,7 @@ func (g *Guard) omitsAlias(current *state.State, name string) bool {
 }
 
 // describe returns the problems in some findings, or "".
-func (g *Guard) describe(f *findings) string {
+func (g *Guard) describe(t *metadata.Topic, f *findings) string {
 	var problems []string
 	if f.trimmed {
 		problems = append(problems, fmt.Sprintf("topic %s does not start at offset 0, so it may have lost schemas; "+
@@ -181,7 +181,7 @@ func (g *Guard) describe(f *findings) string {
 	}
 	if len(f.missing) > 0 {
 		problems = append(problems, fmt.Sprintf("the schema registry lacks %s of topic %s, whose subjects accept no new versions; %s",
-			describeIDs(f.missing), g.o.Topic, g.remedy()))
+			describeIDs(f.missing), g.o.Topic, remedy(t)))
 	}
 	return strings.Join(problems, "; ")
 }

@@ -89,7 +89,7 @@ func (g *Guard) Admit(ctx context.Context, current *state.State, subject string)
 	}
 	if f.incomplete[subject] {
 		return 0, state.Errorf(state.CodeNotPermitted, "Subject '%s' has schemas in topic %s that this registry lacks; %s.",
-			subject, t.Name, g.remedy())
+			subject, t.Name, remedy(t))
 	}
 	return schema.RoomAbove(f.maxID), nil
 }
@@ -111,8 +111,13 @@ func (g *Guard) Shadowed(ctx context.Context, current *state.State, id int32, su
 	return f != nil && f.topic == t.ID && slices.Contains(f.shadowed[id], subject)
 }
 
-func (g *Guard) remedy() string {
-	return fmt.Sprintf("run 'chronik-server schema copy --from-topic %s', or set registry.external.topic= to keep the registries separate", g.o.Topic)
+// remedy puts a mirror first, because its subjects reject a copy, and the setting would stop it from copying schemas.
+func remedy(t *metadata.Topic) string {
+	text := fmt.Sprintf("run 'chronik-server schema copy --from-topic %s', or set registry.external.topic= to keep the registries separate", t.Name)
+	if t.Mirroring() {
+		return "check the mirror's progress with 'chronik-server mirror describe'; only if it takes no schemas from that topic, " + text
+	}
+	return text
 }
 
 // compare reads the new records of the topic. If that fails, earlier findings apply, since they leave room for more IDs.
@@ -133,7 +138,7 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 	}
 	switch {
 	case errors.Is(err, errTooLarge):
-		g.report(fmt.Sprintf("topic %s has more schemas than registry.max.bytes=%d allows; raise that limit, and %s", t.Name, g.o.MaxBytes, g.remedy()))
+		g.report(fmt.Sprintf("topic %s has more schemas than registry.max.bytes=%d allows; raise that limit, and %s", t.Name, g.o.MaxBytes, remedy(t)))
 	case err == nil:
 		if g.findings == nil || g.findings.outdated || g.findings.state != state {
 			g.findings = g.find(t.ID, state)
@@ -158,7 +163,7 @@ func (g *Guard) reportFindings(t *metadata.Topic) {
 	case time.Since(g.behindSince) < mirrorPatience:
 		return
 	}
-	g.report(g.describe(g.findings))
+	g.report(g.describe(t, g.findings))
 }
 
 // isStale reports whether the topic has regained records that the replay has skipped, or whether subjects wait for a copy

@@ -93,6 +93,9 @@ func TestAMirrorGetsTimeToCopyANewSchema(t *testing.T) {
 			}
 			time.Sleep(6 * time.Second)
 		}
+		if got := g.Problems(); len(got) != 1 || !strings.Contains(got[0].Message, "mirror describe") {
+			t.Errorf("the remedy ignores the mirror: %v", got)
+		}
 	})
 }
 
