@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/registry/state"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 const (
@@ -298,6 +299,53 @@ func TestJavaFindsTheTextsThatItHasFetched(t *testing.T) {
 		"POST /subjects/b/versions?normalize=true "+body(orderOfJava, typeProtobuf), `{"id":3}`,
 		lookUpProtobuf("b", printedByJava("")), `{"id":3}`,
 	)
+}
+
+func TestJavaFindsTheTextsThatItsPrinterChanges(t *testing.T) {
+	const (
+		proto2 = `syntax = "proto2"; `
+		group  = `group G = 1 { optional int32 a = 2; } `
+		field  = `int32 b = 3; `
+	)
+	withMagic := func(value string) string {
+		return proto2 + `import "google/protobuf/descriptor.proto"; message A { optional bytes b = 3 [(magic) = "` + value + `"]; }
+			extend google.protobuf.FieldOptions { optional bytes magic = 50000; }`
+	}
+	for name, c := range map[string]struct{ file, printed string }{
+		"group": {
+			proto2 + "message A { optional " + group + "optional " + field + "}",
+			proto2 + "message A { optional " + field + "optional " + group + "}",
+		},
+		"group in a oneof": {proto2 + "message A { oneof o { " + group + field + "} }", proto2 + "message A { oneof o { " + field + group + "} }"},
+		"weak import": {
+			proto2 + `import weak "google/protobuf/any.proto"; message A { optional ` + field + "}",
+			proto2 + "message A { optional " + field + "}",
+		},
+		"bytes in an option": {withMagic(`\x89PNG\\377`), withMagic("\u0089" + `PNG\\377`)},
+		"the layout of Go": {
+			`syntax = "proto3"; message A { message B { int32 b = 3; } map<string, B> m = 1; }`,
+			"syntax = \"proto3\";\n\nmessage A {\n  map<string, .A.B> m = 1;\n\n  message B {\n    int32 b = 3;\n  }\n}\n",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			file, errFile := schema.Parse(schema.Protobuf, c.file, nil)
+			printed, errPrinted := schema.Parse(schema.Protobuf, c.printed, nil)
+			if errFile != nil || errPrinted != nil || !file.Reprints(printed, c.printed) {
+				t.Errorf("a copy does not recognize Confluent's text: %v, %v", errFile, errPrinted)
+			}
+			script(t,
+				register("a", "// Map entries have no index.\n"+c.file, typeProtobuf), `{"id":1}`,
+				lookUpProtobuf("a?java=true", c.printed), `{"id":1}`,
+				lookUpProtobuf("a?java=true", strings.Replace(c.printed, "= 3", "= 4", 1)), 40403,
+			)
+		})
+	}
+}
+
+func TestTwoFieldsCanShareADeclaredEntry(t *testing.T) {
+	const text = `syntax = "proto3"; message A { repeated MEntry m = 1; repeated MEntry n = 2;
+		message MEntry { option map_entry = true; string key = 1; string value = 2; } }`
+	script(t, register("a", text, typeProtobuf), `{"id":1}`, lookUpProtobuf("a", text), `{"id":1}`)
 }
 
 func TestAWriterThatCountsMapsGetsNoImportThatSkipsThem(t *testing.T) {

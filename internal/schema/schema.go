@@ -140,11 +140,12 @@ func (s *Schema) Reprints(other *Schema, sent string) bool {
 		return EqualJSON(s.Text(), other.Text())
 	}
 	w := protobuf.NewWriter(other.Protobuf(), sent, false)
+	w.Java = true // Confluent's registry prints like its client
 	fits := func(p *protobuf.Schema) bool { return w.Fit(p) != protobuf.Unfit || w.MayReprint() && w.Reprints(p) }
 	if fits(s.Protobuf()) {
 		return true
 	}
-	exported := s.Protobuf().ForJava()
+	exported := s.Protobuf().ForJava().WithBytesAsCharacters()
 	return fits(exported) || fits(exported.ForReprint())
 }
 

@@ -5,7 +5,9 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/walk"
@@ -23,6 +25,7 @@ var (
 	stringOrPartialParam = regexp.MustCompile(stringPattern + `|\{\s*(?:(?:key|value): ` + stringPattern + `\s*)?\}`)
 	groupField           = regexp.MustCompile(` group [A-Z]\w* = `)
 	syntaxStatement      = regexp.MustCompile(`\b(?:syntax|edition)\s*=\s*["']`)
+	highByteOrEscape     = regexp.MustCompile(`\\(?:[23][0-7]{2}|.)`)
 	expandedAny          = regexp.MustCompile(`\[[\w./-]+/[\w.]+\]: \{`)
 )
 
@@ -182,7 +185,27 @@ func (w *Writer) Converted(stored *Schema) bool {
 func (w *Writer) Prints(stored *Schema) bool {
 	file := stored.javaDescriptor()
 	dropUnprintedOptions(file)
-	return w.fitsPrinted(stored.withoutEdition(file)) || w.fitsPrinted(stored.ForJava())
+	return w.fitsPrinted(stored.withoutEdition(file)) || w.fitsPrinted(stored.ForJava().WithBytesAsCharacters())
+}
+
+// WithBytesAsCharacters returns the schema as Java's parser reads it: an escaped byte in an option becomes the character with that
+// number. It returns s if the result would be invalid.
+func (s *Schema) WithBytesAsCharacters() *Schema {
+	text := highByteOrEscape.ReplaceAllStringFunc(s.text, func(escape string) string {
+		code, err := strconv.ParseUint(escape[1:], 8, 8)
+		if err != nil || code < utf8.RuneSelf {
+			return escape
+		}
+		return string(rune(code))
+	})
+	if text == s.text {
+		return s
+	}
+	converted, err := compileAndPrint(text, s.read)
+	if err != nil {
+		return s
+	}
+	return converted
 }
 
 func (w *Writer) fitsPrinted(s *Schema) bool {

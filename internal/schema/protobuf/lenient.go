@@ -135,13 +135,22 @@ func repairMapEntries(file *descriptorpb.FileDescriptorProto) {
 		}
 		for _, entry := range m.GetNestedType() {
 			switch fields := users[entry.GetName()]; {
-			case !isEntry(entry), slices.ContainsFunc(fields, func(f *descriptorpb.FieldDescriptorProto) bool { return entryName(f) == entry.GetName() }):
+			case !isEntry(entry), hasSoleOwner(entry, fields):
 			case len(fields) == 1 && fields[0].GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REPEATED:
 				entry.Name, fields[0].TypeName = new(entryName(fields[0])), new(entryName(fields[0]))
 			default:
 				entry.Options.MapEntry = nil
 			}
 		}
+	})
+}
+
+// hasSoleOwner reports whether an entry is named after a field whose type no other field has. The others may use a message with
+// the same name in another scope.
+func hasSoleOwner(entry *descriptorpb.DescriptorProto, fields []*descriptorpb.FieldDescriptorProto) bool {
+	i := slices.IndexFunc(fields, func(f *descriptorpb.FieldDescriptorProto) bool { return entryName(f) == entry.GetName() })
+	return i >= 0 && !slices.ContainsFunc(fields, func(f *descriptorpb.FieldDescriptorProto) bool {
+		return f != fields[i] && f.GetTypeName() == fields[i].GetTypeName()
 	})
 }
 

@@ -187,11 +187,12 @@ const (
 // MayFit is false only if Fit would be Unfit for a canonical text. It is far cheaper than parsing that text.
 func (w *Writer) MayFit(stored string) bool { return countStatements(stored) == w.statements }
 
-// countStatements counts the statements of a canonical text, except its options.
+// countStatements counts the statements of a canonical text, except its options and weak imports.
 func countStatements(text string) (n int) {
+	uncounted := []string{"option ", "}", "rpc ", "import weak "}
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
-		if strings.HasSuffix(line, ";") && !strings.HasPrefix(line, "option ") && !strings.HasPrefix(line, "}") && !strings.HasPrefix(line, "rpc ") {
+		if strings.HasSuffix(line, ";") && !slices.ContainsFunc(uncounted, func(start string) bool { return strings.HasPrefix(line, start) }) {
 			n++
 		}
 	}
@@ -220,7 +221,11 @@ func (w *Writer) Fit(stored *Schema) Fit {
 }
 
 func (w *Writer) hasDeclarationsOf(stored *Schema) bool {
-	theirs := declarations(stored.descriptor())
+	return w.declares(stored.descriptor()) || w.Java && groupField.MatchString(stored.text) && w.declares(withGroupsLast(stored.descriptor()))
+}
+
+func (w *Writer) declares(file *descriptorpb.FileDescriptorProto) bool {
+	theirs := declarations(file)
 	return slices.ContainsFunc(w.declarations, func(own []byte) bool { return bytes.Equal(own, theirs) })
 }
 
@@ -235,8 +240,9 @@ func (w *Writer) hasIndexesOf(stored *Schema) bool {
 	return true
 }
 
-// MayReprint is false only if Reprints is false for every schema that Fit does not find anyway.
-func (w *Writer) MayReprint() bool { return w.form == javaText && w.HidesOrder() }
+// MayReprint is false only if Reprints is false for every schema that Fit does not find anyway. Java's text of a small
+// file can have Go's layout.
+func (w *Writer) MayReprint() bool { return (w.Java || w.form == javaText) && w.HidesOrder() }
 
 // Reprints reports whether Java's client sends the writer's text for a stored schema that it has fetched. Its deserializer
 // and its plugins look up that text to learn the version. It has no comment and the maps first, but keeps the placeholders.
@@ -256,17 +262,17 @@ func (s *Schema) SameDeclarations(other *Schema) bool {
 }
 
 // declarations encodes a file without what clients and registries change as they print it: the places of map entries, oneofs
-// and public imports, the placeholders, and the sign of a zero default, which release 0.4.0 has dropped.
+// and public imports, the weak imports, the placeholders, and the sign of a zero default, which release 0.4.0 has dropped.
 func declarations(file *descriptorpb.FileDescriptorProto) []byte {
 	var plain, public []string
 	for i, name := range file.Dependency {
 		if slices.Contains(file.PublicDependency, int32(i)) {
 			public = append(public, "public "+name)
-		} else {
+		} else if !slices.Contains(file.WeakDependency, int32(i)) {
 			plain = append(plain, name)
 		}
 	}
-	file.Dependency, file.PublicDependency = append(plain, public...), nil
+	file.Dependency, file.PublicDependency, file.WeakDependency = append(plain, public...), nil, nil
 	eachPart(file, func(m *descriptorpb.DescriptorProto) {
 		m.NestedType = slices.DeleteFunc(m.NestedType, isPlaceholder)
 		implicit, declared := splitImplicit(m)
@@ -288,6 +294,22 @@ func oneofRank(f *descriptorpb.FieldDescriptorProto) int32 {
 		return -1
 	}
 	return f.GetOneofIndex()
+}
+
+// withGroupsLast moves the groups of each message after its other fields, as Java's client prints a text. For other clients, their
+// places matter, because a group has a message index.
+func withGroupsLast(file *descriptorpb.FileDescriptorProto) *descriptorpb.FileDescriptorProto {
+	eachPart(file, func(m *descriptorpb.DescriptorProto) {
+		slices.SortStableFunc(m.Field, func(a, b *descriptorpb.FieldDescriptorProto) int { return groupRank(a) - groupRank(b) })
+	})
+	return file
+}
+
+func groupRank(f *descriptorpb.FieldDescriptorProto) int {
+	if f.GetType() == descriptorpb.FieldDescriptorProto_TYPE_GROUP {
+		return 1
+	}
+	return 0
 }
 
 // dropCustomOptions removes the options that are declared outside of descriptor.proto, except Confluent's.
