@@ -24,14 +24,15 @@ type Keys struct {
 
 // ReadKeys compares a compacted log with the other cluster's, and passes the removed values to save in offset order.
 // It omits the keys that have a record after the cut, and the effects that Read has found. It adds to read the other
-// cluster's open transactions of which compaction has left nothing here.
+// cluster's transactions across the cut of which compaction has left nothing here.
 func (p *Partition) ReadKeys(ctx context.Context, read *Records, save func(*kgo.Record) error) (*Keys, error) {
 	keys := &Keys{}
 	from := max(p.Start, p.SourceStart)
 	if from >= p.Cut {
 		return keys, nil
 	}
-	there, err := p.scanOther(ctx, from, read)
+	revived := map[int64]bool{}
+	there, err := p.scanOther(ctx, from, read, revived)
 	if err != nil {
 		return nil, fmt.Errorf("in the other cluster: %w", err)
 	}
@@ -44,7 +45,7 @@ func (p *Partition) ReadKeys(ctx context.Context, read *Records, save func(*kgo.
 	err = live.Compare(ctx, here, there, p.Cut, live.MaxKeys, func(here, there live.Version) {
 		if here.Exists() && here.Offset >= there.Offset {
 			removed = append(removed, here.Offset)
-		} else {
+		} else if !revived[there.Offset] {
 			keys.Revived++
 		}
 	})
@@ -63,18 +64,35 @@ func (p *Partition) ReadKeys(ctx context.Context, read *Records, save func(*kgo.
 
 // scanOther returns a scan of what a copy of the other cluster's log contains. The markers decide that. A read_committed
 // fetch ends at the first open transaction, and may still apply a marker that the log has lost.
-func (p *Partition) scanOther(ctx context.Context, from int64, read *Records) (live.Scan, error) {
+// The scan adds to revived the offsets of the transactions that were committed there after the cut, and aborted here.
+func (p *Partition) scanOther(ctx context.Context, from int64, read *Records, revived map[int64]bool) (live.Scan, error) {
 	there, err := p.ReadOther(ctx, from, true)
 	if err != nil {
 		return nil, err
 	}
-	other := &Partition{Local: p.other(), Discard: mirrors.Discard{End: there.GetHighWatermark()}}
+	other := &Partition{Local: p.other(), Discard: mirrors.Discard{Cut: p.Cut, End: there.GetHighWatermark()}}
 	all, err := other.transactions(ctx, from, other.End)
 	if err != nil {
 		return nil, err
 	}
-	read.addOpen(all, p.Cut)
-	scan, stable := other.scanCommitted(from, all, &Records{}), there.GetLastStable()
+	aborted := read.addSpanning(all, p.Cut)
+	scan := func(ctx context.Context, visit func(*kgo.Record)) error {
+		return other.Local.records(ctx, from, other.End, func(b record.Batch, r *kgo.Record) error {
+			t := all.of(b)
+			if t != nil && t.Here != Committed {
+				return nil
+			}
+			if aborted[t] && r.Offset < p.Cut {
+				revived[r.Offset] = true
+				if r.Value == nil {
+					r.Value = []byte{} // the comparison keeps no offset for a tombstone
+				}
+			}
+			visit(r)
+			return nil
+		})
+	}
+	stable := there.GetLastStable()
 	if stable < p.Cut { // an open transaction also stops compaction
 		return scan, nil
 	}
@@ -112,14 +130,22 @@ func (p *Partition) scanCommitted(from int64, all transactions, read *Records) l
 	}
 }
 
-// addOpen adds the other cluster's transactions that are open since before the cut, unless they are already listed.
-func (r *Records) addOpen(there transactions, cut int64) {
+// addSpanning adds the other cluster's open and committed transactions that span the cut, unless they are already listed.
+// It returns those that are aborted here, so compaction may have removed their records.
+func (r *Records) addSpanning(there transactions, cut int64) map[*Transaction]bool {
+	aborted := map[*Transaction]bool{}
+	spans := func(t *Transaction) bool { return t.spans(cut) }
 	for producer, list := range there {
-		last := list[len(list)-1]
-		listed := slices.ContainsFunc(r.all[producer], func(t *Transaction) bool { return t.spans(cut) })
-		if last.Here == Open && last.FirstOffset < cut && !listed {
-			r.Transactions = append(r.Transactions, &Transaction{ProducerID: producer, FirstOffset: last.FirstOffset, Here: Aborted, There: Open})
+		i := slices.IndexFunc(list, spans)
+		if i < 0 || list[i].Here == Aborted {
+			continue
 		}
+		t, listed := list[i], slices.IndexFunc(r.all[producer], spans)
+		if listed < 0 {
+			r.Transactions = append(r.Transactions, &Transaction{ProducerID: producer, FirstOffset: t.FirstOffset, Here: Aborted, There: t.Here})
+		}
+		aborted[t] = listed < 0 || r.all[producer][listed].Here == Aborted
 	}
 	slices.SortFunc(r.Transactions, func(a, b *Transaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	return aborted
 }

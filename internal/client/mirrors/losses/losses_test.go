@@ -365,6 +365,27 @@ func TestAnOpenTransactionIsListedOnceWhateverCompactionHasLeft(t *testing.T) {
 	}
 }
 
+func TestARevivedTransactionLosesNoKeysWhateverCompactionHasLeft(t *testing.T) {
+	for _, here := range []string{"1a=- 1b=3 1c=4 c=5 1!", "_ _ 1c=4 c=5 1!", "_ _ _ c=5 1!", "_ _ _ c=5 _"} {
+		p := &Partition{
+			Discard: mirrors.Discard{Cut: 6, End: 8, Recopied: true}, CommitLimit: 7, Undecided: Open,
+			Local: logOf(t, "a=1 b=2 "+here+" d=6"), ReadOther: readerOf(t, "_ b=2 1a=- 1b=3 1c=4 _ 1+"),
+		}
+		read, err := p.Read(t.Context(), collect(new(string)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var saved string
+		keys, err := p.ReadKeys(t.Context(), read, collect(&saved))
+		if err != nil || *keys != (Keys{Removed: 1}) || saved != "5" { // the other cluster has lost that later value
+			t.Errorf("%s: got %+v and saved %q, %v", here, keys, saved, err)
+		}
+		if len(read.Transactions) != 1 || read.Transactions[0].There != Committed {
+			t.Errorf("%s: the transactions are %v", here, read.Transactions)
+		}
+	}
+}
+
 func TestEachDeletedRecordIsSavedOnce(t *testing.T) {
 	p := partitionOf(t, "gone a 1b 2c 3d 1! e 2+", "3+ f", "3!")
 	p.Start, p.SourceStart, p.Deleted = 1, 5, 4
