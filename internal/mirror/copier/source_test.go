@@ -319,11 +319,11 @@ func (s *sourceState) fetch(req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, r
 			r.PreferredReadReplica, ready = 2, true
 		default:
 			r.RecordBatches = log.read(p.FetchOffset, min(int(p.PartitionMaxBytes), int(req.MaxBytes)-total), total == 0)
-			total += len(r.RecordBatches)
 		}
 		if s.tamper != nil && p.Partition == 0 {
 			s.tamper(&r)
 		}
+		total += len(r.RecordBatches)
 		ready = ready || r.ErrorCode != 0 || total > 0
 		topic.Partitions = append(topic.Partitions, r)
 	}

@@ -1,6 +1,7 @@
 package copier
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -11,7 +12,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
-var errMoved = errors.New("the source has elected another leader")
+var (
+	errMoved    = errors.New("the source has elected another leader")
+	errWithheld = errors.New("the source does not return the last copied batch for a comparison; " +
+		"if this persists, start its replicas, or check its object store")
+)
 
 // comparison gathers the evidence for one partition that has records.
 type comparison struct {
@@ -20,6 +25,17 @@ type comparison struct {
 	history mirror.History
 	err     error
 	crowded bool // the source's batch may have been left out of a response for several partitions
+	// withheld means that the source's batch is above its high watermark, or is still being downloaded.
+	withheld bool
+}
+
+// result returns nil if the source's log continues the copy.
+func (c *comparison) result() error {
+	err := cmp.Or(c.err, c.tail.Continues(c.history))
+	if err == nil && c.withheld {
+		return errWithheld
+	}
+	return err
 }
 
 // verify checks that the source's logs continue the copies.
@@ -48,9 +64,7 @@ func (w *worker) verify(partitions []*partition) error {
 	connects := w.client.Connects(w.broker)
 	w.keep(partitions, func(p *partition) (err error) {
 		if c := comparisons[p]; c != nil {
-			if err = c.err; err == nil {
-				err = c.tail.Continues(c.history)
-			}
+			err = c.result()
 		}
 		p.verified, p.connects = err == nil, connects
 		return err
@@ -159,6 +173,7 @@ func (w *worker) requestTogether(list []*comparison) (rest []*comparison, _ erro
 			default:
 				c.history.Batch, c.err = firstHeader(r.RecordBatches)
 				c.crowded = c.history.Batch == nil && len(asked) > 1
+				c.withheld = len(r.RecordBatches) == 0 && (r.HighWatermark < c.tail.End || !c.tail.Compacted)
 			}
 		}
 		return nil

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -70,6 +71,36 @@ func TestALossStopsTheTopicAndKeepsTheCopy(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestTheComparisonWaitsForTheLastBatch(t *testing.T) {
+	for name, highWatermark := range map[string]int64{"above the high watermark": 3, "in a slow object store": 9} {
+		for outcome, replaced := range map[string]bool{"replaced": true, "intact": false} {
+			t.Run(outcome+" "+name, func(t *testing.T) {
+				mirroring(t, func(_ *testing.T, b *broker) {
+					b.source.restart(func(s *sourceState) {
+						if replaced {
+							replaceTail(s)
+						}
+						s.produce(0, 3)
+						s.tamper = func(r *kmsg.FetchResponseTopicPartition) { r.RecordBatches, r.HighWatermark = nil, highWatermark }
+					})
+					pass(15 * time.Second)
+					b.wantNotStopped()
+					b.wantError("does not return the last copied batch")
+
+					b.source.change(func(s *sourceState) { s.tamper = nil })
+					pass(20 * time.Second)
+					if replaced {
+						b.wantEnd(6)
+						b.wantStopped("truncated or replaced")
+					} else {
+						b.wantComplete(0)
+					}
+				})
+			})
+		}
 	}
 }
 
