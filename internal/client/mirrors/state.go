@@ -229,6 +229,8 @@ func partitionOf(index int32, p *adminv1.MirroredPartition) Partition {
 		partition.Error = fmt.Sprintf("node %s has not confirmed the truncation", client.IDs(state.GetUnconfirmed()))
 	case state != nil && state.TierLimit != nil && partition.Error == "":
 		partition.Error = "the truncation waits for the object store; check 'chronik-server cluster status'"
+	case !open && status == nil && state.GetProgress() != nil: // a new copy has no status until its log is created
+		partition.Error = "its leader does not respond, or cannot use its log; check 'chronik-server cluster status'"
 	}
 	for _, a := range state.GetAborted() {
 		partition.Aborted = append(partition.Aborted, Transaction{a.GetProducerId(), a.GetProducerEpoch(), a.GetFirstOffset()})
