@@ -303,17 +303,21 @@ func (m *Manager) outdatesLog(part *metadata.Partition, directory metadata.ID) b
 }
 
 // checkStamp takes a log offline that has missed a truncation, such as one from a disk snapshot. Leader epochs may not reveal
-// its discarded records. That log is stamped too, so that it serves again if the operator accepts it with repair-log.
-func checkStamp(log *storage.Log, stamp int32) error {
-	if log.Stamp() >= stamp {
+// its discarded records. If the operator accepts that log with repair-log, it may lead. It must not follow another leader,
+// because it would join the ISR with different records.
+func (m *Manager) checkStamp(log *storage.Log, w *want) error {
+	stamp := w.state.Mirror().GetStamp()
+	marked := stamp - 1 // no truncation has this epoch, because another phase lies between any two
+	switch accepted := log.Stamp() == marked; {
+	case log.Stamp() >= stamp, accepted && w.leader == metadata.NoLeader:
 		return nil
+	case log.End() == 0, accepted && w.leader == m.opts.NodeID:
+		return log.SetStamp(stamp)
 	}
-	if log.End() > 0 {
-		const reason = "it predates a failback, undo or resync of the topic, so it may lack later records, and may have discarded ones, " +
-			"which repair-log would keep; if the topic is still mirrored, deleting it here copies it again"
-		if err := log.MarkIncomplete(reason, storage.MissingTail{Open: true}); err != nil {
-			return err
-		}
+	const reason = "it predates a failback, undo or resync of the topic, so it may lack later records, and may have discarded ones, " +
+		"which repair-log would keep; if the topic is still mirrored, deleting it here copies it again"
+	if err := log.MarkIncomplete(reason, storage.MissingTail{Open: true}); err != nil {
+		return err
 	}
-	return errors.Join(log.SetStamp(stamp), log.Err())
+	return errors.Join(log.SetStamp(marked), log.Err())
 }

@@ -245,7 +245,7 @@ func (m *Manager) reconcile(p *Partition) {
 
 // serve makes a partition whose log is open lead or follow.
 func (m *Manager) serve(p *Partition, w want, log *storage.Log) {
-	if err := checkStamp(log, w.state.Mirror().GetStamp()); err != nil {
+	if err := m.checkStamp(log, &w); err != nil {
 		m.opts.Logger.Error("partition is offline", "topic", p.Topic, "partition", p.Index, "error", err)
 		p.fail(err)
 		return

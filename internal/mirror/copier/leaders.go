@@ -113,7 +113,18 @@ func (l *leaders) find(p *partition) (location, error) {
 		}
 		// A deposed leader would report its shorter log as a truncation.
 		return location{}, fmt.Errorf("the source reports leader epoch %d, but the copy has records of epoch %d; "+
-			"one of its brokers has stale metadata, or it was restored from a backup", at.epoch, copied)
+			"one of its brokers has stale metadata, or it was restored from a backup%s", at.epoch, copied, p.snapshotAdvice())
 	}
 	return at, nil
+}
+
+// snapshotAdvice names the local cause of records that are newer than the source's, if the partition can have it.
+func (p *partition) snapshotAdvice() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.stored.GetTruncatedEpoch() == 0 {
+		return ""
+	}
+	return "; if instead a node here was restored from a disk snapshot, the copy has records that an undo or resync had discarded, " +
+		"so delete the topic here to copy it again"
 }

@@ -141,21 +141,99 @@ func TestADiskSnapshotOfTheOnlyReplicaNeedsConsent(t *testing.T) {
 		revert()
 		n := dst.replicaOf("t", 0)
 		for range 2 {
-			dst.Await("the log is offline", func() bool {
-				p, err := n.Node().Replicas().ByName([]byte("t"), 0)
-				return err == nil && errors.Is(p.CheckWritable(), storage.ErrIncomplete)
-			})
+			dst.awaitOutdated(n)
 			dst.Must(n.Stop())
 			dst.StartNodes(n)
 		}
 
-		dst.Must(n.Stop())
-		found, err := storage.FindCorruptLogs(n.Files(), testcluster.DataDir)
-		if err != nil || len(found) != 1 || !strings.Contains(found[0].Reason.Error(), "discarded") {
-			t.Fatalf("repair-log finds %v (%v)", found, err)
-		}
-		dst.Must(found[0].Repair(n.Files(), testcluster.DataDir))
-		dst.StartNodes(n)
+		dst.acceptOutdated(n)
 		dst.expectCommitted("t", "shared", "drill")
+	})
+}
+
+func (c *cluster) awaitOutdated(n *testcluster.Node) {
+	c.T.Helper()
+	c.Await("the log is offline", func() bool {
+		p, err := n.Node().Replicas().ByName([]byte("t"), 0)
+		return err == nil && errors.Is(p.CheckWritable(), storage.ErrIncomplete)
+	})
+}
+
+// acceptOutdated restarts a node with the effect of repair-log.
+func (c *cluster) acceptOutdated(n *testcluster.Node) {
+	c.T.Helper()
+	c.Must(n.Stop())
+	found, err := storage.FindCorruptLogs(n.Files(), testcluster.DataDir)
+	if err != nil || len(found) != 1 || !strings.Contains(found[0].Reason.Error(), "discarded") {
+		c.T.Fatalf("repair-log finds %v (%v)", found, err)
+	}
+	c.Must(found[0].Repair(n.Files(), testcluster.DataDir))
+	c.StartNodes(n)
+}
+
+func TestADiskSnapshotOfTheOnlyReplicaIsNamedAsACause(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3, Properties: map[string]string{"default.replication.factor": "1"}})
+		src.CreateTopic("t", 1, -1)
+		src.Produce("t", 0, "shared")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "t")
+		dst.failOver("t")
+		dst.ProduceWith(dst.NewClient(), "t", 0, "drill")
+		n := dst.replicaOf("t", 0)
+		revert := dst.snapshotNode(n)
+		awaitCopied(dst, dst, "t")
+		_, err := dst.undo(true)
+		dst.Must(err)
+		dst.AwaitImage("the copy's progress", func(img *metadata.Image) bool {
+			state := img.TopicByName("t").Partitions[0].Mirror()
+			return state.GetStamp() > 0 && state.GetProgress() != nil
+		})
+		awaitError := func(text string) {
+			dst.Await("the error "+text, func() bool {
+				described, err := mirrors.Describe(dst.Ctx, dst.Kafka, mirrorName)
+				return err == nil && strings.Contains(strings.Join(mirrors.Errors(mirrors.Of(described).Topics), " "), text)
+			})
+		}
+
+		revert()
+		dst.setSource(mirrorName, src) // the snapshot lacks the unsynced file
+		dst.awaitOutdated(n)
+		awaitError("cannot use its log")
+		dst.acceptOutdated(n)
+		awaitError("delete the topic here")
+	})
+}
+
+// The old and the new record have the same offset and leader epoch.
+func TestAnAcceptedDiskSnapshotDoesNotFollowAnotherLeader(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3})
+		src.CreateTopic("t", 1, -1)
+		revertSource := src.snapshotNode(src.Node(1))
+		src.Produce("t", 0, "old")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "t")
+		leader, n := dst.Node(1), dst.Node(2)
+		dst.Must(n.Stop())
+		restore := n.Backup()
+		dst.StartNodes(n)
+		revertSource()
+		src.Produce("t", 0, "new")
+		src.Produce("t", 0, "newer")
+		dst.awaitState("t", clusterv1.MirrorState_MIRROR_STATE_STOPPED)
+		dst.Must(mirrors.Resync(dst.Ctx, dst.Kafka, mirrorName, "t", true))
+		awaitCopied(src, dst, "t")
+		dst.assign("t", leader.ID, n.ID)
+
+		dst.Must(n.Stop())
+		leader.Kill()
+		time.Sleep(restoreTime)
+		restore()
+		dst.StartNodes(n)
+		dst.awaitOutdated(n)
+		dst.acceptOutdated(n)
+		dst.StartNodes(leader)
+		awaitCopied(src, dst, "t")
 	})
 }
