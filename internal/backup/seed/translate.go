@@ -6,8 +6,6 @@ import (
 	"math"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -186,7 +184,7 @@ func (t *translator) partition(topic *metadata.Topic, from *metadata.Partition, 
 		Restoring: true, Barrier: from.Barrier,
 	}))
 	if state := from.Mirror(); state != nil {
-		t.emit(metadata.MirrorPartitionRecord(topic.ID, from.Index, withReplicas(state, replicas)))
+		t.emit(metadata.MirrorPartitionRecord(topic.ID, from.Index, point.RestoredMirror(state, replicas)))
 	}
 	if l.Stale {
 		t.log.Warn("restoring an earlier state of a partition", "topic", topic.Name, "partition", from.Index, "end_offset", l.End)
@@ -204,15 +202,4 @@ func (t *translator) partition(topic *metadata.Topic, from *metadata.Partition, 
 		t.emit(metadata.TierRecord(topic.ID, from.Index, pointer))
 	}
 	return nil
-}
-
-// withReplicas returns the mirror state of a partition on other brokers. Each of them must confirm a pending truncation.
-// A backup has no stamps.
-func withReplicas(state *clusterv1.MirrorPartition, replicas []int32) *clusterv1.MirrorPartition {
-	state = proto.CloneOf(state)
-	state.Stamp = 0
-	if state.GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
-		state.Unconfirmed = replicas
-	}
-	return state
 }
