@@ -56,6 +56,7 @@ type Options struct {
 	Owner    Owner
 	Cluster  Cluster
 	Replicas *replica.Manager
+	Mover    Mover
 	Settings func() config.Backup // the current values
 	// Resolve returns a topic's settings.
 	Resolve func(overrides map[string]string) config.Topic

@@ -48,6 +48,15 @@ func (s server) Upload(ctx context.Context, req *backupv1.UploadRequest) (*backu
 	return s.m.upload(ctx, req)
 }
 
+// PostponeMoves implements backupv1.BackupServer.
+func (s server) PostponeMoves(ctx context.Context, req *backupv1.PostponeMovesRequest) (*backupv1.PostponeMovesResponse, error) {
+	if req.GetPostpone() {
+		return &backupv1.PostponeMovesResponse{}, s.m.o.Mover.Postpone(ctx)
+	}
+	s.m.o.Mover.Proceed()
+	return &backupv1.PostponeMovesResponse{}, nil
+}
+
 // Create implements backupv1.BackupServer.
 func (s server) Create(ctx context.Context, _ *backupv1.CreateRequest) (*clusterv1.BackupPoint, error) {
 	s.m.damage.doubt.Store(true) // the operator is about to rely on the point
@@ -86,6 +95,11 @@ func (c localClient) Release(ctx context.Context, req *backupv1.ReleaseRequest, 
 // Upload implements backupv1.BackupClient.
 func (c localClient) Upload(ctx context.Context, req *backupv1.UploadRequest, _ ...grpc.CallOption) (*backupv1.UploadResponse, error) {
 	return c.s.Upload(ctx, req)
+}
+
+// PostponeMoves implements backupv1.BackupClient.
+func (c localClient) PostponeMoves(ctx context.Context, req *backupv1.PostponeMovesRequest, _ ...grpc.CallOption) (*backupv1.PostponeMovesResponse, error) {
+	return c.s.PostponeMoves(ctx, req)
 }
 
 // Create implements backupv1.BackupClient.

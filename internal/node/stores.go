@@ -183,7 +183,7 @@ func (n *Node) keptTierEnd(ctx context.Context, topic metadata.ID, p *metadata.P
 // buildBackup creates the backup manager. Without an object store, it only reports why there are no backups.
 func (n *Node) buildBackup() {
 	o := backup.Options{
-		NodeID: n.cfg.NodeID, Cluster: n.cluster, Replicas: n.replicas,
+		NodeID: n.cfg.NodeID, Cluster: n.cluster, Replicas: n.replicas, Mover: n.mover,
 		Settings: func() config.Backup { return n.live.Config().Backup },
 		Resolve:  n.live.Topic,
 		DiskFull: n.dirs.LacksSpace,

@@ -72,6 +72,7 @@ type Options struct {
 type Mover struct {
 	o     Options
 	pacer rate.Pacer
+	gate  gate
 	wake  chan struct{} // capacity 1
 
 	// changing is held while a move starts or ends, which waits for a disk. It is locked by sending.
@@ -409,6 +410,13 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 			return false, errPostponed
 		}
 		j.lag.Store(nil)
+		if !m.gate.enter(m.pressure(log.Directory()) == relieving) {
+			if m.mustYield(j) {
+				return false, errYielded
+			}
+			return false, m.gate.awaitOpen(copying) // the next pass copies what the log gains meanwhile
+		}
+		defer m.gate.leave()
 		return true, m.o.Replicas.FinishMove(ctx, p, log, j.move)
 	}
 	j.lastPass = copied

@@ -24,6 +24,87 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type PostponeMovesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// False ends the postponement.
+	Postpone      bool `protobuf:"varint,1,opt,name=postpone,proto3" json:"postpone,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PostponeMovesRequest) Reset() {
+	*x = PostponeMovesRequest{}
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PostponeMovesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PostponeMovesRequest) ProtoMessage() {}
+
+func (x *PostponeMovesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PostponeMovesRequest.ProtoReflect.Descriptor instead.
+func (*PostponeMovesRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *PostponeMovesRequest) GetPostpone() bool {
+	if x != nil {
+		return x.Postpone
+	}
+	return false
+}
+
+type PostponeMovesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PostponeMovesResponse) Reset() {
+	*x = PostponeMovesResponse{}
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PostponeMovesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PostponeMovesResponse) ProtoMessage() {}
+
+func (x *PostponeMovesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PostponeMovesResponse.ProtoReflect.Descriptor instead.
+func (*PostponeMovesResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{1}
+}
+
 type HoldRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A random identifier of the attempt.
@@ -36,7 +117,7 @@ type HoldRequest struct {
 
 func (x *HoldRequest) Reset() {
 	*x = HoldRequest{}
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[0]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -48,7 +129,7 @@ func (x *HoldRequest) String() string {
 func (*HoldRequest) ProtoMessage() {}
 
 func (x *HoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[0]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -61,7 +142,7 @@ func (x *HoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldRequest.ProtoReflect.Descriptor instead.
 func (*HoldRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{0}
+	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *HoldRequest) GetCut() uint64 {
@@ -86,7 +167,7 @@ type HoldResponse struct {
 
 func (x *HoldResponse) Reset() {
 	*x = HoldResponse{}
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[1]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -98,7 +179,7 @@ func (x *HoldResponse) String() string {
 func (*HoldResponse) ProtoMessage() {}
 
 func (x *HoldResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[1]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -111,7 +192,7 @@ func (x *HoldResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldResponse.ProtoReflect.Descriptor instead.
 func (*HoldResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{1}
+	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{3}
 }
 
 type ReleaseRequest struct {
@@ -123,7 +204,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[2]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -135,7 +216,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[2]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -148,7 +229,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{2}
+	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ReleaseRequest) GetCut() uint64 {
@@ -167,7 +248,7 @@ type ReleaseResponse struct {
 
 func (x *ReleaseResponse) Reset() {
 	*x = ReleaseResponse{}
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[3]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -179,7 +260,7 @@ func (x *ReleaseResponse) String() string {
 func (*ReleaseResponse) ProtoMessage() {}
 
 func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[3]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -192,7 +273,7 @@ func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{3}
+	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ReleaseResponse) GetPartitions() []*Held {
@@ -217,7 +298,7 @@ type Held struct {
 
 func (x *Held) Reset() {
 	*x = Held{}
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[4]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -229,7 +310,7 @@ func (x *Held) String() string {
 func (*Held) ProtoMessage() {}
 
 func (x *Held) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[4]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -242,7 +323,7 @@ func (x *Held) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Held.ProtoReflect.Descriptor instead.
 func (*Held) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{4}
+	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Held) GetTopicId() []byte {
@@ -298,7 +379,7 @@ type UploadRequest struct {
 
 func (x *UploadRequest) Reset() {
 	*x = UploadRequest{}
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[5]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -310,7 +391,7 @@ func (x *UploadRequest) String() string {
 func (*UploadRequest) ProtoMessage() {}
 
 func (x *UploadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[5]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -323,7 +404,7 @@ func (x *UploadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRequest.ProtoReflect.Descriptor instead.
 func (*UploadRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{5}
+	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *UploadRequest) GetSequence() int64 {
@@ -365,7 +446,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[6]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -377,7 +458,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[6]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -390,7 +471,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{6}
+	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Task) GetTopicId() []byte {
@@ -473,7 +554,7 @@ type UploadResponse struct {
 
 func (x *UploadResponse) Reset() {
 	*x = UploadResponse{}
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[7]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -485,7 +566,7 @@ func (x *UploadResponse) String() string {
 func (*UploadResponse) ProtoMessage() {}
 
 func (x *UploadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[7]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -498,7 +579,7 @@ func (x *UploadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadResponse.ProtoReflect.Descriptor instead.
 func (*UploadResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{7}
+	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *UploadResponse) GetResults() []*Result {
@@ -530,7 +611,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[8]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -542,7 +623,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[8]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -555,7 +636,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{8}
+	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Result) GetError() string {
@@ -622,7 +703,7 @@ type CreateRequest struct {
 
 func (x *CreateRequest) Reset() {
 	*x = CreateRequest{}
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[9]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -634,7 +715,7 @@ func (x *CreateRequest) String() string {
 func (*CreateRequest) ProtoMessage() {}
 
 func (x *CreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[9]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -647,7 +728,7 @@ func (x *CreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateRequest.ProtoReflect.Descriptor instead.
 func (*CreateRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{9}
+	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{11}
 }
 
 type StatusRequest struct {
@@ -658,7 +739,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[10]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -670,7 +751,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[10]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -683,7 +764,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{10}
+	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{12}
 }
 
 type StatusResponse struct {
@@ -698,7 +779,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[11]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -710,7 +791,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_backup_v1_backup_proto_msgTypes[11]
+	mi := &file_chronik_backup_v1_backup_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -723,7 +804,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{11}
+	return file_chronik_backup_v1_backup_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *StatusResponse) GetBacklogBytes() int64 {
@@ -751,7 +832,10 @@ var File_chronik_backup_v1_backup_proto protoreflect.FileDescriptor
 
 const file_chronik_backup_v1_backup_proto_rawDesc = "" +
 	"\n" +
-	"\x1echronik/backup/v1/backup.proto\x12\x11chronik.backup.v1\x1a\x1dchronik/backup/v1/point.proto\x1a\x1fchronik/cluster/v1/backup.proto\">\n" +
+	"\x1echronik/backup/v1/backup.proto\x12\x11chronik.backup.v1\x1a\x1dchronik/backup/v1/point.proto\x1a\x1fchronik/cluster/v1/backup.proto\"2\n" +
+	"\x14PostponeMovesRequest\x12\x1a\n" +
+	"\bpostpone\x18\x01 \x01(\bR\bpostpone\"\x17\n" +
+	"\x15PostponeMovesResponse\">\n" +
 	"\vHoldRequest\x12\x10\n" +
 	"\x03cut\x18\x01 \x01(\x06R\x03cut\x12\x1d\n" +
 	"\n" +
@@ -803,11 +887,12 @@ const file_chronik_backup_v1_backup_proto_rawDesc = "" +
 	"\x0eStatusResponse\x12#\n" +
 	"\rbacklog_bytes\x18\x01 \x01(\x03R\fbacklogBytes\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12!\n" +
-	"\fretention_ms\x18\x03 \x01(\x03R\vretentionMs2\x8e\x03\n" +
+	"\fretention_ms\x18\x03 \x01(\x03R\vretentionMs2\xf2\x03\n" +
 	"\x06Backup\x12G\n" +
 	"\x04Hold\x12\x1e.chronik.backup.v1.HoldRequest\x1a\x1f.chronik.backup.v1.HoldResponse\x12P\n" +
 	"\aRelease\x12!.chronik.backup.v1.ReleaseRequest\x1a\".chronik.backup.v1.ReleaseResponse\x12M\n" +
-	"\x06Upload\x12 .chronik.backup.v1.UploadRequest\x1a!.chronik.backup.v1.UploadResponse\x12K\n" +
+	"\x06Upload\x12 .chronik.backup.v1.UploadRequest\x1a!.chronik.backup.v1.UploadResponse\x12b\n" +
+	"\rPostponeMoves\x12'.chronik.backup.v1.PostponeMovesRequest\x1a(.chronik.backup.v1.PostponeMovesResponse\x12K\n" +
 	"\x06Create\x12 .chronik.backup.v1.CreateRequest\x1a\x1f.chronik.cluster.v1.BackupPoint\x12M\n" +
 	"\x06Status\x12 .chronik.backup.v1.StatusRequest\x1a!.chronik.backup.v1.StatusResponseB<Z:github.com/chronik-stream/chronik/proto/backup/v1;backupv1b\x06proto3"
 
@@ -823,44 +908,48 @@ func file_chronik_backup_v1_backup_proto_rawDescGZIP() []byte {
 	return file_chronik_backup_v1_backup_proto_rawDescData
 }
 
-var file_chronik_backup_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_chronik_backup_v1_backup_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_chronik_backup_v1_backup_proto_goTypes = []any{
-	(*HoldRequest)(nil),     // 0: chronik.backup.v1.HoldRequest
-	(*HoldResponse)(nil),    // 1: chronik.backup.v1.HoldResponse
-	(*ReleaseRequest)(nil),  // 2: chronik.backup.v1.ReleaseRequest
-	(*ReleaseResponse)(nil), // 3: chronik.backup.v1.ReleaseResponse
-	(*Held)(nil),            // 4: chronik.backup.v1.Held
-	(*UploadRequest)(nil),   // 5: chronik.backup.v1.UploadRequest
-	(*Task)(nil),            // 6: chronik.backup.v1.Task
-	(*UploadResponse)(nil),  // 7: chronik.backup.v1.UploadResponse
-	(*Result)(nil),          // 8: chronik.backup.v1.Result
-	(*CreateRequest)(nil),   // 9: chronik.backup.v1.CreateRequest
-	(*StatusRequest)(nil),   // 10: chronik.backup.v1.StatusRequest
-	(*StatusResponse)(nil),  // 11: chronik.backup.v1.StatusResponse
-	(*Position)(nil),        // 12: chronik.backup.v1.Position
-	(*Extent)(nil),          // 13: chronik.backup.v1.Extent
-	(*v1.BackupPoint)(nil),  // 14: chronik.cluster.v1.BackupPoint
+	(*PostponeMovesRequest)(nil),  // 0: chronik.backup.v1.PostponeMovesRequest
+	(*PostponeMovesResponse)(nil), // 1: chronik.backup.v1.PostponeMovesResponse
+	(*HoldRequest)(nil),           // 2: chronik.backup.v1.HoldRequest
+	(*HoldResponse)(nil),          // 3: chronik.backup.v1.HoldResponse
+	(*ReleaseRequest)(nil),        // 4: chronik.backup.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),       // 5: chronik.backup.v1.ReleaseResponse
+	(*Held)(nil),                  // 6: chronik.backup.v1.Held
+	(*UploadRequest)(nil),         // 7: chronik.backup.v1.UploadRequest
+	(*Task)(nil),                  // 8: chronik.backup.v1.Task
+	(*UploadResponse)(nil),        // 9: chronik.backup.v1.UploadResponse
+	(*Result)(nil),                // 10: chronik.backup.v1.Result
+	(*CreateRequest)(nil),         // 11: chronik.backup.v1.CreateRequest
+	(*StatusRequest)(nil),         // 12: chronik.backup.v1.StatusRequest
+	(*StatusResponse)(nil),        // 13: chronik.backup.v1.StatusResponse
+	(*Position)(nil),              // 14: chronik.backup.v1.Position
+	(*Extent)(nil),                // 15: chronik.backup.v1.Extent
+	(*v1.BackupPoint)(nil),        // 16: chronik.cluster.v1.BackupPoint
 }
 var file_chronik_backup_v1_backup_proto_depIdxs = []int32{
-	4,  // 0: chronik.backup.v1.ReleaseResponse.partitions:type_name -> chronik.backup.v1.Held
-	6,  // 1: chronik.backup.v1.UploadRequest.tasks:type_name -> chronik.backup.v1.Task
-	12, // 2: chronik.backup.v1.Task.position:type_name -> chronik.backup.v1.Position
-	4,  // 3: chronik.backup.v1.Task.cut:type_name -> chronik.backup.v1.Held
-	8,  // 4: chronik.backup.v1.UploadResponse.results:type_name -> chronik.backup.v1.Result
-	12, // 5: chronik.backup.v1.Result.position:type_name -> chronik.backup.v1.Position
-	13, // 6: chronik.backup.v1.Result.extents:type_name -> chronik.backup.v1.Extent
-	0,  // 7: chronik.backup.v1.Backup.Hold:input_type -> chronik.backup.v1.HoldRequest
-	2,  // 8: chronik.backup.v1.Backup.Release:input_type -> chronik.backup.v1.ReleaseRequest
-	5,  // 9: chronik.backup.v1.Backup.Upload:input_type -> chronik.backup.v1.UploadRequest
-	9,  // 10: chronik.backup.v1.Backup.Create:input_type -> chronik.backup.v1.CreateRequest
-	10, // 11: chronik.backup.v1.Backup.Status:input_type -> chronik.backup.v1.StatusRequest
-	1,  // 12: chronik.backup.v1.Backup.Hold:output_type -> chronik.backup.v1.HoldResponse
-	3,  // 13: chronik.backup.v1.Backup.Release:output_type -> chronik.backup.v1.ReleaseResponse
-	7,  // 14: chronik.backup.v1.Backup.Upload:output_type -> chronik.backup.v1.UploadResponse
-	14, // 15: chronik.backup.v1.Backup.Create:output_type -> chronik.cluster.v1.BackupPoint
-	11, // 16: chronik.backup.v1.Backup.Status:output_type -> chronik.backup.v1.StatusResponse
-	12, // [12:17] is the sub-list for method output_type
-	7,  // [7:12] is the sub-list for method input_type
+	6,  // 0: chronik.backup.v1.ReleaseResponse.partitions:type_name -> chronik.backup.v1.Held
+	8,  // 1: chronik.backup.v1.UploadRequest.tasks:type_name -> chronik.backup.v1.Task
+	14, // 2: chronik.backup.v1.Task.position:type_name -> chronik.backup.v1.Position
+	6,  // 3: chronik.backup.v1.Task.cut:type_name -> chronik.backup.v1.Held
+	10, // 4: chronik.backup.v1.UploadResponse.results:type_name -> chronik.backup.v1.Result
+	14, // 5: chronik.backup.v1.Result.position:type_name -> chronik.backup.v1.Position
+	15, // 6: chronik.backup.v1.Result.extents:type_name -> chronik.backup.v1.Extent
+	2,  // 7: chronik.backup.v1.Backup.Hold:input_type -> chronik.backup.v1.HoldRequest
+	4,  // 8: chronik.backup.v1.Backup.Release:input_type -> chronik.backup.v1.ReleaseRequest
+	7,  // 9: chronik.backup.v1.Backup.Upload:input_type -> chronik.backup.v1.UploadRequest
+	0,  // 10: chronik.backup.v1.Backup.PostponeMoves:input_type -> chronik.backup.v1.PostponeMovesRequest
+	11, // 11: chronik.backup.v1.Backup.Create:input_type -> chronik.backup.v1.CreateRequest
+	12, // 12: chronik.backup.v1.Backup.Status:input_type -> chronik.backup.v1.StatusRequest
+	3,  // 13: chronik.backup.v1.Backup.Hold:output_type -> chronik.backup.v1.HoldResponse
+	5,  // 14: chronik.backup.v1.Backup.Release:output_type -> chronik.backup.v1.ReleaseResponse
+	9,  // 15: chronik.backup.v1.Backup.Upload:output_type -> chronik.backup.v1.UploadResponse
+	1,  // 16: chronik.backup.v1.Backup.PostponeMoves:output_type -> chronik.backup.v1.PostponeMovesResponse
+	16, // 17: chronik.backup.v1.Backup.Create:output_type -> chronik.cluster.v1.BackupPoint
+	13, // 18: chronik.backup.v1.Backup.Status:output_type -> chronik.backup.v1.StatusResponse
+	13, // [13:19] is the sub-list for method output_type
+	7,  // [7:13] is the sub-list for method input_type
 	7,  // [7:7] is the sub-list for extension type_name
 	7,  // [7:7] is the sub-list for extension extendee
 	0,  // [0:7] is the sub-list for field type_name
@@ -872,14 +961,14 @@ func file_chronik_backup_v1_backup_proto_init() {
 		return
 	}
 	file_chronik_backup_v1_point_proto_init()
-	file_chronik_backup_v1_backup_proto_msgTypes[8].OneofWrappers = []any{}
+	file_chronik_backup_v1_backup_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_backup_v1_backup_proto_rawDesc), len(file_chronik_backup_v1_backup_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -22,11 +22,12 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Backup_Hold_FullMethodName    = "/chronik.backup.v1.Backup/Hold"
-	Backup_Release_FullMethodName = "/chronik.backup.v1.Backup/Release"
-	Backup_Upload_FullMethodName  = "/chronik.backup.v1.Backup/Upload"
-	Backup_Create_FullMethodName  = "/chronik.backup.v1.Backup/Create"
-	Backup_Status_FullMethodName  = "/chronik.backup.v1.Backup/Status"
+	Backup_Hold_FullMethodName          = "/chronik.backup.v1.Backup/Hold"
+	Backup_Release_FullMethodName       = "/chronik.backup.v1.Backup/Release"
+	Backup_Upload_FullMethodName        = "/chronik.backup.v1.Backup/Upload"
+	Backup_PostponeMoves_FullMethodName = "/chronik.backup.v1.Backup/PostponeMoves"
+	Backup_Create_FullMethodName        = "/chronik.backup.v1.Backup/Create"
+	Backup_Status_FullMethodName        = "/chronik.backup.v1.Backup/Status"
 )
 
 // BackupClient is the client API for Backup service.
@@ -39,6 +40,8 @@ type BackupClient interface {
 	Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*ReleaseResponse, error)
 	// Upload copies committed records to the object store.
 	Upload(ctx context.Context, in *UploadRequest, opts ...grpc.CallOption) (*UploadResponse, error)
+	// PostponeMoves briefly keeps the moves between the broker's data directories from finishing. Version 0.4.0 lacks it.
+	PostponeMoves(ctx context.Context, in *PostponeMovesRequest, opts ...grpc.CallOption) (*PostponeMovesResponse, error)
 	// Create and Status are served by the coordinator. Create returns when a point exists whose cut followed the call.
 	Create(ctx context.Context, in *CreateRequest, opts ...grpc.CallOption) (*v1.BackupPoint, error)
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
@@ -82,6 +85,16 @@ func (c *backupClient) Upload(ctx context.Context, in *UploadRequest, opts ...gr
 	return out, nil
 }
 
+func (c *backupClient) PostponeMoves(ctx context.Context, in *PostponeMovesRequest, opts ...grpc.CallOption) (*PostponeMovesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PostponeMovesResponse)
+	err := c.cc.Invoke(ctx, Backup_PostponeMoves_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *backupClient) Create(ctx context.Context, in *CreateRequest, opts ...grpc.CallOption) (*v1.BackupPoint, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(v1.BackupPoint)
@@ -112,6 +125,8 @@ type BackupServer interface {
 	Release(context.Context, *ReleaseRequest) (*ReleaseResponse, error)
 	// Upload copies committed records to the object store.
 	Upload(context.Context, *UploadRequest) (*UploadResponse, error)
+	// PostponeMoves briefly keeps the moves between the broker's data directories from finishing. Version 0.4.0 lacks it.
+	PostponeMoves(context.Context, *PostponeMovesRequest) (*PostponeMovesResponse, error)
 	// Create and Status are served by the coordinator. Create returns when a point exists whose cut followed the call.
 	Create(context.Context, *CreateRequest) (*v1.BackupPoint, error)
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
@@ -133,6 +148,9 @@ func (UnimplementedBackupServer) Release(context.Context, *ReleaseRequest) (*Rel
 }
 func (UnimplementedBackupServer) Upload(context.Context, *UploadRequest) (*UploadResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Upload not implemented")
+}
+func (UnimplementedBackupServer) PostponeMoves(context.Context, *PostponeMovesRequest) (*PostponeMovesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PostponeMoves not implemented")
 }
 func (UnimplementedBackupServer) Create(context.Context, *CreateRequest) (*v1.BackupPoint, error) {
 	return nil, status.Error(codes.Unimplemented, "method Create not implemented")
@@ -215,6 +233,24 @@ func _Backup_Upload_Handler(srv interface{}, ctx context.Context, dec func(inter
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Backup_PostponeMoves_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PostponeMovesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(BackupServer).PostponeMoves(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Backup_PostponeMoves_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(BackupServer).PostponeMoves(ctx, req.(*PostponeMovesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Backup_Create_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(CreateRequest)
 	if err := dec(in); err != nil {
@@ -269,6 +305,10 @@ var Backup_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Upload",
 			Handler:    _Backup_Upload_Handler,
+		},
+		{
+			MethodName: "PostponeMoves",
+			Handler:    _Backup_PostponeMoves_Handler,
 		},
 		{
 			MethodName: "Create",
