@@ -73,6 +73,7 @@ type Directory struct {
 	tails         *tailcache.Cache
 	checkpoints   checkpointer
 	remover       remover
+	snapshotFiles sync.Map // the *logSegment of each open *snapshotFile
 	cleaner       cleaner
 	watermarks    *watermarks
 	clockWatch    clockWatch

@@ -198,6 +198,7 @@ func (s *logSegment) snapshot(below int64) (SnapshotSegment, error) {
 			}
 		}
 		f.handle = h
+		s.log.dir.snapshotFiles.Store(f, s)
 	}
 	return SnapshotSegment{Reader: segment.Reader{Base: s.base, File: io.NewSectionReader(f, 0, size), Size: size}, End: end, file: f}, nil
 }
@@ -253,6 +254,20 @@ func (snap *Snapshot) HoldsDeleted() bool {
 	})
 }
 
+// HeldBytes returns the size of the deleted segments whose space snapshots still keep.
+func (d *Directory) HeldBytes() (bytes int64) {
+	counted := map[*logSegment]bool{}
+	for _, source := range d.snapshotFiles.Range {
+		s := source.(*logSegment)
+		s.mu.Lock()
+		if s.gone && !counted[s] {
+			bytes, counted[s] = bytes+s.size, true
+		}
+		s.mu.Unlock()
+	}
+	return bytes
+}
+
 // Release drops the snapshot's references to its files. No read may be in progress, and later reads of the
 // files return ErrClosed.
 func (snap *Snapshot) Release() {
@@ -260,6 +275,7 @@ func (snap *Snapshot) Release() {
 		if f := s.file; f.handle != nil {
 			f.handle.release()
 			f.handle = nil
+			f.source.log.dir.snapshotFiles.Delete(f)
 		}
 	}
 }

@@ -92,6 +92,8 @@ func (m *Mover) measure(dir *storage.Directory) disk {
 		d.mirrors.any, d.mirrors.untiered = d.mirrors.any || mirrored, d.mirrors.untiered || mirrored && !tiered
 	}
 	d.atQuota, d.hasQuota = m.checkQuota(dir, &d)
+	// An upload may keep the files of a log that has moved. Further moves would then empty the disk without freeing any space.
+	d.free += min(dir.HeldBytes(), d.total-d.free)
 	return d
 }
 
