@@ -441,14 +441,14 @@ func (s *logSegment) misplaced(e segment.OffsetEntry) error {
 }
 
 // rejectIndex marks the segment's index as broken, so that lookups scan the segment. It also schedules a
-// rebuild by the checkpointer, unless the index was already broken, the segment is retired, or the log is
-// closed.
+// rebuild by the checkpointer, unless the index was already broken, the segment is retired, the log is
+// closed, or its data directory is offline.
 func (s *logSegment) rejectIndex(why error) {
 	s.mu.Lock()
 	before := s.index.broken || s.gone // do not report a retired segment: its file names may have been reused
 	s.index.broken = true
 	s.mu.Unlock()
-	if before || s.log.health.closed.Load() {
+	if before || s.log.health.closed.Load() || s.log.dir.Err() != nil {
 		return
 	}
 	s.log.dir.metrics.indexRebuilds.Inc()
