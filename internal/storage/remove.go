@@ -253,12 +253,31 @@ func (d *Directory) removeLog(l *Log, suffix string, keep time.Duration) error {
 
 // setNameFree sets aside a leftover directory that has the name of a new log.
 func (d *Directory) setNameFree(id LogID) error {
-	path := filepath.Join(d.path, removedName(id, strayDirSuffix))
-	if err := d.moveLog(filepath.Join(d.path, id.String()), path); err != nil {
+	taken, path := filepath.Join(d.path, id.String()), filepath.Join(d.path, removedName(id, strayDirSuffix))
+	if err := d.checkLeftover(taken); err != nil {
+		return err
+	}
+	if err := d.moveLog(taken, path); err != nil {
 		return err
 	}
 	d.remover.add(d.strayDelay, true, path)
 	return nil
+}
+
+// checkLeftover rejects a directory that only has the name of a log, such as an object store or a mount point. Logs have
+// no subdirectories.
+func (d *Directory) checkLeftover(path string) error {
+	infos, err := d.fs.ReadDir(path)
+	if err != nil {
+		d.logger.Warn("moving aside unreadable entry that has the name of a new log", "path", path, "error", err)
+		return nil
+	}
+	sub := slices.IndexFunc(infos, func(f vfs.FileInfo) bool { return f.IsDir })
+	if sub < 0 || slices.ContainsFunc(infos, func(f vfs.FileInfo) bool { return f.Name == partitionName }) {
+		return nil
+	}
+	return fmt.Errorf("%s is not a log, and contains the directory %s; move it out of the data directory, or use another topic name",
+		path, infos[sub].Name)
 }
 
 // moveLog renames the directory of a removed log. Some systems cannot do that while a consumer still reads one
@@ -269,15 +288,20 @@ func (d *Directory) moveLog(from, to string) error {
 		return err
 	}
 	infos, err := d.fs.ReadDir(from)
-	if err != nil {
-		return err
-	}
-	for _, info := range infos {
-		if err := d.fs.Rename(filepath.Join(from, info.Name), filepath.Join(to, info.Name)); err != nil {
-			return err
+	moved := 0
+	for err == nil && moved < len(infos) {
+		name := infos[moved].Name
+		if err = d.fs.Rename(filepath.Join(from, name), filepath.Join(to, name)); err == nil {
+			moved++
 		}
 	}
-	return d.fs.Remove(from)
+	if err == nil {
+		err = d.fs.Remove(from)
+	}
+	if err != nil && moved == 0 { // for example, at a mount point; each retry would leave another empty directory
+		return errors.Join(err, d.fs.Remove(to))
+	}
+	return err
 }
 
 // dropSegments renames, in the given order, the files of segments that have left the log, and schedules their

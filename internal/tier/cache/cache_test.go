@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
@@ -136,4 +139,22 @@ func TestValuesAreBounded(t *testing.T) {
 			}
 		}
 	})
+}
+
+// mounted is a file system whose directories are mount points.
+type mounted struct{ vfs.FS }
+
+func (mounted) Remove(string) error { return syscall.EBUSY }
+
+func TestAMountedDiskIsNotEmptied(t *testing.T) {
+	fsys := mounted{vfstest.NewMem()}
+	if err := fsys.MkdirAll("/cache/other"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := OpenFiles(Options{FS: fsys, Dir: "/cache"}); err == nil || !strings.Contains(err.Error(), "unmount") {
+		t.Errorf("got %v, want the advice to unmount", err)
+	}
+	if _, err := fsys.Stat("/cache/other"); err != nil {
+		t.Error(err)
+	}
 }

@@ -3,11 +3,13 @@ package cache
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
 	"strconv"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
@@ -64,7 +66,7 @@ type File struct {
 
 // OpenFiles returns an empty cache. It removes the files of an earlier process.
 func OpenFiles(o Options) (*Files, error) {
-	if err := o.FS.RemoveAll(o.Dir); err != nil {
+	if err := o.removeDir(); err != nil {
 		return nil, fmt.Errorf("clear the remote read cache: %w", err)
 	}
 	return &Files{
@@ -72,6 +74,15 @@ func OpenFiles(o Options) (*Files, error) {
 		turn: make(chan struct{}, 1), freed: make(chan struct{}, 1),
 		entries: map[Range]*File{}, resident: map[*File]struct{}{},
 	}, nil
+}
+
+// removeDir deletes the cache's directory. At a mount point, RemoveAll would empty the mounted disk before it fails.
+func (o Options) removeDir() error {
+	if err := o.FS.Remove(o.Dir); errors.Is(err, syscall.EBUSY) {
+		return fmt.Errorf("%w; the cache must be on the disk of the metadata directory, so unmount that path, and limit the cache "+
+			"with remote.storage.cache.bytes", err)
+	}
+	return o.FS.RemoveAll(o.Dir)
 }
 
 // Get returns a range without blocking. Downloads get space in the order of their requests. When one ends, the
@@ -197,7 +208,7 @@ func (c *Files) Size() int64 {
 func (c *Files) Close() error {
 	c.stop()
 	c.evictAll(func(*File) bool { return true })
-	return c.o.FS.RemoveAll(c.o.Dir)
+	return c.o.removeDir()
 }
 
 func (f *File) pinLocked() *File {
