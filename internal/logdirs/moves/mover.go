@@ -24,6 +24,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 const (
@@ -50,7 +51,7 @@ var ErrBusy = errors.New("an earlier move of the replica is still finishing")
 var errYielded = errors.New("another move is more urgent")
 
 // errPostponed means that a move has caught up, but must not finish yet.
-var errPostponed = errors.New("the destination is slow")
+var errPostponed = errors.New("the end of the move is postponed")
 
 // Options configure a Mover. All fields are required.
 type Options struct {
@@ -96,7 +97,7 @@ type Mover struct {
 // job is one move.
 type job struct {
 	move *storage.Move
-	lag  atomic.Pointer[string] // a warning, while the passes get no shorter or the destination is slow
+	lag  atomic.Pointer[string] // a warning, while the passes get no shorter or the end is postponed
 	// forDrain is set if a drain has started the move, and no operator has requested it.
 	forDrain atomic.Bool
 	// running is held while the move copies or finishes. It is locked by sending.
@@ -409,8 +410,14 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 				"pause for long; the move finishes when the disk has recovered, or you can cancel it", m.o.NodeID, log, to.Path())))
 			return false, errPostponed
 		}
+		urgent := m.pressure(log.Directory()) == relieving
+		if !urgent && m.promoting(p) {
+			j.lag.Store(new(fmt.Sprintf("node %d postpones the end of the move of %s until the promotion of its topic has finished or is canceled",
+				m.o.NodeID, log)))
+			return false, errPostponed
+		}
 		j.lag.Store(nil)
-		if !m.gate.enter(m.pressure(log.Directory()) == relieving) {
+		if !m.gate.enter(urgent) {
 			if m.mustYield(j) {
 				return false, errYielded
 			}
@@ -433,6 +440,13 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 // destination, which only an urgent move justifies on a slow disk.
 func (m *Mover) mustWait(from, to *storage.Directory) bool {
 	return to.Slow() && !from.Slow() && m.pressure(from) == ordinary
+}
+
+// promoting reports whether a replica's topic is being promoted. Its applications are stopped until all its partitions have been
+// compared with the source in their current leader epochs, which a series of moves would prevent.
+func (m *Mover) promoting(p *replica.Partition) bool {
+	t := m.o.Image().TopicByID(p.TopicID)
+	return t != nil && t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_PROMOTING
 }
 
 // checkRoom stops a move before its destination rejects the writes of clients, which it does below 5% or 5 GiB of free space.

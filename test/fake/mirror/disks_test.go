@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // withDisks returns the options of a node with three disks, each with room for less than 6 MiB of mirrored records.
@@ -52,6 +53,27 @@ func TestACopyAtItsReserveMovesToAnotherDisk(t *testing.T) {
 			awaitSameOffsets(src, dst, topic)
 			dst.wantBulk(topic, 0, 32)
 		}
+	})
+}
+
+func TestAMoveBetweenDisksWaitsForAPromotion(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, withDisks())
+		src.CreateTopic("t", 1, -1)
+		src.Produce("t", 0, "a")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "t")
+		n := dst.Nodes[0]
+		dir := n.Node().Replicas().Directories().Log("t", 0).Directory()
+		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		results, err := dst.Admin.AlterBrokerConfigs(dst.Ctx, []kadm.AlterConfig{{Name: "drained.log.dirs", Value: new(dir.Path())}}, n.ID)
+		dst.Must(err)
+		dst.Must(results[0].Err)
+		dst.Await("the log has moved", func() bool { return dir.Log("t", 0) == nil })
+		if dst.Image().TopicByName("t").Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_PROMOTING {
+			t.Error("the move has finished during the promotion")
+		}
+		dst.awaitWritable("t")
 	})
 }
 
