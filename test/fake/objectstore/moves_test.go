@@ -57,9 +57,8 @@ func TestAnUploadDoesNotMakeReliefEmptyADisk(t *testing.T) {
 		s.Inject(storetest.Rule{Ops: storetest.Put, Key: ".data", Mode: storetest.Hang})
 		c.set("backup.enable", "true")
 		time.Sleep(10 * time.Second)
-		total, free, err := dir.Usage()
-		c.Must(err)
-		c.Node(1).Drive(dir.Path()).Files().SetCapacity((total-free)/88*100, 0)
+		// Unlike a real disk, the fake one would free the space of deleted files that are still open.
+		c.Node(1).Drive(dir.Path()).Faults().SetUsage(16<<20, 2<<20)
 		c.Await("a log has moved", func() bool { return len(dir.Logs()) < 4 })
 		time.Sleep(10 * time.Second)
 		if left, held := len(dir.Logs()), dir.HeldBytes(); left != 3 || held == 0 {
