@@ -1,8 +1,11 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -66,6 +69,50 @@ func (l *Log) ImportedTransaction(producerID int64) (open *producers.Unmarked, m
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.producers.UnmarkedBelow(producerID, l.ImportedEnd())
+}
+
+// MarkedSince reports whether a transaction marker with a timestamp of at least ts precedes an offset. known is false if
+// all earlier markers may have been in deleted segments. It scans batch headers, including those below the log start.
+func (l *Log) MarkedSince(ts, offset int64) (marked, known bool, _ error) {
+	segments := *l.segments.Load()
+	for _, s := range slices.Backward(segments) {
+		if s.base >= offset {
+			continue
+		}
+		if _, end := s.extent(); end <= offset {
+			if greatest, err := s.greatestTimestamp(); err != nil || greatest.Timestamp < ts {
+				return false, true, err
+			}
+		}
+		if newest, err := s.newestMarker(offset); err != nil || newest >= 0 {
+			return newest >= ts, true, err
+		}
+	}
+	return false, segments[0].base == 0, nil
+}
+
+// newestMarker returns the greatest timestamp of the segment's markers below an offset, or -1.
+func (s *logSegment) newestMarker(below int64) (int64, error) {
+	h, err := s.acquire()
+	if err != nil {
+		return -1, s.openFailed(err)
+	}
+	defer h.release()
+	size, _ := s.extent()
+	w := segment.NewScanner(h, 0, size, segment.Headers)
+	defer w.Close()
+	for newest, next := int64(-1), s.base; ; {
+		b, err := w.Next()
+		switch {
+		case errors.Is(err, io.EOF), err == nil && b.Header.BaseOffset() >= below:
+			return newest, nil
+		case err != nil:
+			return -1, s.dataError(w.Pos, next, err)
+		case b.Header.IsControl():
+			newest = max(newest, b.Header.MaxTimestamp())
+		}
+		next = b.Header.LastOffset() + 1
+	}
 }
 
 // ImportedSize returns the bytes of the segments that start below ImportedEnd.

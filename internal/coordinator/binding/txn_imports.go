@@ -69,7 +69,7 @@ func (t *Transactions) missingMarker(p *replica.Partition, at *txnv1.Partition, 
 		if open.LostTail {
 			after = max(after, cmp.Or(period.GetHistoryMillis(), period.GetStartMillis())-1)
 		}
-		if belong, err = writtenAfter(log, open, after, period.GetEndMillis()); err != nil {
+		if belong, err = writtenAfter(log, open, open.LastTimestamp, after, period.GetEndMillis()); err != nil {
 			return m, false, err
 		}
 	}
@@ -81,15 +81,21 @@ func (t *Transactions) missingMarker(p *replica.Partition, at *txnv1.Partition, 
 	return m, true, nil
 }
 
-// writtenAfter reports whether the log shows that open records were written after a time, or the time is 0. Their own
-// timestamps may be event times, so an earlier batch counts too: usually the previous marker, which has a broker's
-// time. A timestamp beyond latest proves nothing.
-func writtenAfter(log *storage.Log, open *producers.Unmarked, millis, latest int64) (bool, error) {
-	if millis == 0 || open.LastTimestamp > millis {
+// writtenAfter reports whether open records with a timestamp were written after the time millis, or that time is 0.
+// Their timestamp may be an event time, so an earlier batch counts too: usually the previous marker, which has a
+// broker's time.
+func writtenAfter(log *storage.Log, open *producers.Unmarked, timestamp, millis, latest int64) (bool, error) {
+	if millis == 0 || timestamp > millis {
 		return true, nil
 	}
 	found, err := log.OffsetForTime(millis)
-	return err == nil && found.Offset >= 0 && found.Offset < open.FirstOffset && found.Timestamp <= latest, err
+	if err != nil || found.Offset >= 0 && found.Offset < open.FirstOffset && found.Timestamp <= latest {
+		return err == nil, err
+	}
+	// That lookup misses a marker that follows a timestamp beyond latest, or that is below the log start. Deleted markers
+	// are no sign of a loss: Kafka Streams purges its repartition topics up to the open transaction.
+	marked, known, err := log.MarkedSince(millis, open.FirstOffset)
+	return marked || !known && !open.LostTail, err
 }
 
 // checkRecords returns the error for the commit of an imported transaction, unless all partitions have records of it.
@@ -150,8 +156,15 @@ func (t *Transactions) findRecords(ctx context.Context, req *txnv1.Request, at *
 	if open == nil {
 		return nil
 	}
-	if ok, err := writtenAfter(log, open, at.GetAbortedMillis(), t.o.Clock.NowMillis()); !ok {
-		return cmp.Or(err, txn.ErrNotInTransaction)
+	if aborted := at.GetAbortedMillis(); aborted != 0 {
+		// The first batch decides, because the producer may have continued after records that lack their abort marker.
+		first, _, err := log.BatchTimestamp(max(open.FirstOffset, log.LocalStart()), log.End())
+		if err != nil {
+			return err
+		}
+		if ok, err := writtenAfter(log, open, first, aborted, t.o.Clock.NowMillis()); !ok {
+			return cmp.Or(err, txn.ErrNotInTransaction)
+		}
 	}
 	if !open.LostTail || at.GetMarkedMillis() == 0 {
 		return nil

@@ -22,7 +22,8 @@ import (
 )
 
 // history is what a transactional producer does in its own topic, one step per character: a letter is a record, "+"
-// commits, "-" aborts, and "^" restarts the producer on Kafka.
+// commits, and "-" aborts. On Kafka, "^" restarts the producer, "@" only adds the partition, "!" is another producer's record
+// with a future timestamp, and "#" deletes the log's segments.
 type history struct {
 	name string
 	// onKafka are the acknowledged steps. The partition lacks the last lost of them, and the coordinator the last forgotten.
@@ -46,22 +47,35 @@ var anyShutdown = []history{
 	{name: "skipped-idle", onKafka: "a+", lost: 1, want: "a"},
 	{name: "skipped-event-time", onKafka: "a+b-c+", lost: 1, want: "ac", age: time.Minute},
 	{name: "event-time-after-abort", onKafka: "a-b", onChronik: "+", want: "b", age: time.Minute},
+	{name: "skipped-after-future", onKafka: "!a-b+", lost: 1, want: "b", age: time.Minute},
+	{name: "open-after-future", onKafka: "!a-b", onChronik: "+", want: "b", age: time.Minute},
 
 	// If the replicas have caught up since an unclean election, Kafka's metadata has no sign of these losses.
 	{name: "lost-abort", onKafka: "a-b", lost: 2, onChronik: "+", want: "?"},
 	{name: "lost-next", onKafka: "a+b-c+", lost: 3, want: "a"},
 	{name: "lost-event-time", onKafka: "a+b-c+d+", lost: 5, want: "a", age: time.Minute},
 	{name: "lost-restart", onKafka: "a-^b+", lost: 3},
+	{name: "lost-after-future", onKafka: "!a+b-c+", lost: 3, want: "a"},
+	{name: "lost-after-purge", onKafka: "a+#b+c-d+", lost: 3, want: "b"},
+}
+
+var cleanShutdown = []history{
+	{name: "skipped-after-purge", onKafka: "a-#b+", lost: 1, want: "b", age: time.Minute},
+	{name: "open-after-purge", onKafka: "a-#b", onChronik: "+", want: "b", age: time.Minute},
 }
 
 var powerLoss = []history{
 	{name: "lost-all", onKafka: "a+b", lost: 1, onChronik: "+", want: "a?"},
 	{name: "lost-some", onKafka: "a+bc", lost: 1, onChronik: "d+", want: "a?"},
 	{name: "lost-producer", onKafka: "a", lost: 1, onChronik: "b+", want: "?"},
+	{name: "lost-all-markers", onKafka: "a+#b-c+", lost: 3},
 }
 
 // In version 2, these records keep the transaction open until the producer's next abort in the partition.
 var lostState = history{name: "lost-state", onKafka: "a+b", forgotten: 1, want: "a", onChronik: "c-"}
+
+// Only in version 1 can a producer add a partition that has no leader.
+var addedAgain = history{name: "added-again", onKafka: "a-@", lost: 1, onChronik: "b+", want: "?"}
 
 // In version 1, the next write follows a gap in the sequence.
 var lostTwo = map[int]history{
@@ -70,11 +84,14 @@ var lostTwo = map[int]history{
 }
 
 func TestTransactions(t *testing.T) {
-	for shutdown, histories := range map[string][]history{"clean": anyShutdown, "killed": slices.Concat(anyShutdown, powerLoss)} {
+	for shutdown, histories := range map[string][]history{"clean": cleanShutdown, "killed": powerLoss} {
 		for _, version := range []int{1, 2} {
 			t.Run(fmt.Sprint(shutdown, "/version", version), func(t *testing.T) {
 				run(t, combined, func(r *rig) {
-					histories := append(slices.Clone(histories), lostTwo[version])
+					histories := append(slices.Concat(anyShutdown, histories), lostTwo[version])
+					if version == 1 {
+						histories = append(histories, addedAgain)
+					}
 					if shutdown == "killed" && version == 1 {
 						histories = append(histories, lostState)
 					}
@@ -113,9 +130,10 @@ func TestSkippedMarkerOfALateBroker(t *testing.T) {
 type producer struct {
 	history
 	txn.Producer
-	r        *rig
-	version2 bool
-	sequence int32
+	r          *rig
+	version2   bool
+	sequence   int32
+	start, end int // the offsets of the log in Kafka, including its lost batches
 }
 
 func (r *rig) writeHistories(histories []history, version2 bool) (producers []*producer) {
@@ -123,18 +141,20 @@ func (r *rig) writeHistories(histories []history, version2 bool) (producers []*p
 	for i, h := range histories {
 		p := &producer{history: h, Producer: txn.Producer{ID: int64(i)}, r: r, version2: version2}
 		data, own := p.runOnKafka()
-		r.writeBatches(h.name, data[:len(data)-h.lost])
+		p.end = len(data)
+		r.writeBatches(h.name, p.start, data[p.start:p.end-h.lost])
 		producers, states = append(producers, p), append(states, own[:len(own)-h.forgotten]...)
 	}
-	r.writeBatches(txn.Topic, states)
+	r.writeBatches(txn.Topic, 0, states)
 	r.writeMetadata(1, r.log, r.Nodes...)
 	return producers
 }
 
-func (r *rig) writeBatches(name string, batches []record.Batch) {
+func (r *rig) writeBatches(name string, start int, batches []record.Batch) {
 	var aborted []byte // the transaction index
-	first := uint64(1)
-	for offset, b := range batches {
+	first := uint64(max(start, 1))
+	for i, b := range batches {
+		offset := start + i
 		if m, ok, _ := b.Marker(); ok {
 			if last := uint64(offset); !m.Commit {
 				aborted = append(aborted, 0, 0) // the version
@@ -148,10 +168,17 @@ func (r *rig) writeBatches(name string, batches []record.Batch) {
 		binary.BigEndian.PutUint32(b[12:], 0) // the leader epoch
 	}
 	for _, n := range r.Nodes {
-		r.write(n.ID, testcluster.DataDir+"/"+name+"-0/00000000000000000000.txnindex", string(aborted))
+		r.write(n.ID, fmt.Sprintf("%s/%s-0/%020d.txnindex", testcluster.DataDir, name, start), string(aborted))
 	}
 	r.log = append(r.log, topic(name, inSync(r.a, r.b, r.c))...)
-	r.writeSegment(name, 0, slices.Concat(batches...), "0\n1\n0 0\n", r.a, r.b, r.c)
+	r.writeSegment(name, 0, slices.Concat(batches...), fmt.Sprintf("0\n1\n0 %d\n", start), r.a, r.b, r.c)
+	if start == 0 {
+		return
+	}
+	segment := func(base int) string { return fmt.Sprintf("%s/%s-0/%020d.log", testcluster.DataDir, name, base) }
+	for _, id := range []int32{r.a, r.b, r.c} {
+		r.Must(r.Node(id).Files().Rename(segment(0), segment(start)))
+	}
 }
 
 func (r *rig) plainBatch(key, value []byte) record.Batch {
@@ -173,7 +200,18 @@ func (p *producer) runOnKafka() (data, states []record.Batch) {
 	data = append(data, p.r.plainBatch(nil, nil))
 	for _, step := range []byte(p.onKafka) {
 		time.Sleep(time.Millisecond)
-		if step == '^' {
+		switch step {
+		case '!':
+			b := record.NewBuilder()
+			b.Add(time.Now().Add(time.Hour).UnixMilli(), nil, nil)
+			batch, err := b.Build()
+			p.r.Must(err)
+			data = append(data, batch)
+			continue
+		case '#':
+			p.start = len(data)
+			continue
+		case '^':
 			p.Epoch, p.sequence = p.Epoch+1, 0
 			enter(txn.Empty)
 			continue
@@ -190,7 +228,9 @@ func (p *producer) runOnKafka() (data, states []record.Batch) {
 			md.StartMillis = time.Now().UnixMilli()
 			enter(txn.Ongoing, txn.Partition{Topic: p.name})
 		}
-		data = append(data, p.nextBatch(step))
+		if step != '@' {
+			data = append(data, p.nextBatch(step))
+		}
 	}
 	return data, states
 }
@@ -240,7 +280,7 @@ func (p *producer) resume() {
 	if got+rejected != p.want || ctx.Err() != nil {
 		r.T.Errorf("%s: got %q (error: %v), want %q", p.name, got+rejected, ctx.Err(), p.want)
 	}
-	if want := int64(1 + len(p.onKafka)); p.onChronik == "" && p.lost <= 1 && last.Offset != want {
+	if want := int64(p.end); p.onChronik == "" && p.lost <= 1 && last.Offset != want {
 		r.T.Errorf("%s: the log ends at offset %d, want %d", p.name, last.Offset, want)
 	}
 }
