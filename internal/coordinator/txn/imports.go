@@ -69,7 +69,9 @@ func (s *imports) apply(id string, before, md *Metadata, imported bool) {
 	}
 	// In version 1, a marker would also end a later transaction of the same epoch.
 	if !imported {
-		maps.DeleteFunc(s.last[id], func(_ Partition, m *Markers) bool { return !m.Version2 })
+		maps.DeleteFunc(s.last[id], func(p Partition, m *Markers) bool {
+			return !m.Version2 && m.Producer == md.Producer && md.Partitions.Contains(p)
+		})
 		return
 	}
 	if s.last == nil {
