@@ -232,7 +232,7 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 		}
 		d.limitTier(id, p, state, stable)
 		// A failover may precede the first fetch, and its epoch must still exceed the source's.
-		minEpoch := int32(0)
+		minEpoch := int32(2) // the stamp below it marks an outdated log, and 0 means no stamp
 		if i < len(c.GetSourceEpochs()) {
 			minEpoch = min(c.GetSourceEpochs()[i], maxSourceEpoch) + metadata.MirrorHeadroom
 		}
