@@ -94,7 +94,7 @@ func writtenAfter(log *storage.Log, open *producers.Unmarked, timestamp, millis,
 	}
 	// That lookup misses a marker that follows a timestamp beyond latest, or that is below the log start. Deleted markers
 	// are no sign of a loss: Kafka Streams purges its repartition topics up to the open transaction.
-	marked, known, err := log.MarkedSince(millis, open.FirstOffset)
+	marked, known, err := log.MarkedSince(millis, open)
 	return marked || !known && !open.LostTail, err
 }
 

@@ -52,6 +52,7 @@ func (s *State) checkLostMarker(p *producer, b record.Batch, rules Rules) error 
 
 // Unmarked describes the records of a producer that no marker follows.
 type Unmarked struct {
+	ProducerID    int64
 	Epoch         int16
 	FirstOffset   int64
 	LastTimestamp int64
@@ -67,7 +68,7 @@ func (s *State) UnmarkedBelow(id, offset int64) (open *Unmarked, marker int64) {
 		return nil, -1
 	}
 	if p.txnStart >= 0 && p.txnStart < offset {
-		open = &Unmarked{Epoch: p.epoch, FirstOffset: p.txnStart, LastTimestamp: p.lastTimestamp, LostTail: p.txnStart < s.lostFrom}
+		open = &Unmarked{ProducerID: id, Epoch: p.epoch, FirstOffset: p.txnStart, LastTimestamp: p.lastTimestamp, LostTail: p.txnStart < s.lostFrom}
 	}
 	return open, p.marker
 }

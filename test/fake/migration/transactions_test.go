@@ -35,6 +35,8 @@ type history struct {
 	want string
 	// age is how much older than the clock the records' timestamps are.
 	age time.Duration
+	// skew is how far the leader's clock is behind the coordinator's.
+	skew time.Duration
 }
 
 var anyShutdown = []history{
@@ -60,6 +62,8 @@ var anyShutdown = []history{
 }
 
 var cleanShutdown = []history{
+	{name: "skipped-with-skew", onKafka: "a-b+", lost: 1, want: "b", age: time.Minute, skew: time.Second},
+	{name: "open-with-skew", onKafka: "a-b", onChronik: "+", want: "b", age: time.Minute, skew: time.Second},
 	{name: "skipped-after-purge", onKafka: "a-#b+", lost: 1, want: "b", age: time.Minute},
 	{name: "open-after-purge", onKafka: "a-#b", onChronik: "+", want: "b", age: time.Minute},
 }
@@ -220,7 +224,7 @@ func (p *producer) runOnKafka() (data, states []record.Batch) {
 		if ends {
 			p.ended()
 			enter(ending[0], md.Partitions...)
-			data = append(data, record.NewMarker(p.ID, p.Epoch, record.Marker{Commit: step == '+'}, md.UpdateMillis))
+			data = append(data, record.NewMarker(p.ID, p.Epoch, record.Marker{Commit: step == '+'}, md.UpdateMillis-p.skew.Milliseconds()))
 			enter(ending[1])
 			continue
 		}
