@@ -97,8 +97,11 @@ func (n *Node) formerlyCompacted() (logs []*mirrorv1.FormerlyCompactedResponse_L
 	return logs
 }
 
-func (n *Node) epochEnd(topic metadata.ID, index, leaderEpoch int32) (int64, error) {
+func (n *Node) epochEnd(ctx context.Context, topic metadata.ID, index, leaderEpoch int32) (int64, error) {
 	p, err := n.replicas.ByID(topic, index)
+	if err == nil {
+		err = p.WaitOpen(ctx) // during a drain, some replica is nearly always paused
+	}
 	if err != nil {
 		return 0, err
 	}

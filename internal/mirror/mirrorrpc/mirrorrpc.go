@@ -36,7 +36,7 @@ type Local struct {
 	// FormerlyCompacted returns the node's logs that a failback empties because of an earlier compaction.
 	FormerlyCompacted func() []*mirrorv1.FormerlyCompactedResponse_Log
 	// EpochEnd returns where a leader epoch ends in a partition that the node leads, or -1.
-	EpochEnd func(topic metadata.ID, index, leaderEpoch int32) (int64, error)
+	EpochEnd func(ctx context.Context, topic metadata.ID, index, leaderEpoch int32) (int64, error)
 	// CopyOffsets stores offsets in the groups that the node coordinates.
 	CopyOffsets func(context.Context, *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error)
 	// RewindOffsets lowers offsets to the points of failbacks, in partitions of __consumer_offsets that the node leads.
@@ -290,12 +290,12 @@ func (s *server) FormerlyCompacted(context.Context, *mirrorv1.FormerlyCompactedR
 }
 
 // EpochEnds implements mirrorv1.MirrorsServer.
-func (s *server) EpochEnds(_ context.Context, req *mirrorv1.EpochEndsRequest) (*mirrorv1.EpochEndsResponse, error) {
+func (s *server) EpochEnds(ctx context.Context, req *mirrorv1.EpochEndsRequest) (*mirrorv1.EpochEndsResponse, error) {
 	resp := &mirrorv1.EpochEndsResponse{}
 	for _, p := range req.GetPartitions() {
 		var topic metadata.ID
 		copy(topic[:], p.GetTopicId())
-		end, err := s.local.EpochEnd(topic, p.GetIndex(), p.GetLeaderEpoch())
+		end, err := s.local.EpochEnd(ctx, topic, p.GetIndex(), p.GetLeaderEpoch())
 		if err != nil {
 			return nil, err
 		}

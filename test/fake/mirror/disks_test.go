@@ -196,3 +196,28 @@ func TestAFrozenDiskDelaysNoOtherLog(t *testing.T) {
 		})
 	}
 }
+
+func TestAnUndoWaitsForTheEndOfAMove(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		options := withDisks()
+		options.Flush = 20 * time.Millisecond
+		src, dst := startPair(t, testcluster.Options{}, options)
+		src.CreateTopic("t", 1, -1)
+		src.Produce("t", 0, "a")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "t")
+		dst.failOver("t")
+		n := dst.Nodes[0]
+		p, err := n.Node().Replicas().ByName([]byte("t"), 0)
+		dst.Must(err)
+		drain := []kadm.AlterConfig{{Name: "drained.log.dirs", Value: new(p.LocalLog().Directory().Path())}}
+		results, err := dst.Admin.AlterBrokerConfigs(dst.Ctx, drain, n.ID)
+		dst.Must(err)
+		dst.Must(results[0].Err)
+		dst.Await("the replica is paused", p.Opening)
+		_, err = dst.undo(true)
+		dst.Must(err)
+		src.Produce("t", 0, "b")
+		awaitCopied(src, dst, "t")
+	})
+}
