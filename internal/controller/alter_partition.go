@@ -3,6 +3,8 @@ package controller
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -49,6 +51,8 @@ func (d *decision) alterISR(leader int32, a *clusterv1.AlterPartition_Partition)
 		return nil, metadata.CodeInvalidRequest
 	case a.GetPartitionEpoch() < p.PartitionEpoch:
 		return nil, metadata.CodeInvalidUpdateVersion
+	case p.UnknownStamp(a.GetStamp()):
+		return nil, d.adoptStamp(id, p, a.GetStamp())
 	}
 	isr, code := d.requestedISR(p, a.GetIsr())
 	if code != metadata.CodeNone {
@@ -75,6 +79,22 @@ func (d *decision) alterISR(leader int32, a *clusterv1.AlterPartition_Partition)
 		return n, metadata.CodeNewLeaderElected
 	}
 	return n, metadata.CodeNone
+}
+
+// adoptStamp outdates all logs of p except the leader's, which is a disk snapshot from before a mirror's truncation. The
+// other logs can have different records in the same leader epochs. It returns the error code for the leader's request.
+func (d *decision) adoptStamp(topic metadata.ID, p *metadata.Partition, stamp int32) int16 {
+	n, state := *p, proto.CloneOf(p.Mirror())
+	n.ISR, n.ELR, state.Stamp = []int32{p.Leader}, nil, stamp
+	// In a new leader epoch, the leader forgets the progress of its followers.
+	n.LeaderEpoch, n.PartitionEpoch = max(p.LeaderEpoch, stamp)+1, p.PartitionEpoch+1
+	records := []*metadata.Record{d.changeRecord(topic, p, n), metadata.MirrorPartitionRecord(topic, p.Index, state)}
+	if !d.fits(records...) {
+		d.more = false // as in alterISR
+		return metadata.CodeRequestTimedOut
+	}
+	d.emitAndApply(records...)
+	return metadata.CodeFencedLeaderEpoch
 }
 
 // requestedISR validates the ISR that the leader of p requests, and returns it in replica order.

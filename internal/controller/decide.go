@@ -321,10 +321,10 @@ func (d *decision) emit(recs ...*metadatav1.Record) {
 	d.bytes += metadata.RecordsSize(recs)
 }
 
-// fits reports whether r still fits into the metadata log entry. If it does not, fits sets d.more, so that the
+// fits reports whether recs still fit into the metadata log entry. If they do not, fits sets d.more, so that the
 // command is decided again for the next entry.
-func (d *decision) fits(r *metadatav1.Record) bool {
-	if d.bytes+metadata.RecordSize(r) <= d.env.Limits.EntryBytes {
+func (d *decision) fits(recs ...*metadatav1.Record) bool {
+	if d.bytes+metadata.RecordsSize(recs) <= d.env.Limits.EntryBytes {
 		return true
 	}
 	d.more = true

@@ -185,7 +185,7 @@ func (d *decision) phaseRecords(topic metadata.ID, p *metadata.Partition, state 
 		// truncation, the barrier could lie above the start of the source's open transactions.
 		n.Barrier = metadata.ProducerBarrier{}
 	} else if p.Mirror().GetStamps() {
-		state.Stamp = state.GetTruncatedEpoch()
+		state.Stamp = max(state.GetStamp(), state.GetTruncatedEpoch())
 	}
 	return []*metadata.Record{d.changeRecord(topic, p, n), metadata.MirrorPartitionRecord(topic, p.Index, state)}
 }

@@ -88,6 +88,12 @@ func (p *Partition) CutsTier() bool {
 	return p.mirror != nil && p.mirror.TierLimit != nil && p.Tier().Exceeds(p.mirror.GetTierLimit(), p.mirror.GetPoint().GetLeaderEpoch())
 }
 
+// UnknownStamp reports whether a log's stamp is newer than the metadata. A disk snapshot that has missed a truncation gets
+// such a stamp when it leads.
+func (p *Partition) UnknownStamp(stamp int32) bool {
+	return p.mirror.GetStamp() > 0 && stamp > max(p.mirror.GetStamp(), p.mirror.GetTruncatedEpoch())
+}
+
 // MirrorRecord returns the record that adds or replaces a mirror.
 func MirrorRecord(m *clusterv1.Mirror) *Record {
 	return &Record{Kind: &metadatav1.Record_Mirror{Mirror: m}}

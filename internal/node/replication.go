@@ -119,7 +119,7 @@ func (n *Node) changeISRs(ctx context.Context, changes []*replica.ISRChange) err
 	for _, c := range changes {
 		p := &clusterv1.AlterPartition_Partition{
 			TopicId: c.TopicID[:], Index: c.Partition, LeaderEpoch: c.LeaderEpoch, PartitionEpoch: c.PartitionEpoch,
-			Durable: c.Durable, Recovering: c.Recovering,
+			Durable: c.Durable, Recovering: c.Recovering, Stamp: c.Stamp,
 		}
 		for _, m := range c.ISR {
 			p.Isr = append(p.Isr, &clusterv1.AlterPartition_Member{BrokerId: m.Broker, BrokerEpoch: m.BrokerEpoch})

@@ -26,6 +26,8 @@ type ISRChange struct {
 	// Recovering asks the controller to keep the partition in the recovering state that follows an unclean
 	// election; see leadership.inherited.
 	Recovering bool
+	// Stamp is the stamp of the leader's log; see Manager.checkStamp.
+	Stamp int32
 
 	// The response: a Kafka error code, and the state after the change.
 	Code              int16
@@ -56,7 +58,7 @@ func (p *Partition) changeISRLocked(m *moment, keep bool) {
 		return
 	}
 	c := &ISRChange{TopicID: p.TopicID, Partition: p.Index, LeaderEpoch: p.want.epoch, PartitionEpoch: p.lead.partitionEpoch, Durable: p.lead.proposedDurable, partition: p, oldISR: p.lead.isr}
-	c.Recovering = p.lead.inherited
+	c.Recovering, c.Stamp = p.lead.inherited, p.log.Stamp()
 	for _, member := range members {
 		c.ISR = append(c.ISR, ISRMember{member.id, member.brokerEpoch})
 	}

@@ -304,15 +304,18 @@ func (m *Manager) outdatesLog(part *metadata.Partition, directory metadata.ID) b
 
 // checkStamp takes a log offline that has missed a truncation, such as one from a disk snapshot. Leader epochs may not reveal
 // its discarded records. If the operator accepts that log with repair-log, it may lead. It must not follow another leader,
-// because it would join the ISR with different records.
+// because it would join the ISR with different records. For the same reason it leads with a new stamp, which the controller
+// adopts before another replica joins the ISR.
 func (m *Manager) checkStamp(log *storage.Log, w *want) error {
 	stamp := w.state.Mirror().GetStamp()
 	marked := stamp - 1 // no truncation has this epoch, because another phase lies between any two
-	switch accepted := log.Stamp() == marked; {
-	case log.Stamp() >= stamp, accepted && w.leader == metadata.NoLeader:
+	switch accepted := log.Stamp() == marked || w.state.UnknownStamp(log.Stamp()); {
+	case !accepted && log.Stamp() >= stamp, accepted && w.leader == metadata.NoLeader:
 		return nil
-	case log.End() == 0, accepted && w.leader == m.opts.NodeID:
+	case log.End() == 0 && log.Stamp() < stamp:
 		return log.SetStamp(stamp)
+	case accepted && w.leader == m.opts.NodeID:
+		return log.SetStamp(w.epoch)
 	}
 	const reason = "it predates a failback, undo or resync of the topic, so it may lack later records, and may have discarded ones, " +
 		"which repair-log would keep; if the topic is still mirrored, deleting it here copies it again"

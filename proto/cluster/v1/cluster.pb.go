@@ -8837,7 +8837,10 @@ type AlterPartition_Partition struct {
 	Durable bool `protobuf:"varint,6,opt,name=durable,proto3" json:"durable,omitempty"`
 	// The partition stays in recovery, because an open transaction may have lost its marker in the unclean election.
 	// Controllers up to 0.3.0 ignore this and end the recovery.
-	Recovering    bool `protobuf:"varint,7,opt,name=recovering,proto3" json:"recovering,omitempty"`
+	Recovering bool `protobuf:"varint,7,opt,name=recovering,proto3" json:"recovering,omitempty"`
+	// The stamp of the leader's log. If it exceeds those of the MirrorPartition, the log is an accepted disk snapshot, and
+	// the controller adopts the stamp instead of changing the ISR.
+	Stamp         int32 `protobuf:"varint,8,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8919,6 +8922,13 @@ func (x *AlterPartition_Partition) GetRecovering() bool {
 		return x.Recovering
 	}
 	return false
+}
+
+func (x *AlterPartition_Partition) GetStamp() int32 {
+	if x != nil {
+		return x.Stamp
+	}
+	return 0
 }
 
 type AlterPartitionAnswer_Partition struct {
@@ -9666,7 +9676,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\x05R\x04code\x12\x18\n" +
-	"\amessage\x18\x04 \x01(\tR\amessage\"\xea\x03\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\"\x80\x04\n" +
 	"\x0eAlterPartition\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
 	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\x12L\n" +
@@ -9675,7 +9685,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"partitions\x1aH\n" +
 	"\x06Member\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
-	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\x1a\xff\x01\n" +
+	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\x1a\x95\x02\n" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
@@ -9685,7 +9695,8 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\adurable\x18\x06 \x01(\bR\adurable\x12\x1e\n" +
 	"\n" +
 	"recovering\x18\a \x01(\bR\n" +
-	"recovering\"\xf8\x01\n" +
+	"recovering\x12\x14\n" +
+	"\x05stamp\x18\b \x01(\x05R\x05stamp\"\xf8\x01\n" +
 	"\x14AlterPartitionAnswer\x12R\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v22.chronik.cluster.v1.AlterPartitionAnswer.PartitionR\n" +

@@ -857,7 +857,8 @@ type MirrorPartition struct {
 	Failback bool `protobuf:"varint,151,opt,name=failback,proto3" json:"failback,omitempty"`
 	// TRUNCATING: the replicas stamp their logs with truncated_epoch. From chronik.mirror.version 2 on.
 	Stamps bool `protobuf:"varint,152,opt,name=stamps,proto3" json:"stamps,omitempty"`
-	// The stamp of the last such truncation that has ended, or 0. A log with a lower stamp may have discarded records.
+	// The stamp of the last such truncation that has ended, or of a disk snapshot that has led since, or 0. A log with a
+	// lower stamp may have discarded records.
 	Stamp         int32 `protobuf:"varint,153,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

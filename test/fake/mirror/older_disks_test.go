@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -205,35 +207,55 @@ func TestADiskSnapshotOfTheOnlyReplicaIsNamedAsACause(t *testing.T) {
 	})
 }
 
-// The old and the new record have the same offset and leader epoch.
+// restoreFollower kills the leader of topic t, and restores its follower n from a snapshot that predates a resync. The old
+// and the new record have the same offset and leader epoch.
+func restoreFollower(t *testing.T) (src, dst *cluster, leader, n *testcluster.Node) {
+	src, dst = startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3})
+	src.CreateTopic("t", 1, -1)
+	revertSource := src.snapshotNode(src.Node(1))
+	src.Produce("t", 0, "old")
+	dst.mirrorAll()
+	awaitCopied(src, dst, "t")
+	leader, n = dst.Node(1), dst.Node(2)
+	dst.Must(n.Stop())
+	restore := n.Backup()
+	dst.StartNodes(n)
+	revertSource()
+	src.Produce("t", 0, "new")
+	src.Produce("t", 0, "newer")
+	dst.awaitState("t", clusterv1.MirrorState_MIRROR_STATE_STOPPED)
+	dst.Must(mirrors.Resync(dst.Ctx, dst.Kafka, mirrorName, "t", true))
+	awaitCopied(src, dst, "t")
+	dst.assign("t", leader.ID, n.ID)
+	dst.failOver("t")
+
+	dst.Must(n.Stop())
+	leader.Kill()
+	time.Sleep(restoreTime)
+	restore()
+	dst.StartNodes(n)
+	dst.awaitOutdated(n)
+	dst.acceptOutdated(n)
+	return src, dst, leader, n
+}
+
 func TestAnAcceptedDiskSnapshotDoesNotFollowAnotherLeader(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
-		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3})
-		src.CreateTopic("t", 1, -1)
-		revertSource := src.snapshotNode(src.Node(1))
-		src.Produce("t", 0, "old")
-		dst.mirrorAll()
-		awaitCopied(src, dst, "t")
-		leader, n := dst.Node(1), dst.Node(2)
-		dst.Must(n.Stop())
-		restore := n.Backup()
-		dst.StartNodes(n)
-		revertSource()
-		src.Produce("t", 0, "new")
-		src.Produce("t", 0, "newer")
-		dst.awaitState("t", clusterv1.MirrorState_MIRROR_STATE_STOPPED)
-		dst.Must(mirrors.Resync(dst.Ctx, dst.Kafka, mirrorName, "t", true))
-		awaitCopied(src, dst, "t")
-		dst.assign("t", leader.ID, n.ID)
-
-		dst.Must(n.Stop())
-		leader.Kill()
-		time.Sleep(restoreTime)
-		restore()
-		dst.StartNodes(n)
-		dst.awaitOutdated(n)
-		dst.acceptOutdated(n)
+		src, dst, leader, _ := restoreFollower(t)
 		dst.StartNodes(leader)
 		awaitCopied(src, dst, "t")
+	})
+}
+
+func TestAnAcceptedDiskSnapshotThatLeadsReplacesTheOtherLogs(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		_, dst, abandoned, n := restoreFollower(t)
+		dst.Await("the unclean election", func() bool {
+			_, err := dst.Admin.ElectLeaders(dst.Ctx, kadm.ElectLiveReplica, kadm.TopicsSet{"t": {0: {}}})
+			return err == nil && dst.Image().TopicByName("t").Partitions[0].Leader == n.ID
+		})
+		dst.StartNodes(abandoned)
+		dst.AwaitImage("the full ISR", func(img *metadata.Image) bool { return len(img.TopicByName("t").Partitions[0].ISR) == 2 })
+		awaitCopied(dst, dst, "t")
 	})
 }
