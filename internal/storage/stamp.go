@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"path/filepath"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
@@ -27,4 +28,10 @@ func (l *Log) SetStamp(epoch int32) error {
 		_ = l.dir.fs.Remove(path(old)) // recovery uses only the highest
 	}
 	return nil
+}
+
+// HasStamp reports whether the log in the data directory dir is known to have a stamp.
+func (l ClosedLog) HasStamp(fsys vfs.FS, dir string, epoch int32) bool {
+	found, err := vfs.Exists(fsys, filepath.Join(dir, l.ID.String(), offsetName(int64(epoch), stampSuffix)))
+	return found && err == nil
 }

@@ -62,6 +62,9 @@ func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 			n.Stale = append(n.Stale, name)
 		case s.Purges != nil && (l.Compacted || l.Start > 0) && slices.Contains(s.Purges.Divergent[name], n.ID):
 			n.Stale = append(n.Stale, name)
+		case s.Stamps[name] > 0 && !l.HasStamp(n.fs, n.home(l.ID), s.Stamps[name]):
+			// Kafka compares only leader epochs, which do not reveal the records that a mirror has discarded.
+			n.Stale = append(n.Stale, name)
 		case l.End == l.Start:
 		case s.Purges != nil && l.HighWatermark < s.Purges.Offsets[name]: // the records above the watermark may be divergent
 			n.Stale = append(n.Stale, name)

@@ -1,6 +1,7 @@
 package export
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,6 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -58,6 +61,29 @@ func TestAFollowerThatMayHaveMissedTombstonesIsReported(t *testing.T) {
 		findings := n.PlanFollowers(s, cfg)
 		if strings.Contains(fmt.Sprint(findings), "prices-0") != (c.want != "") || len(findings) > 0 && findings[0].Outcome != c.want {
 			t.Errorf("%s: the findings are %v", name, findings)
+		}
+	}
+}
+
+func TestAFollowerThatHasMissedAMirrorTruncationIsSetAside(t *testing.T) {
+	cfg, err := config.Load(config.Sources{Environ: []string{"CHRONIK_NODE_ID=1"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := storage.LogID{Topic: "orders", TopicID: [16]byte{1}}
+	s := &Snapshot{Image: kraft.NewImage(), Stamps: map[string]int32{"orders-0": 9}}
+	err = errors.Join(s.Image.Apply(kraft.Record{Data: kraft.Topic{Name: id.Topic, TopicID: id.TopicID}}),
+		s.Image.Apply(kraft.Record{Data: kraft.Partition{TopicID: id.TopicID, Replicas: []int32{1, 2}, ISR: []int32{2}}}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for stamp, want := range map[int]bool{5: true, 9: false, 12: true} {
+		n := &Node{ID: 1, fs: vfstest.NewMem(), dirs: kafkadata.Dirs{Data: "/data"}, Logs: []storage.ClosedLog{{ID: id, End: 5}}}
+		if err := errors.Join(n.fs.MkdirAll(n.logPath(id)), vfs.ReplaceFile(n.fs, fmt.Sprintf("%s/%020d.stamp", n.logPath(id), stamp), nil)); err != nil {
+			t.Fatal(err)
+		}
+		if findings := n.PlanFollowers(s, cfg); n.isStale(id) != want {
+			t.Errorf("with stamp %d, the findings are %v", stamp, findings)
 		}
 	}
 }

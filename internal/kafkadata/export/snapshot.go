@@ -54,6 +54,8 @@ type Snapshot struct {
 	Moved map[string]map[string]string `json:",omitempty"`
 	// Recovering names the logs whose leaders have yet to report that the transactions from before an unclean election have ended.
 	Recovering []string `json:",omitempty"`
+	// Stamps has the stamps of the logs that a mirror has truncated; see storage.Log.Stamp.
+	Stamps map[string]int32 `json:",omitempty"`
 	// Purges is nil in a file of release 0.4.0.
 	Purges *Purges `json:",omitempty"`
 }

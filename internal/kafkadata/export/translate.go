@@ -61,13 +61,14 @@ type translation struct {
 
 	restorePause time.Duration
 	moved        map[string]map[string]string // see Snapshot
+	stamps       map[string]int32             // see Snapshot
 	recovering   []string                     // see Snapshot
 }
 
 // Translate returns the snapshot of a metadata log. Equal logs give equal snapshots. With the name of a controller
 // listener, the voters become a dynamic quorum; otherwise Kafka's configuration must list its voters.
 func Translate(m *Metadata, controllerListener string) (*Snapshot, error) {
-	t := &translation{from: m.Image, to: kraft.NewImage(), restorePause: m.RestorePause}
+	t := &translation{from: m.Image, to: kraft.NewImage(), restorePause: m.RestorePause, stamps: map[string]int32{}}
 	t.add(kafkadata.Kept, "cluster "+m.Image.ClusterID(), fmt.Sprintf("%d topics, %d partitions, %d ACLs, %d quotas and %d SCRAM credentials, at %v",
 		m.Image.TopicCount(), m.Image.PartitionCount(), m.Image.ACLs().Len(), len(m.Image.ClientQuotas()), len(m.Image.ScramCredentials()), m.position()), "")
 	t.apply(kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: metadataVersion})
@@ -96,7 +97,10 @@ func Translate(m *Metadata, controllerListener string) (*Snapshot, error) {
 		t.add(kafkadata.Changed, "backups", "Kafka writes no restore points, and leaves the existing ones in the store",
 			"after a later import, continue them with 'chronik-server cluster adopt-store'")
 	}
-	return &Snapshot{Source: m.position(), Millis: m.Image.NowMillis(), Findings: t.findings(), Image: t.to, Moved: t.moved, Recovering: t.recovering}, t.err
+	return &Snapshot{
+		Source: m.position(), Millis: m.Image.NowMillis(), Findings: t.findings(), Image: t.to,
+		Moved: t.moved, Recovering: t.recovering, Stamps: t.stamps,
+	}, t.err
 }
 
 func (t *translation) apply(data any) { t.err = cmp.Or(t.err, t.to.Apply(kraft.Record{Data: data})) }
@@ -170,6 +174,9 @@ func (t *translation) topic(topic *metadata.Topic) {
 		}
 		if p.Recovering {
 			t.recovering = append(t.recovering, fmt.Sprintf("%s-%d", topic.Name, p.Index))
+		}
+		if stamp := p.Mirror().GetStamp(); stamp > 0 {
+			t.stamps[fmt.Sprintf("%s-%d", topic.Name, p.Index)] = stamp
 		}
 		isr := completeReplicas(p)
 		if len(isr) == 0 {

@@ -23,7 +23,10 @@ func TestProducersFromBeforeAFailoverMustRestart(t *testing.T) {
 		s := translate(t, metadata.TopicRecord(id, "orders"),
 			metadata.PartitionRecord(id, &metadata.Partition{Leader: 1, Replicas: []int32{1}, ISR: []int32{1}, Directories: make([]metadata.ID, 1)}),
 			metadata.MirrorTopicRecord(id, &clusterv1.MirrorTopic{State: c.state}),
-			metadata.MirrorPartitionRecord(id, 0, &clusterv1.MirrorPartition{TruncatedEpoch: c.truncatedEpoch}))
+			metadata.MirrorPartitionRecord(id, 0, &clusterv1.MirrorPartition{TruncatedEpoch: c.truncatedEpoch, Stamp: c.truncatedEpoch}))
+		if s.Stamps["orders-0"] != c.truncatedEpoch {
+			t.Errorf("%+v: stamps %v", c, s.Stamps)
+		}
 		if strings.Contains(fmt.Sprint(s.Findings), "restart the producers") != c.want {
 			t.Errorf("%+v: findings %v", c, s.Findings)
 		}
