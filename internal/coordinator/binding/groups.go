@@ -73,6 +73,7 @@ func NewGroups(o Options, s GroupSettings) *Groups {
 		PausedUntil:           g.pausedUntil,
 		Mirrored:              g.mirrored.Load,
 		Mirroring:             g.mirroring,
+		Truncation:            g.truncation,
 		FailoverPoint:         g.failoverPoint,
 		NewID:                 NewMemberID,
 		View:                  g.view,

@@ -269,8 +269,7 @@ func (g *Groups) rewindShard(ctx context.Context, partition int32) error {
 	err := g.shards.Await(ctx, partition)
 	for more := true; more && err == nil; {
 		more, err = Await(ctx, g.submitToShard, partition, func(m *group.Machine, _ coordinator.Now, done func(bool, error)) coordinator.Result {
-			img := g.Image() // read on the shard, so that a delayed request finds the failback finished
-			return m.Rewind(func(c *group.Committed) *clusterv1.MirrorPartition { return truncation(img, c) }, done)
+			return m.Rewind(done)
 		})
 	}
 	if err != nil {
@@ -279,13 +278,14 @@ func (g *Groups) rewindShard(ctx context.Context, partition int32) error {
 	return g.rewindShareGroups(ctx, partition)
 }
 
-// truncation returns the state of the partition of an offset if it is being truncated, or nil.
-func truncation(img *metadata.Image, c *group.Committed) *clusterv1.MirrorPartition {
-	t := img.TopicByName(c.Topic)
-	if t == nil || c.Partition < 0 || int(c.Partition) >= len(t.Partitions) {
+// truncation returns the state of a partition if it is being truncated, or nil. It runs on the shard, so that a delayed
+// request finds the failback finished.
+func (g *Groups) truncation(tp group.TopicPartition) *clusterv1.MirrorPartition {
+	t := g.Image().TopicByName(tp.Topic)
+	if t == nil || tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
 		return nil
 	}
-	state := t.Partitions[c.Partition].Mirror()
+	state := t.Partitions[tp.Partition].Mirror()
 	if state.GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
 		return nil
 	}

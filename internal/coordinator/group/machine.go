@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // Options are the limits and the dependencies of the state machine.
@@ -43,6 +44,8 @@ type Options struct {
 	Mirrored func() bool
 	// Mirroring reports whether a partition belongs to a mirror, and whether it is being copied. nil: none does.
 	Mirroring func(topic string, partition int32) (mirrored, copying bool)
+	// Truncation returns the state of a partition that a mirror is truncating, or nil. nil: none is.
+	Truncation func(TopicPartition) *clusterv1.MirrorPartition
 	// FailoverPoint returns where the copy of a partition ended when it was failed over. nil: none was.
 	FailoverPoint func(TopicPartition) (_ FailoverPoint, found bool)
 	// View returns the current topics, ACLs and settings. Classic groups do not use it.

@@ -155,34 +155,15 @@ func (m *Machine) CopyStartOffsets(now coordinator.Now, id string, offsets []Cop
 }
 
 // Rewind lowers the committed offsets in the partitions that are being truncated, whether or not their groups have members.
-// truncation returns the state of such a partition, or nil. The mirror may then replace their offsets, except those that
-// Revert has kept for an undo. Rewind writes one batch, and answers whether it must be repeated.
-func (m *Machine) Rewind(truncation func(*Committed) *clusterv1.MirrorPartition, answer func(more bool, err error)) coordinator.Result {
+// The mirror may then replace their offsets, except those that Revert has kept for an undo. Rewind writes one batch, and
+// answers whether it must be repeated.
+func (m *Machine) Rewind(answer func(more bool, err error)) coordinator.Result {
 	size := 0
 	res := coordinator.Result{Replies: []coordinator.Reply{func(err error) { answer(m.full(size), err) }}}
-	releases := func(c *Committed) bool {
-		if c.rewound() {
-			return c.Local && truncation(c).GetFailback()
-		}
-		return c.Local || c.Replaced != nil
-	}
-	changes := func(c *Committed) bool {
-		state := truncation(c)
-		return state != nil && (c.Offset > state.GetPoint().GetOffset() || releases(c))
-	}
+	changes := func(c *Committed) bool { return m.rewind(*c) != *c }
 	for _, id := range m.sorted() {
 		for _, c := range m.groups[id].sortedOffsets(changes) {
-			if point := truncation(&c).GetPoint(); c.Offset > point.GetOffset() {
-				c.Offset, c.LeaderEpoch = point.GetOffset(), point.GetLeaderEpoch()
-			}
-			switch {
-			case !releases(&c):
-			case c.wasCopied():
-				c.Local, c.Replaced = false, nil
-			default:
-				c.Local, c.Replaced = false, &Replaced{Offset: -1, LeaderEpoch: -1}
-			}
-			rec := OffsetRecord(id, c)
+			rec := OffsetRecord(id, m.rewind(c))
 			size += coordinator.Size([]coordinator.Record{rec})
 			if m.full(size) {
 				return res
@@ -191,6 +172,28 @@ func (m *Machine) Rewind(truncation func(*Committed) *clusterv1.MirrorPartition,
 		}
 	}
 	return res
+}
+
+// rewind returns what Rewind stores for an offset. That is c unless its partition is being truncated.
+func (m *Machine) rewind(c Committed) Committed {
+	if m.o.Truncation == nil {
+		return c
+	}
+	state := m.o.Truncation(c.TopicPartition)
+	if state == nil {
+		return c
+	}
+	if point := state.GetPoint(); c.Offset > point.GetOffset() {
+		c.Offset, c.LeaderEpoch = point.GetOffset(), point.GetLeaderEpoch()
+	}
+	switch {
+	case c.rewound() && (!c.Local || !state.GetFailback()): // already released, or kept for an undo
+	case c.wasCopied():
+		c.Local, c.Replaced = false, nil
+	default:
+		c.Local, c.Replaced = false, &Replaced{Offset: -1, LeaderEpoch: -1}
+	}
+	return c
 }
 
 // FailoverPoint is the end of a partition's mirrored records, and the time of its failover.

@@ -74,6 +74,7 @@ func (m *Machine) markMirrored(id string, c *Committed, expires bool) {
 	default:
 		c.Replaced = &Replaced{Offset: old.Offset, LeaderEpoch: old.LeaderEpoch, Millis: c.CommitMillis}
 	}
+	*c = m.rewind(*c) // a truncating partition serves no records, so the client has read the discarded ones
 }
 
 // wasCopied reports whether an offset in a mirrored topic is the source's, or has replaced the source's.

@@ -2,6 +2,7 @@ package mirror_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -137,5 +138,32 @@ func TestANewClusterReplacesALostPrimary(t *testing.T) {
 		_, err := b.reverse(true)
 		testcluster.Must(t, err)
 		b.expectCommitted("orders", "old", "new")
+	})
+}
+
+func TestACommitDuringATruncationStaysBelowTheCut(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{Nodes: 3}, testcluster.Options{})
+		a.CreateTopic("orders", 1, -1)
+		a.Produce("orders", 0, "shared")
+		a.commitOffset("billing", "orders", 0)
+		b.mirrorAll()
+		awaitCopied(a, b, "orders")
+		b.failOver("orders")
+		a.Produce("orders", 0, "discarded")
+
+		late := a.Nodes[2]
+		late.Kill()
+		wait.For(t, "the failback", func() error {
+			_, err := a.reverse(true)
+			return err
+		})
+		a.AwaitImage("the confirmations of the running replicas", func(img *metadata.Image) bool {
+			p := img.TopicByName("orders").Partitions[0]
+			return slices.Equal(p.Mirror().GetUnconfirmed(), []int32{late.ID}) && !slices.Contains(p.ISR, late.ID)
+		})
+		a.commitOffset("billing", "orders", 2)
+		a.failOver("orders")
+		a.awaitOffset("billing", "orders", 1)
 	})
 }
