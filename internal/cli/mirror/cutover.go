@@ -120,7 +120,7 @@ func lagTable(t *command.Table, m, all mirrors.Mirror) {
 
 // copies returns the topics that a failover changes.
 func copies(m mirrors.Mirror) []string {
-	return inStates(m, mirrors.Mirroring, mirrors.Paused, mirrors.Stopped, mirrors.Promoting)
+	return inStates(m, mirrors.Mirroring, mirrors.Paused, mirrors.Stopped, mirrors.Promoting, mirrors.Truncating)
 }
 
 // unknownNotes returns a line if the controller may lack notes, which the previous one kept only in memory.
@@ -162,6 +162,17 @@ func connectOffsets(m mirrors.Mirror) []string {
 		"can skip input; before you start them, reset them to a position before the lag time of their topics", client.Some(topics))}
 }
 
+// streamsState returns a line about those of the topics that seem to be changelogs. The checkpoint of a state store has no leader
+// epoch, so Streams cannot detect that other records have replaced those below it.
+func streamsState(topics []string) []string {
+	topics = slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return !strings.HasSuffix(name, "-changelog") })
+	if len(topics) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the local state stores of %s can keep lost or discarded records, so Kafka Streams can compute wrong results; "+
+		"delete the state.dir of each instance before you next start it against this cluster", client.Some(topics))}
+}
+
 // expiringCopies returns a line about the stopped topics, whose source may have deleted their records.
 func expiringCopies(m mirrors.Mirror) []string {
 	topics := inStates(m, mirrors.Stopped)
@@ -187,7 +198,7 @@ func earlierFailovers(selected, all mirrors.Mirror) []string {
 // failoverRisks returns what the lag of the selected topics does not show.
 func failoverRisks(selected, all mirrors.Mirror) []string {
 	return slices.Concat(earlierFailovers(selected, all), unknownNotes(selected), outdatedMetadata(selected, time.Now()), connectOffsets(selected),
-		expiringCopies(selected), unaudited(selected.Topics), mirrors.Unreadable(selected.Topics))
+		streamsState(copies(selected)), expiringCopies(selected), unaudited(selected.Topics), mirrors.Unreadable(selected.Topics))
 }
 
 // alreadyFailedOver returns a line about the topics that a cutover leaves as they are. Its report would otherwise
@@ -242,8 +253,10 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		}
 		warned := map[string]bool{}
 		c.warnOfOmissions(before, warned)
+		transient := []string{mirrors.Promoting, mirrors.Opening}
 		if action == clusterv1.ChangeMirror_ACTION_FAILOVER {
 			c.warnOfFailover(before, all)
+			transient = []string{mirrors.Opening} // the promotion of a skipped topic would wait for the lost source
 		}
 		ctx, cancel := c.Limit(ctx, cmd)
 		defer cancel()
@@ -253,7 +266,7 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 				c.warnOfOmissions(m, warned)
 				omitted, moved = m.Unmirrored(), slices.DeleteFunc(m.MovedGroups(), m.AwaitsGroup) // these notes end with the last promotion
 			}
-		}, mirrors.Promoting, mirrors.Opening)
+		}, transient...)
 		if err != nil {
 			return err
 		}

@@ -193,3 +193,15 @@ func TestAMirrorWithUnstoredOffsetsIsUnhealthy(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailoverWarnsOfApplicationStateInEveryCopy(t *testing.T) {
+	for state, want := range map[string]bool{mirrors.Mirroring: true, mirrors.Truncating: true, mirrors.Promoted: false} {
+		m := mirrors.Mirror{Topics: []mirrors.Topic{{Name: "app-counts-changelog", State: state}, {Name: "connect-offsets", State: state}}}
+		risks := strings.Join(failoverRisks(m, m), "\n")
+		for _, warning := range []string{"state stores of app-counts-changelog can", "source connectors in connect-offsets can"} {
+			if strings.Contains(risks, warning) != want {
+				t.Errorf("topics that are %s have the warnings %q; want %q: %t", state, risks, warning, want)
+			}
+		}
+	}
+}

@@ -44,7 +44,7 @@ func (r *reversal) table(t *command.Table) {
 	for _, name := range r.LocalOnly {
 		t.Line("topic %s exists only here, and is unchanged: it was created too late to be copied, or deleted in the other cluster", name)
 	}
-	for _, line := range slices.Concat(r.ConfigChanges, r.Deletions) {
+	for _, line := range slices.Concat(r.ConfigChanges, r.Deletions, streamsState(r.shortened())) {
 		t.Line("%s", line)
 	}
 	for _, line := range r.SchemaChanges {
@@ -60,6 +60,16 @@ func (r *reversal) table(t *command.Table) {
 		}
 	}
 	r.summary(t)
+}
+
+// shortened returns the topics that have had records after their cuts.
+func (r *reversal) shortened() (topics []string) {
+	for _, l := range slices.Concat(r.Partitions, r.SkippedPartitions) {
+		if l.End > l.Cut {
+			topics = append(topics, l.Topic)
+		}
+	}
+	return slices.Compact(topics)
 }
 
 // kept omits the groups that keep some offsets despite --revert-groups.

@@ -39,3 +39,18 @@ func TestThePreviewShowsWhatTheFormerSourceHasRemoved(t *testing.T) {
 		t.Errorf("the preview names an effect on no records:\n%s", &out)
 	}
 }
+
+func TestThePreviewNamesTheChangelogsThatLoseRecords(t *testing.T) {
+	r := &reversal{Topics: []string{"cut-changelog", "events", "expired-changelog", "intact-changelog"}, Partitions: []loss{
+		{Discard: mirrors.Discard{Topic: "cut-changelog", Cut: 5, End: 8, Offsets: 3}},
+		{Discard: mirrors.Discard{Topic: "cut-changelog", Partition: 1, End: 1, Offsets: 1}},
+		{Discard: mirrors.Discard{Topic: "events", End: 1, Offsets: 1}},
+		{Discard: mirrors.Discard{Topic: "expired-changelog", Cut: 5, Start: 8, End: 8, Gone: 3}},
+		{Discard: mirrors.Discard{Topic: "intact-changelog", Cut: 5, End: 5}},
+	}}
+	var out strings.Builder
+	err := command.Result{Table: r.table}.Print(&out, "table")
+	if err != nil || !strings.Contains(out.String(), "state stores of cut-changelog, expired-changelog can") {
+		t.Errorf("the preview is\n%s, with the error %v", &out, err)
+	}
+}

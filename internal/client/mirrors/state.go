@@ -65,9 +65,10 @@ type Topic struct {
 	Partitions          []Partition `json:"partitions"`
 }
 
-// In reports whether the topic is in one of the states. A truncation continues during a pause, so a topic can be in both.
+// In reports whether the topic is in one of the states. A truncation continues during a pause or a promotion, so a topic
+// can be in two.
 func (t Topic) In(states ...string) bool {
-	truncating := t.State == Paused && slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Phase == Truncating })
+	truncating := slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Phase == Truncating })
 	return slices.Contains(states, t.State) || truncating && slices.Contains(states, Truncating)
 }
 
@@ -227,6 +228,9 @@ func partitionOf(index int32, p *adminv1.MirroredPartition) Partition {
 		partition.Error = "no leader; check 'chronik-server cluster status'"
 	case len(state.GetUnconfirmed()) > 0 && partition.Error == "":
 		partition.Error = fmt.Sprintf("node %s has not confirmed the truncation", client.IDs(state.GetUnconfirmed()))
+		if state.TierLimit != nil {
+			partition.Error += ", which also needs the object store; check 'chronik-server cluster status'"
+		}
 	case state != nil && state.TierLimit != nil && partition.Error == "":
 		partition.Error = "the truncation waits for the object store; check 'chronik-server cluster status'"
 	case !open && status == nil && state.GetProgress() != nil: // a new copy has no status until its log is created

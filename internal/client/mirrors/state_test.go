@@ -1,0 +1,24 @@
+package mirrors
+
+import (
+	"strings"
+	"testing"
+
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+func TestATruncationShowsDuringAPromotion(t *testing.T) {
+	topic := topicOf(nil, &adminv1.MirroredTopic{
+		Origin: &clusterv1.MirrorTopic{State: clusterv1.MirrorState_MIRROR_STATE_PROMOTING},
+		Partitions: []*adminv1.MirroredPartition{{Leader: 1, State: &clusterv1.MirrorPartition{
+			Phase: clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING, Unconfirmed: []int32{1}, TierLimit: new(int64(5)),
+		}}},
+	})
+	if !topic.In(Promoting) || !topic.In(Truncating) {
+		t.Errorf("promoting: %t, truncating: %t, want both", topic.In(Promoting), topic.In(Truncating))
+	}
+	if cause := topic.Partitions[0].Error; !strings.Contains(cause, "node 1") || !strings.Contains(cause, "object store") {
+		t.Errorf("the cause is %q, want the node and the object store", cause)
+	}
+}
