@@ -30,7 +30,7 @@ func (w *worker) fetch(connects uint64) error {
 	req.MaxBytes = int32(w.size)
 	var asked []*partition
 	for _, p := range w.partitions {
-		if log := p.copy.State(); p.window.full(log.HighWatermark) {
+		if log := p.copy.State(); !p.verified || p.window.full(log.HighWatermark) {
 			req.MaxWaitMillis = int32(busyWait.Milliseconds())
 		} else {
 			req.add(p, log.End, max(w.size/min(len(w.partitions), shares), smallestFetch))

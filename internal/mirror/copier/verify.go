@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,6 +12,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/record"
 )
+
+// comparisonTurn is how long a worker requests last batches before it fetches for its other partitions. The source delays
+// each response for a batch that it must download.
+const comparisonTurn = 500 * time.Millisecond
 
 var (
 	errMoved    = errors.New("the source has elected another leader")
@@ -24,7 +29,7 @@ type comparison struct {
 	tail    mirror.Tail
 	history mirror.History
 	err     error
-	crowded bool // the source's batch may have been left out of a response for several partitions
+	pending bool // the source's batch was not requested, or may have been left out of a response for several partitions
 	// withheld means that the source's batch is above its high watermark, or is still being downloaded.
 	withheld bool
 }
@@ -38,7 +43,7 @@ func (c *comparison) result() error {
 	return err
 }
 
-// verify checks that the source's logs continue the copies.
+// verify checks that the source's logs continue the copies. Partitions for which its turn is too short stay unverified.
 func (w *worker) verify(partitions []*partition) error {
 	partitions, err := w.identify(partitions)
 	if err != nil {
@@ -64,6 +69,9 @@ func (w *worker) verify(partitions []*partition) error {
 	connects := w.client.Connects(w.broker)
 	w.keep(partitions, func(p *partition) (err error) {
 		if c := comparisons[p]; c != nil {
+			if c.pending {
+				return nil
+			}
 			err = c.result()
 		}
 		p.verified, p.connects = err == nil, connects
@@ -133,16 +141,27 @@ func (w *worker) requestEpochEnds(list []*comparison) error {
 
 // requestLastBatches fetches the last copied batches again. It needs only their headers, but Kafka returns nothing of a
 // batch that exceeds the limit, unless that is the first of the response. A larger batch may have replaced the copied one.
-func (w *worker) requestLastBatches(list []*comparison) (err error) {
-	for rest := list; len(rest) > 0 && err == nil; {
-		rest, err = w.requestTogether(rest)
+// It finishes at least one comparison, and leaves the others pending when its turn ends.
+func (w *worker) requestLastBatches(list []*comparison) error {
+	for _, c := range list {
+		c.pending = c.err == nil && c.tail.Last != nil
 	}
-	for i := 0; i < len(list) && err == nil; i++ {
-		if list[i].crowded {
-			_, err = w.requestTogether(list[i : i+1])
+	for began := time.Now(); len(list) > 0 && time.Since(began) < comparisonTurn; {
+		rest, err := w.requestTogether(list)
+		if err != nil {
+			return err
 		}
+		for i, c := range list[:len(list)-len(rest)] {
+			if !c.pending {
+				continue
+			}
+			if _, err := w.requestTogether(list[i : i+1]); err != nil || time.Since(began) >= comparisonTurn {
+				return err
+			}
+		}
+		list = rest
 	}
-	return err
+	return nil
 }
 
 // requestTogether requests as many last batches as fit into one response, and returns the rest of the list.
@@ -150,7 +169,7 @@ func (w *worker) requestTogether(list []*comparison) (rest []*comparison, _ erro
 	req := newFetchRequest(0)
 	var asked []*comparison
 	for rest = list; len(rest) > 0 && int(req.MaxBytes) < w.sizeLimit(); rest = rest[1:] {
-		if c := rest[0]; c.err == nil && c.tail.Last != nil {
+		if c := rest[0]; c.pending {
 			size := min(c.tail.Last.Length(), w.sizeLimit())
 			req.add(c.p, c.tail.End-1, size)
 			req.MaxBytes, asked = req.MaxBytes+int32(size), append(asked, c)
@@ -161,6 +180,7 @@ func (w *worker) requestTogether(list []*comparison) (rest []*comparison, _ erro
 	}
 	return rest, w.send(req, func(resp *fetchResponse) error {
 		for _, c := range asked {
+			c.pending = false
 			switch r := resp.partitions[c.p.atSource()]; {
 			case r == nil:
 				c.err = errOmitted
@@ -172,7 +192,7 @@ func (w *worker) requestTogether(list []*comparison) (rest []*comparison, _ erro
 				c.err = kerr.ErrorForCode(r.ErrorCode)
 			default:
 				c.history.Batch, c.err = firstHeader(r.RecordBatches)
-				c.crowded = c.history.Batch == nil && len(asked) > 1
+				c.pending = c.err == nil && c.history.Batch == nil && len(asked) > 1
 				c.withheld = len(r.RecordBatches) == 0 && (r.HighWatermark < c.tail.End || !c.tail.Compacted)
 			}
 		}

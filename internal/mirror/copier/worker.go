@@ -11,7 +11,7 @@ import (
 const (
 	// idleWait is how long a fetch waits for records. New partitions wait as long to join it.
 	idleWait = 500 * time.Millisecond
-	// busyWait replaces idleWait while a partition waits for its followers.
+	// busyWait replaces idleWait while a partition waits for its followers or its comparison.
 	busyWait = 20 * time.Millisecond
 
 	// The size of a fetch follows that of the responses, so that an idle worker reserves little memory.
@@ -28,7 +28,8 @@ type worker struct {
 
 	// These belong to run. The peer's partitions are in the order of the next request.
 	peer
-	size int
+	size     int
+	compared bool // the last pass has compared logs
 }
 
 func newWorker(l *link, broker int32) *worker {
@@ -61,7 +62,7 @@ func (w *worker) run() {
 	}
 }
 
-// pass compares the logs that need it, and fetches once. An error concerns all partitions that remain.
+// pass compares the logs that need it, or fetches once. The two take turns. An error concerns all partitions that remain.
 func (w *worker) pass() error {
 	client, err := w.l.m.o.Sources.Client(w.l.name)
 	if err != nil {
@@ -74,7 +75,8 @@ func (w *worker) pass() error {
 			unverified = append(unverified, p)
 		}
 	}
-	if w.client = client; len(unverified) > 0 {
+	w.client, w.compared = client, len(unverified) > 0 && !w.compared
+	if w.compared {
 		return w.verify(unverified)
 	}
 	return w.fetch(connects)

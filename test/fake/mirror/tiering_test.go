@@ -552,3 +552,35 @@ func TestACopyReportsAnUnreadableLastBatch(t *testing.T) {
 		})
 	}
 }
+
+func TestSlowDownloadsOfLastBatchesDoNotStallOtherTopics(t *testing.T) {
+	const partitions = 40
+	testcluster.RunLong(t, func(t *testing.T) {
+		store := storetest.NewFaults(storetest.NewMem())
+		src, dst := startPair(t, withTiering(store, 1, 0), testcluster.Options{})
+		src.CreateTopic("history", partitions, -1, eagerTiering...)
+		src.CreateTopic("orders", 1, -1)
+		for i := range int32(partitions) {
+			src.Produce("history", partitions-1-i, "old")
+		}
+		dst.mirrorAll()
+		src.awaitEvicted("history", 1)
+		awaitSameOffsets(src, dst, "history")
+		src.Must(src.Node(1).Stop()) // empties the cache
+		heal := store.Inject(storetest.Rule{Ops: storetest.Get, Key: ".data", Delay: time.Minute})
+		src.StartAll()
+		src.Reconnect()
+
+		began := time.Now()
+		for range 2 {
+			src.Produce("orders", 0, "new")
+			awaitCopied(src, dst, "orders")
+		}
+		if took := time.Since(began); took > 15*time.Second {
+			t.Errorf("the copy of a local topic took %v", took)
+		}
+		heal()
+		src.Produce("history", 0, "new")
+		awaitSameOffsets(src, dst, "history")
+	})
+}
