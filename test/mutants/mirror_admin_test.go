@@ -53,8 +53,8 @@ var mirrorAdminMutants = []mutant{
 		Tests: tests{"test/fake/mirror": "TestFailbackRewindsGroupsBeyondTheCut"},
 		Edits: []edit{{
 			File: "internal/coordinator/group/mirror.go",
-			Old:  `state != nil && (c.Offset > state.GetPoint().GetOffset()`,
-			New:  `state != nil && (c.Offset > state.GetPoint().GetOffset() && !MUTATED`,
+			Old:  `c.Offset > point.GetOffset()`,
+			New:  `c.Offset > point.GetOffset() && !MUTATED`,
 		}},
 	},
 }
