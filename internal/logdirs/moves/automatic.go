@@ -93,7 +93,8 @@ func (m *Mover) measure(dir *storage.Directory) disk {
 	}
 	d.atQuota, d.hasQuota = m.checkQuota(dir, &d)
 	// An upload may keep the files of a log that has moved. Further moves would then empty the disk without freeing any space.
-	d.free += min(dir.HeldBytes(), d.total-d.free)
+	d.held = min(dir.HeldBytes(), d.total-d.free)
+	d.free += d.held
 	return d
 }
 

@@ -22,6 +22,7 @@ const (
 // disk is the input to plan about one online directory.
 type disk struct {
 	total, free int64   // zeros if unknown
+	held        int64   // the part of free that uploads still keep
 	count       int     // of all its logs
 	logs        []int64 // the size of each log that can move now
 	inodes      inodes
@@ -60,7 +61,7 @@ func (d *disk) aboveReserve(gained int64) float64 {
 
 // sparesMirrors reports whether the disk can take another disk's log without starving a mirrored log.
 func (d *disk) sparesMirrors(from *disk, log int) bool {
-	return !d.mirrors.any && !from.mirrors.logs[log] || d.aboveReserve(from.logs[log]) >= nearReserve+minGain
+	return !d.mirrors.any && !from.mirrors.logs[log] || d.aboveReserve(from.logs[log]+d.held) >= nearReserve+minGain
 }
 
 // inodes has the inodes of a disk. The zero value means that they are unlimited.
@@ -86,6 +87,9 @@ func (d *disk) use(gained int64) float64 {
 	}
 	return float64(d.total-d.free+gained) / float64(d.total)
 }
+
+// useWith returns the used share of the disk with another log. That log needs its space before any upload has ended.
+func (d *disk) useWith(size int64) float64 { return d.use(size + d.held) }
 
 // choice has indexes into the disks, and into the logs of the disk from.
 type choice struct{ from, log, to int }
@@ -161,7 +165,7 @@ func freeInodes(disks []disk, from int, targets []int) (best choice, found bool)
 		return best, false
 	}
 	for log, files := range d.inodes.logs {
-		at := slices.IndexFunc(targets, func(to int) bool { return disks[to].use(d.logs[log]) <= crowded && disks[to].hasInodes(d, log) })
+		at := slices.IndexFunc(targets, func(to int) bool { return disks[to].useWith(d.logs[log]) <= crowded && disks[to].hasInodes(d, log) })
 		if at >= 0 && (!found || files > d.inodes.logs[best.log]) {
 			best, found = choice{from, log, targets[at]}, true
 		}
@@ -184,7 +188,7 @@ func feed(disks []disk, from int, targets []int) (best choice, found bool) {
 	for log, size := range d.logs {
 		at := slices.IndexFunc(targets, func(i int) bool {
 			to := &disks[i]
-			return i != from && !to.hasQuota && to.use(size) <= crowded && to.hasInodes(d, log) && to.sparesMirrors(d, log)
+			return i != from && !to.hasQuota && to.useWith(size) <= crowded && to.hasInodes(d, log) && to.sparesMirrors(d, log)
 		})
 		if size > 0 && at >= 0 && (!found || distance(log) < distance(best.log)) {
 			best, found = choice{from, log, targets[at]}, true
@@ -200,7 +204,7 @@ func drain(disks []disk, from int, targets []int) (best choice, found bool) {
 	}
 	logs := disks[from].logs
 	for log, size := range logs {
-		at := slices.IndexFunc(targets, func(to int) bool { return disks[to].use(size) <= ceiling && disks[to].hasInodes(&disks[from], log) })
+		at := slices.IndexFunc(targets, func(to int) bool { return disks[to].useWith(size) <= ceiling && disks[to].hasInodes(&disks[from], log) })
 		if at >= 0 && (!found || size > logs[best.log]) {
 			best, found = choice{from, log, targets[at]}, true
 		}
@@ -217,9 +221,9 @@ func bestToMove(from, to *disk, urgent bool) int {
 		if !urgent && (from.pinned[log] || !to.sparesMirrors(from, log)) {
 			continue
 		}
-		after := max(from.use(-size), to.use(size))
+		after := max(from.use(-size), to.useWith(size))
 		relieves := from.use(0) > crowded && after <= crowded
-		if size > 0 && (after <= from.use(-size/2) || relieves) && to.use(size) <= ceiling && to.hasInodes(from, log) && after < least {
+		if size > 0 && (after <= from.use(-size/2) || relieves) && to.useWith(size) <= ceiling && to.hasInodes(from, log) && after < least {
 			best, least = log, after
 		}
 	}

@@ -40,6 +40,8 @@ func TestPlan(t *testing.T) {
 	drained.drained, drained.accepts, cordoned.accepts = true, false, false
 	slow := used()
 	slow.slow = true
+	held := used()
+	held.held = 80
 	atQuota, hasQuota, small, tiered := used(1, 5, 14), used(), mirrored(used()), mirrored(used(20, 50))
 	atQuota.atQuota, atQuota.hasQuota, atQuota.accepts, hasQuota.hasQuota = true, true, false, true
 	small.total, small.free, tiered.mirrors.untiered = 35, 35, false
@@ -73,6 +75,9 @@ func TestPlan(t *testing.T) {
 		"both near the reserve":        {[]disk{mirrored(used(20, 50)), mirrored(used(48))}, true, nil},
 		"tiered at the reserve":        {[]disk{tiered, mirrored(used())}, false, nil},
 		"balancing spares a mirror":    {[]disk{mirrored(used(10, 50)), small}, true, nil},
+		"a drain avoids held space":    {[]disk{drained, held, used(30)}, false, &choice{0, 1, 2}},
+		"relief avoids held space":     {[]disk{used(46, 40), held, used(30)}, false, &choice{0, 1, 2}},
+		"no balancing into held space": {[]disk{used(5, 20, 35), held}, true, nil},
 		"drain without room":           {[]disk{drained, used(89)}, false, nil},
 		"unknown sizes":                {[]disk{{logs: []int64{1}, accepts: true}, {accepts: true}}, true, nil},
 	} {
