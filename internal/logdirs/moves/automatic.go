@@ -32,6 +32,7 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 	for i, dir := range dirs {
 		disks[i] = m.measure(dir)
 	}
+	var postponed *string
 	for i, dir := range dirs {
 		if dir.Freeing() && !disks[i].drained { // the free space does not show the last move yet
 			return nil, nil
@@ -39,9 +40,17 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 		if needsLogs(disks, i, balance) {
 			partitions[i] = m.movable(dir, disks[i].drained)
 		}
+		// A move that cannot finish frees no space, so further ones would start until all logs had a second copy.
+		if at := slices.IndexFunc(partitions[i], m.promoting); at >= 0 && !disks[i].crowded() && !disks[i].starved() {
+			if disks[i].drained {
+				postponed = new(fmt.Sprintf("node %d cannot finish the drain of %s until the promotion of topic %s has finished or is canceled",
+					m.o.NodeID, dir.Path(), partitions[i][at].Topic))
+			}
+			partitions[i] = slices.DeleteFunc(partitions[i], m.promoting)
+		}
 		m.describeLogs(&disks[i], partitions[i])
 	}
-	m.stuck.Store(nil)
+	m.stuck.Store(postponed)
 	if c, ok := plan(disks, balance); ok {
 		return partitions[c.from][c.log], dirs[c.to]
 	}

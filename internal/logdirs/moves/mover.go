@@ -91,7 +91,7 @@ type Mover struct {
 	failedAt  time.Time              // when a move was last canceled after a failure; only Run uses it
 	checkedAt time.Time              // when mustYield last checked; only Run uses it
 	yielded   bool                   // a pass of this round has ended with errYielded; only Run uses it
-	stuck     atomic.Pointer[string] // a drained directory whose replicas fit nowhere
+	stuck     atomic.Pointer[string] // a drained directory whose replicas fit nowhere, or wait for a promotion
 }
 
 // job is one move.

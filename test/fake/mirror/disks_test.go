@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
+	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -59,21 +61,40 @@ func TestACopyAtItsReserveMovesToAnotherDisk(t *testing.T) {
 func TestAMoveBetweenDisksWaitsForAPromotion(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, withDisks())
-		src.CreateTopic("t", 1, -1)
-		src.Produce("t", 0, "a")
+		for _, topic := range []string{"drained", "requested"} {
+			src.CreateTopic(topic, 1, -1)
+			src.Produce(topic, 0, "a")
+		}
 		dst.mirrorAll()
-		awaitCopied(src, dst, "t")
+		awaitCopied(src, dst, "drained", "requested")
 		n := dst.Nodes[0]
-		dir := n.Node().Replicas().Directories().Log("t", 0).Directory()
+		dirs := n.Node().Replicas().Directories()
+		drained, from := dirs.Log("drained", 0).Directory(), dirs.Log("requested", 0).Directory()
+		to := dirs.All()[slices.IndexFunc(dirs.All(), func(d *storage.Directory) bool { return d != drained && d != from })]
 		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
-		results, err := dst.Admin.AlterBrokerConfigs(dst.Ctx, []kadm.AlterConfig{{Name: "drained.log.dirs", Value: new(dir.Path())}}, n.ID)
+		_, err := dst.Admin.AlterBrokerReplicaLogDirs(dst.Ctx, n.ID, kadm.AlterReplicaLogDirsReq{to.Path(): {"requested": {0: {}}}})
+		dst.Must(err)
+		results, err := dst.Admin.AlterBrokerConfigs(dst.Ctx, []kadm.AlterConfig{{Name: "drained.log.dirs", Value: new(drained.Path())}}, n.ID)
 		dst.Must(err)
 		dst.Must(results[0].Err)
-		dst.Await("the log has moved", func() bool { return dir.Log("t", 0) == nil })
-		if dst.Image().TopicByName("t").Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_PROMOTING {
-			t.Error("the move has finished during the promotion")
+		promoting := func(topic string) bool {
+			return dst.Image().TopicByName(topic).Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_PROMOTING
 		}
-		dst.awaitWritable("t")
+		dst.Await("the logs have moved", func() bool {
+			if from.Log("requested", 0) == nil && promoting("requested") {
+				t.Fatal("a move has finished during the promotion")
+			}
+			described, err := dst.Admin.DescribeBrokerLogDirs(dst.Ctx, n.ID, nil)
+			dst.Must(err)
+			described.EachPartition(func(p kadm.DescribedLogDirPartition) {
+				if p.IsFuture && p.Topic == "drained" && promoting(p.Topic) {
+					t.Fatal("an automatic move has started during the promotion")
+				}
+			})
+			return from.Log("requested", 0) == nil && drained.Log("drained", 0) == nil
+		})
+		dst.awaitWritable("drained")
+		dst.awaitWritable("requested")
 	})
 }
 
