@@ -161,7 +161,7 @@ func (c *coordinator) writePoint(ctx context.Context) error {
 	// The first missed interval ended when the point became due. A multiple of the interval could overflow.
 	mayBePartial := time.Since(c.overdueSince)/(missedIntervals-1) >= c.o.Settings().Interval
 
-	if brokers := leadersWithMoves(img); len(brokers) > 0 {
+	if brokers := brokersWithMoves(img); len(brokers) > 0 {
 		c.postponeMoves(ctx, brokers, true)
 		defer c.postponeMoves(ctx, brokers, false)
 		if img, err = c.currentImage(ctx); err != nil { // a move may just have finished

@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -18,12 +17,14 @@ type Mover interface {
 	Proceed()
 }
 
-// leadersWithMoves returns the leaders that have several data directories.
-func leadersWithMoves(img *metadata.Image) []int32 {
-	return slices.DeleteFunc(leaders(img), func(id int32) bool {
-		b := img.Broker(id)
-		return b == nil || len(b.Directories) < 2
-	})
+// brokersWithMoves returns the live brokers that have several data directories. The move of a follower starts a leader epoch too.
+func brokersWithMoves(img *metadata.Image) (ids []int32) {
+	for _, b := range img.DataBrokers() {
+		if !b.Fenced && len(b.Directories) > 1 {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
 }
 
 // postponeMoves starts or ends a period in which moves start no leader epochs. A point is valid without that, because the cut

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -32,21 +33,41 @@ func TestPointsAreCompleteDuringTheDrainOfADirectory(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		const partitions = 30
 		c, dir := onFirstDisk(t, newStore("backups"), partitions, 1)
-		c.backUp()
-		c.set("drained.log.dirs", dir.Path(), 1)
-		for range 5 {
-			left := len(dir.Logs())
-			c.Await("a move has paused its replica", func() bool {
-				logs := dir.Logs()
-				return len(logs) < left-1 && slices.ContainsFunc(logs, func(l *storage.Log) bool { return l.Err() != nil })
-			})
-			c.backUp()
-		}
-		if failures := c.Node(1).Counter("chronik_backup_failed_attempts_total"); failures > 0 {
-			t.Errorf("%v attempts have failed", failures)
-		}
-		c.Await("the directory is empty", func() bool { return len(dir.Logs()) == 0 })
+		c.backUpDuringDrain(dir)
 	})
+}
+
+func TestPointsAreCompleteDuringADrainOnANodeWithoutLeaders(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		c := start(t, setup{store: newStore("backups"), Options: testcluster.Options{Nodes: 2, Drives: 1, Flush: 10 * time.Millisecond}})
+		topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: -1, ReplicationFactor: -1}
+		for p := range int32(60) {
+			topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{2, 1}})
+		}
+		_, err := c.Kafka.Request(c.Ctx, &kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: 10_000})
+		c.Must(err)
+		c.Produce("t", 0, "a")
+		c.Slow(c.Node(1).Name, c.Node(2).Name, 30*time.Millisecond)
+		c.backUpDuringDrain(c.Node(1).Node().Replicas().Directories().Log("t", 0).Directory())
+	})
+}
+
+// backUpDuringDrain drains a directory of node 1, and requests points while its moves finish.
+func (c *cluster) backUpDuringDrain(dir *storage.Directory) {
+	c.backUp()
+	c.set("drained.log.dirs", dir.Path(), 1)
+	for range 5 {
+		left := len(dir.Logs())
+		c.Await("a move has paused its replica", func() bool {
+			logs := dir.Logs()
+			return len(logs) < left-1 && slices.ContainsFunc(logs, func(l *storage.Log) bool { return l.Err() != nil })
+		})
+		c.backUp()
+	}
+	if failures := c.Counter("chronik_backup_failed_attempts_total"); failures > 0 {
+		c.T.Errorf("%v attempts have failed", failures)
+	}
+	c.Await("the directory is empty", func() bool { return len(dir.Logs()) == 0 })
 }
 
 func TestAnUploadDoesNotMakeReliefEmptyADisk(t *testing.T) {
