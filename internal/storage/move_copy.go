@@ -55,6 +55,13 @@ func (m *Move) Copy(ctx context.Context, l *Log, pace func(bytes int) error) (in
 	if err := l.Err(); err != nil {
 		return 0, err
 	}
+	// Finish would find a foreign directory only after the whole copy, and with the replica paused.
+	taken := filepath.Join(m.to.path, l.id.String())
+	if infos, err := m.to.fs.ReadDir(taken); err == nil {
+		if err := checkLeftover(taken, infos); err != nil {
+			return 0, err
+		}
+	}
 	return m.copyFiles(ctx, l, false, pace)
 }
 

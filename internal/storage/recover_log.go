@@ -232,13 +232,16 @@ func (r *recovery) list() (there bool, err error) {
 func (r *recovery) ownFiles() ([]vfs.FileInfo, error) {
 	infos, err := r.log.dir.fs.ReadDir(r.log.dirPath())
 	return slices.DeleteFunc(infos, func(info vfs.FileInfo) bool {
-		other := info.IsDir || !ownName(info.Name)
+		other := foreignToLog(info)
 		if other {
 			r.others = info.Name
 		}
 		return other
 	}), err
 }
+
+// foreignToLog reports whether no log would create a directory entry.
+func foreignToLog(info vfs.FileInfo) bool { return info.IsDir || !ownName(info.Name) }
 
 // leave logs that a directory is ignored because it is named like a log, but is not one.
 func (r *recovery) leave() error {

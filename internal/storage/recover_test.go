@@ -953,14 +953,14 @@ func TestTheLineOfAnOlderLog(t *testing.T) {
 func TestACreationThatFailsRemovesNothingElse(t *testing.T) {
 	fsys := vfstest.NewFaults(vfstest.NewMem())
 	d := memDirectory(t, fsys)
-	if err := errors.Join(fsys.MkdirAll("data/orders-0"), vfs.ReplaceFile(fsys, "data/orders-0/notes", []byte("text"))); err != nil {
+	if err := errors.Join(fsys.MkdirAll("data/orders-0"), vfs.ReplaceFile(fsys, at(0, logSuffix), []byte("text"))); err != nil {
 		t.Fatal(err)
 	}
 	fsys.Inject(vfstest.Rule{Ops: vfstest.OpRename, Path: "orders-0", Err: syscall.EIO})
 	if _, err := d.Create(LogID{Topic: "orders", TopicID: [16]byte{1}}, LogOptions{}); !errors.Is(err, syscall.EIO) {
 		t.Fatal(err)
 	}
-	if got := fileContent(t, fsys, "data/orders-0/notes"); string(got) != "text" {
+	if got := fileContent(t, fsys, at(0, logSuffix)); string(got) != "text" {
 		t.Errorf("%q", got)
 	}
 }

@@ -254,7 +254,9 @@ func (d *Directory) removeLog(l *Log, suffix string, keep time.Duration) error {
 // setNameFree sets aside a leftover directory that has the name of a new log.
 func (d *Directory) setNameFree(id LogID) error {
 	taken, path := filepath.Join(d.path, id.String()), filepath.Join(d.path, removedName(id, strayDirSuffix))
-	if err := d.checkLeftover(taken); err != nil {
+	if infos, err := d.fs.ReadDir(taken); err != nil {
+		d.logger.Warn("moving aside unreadable entry that has the name of a new log", "path", taken, "error", err)
+	} else if err := checkLeftover(taken, infos); err != nil {
 		return err
 	}
 	if err := d.moveLog(taken, path); err != nil {
@@ -264,20 +266,15 @@ func (d *Directory) setNameFree(id LogID) error {
 	return nil
 }
 
-// checkLeftover rejects a directory that only has the name of a log, such as an object store or a mount point. Logs have
-// no subdirectories.
-func (d *Directory) checkLeftover(path string) error {
-	infos, err := d.fs.ReadDir(path)
-	if err != nil {
-		d.logger.Warn("moving aside unreadable entry that has the name of a new log", "path", path, "error", err)
+// checkLeftover rejects a directory that only has the name of a log, such as an object store or a mount point. Recovery
+// ignores the same directories.
+func checkLeftover(path string, infos []vfs.FileInfo) error {
+	other := slices.IndexFunc(infos, foreignToLog)
+	if other < 0 || slices.ContainsFunc(infos, func(f vfs.FileInfo) bool { return f.Name == partitionName }) {
 		return nil
 	}
-	sub := slices.IndexFunc(infos, func(f vfs.FileInfo) bool { return f.IsDir })
-	if sub < 0 || slices.ContainsFunc(infos, func(f vfs.FileInfo) bool { return f.Name == partitionName }) {
-		return nil
-	}
-	return fmt.Errorf("%s is not a log, and contains the directory %s; move it out of the data directory, or use another topic name",
-		path, infos[sub].Name)
+	return fmt.Errorf("%s is not a log, and contains %s; move it out of the data directory, or use another topic name",
+		path, infos[other].Name)
 }
 
 // moveLog renames the directory of a removed log. Some systems cannot do that while a consumer still reads one
