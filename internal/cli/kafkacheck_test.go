@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
@@ -195,6 +196,22 @@ func TestKafkaCheckBlocksCertificatesThatOtherNodesReject(t *testing.T) {
 	moved.want(1, check, "add 2@127.0.0.3 to raft.new.nodes")
 	moved.config += "\nraft.new.nodes=2@127.0.0.3"
 	moved.want(0, check, "can be imported")
+}
+
+func TestKafkaCheckReportsCAsThatOnlyKafkaAccepts(t *testing.T) {
+	const finding = "rejects clients that depend on"
+	check, ca, n := []string{"check"}, certstest.New(t, "ca"), newKafkaNode(t, 1)
+	for reason, template := range map[string]*x509.Certificate{
+		"has expired": {NotAfter: time.Now().Add(-time.Minute)},
+		"key usage":   {ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}},
+	} {
+		template.Subject.CommonName, template.IsCA, template.BasicConstraintsValid = "clients", true, true
+		trusted := slices.Concat(ca.PEM, ca.Issue(template).Cert)
+		out := n.withRaftTLS(ca.Node(1, "127.0.0.1"), trusted).want(0, check, finding, "CN=clients", reason)
+		if strings.Contains(out, "CN=ca") {
+			t.Errorf("the valid CA is reported:\n%s", out)
+		}
+	}
 }
 
 func TestKafkaSecureReplacesCipherSuitesThatNeedRSA(t *testing.T) {

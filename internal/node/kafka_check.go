@@ -47,14 +47,15 @@ func checkKafka(ctx context.Context, cfg *config.Config, env Env, depth kafkadat
 	}
 	env.Registry, env.Logger = nil, nil // the rehearsal must not add to the metrics and the log of the real start
 	env.setDefaults()
-	errs := newNode(cfg, env).rehearse(ctx, img)
+	n := newNode(cfg, env)
+	errs := n.rehearse(ctx, img)
 	// Initial users may provide an administrator, but only to a cluster without users.
 	if img != nil && (cfg.InitialUsers+cfg.InitialUsersFile == "" || len(img.ScramCredentials()) > 0) {
 		if e := lacksAdministrator(cfg, img); e != nil {
 			plan.Findings = append(plan.Findings, kafkadata.Finding{Outcome: kafkadata.Blocking, Subject: e.Name, Detail: e.Why, Remedy: e.Hint})
 		}
 	}
-	plan.Findings = slices.Concat(plan.Findings, blockers(errs), strandedBrokers(cfg, img),
+	plan.Findings = slices.Concat(plan.Findings, blockers(errs), n.unusableCAs(), strandedBrokers(cfg, img),
 		offsetsAboveLimit(cfg, plan.StateBytes[metadata.OffsetsTopic]), stateAboveLimit(cfg, plan.StateBytes), changedHosts(ctx, cfg, *env.Machine, img))
 	if plan.Metadata != nil {
 		plan.Findings = append(plan.Findings, translate.RaftHost(ctx, cfg, *env.Machine, plan.Metadata)...)
@@ -81,6 +82,21 @@ func changedHosts(ctx context.Context, cfg *config.Config, m config.Machine, img
 						l.Name, net.JoinHostPort(old.Host, fmt.Sprint(old.Port))),
 				})
 			}
+		}
+	}
+	return findings
+}
+
+// unusableCAs reports the trusted certificates whose clients only Kafka accepts. It does not block, because trust stores
+// often keep CAs that no client uses. It must follow rehearse.
+func (n *Node) unusableCAs() (findings kafkadata.Findings) {
+	for _, port := range n.net.secured {
+		for _, err := range port.UnusableCAs() {
+			findings = append(findings, kafkadata.Finding{
+				Outcome: kafkadata.Changed, Subject: "listener " + port.Name,
+				Detail: "unlike Kafka, it rejects clients that depend on the trusted certificate " + err.Error(),
+				Remedy: "if it is in use, add a valid certificate with the same subject and key to the trust store",
+			})
 		}
 	}
 	return findings

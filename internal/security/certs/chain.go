@@ -18,7 +18,7 @@ import (
 func (s *state) intermediates(pair tls.Certificate) (list []*x509.Certificate) {
 	for _, der := range pair.Certificate[1:] {
 		c, err := x509.ParseCertificate(der)
-		if err != nil || authority.SelfSigned(c) || s.trustsKeyOf(c) {
+		if err != nil || authority.SelfSigned(c) || hasKeyOf(s.trusted, c) {
 			break
 		}
 		list = append(list, c)
@@ -26,8 +26,8 @@ func (s *state) intermediates(pair tls.Certificate) (list []*x509.Certificate) {
 	return list
 }
 
-func (s *state) trustsKeyOf(c *x509.Certificate) bool {
-	return slices.ContainsFunc(s.trusted, func(ca *x509.Certificate) bool {
+func hasKeyOf(cas []*x509.Certificate, c *x509.Certificate) bool {
+	return slices.ContainsFunc(cas, func(ca *x509.Certificate) bool {
 		return slices.Equal(ca.RawSubjectPublicKeyInfo, c.RawSubjectPublicKeyInfo) && slices.Equal(ca.RawSubject, c.RawSubject)
 	})
 }
@@ -93,6 +93,23 @@ func (k *Keeper) CheckPeers(ownCA bool) *Error {
 		}
 	}
 	return nil
+}
+
+// UnusableCAs returns an error for each trusted certificate that admits no client, unless the trust store also has a
+// renewed copy. Java ignores the validity period, the extended key usage and unknown extensions of a trusted certificate.
+func (k *Keeper) UnusableCAs() (errs []error) {
+	trusted := k.now.Load().admitting()
+	o := x509.VerifyOptions{Roots: pool(trusted), CurrentTime: k.time(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+	usable := slices.DeleteFunc(slices.Clone(trusted), func(c *x509.Certificate) bool {
+		_, err := c.Verify(o)
+		return err != nil
+	})
+	for _, c := range trusted {
+		if _, err := c.Verify(o); err != nil && !hasKeyOf(usable, c) {
+			errs = append(errs, fmt.Errorf("%q: %w", c.Subject, err))
+		}
+	}
+	return errs
 }
 
 // hasWeakSignature reports whether Go rejects a signature that Java accepts from a private CA.
