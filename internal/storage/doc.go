@@ -71,8 +71,8 @@
 //
 // The lock order is:
 //
-//  1. A log's rewriting, indexing and maint locks, in that order. They may be held across I/O (see ioMutex). The
-//     maint locks of several logs are acquired in name order.
+//  1. A log's markerSearches, rewriting, indexing, maint and scanning locks, in that order. They may be held across
+//     I/O (see ioMutex). The maint locks of several logs are acquired in name order.
 //  2. The log's mu, which is held across the write of an append but never across a sync.
 //  3. A segment's mu, which is never held across I/O.
 //

@@ -1,16 +1,12 @@
 package storage
 
 import (
-	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
-	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
@@ -70,70 +66,6 @@ func (l *Log) ImportedTransaction(producerID int64) (open *producers.Unmarked, m
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.producers.UnmarkedBelow(producerID, l.ImportedEnd())
-}
-
-// markerSkewMillis is how far a leader's clock may be behind the clock of a transaction coordinator.
-const markerSkewMillis = 2000
-
-// MarkedSince reports whether a transaction marker with a timestamp of at least ts precedes open records. Their producer's
-// abort markers may be markerSkewMillis older. known is false if all earlier markers may have been in deleted segments.
-// It scans batch headers, including those below the log start.
-func (l *Log) MarkedSince(ts int64, open *producers.Unmarked) (marked, known bool, _ error) {
-	segments, offset := *l.segments.Load(), open.FirstOffset
-	for _, s := range slices.Backward(segments) {
-		if s.base >= offset {
-			continue
-		}
-		if _, end := s.extent(); end <= offset {
-			if greatest, err := s.greatestTimestamp(); err != nil || greatest.Timestamp < ts-markerSkewMillis {
-				return false, true, err
-			}
-		}
-		newest, err := s.newestMarker(open)
-		if err != nil || newest >= ts || newest >= 0 && newest < ts-markerSkewMillis {
-			return newest >= ts, true, err
-		}
-		known = known || newest >= 0
-	}
-	return false, known || segments[0].base == 0, nil
-}
-
-// newestMarker returns the greatest timestamp of the segment's markers before open records, or -1. It adds markerSkewMillis
-// to their producer's abort markers.
-func (s *logSegment) newestMarker(open *producers.Unmarked) (int64, error) {
-	h, err := s.acquire()
-	if err != nil {
-		return -1, s.openFailed(err)
-	}
-	defer h.release()
-	size, _ := s.extent()
-	w := segment.NewScanner(h, 0, size, segment.Headers)
-	defer w.Close()
-	for newest, next := int64(-1), s.base; ; {
-		b, err := w.Next()
-		switch {
-		case errors.Is(err, io.EOF), err == nil && b.Header.BaseOffset() >= open.FirstOffset:
-			return newest, nil
-		case err != nil:
-			return -1, s.dataError(w.Pos, next, err)
-		case b.Header.IsControl():
-			newest = max(newest, b.Header.MaxTimestamp())
-		}
-		if b.Header.IsControl() && b.Header.ProducerID() == open.ProducerID {
-			whole := make(record.Batch, b.Size)
-			if err := segment.ReadFull(h, whole, b.Pos); err != nil {
-				return -1, s.dataError(b.Pos, next, err)
-			}
-			m, _, err := whole.Marker() // a marker that compaction has emptied may have been an abort
-			if err != nil {
-				return -1, s.dataError(b.Pos, next, err)
-			}
-			if !m.Commit {
-				newest = max(newest, whole.MaxTimestamp()+markerSkewMillis)
-			}
-		}
-		next = b.Header.LastOffset() + 1
-	}
 }
 
 // ImportedSize returns the bytes of the segments that start below ImportedEnd.

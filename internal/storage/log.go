@@ -15,7 +15,7 @@ import (
 //
 // Its fields are grouped by the lock that guards them. Recovery may set them without locks, before it publishes
 // the log. Reading batches does not take mu, so it does not wait for the write of an append. The lock order is
-// rewriting, indexing, maint, mu, tail, logSegment.mu.
+// markerSearches, rewriting, indexing, maint, scanning, mu, tail, logSegment.mu.
 type Log struct {
 	id  LogID
 	dir *Directory
@@ -72,6 +72,8 @@ type Log struct {
 	importedEnd atomic.Int64 // Kafka may have written the segments below it; see imported.go
 	stamp       atomic.Int32 // see stamp.go
 
+	markerSearches markerSearches
+
 	health struct {
 		failure      atomic.Pointer[FailedError]
 		announced    atomic.Bool                // keeps announce from reporting the failure twice, or one from recovery
@@ -109,6 +111,8 @@ type Log struct {
 
 	// indexing serializes the calls of logSegment.indexTimes, so that concurrent lookups share one rebuild.
 	indexing ioMutex
+	// scanning serializes the scans of logSegment.greatestTimestamp, so that concurrent lookups share one.
+	scanning ioMutex
 
 	// rewriting is held while compaction or a repair writes replacement segments.
 	rewriting ioMutex
@@ -201,7 +205,8 @@ type sealed struct {
 }
 
 func newLog(d *Directory, id LogID, path string, o LogOptions) *Log {
-	l := &Log{id: id, dir: d, indexing: newIOMutex(), rewriting: newIOMutex()}
+	l := &Log{id: id, dir: d, indexing: newIOMutex(), scanning: newIOMutex(), rewriting: newIOMutex()}
+	l.markerSearches.ioMutex = newIOMutex()
 	l.maint.ioMutex = newIOMutex()
 	l.mu.checkpoint.savedEpoch = -1
 	l.path.Store(&path)

@@ -325,6 +325,12 @@ func (s *logSegment) times(w *segment.Scanner, at *segment.Batch, start int64, v
 // headers for a greater timestamp, and caches the result. Without a valid entry, it scans all headers.
 func (s *logSegment) greatestTimestamp() (segment.TimeEntry, error) {
 	s.mu.Lock()
+	if !s.index.maxKnown && s.size > 0 {
+		s.mu.Unlock()
+		s.log.scanning.Lock()
+		defer s.log.scanning.Unlock()
+		s.mu.Lock()
+	}
 	known, greatest, nTime, size, view := s.index.maxKnown, s.index.maxTime, s.index.nTime, s.size, s.index.view()
 	s.mu.Unlock()
 	if known || size == 0 {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -311,4 +312,34 @@ func timesEqualAScan(t *testing.T, l *Log, ts int64) {
 	if have, err := l.MaxTimestampOffset(); err != nil || have != greatest {
 		t.Errorf("log from %d: the greatest timestamp is at %+v (%v), a scan finds %+v", l.Start(), have, err, greatest)
 	}
+}
+
+// If a segment's first batch has its greatest timestamp, the first lookup after a restart scans all of it.
+func TestConcurrentLookupsShareOneScan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newCleanable(t, LogOptions{SegmentBytes: 1 << 30}, CleanerOptions{})
+		for range 500 {
+			l.put("k=v")
+		}
+		l.fs.Inject(vfstest.Rule{Ops: vfstest.OpRead, Delay: time.Microsecond})
+		reads := func(lookups int) int64 {
+			s, before := l.active(), l.fs.Count(vfstest.OpRead)
+			s.mu.Lock()
+			s.index.maxKnown = false
+			s.mu.Unlock()
+			var wg sync.WaitGroup
+			for range lookups {
+				wg.Go(func() {
+					if greatest, err := s.greatestTimestamp(); err != nil || greatest.Timestamp != l.clock.NowMillis() {
+						t.Errorf("got %+v, error %v", greatest, err)
+					}
+				})
+			}
+			wg.Wait()
+			return l.fs.Count(vfstest.OpRead) - before
+		}
+		if one, many := reads(1), reads(20); many > 5*one {
+			t.Errorf("one lookup needs %d reads, and 20 need %d", one, many)
+		}
+	})
 }

@@ -69,7 +69,7 @@ func (t *Transactions) missingMarker(p *replica.Partition, at *txnv1.Partition, 
 		if open.LostTail {
 			after = max(after, cmp.Or(period.GetHistoryMillis(), period.GetStartMillis())-1)
 		}
-		if belong, err = writtenAfter(log, open, open.LastTimestamp, after, period.GetEndMillis()); err != nil {
+		if belong, err = writtenAfter(log, open, open.LastTimestamp, after, period.GetEndMillis(), period.GetEndMillis()); err != nil {
 			return m, false, err
 		}
 	}
@@ -83,8 +83,8 @@ func (t *Transactions) missingMarker(p *replica.Partition, at *txnv1.Partition, 
 
 // writtenAfter reports whether open records with a timestamp were written after the time millis, or that time is 0.
 // Their timestamp may be an event time, so an earlier batch counts too: usually the previous marker, which has a
-// broker's time.
-func writtenAfter(log *storage.Log, open *producers.Unmarked, timestamp, millis, latest int64) (bool, error) {
+// broker's time. If compaction may have removed that marker before the time cleanedUntil, it is assumed.
+func writtenAfter(log *storage.Log, open *producers.Unmarked, timestamp, millis, latest, cleanedUntil int64) (bool, error) {
 	if millis == 0 || timestamp > millis {
 		return true, nil
 	}
@@ -94,7 +94,7 @@ func writtenAfter(log *storage.Log, open *producers.Unmarked, timestamp, millis,
 	}
 	// That lookup misses a marker that follows a timestamp beyond latest, or that is below the log start. Deleted markers
 	// are no sign of a loss: Kafka Streams purges its repartition topics up to the open transaction.
-	marked, known, err := log.MarkedSince(millis, open)
+	marked, known, err := log.MarkedSince(millis, cleanedUntil, open)
 	return marked || !known && !open.LostTail, err
 }
 
@@ -162,7 +162,8 @@ func (t *Transactions) findRecords(ctx context.Context, req *txnv1.Request, at *
 		if err != nil {
 			return err
 		}
-		if ok, err := writtenAfter(log, open, first, aborted, t.o.Clock.NowMillis()); !ok {
+		// A compacted marker is not assumed, because a rejected commit loses nothing.
+		if ok, err := writtenAfter(log, open, first, aborted, t.o.Clock.NowMillis(), 0); !ok {
 			return cmp.Or(err, txn.ErrNotInTransaction)
 		}
 	}
