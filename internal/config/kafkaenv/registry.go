@@ -18,10 +18,10 @@ const (
 	registryListeners = registryPrefix + "LISTENERS"
 )
 
-// registryProperties has the property for each variable, without its prefix. Later rows win.
+// registryProperties has the property for each variable, without its prefix. Later rows win, as in Confluent.
 var registryProperties = []struct{ variable, property string }{
-	{"AVRO_COMPATIBILITY_LEVEL", "registry.compatibility.level"},
 	{"SCHEMA_COMPATIBILITY_LEVEL", "registry.compatibility.level"},
+	{"AVRO_COMPATIBILITY_LEVEL", "registry.compatibility.level"},
 	{"KAFKASTORE_TOPIC", "registry.external.topic"},
 	{"ACCESS_CONTROL_ALLOW_ORIGIN", "registry.access.control.allow.origin"},
 	{"ACCESS_CONTROL_ALLOW_METHODS", "registry.access.control.allow.methods"},
@@ -68,7 +68,7 @@ func (r *reader) readRegistry(environ []string) {
 			ignore(registryListeners, "The registry would start without the protection of "+names[i]+
 				"; secure it with listener.name.registry.*, and set CHRONIK_REGISTRY_LISTENERS", !r.Has("registry.listeners"))
 		} else {
-			translate(registryListeners, "registry.listeners", listenerHost.ReplaceAllStringFunc(listeners, bindable))
+			translate(registryListeners, "registry.listeners", bindable(listeners))
 		}
 	}
 	serves := r.Text("registry.listeners") != ""
@@ -92,8 +92,27 @@ func (r *reader) readRegistry(environ []string) {
 	}
 }
 
-// bindable replaces the name of the former container in "://host:" with all interfaces.
-func bindable(match string) string {
+// bindable returns the listeners of the former container as the broker can bind them. A listener on all interfaces replaces
+// the others with its scheme and port.
+func bindable(listeners string) string {
+	all := strings.Split(listenerHost.ReplaceAllStringFunc(listeners, withoutContainerName), ",")
+	for i, listener := range all {
+		all[i] = strings.TrimSuffix(strings.TrimSpace(listener), "/")
+	}
+	var kept []string
+	for _, listener := range all {
+		if wide := listenerHost.ReplaceAllString(listener, "://:"); slices.Contains(all, wide) {
+			listener = wide
+		}
+		if !slices.Contains(kept, listener) {
+			kept = append(kept, listener)
+		}
+	}
+	return strings.Join(kept, ",")
+}
+
+// withoutContainerName replaces the name of the former container in "://host:" with all interfaces.
+func withoutContainerName(match string) string {
 	host := match[len("://") : len(match)-1]
 	if _, err := netip.ParseAddr(host); err == nil || host == "localhost" {
 		return match

@@ -9,7 +9,7 @@ import (
 func TestRegistryVariables(t *testing.T) {
 	const common = ` SCHEMA_REGISTRY_HOST_NAME=schema-registry SCHEMA_REGISTRY_KAFKASTORE_BOOTSTRAP_SERVERS=kafka:9092
 		SCHEMA_REGISTRY_URL=http://schema-registry:8081 SCHEMA_REGISTRY_PORT=tcp://10.0.0.1:8081 SCHEMA_REGISTRY_MODE_MUTABILITY=false
-		SCHEMA_REGISTRY_AVRO_COMPATIBILITY_LEVEL=none SCHEMA_REGISTRY_SCHEMA_COMPATIBILITY_LEVEL=full
+		SCHEMA_REGISTRY_AVRO_COMPATIBILITY_LEVEL=full SCHEMA_REGISTRY_SCHEMA_COMPATIBILITY_LEVEL=none
 		SCHEMA_REGISTRY_ACCESS_CONTROL_ALLOW_ORIGIN='*' SCHEMA_REGISTRY_KAFKASTORE_TOPIC=schemas`
 	const mutability, basic = "SCHEMA_REGISTRY_MODE_MUTABILITY", "SCHEMA_REGISTRY_AUTHENTICATION_METHOD"
 	for environ, want := range map[string]struct {
@@ -20,6 +20,8 @@ func TestRegistryVariables(t *testing.T) {
 		"CHRONIK_REGISTRY_LISTENERS=http://:8081":                          {"http://:8081", []string{mutability}},
 		"SCHEMA_REGISTRY_LISTENERS=http://0.0.0.0:8081":                    {"http://0.0.0.0:8081", []string{mutability}},
 		"SCHEMA_REGISTRY_LISTENERS=http://schema-registry:8085":            {"http://:8085", []string{mutability}},
+		"SCHEMA_REGISTRY_LISTENERS=http://sr:1,http://localhost:1/":        {"http://:1", []string{mutability}},
+		"SCHEMA_REGISTRY_LISTENERS=http://sr:1,http://localhost:2":         {"http://:1,http://localhost:2", []string{mutability}},
 		"SCHEMA_REGISTRY_LISTENERS=http://:8081 " + basic + "=BASIC":       {"", []string{registryListeners}},
 		"CHRONIK_REGISTRY_LISTENERS=http://:8081 " + basic + "=BASIC":      {"http://:8081", []string{basic, mutability}},
 		"CHRONIK_REGISTRY_LISTENERS=http://:1 SCHEMA_REGISTRY_LISTENERS=x": {"http://:1", []string{mutability}},
