@@ -4,12 +4,14 @@ package schemasource
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -67,6 +69,7 @@ type Reader struct {
 	location  location
 	locatedAt time.Time
 	next      int64
+	minEnd    int64     // the latest offset when the first chunk was read
 	readAt    time.Time // zero if the topic must be read from its start
 }
 
@@ -123,13 +126,33 @@ func (r *Reader) fetch(ctx context.Context) (chunk schemalog.Chunk, err error) {
 	if err != nil {
 		return chunk, err
 	}
+	if chunk.First {
+		r.minEnd, err = r.latest(ctx)
+		if err != nil {
+			return chunk, err
+		}
+	}
 	records, next, err := decode(resp.GetBatches(), r.next)
 	if err != nil {
 		return chunk, err
 	}
 	r.next, r.readAt = next, time.Now()
-	chunk.Records, chunk.Last = records, next >= resp.GetHighWatermark()
+	chunk.Records, chunk.Last = records, next >= max(resp.GetHighWatermark(), r.minEnd)
 	return chunk, nil
+}
+
+// latest returns the end of the committed records. The high watermark in a new leader's fetch response can be lower, which would
+// look like a loss of schemas. ListOffsets fails instead (KIP-207).
+func (r *Reader) latest(ctx context.Context) (int64, error) {
+	ends, err := kadm.NewClient(r.own).ListEndOffsets(ctx, r.location.topic)
+	if err := cmp.Or(err, ends.Error()); err != nil {
+		return 0, err
+	}
+	end, found := ends.Lookup(r.location.topic, 0)
+	if !found {
+		return 0, errors.New("the ListOffsets response lacks the partition")
+	}
+	return end.Offset, nil
 }
 
 // decode returns the records of a fetch response from an offset on, and the offset after its last complete batch.

@@ -1,0 +1,63 @@
+package schemasource
+
+import (
+	"errors"
+	"log/slog"
+	"net"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+)
+
+const testTopic = "_schemas"
+
+// openEmpty returns a reader of a source whose fetch responses have the high watermark 0.
+func openEmpty(t *testing.T) (*Reader, *kfake.Cluster) {
+	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.ClusterID("source"), kfake.SeedTopics(1, testTopic))
+	t.Cleanup(cluster.Close)
+	client, err := source.New(source.Options{
+		Locate:   func(name string) (string, error) { return name, nil },
+		ReadFile: func(string) ([]byte, error) { return []byte("bootstrap.servers=" + cluster.ListenAddrs()[0]), nil },
+		Dial:     new(net.Dialer).DialContext, Logger: slog.New(slog.DiscardHandler),
+	}).Client("dr")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(client.Close)
+	r := New(Options{
+		ClusterID: "source", ExternalTopic: testTopic,
+		Client: func() (*source.Client, error) { return client, nil }, ServesRegistry: func() bool { return true },
+	})
+	t.Cleanup(r.Close)
+	return r, cluster
+}
+
+func TestOutdatedHighWatermarkIsNotTheEnd(t *testing.T) {
+	for name, c := range map[string]struct {
+		latest kmsg.ListOffsetsResponseTopicPartition
+		last   bool
+	}{
+		"current":         {last: true},
+		"new leader":      {latest: kmsg.ListOffsetsResponseTopicPartition{ErrorCode: kerr.OffsetNotAvailable.Code}},
+		"caught up since": {latest: kmsg.ListOffsetsResponseTopicPartition{Offset: 1}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r, cluster := openEmpty(t)
+			cluster.ControlKey(kmsg.ListOffsets.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+				cluster.KeepControl()
+				resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
+				resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: testTopic, Partitions: []kmsg.ListOffsetsResponseTopicPartition{c.latest}}}
+				return resp, nil, true
+			})
+			chunk, err := r.Read(t.Context())
+			if chunk.Last != c.last || !errors.Is(err, kerr.ErrorForCode(c.latest.ErrorCode)) {
+				t.Errorf("got %+v, %v", chunk, err)
+			}
+		})
+	}
+}
