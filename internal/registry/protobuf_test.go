@@ -226,6 +226,79 @@ func TestALookupFindsWhatKarapaceHasKept(t *testing.T) {
 	)
 }
 
+func TestALookupFindsWhatKarapaceHasKeptOfADescriptor(t *testing.T) {
+	const found = `{"id":1}`
+	for _, c := range []struct {
+		before, dropped, after string
+		want                   any
+	}{
+		{"enum E { Z = 0 ", "[deprecated = false]", "; }", found},
+		{"enum E { Z = 0 [deprecated = true", ", debug_redact = true", "]; }", found},
+		{"enum E { Z = 0 ", "[deprecated = true]", "; }", 40403},
+		{`import "confluent/meta.proto"; `, `option (confluent.file_meta).doc = "d";`, "message M {}", found},
+		{"import ", "weak", ` "google/protobuf/any.proto"; message M {}`, found},
+		{"message M { ", "extensions 5 to 9;", "}", found},
+		{"message M { required int32 a = 1 ", "[default = 5]", "; }", found},
+		{"message M { oneof o { int32 a = 1 ", "[default = 5]", "; } }", found},
+		{"message M { optional int32 a = 1 ", "[default = 5]", "; }", 40403},
+	} {
+		t.Run(c.dropped, func(t *testing.T) {
+			script(t, register("a", c.before+c.after, typeProtobuf), found, lookUpProtobuf("a", descriptorOf(t, c.before+c.dropped+c.after)), c.want)
+		})
+	}
+}
+
+func descriptorOf(t *testing.T, text string, imports ...schema.Dependency) string {
+	t.Helper()
+	file, err := schema.Parse(schema.Protobuf, text, imports)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return file.Protobuf().Serialized()
+}
+
+// A serializer references the complete version of an import as soon as any producer has registered it.
+func TestALookupFindsASchemaWhoseImportKarapaceHasReduced(t *testing.T) {
+	const (
+		complete = `syntax = "proto3"; message A { map<string, string> m = 1; message N {} N n = 2; }`
+		reduced  = `syntax = "proto3"; message A { repeated MEntry m = 1; N n = 2;
+			message MEntry { string key = 1; string value = 2; } message N {} }`
+		user = `syntax = "proto3"; import "a.proto"; message B { A a = 1; }`
+	)
+	uses := func(version string) string {
+		return typeProtobuf + `,"references":[{"name":"a.proto","subject":"a","version":` + version + `}]`
+	}
+	for _, dropped := range []string{"", "service S {}"} {
+		sent := descriptorOf(t, user+dropped, schema.Dependency{Name: "a.proto", Text: complete})
+		script(t,
+			register("a", reduced, typeProtobuf), `{"id":1}`,
+			register("b", user, uses("1")), `{"id":2}`,
+			register("a", complete, typeProtobuf), `{"id":3}`,
+			register("a", strings.Replace(complete, "N {}", "N { int32 i = 1; }", 1), typeProtobuf), `{"id":4}`,
+			"POST /subjects/b "+body(sent, uses("2")), `{"id":2}`,
+			"POST /subjects/b "+body(sent, uses("3")), 40403,
+			"POST /subjects/b "+body(user, uses("2")), 40403,
+			register("b", sent, uses("2")), `{"id":5}`,
+		)
+	}
+}
+
+func TestALookupFindsTheExtensionsThatKarapaceHasMoved(t *testing.T) {
+	const extended, block = `message X { extensions 1 to 9; } extend X { optional int32 z = 9; }`, `extend X { optional int32 x = 1; }`
+	script(t,
+		register("a", "message A {} "+block+extended, typeProtobuf), `{"id":1}`,
+		lookUpProtobuf("a", "message A { "+block+" } "+extended), `{"id":1}`,
+		lookUpProtobuf("a", "message A { extend X { optional int32 x = 2; } } "+extended), 40403,
+	)
+}
+
+func TestGoFindsAFileWithAWeakImport(t *testing.T) {
+	script(t,
+		register("a", `syntax = "proto3"; import weak "google/protobuf/any.proto"; message A {}`, typeProtobuf), `{"id":1}`,
+		lookUpProtobuf("a", "syntax = \"proto3\";\n\nimport \"google/protobuf/any.proto\";\n\nmessage A {\n}\n"), `{"id":1}`,
+	)
+}
+
 func TestAProducerOfAReadOnlySubjectGetsWhatKarapaceHasKept(t *testing.T) {
 	const typeJSON = `"schemaType":"JSON"`
 	for _, freeze := range []func(r *rig){

@@ -231,6 +231,8 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 	case c.step == convertedByJava:
 		return slices.Equal(withoutFeatureFiles(c.References), withoutFeatureFiles(references)) &&
 			(p.fit(stored, c.loose) == protobuf.Resolves || p.isConversion(stored, c.loose))
+	case c.step == reducedByKarapace:
+		return p.sameReferences(c.References, references) && p.isReduction(stored, c.loose)
 	case !slices.Equal(c.References, references):
 		return false
 	}
@@ -245,8 +247,6 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 		return p.fit(stored, c.loose) == protobuf.Resolves
 	case encodingHiddenByJava:
 		return p.hidesEncodingOf(stored, c.loose)
-	case reducedByKarapace:
-		return p.isReduction(stored, c.loose)
 	}
 	return p.fit(stored, c.loose) == protobuf.Doubtful
 }
@@ -317,7 +317,7 @@ func (p *protobufSearch) compare(stored *Schema, normalized bool) protobuf.Fit {
 }
 
 // sameReferences accepts other versions with the same declarations. A serializer finds the newest version of an import,
-// although the importing schema may have been registered with one that has since been superseded.
+// although the importing schema may have been registered with one that has since been superseded, or that Karapace has reduced.
 func (p *protobufSearch) sameReferences(a, b []Reference) bool {
 	return slices.EqualFunc(a, b, func(a, b Reference) bool {
 		if a == b || a.Name != b.Name || a.Subject != b.Subject {
@@ -334,7 +334,8 @@ func (p *protobufSearch) sameDeclarations(a, b *Schema) bool {
 	same, known := p.equal[key]
 	if !known {
 		first, second := p.state.parseProtobuf(a, false), p.state.parseProtobuf(b, false)
-		same = first != nil && second != nil && first.SameDeclarations(second) && p.sameReferences(a.References, b.References)
+		same = first != nil && second != nil && (first.SameDeclarations(second) || p.writer.ImportReducedTo(first, second)) &&
+			p.sameReferences(a.References, b.References)
 		p.equal[key] = same
 	}
 	return same

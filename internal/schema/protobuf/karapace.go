@@ -2,6 +2,7 @@ package protobuf
 
 import (
 	"bytes"
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -14,37 +15,79 @@ import (
 
 // MayBeReduced is false only if ReducedTo finds nothing that Fit would not. It spares parsing the stored schemas.
 func (w *Writer) MayBeReduced() bool {
-	reserves := false
+	changes := strings.Contains(w.schema.text, aggregateStart)
 	eachPart(w.schema.file.FileDescriptorProto(), func(e *descriptorpb.EnumDescriptorProto) {
-		reserves = reserves || len(e.ReservedRange)+len(e.ReservedName) > 0
+		changes = changes || len(e.ReservedRange)+len(e.ReservedName) > 0
 	})
-	return w.form == descriptorForm || (reserves || strings.Contains(w.schema.text, aggregateStart)) && !w.HidesOrder()
+	eachPart(w.schema.file.FileDescriptorProto(), func(m *descriptorpb.DescriptorProto) { changes = changes || len(m.Extension) > 0 })
+	return w.form == descriptorForm || changes && !w.HidesOrder()
 }
 
 // ReducedTo reports whether a stored schema is what Karapace keeps of the writer's. It has the same fields and message indexes,
 // but its enums reserve nothing. Of a descriptor, Karapace also drops the services and most options, so that map entries
 // become ordinary messages, and it prints optimize_for as a number. In a text, it puts quotes around all values within an
-// aggregate option. Both make the option invalid.
+// aggregate option. Both make the option invalid. It also moves nested extend blocks to the top level.
 func (w *Writer) ReducedTo(stored *Schema) bool {
 	if !w.hasIndexesOf(stored) {
 		return false
 	}
-	file, theirs := w.schema.descriptor(), stored.descriptor()
+	file, theirs := w.reduce(w.schema, stored)
+	return bytes.Equal(declarations(file), declarations(theirs))
+}
+
+// ImportReducedTo is ReducedTo for a file that the writer imports, whose message indexes do not appear in the writer's records.
+func (w *Writer) ImportReducedTo(imported, stored *Schema) bool {
+	sortNested := func(m *descriptorpb.DescriptorProto) {
+		slices.SortFunc(m.NestedType, func(a, b *descriptorpb.DescriptorProto) int { return cmp.Compare(a.GetName(), b.GetName()) })
+	}
+	file, theirs := w.reduce(imported, stored)
+	eachPart(file, sortNested)
+	eachPart(theirs, sortNested)
+	return bytes.Equal(declarations(file), declarations(theirs))
+}
+
+// reduce returns the descriptors of both schemas, without the differences that Karapace causes if the writer sends the first.
+func (w *Writer) reduce(sent, stored *Schema) (file, theirs *descriptorpb.FileDescriptorProto) {
+	file, theirs = sent.descriptor(), stored.descriptor()
+	var nested []*descriptorpb.FieldDescriptorProto
+	eachPart(file, func(m *descriptorpb.DescriptorProto) { nested, m.Extension = append(nested, m.Extension...), nil })
+	file.Extension = append(file.Extension, nested...)
+	byName := func(a, b *descriptorpb.FieldDescriptorProto) int { return cmp.Compare(a.GetName(), b.GetName()) }
+	slices.SortFunc(file.Extension, byName)
+	slices.SortFunc(theirs.Extension, byName)
 	eachPart(file, func(e *descriptorpb.EnumDescriptorProto) { e.ReservedRange, e.ReservedName = nil, nil })
 	if w.form == descriptorForm {
-		dropOptimizeFor(file)
+		reduceDescriptor(file)
 		dropOptimizeFor(theirs)
-		dropCustomOptions(file)
-		file.Service, file.Extension = nil, nil
-		eachPart(file, func(m *descriptorpb.DescriptorProto) { m.Options, m.Extension = nil, nil })
-		eachPart(file, func(e *descriptorpb.EnumDescriptorProto) { e.Options = nil })
-		eachPart(file, func(f *descriptorpb.FieldDescriptorProto) { f.Options, f.JsonName = nil, nil })
 		eachPart(theirs, func(f *descriptorpb.FieldDescriptorProto) { f.JsonName = nil })
-	} else if hasInvalidAggregate(theirs) && slices.Equal(aggregateValues(w.schema.text), aggregateValues(stored.text)) {
+	} else if hasInvalidAggregate(theirs) && slices.Equal(aggregateValues(sent.text), aggregateValues(stored.text)) {
 		dropAggregates(file)
 		dropAggregates(theirs)
 	}
-	return bytes.Equal(declarations(file), declarations(theirs))
+	return file, theirs
+}
+
+// reduceDescriptor removes what Karapace drops only from a descriptor.
+func reduceDescriptor(file *descriptorpb.FileDescriptorProto) {
+	dropOptimizeFor(file)
+	dropOptions(file, field.IsExtension)
+	file.Service, file.Extension, file.WeakDependency = nil, nil, nil
+	eachPart(file, func(m *descriptorpb.DescriptorProto) { m.Options, m.ExtensionRange = nil, nil })
+	eachPart(file, func(e *descriptorpb.EnumDescriptorProto) { e.Options = nil })
+	eachPart(file, func(v *descriptorpb.EnumValueDescriptorProto) {
+		if v.GetOptions().GetDeprecated() {
+			v.Options = &descriptorpb.EnumValueOptions{Deprecated: new(true)}
+		} else {
+			v.Options = nil
+		}
+	})
+	eachPart(file, func(f *descriptorpb.FieldDescriptorProto) {
+		f.Options, f.JsonName = nil, nil
+		// Readers need the default of an optional field, and Karapace cannot store a proto2 descriptor with such a field.
+		if f.OneofIndex != nil || f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REQUIRED {
+			f.DefaultValue = nil
+		}
+	})
 }
 
 func dropOptimizeFor(file *descriptorpb.FileDescriptorProto) {

@@ -187,9 +187,9 @@ const (
 // MayFit is false only if Fit would be Unfit for a canonical text. It is far cheaper than parsing that text.
 func (w *Writer) MayFit(stored string) bool { return countStatements(stored) == w.statements }
 
-// countStatements counts the statements of a canonical text, except its options and weak imports.
+// countStatements counts the statements of a canonical text, except its options and imports.
 func countStatements(text string) (n int) {
-	uncounted := []string{"option ", "}", "rpc ", "import weak "}
+	uncounted := []string{"option ", "}", "rpc ", "import "}
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
 		if strings.HasSuffix(line, ";") && !slices.ContainsFunc(uncounted, func(start string) bool { return strings.HasPrefix(line, start) }) {
@@ -221,6 +221,13 @@ func (w *Writer) Fit(stored *Schema) Fit {
 }
 
 func (w *Writer) hasDeclarationsOf(stored *Schema) bool {
+	if w.form == goText && len(stored.file.FileDescriptorProto().GetWeakDependency()) > 0 {
+		file := stored.descriptor()
+		file.WeakDependency = nil // Go prints them as plain imports
+		if w.declares(file) {
+			return true
+		}
+	}
 	return w.declares(stored.descriptor()) || w.Java && groupField.MatchString(stored.text) && w.declares(withGroupsLast(stored.descriptor()))
 }
 
