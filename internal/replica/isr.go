@@ -58,7 +58,8 @@ func (p *Partition) changeISRLocked(m *moment, keep bool) {
 		return
 	}
 	c := &ISRChange{TopicID: p.TopicID, Partition: p.Index, LeaderEpoch: p.want.epoch, PartitionEpoch: p.lead.partitionEpoch, Durable: p.lead.proposedDurable, partition: p, oldISR: p.lead.isr}
-	c.Recovering, c.Stamp = p.lead.inherited, p.log.Stamp()
+	c.Recovering = p.lead.inherited
+	c.Stamp = p.log.Stamp()
 	for _, member := range members {
 		c.ISR = append(c.ISR, ISRMember{member.id, member.brokerEpoch})
 	}
