@@ -34,17 +34,15 @@ type markerTarget struct {
 // startMarkers is txn.Options.WriteMarkers.
 func (t *Transactions) startMarkers(m *txn.Markers) (cancel func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	t.writers.Go(func() {
-		for _, earlier := range m.Earlier {
-			t.deliver(ctx, earlier)
-		}
-		t.deliver(ctx, m)
-	})
+	t.writers.Go(func() { t.deliver(ctx, m) })
 	return cancel
 }
 
 // deliver retries until the markers are written and the machine knows it, or until ctx is done.
 func (t *Transactions) deliver(ctx context.Context, m *txn.Markers) {
+	for _, earlier := range m.Earlier {
+		t.deliver(ctx, earlier)
+	}
 	left := make([]markerTarget, len(m.Partitions))
 	for i, p := range m.Partitions {
 		left[i].Partition = p

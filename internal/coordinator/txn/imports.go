@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -49,6 +50,9 @@ type history struct {
 	startMillis int64
 	// previous has the transactions of the same epoch that the open one follows.
 	previous map[Partition]Completed
+	// superseded has each partition's last commit of version 1 that a transaction of a later epoch has followed. That one
+	// may have no records, because a producer can add a partition that has no leader.
+	superseded map[Partition]*Markers
 }
 
 // imports tracks Kafka's last transactions by transactional id. The zero value has none.
@@ -79,7 +83,7 @@ func (s *imports) apply(id string, before, md *Metadata, imported bool) {
 	}
 	h := s.histories[id]
 	if h == nil {
-		h = &history{md.UpdateMillis, map[Partition]Completed{}}
+		h = &history{md.UpdateMillis, map[Partition]Completed{}, map[Partition]*Markers{}}
 		s.histories[id], s.last[id] = h, map[Partition]*Markers{}
 	}
 	for _, p := range md.Partitions {
@@ -95,6 +99,9 @@ func (s *imports) apply(id string, before, md *Metadata, imported bool) {
 	case before != nil && before.State.preparing() && !md.State.open(): // only the decision lists the partitions
 		m := h.complete(id, before, md.UpdateMillis)
 		for _, p := range before.Partitions {
+			if old := s.last[id][p]; old != nil && old.Commit && !old.Version2 && old.Producer != m.Producer {
+				h.superseded[p] = old
+			}
 			s.last[id][p] = m
 		}
 	}
@@ -127,18 +134,32 @@ func (s *imports) forget(id string) {
 func (s *imports) resend(coordinatorEpoch int32, write func(*Markers) (cancel func())) {
 	s.resending = map[string]map[*Markers]func(){}
 	for id, last := range s.last {
-		recent := map[*Markers]func(){}
-		for _, p := range slices.SortedFunc(maps.Keys(last), comparePartitions) {
-			if m := last[p]; s.endMillis-m.Imported.EndMillis <= resendWindow.Milliseconds() {
-				m.Partitions, m.CoordinatorEpoch = append(m.Partitions, p), coordinatorEpoch
-				recent[m], s.resending[id] = nil, recent
-			}
+		earlier, latest := s.recent(s.histories[id].superseded, coordinatorEpoch), s.recent(last, coordinatorEpoch)
+		for _, m := range latest {
+			m.Earlier = touching(slices.Values(earlier), m.Partitions)
 		}
-		for m := range recent {
-			recent[m] = write(m)
+		pending := map[*Markers]func(){}
+		for _, m := range slices.Concat(earlier, latest) {
+			pending[m], s.resending[id] = write(m), pending
 		}
 	}
 	s.last, s.histories = nil, nil
+}
+
+// recent returns copies of the markers that are within resendWindow, with their partitions.
+func (s *imports) recent(byPartition map[Partition]*Markers, coordinatorEpoch int32) (recent []*Markers) {
+	partitions := map[*Markers]Partitions{}
+	for _, p := range slices.SortedFunc(maps.Keys(byPartition), comparePartitions) {
+		if m := byPartition[p]; s.endMillis-m.Imported.EndMillis <= resendWindow.Milliseconds() {
+			partitions[m] = append(partitions[m], p)
+		}
+	}
+	for m := range partitions {
+		resent := *m
+		resent.Partitions, resent.CoordinatorEpoch = partitions[m], coordinatorEpoch
+		recent = append(recent, &resent)
+	}
+	return recent
 }
 
 func (s *imports) written(m *Markers) {
@@ -160,13 +181,21 @@ func (s *imports) cancel() {
 }
 
 // unsent returns the markers that any of the partitions may still need.
-func (s *imports) unsent(id string, partitions []Partition) (unsent []*Markers) {
-	for m := range s.resending[id] {
+func (s *imports) unsent(id string, partitions []Partition) []*Markers {
+	if s.resending[id] == nil {
+		return nil
+	}
+	return touching(maps.Keys(s.resending[id]), partitions)
+}
+
+// touching returns the markers that have any of the partitions.
+func touching(markers iter.Seq[*Markers], partitions []Partition) (found []*Markers) {
+	for m := range markers {
 		if slices.ContainsFunc(partitions, m.Partitions.Contains) {
-			unsent = append(unsent, m)
+			found = append(found, m)
 		}
 	}
-	return unsent
+	return found
 }
 
 // check returns an error if a request that is valid in the state md may not take effect.

@@ -41,3 +41,36 @@ func TestAReloadResendsMarkersUntilThePartitionIsAdded(t *testing.T) {
 		}
 	}
 }
+
+func TestAnImportedCommitPrecedesTheMarkersOfLaterEpochs(t *testing.T) {
+	type transaction struct {
+		epoch, decisionEpoch int16
+		decision             State
+	}
+	for name, c := range map[string]struct {
+		later []transaction
+		want  bool
+	}{
+		"restart and abort":  {[]transaction{{1, 1, PrepareAbort}}, true},
+		"restart and commit": {[]transaction{{1, 1, PrepareCommit}}, true},
+		"repeated restarts":  {[]transaction{{1, 2, PrepareAbort}, {3, 4, PrepareAbort}}, true},
+		// The open records may be those of the aborted transaction.
+		"abort":   {[]transaction{{0, 0, PrepareAbort}}, false},
+		"timeout": {[]transaction{{0, 1, PrepareAbort}}, false},
+	} {
+		var s imports
+		offline := Partitions{{"offline", 0}}
+		for _, x := range append([]transaction{{0, 0, PrepareCommit}}, c.later...) {
+			ongoing := &Metadata{State: Ongoing, Producer: Producer{Epoch: x.epoch}, Partitions: offline}
+			decided := &Metadata{State: x.decision, Producer: Producer{Epoch: x.decisionEpoch}, Partitions: offline}
+			s.apply("id", nil, ongoing, true)
+			s.apply("id", ongoing, decided, true)
+			s.apply("id", decided, complete(*decided), true)
+		}
+		var last *Markers
+		s.resend(1, func(m *Markers) func() { last = m; return func() {} })
+		if got := len(last.Earlier) == 1 && last.Earlier[0].Commit && last.Earlier[0].Producer.Epoch == 0; got != c.want {
+			t.Errorf("%s: the last marker is %+v", name, last)
+		}
+	}
+}
