@@ -309,7 +309,7 @@ func (n *Node) checkDataDir(r *report, dir string) error {
 		case !e.IsDir || logs[e.Name] || ownFile.MatchString(e.Name) || strayLog.MatchString(e.Name):
 		case n.Metadata == nil && (e.Name == metadataTopic+"-0" || e.Name == registryLog): // of the earlier export
 		case storage.IsMove(e.Name):
-			r.add(kafkadata.Dropped, path, "an unfinished move into this directory; the log stays where it is", "")
+			r.add(kafkadata.Dropped, "moves into "+dir, "they are unfinished; the logs stay where they are", "")
 		case e.Name == datadir.OriginalName:
 			r.add(kafkadata.Dropped, path, "the files from before the import, as with 'kafka finish'", "")
 		case dir == n.dirs.Data && n.dirs.MetadataOnly: // Kafka loads no logs from it
