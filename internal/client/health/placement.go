@@ -34,8 +34,9 @@ func DescribePlacement(ctx context.Context, cl *kgo.Client, brokers []*kgo.Broke
 	if m.Topics, err = kadm.NewClient(cl).ListTopicsWithInternal(ctx); err != nil {
 		return nil, err
 	}
-	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, cl) // without topics: of all
-	if err == nil {
+	listed := cl.RequestSharded(ctx, kmsg.NewPtrListPartitionReassignmentsRequest())[0] // without topics: of all
+	resp, _ := listed.Resp.(*kmsg.ListPartitionReassignmentsResponse)
+	if err = listed.Err; err == nil {
 		err = client.KafkaError(resp.ErrorCode, resp.ErrorMessage)
 	}
 	if client.Unserved(err) { // then nothing can be on its way
@@ -50,7 +51,45 @@ func DescribePlacement(ctx context.Context, cl *kgo.Client, brokers []*kgo.Broke
 			m.Moving[t.Topic][p.Partition] = p
 		}
 	}
+	if err := m.reconcile(ctx, retrying{cl.Broker(int(listed.Meta.NodeID))}); err != nil {
+		return nil, err
+	}
 	return m, nil
+}
+
+// reconcile updates the partitions whose reassignments have started or ended between the responses for Topics and Moving.
+// They would otherwise seem to have too few or too many replicas. source is the broker that has listed the reassignments.
+func (m *Placement) reconcile(ctx context.Context, source kmsg.Requestor) error {
+	mayHaveEnded := false
+	m.Topics.EachPartition(func(p kadm.PartitionDetail) {
+		if move, found := m.Moving[p.Topic][p.Partition]; found {
+			p.Replicas = move.Replicas
+			m.Topics[p.Topic].Partitions[p.Partition] = p
+		} else if len(p.ISR) < len(p.Replicas) {
+			mayHaveEnded = true
+		}
+	})
+	if !mayHaveEnded {
+		return nil
+	}
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, source)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		if t.Topic == nil {
+			continue
+		}
+		for _, now := range t.Partitions {
+			p := m.Topics[*t.Topic].Partitions[now.Partition]
+			// A longer list belongs to a reassignment that has started after Moving was listed.
+			if _, moving := m.Moving[p.Topic][p.Partition]; !moving && len(now.Replicas) < len(p.Replicas) {
+				p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, p.OfflineReplicas = now.Leader, now.LeaderEpoch, now.Replicas, now.ISR, now.OfflineReplicas
+				m.Topics[p.Topic].Partitions[p.Partition] = p
+			}
+		}
+	}
+	return nil
 }
 
 // down lists the nodes of a list that do not serve.

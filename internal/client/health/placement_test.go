@@ -1,6 +1,7 @@
 package health
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -27,5 +28,24 @@ func TestAMoveWaitsForAnOfflineReplica(t *testing.T) {
 	got := m.waitsFor(p, kmsg.ListPartitionReassignmentsResponseTopicPartition{Replicas: p.Replicas, AddingReplicas: []int32{2, 3, 4}})
 	if want := "node 4, which is down; node 3, whose replica is offline; copying to node 2"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestReplicasAgreeWithTheListedReassignments(t *testing.T) {
+	before, during, after := []int32{1, 2}, []int32{1, 3, 2}, []int32{1, 3}
+	partitions := kadm.PartitionDetails{
+		0: {Topic: "orders", Partition: 0, Replicas: before, ISR: before}, // its move starts before the listing, and ends after it
+		1: {Topic: "orders", Partition: 1, Replicas: during, ISR: before}, // ends before the listing
+		2: {Topic: "orders", Partition: 2, Replicas: before, ISR: before}, // starts after the listing
+	}
+	m := &Placement{
+		Topics: kadm.TopicDetails{"orders": {Partitions: partitions}},
+		Moving: map[string]map[int32]kmsg.ListPartitionReassignmentsResponseTopicPartition{"orders": {0: {Replicas: during}}},
+	}
+	err := m.reconcile(t.Context(), settledBroker{{Replicas: after}, {Partition: 1, Replicas: after}, {Partition: 2, Replicas: during}})
+	for i, want := range [][]int32{during, after, before} {
+		if got := partitions[int32(i)].Replicas; err != nil || !slices.Equal(got, want) {
+			t.Errorf("partition %d: replicas %v, error %v; want %v", i, got, err, want)
+		}
 	}
 }
