@@ -23,15 +23,23 @@ func (n *Node) secureRaft() error {
 	if err != nil {
 		return err
 	}
-	for _, pair := range keeper.Server().Certificates {
-		if id, named := authority.NodeID(pair.Leaf); named && id != n.cfg.NodeID {
-			return blamed(n.cfg, &port, &certs.Error{
-				Property: "ssl.keystore.location", Why: fmt.Sprintf("the certificate is for node %d, but this is node %d, so the other nodes would reject it", id, n.cfg.NodeID),
-				Hint: fmt.Sprintf("use the file that 'chronik-server cert node --id %d' creates", n.cfg.NodeID),
-			})
-		}
+	if err := n.checkCertificateOwner(keeper); err != nil {
+		return blamed(n.cfg, &port, err)
 	}
 	n.net.raft = &rpc.Security{TLS: keeper.Server, Optional: n.cfg.RaftTLSOptional, ChecksHost: keeper.ChecksHost}
+	return nil
+}
+
+// checkCertificateOwner rejects a certificate that names another node.
+func (n *Node) checkCertificateOwner(keeper *certs.Keeper) error {
+	for _, pair := range keeper.Server().Certificates {
+		if id, named := authority.NodeID(pair.Leaf); named && id != n.cfg.NodeID {
+			return &certs.Error{
+				Property: "ssl.keystore.location", Why: fmt.Sprintf("the certificate is for node %d, but this is node %d, so the other nodes would reject it", id, n.cfg.NodeID),
+				Hint: fmt.Sprintf("use the file that 'chronik-server cert node --id %d' creates", n.cfg.NodeID),
+			}
+		}
+	}
 	return nil
 }
 

@@ -2,18 +2,20 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/node/adminhttp"
+	"github.com/chronik-stream/chronik/internal/platform/logging"
 )
 
 // The probes of a rolling restart. They need no authentication, so their messages name no topics.
 
 // safeToStop returns the checks that pass if the cluster can spare this node now.
 func (n *Node) safeToStop() []adminhttp.Check {
+	var warnings logging.Limiter
 	return []adminhttp.Check{
 		n.clusterCheck("raft-leader"), // without these two, the image may be out of date
 		n.clusterCheck("metadata-image"),
@@ -32,13 +34,28 @@ func (n *Node) safeToStop() []adminhttp.Check {
 			return nil
 		}),
 		{Name: "certificate", Run: func(context.Context) error {
-			if len(n.raftPortProblems()) > 0 {
-				return errors.New("the certificate of the Raft port is invalid, so this node may not rejoin the cluster; " +
-					"'chronik-server cluster status' has the cause")
+			for _, p := range n.net.secured {
+				if err := n.checkStoresForRestart(p); err != nil {
+					// The cause can name files and subjects, so only the log has it.
+					warnings.Warn(n.log, p.Name, "a restart would load an unusable key store or trust store", "listener", p.Name, "error", err)
+					return fmt.Errorf("the key store or trust store of listener %s would not work after a restart; the node's log has the cause", p.Name)
+				}
 			}
 			return nil
 		}},
 	}
+}
+
+// checkStoresForRestart checks the files of a port. A running node keeps its previous keys if those are unusable.
+func (n *Node) checkStoresForRestart(p securedPort) error {
+	next, err := p.AfterRestart()
+	if err != nil || p.Name != config.RaftListener {
+		return err
+	}
+	if err := n.checkCertificateOwner(next); err != nil || n.cfg.RaftTLSOptional {
+		return err
+	}
+	return next.Rejected()
 }
 
 // dependentPartitions counts the partitions that need a node for their min ISR: those that need it until other

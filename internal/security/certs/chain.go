@@ -41,6 +41,10 @@ func (s *state) firstToExpire() *x509.Certificate {
 	return slices.MinFunc(all, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 }
 
+func (s *state) validAt(at time.Time) bool {
+	return !s.begins().After(at) && s.firstToExpire().NotAfter.After(at)
+}
+
 // verify returns why a node with the same trust store would reject the certificate with which this node connects.
 func (s *state) verify(at time.Time) error {
 	_, err := s.pairs[0].Leaf.Verify(x509.VerifyOptions{

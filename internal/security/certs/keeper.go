@@ -110,6 +110,31 @@ func (k *Keeper) Fits(s Settings) error {
 	return s.continues(k.now.Load(), next, k.time())
 }
 
+// AfterRestart returns a Keeper with the stores that the node would load if it restarted now. It fails if they are
+// unusable, or would replace a valid certificate with one outside its validity period.
+func (k *Keeper) AfterRestart() (*Keeper, error) {
+	s, current := k.o.Settings(), k.now.Load()
+	from, err := s.fetch(k.o.ReadFile)
+	if err != nil {
+		return nil, err
+	}
+	next := current
+	if from.digest != current.digest { // decrypting a key store is expensive
+		if next, err = s.state(from); err != nil {
+			return nil, err
+		}
+	}
+	if now := k.time(); current.validAt(now) && !next.validAt(now) {
+		return nil, &Error{s.keyProperty(), "the new certificate has expired or is not valid yet", "use a current certificate"}
+	}
+	k.mu.Lock()
+	restarted := &Keeper{o: k.o, selfTrusted: k.selfTrusted}
+	k.mu.Unlock()
+	restarted.now.Store(next)
+	restarted.verifyOwn()
+	return restarted, nil
+}
+
 // Check reads the files, and puts a change in force.
 func (k *Keeper) Check() {
 	k.mu.Lock()

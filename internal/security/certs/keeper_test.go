@@ -164,6 +164,9 @@ func TestRenewal(t *testing.T) {
 		if serial() != served || k.Broken() || strings.Count(log.String(), "not valid yet") != 1 {
 			t.Errorf("a certificate that is not valid yet: served %t, broken %t, log %s", serial() != served, k.Broken(), log.String())
 		}
+		if _, err := k.AfterRestart(); err == nil {
+			t.Error("a restart may load a certificate that is not valid yet")
+		}
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
 		if serial() == served {

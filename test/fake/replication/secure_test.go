@@ -238,8 +238,12 @@ func TestARejectedRenewalIsReported(t *testing.T) {
 		}
 		giveKeys(certstest.New(s.T, "other"), s.Nodes[0])
 		s.Nodes[0].WriteFile("/keys/ca.pem", ca.PEM)
+		s.expectProbe(s.Nodes[0], "safe-to-stop", "certificate")
 		s.AwaitCostly("the warning", reported)
+		s.Nodes[0].WriteFile("/keys/ca.pem", nil)
+		s.expectProbe(s.Nodes[0], "safe-to-stop", "certificate")
 		giveKeys(ca, s.Nodes[0])
+		s.expectProbe(s.Nodes[0], "safe-to-stop", "")
 		s.AwaitCostly("the end of the warning", func() bool { return !reported() })
 	})
 }
