@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -51,24 +53,26 @@ func (c *Cluster) join(ctx context.Context, found ...string) error {
 	defer progress.Stop()
 	var takenSince time.Time
 	var advice []any
-	err := errors.New("no member has responded yet")
+	failures := map[string]string{} // the last one of each address
 	for {
 		select {
 		case m := <-met:
-			var r *clusterv1.JoinResponse
-			if r, err = c.askToJoin(ctx, m, &takenSince); err == nil {
+			r, err := c.askToJoin(ctx, m, &takenSince)
+			if err == nil {
 				return c.becomeMember(r)
 			}
 			var fatal *FatalError
 			if errors.As(err, &fatal) {
 				return err
 			}
+			failures[m.address] = errorText(err)
 			c.log.Debug("cannot join cluster yet", "error", err)
 			if c.opts.importedAgain(m.hello) { // without this voter, there may be no controller to reject it
 				advice = []any{"advice", "this voter has imported Kafka's files again, as after an undo; if too few other voters remain, " + undoAdvice}
 			}
 		case <-progress.C:
-			about := []any{"node", c.opts.NodeID, "waited", time.Since(began).Round(time.Second), "error", errorText(err)}
+			causes := cmp.Or(strings.Join(slices.Compact(slices.Sorted(maps.Values(failures))), "; "), "no member has responded yet")
+			about := []any{"node", c.opts.NodeID, "waited", time.Since(began).Round(time.Second), "error", causes}
 			c.log.Warn("waiting to join cluster", append(about, advice...)...)
 		case <-ctx.Done():
 			return ctx.Err()

@@ -653,3 +653,19 @@ func TestMappedPortsSurviveRestarts(t *testing.T) {
 		w.awaitLeader(30 * time.Second)
 	})
 }
+
+// The responses of the other empty node must not hide that the quorum is lost.
+func TestAWaitingNodeLogsTheResponseOfEachAddress(t *testing.T) {
+	bubble(t, []int32{1, 2, 3}, func(t *testing.T, w *world) {
+		w.startAll()
+		w.awaitReady(3 * time.Second)
+		w.nodes[2].crash()
+		w.nodes[3].crash()
+		w.replace(2).start()
+		w.replace(3).start()
+		w.within(time.Minute, "the warnings", func() bool { return w.log.count("waiting to join cluster") >= 2 })
+		if want := "node 1 has no known leader for the metadata log; the node at"; !strings.Contains(w.log.String(), want) {
+			t.Errorf("the log lacks %q", want)
+		}
+	})
+}
