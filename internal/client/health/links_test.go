@@ -16,7 +16,7 @@ func TestBrokenLinksAreNamed(t *testing.T) {
 	}
 	s.Nodes = s.Nodes[:3]
 	s.judge()
-	want := []string{"the link between node 1 and node 3 is down; check the network and firewall between their Raft ports"}
+	want := []string{"the link between node 1 and node 3 is down; check the network and firewall between their Raft ports, and their logs for rejected certificates"}
 	if s.Healthy || !slices.Equal(s.Problems, want) {
 		t.Errorf("healthy: %v, problems: %q", s.Healthy, s.Problems)
 	}

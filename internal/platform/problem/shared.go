@@ -21,7 +21,7 @@ func UnreadableRecords(topic string, partition int32) Problem {
 // BrokenLink is a pair of running nodes that cannot reach each other.
 func BrokenLink(a, b int32) Problem {
 	return Problem{Kind: Links, Message: fmt.Sprintf(
-		"the link between node %d and node %d is down; check the network and firewall between their Raft ports", min(a, b), max(a, b))}
+		"the link between node %d and node %d is down; check the network and firewall between their Raft ports, and their logs for rejected certificates", min(a, b), max(a, b))}
 }
 
 // VoterChange is a pending change of the voters. The quorum may tolerate no failure until it is complete.
