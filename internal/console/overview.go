@@ -95,5 +95,9 @@ func judgeCluster(s *health.Status) verdict {
 	default:
 		v.Tone, v.Sentence = "warn", "The cluster needs attention."
 	}
+	if len(s.Unclean) > 0 {
+		v.Details = append(v.Details, client.Plural(len(s.Unclean), "unclean election")+
+			" may have lost records; 'chronik-server cluster status' lists the partitions")
+	}
 	return v
 }

@@ -46,3 +46,10 @@ func TestOverviewShowsEachDirectory(t *testing.T) {
 		t.Errorf("got %q, %v; want %q", text, err, want)
 	}
 }
+
+func TestOverviewReportsUncleanElections(t *testing.T) {
+	v := judgeCluster(&health.Status{Healthy: true, Unclean: []string{"orders-0: node 2 was elected at 2026-01-02T03:04:05Z"}})
+	if want := "1 unclean election may have lost records"; !strings.Contains(strings.Join(v.Details, "\n"), want) {
+		t.Errorf("got %+v, want %q", v, want)
+	}
+}
