@@ -32,6 +32,7 @@ func TestAUserWithOnlyClusterPermissions(t *testing.T) {
 		{"acl create --allow bob --consumer --topic orders --group billing", ""},
 		{"cluster status", ""},
 		{"topic alter --all --replication-factor 1", "--all skips 1 topic"},
+		{"txn find-hanging", "the search skips 1 topic"},
 		{"partition elect --all", "--all skips 1 topic"},
 	} {
 		code, out, errs := s.run("", nil, append(strings.Fields(c.line), "-b", s.at["PLAINTEXT"])...)

@@ -44,3 +44,11 @@ func describeHidden(ctx context.Context, broker kmsg.Requestor, groups []string)
 	resp, err := Call(ctx, broker, &adminv1.Request{Operation: &adminv1.Request_DescribeHidden{DescribeHidden: req}})
 	return resp.GetDescribeHidden(), err
 }
+
+// MayDescribeCluster checks a permission without using it: denied requests would flood the audit log.
+func MayDescribeCluster(ctx context.Context, broker kmsg.Requestor) (bool, error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeClusterAuthorizedOperations = true
+	resp, err := req.RequestWith(ctx, broker)
+	return err == nil && resp.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribe) != 0, err
+}

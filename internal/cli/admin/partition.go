@@ -34,18 +34,6 @@ func (c *connection) replicaMap(ctx context.Context) (*replicaMap, error) {
 	return &replicaMap{p}, err
 }
 
-// warnOfHiddenTopics keeps --all from skipping topics silently.
-func (c *connection) warnOfHiddenTopics(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, c.patience())
-	defer cancel()
-	switch n, err := client.HiddenTopics(ctx, c.Kafka); {
-	case err != nil:
-		c.Warn("cannot check whether --all skips topics on which you lack DESCRIBE permission: " + command.OneLine(err))
-	case n > 0:
-		c.Warn(fmt.Sprintf("--all skips %s on which you lack DESCRIBE permission; get that permission, and repeat the command", client.Plural(n, "topic")))
-	}
-}
-
 // expand returns the partitions that scopes mean, in order; without scopes, all.
 func (m *replicaMap) expand(ctx context.Context, c *connection, scopes []scope) ([]kadm.PartitionDetail, error) {
 	var list []kadm.PartitionDetail

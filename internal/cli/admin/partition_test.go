@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"net/netip"
 	"strings"
 	"sync"
 	"testing"
@@ -143,5 +144,45 @@ func TestAMoveWithoutALeaderIsNotShownAsCopying(t *testing.T) {
 	}
 	if text := out.String(); strings.Contains(text, "copying") || !strings.Contains(text, "no leader to copy from for orders-0") {
 		t.Errorf("the output is %q", text)
+	}
+}
+
+func TestAMoveDoesNotRaiseTheReplicationFactor(t *testing.T) {
+	t.Parallel()
+	r := newReassigning(t, 1)
+	addr := netip.MustParseAddrPort(r.ListenAddrs()[0])
+	r.ControlKey(kmsg.Metadata.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		r.KeepControl()
+		return &kmsg.MetadataResponse{
+			Version: req.GetVersion(),
+			Brokers: []kmsg.MetadataResponseBroker{{Host: addr.Addr().String(), Port: int32(addr.Port())}},
+			Topics: []kmsg.MetadataResponseTopic{{
+				Topic: new("orders"), Partitions: []kmsg.MetadataResponseTopicPartition{{Replicas: []int32{1, 0}, ISR: []int32{0}}},
+			}},
+		}, nil, true
+	})
+	r.ControlKey(kmsg.DescribeCluster.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		r.KeepControl()
+		return &kmsg.DescribeClusterResponse{Version: req.GetVersion(), ClusterAuthorizedOperations: 1 << kmsg.ACLOperationDescribe}, nil, true
+	})
+	for line, wanted := range map[string][]string{
+		"topic list":            {`"replicationFactor":1`},
+		"topic describe orders": {`"replicationFactor":1`, `"replicas":[1,0]`},
+	} {
+		code, out, log := r.run(strings.Fields(line + " --format json")...)
+		for _, want := range wanted {
+			if code != command.ExitOK || !strings.Contains(strings.Join(strings.Fields(out), ""), want) {
+				t.Errorf("%s: exit code %d: %s%s; want %s", line, code, out, log, want)
+			}
+		}
+	}
+}
+
+// The reassignment from node 0 to node 1 is newer than the metadata.
+func TestAPlanIncludesAMoveThatHasJustStarted(t *testing.T) {
+	t.Parallel()
+	code, out, log := newReassigning(t, 1).run("topic", "alter", "orders", "--replication-factor", "1", "--dry-run")
+	if code != command.ExitOK || !strings.Contains(out, "nothing to change") {
+		t.Errorf("exit code %d: %s%s", code, out, log)
 	}
 }

@@ -65,7 +65,7 @@ func (c *connection) partitionElect() *cobra.Command {
 				return err
 			}
 			if all {
-				c.warnOfHiddenTopics(ctx)
+				c.WarnOfHiddenTopics(ctx, "--all")
 			}
 			list := m.elections(partitions, unclean)
 			var failed error
@@ -225,6 +225,8 @@ func electedResult(list []election, dryRun bool) command.Result {
 		if lost {
 			t.Line("consumer groups keep their offsets, and can skip the new records below them; after the election, " +
 				"'chronik-server group describe' shows which ones need a reset")
+			t.Line("it misses offsets without a leader epoch, as from 'group reset' or librdkafka before 2.1; " +
+				"see docs/operations/disks.md#reset-consumer-groups-after-a-loss")
 		}
 		if dryRun {
 			t.Line("dry run: nothing was changed")

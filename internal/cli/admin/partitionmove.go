@@ -234,7 +234,7 @@ func (c *connection) changeReplicas(cmd *cobra.Command, args []string, all bool,
 			return nil, err
 		}
 		if all {
-			c.warnOfHiddenTopics(ctx)
+			c.WarnOfHiddenTopics(ctx, "--all")
 		}
 		list, err = plan(m, partitions)
 		return m.risks(list), err

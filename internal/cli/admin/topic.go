@@ -133,7 +133,7 @@ func (c *connection) topicList() *cobra.Command {
 				return err
 			}
 			var rows []topicRow
-			for _, t := range topics.Sorted() {
+			for _, t := range c.WithoutAddingReplicas(ctx, topics).Sorted() {
 				if t.IsInternal && !internal || !match.MatchString(t.Topic) {
 					continue
 				}
@@ -218,6 +218,7 @@ func (c *connection) topicDescribe() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			settled := c.WithoutAddingReplicas(ctx, topics)
 			starts, _ := c.Admin.ListStartOffsets(ctx, names...) // missing offsets are shown as such
 			ends, err := c.Admin.ListEndOffsets(ctx, names...)
 			c.NoteSilentNodes(err, "report its end offsets")
@@ -227,7 +228,7 @@ func (c *connection) topicDescribe() *cobra.Command {
 			list := []topicDescription{}
 			for _, name := range names {
 				d := describeTopic(topics[name], leaders[name], starts, ends)
-				d.Mirror = origins[name]
+				d.topicRow, d.Mirror = describeRow(settled[name]), origins[name]
 				if configs {
 					if d.Configs, err = c.describeConfigs(ctx, entity{kmsg.ConfigResourceTypeTopic, name}, nil); err != nil {
 						return err
@@ -243,7 +244,7 @@ func (c *connection) topicDescribe() *cobra.Command {
 }
 
 func describeTopic(t kadm.TopicDetail, leaders map[int32]health.Eligible, starts, ends kadm.ListedOffsets) topicDescription {
-	d := topicDescription{topicRow: describeRow(t), Partitions: []partitionRow{}}
+	d := topicDescription{Partitions: []partitionRow{}}
 	offset := func(list kadm.ListedOffsets, p int32) *int64 {
 		if o, ok := list.Lookup(t.Topic, p); ok && o.Err == nil {
 			return &o.Offset

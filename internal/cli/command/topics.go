@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,6 +24,28 @@ func (c *Client) FindTopics(ctx context.Context, names []string) (kadm.TopicDeta
 		}
 	}
 	return topics, nil
+}
+
+// WithoutAddingReplicas prepares topics for the display of their replication factors.
+func (c *Client) WithoutAddingReplicas(ctx context.Context, topics kadm.TopicDetails) kadm.TopicDetails {
+	topics, err := client.WithoutAddingReplicas(ctx, c.Kafka, topics)
+	if err != nil && !client.Unserved(err) {
+		c.Notef("cannot list the reassignments, so replication factors may include replicas that are being added: %s", c.KafkaErrorText(err, ""))
+	}
+	return topics
+}
+
+// WarnOfHiddenTopics keeps an action on all topics from skipping some silently.
+func (c *Client) WarnOfHiddenTopics(ctx context.Context, action string) {
+	ctx, cancel := context.WithTimeout(ctx, min(2*time.Second, c.Timeout/2))
+	defer cancel()
+	switch n, err := client.HiddenTopics(ctx, c.Kafka); {
+	case err != nil:
+		c.Warn(fmt.Sprintf("cannot check whether %s skips topics on which you lack DESCRIBE permission: %s", action, OneLine(err)))
+	case n > 0:
+		c.Warn(fmt.Sprintf("%s skips %s on which you lack DESCRIBE permission; get that permission, and repeat the command",
+			action, client.Plural(n, "topic")))
+	}
 }
 
 // NoTopic returns the error for a topic that is not among those of the cluster. Lists leave out what the user may not see.

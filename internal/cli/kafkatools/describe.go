@@ -23,6 +23,7 @@ func (t *topics) describeTopics(ctx context.Context, names []string) error {
 	if err != nil {
 		return err
 	}
+	settled := t.WithoutAddingReplicas(ctx, firstPartitions(described))
 	for _, name := range names {
 		topic := described[name]
 		config, err := configs.On(name, func(c *kadm.ResourceConfig) error { return c.Err })
@@ -33,7 +34,7 @@ func (t *topics) describeTopics(ctx context.Context, names []string) error {
 			continue // deleted meanwhile
 		}
 		fmt.Fprintf(t.Out, "Topic: %s\tTopicId: %s\tPartitionCount: %d\tReplicationFactor: %d\tConfigs: %s\n",
-			name, metadata.FormatID(topic.TopicID), len(topic.Partitions), len(topic.Partitions[0].Replicas), overrides(config))
+			name, metadata.FormatID(topic.TopicID), len(topic.Partitions), len(settled[name].Partitions[0].Replicas), overrides(config))
 		for _, p := range topic.Partitions {
 			leader := "none"
 			if p.LeaderID >= 0 {
@@ -44,6 +45,18 @@ func (t *topics) describeTopics(ctx context.Context, names []string) error {
 		}
 	}
 	return nil
+}
+
+// firstPartitions returns the partitions that determine the replication factors of topics.
+func firstPartitions(described map[string]kmsg.DescribeTopicPartitionsResponseTopic) kadm.TopicDetails {
+	first := kadm.TopicDetails{}
+	for name, topic := range described {
+		if len(topic.Partitions) > 0 {
+			p := topic.Partitions[0]
+			first[name] = kadm.TopicDetail{Partitions: kadm.PartitionDetails{0: {Replicas: p.Replicas, ISR: p.ISR}}}
+		}
+	}
+	return first
 }
 
 // partitionsOf returns the topics by name, each with the partitions of all pages of the response.

@@ -51,6 +51,8 @@ func (c *connection) findHanging() *cobra.Command {
 			}
 			if len(topics) > 0 {
 				maps.DeleteFunc(details, func(name string, _ kadm.TopicDetail) bool { return !slices.Contains(topics, name) })
+			} else {
+				c.WarnOfHiddenTopics(ctx, "the search")
 			}
 			found, err := c.hangingIn(ctx, details.TopicsSet(), minAge)
 			if err == nil {

@@ -115,7 +115,7 @@ func (s sampler) findBroker(ctx context.Context, preferred *kgo.Broker) (_ *kgo.
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, patience)
-		mayDescribe, err = mayDescribeCluster(limited, b)
+		mayDescribe, err = client.MayDescribeCluster(limited, b)
 		cancel()
 		if err == nil {
 			return b, mayDescribe, nil

@@ -154,7 +154,7 @@ func (s sampler) groups(ctx context.Context, previous *Groups) (*Groups, error) 
 func (s sampler) describable(ctx context.Context, names []string) []string {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if allowed, _ := mayDescribeCluster(ctx, s.kafka); !allowed {
+	if allowed, _ := client.MayDescribeCluster(ctx, s.kafka); !allowed {
 		return names
 	}
 	return client.DescribableGroups(ctx, s.kafka, names)

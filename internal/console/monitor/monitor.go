@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // rateWindow is the time over which current rates are averaged. It spans several automatic commits of a consumer.
@@ -46,12 +45,4 @@ func (m *Monitor) Invalidate() {
 type sampler struct {
 	kafka *kgo.Client
 	admin *kadm.Client
-}
-
-// mayDescribeCluster checks a permission without using it: denied requests would flood the audit log.
-func mayDescribeCluster(ctx context.Context, broker kmsg.Requestor) (bool, error) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeClusterAuthorizedOperations = true
-	resp, err := req.RequestWith(ctx, broker)
-	return err == nil && resp.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribe) != 0, err
 }

@@ -45,6 +45,7 @@ func (s sampler) topics(ctx context.Context, previous *Topics) (*Topics, error) 
 	if err != nil {
 		return nil, err
 	}
+	details, _ = client.WithoutAddingReplicas(ctx, s.kafka, details) // after an error, moving partitions count as under-replicated
 	offsets, err := s.offsets(ctx, details)
 	if err != nil {
 		return nil, err
@@ -64,7 +65,7 @@ func (s sampler) topics(ctx context.Context, previous *Topics) (*Topics, error) 
 
 // offsets returns the offsets and sizes of all partitions, as far as they are known.
 func (s sampler) offsets(ctx context.Context, details kadm.TopicDetails) ([]client.Offsets, error) {
-	allowed, err := mayDescribeCluster(ctx, s.kafka)
+	allowed, err := client.MayDescribeCluster(ctx, s.kafka)
 	if err != nil || len(details) == 0 {
 		return nil, err
 	}
