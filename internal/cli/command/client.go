@@ -39,6 +39,7 @@ type Client struct {
 	mechanism atomic.Int32           // which of the logins the cluster takes
 	silent    bool                   // nobody can be asked
 	security  *properties.Security   // how to connect and log in
+	stores    *properties.Properties // name the TLS stores to read again for each connection, unless nil
 	observer  observer
 	obstacles obstacles
 	reachable []string     // addresses that answer

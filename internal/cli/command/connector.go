@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/client/properties"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/security/certs"
 )
 
 // Connector creates Kafka clients for a command that runs indefinitely, possibly for several users.
@@ -67,6 +69,9 @@ func (c *Connector) AcceptsAnonymous(ctx context.Context, identity *properties.S
 
 func (c *Connector) client(identity *properties.Security) *Client {
 	client := &Client{Globals: c.flags.Globals, Timeout: c.flags.Timeout, cmd: c.flags.cmd, security: identity, reachable: c.seeds}
+	client.stores = new(*c.settings)
+	// Unlike the default, this rejects pipes, which can be read only once.
+	client.stores.ReadFile = func(name string) ([]byte, error) { return vfs.ReadNamed(vfs.OS{}, name, certs.MaxStore) }
 	client.observer.stop = func() {} // one user's rejected credentials do not end the command
 	return client
 }

@@ -141,7 +141,14 @@ func (c *Client) dial(ctx context.Context, seed string) (net.Conn, error) {
 
 func (c *Client) tlsFor(seed string) *tls.Config {
 	host, _, _ := net.SplitHostPort(seed)
-	return certs.ForHost(c.security.TLS, host)
+	config := c.security.TLS
+	if c.stores != nil {
+		// The initial stores apply if the files are pipes, have been removed, or are being written.
+		if renewed, err := c.stores.TLS(); err == nil {
+			config = renewed
+		}
+	}
+	return certs.ForHost(config, host)
 }
 
 func (c *Client) dialTLS(ctx context.Context, network, addr string) (net.Conn, error) {
