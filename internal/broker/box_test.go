@@ -80,6 +80,7 @@ type box struct {
 	exported [][]byte // the metrics that clients have pushed
 
 	superseded bool // another broker may lead what this one leads
+	cutOff     bool // the result of Options.CutOff
 	audit      *audit.Log
 	shareStore *faultyShareStore
 }
@@ -196,6 +197,7 @@ func (b *box) start() {
 	b.broker, err = New(Options{
 		NodeID: 1, Controller: b.ctl, Groups: groups, Replicas: replicas, Clock: b.clock, Logger: log, Registerer: reg, Memory: account, Quotas: quotas,
 		Directories:    func() []logdirs.Status { return []logdirs.Status{{Path: datadir.Absolute(b.path), Logs: dir}} },
+		CutOff:         func() bool { return b.cutOff },
 		Mover:          moves.New(moves.Options{NodeID: 1, Replicas: replicas, Logger: log}),
 		TxnCoordinator: txns, Transactions: txns, ShareState: shareState, Shares: shares, ShareLag: localShareLag(shareState, replicas, log),
 		Configs: live, Loggers: b.loggers, Audit: b.audit, Settings: b.set, Authorizer: b.rights, Authentication: func(c *listener.Client) *Authentication {

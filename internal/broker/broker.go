@@ -197,6 +197,7 @@ type Broker struct {
 	began       time.Time
 	sessions    fetchSessions
 	producerIDs producerIDs
+	gaps        sequenceGaps
 	garbage     atomic.Int64 // estimated bytes of garbage since the last forced collection
 	collectAt   atomic.Int64 // earliest time of the next forced collection, in nanoseconds after began
 

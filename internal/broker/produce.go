@@ -252,7 +252,7 @@ func (s *session) check(r *produceRequest, t *wire.ProduceTopic, rejected error)
 			if errors.Is(err, validation.ErrUnavailable) {
 				reserveSequence(p, part.Records)
 			}
-			s.reject(r, j, p, err)
+			s.reject(r, j, p, s.broker.gaps.rejection(p, part.Records, err))
 			continue
 		}
 		r.timestamps.add(batch)
@@ -455,9 +455,9 @@ func (s *session) recordResults(requests []produceRequest, g *appendGroup, err e
 		position := g.origins[i].position
 		switch {
 		case a.Err != nil:
-			s.reject(r, position, g.partition, a.Err)
+			s.reject(r, position, g.partition, s.broker.gaps.rejection(g.partition, a.Batch, a.Err))
 		case err != nil:
-			s.reject(r, position, g.partition, err)
+			s.reject(r, position, g.partition, s.broker.gaps.rejection(g.partition, a.Batch, err))
 		default:
 			res := &r.results[position]
 			res.BaseOffset, res.LogAppendTime, res.LogStart = a.BaseOffset, a.LogAppendTime, a.LogStart
