@@ -61,7 +61,7 @@ func (p *Partition) Committed(leaderEpoch int32) (Committed, error) {
 		return Committed{}, ErrNotLeader
 	}
 	hw, stable := p.watermarks(v.log)
-	if hw < p.lead.epochStart {
+	if p.watermarkLagsLocked() {
 		return Committed{}, ErrWatermarkLags
 	}
 	return Committed{

@@ -29,10 +29,17 @@ func (p *Partition) latestLocked() (int64, error) {
 		return -1, ErrNotLeader
 	}
 	hw := p.hw.Load()
-	if len(p.lead.followers) > 0 && hw < p.lead.epochStart {
+	if len(p.lead.followers) > 0 && p.watermarkLagsLocked() {
 		return -1, ErrOffsetNotAvailable
 	}
 	return hw, nil
+}
+
+// watermarkLagsLocked reports whether an earlier leader may have had a higher high watermark than this one. The epoch that
+// ends the move of a leader continues the previous epoch. Below the minimum ISR, the high watermark would never reach its start.
+func (p *Partition) watermarkLagsLocked() bool {
+	continued := p.continuedEpoch > 0 && p.continuedEpoch == p.want.epoch
+	return !continued && p.hw.Load() < p.lead.epochStart
 }
 
 // LastStable returns the offset below which read_committed consumers may read, or -1 if the log is not open. It

@@ -91,6 +91,9 @@ func (p *Partition) pause(log *storage.Log) *pause {
 	if unreported || p.movableLogLocked() != log {
 		return nil
 	}
+	if p.lead != nil && !p.watermarkLagsLocked() {
+		p.continuedEpoch = p.want.epoch + 1
+	}
 	p.move, p.released = &pause{epoch: p.want.epoch}, true
 	if v := *p.view.Load(); v.err == nil {
 		v.err = ErrOpening

@@ -40,6 +40,7 @@ type Partition struct {
 	log              *storage.Log
 	released         bool         // log was closed for a move, or its directory has failed; Run opens the log again
 	move             *pause       // nil unless a move has paused the replica; see move.go
+	continuedEpoch   int32        // if positive, a leader epoch that keeps this leader's high watermark; see watermarkLagsLocked
 	strandedIn       metadata.ID  // the directory that was not online when Run last looked for the log; see directories.go
 	applyingFetch    bool         // a fetch response is changing the log
 	alignment        *alignment   // nil unless a new leader had to align its log with the object store; see tier_align.go
@@ -300,8 +301,8 @@ func (p *Partition) append(v *view, epoch int32, batches []storage.Append, n *No
 	p.note(a, v.caching, n) // even after a lost leadership: the records may become readable in a later epoch
 	now := p.view.Load()
 	switch {
-	case epoch < 0 && now.leader == v.leader && now.epoch == v.epoch+1 && (now.err == nil || now.err == ErrOpening):
-		return nil // replicas were removed, but this broker has remained the leader throughout
+	case epoch < 0 && now.leader == v.leader && now.epoch <= v.epoch+1 && (now.err == nil || now.err == ErrOpening):
+		return nil // this broker has remained the leader throughout, even if replicas were removed or a move has paused it
 	case now.err != nil:
 		return now.check(-1)
 	case now.epoch != v.epoch:

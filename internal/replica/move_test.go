@@ -1,0 +1,62 @@
+package replica
+
+import (
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/storage"
+)
+
+// pause pauses a replica as the end of a move does. resume lets it lead again, some leader epochs later.
+func (b *bed) pause(p *Partition) (resume func(epochs int32)) {
+	b.m.dirs.SetAwaited(nil) // only a node with several directories has moves
+	paused := p.pause(p.LocalLog())
+	if paused == nil {
+		b.t.Fatal("the replica is not movable")
+	}
+	return func(epochs int32) {
+		b.change(p, func(part *metadata.Partition) { part.LeaderEpoch += epochs })
+		b.must(b.m.onRun(b.t.Context(), func() { b.m.resume(p, paused) }))
+		b.settle()
+	}
+}
+
+// A producer without idempotence would repeat records that are in the log.
+func TestAnAppendThatOverlapsAPauseSucceeds(t *testing.T) {
+	inBed(t, func(t *testing.T, b *bed) {
+		b.topic("t")
+		b.settle()
+		p := b.partition("t")
+		tenure, before := p.Tenure(), p.view.Load()
+		resume := b.pause(p)
+		var n Notifications
+		b.must(p.append(before, AnyEpoch, []storage.Append{{Batch: b.batch("a")}}, &n))
+		n.Send()
+		resume(1)
+		if !tenure.Acknowledged(1, true) {
+			t.Error("the record is not acknowledged")
+		}
+	})
+}
+
+func TestAMoveKeepsTheLatestOffsetAvailable(t *testing.T) {
+	inBed(t, func(t *testing.T, b *bed) {
+		p := b.shared(1, nil)
+		b.append(p, "committed", "not committed")
+		b.acknowledge(p, 1, 1)
+		b.settle()
+		for range 2 {
+			b.pause(p)(1)
+			if got, err := p.Latest(); got != 1 || err != nil {
+				t.Fatalf("the latest offset is %d, %v; want 1", got, err)
+			}
+			_, err := p.Committed(AnyEpoch)
+			b.must(err)
+		}
+		for _, epochs := range []int32{2, 1} { // another broker may have led in the skipped epoch
+			b.pause(p)(epochs)
+			_, err := p.Latest()
+			b.expectErr(err, ErrOffsetNotAvailable)
+		}
+	})
+}
