@@ -56,11 +56,8 @@ func (m *Move) Copy(ctx context.Context, l *Log, pace func(bytes int) error) (in
 		return 0, err
 	}
 	// Finish would find a foreign directory only after the whole copy, and with the replica paused.
-	taken := filepath.Join(m.to.path, l.id.String())
-	if infos, err := m.to.fs.ReadDir(taken); err == nil {
-		if err := checkLeftover(taken, infos); err != nil {
-			return 0, err
-		}
+	if err := m.to.checkLeftover(filepath.Join(m.to.path, l.id.String())); errors.Is(err, errNotALog) {
+		return 0, err
 	}
 	return m.copyFiles(ctx, l, false, pace)
 }

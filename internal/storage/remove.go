@@ -254,10 +254,10 @@ func (d *Directory) removeLog(l *Log, suffix string, keep time.Duration) error {
 // setNameFree sets aside a leftover directory that has the name of a new log.
 func (d *Directory) setNameFree(id LogID) error {
 	taken, path := filepath.Join(d.path, id.String()), filepath.Join(d.path, removedName(id, strayDirSuffix))
-	if infos, err := d.fs.ReadDir(taken); err != nil {
-		d.logger.Warn("moving aside unreadable entry that has the name of a new log", "path", taken, "error", err)
-	} else if err := checkLeftover(taken, infos); err != nil {
+	if err := d.checkLeftover(taken); errors.Is(err, errNotALog) {
 		return err
+	} else if err != nil {
+		d.logger.Warn("moving aside unreadable entry that has the name of a new log", "path", taken, "error", err)
 	}
 	if err := d.moveLog(taken, path); err != nil {
 		return err
@@ -266,15 +266,28 @@ func (d *Directory) setNameFree(id LogID) error {
 	return nil
 }
 
-// checkLeftover rejects a directory that only has the name of a log, such as an object store or a mount point. Recovery
-// ignores the same directories.
-func checkLeftover(path string, infos []vfs.FileInfo) error {
+var errNotALog = errors.New("not a log")
+
+// checkLeftover returns errNotALog for an entry that only has the name of a log, such as a file, an object store or a mount
+// point. Recovery ignores the same entries. Any other error means that the entry is missing or unreadable.
+func (d *Directory) checkLeftover(path string) error {
+	const advice = "move it out of the data directory, or use another topic name"
+	info, err := d.fs.Stat(path)
+	if err != nil {
+		return err
+	}
+	if !info.IsDir {
+		return fmt.Errorf("%s is a file, %w; %s", path, errNotALog, advice)
+	}
+	infos, err := d.fs.ReadDir(path)
+	if err != nil {
+		return err
+	}
 	other := slices.IndexFunc(infos, foreignToLog)
 	if other < 0 || slices.ContainsFunc(infos, func(f vfs.FileInfo) bool { return f.Name == partitionName }) {
 		return nil
 	}
-	return fmt.Errorf("%s is not a log, and contains %s; move it out of the data directory, or use another topic name",
-		path, infos[other].Name)
+	return fmt.Errorf("%s is %w, and contains %s; %s", path, errNotALog, infos[other].Name, advice)
 }
 
 // moveLog renames the directory of a removed log. Some systems cannot do that while a consumer still reads one

@@ -65,3 +65,18 @@ func TestForeignFilesKeepTheNameOfTheirDirectory(t *testing.T) {
 	_, err = d.fs.Stat(file)
 	noError(t, err)
 }
+
+func TestAForeignFileKeepsItsName(t *testing.T) {
+	l := createLog(t, memDirectory(t, vfstest.NewMem()), "dump", LogOptions{})
+	d := memDirectory(t, vfstest.NewMem())
+	file := filepath.Join(d.path, l.ID().String())
+	noError(t, vfs.ReplaceFile(d.fs, file, []byte("rows")))
+	move, err := d.BeginMove(l.ID())
+	noError(t, err)
+	if _, err := move.Copy(t.Context(), l, func(int) error { return nil }); err == nil {
+		t.Error("a move that cannot finish would pause its replica")
+	}
+	if _, err := d.Create(l.ID(), LogOptions{}); err == nil {
+		t.Error("a log has replaced the file")
+	}
+}
