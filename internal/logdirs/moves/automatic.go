@@ -56,11 +56,24 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 	}
 	for i, d := range disks {
 		if d.drained && len(d.logs) > 0 {
-			m.stuck.Store(new(fmt.Sprintf("node %d cannot drain %s, because its other directories are cordoned, offline or too full; "+
-				"add space, lower the local retention of tiered topics, or move partitions to other nodes", m.o.NodeID, dirs[i].Path())))
+			m.stuck.Store(new(fmt.Sprintf("node %d cannot drain %s, because %s", m.o.NodeID, dirs[i].Path(), drainObstacle(disks, i))))
 		}
 	}
 	return nil, nil
+}
+
+// drainObstacle explains why no log of a drained disk can move.
+func drainObstacle(disks []disk, from int) string {
+	later := slices.Clone(disks)
+	for to := range later {
+		later[to].held = 0
+		if _, fits := drain(later, from, []int{to}); fits && later[to].accepts {
+			return "uploads to the object store still keep the space of deleted files in its other directories; " +
+				"wait for them, or raise remote.log.manager.copy.max.bytes.per.second if it is set"
+		}
+	}
+	return "its other directories are cordoned, offline or too full; " +
+		"add space, lower the local retention of tiered topics, or move partitions to other nodes"
 }
 
 func (m *Mover) describeLogs(d *disk, partitions []*replica.Partition) {

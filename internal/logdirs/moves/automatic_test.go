@@ -1,0 +1,19 @@
+package moves
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestADrainNamesItsObstacle(t *testing.T) {
+	for want, to := range map[string]disk{
+		"uploads":  {total: 100, free: 90, held: 60, accepts: true},
+		"too full": {total: 100, free: 30, held: 10, accepts: true},
+		"cordoned": {total: 100, free: 90, held: 60},
+	} {
+		disks := []disk{{total: 100, free: 60, drained: true, logs: []int64{40}}, to}
+		if got := drainObstacle(disks, 0); !strings.Contains(got, want) {
+			t.Errorf("%q does not contain %q", got, want)
+		}
+	}
+}
