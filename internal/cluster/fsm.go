@@ -57,13 +57,13 @@ func newFSM(i *images, m *metrics, fatal func(error), check func(*metadata.Image
 // Apply implements raft.FSM. It returns a value of type applied.
 func (f *fsm) Apply(l *raft.Log) any {
 	if f.failed != nil {
-		return applied{err: f.failed}
+		return &applied{err: f.failed}
 	}
 	e, err := metadata.Decode(l.Data)
 	if err != nil {
 		f.failed = fatalf(reasonOf(err), "entry %d of the metadata log (term %d): %w", l.Index, l.Term, err)
 		f.fatal(f.failed)
-		return applied{err: f.failed}
+		return &applied{err: f.failed}
 	}
 	f.bytes.Add(int64(len(l.Data)))
 	f.entries.Add(1)
@@ -77,17 +77,17 @@ func (f *fsm) Apply(l *raft.Log) any {
 	// the entry.
 	if e.GetTerm() != l.Term {
 		f.metrics.fencedEntries.Inc()
-		return applied{image: from, err: errFenced}
+		return &applied{image: from, err: errFenced}
 	}
 	img, delta := from.ApplyEntry(l.Index, e)
 	if err := f.accept(img); err != nil {
 		f.failed = err
 		f.fatal(err)
-		return applied{err: err}
+		return &applied{err: err}
 	}
 	f.image.Store(img)
 	f.images.publish(from, img, delta)
-	return applied{image: img}
+	return &applied{image: img}
 }
 
 // accept returns an error if img has a feature level that this release does not support, or if f.check rejects

@@ -74,7 +74,7 @@ func applyAtAll(t *testing.T, l *raft.Log, nodes []*fuzzFSM) bool {
 			continue
 		}
 		before := n.image.Load()
-		if a := n.Apply(&raft.Log{Index: l.Index + 1, Term: l.Term}).(applied); !errors.Is(a.err, n.failed) || n.image.Load() != before {
+		if a := n.Apply(&raft.Log{Index: l.Index + 1, Term: l.Term}).(*applied); !errors.Is(a.err, n.failed) || n.image.Load() != before {
 			t.Fatalf("an entry was applied behind entry %d: %v", l.Index, a.err)
 		}
 		if _, err := n.Snapshot(); err == nil {
@@ -110,7 +110,7 @@ func (n *fuzzFSM) apply(t *testing.T, l *raft.Log) (what string) {
 		}
 	}()
 	before := n.image.Load()
-	a := n.Apply(l).(applied)
+	a := n.Apply(l).(*applied)
 	if a.err != nil && n.image.Load() != before {
 		t.Fatalf("entry %d is refused, and has changed the image: %v", l.Index, a.err)
 	}

@@ -77,11 +77,11 @@ func producerIDs(next int64) *metadata.Record {
 
 func TestFSMDropsWhatWasDecidedInAnotherTerm(t *testing.T) {
 	f := newFSM(newImages(), newMetrics(prometheus.NewRegistry()), func(err error) { t.Error(err) }, nil)
-	if a := f.Apply(entry(t, 5, 3, 3, producerIDs(10))).(applied); a.err != nil || a.image.Index() != 5 {
+	if a := f.Apply(entry(t, 5, 3, 3, producerIDs(10))).(*applied); a.err != nil || a.image.Index() != 5 {
 		t.Fatalf("%+v", a)
 	}
 	// Decided in term 3 by a leader that was deposed and elected again.
-	a := f.Apply(entry(t, 6, 5, 3, producerIDs(99))).(applied)
+	a := f.Apply(entry(t, 6, 5, 3, producerIDs(99))).(*applied)
 	if !errors.Is(a.err, errFenced) || f.image.Load().NextProducerID() != 10 || f.image.Load().Index() != 5 {
 		t.Errorf("the entry was applied: %v, next producer id %d", a.err, f.image.Load().NextProducerID())
 	}
@@ -101,7 +101,7 @@ func TestFSMStopsAtWhatItCannotRead(t *testing.T) {
 		if !errors.As(fatal, &e) || e.Reason != tc.reason {
 			t.Errorf("%x: %v, want %v", tc.data, fatal, tc.reason)
 		}
-		if f.Apply(entry(t, 7, 3, 3, producerIDs(20))).(applied).err == nil || f.image.Load().NextProducerID() != 10 {
+		if f.Apply(entry(t, 7, 3, 3, producerIDs(20))).(*applied).err == nil || f.image.Load().NextProducerID() != 10 {
 			t.Error("entries after the one that cannot be read were applied")
 		}
 		if _, err := f.Snapshot(); err == nil {

@@ -25,7 +25,9 @@ func (i *instance) Append(entry []byte) (*metadata.Image, error) {
 	if err := i.await(f); err != nil {
 		return nil, err
 	}
-	a := f.Response().(applied)
+	response := f.Response().(*applied)
+	a := *response
+	response.image = nil // each entry in the log cache keeps its future alive, and with it the response
 	if errors.Is(a.err, errFenced) {
 		return nil, errors.Join(loop.ErrNotController, a.err) // no node applied it, so the next controller decides it again
 	}

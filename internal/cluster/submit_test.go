@@ -2,9 +2,13 @@ package cluster
 
 import (
 	"fmt"
+	"runtime"
+	"slices"
 	"testing"
 	"time"
+	"weak"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -46,6 +50,23 @@ func TestCreationWithoutABroker(t *testing.T) {
 		}
 		if took := time.Since(start); took > 2*awaitBrokersTimeout {
 			t.Errorf("the creation took %v", took)
+		}
+	})
+}
+
+func TestTheControllerReleasesOldImages(t *testing.T) {
+	threeBrokers(t, func(t *testing.T, _ *world, leader *node) {
+		var images []weak.Pointer[metadata.Image]
+		for i := range 20 {
+			if _, err := leader.create(fmt.Sprint("topic-", i)); err != nil {
+				t.Fatal(err)
+			}
+			images = append(images, weak.Make(leader.c.Image()))
+		}
+		runtime.GC()
+		kept := slices.DeleteFunc(images, func(p weak.Pointer[metadata.Image]) bool { return p.Value() == nil })
+		if len(kept) > 10 {
+			t.Errorf("%d of 20 images are still in memory", len(kept))
 		}
 	})
 }
