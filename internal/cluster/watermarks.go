@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -31,4 +32,19 @@ func (s service) HighWatermarks(_ context.Context, req *clusterv1.HighWatermarks
 		resp.Offsets = append(resp.Offsets, s.cluster.opts.HighWatermark(topic, p.GetIndex()))
 	}
 	return resp, nil
+}
+
+// LogEndOffset requests the end of a replica's log from any node, which first waits for this node's image.
+func (c *Cluster) LogEndOffset(ctx context.Context, node int32, topic metadata.ID, partition int32) (int64, error) {
+	resp, err := nodes{c.peers, c}.LogEnds(ctx, node, &clusterv1.LogEndsRequest{
+		Shown: c.Image().Index(), Partitions: []*clusterv1.LogEndsRequest_Partition{{TopicId: topic[:], Index: partition}},
+	})
+	if err != nil {
+		return 0, fmt.Errorf("node %d: %w", node, err)
+	}
+	ends := resp.GetEnds()
+	if len(ends) != 1 || ends[0].GetFailed() {
+		return 0, fmt.Errorf("node %d has no usable log of partition %d", node, partition)
+	}
+	return ends[0].GetOffset(), nil
 }

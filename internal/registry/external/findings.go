@@ -23,6 +23,8 @@ type findings struct {
 	outdated bool
 
 	maxID      int32
+	ids        map[string][]int32 // by subject
+	contexts   bool               // the topic has schemas in named contexts
 	trimmed    bool               // the topic has lost its first records
 	misplaced  bool               // see schemalog.Log.Misplaced
 	shadowed   map[int32][]string // the IDs that have another schema in a named context, with the names of its subjects
@@ -42,9 +44,9 @@ func keyOf(v *schemalog.Version) versionKey { return versionKey{v.Subject, v.Num
 
 // find follows the rules of a copy, so that a subject waits only for a copy that can add to it.
 func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
-	f := &findings{topic: topic, state: current, maxID: g.replay.log.HighestID(), incomplete: map[string]bool{}}
+	f := &findings{topic: topic, state: current, maxID: g.replay.log.HighestID(), ids: map[string][]int32{}, incomplete: map[string]bool{}}
 	f.trimmed, f.shadowed = g.replay.log.Trimmed > 0, g.findShadowed(current)
-	f.misplaced = g.replay.log.Misplaced() > 0
+	f.misplaced, f.contexts = g.replay.log.Misplaced() > 0, len(g.replay.log.ForeignVersions()) > 0
 	if g.findings != nil { // records keep the IDs that the topic has lost
 		f.maxID = max(f.maxID, g.findings.maxID)
 	}
@@ -52,6 +54,7 @@ func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 	skipped, conflicting := map[versionKey]bool{}, map[string]bool{}
 	versions := g.replay.log.Versions()
 	for _, v := range versions {
+		f.ids[v.Subject] = append(f.ids[v.Subject], v.ID)
 		_, invalid := state.ParseSubject(v.Subject)
 		ours := current.Assigned(v.ID)
 		existing, _ := current.Version(v.Subject, v.Number, state.All) // nil if there is none

@@ -83,11 +83,14 @@ func (g *Guard) Admit(ctx context.Context, current *state.State, subject string)
 	if t == nil {
 		return 0, nil
 	}
-	f, err := g.compare(ctx, t, current)
+	lacksID := func(f *findings) bool {
+		return slices.ContainsFunc(f.ids[subject], func(id int32) bool { return current.Assigned(id) == nil })
+	}
+	f, err := g.compare(ctx, t, current, lacksID)
 	if err != nil {
 		return 0, fmt.Errorf("cannot read the schema IDs in topic %s (registry.external.topic): %w", t.Name, err)
 	}
-	if f.incomplete[subject] {
+	if f.incomplete[subject] && lacksID(f) {
 		return 0, state.Errorf(state.CodeNotPermitted, "Subject '%s' has schemas in topic %s that this registry lacks; %s.",
 			subject, t.Name, remedy(t))
 	}
@@ -104,7 +107,7 @@ func (g *Guard) Shadowed(ctx context.Context, current *state.State, id int32, su
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	f, err := g.compare(ctx, t, current)
+	f, err := g.compare(ctx, t, current, func(f *findings) bool { return f.contexts })
 	if err != nil { // another caller may be waiting for a silent leader
 		f = g.latest.Load()
 	}
@@ -120,8 +123,9 @@ func remedy(t *metadata.Topic) string {
 	return text
 }
 
-// compare reads the new records of the topic. If that fails, earlier findings apply, since they leave room for more IDs.
-func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.State) (*findings, error) {
+// compare reads the new records of the topic. During an outage, earlier findings apply, since they leave room for more IDs.
+// A comparison visits every version, so findings for another state of the registry also apply, unless stateMatters.
+func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.State, stateMatters func(*findings) bool) (*findings, error) {
 	if err := g.turn.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
@@ -139,8 +143,9 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 	switch {
 	case errors.Is(err, errTooLarge):
 		g.report(fmt.Sprintf("topic %s has more schemas than registry.max.bytes=%d allows; raise that limit, and %s", t.Name, g.o.MaxBytes, remedy(t)))
+		return nil, err // the unread records can have any ID
 	case err == nil:
-		if g.findings == nil || g.findings.outdated || g.findings.state != state {
+		if g.findings == nil || g.findings.outdated || g.findings.state != state && stateMatters(g.findings) {
 			g.findings = g.find(t.ID, state)
 			g.latest.Store(g.findings)
 		}
@@ -255,7 +260,7 @@ func (g *Guard) poll(ctx context.Context, t *metadata.Topic) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	if state := g.o.Served(); t != nil && state != nil {
-		_, _ = g.compare(ctx, t, state) // an unavailable partition is reported elsewhere
+		_, _ = g.compare(ctx, t, state, func(*findings) bool { return true }) // an unavailable partition is reported elsewhere
 	} else if g.turn.Acquire(ctx, 1) == nil {
 		g.replay, g.findings, g.matches, g.fitting = nil, nil, nil, nil
 		g.latest.Store(nil)

@@ -3,6 +3,7 @@ package external
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -26,7 +27,7 @@ type leader struct {
 	keyTail  string // further members of each key
 }
 
-func (l *leader) HighWatermark(ctx context.Context, _ *metadata.Topic, _ *metadata.Partition) (int64, error) {
+func (l *leader) LogEnd(ctx context.Context, _ *metadata.Topic, _ *metadata.Partition) (int64, error) {
 	if l.paused {
 		<-ctx.Done()
 	}
@@ -63,6 +64,25 @@ func watch(t *testing.T, source Source, current *state.State) (*Guard, *metadata
 	return g, img.TopicByName(name)
 }
 
+// registryWith returns a state with one version, which has the ID 1.
+func registryWith(t *testing.T, subject, text string) *state.State {
+	t.Helper()
+	empty := state.Empty("")
+	r, err := empty.Prepare(t.Context(), &state.Submission{Subject: subject, Content: state.Content{Text: text}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _, records, err := r.Commit(empty, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	current, err := empty.Apply(records...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return current
+}
+
 func TestRepairedRecordsAreReplayed(t *testing.T) {
 	for offset := range int64(3) {
 		synctest.Test(t, func(t *testing.T) {
@@ -76,6 +96,43 @@ func TestRepairedRecordsAreReplayed(t *testing.T) {
 				t.Errorf("after the repair of offset %d, the problems are %v, want %q", offset, got, want)
 			}
 		})
+	}
+}
+
+func TestNoIDIsAssignedOnceTheTopicIsTooLargeToRead(t *testing.T) {
+	source, current := &leader{subjects: []string{"a"}}, state.Empty("")
+	g, _ := watch(t, source, current)
+	source.subjects, source.content = []string{"a", "large", "unread"}, `"schema":"`+strings.Repeat("x", 1<<20)+`"`
+	for range 2 {
+		if _, err := g.Admit(t.Context(), current, "unread"); !errors.Is(err, errTooLarge) {
+			t.Errorf("got %v, want %v", err, errTooLarge)
+		}
+	}
+}
+
+// A comparison takes time in proportion to the topic, and each registration changes the registry's state.
+func TestOnlyAffectedRequestsRepeatTheComparison(t *testing.T) {
+	g, _ := watch(t, &leader{subjects: []string{"a"}}, state.Empty(""))
+	before := g.findings
+	if _, err := g.Admit(t.Context(), state.Empty(""), "own"); err != nil || g.findings != before {
+		t.Errorf("a registration in another subject has compared the topic, or failed: %v", err)
+	}
+	if g.Shadowed(t.Context(), state.Empty(""), 1, "own") || g.findings != before {
+		t.Error("a request for an ID has compared a topic without named contexts")
+	}
+	if _, err := g.Admit(t.Context(), state.Empty(""), "a"); err == nil || g.findings == before {
+		t.Errorf("a registration in the topic's subject has used earlier findings, or succeeded: %v", err)
+	}
+}
+
+func TestACopyReleasesASubjectWhileTheTopicIsUnavailable(t *testing.T) {
+	g, topic := watch(t, &leader{subjects: []string{"a"}}, state.Empty(""))
+	topic.Partitions[0].Leader = metadata.NoLeader
+	if _, err := g.Admit(t.Context(), state.Empty(""), "a"); err == nil {
+		t.Error("the subject accepts a version before the copy")
+	}
+	if floor, err := g.Admit(t.Context(), registryWith(t, "a", `"int"`), "a"); err != nil || floor != 100_000 {
+		t.Errorf("after the copy: floor %d, %v", floor, err)
 	}
 }
 
@@ -126,19 +183,7 @@ func TestASubjectDoesNotWaitForAnImportThatExceedsARequest(t *testing.T) {
 
 func TestAnIDStaysShadowedWhileTheLeaderIsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		empty := state.Empty("")
-		r, err := empty.Prepare(t.Context(), &state.Submission{Subject: "own", Content: state.Content{Text: `"long"`}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, _, records, err := r.Commit(empty, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		current, err := empty.Apply(records...)
-		if err != nil {
-			t.Fatal(err)
-		}
+		current := registryWith(t, "own", `"long"`)
 		source := &leader{subjects: []string{":.eu:twin"}}
 		g, topic := watch(t, source, current)
 

@@ -14,7 +14,7 @@ import (
 
 // Source reads a partition from its leader, which may be another node.
 type Source interface {
-	HighWatermark(ctx context.Context, t *metadata.Topic, p *metadata.Partition) (int64, error)
+	LogEnd(ctx context.Context, t *metadata.Topic, p *metadata.Partition) (int64, error)
 	// Read returns some batches from an offset on, and a greater offset at which to continue. Without batches, that offset
 	// is the end of a range that the log lacks, or else math.MaxInt64.
 	Read(ctx context.Context, t *metadata.Topic, p *metadata.Partition, from int64) (_ []record.Batch, next int64, _ error)
@@ -90,14 +90,15 @@ func isGap(batches []record.Batch, next int64) bool {
 	return len(batches) == 0 && next != math.MaxInt64
 }
 
-// catchUp reads all partitions up to their high watermarks. changed may be set together with an error.
+// catchUp reads all partitions to their ends, because a new leader's high watermark can be below committed records.
+// changed may be set together with an error.
 func (r *replay) catchUp(ctx context.Context, source Source, t *metadata.Topic, maxBytes int64) (changed bool, _ error) {
 	changed, r.begun = !r.begun, true
 	for i, p := range t.Partitions {
 		if p.Leader == metadata.NoLeader || p.Restoring {
 			return changed, fmt.Errorf("partition %d is unavailable", i)
 		}
-		end, err := source.HighWatermark(ctx, t, p)
+		end, err := source.LogEnd(ctx, t, p)
 		if err != nil {
 			return changed, err
 		}

@@ -73,6 +73,27 @@ func TestTheRegistryAvoidsTheIDsOfAnExternalOne(t *testing.T) {
 	})
 }
 
+// A new leader's high watermark can be below committed records until enough replicas have fetched from it.
+func TestTheRegistryAvoidsTheIDsAboveTheHighWatermark(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		ctx, k := r.t.Context(), r.Client(clientHost, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+		defer k.Close()
+		r.want(r.Nodes[0], registerFixed("own", "1"), `"id":1,`)
+		r.recover()
+		leader, follower := r.roles()
+		q := &jobQueue{r.t, ctx, r.Cluster, k}
+		q.create("_schemas", []int32{leader.ID, follower.ID}, "min.insync.replicas=2")
+		follower.Kill()
+		above := kgo.KeyStringRecord(`{"keytype":"SCHEMA","subject":"a","version":1}`, `{"id":100001,"schema":"\"int\""}`)
+		above.Topic = "_schemas"
+		if err := k.ProduceSync(ctx, above).FirstErr(); err != nil {
+			r.t.Fatal(err)
+		}
+		r.want(leader, registerFixed("b", "2"), `"id":200001,`)
+		r.want(leader, registerFixed("a", "2"), "schema copy --from-topic _schemas")
+	})
+}
+
 // No copy can read a record that retention has removed, so its subject must not wait for one. Its ID stays taken.
 func TestASubjectDoesNotWaitForRemovedSchemas(t *testing.T) {
 	withRegistryNodes(t, 3, func(r registryNodes) {
