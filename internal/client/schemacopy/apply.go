@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/subjects"
@@ -101,8 +102,12 @@ func (p *Plan) finishIncomplete(ctx context.Context, destination *subjects.Clien
 // ErrIncomplete means that the destination lacks what Plan.Omitted describes. Everything else was copied.
 var ErrIncomplete = errors.New("the copy is incomplete, but the destination has everything that it has not skipped")
 
-// isRejection reports whether an error concerns only the content of one request, so that the copy can continue.
+// isRejection reports whether an error concerns only the content of one request, so that the copy can continue. A full
+// destination must interrupt it instead, because the repetition of a finished copy adds no settings.
 func isRejection(err error) bool {
+	if e, ok := errors.AsType[*subjects.Error](err); ok && strings.HasPrefix(e.Message, "The registry has reached registry.max.bytes=") {
+		return false
+	}
 	return slices.Contains([]int{http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity}, subjects.Status(err))
 }
 

@@ -123,6 +123,41 @@ func TestACopyWarnsOfAnInterruptedSubjectThatTheSourceLacks(t *testing.T) {
 	}
 }
 
+func TestAFullDestinationInterruptsTheCopy(t *testing.T) {
+	registry := &normalizingRegistry{versions: map[string]map[string]any{}, settings: map[string]map[string]any{}}
+	var raised atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut && r.URL.Path == "/config/s" && !raised.Load() {
+			http.Error(w, `{"error_code":42205,"message":"The registry has reached registry.max.bytes=1."}`, http.StatusUnprocessableEntity)
+			return
+		}
+		registry.ServeHTTP(w, r)
+	}))
+	defer server.Close()
+	destination, err := subjects.New(server.URL, subjects.Access{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer destination.Close()
+	for _, hasRoom := range []bool{false, true} {
+		raised.Store(hasRoom)
+		log := schemalog.New()
+		log.Apply(schemalog.Record{Key: []byte(`{"keytype":"SCHEMA","subject":"s","version":1}`), Value: []byte(`{"id":1,"schema":"\"int\""}`)})
+		log.Apply(schemalog.Record{Key: []byte(`{"keytype":"CONFIG","subject":"s"}`), Value: []byte(`{"compatibilityLevel":"FULL"}`)})
+		plan, err := PrepareFromLog(t.Context(), log, func(*schemalog.Schema) string { return "" }, destination)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := plan.Apply(t.Context(), destination); (err == nil) != hasRoom {
+			t.Errorf("with room %t, the copy returns %v", hasRoom, err)
+		}
+	}
+	config, err := destination.Config(t.Context(), "s", false)
+	if err != nil || config[levelSetting] != "FULL" {
+		t.Errorf("the subject has the settings %v, %v", config, err)
+	}
+}
+
 // copyTopic interrupts the copy of a topic with one version of subject "s" and further records.
 func copyTopic(t *testing.T, want string, records ...[2]string) {
 	t.Helper()

@@ -83,7 +83,7 @@ func (m *Machine) decide(now coordinator.Now, change Change) ([]coordinator.Reco
 	if err != nil {
 		return nil, err
 	}
-	if next.bytes > max(m.o.MaxBytes, m.newest.bytes) {
+	if next.bytes > max(m.o.MaxBytes, m.newest.bytes) { // schema copy recognizes the start of this message
 		return nil, Errorf(CodeNotPermitted, "The registry has reached registry.max.bytes=%d; raise it, or delete subjects permanently.", m.o.MaxBytes)
 	}
 	return slices.Concat(records, m.reused.repeat(records, next)), nil
