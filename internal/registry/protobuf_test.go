@@ -241,6 +241,12 @@ func TestALookupFindsWhatKarapaceHasKeptOfADescriptor(t *testing.T) {
 		{"message M { required int32 a = 1 ", "[default = 5]", "; }", found},
 		{"message M { oneof o { int32 a = 1 ", "[default = 5]", "; } }", found},
 		{"message M { optional int32 a = 1 ", "[default = 5]", "; }", 40403},
+		{`import "google/protobuf/descriptor.proto"; `, "extend google.protobuf.FieldOptions { optional int32 x = 50000; }", "", found},
+		{"message M { ", "extensions 5 to 9; } extend M { optional int32 x = 5;", "}", 40403},
+		{"message M { ", "extensions 5 to 9; extend M { optional int32 x = 5; }", "}", 40403},
+		{`edition = "2023"; message M { M m = 1 `, "[features.message_encoding = DELIMITED]", "; }", 40403},
+		{"message M { required int32 a_b = 1 ", `[json_name = "x"]`, "; }", found},
+		{`message M { required int32 a = 1 [json_name = "x`, "y", `"]; }`, 40403},
 	} {
 		t.Run(c.dropped, func(t *testing.T) {
 			script(t, register("a", c.before+c.after, typeProtobuf), found, lookUpProtobuf("a", descriptorOf(t, c.before+c.dropped+c.after)), c.want)
@@ -280,6 +286,19 @@ func TestALookupFindsASchemaWhoseImportKarapaceHasReduced(t *testing.T) {
 			"POST /subjects/b "+body(user, uses("2")), 40403,
 			register("b", sent, uses("2")), `{"id":5}`,
 		)
+	}
+}
+
+func TestALookupDoesNotParseTheVersionsThatLackAField(t *testing.T) {
+	r := newRig(t)
+	request := lookUpProtobuf("a", descriptorOf(t, "message M { optional int32 a = 1; optional int32 b = 2; }"))
+	var allocations []float64
+	for _, name := range strings.Fields("a b c d e f g h") {
+		r.want(register("a", "message M { optional int32 "+name+" = 1; }", typeProtobuf), `{}`)
+		allocations = append(allocations, testing.AllocsPerRun(1, func() { r.want(request, 40403) }))
+	}
+	if allocations[len(allocations)-1] > 2*allocations[0] {
+		t.Errorf("the allocations grow with the versions: %v", allocations)
 	}
 }
 

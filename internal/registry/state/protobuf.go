@@ -232,7 +232,7 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 		return slices.Equal(withoutFeatureFiles(c.References), withoutFeatureFiles(references)) &&
 			(p.fit(stored, c.loose) == protobuf.Resolves || p.isConversion(stored, c.loose))
 	case c.step == reducedByKarapace:
-		return p.sameReferences(c.References, references) && p.isReduction(stored, c.loose)
+		return (stored.Unparsed || p.writer.MayReduceTo(stored.Text)) && p.sameReferences(c.References, references) && p.isReduction(stored, c.loose)
 	case !slices.Equal(c.References, references):
 		return false
 	}

@@ -23,6 +23,25 @@ func (w *Writer) MayBeReduced() bool {
 	return w.form == descriptorForm || changes && !w.HidesOrder()
 }
 
+// MayReduceTo is false only if ReducedTo would be, because a canonical text lacks a field. It is far cheaper than parsing that text.
+func (w *Writer) MayReduceTo(stored string) bool {
+	words := map[string]bool{}
+	for word := range strings.FieldsSeq(stored) {
+		words[word] = true
+	}
+	return !lacksField(words, w.schema.file.FileDescriptorProto().GetMessageType())
+}
+
+// lacksField ignores the fields whose names a text need not have.
+func lacksField(words map[string]bool, messages []*descriptorpb.DescriptorProto) bool {
+	isMissing := func(f *descriptorpb.FieldDescriptorProto) bool {
+		return !words[f.GetName()] && f.GetType() != descriptorpb.FieldDescriptorProto_TYPE_GROUP
+	}
+	return slices.ContainsFunc(messages, func(m *descriptorpb.DescriptorProto) bool {
+		return !m.GetOptions().GetMapEntry() && !isPlaceholder(m) && (slices.ContainsFunc(m.Field, isMissing) || lacksField(words, m.NestedType))
+	})
+}
+
 // ReducedTo reports whether a stored schema is what Karapace keeps of the writer's. It has the same fields and message indexes,
 // but its enums reserve nothing. Of a descriptor, Karapace also drops the services and most options, so that map entries
 // become ordinary messages, and it prints optimize_for as a number. In a text, it puts quotes around all values within an
@@ -56,10 +75,9 @@ func (w *Writer) reduce(sent, stored *Schema) (file, theirs *descriptorpb.FileDe
 	slices.SortFunc(file.Extension, byName)
 	slices.SortFunc(theirs.Extension, byName)
 	eachPart(file, func(e *descriptorpb.EnumDescriptorProto) { e.ReservedRange, e.ReservedName = nil, nil })
-	if w.form == descriptorForm {
+	if w.form == descriptorForm && file.Edition == nil { // Karapace stores no edition, whose options can select an encoding
 		reduceDescriptor(file)
 		dropOptimizeFor(theirs)
-		eachPart(theirs, func(f *descriptorpb.FieldDescriptorProto) { f.JsonName = nil })
 	} else if hasInvalidAggregate(theirs) && slices.Equal(aggregateValues(sent.text), aggregateValues(stored.text)) {
 		dropAggregates(file)
 		dropAggregates(theirs)
@@ -71,7 +89,11 @@ func (w *Writer) reduce(sent, stored *Schema) (file, theirs *descriptorpb.FileDe
 func reduceDescriptor(file *descriptorpb.FileDescriptorProto) {
 	dropOptimizeFor(file)
 	dropOptions(file, field.IsExtension)
-	file.Service, file.Extension, file.WeakDependency = nil, nil, nil
+	file.Service, file.WeakDependency = nil, nil
+	// Karapace drops all extensions, but readers need those that are fields of records.
+	file.Extension = slices.DeleteFunc(file.Extension, func(f *descriptorpb.FieldDescriptorProto) bool {
+		return strings.HasPrefix(f.GetExtendee(), ".google.protobuf.")
+	})
 	eachPart(file, func(m *descriptorpb.DescriptorProto) { m.Options, m.ExtensionRange = nil, nil })
 	eachPart(file, func(e *descriptorpb.EnumDescriptorProto) { e.Options = nil })
 	eachPart(file, func(v *descriptorpb.EnumValueDescriptorProto) {
@@ -82,7 +104,7 @@ func reduceDescriptor(file *descriptorpb.FileDescriptorProto) {
 		}
 	})
 	eachPart(file, func(f *descriptorpb.FieldDescriptorProto) {
-		f.Options, f.JsonName = nil, nil
+		f.Options, f.JsonName = nil, new(defaultJSONName(f.GetName()))
 		// Readers need the default of an optional field, and Karapace cannot store a proto2 descriptor with such a field.
 		if f.OneofIndex != nil || f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REQUIRED {
 			f.DefaultValue = nil
