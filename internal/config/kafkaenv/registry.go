@@ -41,7 +41,7 @@ var (
 	registrySecurity = regexp.MustCompile(`^SCHEMA_REGISTRY_((SSL|AUTHENTICATION|CONFLUENT_SCHEMA_REGISTRY|OAUTHBEARER)_\w+|` +
 		`(SCHEMA_REGISTRY_)?RESOURCE_EXTENSION_CLASS(ES)?|REST_SERVLET_INITIALIZOR_CLASSES)$`)
 
-	listenerHost = regexp.MustCompile(`://([^:/\[\],]+):`)
+	listenerHost = regexp.MustCompile(`://([^:/\[\],]+|\[[^\],]+\]):`)
 )
 
 // readRegistry translates or reports the variables of the registry's image.
@@ -114,7 +114,7 @@ func bindable(listeners string) string {
 // withoutContainerName replaces the name of the former container in "://host:" with all interfaces.
 func withoutContainerName(match string) string {
 	host := match[len("://") : len(match)-1]
-	if _, err := netip.ParseAddr(host); err == nil || host == "localhost" {
+	if _, err := netip.ParseAddr(host); err == nil || host == "localhost" || strings.HasPrefix(host, "[") {
 		return match
 	}
 	return "://:"

@@ -21,6 +21,8 @@ func TestRegistryVariables(t *testing.T) {
 		"SCHEMA_REGISTRY_LISTENERS=http://0.0.0.0:8081":                    {"http://0.0.0.0:8081", []string{mutability}},
 		"SCHEMA_REGISTRY_LISTENERS=http://schema-registry:8085":            {"http://:8085", []string{mutability}},
 		"SCHEMA_REGISTRY_LISTENERS=http://sr:1,http://localhost:1/":        {"http://:1", []string{mutability}},
+		"SCHEMA_REGISTRY_LISTENERS=http://sr:1,http://[::1]:1":             {"http://:1", []string{mutability}},
+		"SCHEMA_REGISTRY_LISTENERS=http://[::1]:1":                         {"http://[::1]:1", []string{mutability}},
 		"SCHEMA_REGISTRY_LISTENERS=http://sr:1,http://localhost:2":         {"http://:1,http://localhost:2", []string{mutability}},
 		"SCHEMA_REGISTRY_LISTENERS=http://:8081 " + basic + "=BASIC":       {"", []string{registryListeners}},
 		"CHRONIK_REGISTRY_LISTENERS=http://:8081 " + basic + "=BASIC":      {"http://:8081", []string{basic, mutability}},
