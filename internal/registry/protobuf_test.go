@@ -290,15 +290,24 @@ func TestALookupFindsASchemaWhoseImportKarapaceHasReduced(t *testing.T) {
 }
 
 func TestALookupDoesNotParseTheVersionsThatLackAField(t *testing.T) {
+	const imported, user = "message M { optional int32 a = 1; }", `import "order.proto"; message U { optional M m = 1; }`
 	r := newRig(t)
-	request := lookUpProtobuf("a", descriptorOf(t, "message M { optional int32 a = 1; optional int32 b = 2; }"))
-	var allocations []float64
-	for _, name := range strings.Fields("a b c d e f g h") {
-		r.want(register("a", "message M { optional int32 "+name+" = 1; }", typeProtobuf), `{}`)
-		allocations = append(allocations, testing.AllocsPerRun(1, func() { r.want(request, 40403) }))
+	r.want(register("order.proto", imported, typeProtobuf), `{}`)
+	direct := lookUpProtobuf("order.proto", descriptorOf(t, "message M { optional int32 a = 1; optional int32 z = 2; }"))
+	sent := descriptorOf(t, user, schema.Dependency{Name: "order.proto", Text: imported})
+	indirect := "POST /subjects/u " + body(sent, typeProtobuf, orderReference("1"))
+	allocations := map[string][]float64{}
+	for _, version := range strings.Fields("2 3 4 5 6 7 8 9") {
+		r.want(register("order.proto", "message M { optional int32 a"+version+" = 1; }", typeProtobuf), `{}`)
+		r.want(register("u", user, typeProtobuf, orderReference(version)), `{}`)
+		for _, request := range []string{direct, indirect} {
+			allocations[request] = append(allocations[request], testing.AllocsPerRun(1, func() { r.want(request, 40403) }))
+		}
 	}
-	if allocations[len(allocations)-1] > 2*allocations[0] {
-		t.Errorf("the allocations grow with the versions: %v", allocations)
+	for request, counts := range allocations {
+		if counts[len(counts)-1] > 2*counts[0] {
+			t.Errorf("%s: the allocations grow with the versions: %v", request, counts)
+		}
 	}
 }
 

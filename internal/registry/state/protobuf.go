@@ -19,6 +19,10 @@ type protobufSearch struct {
 	// normalized means that the request or the subject's settings ask for normalization.
 	normalized bool
 
+	// These spare a failing lookup from parsing every version of the subject and of its imports.
+	sentFields   protobuf.FieldNames
+	importFields map[int32]protobuf.FieldNames // by ID, once the import was parsed
+
 	// For a writer that hides the order of its maps, ordered is a live version with its declarations and a known order. It is
 	// nil if there is none, or if several have different orders, which sets contested.
 	ordered   *protobuf.Schema
@@ -67,6 +71,7 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 		}
 		c.search = &protobufSearch{state: s, writer: writer, printed: c.Text, fits: map[fitKey]protobuf.Fit{}, equal: map[[2]int32]bool{}}
 		c.search.normalized = c.normalized
+		c.search.sentFields, c.search.importFields = parsed.FieldNames(), map[int32]protobuf.FieldNames{}
 		if writer.HidesOrder() {
 			c.search.findOrder(sub.Subject, c.normalized)
 		}
@@ -227,12 +232,12 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 	case stored.Type != schema.Protobuf:
 		return false
 	case c.step == equivalentReferences:
-		return p.fit(stored, c.loose) != protobuf.Unfit && p.sameReferences(c.References, references)
+		return p.mayFit(stored) && p.sameReferences(c.References, references) && p.fit(stored, c.loose) != protobuf.Unfit
 	case c.step == convertedByJava:
 		return slices.Equal(withoutFeatureFiles(c.References), withoutFeatureFiles(references)) &&
 			(p.fit(stored, c.loose) == protobuf.Resolves || p.isConversion(stored, c.loose))
 	case c.step == reducedByKarapace:
-		return (stored.Unparsed || p.writer.MayReduceTo(stored.Text)) && p.sameReferences(c.References, references) && p.isReduction(stored, c.loose)
+		return stored.mayHave(p.sentFields) && p.sameReferences(c.References, references) && p.isReduction(stored, c.loose)
 	case !slices.Equal(c.References, references):
 		return false
 	}
@@ -301,10 +306,14 @@ func (p *protobufSearch) fit(stored *Schema, normalized bool) protobuf.Fit {
 	}
 }
 
+func (p *protobufSearch) mayFit(stored *Schema) bool {
+	return stored.Unparsed || p.writer.MayFit(stored.Text)
+}
+
 func (p *protobufSearch) compare(stored *Schema, normalized bool) protobuf.Fit {
 	key := fitKey{stored.ID, normalized}
 	fit, known := p.fits[key]
-	if !known && (stored.Unparsed || p.writer.MayFit(stored.Text)) {
+	if !known && p.mayFit(stored) {
 		if parsed := p.state.parseProtobuf(stored, normalized); parsed != nil {
 			fit = p.writer.Fit(parsed)
 			if fit == protobuf.Doubtful && !p.normalized && p.writer.MissesImport(parsed) {
@@ -332,11 +341,18 @@ func (p *protobufSearch) sameReferences(a, b []Reference) bool {
 func (p *protobufSearch) sameDeclarations(a, b *Schema) bool {
 	key := [2]int32{a.ID, b.ID}
 	same, known := p.equal[key]
-	if !known {
+	if !known && b.mayHave(p.importFields[a.ID]) {
 		first, second := p.state.parseProtobuf(a, false), p.state.parseProtobuf(b, false)
+		if first != nil {
+			p.importFields[a.ID] = first.FieldNames()
+		}
 		same = first != nil && second != nil && (first.SameDeclarations(second) || p.writer.ImportReducedTo(first, second)) &&
 			p.sameReferences(a.References, b.References)
-		p.equal[key] = same
 	}
+	p.equal[key] = same
 	return same
+}
+
+func (s *Schema) mayHave(fields protobuf.FieldNames) bool {
+	return s.Unparsed || fields.AppearIn(s.Text)
 }

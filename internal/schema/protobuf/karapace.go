@@ -23,25 +23,6 @@ func (w *Writer) MayBeReduced() bool {
 	return w.form == descriptorForm || changes && !w.HidesOrder()
 }
 
-// MayReduceTo is false only if ReducedTo would be, because a canonical text lacks a field. It is far cheaper than parsing that text.
-func (w *Writer) MayReduceTo(stored string) bool {
-	words := map[string]bool{}
-	for word := range strings.FieldsSeq(stored) {
-		words[word] = true
-	}
-	return !lacksField(words, w.schema.file.FileDescriptorProto().GetMessageType())
-}
-
-// lacksField ignores the fields whose names a text need not have.
-func lacksField(words map[string]bool, messages []*descriptorpb.DescriptorProto) bool {
-	isMissing := func(f *descriptorpb.FieldDescriptorProto) bool {
-		return !words[f.GetName()] && f.GetType() != descriptorpb.FieldDescriptorProto_TYPE_GROUP
-	}
-	return slices.ContainsFunc(messages, func(m *descriptorpb.DescriptorProto) bool {
-		return !m.GetOptions().GetMapEntry() && !isPlaceholder(m) && (slices.ContainsFunc(m.Field, isMissing) || lacksField(words, m.NestedType))
-	})
-}
-
 // ReducedTo reports whether a stored schema is what Karapace keeps of the writer's. It has the same fields and message indexes,
 // but its enums reserve nothing. Of a descriptor, Karapace also drops the services and most options, so that map entries
 // become ordinary messages, and it prints optimize_for as a number. In a text, it puts quotes around all values within an
