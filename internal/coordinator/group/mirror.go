@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -154,10 +155,13 @@ func (m *Machine) CopyStartOffsets(now coordinator.Now, id string, offsets []Cop
 	return m.ResetShare(now, id, starts, reply)
 }
 
-// Rewind lowers the committed offsets in the partitions that are being truncated, whether or not their groups have members.
+// Rewind lowers the offsets in the partitions that are being truncated, whether or not their groups have members.
 // The mirror may then replace their offsets, except those that Revert has kept for an undo. Rewind writes one batch, and
 // answers whether it must be repeated.
 func (m *Machine) Rewind(answer func(more bool, err error)) coordinator.Result {
+	if records := m.rewindPending(); len(records) > 0 {
+		return coordinator.Result{Records: records, Replies: []coordinator.Reply{func(err error) { answer(true, err) }}}
+	}
 	size := 0
 	res := coordinator.Result{Replies: []coordinator.Reply{func(err error) { answer(m.full(size), err) }}}
 	changes := func(c *Committed) bool { return m.rewind(*c) != *c }
@@ -172,6 +176,36 @@ func (m *Machine) Rewind(answer func(more bool, err error)) coordinator.Result {
 		}
 	}
 	return res
+}
+
+// rewindPending returns a batch that lowers pending offsets of one transaction. A transaction that writes to no truncated
+// partition can still commit. The records join it, so that an abort discards them too.
+func (m *Machine) rewindPending() (records []coordinator.Record) {
+	var txn *coordinator.Transaction
+	size := 0
+	for _, id := range m.sorted() {
+		g := m.groups[id]
+		for _, tp := range g.pendingPartitions() {
+			for _, p := range g.pending[tp] {
+				c := m.rewind(p.Committed)
+				if p.superseded || c == p.Committed || txn != nil && txn.ProducerID != p.producerID {
+					continue
+				}
+				if txn == nil { // as in version 2, the records cannot belong to a later transaction of the same epoch
+					rules := producers.Rules{Version2: true, Unsequenced: true}
+					txn = &coordinator.Transaction{ProducerID: p.producerID, ProducerEpoch: p.producerEpoch, Rules: rules}
+				}
+				rec := OffsetRecord(id, c)
+				rec.Transaction = txn
+				size += coordinator.Size([]coordinator.Record{rec})
+				if m.full(size) {
+					return records
+				}
+				records = append(records, rec)
+			}
+		}
+	}
+	return records
 }
 
 // rewind returns what Rewind stores for an offset. That is c unless its partition is being truncated.

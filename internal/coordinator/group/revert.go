@@ -236,7 +236,12 @@ func (m *Machine) continuesDrill(id string, d groupDrill) bool {
 	}
 	for tp, c := range g.offsets {
 		affected := d.reverts(&c) || d.Topics[tp.Topic].Undone
-		if affected && (consumes(tp.Topic) || g.hasPending(tp)) {
+		if affected && consumes(tp.Topic) {
+			return true
+		}
+	}
+	for tp, pending := range g.pending {
+		if d.Topics[tp.Topic].Undone || d.reverts(&pending[0].Committed) {
 			return true
 		}
 	}

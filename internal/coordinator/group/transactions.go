@@ -17,8 +17,9 @@ import (
 // pendingOffset is an offset of an open transaction.
 type pendingOffset struct {
 	Committed
-	producerID int64
-	superseded bool // a later record for the partition has taken effect
+	producerID    int64
+	producerEpoch int16
+	superseded    bool // a later record for the partition has taken effect
 }
 
 // pendingKey names a pending offset within its transaction.
@@ -49,7 +50,8 @@ func (m *Machine) applyPending(key Key, r coordinator.Record) error {
 		g.pending = map[TopicPartition][]pendingOffset{}
 		m.chargeOffsets(g.overhead())
 	}
-	g.pending[c.TopicPartition] = append(g.pending[c.TopicPartition], pendingOffset{Committed: c, producerID: producerID})
+	p := pendingOffset{Committed: c, producerID: producerID, producerEpoch: r.Transaction.ProducerEpoch}
+	g.pending[c.TopicPartition] = append(g.pending[c.TopicPartition], p)
 	m.chargeOffsets(c.bytes())
 	if m.transactions[producerID] == nil {
 		m.transactions[producerID] = map[pendingKey]struct{}{}

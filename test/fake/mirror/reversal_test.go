@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -165,5 +167,56 @@ func TestACommitDuringATruncationStaysBelowTheCut(t *testing.T) {
 		a.commitOffset("billing", "orders", 2)
 		a.failOver("orders")
 		a.awaitOffset("billing", "orders", 1)
+	})
+}
+
+// beginCommit opens a transaction that writes to the topic "local", and commits a group's offset in "orders".
+func (c *cluster) beginCommit(group string, offset int64) *kgo.Client {
+	c.T.Helper()
+	producer := c.beginTransaction(group, "local", "result")
+	id, epoch, err := producer.ProducerID(c.Ctx)
+	c.Must(err)
+	req := kmsg.NewPtrTxnOffsetCommitRequest()
+	req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = group, group, id, epoch
+	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{
+		Topic: "orders", TopicID: c.Image().TopicByName("orders").ID,
+		Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}},
+	}}
+	resp, err := req.RequestWith(c.Ctx, producer)
+	c.Must(err)
+	c.Must(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+	return producer
+}
+
+func TestPendingOffsetsStayBelowTheCut(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		a.CreateTopic("orders", 1, -1)
+		a.Produce("orders", 0, "shared")
+		b.mirrorAll()
+		awaitCopied(a, b, "orders")
+		b.failOver("orders")
+		a.Produce("orders", 0, "discarded")
+
+		b.CreateTopic("local", 1, -1)
+		drill := b.beginCommit("drill", 1)
+		plan, err := b.undo(false)
+		b.Must(err)
+		if active := mirrors.Texts(plan.GetActiveGroups()); !slices.Equal(active, []string{"drill"}) {
+			t.Errorf("an undo waits for the groups %v, want the one whose first commit is pending", active)
+		}
+		b.Must(drill.EndTransaction(b.Ctx, kgo.TryAbort))
+
+		a.CreateTopic("local", 1, -1)
+		a.commitOffset("aborts", "orders", 0)
+		commits, aborts := a.beginCommit("commits", 2), a.beginCommit("aborts", 2)
+		_, err = a.reverse(true)
+		a.Must(err)
+		b.Produce("orders", 0, "new")
+		awaitCopied(b, a, "orders")
+		a.Must(aborts.EndTransaction(a.Ctx, kgo.TryAbort))
+		a.Must(commits.EndTransaction(a.Ctx, kgo.TryCommit))
+		a.awaitOffset("commits", "orders", 1)
+		a.awaitOffset("aborts", "orders", 0)
 	})
 }
