@@ -147,9 +147,9 @@ func (m *Manager) scanISRs(keep bool) {
 }
 
 // endsRecoveryLocked reports whether the leader of a partition with one replica must end its recovery, for example from
-// the loss of its disk. Only the scan can do that, because the leader receives no fetches.
+// the loss of its disk or from a snapshot. Only the scan can do that, because the leader receives no fetches.
 func (p *Partition) endsRecoveryLocked() bool {
-	return p.lead.recovering && p.manager.img.Load().Replicates()
+	return (p.lead.recovering || p.lead.restamped) && p.manager.img.Load().Replicates()
 }
 
 // minISR returns the effective min.insync.replicas of a partition whose topic has the settings c. From

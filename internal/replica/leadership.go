@@ -30,6 +30,9 @@ type leadership struct {
 	// That transaction may have lost its marker, so the leader asks the controller to keep the partition in the
 	// recovering state. Later leaders then also know that markers may be missing.
 	inherited bool
+	// restamped is set if the controller has yet to adopt the log's stamp; see Manager.checkStamp. The leader proposes
+	// its ISR for that, even if it is unchanged.
+	restamped bool
 	// confirmed is set once the controller has accepted a proposal in this partition epoch that changed nothing.
 	// It keeps the leader from repeating that proposal while inherited is set.
 	confirmed bool
@@ -334,7 +337,7 @@ func (l *leadership) change(hw int64, m *moment, keep bool) []member {
 		return nil
 	}
 	extended := l.inherited && l.confirmed
-	changes := l.recovering && !extended || l.durableWith(l.isr, m) != l.durable
+	changes := l.recovering && !extended || l.restamped || l.durableWith(l.isr, m) != l.durable
 	for i := range l.followers {
 		f := &l.followers[i]
 		changes = changes || l.belongs(f, hw, m, keep) != slices.Contains(l.isr, f.id)

@@ -305,7 +305,7 @@ func (m *Manager) outdatesLog(part *metadata.Partition, directory metadata.ID) b
 // checkStamp takes a log offline that has missed a truncation, such as one from a disk snapshot. Leader epochs may not reveal
 // its discarded records. If the operator accepts that log with repair-log, it may lead. It must not follow another leader,
 // because it would join the ISR with different records. For the same reason it leads with a new stamp, which the controller
-// adopts before another replica joins the ISR.
+// adopts immediately.
 func (m *Manager) checkStamp(log *storage.Log, w *want) error {
 	stamp := w.state.Mirror().GetStamp()
 	marked := stamp - 1 // no truncation has this epoch, because another phase lies between any two

@@ -483,7 +483,7 @@ func (p *Partition) momentLocked(v *view) moment {
 			m.markerEnd = end
 		}
 	}
-	if len(p.lead.followers) > 0 || p.lead.recovering {
+	if len(p.lead.followers) > 0 || p.lead.recovering || p.lead.restamped {
 		m.now, m.lag, m.img = time.Now(), p.manager.opts.MaxLag, p.manager.img.Load()
 		if m.silent = load(&p.manager.links.silent); len(m.silent) > 0 {
 			m.slow = p.manager.links.slowDisk.Load()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
@@ -316,6 +317,11 @@ func (p *Partition) publish(w *want, log *storage.Log) {
 			epochStart = epochs[len(epochs)-1].Start
 		}
 		p.lead = lead(w.leader, p.want.state, p.want.minISR, epochStart, time.Now())
+		if w.state.UnknownStamp(log.Stamp()) {
+			p.lead.restamped = true
+			p.manager.rescan.Store(true)
+			chans.Signal(p.manager.isrWake)
+		}
 		invariant.Sometimes(len(p.lead.followers) > 0 && p.hw.Load() < log.End(), "a leader begins with records above its high watermark")
 	}
 	if p.lead != nil {

@@ -150,6 +150,15 @@ func TestADiskSnapshotOfTheOnlyReplicaNeedsConsent(t *testing.T) {
 
 		dst.acceptOutdated(n)
 		dst.expectCommitted("t", "shared", "drill")
+
+		// The consent does not extend to the next undo.
+		dst.setSource(mirrorName, src) // the snapshot lacks the unsynced file
+		revert = dst.snapshotRunning(n)
+		_, err = dst.undo(true)
+		dst.Must(err)
+		awaitCopied(src, dst, "t")
+		revert()
+		dst.awaitOutdated(n)
 	})
 }
 
