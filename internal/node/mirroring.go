@@ -113,7 +113,7 @@ func (n *Node) epochEnd(ctx context.Context, topic metadata.ID, index, leaderEpo
 func (n *Node) buildMirrorService() {
 	n.mirrors.service = service.New(service.Options{
 		NodeID: n.cfg.NodeID, Cluster: n.cluster, Sources: n.mirrors.sources, Resolve: n.live.Topic, Describe: n.live.DescribeTopic,
-		Room: n.dirs.MirrorRoom, DefaultFactor: int32(n.cfg.DefaultReplicationFactor),
+		Room: n.dirs.MirrorRoom, DefaultFactor: int32(n.cfg.DefaultReplicationFactor), MemoryLimit: n.cfg.MemoryLimit,
 		Local: func(mirror string) *mirrorv1.StatusResponse {
 			return &mirrorv1.StatusResponse{Partitions: n.mirrors.records.Status(mirror), Sync: n.mirrors.metadata.Status(mirror)}
 		},

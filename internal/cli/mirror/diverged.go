@@ -16,6 +16,24 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
+// omitMatching compares partitions concurrently, and returns those that findDiverged must still check.
+func omitMatching(ctx context.Context, clusters *losses.Clusters, topics []*adminv1.ReverseMirrorResponse_Topic,
+	discards []mirrors.Discard,
+) (rest []mirrors.Discard) {
+	byName, matches := topicsByName(topics), make([]bool, len(discards))
+	clusters.TryEach(len(discards), func(clusters *losses.Clusters, i int) error {
+		here, there, err := clusters.Partition(byName[discards[i].Topic], discards[i]).LastShared(ctx)
+		matches[i] = err == nil && !mirror.Differ(here, there)
+		return err
+	})
+	for i, d := range discards {
+		if !matches[i] {
+			rest = append(rest, d)
+		}
+	}
+	return rest
+}
+
 // findDiverged returns the topics whose logs differ below the cut, with the reasons. The brokers compare only offsets and
 // leader epochs, which a disk from an earlier snapshot uses again. The CLI prints only the text of a Kafka error, so
 // explain must convert it before it gets the name of the partition.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -75,6 +76,8 @@ type reverser struct {
 	keepGroups, revertGroups []string
 	// send plans the reversal of some topics, or of all, and starts it with accept.
 	send func(ctx context.Context, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error)
+
+	output sync.Mutex // for the messages of concurrent reads
 }
 
 func (r *reverser) addFlags(cmd *cobra.Command) {
@@ -159,6 +162,8 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 	clusters := &losses.Clusters{
 		Kafka: r.Kafka, Mirror: name, OtherID: result.SourceClusterID, Undecided: losses.Aborted, Timeout: r.Timeout,
 		Progress: func(bytes int) {
+			r.output.Lock()
+			defer r.output.Unlock()
 			read += int64(bytes)
 			progress.Update("looking for lost records: %s read", text.FormatBytes(read))
 		},
@@ -218,6 +223,7 @@ func (r *reverser) skipDiverged(ctx context.Context, clusters *losses.Clusters, 
 	if err != nil {
 		return nil, err
 	}
+	discards = omitMatching(ctx, clusters, plan.GetTopics(), discards)
 	reasons, err := findDiverged(ctx, plan.GetTopics(), discards, clusters.Partition, r.Explain)
 	strand(plan, reasons)
 	return reasons, err
@@ -261,7 +267,7 @@ func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, to
 	}
 	byName := topicsByName(topics)
 	list, denied := make([]loss, len(discards)), []string(nil)
-	read := func(i int) error {
+	read := func(clusters *losses.Clusters, i int) error {
 		d := discards[i]
 		list[i] = loss{Discard: d, Files: []savedFile{}}
 		t := byName[d.Topic]
@@ -280,8 +286,19 @@ func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, to
 		}
 		return err
 	}
+	done := make([]bool, len(list))
+	clusters.TryEach(len(list), func(clusters *losses.Clusters, i int) (err error) {
+		if !discards[i].Recopied { // a compacted log is never tiered, and its keys need much memory
+			err = read(clusters, i)
+			done[i] = err == nil
+		}
+		return err
+	})
 	for i := range list {
-		switch err := reread(func() error { return read(i) }, update); {
+		if done[i] {
+			continue
+		}
+		switch err := reread(func() error { return read(clusters, i) }, update); {
 		case client.Denied(err) && r.saveDir == "":
 			list[i].Records, denied = nil, append(denied, list[i].Topic)
 		case errors.Is(err, kerr.OffsetOutOfRange):
@@ -334,6 +351,8 @@ func (r *reverser) read(ctx context.Context, p *losses.Partition, l *loss) error
 		return err
 	})
 	if errors.Is(err, kerr.ResourceNotFound) { // a broker of release 0.4.0 reads only the sources of its mirrored topics
+		r.output.Lock()
+		defer r.output.Unlock()
 		r.Warn(fmt.Sprintf("the records of %s are not compared with the other cluster's; upgrade the brokers to compare them", l.name()))
 		return nil
 	}

@@ -25,6 +25,15 @@ import (
 // maxReads bounds the memory of the fetches that verifications have in flight.
 const maxReads = 4
 
+// readSlots returns the number of concurrent reads that suits a memory limit. A response is copied several times.
+func readSlots(memoryLimit int64) int64 {
+	const limitPerRead = 128 << 20
+	if memoryLimit <= 0 {
+		return maxReads
+	}
+	return min(max(memoryLimit/limitPerRead, 1), maxReads)
+}
+
 // Inspect reads the source's metadata for a verification.
 func (s *Service) Inspect(ctx context.Context, req *adminv1.InspectSourceRequest) (*adminv1.InspectSourceResponse, error) {
 	img, err := s.image(ctx)
@@ -148,15 +157,18 @@ func (s *Service) Read(ctx context.Context, req *adminv1.ReadSourceRequest) (*ad
 	if err != nil {
 		return nil, err
 	}
-	if err := s.reads.Acquire(ctx, 1); err != nil {
+	var slot *readSlot
+	select {
+	case slot = <-s.free:
+	case <-ctx.Done():
 		return nil, metadata.Errorf(metadata.CodeRequestTimedOut, "node %d is busy with other verifications; try again", s.o.NodeID)
 	}
-	defer s.reads.Release(1)
-	client, err := s.readers.get(s.o.Sources, req.GetMirror())
+	defer func() { s.free <- slot }()
+	client, err := slot.readers.get(s.o.Sources, req.GetMirror())
 	if err != nil {
 		return nil, sourceError(req.GetMirror(), err)
 	}
-	result, err := s.fetcher.Fetch(ctx, client, log, req.GetOffset(), req.GetReadCommitted())
+	result, err := slot.fetcher.Fetch(ctx, client, log, req.GetOffset(), req.GetReadCommitted())
 	switch {
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return nil, metadata.Errorf(kerr.OffsetOutOfRange.Code, "the source has no offset %d", req.GetOffset())
@@ -188,7 +200,14 @@ func sourceLog(img *metadata.Image, req *adminv1.ReadSourceRequest) (mirrors.Log
 	return log, nil
 }
 
-// readers has a second client for each source that was verified. On the shared client, each read would wait behind
+// readSlot serves one read at a time. Concurrent reads need separate connections, because a fetch that waits for a download
+// delays the later requests on its connection.
+type readSlot struct {
+	readers readers
+	fetcher mirrors.Fetcher
+}
+
+// readers has a separate client for each source that was verified. On the shared client, each read would wait behind
 // the long poll of the mirror's own fetch.
 type readers struct {
 	mu       sync.Mutex

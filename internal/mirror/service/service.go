@@ -9,10 +9,8 @@ import (
 	"errors"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 
-	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
@@ -42,6 +40,8 @@ type Options struct {
 	Room func() (all, largest *int64)
 	// DefaultFactor is default.replication.factor, or 0 if that is unset.
 	DefaultFactor int32
+	// MemoryLimit is memory.limit in bytes, or 0 if there is none.
+	MemoryLimit int64
 	// Local returns what this node knows of a mirror, without blocking.
 	Local func(mirror string) *mirrorv1.StatusResponse
 	// Gather merges what all nodes know of a mirror.
@@ -63,21 +63,28 @@ type Options struct {
 
 // Service implements broker.Mirrors and problem.Source.
 type Service struct {
-	o       Options
-	readers readers
-	fetcher mirrors.Fetcher
-	reads   *semaphore.Weighted
+	o     Options
+	slots []readSlot
+	free  chan *readSlot
 }
 
 // New returns a service and registers its metrics.
 func New(o Options) *Service {
-	s := &Service{o: o, readers: readers{bySource: map[string]reader{}}, reads: semaphore.NewWeighted(maxReads)}
+	s := &Service{o: o, slots: make([]readSlot, readSlots(o.MemoryLimit)), free: make(chan *readSlot, maxReads)}
+	for i := range s.slots {
+		s.slots[i].readers.bySource = map[string]reader{}
+		s.free <- &s.slots[i]
+	}
 	o.Registerer.MustRegister(collector{s})
 	return s
 }
 
 // Close closes the connections that verifications have opened.
-func (s *Service) Close() { s.readers.close() }
+func (s *Service) Close() {
+	for i := range s.slots {
+		s.slots[i].readers.close()
+	}
+}
 
 // image returns metadata that is at least as new as the request, because a client's requests reach any broker.
 func (s *Service) image(ctx context.Context) (*metadata.Image, error) {

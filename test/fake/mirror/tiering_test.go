@@ -584,3 +584,35 @@ func TestSlowDownloadsOfLastBatchesDoNotStallOtherTopics(t *testing.T) {
 		awaitSameOffsets(src, dst, "history")
 	})
 }
+
+func TestAPreviewDownloadsPartitionsConcurrently(t *testing.T) {
+	const partitions, delay = 8, 400 * time.Millisecond
+	testcluster.RunLong(t, func(t *testing.T) {
+		store := storetest.NewFaults(storetest.NewMem())
+		src, dst := startPair(t, withTiering(store, 1, 0), testcluster.Options{})
+		src.CreateTopic("history", partitions, -1, eagerTiering...)
+		for i := range int32(partitions) {
+			src.Produce("history", partitions-1-i, "old")
+		}
+		dst.mirrorAll()
+		src.awaitEvicted("history", 1)
+		awaitSameOffsets(src, dst, "history")
+		dst.failOver("history")
+		plan, err := dst.undo(false)
+		dst.Must(err)
+		discards, err := mirrors.Discards(dst.Ctx, dst.Admin, plan.GetTopics())
+		dst.Must(err)
+		store.Inject(storetest.Rule{Ops: storetest.Get, Key: ".data", Delay: delay})
+
+		clusters := &losses.Clusters{Kafka: dst.Kafka, Mirror: mirrorName, Timeout: time.Minute, Progress: func(int) {}}
+		began, compared := time.Now(), make([]bool, partitions)
+		clusters.TryEach(partitions, func(c *losses.Clusters, i int) error {
+			_, there, err := c.Partition(plan.GetTopics()[0], discards[i]).LastShared(dst.Ctx)
+			compared[i] = there != nil
+			return err
+		})
+		if took := time.Since(began); took < delay || took >= partitions*delay || slices.Contains(compared, false) {
+			t.Errorf("the comparisons took %v, with the results %v", took, compared)
+		}
+	})
+}
