@@ -274,7 +274,11 @@ func (s *session) checkBatch(r *produceRequest, p *replica.Partition, b record.B
 	if s.broker.ctl.Image().IsInternalTopic(p.Topic) {
 		return nil, errInternal
 	}
-	if err := s.checkLeader(p, r.body.Acks); err != nil {
+	err := s.checkLeader(p, r.body.Acks)
+	if errors.Is(err, replica.ErrNotLeader) && p.AwaitMove(s.broker.ctx, b, &s.pending.notify) {
+		err = s.checkLeader(p, r.body.Acks)
+	}
+	if err != nil {
 		return nil, err
 	}
 	t := p.Config()
@@ -441,7 +445,7 @@ func (s *session) appendGroup(g *appendGroup) {
 	var err error
 	if len(g.appends) > 0 {
 		g.tenure = g.partition.Tenure()
-		err = g.partition.AppendLeader(g.appends, &s.pending.notify)
+		err = g.partition.AppendAcrossMove(s.broker.ctx, g.appends, &s.pending.notify)
 	}
 	s.recordResults(s.pending.requests, g, err)
 }

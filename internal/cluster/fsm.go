@@ -54,7 +54,7 @@ func newFSM(i *images, m *metrics, fatal func(error), check func(*metadata.Image
 	return f
 }
 
-// Apply implements raft.FSM. It returns a value of type applied.
+// Apply implements raft.FSM. It returns an *applied.
 func (f *fsm) Apply(l *raft.Log) any {
 	if f.failed != nil {
 		return &applied{err: f.failed}

@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -159,6 +160,9 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 	case p.failed != nil:
 		v.err = p.failed
 	case w.leader == p.manager.opts.NodeID:
+		if v.err == nil { // the leader stays, for example after the move of a follower
+			p.pausedAt = time.Now()
+		}
 		v.err = ErrOpening
 	default:
 		v.err = ErrNotLeader

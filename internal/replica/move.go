@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -16,6 +17,10 @@ import (
 
 // ErrNotMovable means that a replica cannot be paused now, for example because its log is being opened.
 var ErrNotMovable = errors.New("replica: the replica cannot be moved now")
+
+// maxPauseWait is how long after the start of a pause writes stop waiting for its end, because a disk or the controller
+// has stalled.
+const maxPauseWait = 3 * time.Second
 
 // pause is the state of a paused replica. Partition.mu guards it.
 type pause struct {
@@ -94,12 +99,46 @@ func (p *Partition) pause(log *storage.Log) *pause {
 	if p.lead != nil && !p.watermarkLagsLocked() {
 		p.continuedEpoch = p.want.epoch + 1
 	}
+	p.pausedAt = time.Now()
 	p.move, p.released = &pause{epoch: p.want.epoch}, true
 	if v := *p.view.Load(); v.err == nil {
 		v.err = ErrOpening
 		p.showLocked(&v)
 	}
 	return p.move
+}
+
+// AwaitMove waits until the pause of a move has ended, and reports whether a batch that was just rejected should be tried
+// again. Only batches without idempotence wait: the next request in flight would overtake them, and with acks=0 they would be
+// lost. The others must not delay their connection's writes to other disks. It sends n before it waits.
+func (p *Partition) AwaitMove(ctx context.Context, b record.Batch, n *Notifications) bool {
+	if len(b) < record.HeaderSize || b.ProducerID() >= 0 {
+		return false
+	}
+	p.mu.Lock()
+	deadline := p.pausedAt.Add(maxPauseWait)
+	p.mu.Unlock()
+	if !time.Now().Before(deadline) {
+		return false
+	}
+	n.Send()
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	return p.WaitOpen(ctx) == nil
+}
+
+// AppendAcrossMove is AppendLeader, but repeats an append that the pause of a move has rejected; see AwaitMove.
+func (p *Partition) AppendAcrossMove(ctx context.Context, batches []storage.Append, n *Notifications) error {
+	v := p.view.Load()
+	err := p.appendAsLeader(v, batches, n)
+	paused := v.err == ErrOpening || errors.Is(err, storage.ErrClosed) || errors.Is(err, storage.ErrFencedEpoch)
+	if !paused || !p.AwaitMove(ctx, batches[0].Batch, n) {
+		return err
+	}
+	for i := range batches {
+		batches[i].Err = nil
+	}
+	return p.AppendLeader(batches, n)
 }
 
 // reportMove returns when the partitions have the controller's decision. It fails only if ctx ends.

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -57,6 +58,32 @@ func TestAMoveKeepsTheLatestOffsetAvailable(t *testing.T) {
 			b.pause(p)(epochs)
 			_, err := p.Latest()
 			b.expectErr(err, ErrOffsetNotAvailable)
+		}
+	})
+}
+
+func TestAWriteWithoutIdempotenceWaitsForAPause(t *testing.T) {
+	inBed(t, func(t *testing.T, b *bed) {
+		b.topic("t")
+		b.settle()
+		p, done := b.partition("t"), make(chan error, 1)
+		write := func() {
+			var n Notifications
+			defer n.Send()
+			done <- p.AppendAcrossMove(t.Context(), []storage.Append{{Batch: b.batch("a")}}, &n)
+		}
+		resume := b.pause(p)
+		go write()
+		synctest.Wait()
+		resume(1)
+		b.must(<-done)
+
+		resume = b.pause(p) // this one outlasts maxPauseWait
+		write()
+		b.expectErr(<-done, ErrNotLeader)
+		resume(1)
+		if end := p.LocalLog().End(); end != 1 {
+			t.Errorf("the log ends at %d, want 1", end)
 		}
 	})
 }

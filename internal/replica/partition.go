@@ -40,6 +40,7 @@ type Partition struct {
 	log              *storage.Log
 	released         bool         // log was closed for a move, or its directory has failed; Run opens the log again
 	move             *pause       // nil unless a move has paused the replica; see move.go
+	pausedAt         time.Time    // when a move or a new leader epoch last paused this leader; see AwaitMove
 	continuedEpoch   int32        // if positive, a leader epoch that keeps this leader's high watermark; see watermarkLagsLocked
 	strandedIn       metadata.ID  // the directory that was not online when Run last looked for the log; see directories.go
 	applyingFetch    bool         // a fetch response is changing the log
@@ -270,10 +271,17 @@ func (v *view) leads(epoch int32) error {
 // rejects the append. If none has, because the partition has no leader, a second check of the view returns the
 // error.
 func (p *Partition) AppendLeader(batches []storage.Append, n *Notifications) error {
-	if p.deposed(p.view.Load()) {
+	return p.appendAsLeader(p.view.Load(), batches, n)
+}
+
+func (p *Partition) appendAsLeader(v *view, batches []storage.Append, n *Notifications) error {
+	if p.deposed(v) {
 		return ErrNotLeader
 	}
-	return p.AppendInEpoch(-1, batches, n)
+	if err := p.writable(v, AnyEpoch); err != nil {
+		return err
+	}
+	return p.append(v, AnyEpoch, batches, n)
 }
 
 // AppendInEpoch is AppendLeader for a caller that must append in the given leader epoch or not at all. Unlike
