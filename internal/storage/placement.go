@@ -18,6 +18,9 @@ const (
 	expectedLogShare = 100
 )
 
+// Directories whose room is within 1/similarRoomShare of the most are equally suitable for a new log.
+const similarRoomShare = 20
+
 // roomAge is how long placement uses a measurement, so that placing thousands of logs takes linear time.
 const roomAge = time.Second
 
@@ -28,10 +31,15 @@ const maxPreferences = 100_000
 type placement struct {
 	mu       ioMutex
 	measured time.Time
-	expected int64                // the expected size of a log
-	rooms    map[*Directory]int64 // the free space of each directory that its logs are not expected to take
+	expected int64 // the expected size of a log
+	loads    map[*Directory]*directoryLoad
 
 	preferred map[LogID][16]byte // the requested directories of future logs, without topic IDs
+}
+
+type directoryLoad struct {
+	room int64          // the free space that the logs are not expected to take
+	logs map[string]int // by topic
 }
 
 // SetCordoned sets whether new logs avoid the directory.
@@ -78,7 +86,7 @@ func (s *Directories) Prefer(topic string, partition int32, d *Directory) {
 }
 
 // Place returns the directory for a new log among those that usable accepts: the preferred one if it is healthy and not cordoned,
-// or else the one with the most room. It avoids slow and nearly full directories, but prefers them to cordoned ones, whose
+// or else the one with the most room (see spread). It avoids slow and nearly full directories, but prefers them to cordoned ones, whose
 // disks the operator may be about to remove. A blocked directory is the last choice, because creating a log there would delay
 // the partitions of all disks.
 func (s *Directories) Place(id LogID, usable func(*Directory) bool) (*Directory, error) {
@@ -93,15 +101,15 @@ func (s *Directories) Place(id LogID, usable func(*Directory) bool) (*Directory,
 		return nil, ErrNoDirectory
 	}
 	if time.Since(p.measured) >= roomAge {
-		p.measured, p.expected, p.rooms = time.Now(), expectedLogSize(dirs), map[*Directory]int64{}
+		p.measured, p.expected, p.loads = time.Now(), expectedLogSize(dirs), map[*Directory]*directoryLoad{}
 	}
 	name := LogID{Topic: id.Topic, Partition: id.Partition}
 	preferred, requested := p.preferred[name]
 	delete(p.preferred, name)
 	rank := map[*Directory]int{}
 	for _, d := range dirs {
-		if _, measured := p.rooms[d]; !measured {
-			p.rooms[d] = d.measureRoom(p.expected)
+		if p.loads[d] == nil {
+			p.loads[d] = d.measureLoad(p.expected)
 		}
 		switch {
 		case d.Blocked():
@@ -117,14 +125,26 @@ func (s *Directories) Place(id LogID, usable func(*Directory) bool) (*Directory,
 		}
 	}
 	slices.SortStableFunc(dirs, func(a, b *Directory) int {
-		return cmp.Or(cmp.Compare(rank[a], rank[b]), cmp.Compare(p.rooms[b], p.rooms[a]))
+		return cmp.Or(cmp.Compare(rank[a], rank[b]), cmp.Compare(p.loads[b].room, p.loads[a].room))
 	})
+	p.spread(id.Topic, dirs, rank)
 	for len(dirs) > 1 && dirs[0].Frozen() {
 		dirs = dirs[1:]
 	}
 	best := dirs[0]
-	p.rooms[best] -= p.expected
+	p.loads[best].room -= p.expected
+	p.loads[best].logs[id.Topic]++
 	return best, nil
+}
+
+// spread reorders the leading directories that have the same rank and similar room by their logs of a topic. Otherwise a large
+// disk with slightly more room would get all partitions of the topic, and limit its throughput.
+func (p *placement) spread(topic string, sorted []*Directory, rank map[*Directory]int) {
+	most, n := p.loads[sorted[0]].room, 1
+	for n < len(sorted) && rank[sorted[n]] == rank[sorted[0]] && most-p.loads[sorted[n]].room <= most/similarRoomShare {
+		n++
+	}
+	slices.SortStableFunc(sorted[:n], func(a, b *Directory) int { return cmp.Compare(p.loads[a].logs[topic], p.loads[b].logs[topic]) })
 }
 
 func expectedLogSize(dirs []*Directory) int64 {
@@ -137,12 +157,14 @@ func expectedLogSize(dirs []*Directory) int64 {
 	return int64(size)
 }
 
-func (d *Directory) measureRoom(expected int64) (room int64) {
+func (d *Directory) measureLoad(expected int64) *directoryLoad {
+	load := &directoryLoad{logs: map[string]int{}}
 	if total, free, err := d.Usage(); err == nil && total > 0 {
-		room = int64(min(free, math.MaxInt64))
+		load.room = int64(min(free, math.MaxInt64))
 	}
 	for _, l := range d.Logs() {
-		room -= max(expected-l.Size(), 0)
+		load.room -= max(expected-l.Size(), 0)
+		load.logs[l.id.Topic]++
 	}
-	return room
+	return load
 }

@@ -1,7 +1,9 @@
 package storage
 
 import (
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
@@ -23,5 +25,26 @@ func TestASmallDiskDoesNotAttractLogs(t *testing.T) {
 	}
 	if small > 0 {
 		t.Errorf("the disk with less room got %d of 2000 logs", small)
+	}
+}
+
+func TestATopicSpreadsOverDisksWithSimilarRoom(t *testing.T) {
+	set := NewDirectories(4, nil)
+	for _, capacity := range []uint64{4000 << 30, 3000 << 30, 4040 << 30, 3950 << 30} {
+		mem := vfstest.NewMem()
+		mem.SetCapacity(capacity, 0)
+		set.Add(memDirectory(t, mem, func(o *DirectoryOptions) { o.Set = set }))
+	}
+	for topic, want := range map[string][4]int{"wide": {8, 0, 8, 8}, "narrow": {0, 0, 1, 0}} {
+		var got [4]int
+		for i := range want[0] + want[2] + want[3] {
+			d, err := set.Place(LogID{Topic: topic, Partition: int32(i)}, func(*Directory) bool { return true })
+			noError(t, err)
+			got[slices.Index(set.All(), d)]++
+			set.placement.measured = time.Now().Add(time.Hour) // the logs are not created, so a measurement would miss them
+		}
+		if got != want {
+			t.Errorf("the disks got %v partitions of topic %s, want %v", got, topic, want)
+		}
 	}
 }
