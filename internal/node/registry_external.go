@@ -18,5 +18,5 @@ func (l leaderReads) LogEnd(ctx context.Context, t *metadata.Topic, p *metadata.
 
 // Read implements external.Source.
 func (l leaderReads) Read(ctx context.Context, t *metadata.Topic, p *metadata.Partition, from int64) ([]record.Batch, int64, error) {
-	return l.node.repairer.ReadReplica(ctx, p.Leader, storage.LogID{Topic: t.Name, Partition: p.Index, TopicID: t.ID}, from)
+	return l.node.repairer.ReadLeader(ctx, p.Leader, storage.LogID{Topic: t.Name, Partition: p.Index, TopicID: t.ID}, from)
 }

@@ -72,8 +72,8 @@ func (r *replay) outlivesRecords(ctx context.Context, source Source, t *metadata
 	return false
 }
 
-// missesRecords reports whether a range that was skipped has become readable. A corrupt range looks like a removed one until
-// the leader has repaired it.
+// missesRecords reports whether a range that was skipped has become readable. A leader of version 0.4.0 reports a corrupt
+// range like a removed one.
 func (r *replay) missesRecords(ctx context.Context, source Source, t *metadata.Topic) bool {
 	return slices.ContainsFunc(r.gaps, func(gap position) bool {
 		p := t.Partitions[gap.partition]

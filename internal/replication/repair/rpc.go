@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/patch"
 	repairv1 "github.com/chronik-stream/chronik/proto/repair/v1"
@@ -36,14 +37,13 @@ type server struct {
 
 // Read implements repairv1.RepairServer.
 func (s server) Read(q *repairv1.ReadRequest, out grpc.ServerStreamingServer[repairv1.ReadResponse]) error {
-	id := storage.LogID{Topic: q.GetTopic(), Partition: q.GetPartition()}
-	if copy(id.TopicID[:], q.GetTopicId()) != len(id.TopicID) || q.GetFrom() < 0 || q.GetFrom() >= q.GetTo() {
+	if len(q.GetTopicId()) != len(metadata.ID{}) || q.GetFrom() < 0 || q.GetFrom() >= q.GetTo() {
 		return status.Error(codes.InvalidArgument, "invalid topic ID or offset range")
 	}
 	if !s.repairer.running.Load() {
 		return status.Error(codes.Unavailable, "the node is recovering its logs")
 	}
-	c, err := s.repairer.opts.Replicas.Directories().ReadCopy(id, q.GetFrom(), q.GetTo())
+	c, err := s.repairer.readLocal(out.Context(), q)
 	if err != nil {
 		return status.Error(codes.Unavailable, err.Error())
 	}
@@ -68,7 +68,7 @@ func (r *Repairer) source(node int32, id storage.LogID) patch.Source {
 		if failed != nil {
 			return c, failed
 		}
-		c, err := r.read(ctx, node, &repairv1.ReadRequest{Topic: id.Topic, TopicId: id.TopicID[:], Partition: id.Partition, From: from, To: to})
+		c, err := r.read(ctx, node, request(id, from, to))
 		r.received.Add(float64(len(c.Batches)))
 		if r.tooOld(node, err) {
 			failed = fmt.Errorf("%w: node %d runs an older version", patch.ErrIncompatible, node)
@@ -88,6 +88,10 @@ func (r *Repairer) tooOld(node int32, err error) bool {
 
 func unknownService(err error) bool {
 	return strings.HasSuffix(status.Convert(err).Message(), repairv1.Repair_ServiceDesc.ServiceName+" is not available yet")
+}
+
+func request(id storage.LogID, from, to int64) *repairv1.ReadRequest {
+	return &repairv1.ReadRequest{Topic: id.Topic, TopicId: id.TopicID[:], Partition: id.Partition, From: from, To: to}
 }
 
 func (r *Repairer) read(ctx context.Context, node int32, q *repairv1.ReadRequest) (c patch.Copy, err error) {

@@ -33,7 +33,10 @@ type ReadRequest struct {
 	Partition int32                  `protobuf:"varint,3,opt,name=partition,proto3" json:"partition,omitempty"`
 	From      int64                  `protobuf:"varint,4,opt,name=from,proto3" json:"from,omitempty"`
 	// Exclusive.
-	To            int64 `protobuf:"varint,5,opt,name=to,proto3" json:"to,omitempty"`
+	To int64 `protobuf:"varint,5,opt,name=to,proto3" json:"to,omitempty"`
+	// Read the partition that the node leads, including its tiered records. Only deleted records are `missing`; unreadable
+	// ones fail the call. Version 0.4.0 ignores this field.
+	AsLeader      bool `protobuf:"varint,6,opt,name=as_leader,json=asLeader,proto3" json:"as_leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -101,6 +104,13 @@ func (x *ReadRequest) GetTo() int64 {
 		return x.To
 	}
 	return 0
+}
+
+func (x *ReadRequest) GetAsLeader() bool {
+	if x != nil {
+		return x.AsLeader
+	}
+	return false
 }
 
 type ReadResponse struct {
@@ -203,13 +213,14 @@ var File_chronik_repair_v1_repair_proto protoreflect.FileDescriptor
 
 const file_chronik_repair_v1_repair_proto_rawDesc = "" +
 	"\n" +
-	"\x1echronik/repair/v1/repair.proto\x12\x11chronik.repair.v1\"\x80\x01\n" +
+	"\x1echronik/repair/v1/repair.proto\x12\x11chronik.repair.v1\"\x9d\x01\n" +
 	"\vReadRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x03 \x01(\x05R\tpartition\x12\x12\n" +
 	"\x04from\x18\x04 \x01(\x03R\x04from\x12\x0e\n" +
-	"\x02to\x18\x05 \x01(\x03R\x02to\"\xe4\x01\n" +
+	"\x02to\x18\x05 \x01(\x03R\x02to\x12\x1b\n" +
+	"\tas_leader\x18\x06 \x01(\bR\basLeader\"\xe4\x01\n" +
 	"\fReadResponse\x12\x12\n" +
 	"\x04next\x18\x01 \x01(\x03R\x04next\x12\x18\n" +
 	"\amissing\x18\x02 \x01(\bR\amissing\x12\x18\n" +

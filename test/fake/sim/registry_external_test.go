@@ -5,10 +5,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
 
@@ -123,5 +125,46 @@ func TestASubjectDoesNotWaitForRemovedSchemas(t *testing.T) {
 			return err
 		})
 		r.want(n, registerFixed("a", "1"), `"id":200001,`)
+	})
+}
+
+// watchJobs restarts a node with a registry whose external topic is jobs.
+func (q *coldTopic) watchJobs(n *testcluster.Node) registryNodes {
+	n.Stop()
+	n.Properties = map[string]string{"registry.listeners": testcluster.RegistryListener, "registry.external.topic": jobs}
+	n.Start()
+	awaitAll(q.t, q.c, "the restart")
+	return registryNodes{q.c, q.t}
+}
+
+// writeExternalSchema writes the ID 100001, and enough further records to close its segment.
+func (q *coldTopic) writeExternalSchema() {
+	first := kgo.KeyStringRecord(`{"keytype":"SCHEMA","subject":"a","version":1}`, `{"id":100001,"schema":"\"int\""}`)
+	first.Topic = jobs
+	q.must(q.k.ProduceSync(q.ctx, first).FirstErr())
+	for range 4 {
+		q.write(`{"keytype":"NOOP"}`, time.Now())
+	}
+}
+
+func TestTheRegistryAvoidsTheIDsInTieredStorage(t *testing.T) {
+	withTieredCluster(t, 1, func(q *coldTopic) {
+		q.create(jobs, []int32{1}, "remote.storage.enable=true", "segment.bytes=1048576", "local.retention.bytes=1")
+		q.writeExternalSchema()
+		q.await("4", func() (any, error) { return q.list(-4).Offset, nil })
+		n := q.c.Node(1)
+		r := q.watchJobs(n)
+		r.want(n, registerFixed("b", "1"), `"id":200001,`)
+		r.want(n, registerFixed("a", "2"), "schema copy --from-topic")
+	})
+}
+
+func TestTheRegistryAssignsNoIDWhileItsExternalTopicIsCorrupt(t *testing.T) {
+	withTieredCluster(t, 1, func(q *coldTopic) {
+		q.create(jobs, []int32{1}, "segment.bytes=1048576")
+		q.writeExternalSchema()
+		q.flip(testcluster.DataDir+"/jobs-0/00000000000000000000.log", 80, 1)
+		n := q.c.Node(1)
+		q.watchJobs(n).want(n, registerFixed("b", "1"), "cannot read the schema IDs")
 	})
 }
