@@ -80,6 +80,8 @@ func (c *Cluster) learnAddress(h *clusterv1.Hello) {
 	case own != "" && h.GetClusterId() != "" && h.GetClusterId() != own:
 		c.warnings.Warn(c.log, fmt.Sprint("cluster of ", h.GetNodeId()), "received request from a node of another cluster", "node", c.opts.NodeID, "peer", h.GetNodeId(),
 			"peer_cluster_id", h.GetClusterId(), "cluster_id", own)
+	case known && want != e.Directory && h.GetClusterId() != "" && !c.registered():
+		// This node may not have replayed the replacement of that member's disk yet.
 	case known && want != e.Directory:
 		c.warnings.Warn(c.log, fmt.Sprint("directory of ", h.GetNodeId()), "peer uses an unexpected data directory", "node", c.opts.NodeID, "peer", h.GetNodeId(),
 			"peer_directory", rpc.FormatUUID(e.Directory), "expected_directory", rpc.FormatUUID(want),
@@ -91,6 +93,12 @@ func (c *Cluster) learnAddress(h *clusterv1.Hello) {
 		c.peers.NoteHandshake(h.GetNodeId(), e)
 		c.compareAuthorizer(h)
 	}
+}
+
+// registered reports whether this node's metadata has the registration of its current process.
+func (c *Cluster) registered() bool {
+	own := c.Image().Broker(c.opts.NodeID)
+	return own != nil && own.Incarnation == c.opts.Incarnation
 }
 
 // introduceEvery is how often a member repeats its handshake with a node that has not responded yet, or with

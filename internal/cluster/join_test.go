@@ -669,3 +669,21 @@ func TestAWaitingNodeLogsTheResponseOfEachAddress(t *testing.T) {
 		}
 	})
 }
+
+func TestOutdatedMetadataCausesNoWarningAboutAReplacedDisk(t *testing.T) {
+	bubble(t, []int32{1, 2, 3, 4, 5}, func(t *testing.T, w *world) {
+		const warning = "unexpected data directory"
+		w.startAll()
+		w.awaitReady(3 * time.Second)
+		w.nodes[4].crash()
+		w.nodes[5].crash()
+		w.replace(4).start()
+		w.within(time.Minute, "the replacement is ready", w.nodes[4].c.Ready)
+		before := w.log.count(warning)
+		w.nodes[5].start()
+		w.awaitReady(time.Minute)
+		if w.log.count(warning) != before {
+			t.Error("the returning node warns about a healthy peer")
+		}
+	})
+}
