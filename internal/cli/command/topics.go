@@ -28,11 +28,16 @@ func (c *Client) FindTopics(ctx context.Context, names []string) (kadm.TopicDeta
 
 // WithoutAddingReplicas prepares topics for the display of their replication factors.
 func (c *Client) WithoutAddingReplicas(ctx context.Context, topics kadm.TopicDetails) kadm.TopicDetails {
-	topics, err := client.WithoutAddingReplicas(ctx, c.Kafka, topics)
+	return c.ReassignmentsOf(ctx, topics).WithoutAdding(topics)
+}
+
+// ReassignmentsOf is client.ReassignmentsOf, but prints its error as a note.
+func (c *Client) ReassignmentsOf(ctx context.Context, topics kadm.TopicDetails) client.Reassignments {
+	moves, err := client.ReassignmentsOf(ctx, c.Kafka, topics)
 	if err != nil && !client.Unserved(err) {
 		c.Notef("cannot list the reassignments, so replication factors may include replicas that are being added: %s", c.KafkaErrorText(err, ""))
 	}
-	return topics
+	return moves
 }
 
 // WarnOfHiddenTopics keeps an action on all topics from skipping some silently.

@@ -23,7 +23,7 @@ func (t *topics) describeTopics(ctx context.Context, names []string) error {
 	if err != nil {
 		return err
 	}
-	settled := t.WithoutAddingReplicas(ctx, firstPartitions(described))
+	moves := t.ReassignmentsOf(ctx, replicasOf(described))
 	for _, name := range names {
 		topic := described[name]
 		config, err := configs.On(name, func(c *kadm.ResourceConfig) error { return c.Err })
@@ -33,30 +33,38 @@ func (t *topics) describeTopics(ctx context.Context, names []string) error {
 		if len(topic.Partitions) == 0 {
 			continue // deleted meanwhile
 		}
+		factor := len(client.Without(topic.Partitions[0].Replicas, moves[name][0].AddingReplicas))
 		fmt.Fprintf(t.Out, "Topic: %s\tTopicId: %s\tPartitionCount: %d\tReplicationFactor: %d\tConfigs: %s\n",
-			name, metadata.FormatID(topic.TopicID), len(topic.Partitions), len(settled[name].Partitions[0].Replicas), overrides(config))
+			name, metadata.FormatID(topic.TopicID), len(topic.Partitions), factor, overrides(config))
 		for _, p := range topic.Partitions {
-			leader := "none"
-			if p.LeaderID >= 0 {
-				leader = strconv.Itoa(int(p.LeaderID))
-			}
-			fmt.Fprintf(t.Out, "\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s\tElr: %s\tLastKnownElr: %s\n",
-				name, p.Partition, leader, ids(p.Replicas), ids(p.ISR), ids(p.EligibleLeaderReplicas), ids(p.LastKnownELR))
+			fmt.Fprintln(t.Out, partitionLine(name, p, moves))
 		}
 	}
 	return nil
 }
 
-// firstPartitions returns the partitions that determine the replication factors of topics.
-func firstPartitions(described map[string]kmsg.DescribeTopicPartitionsResponseTopic) kadm.TopicDetails {
-	first := kadm.TopicDetails{}
-	for name, topic := range described {
-		if len(topic.Partitions) > 0 {
-			p := topic.Partitions[0]
-			first[name] = kadm.TopicDetail{Partitions: kadm.PartitionDetails{0: {Replicas: p.Replicas, ISR: p.ISR}}}
-		}
+func partitionLine(topic string, p kmsg.DescribeTopicPartitionsResponseTopicPartition, moves client.Reassignments) string {
+	leader := "none"
+	if p.LeaderID >= 0 {
+		leader = strconv.Itoa(int(p.LeaderID))
 	}
-	return first
+	line := fmt.Sprintf("\tTopic: %s\tPartition: %d\tLeader: %s\tReplicas: %s\tIsr: %s", topic, p.Partition, leader, ids(p.Replicas), ids(p.ISR))
+	if move, found := moves[topic][p.Partition]; found {
+		line += fmt.Sprintf("\tAdding Replicas: %s\tRemoving Replicas: %s", ids(move.AddingReplicas), ids(move.RemovingReplicas))
+	}
+	return line + fmt.Sprintf("\tElr: %s\tLastKnownElr: %s", ids(p.EligibleLeaderReplicas), ids(p.LastKnownELR))
+}
+
+func replicasOf(described map[string]kmsg.DescribeTopicPartitionsResponseTopic) kadm.TopicDetails {
+	details := kadm.TopicDetails{}
+	for name, topic := range described {
+		partitions := kadm.PartitionDetails{}
+		for _, p := range topic.Partitions {
+			partitions[p.Partition] = kadm.PartitionDetail{Replicas: p.Replicas, ISR: p.ISR}
+		}
+		details[name] = kadm.TopicDetail{Partitions: partitions}
+	}
+	return details
 }
 
 // partitionsOf returns the topics by name, each with the partitions of all pages of the response.
