@@ -69,9 +69,14 @@ func (c *Connector) AcceptsAnonymous(ctx context.Context, identity *properties.S
 
 func (c *Connector) client(identity *properties.Security) *Client {
 	client := &Client{Globals: c.flags.Globals, Timeout: c.flags.Timeout, cmd: c.flags.cmd, security: identity, reachable: c.seeds}
-	client.stores = new(*c.settings)
-	// Unlike the default, this rejects pipes, which can be read only once.
-	client.stores.ReadFile = func(name string) ([]byte, error) { return vfs.ReadNamed(vfs.OS{}, name, certs.MaxStore) }
+	client.stores = rereadable(c.settings)
 	client.observer.stop = func() {} // one user's rejected credentials do not end the command
 	return client
+}
+
+// rereadable returns a copy of the properties that rejects stores in pipes, which can be read only once.
+func rereadable(p *properties.Properties) *properties.Properties {
+	p = new(*p)
+	p.ReadFile = func(name string) ([]byte, error) { return vfs.ReadNamed(vfs.OS{}, name, certs.MaxStore) }
+	return p
 }

@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -98,12 +99,24 @@ func (c *Client) registry(address RegistryAddress, p *properties.Properties, cre
 		access.Timeout = c.Timeout
 		if err == nil && u.Scheme == "https" {
 			access.TLS, err = p.RegistryTLS(u.Hostname())
+			access.RenewTLS = renewRegistryTLS(p, u.Hostname(), access.TLS.Clone())
 		}
 		if err != nil {
 			return access, WithCode(ExitUsage, err)
 		}
 		return access, nil
 	})
+}
+
+// renewRegistryTLS lets the console and other long commands follow renewed certificates. The initial stores apply if the
+// files are pipes, have been removed, or are being written.
+func renewRegistryTLS(p *properties.Properties, host string, initial *tls.Config) func() *tls.Config {
+	return func() *tls.Config {
+		if renewed, err := rereadable(p).RegistryTLS(host); err == nil {
+			return renewed
+		}
+		return initial
+	}
 }
 
 // ExplainRegistry adds a remedy and an exit code to an error of a registry client.
