@@ -13,10 +13,14 @@ type Position struct {
 // releases report the same text.
 const BelowMinISR = "the partition has fewer in-sync replicas than min.insync.replicas"
 
+// Stalled is the error of a partition whose fetches succeed, but return no records below the source's high watermark.
+const Stalled = "the source returns no records, although its log ends later; if the topic is tiered there, check the object store " +
+	"and raise remote.fetch.max.wait.ms; if compaction has removed its last records, write one record to the partition there"
+
 // Verified reports whether a partition's leader has found its log to be a prefix of the source's. Otherwise the
 // source's offsets may refer to other records. s may be nil.
 func Verified(s *mirrorv1.PartitionStatus) bool {
-	return s.GetFetchedMs() != 0 && (s.GetError() == "" || s.GetError() == BelowMinISR)
+	return s.GetError() == Stalled || s.GetFetchedMs() != 0 && (s.GetError() == "" || s.GetError() == BelowMinISR)
 }
 
 // Cap limits a position to the records that are committed here. After a failover, new records take the offsets above

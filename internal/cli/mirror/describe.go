@@ -77,7 +77,9 @@ func (c *connection) describe() *cobra.Command {
 // copiesOffsets reports whether the mirror stores the source's group offsets in all partitions of a topic.
 func copiesOffsets(t mirrors.Topic) bool {
 	return !slices.Contains([]string{mirrors.Paused, mirrors.Stopped, mirrors.Truncating}, t.State) &&
-		!slices.ContainsFunc(t.Partitions, func(p mirrors.Partition) bool { return p.Error != "" && (p.Error != mirror.BelowMinISR || !p.Fetched) })
+		!slices.ContainsFunc(t.Partitions, func(p mirrors.Partition) bool {
+			return p.Error != "" && p.Error != mirror.Stalled && (p.Error != mirror.BelowMinISR || !p.Fetched)
+		})
 }
 
 // metadataLine shows the age of the copied metadata. A pass also succeeds if it holds the offsets back, or has nothing

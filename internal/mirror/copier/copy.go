@@ -44,6 +44,7 @@ func (w *worker) fetch(connects uint64) error {
 	return w.send(req, func(resp *fetchResponse) (err error) {
 		// The size also rises if only one partition has records, and they fill more than half of its share.
 		w.size = min(max(2*shares*resp.bytes, w.size/2, smallestFetch), largestFetch)
+		stalled := findStalled(asked, resp)
 		if resp.named && resp.bytes > 0 { // the topic may have been recreated, with the same leader epoch
 			if asked, err = w.identify(asked); err != nil {
 				return err
@@ -56,13 +57,13 @@ func (w *worker) fetch(connects uint64) error {
 		if w.client.Connects(w.broker) != connects {
 			return nil // the next pass compares the logs
 		}
-		return w.takeAll(asked, resp, sent)
+		return w.takeAll(asked, stalled, resp, sent)
 	})
 }
 
-func (w *worker) takeAll(asked []*partition, resp *fetchResponse, sent int64) error {
+func (w *worker) takeAll(asked []*partition, stalled *partition, resp *fetchResponse, sent int64) error {
 	var outOfRange []*partition
-	served := map[*partition]bool{}
+	yields := map[*partition]bool{}
 	gaps := newGapCheck(&w.peer, resp)
 	w.keep(asked, func(p *partition) error {
 		switch r := resp.partitions[p.atSource()]; {
@@ -70,17 +71,23 @@ func (w *worker) takeAll(asked []*partition, resp *fetchResponse, sent int64) er
 			return errOmitted
 		case r.ErrorCode == kerr.OffsetOutOfRange.Code:
 			outOfRange = append(outOfRange, p)
+		case r.ErrorCode == kerr.UnknownServerError.Code: // as after a failed remote read in Kafka
+			return fmt.Errorf("the source cannot read offset %d; check its brokers' logs and its object store: %w", p.copy.End(), kerr.UnknownServerError)
 		case r.ErrorCode != 0:
 			return kerr.ErrorForCode(r.ErrorCode)
 		case p.active():
-			served[p] = len(r.RecordBatches) > 0
-			return p.take(r, r == resp.first, sent, gaps)
+			yields[p] = len(r.RecordBatches) > 0 || stalled != nil && p.reportsStall() // stalled partitions share one turn
+			err := p.take(r, r == resp.first, sent, gaps)
+			if err == nil && p == stalled {
+				return errStalled
+			}
+			return err
 		}
 		return nil
 	})
 	// The source fills a response in the order of the request, and only its first batch may exceed the limits.
-	last := slices.DeleteFunc(slices.Clone(w.partitions), func(p *partition) bool { return !served[p] })
-	w.partitions = append(slices.DeleteFunc(w.partitions, func(p *partition) bool { return served[p] }), last...)
+	last := slices.DeleteFunc(slices.Clone(w.partitions), func(p *partition) bool { return !yields[p] })
+	w.partitions = append(slices.DeleteFunc(w.partitions, func(p *partition) bool { return yields[p] }), last...)
 	return w.relocate(outOfRange)
 }
 
@@ -130,7 +137,9 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 	if p.progress.Unaudited > 0 {
 		chans.Signal(p.m.auditWake)
 	}
-	p.fetched, p.trouble = sent, trouble{}
+	if p.stalledSince.IsZero() {
+		p.fetched, p.trouble = sent, trouble{}
+	}
 	return nil
 }
 

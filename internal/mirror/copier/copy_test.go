@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/record"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -76,6 +77,11 @@ func TestABadResponseIsRepeatedAndDelaysNoOtherPartition(t *testing.T) {
 		}, "corrupt"},
 		{"an omitted partition", func(r *result) { r.Partition = 9 }, "omits the partition"},
 		{"another leader", func(r *result) { r.ErrorCode = kerr.NotLeaderForPartition.Code }, "NOT_LEADER"},
+		{"a failed remote read", func(r *result) {
+			if len(r.RecordBatches) > 0 && record.Batch(r.RecordBatches).BaseOffset() == 6 {
+				r.ErrorCode, r.RecordBatches = kerr.UnknownServerError.Code, nil
+			}
+		}, "cannot read offset 6"},
 		{"no permission", func(r *result) { r.ErrorCode = kerr.TopicAuthorizationFailed.Code }, "grant the mirror's user READ"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -99,6 +105,40 @@ func TestABadResponseIsRepeatedAndDelaysNoOtherPartition(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAStalledPartitionIsReportedAndGivesWay(t *testing.T) {
+	mirroring(t, func(t *testing.T, b *broker) {
+		b.source.change(func(s *sourceState) {
+			s.stalls = 6
+			s.produce(0, 1)
+		})
+		pass(5 * time.Second)
+		if got := b.status(0).GetError(); got != "" {
+			t.Fatalf("a download is reported as %q", got)
+		}
+		fetched := b.status(0).GetFetchedMs()
+		pass(10 * time.Second)
+		for range 60 { // the error also lasts while other partitions fill the responses
+			b.wantError("remote.fetch.max.wait.ms")
+			b.source.produceLarge(1, 1, smallestFetch)
+			pass(250 * time.Millisecond)
+		}
+		pass(time.Second)
+		b.wantComplete(1)
+		b.wantNotStopped()
+		b.wantLogged("cannot mirror partitions", 1)
+		if b.status(0).GetFetchedMs() != fetched {
+			t.Fatal("an empty response counts as a successful fetch, so the cluster stays healthy")
+		}
+		if !mirror.Verified(b.status(0)) {
+			t.Fatal("the group offsets in the copied records are no longer stored")
+		}
+
+		b.source.change(func(s *sourceState) { s.stalls = 0 })
+		pass(longestRetry)
+		b.wantComplete(0)
+	})
 }
 
 func TestAThrottledFetchIsNoError(t *testing.T) {

@@ -58,6 +58,8 @@ type partition struct {
 	window      window
 	// compactionChecked is an end of the source's log, after which the source compacted at least as much as the copy.
 	compactionChecked int64
+	// stalledSince is zero unless the source fails to return the next records. See findStalled.
+	stalledSince time.Time
 
 	rewound bool // no group has an offset beyond the point of the truncation; the reporter's alone
 

@@ -45,6 +45,9 @@ type sourceState struct {
 	admits int
 	// redirects makes the leader name a follower whenever the version of a fetch allows that.
 	redirects bool
+	// stalls makes the reads of partition 0 from this offset on time out, like those of a slow object store, unless it is 0.
+	// They still use up the response.
+	stalls int64
 	// brokers is 1 or 2. If hung is set, broker 1 accepts connections and responds to nothing.
 	brokers, leader int32
 	hung            bool
@@ -304,7 +307,7 @@ func (s *sourceState) fetch(req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, r
 		resp.ThrottleMillis = 100
 		return resp, true
 	}
-	asked := req.Topics[0]
+	asked, stalled := req.Topics[0], false
 	topic, total := kmsg.FetchResponseTopic{Topic: asked.Topic, TopicID: asked.TopicID}, 0
 	for _, p := range asked.Partitions {
 		log, r := s.logs[p.Partition], kmsg.NewFetchResponseTopicPartition()
@@ -317,6 +320,9 @@ func (s *sourceState) fetch(req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, r
 			r.ErrorCode = kerr.OffsetOutOfRange.Code
 		case s.redirects && req.Version >= 11:
 			r.PreferredReadReplica, ready = 2, true
+		case stalled:
+		case p.Partition == 0 && s.stalls > 0 && p.FetchOffset >= s.stalls:
+			stalled = true
 		default:
 			r.RecordBatches = log.read(p.FetchOffset, min(int(p.PartitionMaxBytes), int(req.MaxBytes)-total), total == 0)
 		}

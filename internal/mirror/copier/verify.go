@@ -20,7 +20,7 @@ const comparisonTurn = 500 * time.Millisecond
 var (
 	errMoved    = errors.New("the source has elected another leader")
 	errWithheld = errors.New("the source does not return the last copied batch for a comparison; " +
-		"if this persists, start its replicas, or check its object store")
+		"if this persists, start its replicas, or check its object store and remote.fetch.max.wait.ms")
 )
 
 // comparison gathers the evidence for one partition that has records.
