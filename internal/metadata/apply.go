@@ -111,7 +111,7 @@ func (d *Draft) apply(r *Record) {
 	case *metadatav1.Record_RestoreOrigin:
 		d.img.restoreOrigin, d.delta.Cluster = k.RestoreOrigin, true
 	case *metadatav1.Record_Topic:
-		d.createTopic(toID(k.Topic.GetId()), k.Topic.GetName())
+		d.createTopic(toID(k.Topic.GetId()), k.Topic.GetName(), k.Topic.GetImportEpochs())
 	case *metadatav1.Record_TopicRemoved:
 		d.retireTopic(toID(k.TopicRemoved.GetId()))
 	case *metadatav1.Record_RetiredTopic:

@@ -9,7 +9,7 @@ import (
 
 // createTopic adds a topic without partitions. It removes an existing topic with the same id or name, so that both
 // stay unique.
-func (d *Draft) createTopic(id ID, name string) {
+func (d *Draft) createTopic(id ID, name string, importEpochs []int32) {
 	if invariant.Enabled && !d.restoring {
 		invariant.Check(d.img.TopicByID(id) == nil && d.img.TopicByName(name) == nil, "one-topic-for-a-name", "topic %q is created twice", name)
 	}
@@ -18,7 +18,7 @@ func (d *Draft) createTopic(id ID, name string) {
 		d.removeTopic(old.ID)
 	}
 	s := d.ownShard(topicShardOf(id))
-	t := &Topic{ID: id, Name: name}
+	t := &Topic{ID: id, Name: name, ImportEpochs: importEpochs}
 	s.topics[id] = t
 	d.cloned.shards[topicShardOf(id)].topics[id] = struct{}{}
 	d.rehash(s, t)

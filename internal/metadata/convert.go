@@ -110,8 +110,8 @@ func BrokerRecord(b *Broker) *Record {
 }
 
 // TopicRecord is the record of a new topic; those of its partitions follow.
-func TopicRecord(id ID, name string) *Record {
-	return &Record{Kind: &metadatav1.Record_Topic{Topic: &metadatav1.Topic{Id: id[:], Name: name}}}
+func TopicRecord(id ID, name string, importEpochs ...int32) *Record {
+	return &Record{Kind: &metadatav1.Record_Topic{Topic: &metadatav1.Topic{Id: id[:], Name: name, ImportEpochs: importEpochs}}}
 }
 
 func partitionOf(r *metadatav1.Partition) *Partition {

@@ -115,6 +115,7 @@ func hashTopic(t *Topic) uint64 {
 	c.id(1, t.ID)
 	c.str(2, t.Name)
 	c.configs(3, t.Configs)
+	c.nodes(4, t.ImportEpochs)
 	c.restore(73, t.Restore)
 	c.message(92, t.Mirror)
 	return c.sum()

@@ -42,7 +42,7 @@ const MembershipVersion = "chronik.membership.version"
 // Level 2 adds version 2 of meta.properties, which Apache Kafka rejects.
 const StorageVersion = "chronik.storage.version"
 
-// LevelDirectories is the level of StorageVersion that adds nodes with several data directories.
+// LevelDirectories is the level of StorageVersion that adds nodes with several data directories, and Topic.ImportEpochs.
 const LevelDirectories int32 = 3
 
 // The levels of metadata.version. A new record or field needs a new level, and is written only when the cluster has reached that level.

@@ -86,7 +86,7 @@ func (i *Image) clusterRecords(yield func(*Record) bool) bool {
 
 func (i *Image) topicRecords(yield func(*Record) bool) bool {
 	for t := range i.Topics() {
-		if !yield(TopicRecord(t.ID, t.Name)) || t.Restore != nil && !yield(RestoreRecord(t.ID, *t.Restore)) {
+		if !yield(TopicRecord(t.ID, t.Name, t.ImportEpochs...)) || t.Restore != nil && !yield(RestoreRecord(t.ID, *t.Restore)) {
 			return false
 		}
 	}

@@ -166,6 +166,9 @@ type Topic struct {
 	Restore *Restore
 	// Mirror is nil unless the topic is or was mirrored from another cluster.
 	Mirror *clusterv1.MirrorTopic
+	// ImportEpochs has the first leader epoch after an import, for each partition that existed in Kafka. Imports before
+	// LevelDirectories have none.
+	ImportEpochs []int32
 
 	hash uint64
 }

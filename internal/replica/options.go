@@ -41,6 +41,9 @@ func (m *Manager) logOptions(name string, w *want) storage.LogOptions {
 		o.RetainUntil = img.PausedUntil(topic, m.opts.RestorePause())
 		o.PurgeAfter = o.RetainUntil // the restored groups may not have read the tombstones yet
 	}
+	if topic != nil && int(w.state.Index) < len(topic.ImportEpochs) {
+		o.ImportEpoch = topic.ImportEpochs[w.state.Index]
+	}
 	if w.state.ReadOnly() { // a mirror's log start offset follows its source's, so retention must delete nothing
 		o.RetainUntil = math.MaxInt64
 	}

@@ -126,7 +126,7 @@ func (l *Log) sealForCleaning(now int64) (sealed bool) {
 // HoldImported protects the segment. The first dirty segment determines whether the plan is late.
 func (p *cleaningPlan) takeDirty(s *logSegment, first bool) bool {
 	o := &p.options
-	if o.HoldImported && s.imported() && p.now < s.log.dir.imports.heldUntil {
+	if o.HoldImported && s.base < s.log.KafkaEnd() && p.now < s.log.dir.imports.heldUntil {
 		return false
 	}
 	if o.MinCompactionLagMillis > 0 && s.newest(p.now, p.now-o.MinCompactionLagMillis) > p.now-o.MinCompactionLagMillis {

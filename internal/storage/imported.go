@@ -42,9 +42,7 @@ func (m *imports) load() (err error) {
 	if m.linked, err = vfs.Exists(d.fs, filepath.Join(d.path, datadir.OriginalName)); err != nil {
 		return err
 	}
-	if m.linked {
-		m.heldUntil = d.clock.NowMillis() + time.Hour.Milliseconds()
-	}
+	m.heldUntil = d.clock.NowMillis() + time.Hour.Milliseconds()
 	if err := m.ends.load("all existing segments count as imported from Kafka"); err != nil {
 		return err
 	}
@@ -60,12 +58,24 @@ func (m *imports) load() (err error) {
 // import is recorded for the log. It does not change when the imported records are deleted or truncated.
 func (l *Log) ImportedEnd() int64 { return l.importedEnd.Load() }
 
-// ImportedTransaction returns a producer's open transaction if it starts below ImportedEnd, and otherwise nil.
+// KafkaEnd returns the offset below which Kafka has accepted the records. Unlike ImportedEnd, it covers the records that
+// this replica has copied since the import, and follows truncations. It equals ImportedEnd if the log has no epoch below
+// LogOptions.ImportEpoch.
+func (l *Log) KafkaEnd() int64 {
+	first := l.options.Load().ImportEpoch
+	if epochs := *l.epochs.Load(); first == 0 || len(epochs) == 0 || epochs[0].Epoch >= first {
+		return l.ImportedEnd()
+	}
+	_, end := l.EpochEnd(first - 1)
+	return end
+}
+
+// ImportedTransaction returns a producer's open transaction if it starts below KafkaEnd, and otherwise nil.
 // It also returns the offset of the producer's last marker, or -1 if that is unknown.
 func (l *Log) ImportedTransaction(producerID int64) (open *producers.Unmarked, marker int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.producers.UnmarkedBelow(producerID, l.ImportedEnd())
+	return l.mu.producers.UnmarkedBelow(producerID, l.KafkaEnd())
 }
 
 // ImportedSize returns the bytes of the segments that start below ImportedEnd.

@@ -53,3 +53,17 @@ func TestMarkedSinceAllowsForACompactedMarker(t *testing.T) {
 	l.clock.Add(time.Hour)
 	search(2*time.Minute, true)
 }
+
+func TestCompactionIsHeldForCopiedRecordsOfKafka(t *testing.T) {
+	for importEpoch, want := range []int64{0, 1, 2} {
+		o := LogOptions{HoldImported: true, ImportEpoch: int32(importEpoch)}
+		l := createLog(t, memDirectory(t, vfstest.NewMem()), "orders", o)
+		mustAppend(t, l, 0, keyedBatch(7, "k", 0))
+		noError(t, l.BeginEpoch(1))
+		mustAppend(t, l, 1, keyedBatch(8, "k", 0))
+		plan := cleaningPlan{options: o, now: l.dir.clock.NowMillis()}
+		if held := !plan.takeDirty(l.active(), true); max(l.KafkaEnd(), 0) != want || held != (want > 0) {
+			t.Errorf("import epoch %d: Kafka's records end at %d, and held is %v", importEpoch, l.KafkaEnd(), held)
+		}
+	}
+}

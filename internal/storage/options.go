@@ -87,9 +87,10 @@ type LogOptions struct {
 	// segment rolls normally.
 	CompactActiveFrom int64
 	Deltas            compaction.Deltas
-	// HoldImported delays the compaction of segments imported from Kafka for an hour after each startup at which
-	// Kafka's original files still exist.
+	// HoldImported delays the compaction of the records below Log.KafkaEnd for an hour after each startup.
 	HoldImported bool
+	// ImportEpoch is the partition's first leader epoch after an import from Kafka, or 0.
+	ImportEpoch int32
 
 	// Internal marks an internal topic. It may use a part of the reserve on a full disk, and a batch larger
 	// than segment.bytes gets its own segment instead of being rejected.

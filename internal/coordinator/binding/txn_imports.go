@@ -26,10 +26,10 @@ func replayImported(ctx context.Context, p *replica.Partition, epoch int32, o re
 	if err != nil {
 		return 0, logError(err)
 	}
-	if log.ImportedEnd() <= o.Start {
+	if log.KafkaEnd() <= o.Start {
 		return o.Start, nil
 	}
-	end, highWatermark := min(log.ImportedEnd(), o.End), p.HighWatermark()
+	end, highWatermark := min(log.KafkaEnd(), o.End), p.HighWatermark()
 	add := func(offset int64, r coordinator.Record) error {
 		r.Imported, r.Position = offset < end, coordinator.Committed
 		if offset >= highWatermark {
@@ -172,7 +172,7 @@ func (t *Transactions) findRecords(ctx context.Context, req *txnv1.Request, at *
 	}
 	// If Kafka's part of the log ends before the previous marker was sent, the open records are an earlier transaction's.
 	found, err := p.OffsetForTime(ctx, at.GetMarkedMillis())
-	if err == nil && (found.Offset < 0 || found.Offset >= log.ImportedEnd()) {
+	if err == nil && (found.Offset < 0 || found.Offset >= log.KafkaEnd()) {
 		return txn.ErrNotInTransaction
 	}
 	return err

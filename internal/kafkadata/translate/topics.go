@@ -19,8 +19,12 @@ func (t *translator) topics() {
 			t.block(subject, "Chronik reserves this name", "copy its records to another topic, and delete it in Kafka")
 			continue
 		}
-		t.emit(subject, metadata.TopicRecord(id, name))
 		all := t.from.Topics[id].Partitions
+		epochs := make([]int32, len(all))
+		for index := range int32(len(all)) {
+			epochs[index] = all[index].LeaderEpoch + 1
+		}
+		t.emit(subject, metadata.TopicRecord(id, name, epochs...))
 		for index := range int32(len(all)) {
 			from := all[index]
 			if len(from.Replicas) == 0 {

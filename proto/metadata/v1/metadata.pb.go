@@ -1789,9 +1789,11 @@ func (x *RestoreOrigin) GetDropped() []string {
 
 // Topic is followed by its partitions, in order. They are in the same entry, except in a seed.
 type Topic struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Each partition's first leader epoch after an import from Kafka. Written from chronik.storage.version 3 on.
+	ImportEpochs  []int32 `protobuf:"varint,3,rep,packed,name=import_epochs,json=importEpochs,proto3" json:"import_epochs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1838,6 +1840,13 @@ func (x *Topic) GetName() string {
 		return x.Name
 	}
 	return ""
+}
+
+func (x *Topic) GetImportEpochs() []int32 {
+	if x != nil {
+		return x.ImportEpochs
+	}
+	return nil
 }
 
 // TopicRemoved takes the topic, its partitions and its settings away.
@@ -3693,10 +3702,11 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x06factor\x18\x03 \x01(\x05R\x06factor\x1a;\n" +
 	"\x04Ends\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x18\n" +
-	"\aoffsets\x18\x02 \x03(\x03R\aoffsets\"+\n" +
+	"\aoffsets\x18\x02 \x03(\x03R\aoffsets\"P\n" +
 	"\x05Topic\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"\x1e\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12#\n" +
+	"\rimport_epochs\x18\x03 \x03(\x05R\fimportEpochs\"\x1e\n" +
 	"\fTopicRemoved\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\"\xc1\x01\n" +
 	"\fRetiredTopic\x12\x0e\n" +

@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/chronik-stream/chronik/internal/coordinator/txn"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
@@ -128,6 +130,28 @@ func TestSkippedMarkerOfALateBroker(t *testing.T) {
 		r.start(1, 2, 3, r.a, r.b, r.c)
 		p.resume()
 	})
+}
+
+// A replica that was out of sync in Kafka, or that a reassignment has added, copies Kafka's records after the import.
+func TestSkippedMarkerOnACopiedReplica(t *testing.T) {
+	for _, copied := range []string{txn.Topic, "orders"} {
+		t.Run(copied, func(t *testing.T) {
+			run(t, dedicated, func(r *rig) {
+				before := slices.Clone(r.log)
+				p := r.writeHistories([]history{{name: "orders", onKafka: "a+", lost: 1, onChronik: "b-", want: "a"}}, true)[0]
+				states := map[string]kraft.Partition{txn.Topic: inSync(r.c), p.name: inSync(r.c)}
+				states[copied] = kraft.Partition{
+					Replicas: []int32{r.b, r.a}, ISR: []int32{r.a}, Leader: r.a, AddingReplicas: []int32{r.b}, RemovingReplicas: []int32{r.a},
+				}
+				r.writeMetadata(1, slices.Concat(before, topic(txn.Topic, states[txn.Topic]), topic(p.name, states[p.name])), r.Nodes...)
+				r.Must(r.Node(r.b).Files().RemoveAll(testcluster.DataDir + "/" + copied + "-0"))
+				r.start(1, 2, 3, r.a, r.b)
+				r.AwaitImage("the reassignment", func(img *metadata.Image) bool { return img.Partition(topicID(copied), 0).Leader == r.b })
+				r.start(r.c)
+				p.resume()
+			})
+		})
+	}
 }
 
 // producer acts out a history.
