@@ -89,6 +89,22 @@ func TestAnotherTopicIDInTheLastCompleteReplicaIsReported(t *testing.T) {
 	}
 }
 
+func TestLogStartAboveTheEndIsReported(t *testing.T) {
+	f := newFixture(t)
+	f.threeSegments()
+	f.checkpoint(recoveryPointsName, 18)
+	f.checkpoint(logStartsName, 18)
+	f.wantBlocking(f.check(Quick))
+	f.checkpoint(logStartsName, 58)
+	f.wantBlocking(f.check(Quick), "start offset 58")
+
+	f.killed(18)
+	p := f.check(Quick)
+	if f.wantBlocking(p); !strings.Contains(fmt.Sprint(p.Findings), "start offset 58") {
+		t.Errorf("after a crash: %v", p.Findings)
+	}
+}
+
 // wantBlocking requires exactly one blocking finding with each text, in order.
 func (f *fixture) wantBlocking(p *Plan, texts ...string) {
 	f.Helper()

@@ -38,6 +38,8 @@ type logReader struct {
 	adopted   int             // how many of them have been considered for Epochs
 	tornBytes int64
 	missing   int64 // offsets between segments
+
+	startAboveEnd bool
 }
 
 func (r *logReader) read(ctx context.Context) error {
@@ -54,6 +56,7 @@ func (r *logReader) read(ctx context.Context) error {
 		return err
 	}
 	if r.End < r.Start { // the records below the start were not flushed
+		r.startAboveEnd = true
 		r.End, r.segments, r.fillers, r.snapshots, r.Epochs = r.Start, nil, nil, nil, nil
 	}
 	r.Watermark = min(r.Watermark, r.End)
