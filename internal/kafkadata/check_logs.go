@@ -188,22 +188,30 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 		f.block(name, err.Error(), corruptRemedy)
 	case err != nil:
 		return nil, err
-	case r.startAboveEnd && c.home.clean && recoveryPoint >= 0 && l.Start > recoveryPoint: // as a leader, it would empty all replicas
-		f.block(name, fmt.Sprintf("%s has the start offset %d, but the log ended at offset %d when Kafka shut down", logStartsName, l.Start, recoveryPoint),
+	default:
+		r.checkExtent(name, recoveryPoint, f)
+	}
+	return l, nil
+}
+
+// checkExtent reports the offsets that a readable log lacks.
+func (r *logReader) checkExtent(name string, recoveryPoint int64, f *Findings) {
+	switch {
+	case r.startAboveEnd && r.home.clean && recoveryPoint >= 0 && r.Start > recoveryPoint: // as a leader, it would empty all replicas
+		f.block(name, fmt.Sprintf("%s has the start offset %d, but the log ended at offset %d when Kafka shut down", logStartsName, r.Start, recoveryPoint),
 			"do not start Kafka, which would delete all records; correct that offset from another replica, or set it to 0 and accept that deleted records reappear")
-	case c.home.clean && l.End < recoveryPoint && r.replicated: // as a leader, it would truncate the complete replicas
-		f.block(name, fmt.Sprintf("the log ends at offset %d, but Kafka had flushed it up to offset %d", l.End, recoveryPoint),
+	case r.home.clean && r.End < recoveryPoint && r.replicated: // as a leader, it would truncate the complete replicas
+		f.block(name, fmt.Sprintf("the log ends at offset %d, but Kafka had flushed it up to offset %d", r.End, recoveryPoint),
 			"restore the missing segments, or "+recopyRemedy)
-	case c.home.clean && l.End < recoveryPoint:
-		f.note(Dropped, name, "the segments with offsets %d to %d are missing", l.End, recoveryPoint-1)
+	case r.home.clean && r.End < recoveryPoint:
+		f.note(Dropped, name, "the segments with offsets %d to %d are missing", r.End, recoveryPoint-1)
 	case r.startAboveEnd:
-		f.note(Dropped, name, "all records, because the log ends below its start offset %d in %s", l.Start, logStartsName)
+		f.note(Dropped, name, "all records, because the log ends below its start offset %d in %s", r.Start, logStartsName)
 	case r.tornBytes > 0:
-		f.note(Dropped, name, "%d incomplete or preallocated bytes; the log ends at offset %d", r.tornBytes, l.End)
+		f.note(Dropped, name, "%d incomplete or preallocated bytes; the log ends at offset %d", r.tornBytes, r.End)
 	case r.missing > 0 && !r.compacted && !r.compacting:
 		f.note(Kept, name, "%d offsets between segments have no records, although the log is not known to be compacted", r.missing)
 	}
-	return l, nil
 }
 
 // replaced reports whether a running Kafka has compacted, truncated or deleted a segment since it was listed. Growth of
