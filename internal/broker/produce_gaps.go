@@ -35,7 +35,7 @@ func (g *sequenceGaps) rejection(p *replica.Partition, b record.Batch, err error
 	}
 	at := batchStart{topic: p.TopicID, partition: p.Index, producer: b.ProducerID(), epoch: b.ProducerEpoch(), sequence: b.BaseSequence()}
 	switch code(err) {
-	case codeNotLeaderOrFollower, codeNotEnoughReplicas, codeKafkaStorageError:
+	case codeNotLeaderOrFollower, codeNotEnoughReplicas, codeKafkaStorageError, codeRequestTimedOut:
 	case codeOutOfOrderSequence:
 		if !g.take(at) {
 			return err

@@ -143,7 +143,7 @@ func (s *session) verifyGroups() {
 }
 
 func (s *session) rejectGroup(r *produceRequest, g *appendGroup, err error) {
-	s.reject(r, g.origins[0].position, g.partition, err)
+	s.reject(r, g.origins[0].position, g.partition, s.broker.gaps.rejection(g.partition, g.appends[0].Batch, err))
 	clear(g.appends)
 	g.appends = g.appends[:0]
 }
