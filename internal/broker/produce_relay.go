@@ -140,7 +140,11 @@ func (s *session) followHeld(groups []appendGroup) (done func()) {
 	conditions, closed := p.terms(), s.client.HungUp()
 	for i := range groups {
 		g := &groups[i]
-		if err := s.checkGroup(g, conditions, closed); err != nil {
+		err := s.checkGroup(g, conditions, closed)
+		if g.partition.RetryAfterMove(s.broker.ctx, err, g.appends, &p.notify) {
+			err = s.checkGroup(g, conditions, closed)
+		}
+		if err != nil {
 			s.recordResults(p.requests, g, err)
 			g.appends = g.appends[:0]
 		}
@@ -166,8 +170,11 @@ func (s *session) awaitOpen(groups []appendGroup) {
 	}
 	ctx, cancel := context.WithTimeout(s.broker.ctx, openWait)
 	defer cancel()
-	for i := range groups {
-		_ = groups[i].partition.WaitOpen(ctx) // after a timeout, checkGroup rejects the group
+	for _, g := range groups {
+		// Waiting for a move during the group's turn would let other connections overtake it.
+		if g.partition.WaitOpen(ctx) != nil && len(g.appends) > 0 {
+			g.partition.AwaitMove(s.broker.ctx, g.appends[0].Batch, new(replica.Notifications)) // after a timeout, checkGroup rejects the group
+		}
 	}
 }
 
@@ -178,11 +185,17 @@ func (s *session) appendHeld(held *relay.Held, h *heldGroups) {
 	closed := s.delayed.closed.Load() || s.client.HungUp()
 	for i := range h.groups {
 		g := &h.groups[i]
+		attempt := func() error {
+			if err := s.checkGroup(g, h.terms, closed); err != nil {
+				return err
+			}
+			g.tenure = g.partition.Tenure()
+			return held.Append(i, &notify)
+		}
 		held.InTurn(i, func() {
-			h.errs[i] = s.checkGroup(g, h.terms, closed)
-			if h.errs[i] == nil {
-				g.tenure = g.partition.Tenure()
-				h.errs[i] = held.Append(i, &notify)
+			h.errs[i] = attempt()
+			if g.partition.RetryAfterMove(s.broker.ctx, h.errs[i], g.appends, &notify) {
+				h.errs[i] = attempt()
 			}
 		})
 	}

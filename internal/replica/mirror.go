@@ -24,6 +24,9 @@ var (
 // writable is view.check for a request that changes the log: it also rejects a partition that is read-only
 // because it is mirrored.
 func (p *Partition) writable(v *view, epoch int32) error {
+	if v.err == ErrOpening {
+		return errPaused
+	}
 	if err := v.check(epoch); err != nil || v.access.AcceptsWrites() {
 		return err
 	}

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -17,6 +18,9 @@ import (
 
 // ErrNotMovable means that a replica cannot be paused now, for example because its log is being opened.
 var ErrNotMovable = errors.New("replica: the replica cannot be moved now")
+
+// errPaused is the ErrNotLeader of a write that was not attempted, because the log is paused or being opened.
+var errPaused = fmt.Errorf("%w", ErrNotLeader)
 
 // maxPauseWait is how long after the start of a pause writes stop waiting for its end, because a disk or the controller
 // has stalled.
@@ -127,18 +131,26 @@ func (p *Partition) AwaitMove(ctx context.Context, b record.Batch, n *Notificati
 	return p.WaitOpen(ctx) == nil
 }
 
-// AppendAcrossMove is AppendLeader, but repeats an append that the pause of a move has rejected; see AwaitMove.
-func (p *Partition) AppendAcrossMove(ctx context.Context, batches []storage.Append, n *Notifications) error {
-	v := p.view.Load()
-	err := p.appendAsLeader(v, batches, n)
-	paused := v.err == ErrOpening || errors.Is(err, storage.ErrClosed) || errors.Is(err, storage.ErrFencedEpoch)
+// RetryAfterMove reports whether to repeat an append that has failed with err. If the pause of a move has rejected all its
+// batches, it waits like AwaitMove, and clears their errors.
+func (p *Partition) RetryAfterMove(ctx context.Context, err error, batches []storage.Append, n *Notifications) bool {
+	paused := errors.Is(err, errPaused) || errors.Is(err, storage.ErrClosed) || errors.Is(err, storage.ErrFencedEpoch)
 	if !paused || !p.AwaitMove(ctx, batches[0].Batch, n) {
-		return err
+		return false
 	}
 	for i := range batches {
 		batches[i].Err = nil
 	}
-	return p.AppendLeader(batches, n)
+	return true
+}
+
+// AppendAcrossMove is AppendLeader, but repeats an append that the pause of a move has rejected.
+func (p *Partition) AppendAcrossMove(ctx context.Context, batches []storage.Append, n *Notifications) error {
+	err := p.AppendLeader(batches, n)
+	if err != nil && p.RetryAfterMove(ctx, err, batches, n) {
+		return p.AppendLeader(batches, n)
+	}
+	return err
 }
 
 // reportMove returns when the partitions have the controller's decision. It fails only if ctx ends.

@@ -271,17 +271,10 @@ func (v *view) leads(epoch int32) error {
 // rejects the append. If none has, because the partition has no leader, a second check of the view returns the
 // error.
 func (p *Partition) AppendLeader(batches []storage.Append, n *Notifications) error {
-	return p.appendAsLeader(p.view.Load(), batches, n)
-}
-
-func (p *Partition) appendAsLeader(v *view, batches []storage.Append, n *Notifications) error {
-	if p.deposed(v) {
+	if p.deposed(p.view.Load()) {
 		return ErrNotLeader
 	}
-	if err := p.writable(v, AnyEpoch); err != nil {
-		return err
-	}
-	return p.append(v, AnyEpoch, batches, n)
+	return p.AppendInEpoch(AnyEpoch, batches, n)
 }
 
 // AppendInEpoch is AppendLeader for a caller that must append in the given leader epoch or not at all. Unlike
