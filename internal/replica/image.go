@@ -149,8 +149,10 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 		}
 		return
 	}
+	sameLeader := w.leader == v.leader && w.epoch == v.epoch+1 // another broker may have led in a skipped epoch
+	p.keptWatermark = sameLeader && p.failed == nil && v.access == part.Access() && !p.watermarkLagsLocked()
 	p.lead, p.copyBegun, p.truncated = nil, false, NotTruncated
-	if w.leader != v.leader || w.epoch != v.epoch+1 { // another broker may have led in a skipped epoch
+	if !sameLeader {
 		v.since = w.epoch
 	}
 	v.leader, v.epoch, v.access = w.leader, w.epoch, part.Access()

@@ -35,11 +35,10 @@ func (p *Partition) latestLocked() (int64, error) {
 	return hw, nil
 }
 
-// watermarkLagsLocked reports whether an earlier leader may have had a higher high watermark than this one. The epoch that
-// ends the move of a leader continues the previous epoch. Below the minimum ISR, the high watermark would never reach its start.
+// watermarkLagsLocked reports whether an earlier leader may have had a higher high watermark than this one. A leader that
+// stays, as after a move between disks, keeps its own. Below the minimum ISR, it would never reach the start of the new epoch.
 func (p *Partition) watermarkLagsLocked() bool {
-	continued := p.continuedEpoch > 0 && p.continuedEpoch == p.want.epoch
-	return !continued && p.hw.Load() < p.lead.epochStart
+	return !p.keptWatermark && (p.lead == nil || p.hw.Load() < p.lead.epochStart)
 }
 
 // LastStable returns the offset below which read_committed consumers may read, or -1 if the log is not open. It

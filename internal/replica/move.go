@@ -100,9 +100,6 @@ func (p *Partition) pause(log *storage.Log) *pause {
 	if unreported || p.movableLogLocked() != log {
 		return nil
 	}
-	if p.lead != nil && !p.watermarkLagsLocked() {
-		p.continuedEpoch = p.want.epoch + 1
-	}
 	p.pausedAt = time.Now()
 	p.move, p.released = &pause{epoch: p.want.epoch}, true
 	if v := *p.view.Load(); v.err == nil {

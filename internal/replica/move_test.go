@@ -87,3 +87,23 @@ func TestAWriteWithoutIdempotenceWaitsForAPause(t *testing.T) {
 		}
 	})
 }
+
+func TestTheMoveOfAFollowerKeepsTheLatestOffsetAvailable(t *testing.T) {
+	inBed(t, func(t *testing.T, b *bed) {
+		p := b.shared(1, nil)
+		b.append(p, "committed", "not committed")
+		b.acknowledge(p, 1, 1)
+		b.settle()
+		moveFollower := func() {
+			b.change(p, func(part *metadata.Partition) { part.LeaderEpoch++ })
+			b.settle()
+		}
+		moveFollower()
+		resume := b.pause(p)
+		moveFollower() // during the leader's own move
+		resume(1)
+		if got, err := p.Latest(); got != 1 || err != nil {
+			t.Errorf("the latest offset is %d, %v; want 1", got, err)
+		}
+	})
+}

@@ -41,7 +41,7 @@ type Partition struct {
 	released         bool         // log was closed for a move, or its directory has failed; Run opens the log again
 	move             *pause       // nil unless a move has paused the replica; see move.go
 	pausedAt         time.Time    // when a move or a new leader epoch last paused this leader; see AwaitMove
-	continuedEpoch   int32        // if positive, a leader epoch that keeps this leader's high watermark; see watermarkLagsLocked
+	keptWatermark    bool         // the high watermark was current in this leader's previous epoch; see watermarkLagsLocked
 	strandedIn       metadata.ID  // the directory that was not online when Run last looked for the log; see directories.go
 	applyingFetch    bool         // a fetch response is changing the log
 	alignment        *alignment   // nil unless a new leader had to align its log with the object store; see tier_align.go
