@@ -46,6 +46,9 @@ func (c *call) getConfig() (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.flag("startupLevel") {
+		return state.Config{Level: c.state.StartupLevel()}, nil
+	}
 	if c.flag("defaultToGlobal") {
 		return c.state.Config(subject), nil
 	}

@@ -46,7 +46,6 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 	}
 	repeated := len(copied) > 0
 	keepsLevel := repeated || s.yieldsLevel && to.retired != nil
-	s.keepStartupLevel(to, repeated)
 	for _, name := range append([]string{subjects.Global}, s.names...) {
 		existing := to.subjects[name]
 		if name == subjects.Global && !keepsLevel { // a registry reports a global level even if none was set
@@ -61,7 +60,7 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 			s.keepRemovals(name, existing)
 		}
 	}
-	return nil
+	return s.keepStartupLevel(ctx, destination, to)
 }
 
 // hasPurged reports whether a destination's subject starts with a version that a topic has deleted permanently since its copy.
@@ -96,22 +95,24 @@ func (s *snapshot) keepSpellings(to *snapshot) {
 }
 
 // keepStartupLevel keeps the level of the subjects whose settings have none. Confluent applies its startup level to them, where
-// Chronik would apply the global one. The destination reports its startup level only until a copy has set the global one.
-func (s *snapshot) keepStartupLevel(to *snapshot, repeated bool) {
-	global, startup := s.subjects[subjects.Global].config[levelSetting], to.subjects[subjects.Global].config[levelSetting]
+// Chronik would apply the global one. The topic lacks that level, so operators set the same one in the destination.
+func (s *snapshot) keepStartupLevel(ctx context.Context, destination *subjects.Client, to *snapshot) error {
+	global := s.subjects[subjects.Global].config[levelSetting]
+	if global == nil || len(s.withoutLevel) == 0 {
+		return nil
+	}
+	startup, err := destination.StartupLevel(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot read the startup compatibility level of the registry at %s: %w", destination.Host(), err)
+	}
 	for _, name := range s.withoutLevel {
-		existing := to.subjects[name]
-		switch {
-		case global == nil || len(existing.config) > 0 || s.subjects[name].config == nil:
-		case !repeated && startup != global:
-			s.subjects[name].config[levelSetting] = startup
+		if config := s.subjects[name].config; startup != global && len(config) > 0 && len(to.subjects[name].config) == 0 {
+			config[levelSetting] = startup
 			s.warnf("setting the level %v for %s, because Confluent applies its startup level, and not the global level %v, "+
 				"to a subject with other settings", startup, describe(name), global)
-		case repeated && (len(existing.versions) == 0 || existing.mode == subjects.Import):
-			s.warnf("%s gets the global level, although Confluent applies its startup level to a subject with other settings; "+
-				"if they differ, set the level with 'schema config'", describe(name))
 		}
 	}
+	return nil
 }
 
 // purge removes a version from its subject. Like a permanent deletion, it removes the settings with the last one.

@@ -37,6 +37,14 @@ func (c *Client) OwnConfig(ctx context.Context, subject string) (Config, error) 
 	return ConfigOf(config), ignoreNotFound(err)
 }
 
+// StartupLevel returns the compatibility level that applies while no global one is set. Other registries than Chronik ignore that
+// request, and return their global level.
+func (c *Client) StartupLevel(ctx context.Context) (string, error) {
+	var config struct{ CompatibilityLevel string }
+	err := c.do(ctx, http.MethodGet, "/config", nil, &config, "defaultToGlobal", "true", "startupLevel", "true")
+	return config.CompatibilityLevel, err
+}
+
 // ConfigOf converts settings from the form in which a registry returns and stores them.
 func ConfigOf(stored map[string]any) Config {
 	config := Config{}

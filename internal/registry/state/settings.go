@@ -61,6 +61,9 @@ func (s *State) InheritsLevel(subject string) bool {
 	return s.StoredConfig(subject).Level == ""
 }
 
+// StartupLevel returns the compatibility level that applies while Global has none.
+func (s *State) StartupLevel() schema.Level { return cmp.Or(s.level, schema.Backward) }
+
 // Config returns the effective settings of a subject: its own over the global ones.
 func (s *State) Config(subject string) Config {
 	own, global := cmp.Or(s.configs.get(subject), &Config{}), cmp.Or(s.configs.get(Global), &Config{})
@@ -71,7 +74,7 @@ func (s *State) Config(subject string) Config {
 		ValidateNames:    cmp.Or(own.ValidateNames, global.ValidateNames),
 		Policy:           cmp.Or(own.Policy, global.Policy),
 		ValidateRules:    cmp.Or(own.ValidateRules, global.ValidateRules),
-		Level:            cmp.Or(own.Level, global.Level, s.level, schema.Backward),
+		Level:            cmp.Or(own.Level, global.Level, s.StartupLevel()),
 		Group:            cmp.Or(own.Group, global.Group),
 		DefaultMetadata:  cmp.Or(own.DefaultMetadata, global.DefaultMetadata),
 		OverrideMetadata: cmp.Or(own.OverrideMetadata, global.OverrideMetadata),

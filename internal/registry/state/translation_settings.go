@@ -64,7 +64,7 @@ func (t *Translation) translateConfig(subject string) *Config {
 		}
 	}
 	// Confluent applies its startup level to a subject with other settings, where Chronik would apply the global one.
-	startup := cmp.Or(t.state.level, schema.Backward)
+	startup := t.state.StartupLevel()
 	if subject != Global && config.Level == "" && config.Alias == "" && t.state.Config(Global).Level != startup {
 		config.Level = startup
 	}
