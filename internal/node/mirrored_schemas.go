@@ -24,10 +24,21 @@ func (n *Node) newSchemaFollower() *follower.Follower {
 				ClusterID: m.GetSourceClusterId(), ExternalTopic: n.cfg.RegistryExternalTopic,
 				Client:         func() (*source.Client, error) { return n.mirrors.sources.Client(m.GetName()) },
 				ServesRegistry: func() bool { return n.cluster.Image().ServesRegistry() },
+				Promoting:      func() bool { return n.promotesFrom(m.GetSourceClusterId()) },
 			})
 		},
 		Logger: n.loggers.Logger("mirror"),
 	})
+}
+
+// promotesFrom covers all mirrors of a source cluster, because they share the copy of its schemas.
+func (n *Node) promotesFrom(clusterID string) bool {
+	for t := range n.cluster.Image().Topics() {
+		if t.Mirror.GetSourceClusterId() == clusterID && t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_PROMOTING {
+			return true
+		}
+	}
+	return false
 }
 
 // admitSchema implements registry.APIOptions.Admit.

@@ -53,7 +53,7 @@ func Texts(list [][]byte) []string {
 
 // Exist reports whether the source is known to have schemas, or may have some that are not copied. s may be nil.
 func (s *Schemas) Exist() bool {
-	return s != nil && (s.Topic != "" || s.Reason != "" && s.LagMillis == nil)
+	return s != nil && (s.Topic != "" || len(s.Notes) > 0 || s.Reason != "" && s.LagMillis == nil)
 }
 
 // Failures returns why schemas are missing from a running copy. s may be nil.
@@ -76,6 +76,8 @@ func (s *Schemas) Summary() string {
 	switch {
 	case s.State == schemasOff:
 		return "not copied: " + s.Reason
+	case s.State == schemasNone && len(s.Notes) > 0:
+		return "none are visible in the source"
 	case s.State == schemasNone:
 		return "the source has none"
 	case s.State == schemasCutOver && s.Reason != "" && s.LagMillis == nil:

@@ -21,6 +21,7 @@ type location struct {
 	id          metadata.ID
 	leaderEpoch int32
 	skipped     string // why a topic is not read
+	obstacle    string // see schemalog.Chunk
 }
 
 // relocate checks where the schemas are, and restarts the reader if that has changed.
@@ -66,19 +67,30 @@ func (r *Reader) locate(ctx context.Context) (location, error) {
 	}
 	t, err := r.describe(ctx, r.o.ExternalTopic)
 	switch {
-	case t == nil || isDenied(t) && r.isChronik:
+	case t == nil:
 		return location{}, err
 	case isDenied(t): // a source denies a topic whether it exists or not, and many have no such topic
-		return location{skipped: "if the source has the topic " + r.o.ExternalTopic + ", grant the mirror's user READ on it"}, nil
+		found := r.unreadable("if the source has the topic " + r.o.ExternalTopic + ", grant the mirror's user READ on it")
+		if r.isChronik { // the mirror still watches for the topic of the source's own registry
+			found.skipped = ""
+		}
+		return found, nil
 	case !r.o.ServesRegistry(): // the operator runs that registry here too
 		return location{skipped: "the source has the topic " + r.o.ExternalTopic + ", but no broker here has registry.listeners"}, nil
 	}
 	return r.locationOf(t)
 }
 
+func (r *Reader) unreadable(reason string) location {
+	if r.o.ServesRegistry() {
+		return location{skipped: reason, obstacle: reason}
+	}
+	return location{skipped: reason}
+}
+
 // identify finds out whether the source has Chronik's registry. An upgrade can add it, and nothing removes it.
 func (r *Reader) identify(ctx context.Context) error {
-	if r.isChronik || time.Since(r.identifiedAt) < recheckInterval {
+	if r.isChronik || r.isRecent(r.identifiedAt) {
 		return nil
 	}
 	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, r.shared)
@@ -95,9 +107,14 @@ func (r *Reader) identify(ctx context.Context) error {
 	return nil
 }
 
+// isRecent reports whether an earlier response still applies. A promotion ends the copy, so it needs current ones.
+func (r *Reader) isRecent(at time.Time) bool {
+	return time.Since(at) < recheckInterval && !r.o.Promoting()
+}
+
 // describe returns nil for a topic that the source reports as unknown.
 func (r *Reader) describe(ctx context.Context, topic string) (*kmsg.MetadataResponseTopic, error) {
-	if time.Since(r.deniedAt[topic]) < recheckInterval {
+	if r.isRecent(r.deniedAt[topic]) {
 		return &kmsg.MetadataResponseTopic{Topic: &topic, ErrorCode: kerr.TopicAuthorizationFailed.Code}, nil
 	}
 	req := kmsg.NewPtrMetadataRequest()
@@ -135,7 +152,7 @@ func (r *Reader) locationOf(t *kmsg.MetadataResponseTopic) (location, error) {
 	case err != nil:
 		return location{}, fmt.Errorf("cannot describe the source's %s: %w", *t.Topic, err)
 	case len(t.Partitions) != 1:
-		return location{skipped: fmt.Sprintf("the source's %s has %d partitions, but a registry uses one", *t.Topic, len(t.Partitions))}, nil
+		return r.unreadable(fmt.Sprintf("the source's %s has %d partitions, but a registry uses one", *t.Topic, len(t.Partitions))), nil
 	}
 	return location{topic: *t.Topic, id: t.TopicID, leaderEpoch: t.Partitions[0].LeaderEpoch}, nil
 }

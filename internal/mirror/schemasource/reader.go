@@ -53,6 +53,8 @@ type Options struct {
 	Client func() (*source.Client, error)
 	// ServesRegistry reports whether a node of this cluster has registry.listeners.
 	ServesRegistry func() bool
+	// Promoting reports whether a topic of the source waits for its promotion.
+	Promoting func() bool
 }
 
 // Reader follows the schemas of one source. It is not safe for concurrent use.
@@ -92,7 +94,7 @@ func (r *Reader) Read(ctx context.Context) (schemalog.Chunk, error) {
 		return schemalog.Chunk{}, err
 	}
 	if r.location.topic == "" {
-		return schemalog.Chunk{Skipped: r.location.skipped}, nil
+		return schemalog.Chunk{Skipped: r.location.skipped, Obstacle: r.location.obstacle}, nil
 	}
 	chunk, err := r.fetch(ctx)
 	switch {

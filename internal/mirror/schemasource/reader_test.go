@@ -29,7 +29,7 @@ func openEmpty(t *testing.T) (*Reader, *kfake.Cluster) {
 	}
 	t.Cleanup(client.Close)
 	r := New(Options{
-		ClusterID: "source", ExternalTopic: testTopic,
+		ClusterID: "source", ExternalTopic: testTopic, Promoting: func() bool { return false },
 		Client: func() (*source.Client, error) { return client, nil }, ServesRegistry: func() bool { return true },
 	})
 	t.Cleanup(r.Close)

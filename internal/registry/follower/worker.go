@@ -92,8 +92,7 @@ func (w *worker) step(ctx context.Context, reader Reader) (idle bool, _ error) {
 		return false, err
 	}
 	if chunk.Topic == "" {
-		w.progress.Store(&progress{skipped: chunk.Skipped, syncedAt: began})
-		return true, nil
+		return true, w.skip(ctx, chunk, began)
 	}
 	if err := w.apply(chunk); err != nil {
 		return false, replayError{err}
@@ -108,6 +107,34 @@ func (w *worker) step(ctx context.Context, reader Reader) (idle bool, _ error) {
 	next.syncedAt = began
 	w.progress.Store(&next)
 	return false, nil
+}
+
+// skip publishes that there is nothing to read. An obstacle is an error once the source is known to have a registry, because a
+// promotion would miss its latest schemas.
+func (w *worker) skip(ctx context.Context, chunk schemalog.Chunk, at time.Time) error {
+	next := &progress{skipped: chunk.Skipped, syncedAt: at}
+	if chunk.Obstacle != "" {
+		local, err := w.readLocal(ctx)
+		if err != nil {
+			return err
+		}
+		if local.HasMerged(w.mirror.GetSourceClusterId()) {
+			return errors.New("they are no longer readable; " + chunk.Obstacle)
+		}
+		next.notes = findings([]string{chunk.Obstacle})
+	}
+	w.progress.Store(next)
+	return nil
+}
+
+func (w *worker) readLocal(ctx context.Context) (*state.State, error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	local, err := w.o.Store.Read(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read this cluster's registry: %w", err)
+	}
+	return local, nil
 }
 
 func (w *worker) apply(chunk schemalog.Chunk) error {
@@ -151,11 +178,9 @@ func (w *worker) merge(ctx context.Context, p *progress) error {
 }
 
 func (w *worker) mergeOnce(ctx context.Context, p *progress, update state.Updater) (done bool, _ error) {
-	readCtx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	local, err := w.o.Store.Read(readCtx)
+	local, err := w.readLocal(ctx)
 	if err != nil {
-		return false, fmt.Errorf("cannot read this cluster's registry: %w", err)
+		return false, err
 	}
 	source, omitted, err := w.replay.result(local)
 	if err != nil {

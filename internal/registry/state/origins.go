@@ -86,3 +86,6 @@ func Undisplaced(subject string) string {
 	}
 	return subject
 }
+
+// HasMerged reports whether a mirror has ever read the whole registry of a source cluster.
+func (s *State) HasMerged(source string) bool { return s.sources.get(source) != nil }

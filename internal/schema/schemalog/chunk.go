@@ -6,6 +6,8 @@ type Chunk struct {
 	Topic string
 	// Skipped is why a topic that may exist is not read.
 	Skipped string
+	// Obstacle is why a topic that may exist cannot be read, although this cluster would serve its schemas.
+	Obstacle string
 	// First means that the records are the first of the topic, so that all earlier chunks are void.
 	First   bool
 	Records []Record

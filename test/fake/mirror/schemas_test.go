@@ -182,6 +182,40 @@ func TestSchemasOfAnotherRegistry(t *testing.T) {
 	})
 }
 
+func TestAPromotionSeesChangedACLsOfAnotherRegistry(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{Properties: map[string]string{
+			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
+		}}, withRegistry())
+		for _, topic := range []string{"orders", "refunds", "_schemas"} {
+			src.CreateTopic(topic, 1, -1)
+		}
+		testcluster.Must(t, src.Kafka.ProduceSync(src.Ctx, &kgo.Record{
+			Topic: "_schemas", Key: []byte(`{"keytype":"SCHEMA","subject":"orders-value","version":1}`),
+			Value: fmt.Appendf(nil, `{"id":1,"schema":%q}`, schemaWith("first")),
+		}).FirstErr())
+		denial := kadm.NewACLs().Topics("_schemas").Deny("User:ANONYMOUS").DenyHosts("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll)
+		_, err := src.Admin.CreateACLs(src.Ctx, denial)
+		testcluster.Must(t, err)
+		m := everything()
+		m.Topics = []string{"orders", "refunds"}
+		testcluster.Must(t, dst.tryCreate(m))
+		dst.awaitState("orders", clusterv1.MirrorState_MIRROR_STATE_MIRRORING)
+		dst.awaitSchemaSummary("none are visible")
+
+		_, err = src.Admin.DeleteACLs(src.Ctx, denial)
+		testcluster.Must(t, err)
+		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE, "orders")
+		dst.awaitWritable("orders")
+		wantText(t, dst.callRegistry(http.MethodGet, "/schemas/ids/1", ""), "first")
+
+		_, err = src.Admin.CreateACLs(src.Ctx, denial)
+		testcluster.Must(t, err)
+		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE, "refunds")
+		dst.awaitSyncNote("PROMOTION_BLOCKED refunds: cannot copy the schemas: they are no longer readable", true)
+	})
+}
+
 func TestMissingSchemasBlockAPromotion(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		secured := withRegistry()
