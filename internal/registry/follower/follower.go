@@ -13,6 +13,7 @@ package follower
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -163,7 +164,7 @@ func (f *Follower) Status(mirror string) *mirrorv1.SchemaStatus {
 	if err := requireLevels(img); err != nil {
 		return off(err.Message)
 	}
-	last := f.progressOf(m.GetSourceClusterId())
+	last, reader := f.progressOf(m.GetSourceClusterId())
 	status := last.status(time.Now())
 	switch {
 	case status.GetState() == mirrorv1.SchemaStatus_STATE_OFF:
@@ -173,16 +174,20 @@ func (f *Follower) Status(mirror string) *mirrorv1.SchemaStatus {
 	case m.GetPaused():
 		status.State = mirrorv1.SchemaStatus_STATE_PAUSED
 	}
+	if len(status.GetReason()) > 0 && reader != mirror {
+		status.Reason = fmt.Appendf(status.Reason, " (mirror %s reads the schemas for all mirrors of this source)", reader)
+	}
 	return status
 }
 
-func (f *Follower) progressOf(source string) *progress {
+// progressOf also returns the mirror whose properties file the worker uses.
+func (f *Follower) progressOf(source string) (_ *progress, mirror string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if w := f.workers[source]; w != nil {
-		return w.progress.Load()
+		return w.progress.Load(), w.mirror.GetName()
 	}
-	return &progress{}
+	return &progress{}, ""
 }
 
 func lastCutover(img *metadata.Image, m *clusterv1.Mirror) time.Time {
