@@ -160,8 +160,8 @@ func TestReplaceADisk(t *testing.T) {
 		if _, output := d.command("cluster disk"); !strings.Contains(strings.Join(strings.Fields(output), " "), d.expand("@c - - - - offline")) {
 			t.Errorf("the offline directory looks empty:\n%s", output)
 		}
-		d.await("cluster status", "repair or mount the offline data directory of node 0", 1)
-		d.await("topic describe orders", "repair or mount the offline data directory of node 0", 1)
+		d.await("cluster status", "repair or mount the offline or replaced disk of node 0", 1)
+		d.await("topic describe orders", "repair or mount the offline or replaced disk of node 0", 1)
 		d.expect("partition elect --unclean orders --dry-run", true, "MAY LOSE RECORDS ON", "none available", "without a leader epoch")
 		d.expect("node uncordon 0 --dir @a", true, "is active")
 		d.await("node drain 0 --dir @c --dry-run", "no other node can supply 2 partitions", 1)

@@ -42,7 +42,7 @@ func (l Leaderless) advice(running []int32) string {
 		steps = append(steps, "start node "+anyOf(down))
 	}
 	if up := client.Without(l.WaitsFor, down); len(up) > 0 {
-		steps = append(steps, "repair or mount the offline data directory of node "+anyOf(up))
+		steps = append(steps, "repair or mount the offline or replaced disk of node "+anyOf(up))
 	}
 	remedy, dirOffline := "%[1]s: "+strings.Join(steps, ", or "), len(down) == 0
 	const elect = "'chronik-server partition elect --unclean %[1]s'"

@@ -55,7 +55,7 @@ func TestAdviceAfterTheDisksOfAllReplicasHaveFailed(t *testing.T) {
 	}, 1, 2), "\n")
 	for _, want := range []string{
 		"move up:0 --to 2", "move up:0 --from 2", "move down:0 --to 3", "move down:0 --from 3", "bring back any other replica",
-		"down:0: start node 3, or repair or mount the offline data directory of node 1;",
+		"down:0: start node 3, or repair or mount the offline or replaced disk of node 1;",
 		"add a node with a new ID, then 'chronik-server partition move dead:0 --from 3'",
 		"move none:0 --to 2', then 'chronik-server node replace-disk 2 ",
 	} {
