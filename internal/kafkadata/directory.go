@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
@@ -154,7 +155,7 @@ func ignoreMissing(err error) error {
 
 // ownerRemedy is the remedy for files that this process cannot use.
 func ownerRemedy(dir string) string {
-	return fmt.Sprintf("run Chronik as the user that ran Kafka, or change the owner with 'chown -R %d %s'", os.Getuid(), dir)
+	return fmt.Sprintf("run Chronik as the user that ran Kafka, or change the owner with 'chown -R %d %s'", os.Getuid(), text.ShellWord(dir))
 }
 
 // Lock excludes Kafka and Chronik from those of the directories that exist. If a directory is Kafka's at Close, no

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -149,7 +150,8 @@ func (m *Manager) cordonWarnings() (warnings []string) {
 	for _, d := range m.members.all() {
 		if m.leftCordon(d) && m.set.Online(d.ID) != nil {
 			warnings = append(warnings, fmt.Sprintf("the data directory %s of node %d was cordoned or drained at its former path %s, and stays "+
-				"cordoned; run 'chronik-server node uncordon %[2]d --dir %[3]s', and repeat the cordon or drain with the new path", d.Path, m.node, d.FormerPath))
+				"cordoned; run 'chronik-server node uncordon %[2]d --dir %[4]s', and repeat the cordon or drain with the new path",
+				d.Path, m.node, d.FormerPath, text.ShellWord(d.FormerPath)))
 		}
 	}
 	check := func(property, path string) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -186,12 +187,12 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 	for _, d := range m.members.missing() {
 		if s := m.slotAt(d.Path); m.epoch.Load() > 0 && (s == nil || s.cause() == nil) {
 			add(problem.Logs, m.Drained(d.Path), "the data directory that node %d had at %s is missing; add its disk to log.dirs, or run "+
-				"'chronik-server node replace-disk %[1]d %[2]s' to copy its replicas from other nodes", m.node, d.Path)
+				"'chronik-server node replace-disk %[1]d %[3]s' to copy its replicas from other nodes", m.node, d.Path, text.ShellWord(d.Path))
 		}
 		if partitions := m.unverifiedIn(d); len(partitions) > 0 {
 			add(problem.ObjectStore, true, "former replicas in the offline directory %s of node %d may have records that the object store "+
-				"has lost (%s); keep that disk, and mount it again; if it is lost, run 'chronik-server node replace-disk %[2]d %[1]s', "+
-				"or restart the node without that path in log.dirs", d.Path, m.node, metadata.Clip(strings.Join(partitions, " ")))
+				"has lost (%s); keep that disk, and mount it again; if it is lost, run 'chronik-server node replace-disk %[2]d %[4]s', "+
+				"or restart the node without that path in log.dirs", d.Path, m.node, metadata.Clip(strings.Join(partitions, " ")), text.ShellWord(d.Path))
 		}
 	}
 	if m.swapped != nil {

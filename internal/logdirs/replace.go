@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -54,7 +55,7 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 		case req.GetAcceptLoss() && sole:
 			if mayReturn {
 				return nil, metadata.Errorf(metadata.CodeInvalidRequest, "cannot abandon %s: it may be in %s, which is offline too; "+
-					"mount that disk, or first run 'chronik-server node replace-disk %d %[2]s'", name, others[0].Path, m.node)
+					"mount that disk, or first run 'chronik-server node replace-disk %d %s'", name, others[0].Path, m.node, text.ShellWord(others[0].Path))
 			}
 			if !found {
 				result.Emptied = append(result.Emptied, name)
@@ -101,7 +102,7 @@ func (m *Manager) Replace(ctx context.Context, req *adminv1.ReplaceDiskRequest) 
 // unusableError adds advice to the reason why a path cannot become a new directory.
 func (m *Manager) unusableError(path string, cause error, discardsReplicas bool) error {
 	advice := fmt.Sprintf("mount an empty disk there, or run 'chronik-server node drain %d --dir %s' to copy its replicas to the "+
-		"other directories", m.node, path)
+		"other directories", m.node, text.ShellWord(path))
 	switch {
 	case errors.Is(cause, fs.ErrPermission):
 		advice = permissionAdvice

@@ -15,6 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
@@ -571,7 +572,7 @@ func (s *slot) advice() string {
 		return "mount the right disk"
 	case errors.Is(cause, errCovered):
 		return fmt.Sprintf("stop the node, unmount that disk, move the files onto it, and mount it again; if they are lost, run "+
-			"'chronik-server node replace-disk %d %s'", s.m.node, datadir.Absolute(s.path))
+			"'chronik-server node replace-disk %d %s'", s.m.node, text.ShellWord(datadir.Absolute(s.path)))
 	case errors.Is(cause, fs.ErrPermission):
 		return permissionAdvice
 	case errors.Is(cause, datadir.ErrIdentity) && len(s.m.members.missingAt(s.path)) == 0:
@@ -582,5 +583,5 @@ func (s *slot) advice() string {
 		return "check the disk and the permissions of the directory"
 	}
 	return fmt.Sprintf("repair or mount the disk, and it returns by itself; after mounting an empty one, run 'chronik-server node replace-disk %d %s'",
-		s.m.node, datadir.Absolute(s.path))
+		s.m.node, text.ShellWord(datadir.Absolute(s.path)))
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -143,7 +144,7 @@ func (l *Log) CheckRecoverable() error {
 			s.requestRepair()
 			return fmt.Errorf("%w: %s is missing or truncated, so the move would take the replica offline; if no other replica has its records, "+
 				"save those that consumers can still read, stop the node, and restore that file or accept the loss with 'chronik-server repair-log %s %s'",
-				ErrMoveSource, s.path(logSuffix), l.dir.path, l.id)
+				ErrMoveSource, s.path(logSuffix), text.ShellWord(l.dir.path), l.id)
 		}
 		if err != nil && !missing {
 			return sourceError(err)

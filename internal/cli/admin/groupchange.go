@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/groups"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // resetting has the flags of group reset. The first eight exclude each other.
@@ -180,7 +181,7 @@ func (c *connection) resetError(ctx context.Context, group string, err error) er
 	case errors.Is(err, groups.ErrNoOffsets):
 		return command.NotFoundf("group %s has no committed offsets; specify the topics with --topic", group)
 	case errors.As(err, new(*groups.ActiveError)):
-		return fmt.Errorf("%w; 'chronik-server group describe %s --members' lists them", err, group)
+		return fmt.Errorf("%w; 'chronik-server group describe %s --members' lists them", err, text.ShellWord(group))
 	case errors.As(err, &missing):
 		if _, err := c.FindTopics(ctx, []string{missing.Topic}); err != nil {
 			return err // suggests a name, or reports a missing permission
@@ -192,14 +193,14 @@ func (c *connection) resetError(ctx context.Context, group string, err error) er
 
 // groupChangeError says why a group could not be changed, and how to mend it.
 func (c *connection) groupChangeError(do, group string, err error) error {
-	text := fmt.Sprintf("cannot %s group %s: %s", do, group, c.KafkaErrorText(err, ""))
+	message := fmt.Sprintf("cannot %s group %s: %s", do, group, c.KafkaErrorText(err, ""))
 	switch {
 	case errors.Is(err, kerr.NonEmptyGroup), errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.GroupSubscribedToTopic), errors.Is(err, kerr.RebalanceInProgress):
-		return fmt.Errorf("%s; stop its members first; 'chronik-server group describe %s --members' lists them", text, group)
+		return fmt.Errorf("%s; stop its members first; 'chronik-server group describe %s --members' lists them", message, text.ShellWord(group))
 	case errors.Is(err, kerr.GroupIDNotFound):
-		return command.NotFoundf("%s; 'chronik-server group list' lists the groups", text)
+		return command.NotFoundf("%s; 'chronik-server group list' lists the groups", message)
 	}
-	return errors.New(text)
+	return errors.New(message)
 }
 
 func resetResult(group string, plan []groups.Change) command.Result {

@@ -423,5 +423,5 @@ func (c *connection) awaitDirDrain(ctx context.Context, d nodeDir, wasOffline bo
 		why = fmt.Sprintf("not finished within %v (%s)", c.Timeout, bar.summary())
 	}
 	return command.WithCode(command.ExitFailed, fmt.Errorf("%s; the drain continues: 'chronik-server cluster disk' shows the progress, "+
-		"and 'chronik-server node uncordon %d --dir %s' cancels it", why, d.Node, d.Path))
+		"and 'chronik-server node uncordon %d --dir %s' cancels it", why, d.Node, text.ShellWord(d.Path)))
 }

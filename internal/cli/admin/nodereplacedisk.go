@@ -379,7 +379,7 @@ func (r replacedDisk) table(t *command.Table) {
 		t.Line("%s", r.spaceRisk())
 	}
 	if r.closed != "" {
-		t.Line("the directory stays %s, so replicas avoid it until you run 'chronik-server node uncordon %d --dir %s'", r.closed, r.Node, r.Path)
+		t.Line("the directory stays %s, so replicas avoid it until you run 'chronik-server node uncordon %d --dir %s'", r.closed, r.Node, text.ShellWord(r.Path))
 	}
 	if r.DryRun {
 		t.Line("dry run: nothing was changed")

@@ -167,7 +167,7 @@ func (c *connection) userCreate() *cobra.Command {
 		mechanisms := slices.DeleteFunc(slices.Clone(metadata.ScramMechanisms), func(m metadata.ScramMechanism) bool { return only != "all" && only != m.String() })
 		return c.setPassword(cmd, &p, args[0], "created", func(has []metadata.ScramMechanism) ([]metadata.ScramMechanism, error) {
 			if len(has) > 0 {
-				return nil, fmt.Errorf("user %s already exists; change the password with 'chronik-server user passwd %[1]s'", args[0])
+				return nil, fmt.Errorf("user %s already exists; change the password with 'chronik-server user passwd %s'", args[0], text.ShellWord(args[0]))
 			}
 			return mechanisms, nil
 		})
@@ -222,7 +222,8 @@ func (c *connection) setPassword(cmd *cobra.Command, p *newPassword, user, done 
 	return c.Run(cmd, false, func(ctx context.Context) error {
 		row, err := p.set(ctx, c, user, password, mechanisms)
 		if err != nil && len(row.Mechanisms) > 0 {
-			c.Notef("chronik-server: the password of %s was set for %s, but possibly not for the other mechanisms; run 'chronik-server user delete %[1]s' and create the user again", user, row)
+			c.Notef("chronik-server: the password of %s was set for %s, but possibly not for the other mechanisms; "+
+				"run 'chronik-server user delete %s' and create the user again", user, row, text.ShellWord(user))
 		}
 		if err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/broker"
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -30,11 +31,11 @@ var namedPermission = regexp.MustCompile(` needs ([A-Z_]+) permission on the `)
 
 // KafkaErrorText describes an error of the broker. After a denial, it adds the command that grants the permission.
 func (c *Client) KafkaErrorText(err error, message string) string {
-	text := client.ErrorText(err, message)
-	return text + c.grantAdvice(err, text)
+	described := client.ErrorText(err, message)
+	return described + c.grantAdvice(err, described)
 }
 
-func (c *Client) grantAdvice(err error, text string) string {
+func (c *Client) grantAdvice(err error, described string) string {
 	code, _ := errors.AsType[*kerr.Error](err)
 	resource, denied := deniedResources[code]
 	if !denied {
@@ -48,9 +49,9 @@ func (c *Client) grantAdvice(err error, text string) string {
 		op = acl.Alter // it implies DESCRIBE, and the command needs it next
 	}
 	name := op.String()
-	if named := namedPermission.FindStringSubmatch(text); named != nil && op == acl.Describe {
+	if named := namedPermission.FindStringSubmatch(described); named != nil && op == acl.Describe {
 		name = named[1]
 	}
 	flags := "--operation " + strings.ToLower(strings.ReplaceAll(name, "_", "-")) + " " + resource.flag
-	return fmt.Sprintf("; grant the permission with 'chronik-server acl create --allow %s %s'", cmp.Or(c.security.User, "USER"), cmp.Or(c.Needs, flags))
+	return fmt.Sprintf("; grant the permission with 'chronik-server acl create --allow %s %s'", text.ShellWord(cmp.Or(c.security.User, "USER")), cmp.Or(c.Needs, flags))
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // consuming has the flags of consume.
@@ -107,7 +108,7 @@ func ConsumeCommand(g *command.Globals) *cobra.Command {
 		}
 		c.Needs = "--operation read --topic " + strings.Join(topics, " --topic ")
 		if s.group != "" {
-			c.Needs = "--consumer --topic " + strings.Join(topics, " --topic ") + " --group " + s.group
+			c.Needs = "--consumer --topic " + strings.Join(topics, " --topic ") + " --group " + text.ShellWord(s.group)
 		}
 		return c.Run(cmd, true, func(ctx context.Context) error { return c.consumeAll(ctx, &s) }, opts...)
 	}
@@ -396,7 +397,7 @@ func (c *connection) poll(ctx context.Context, s *consuming) error {
 			return errors.New("interrupted before completion")
 		case outside > limit && !(s.follow && s.rejoining):
 			return fmt.Errorf("group %s assigned no partitions to this member within %v; 'chronik-server group describe %s' shows the other members",
-				s.group, outside.Round(time.Second), s.group)
+				s.group, outside.Round(time.Second), text.ShellWord(s.group))
 		}
 		if until := c.ThrottledUntil(); until.After(progress) {
 			progress = until

@@ -18,6 +18,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // producing has the flags of produce.
@@ -100,7 +101,7 @@ func ProduceCommand(g *command.Globals) *cobra.Command {
 		c.Needs = "--producer --topic " + args[0]
 		s, batchLimit := &sender{c: c, opts: opts}, BatchLimit
 		if p.txn.id != "" {
-			c.Needs += " --transactional-id " + p.txn.id
+			c.Needs += " --transactional-id " + text.ShellWord(p.txn.id)
 			s.txn, batchLimit = &p.txn, topicLimit
 		}
 		// The library asks for the limit when the first record is written.

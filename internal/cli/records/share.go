@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/groups"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // shareBatch bounds the records of one fetch with --number.
@@ -110,12 +111,12 @@ func (c *connection) consumeShared(ctx context.Context, s *consuming, topics kad
 		}
 		if stalled {
 			return fmt.Errorf("received no records for %v, but the queue is not empty; other members may hold the rest; "+
-				"check 'chronik-server group describe %s' and 'chronik-server cluster status'", idle.Round(time.Second), s.group)
+				"check 'chronik-server group describe %s' and 'chronik-server cluster status'", idle.Round(time.Second), text.ShellWord(s.group))
 		}
 	}
 	if !existed && printed == 0 && notDue == 0 {
 		c.Notef("chronik-server: by default, a new share group starts at the end; to receive earlier records, run "+
-			"'chronik-server group reset %s --topic %s --to-earliest --execute'", s.group, strings.Join(s.topics, " --topic "))
+			"'chronik-server group reset %s --topic %s --to-earliest --execute'", text.ShellWord(s.group), strings.Join(s.topics, " --topic "))
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
 // earlierStart returns the earliest time from which Kafka counts the retention of an offset that Chronik would keep longer.
@@ -127,5 +128,5 @@ func (n *Node) checkPendingStarts(r *report, g group.Stored, image *kraft.Image)
 
 func (r *report) blockSkipping(id, topic string, partition int32, end int64) {
 	r.block("group "+id, fmt.Sprintf("its position in %s-%d covers records that were lost, so in Kafka it would skip the new ones from offset %d on", topic, partition, end),
-		fmt.Sprintf("start Chronik, and let the group consume, or run 'chronik-server group reset %s --topic %s:%d --to-current --execute'", id, topic, partition))
+		fmt.Sprintf("start Chronik, and let the group consume, or run 'chronik-server group reset %s --topic %s:%d --to-current --execute'", text.ShellWord(id), topic, partition))
 }

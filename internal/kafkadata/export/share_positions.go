@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
@@ -105,7 +106,7 @@ func (r *report) blockLostState(image *kraft.Image, keys []sharestate.Key) {
 		selected := q.topic + ":" + strings.Join(partitions[q], ",")
 		r.block("share group "+q.group, metadata.ShareGroupStateTopic+" lacks its state of "+selected+", so Kafka would fail its fetches",
 			fmt.Sprintf("start Chronik, and wait until it is healthy; if 'chronik-server group describe %s' shows no start offset there, choose one, "+
-				"for example with 'chronik-server group reset %[1]s --topic %s --to-earliest --execute'", q.group, selected))
+				"for example with 'chronik-server group reset %[1]s --topic %s --to-earliest --execute'", text.ShellWord(q.group), selected))
 	}
 }
 
