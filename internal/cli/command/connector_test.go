@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -51,13 +52,20 @@ func TestARegistryClientFollowsAReplacedCA(t *testing.T) {
 		}
 	}
 	file, first, second := filepath.Join(t.TempDir(), "ca.pem"), certstest.New(t, "first"), certstest.New(t, "second")
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "[]") }))
-	server.TLS = &tls.Config{Certificates: []tls.Certificate{second.Node(1, "127.0.0.1").Pair(t)}}
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, "[%q]", r.Proto)
+	}))
+	server.TLS = second.Trust(second.Node(1, "127.0.0.1"))
+	server.TLS.ClientAuth, server.TLS.ClientCAs = tls.RequireAndVerifyClientCert, server.TLS.RootCAs
+	server.EnableHTTP2 = true
 	server.StartTLS()
 	defer server.Close()
 	must(os.WriteFile(file, first.PEM, 0o600))
+	keyStore := filepath.Join(t.TempDir(), "client.pem")
+	install := func(c certstest.Issued) { must(os.WriteFile(keyStore, slices.Concat(c.Key, c.Cert), 0o600)) }
+	install(first.Client("console"))
 	settings, cmd, address := &properties.Properties{}, &cobra.Command{}, RegistryAddress{}
-	must(settings.Options("-X", []string{"ssl.truststore.location=" + file, "schema.registry.url=" + server.URL}))
+	must(settings.Options("-X", []string{"ssl.truststore.location=" + file, "ssl.keystore.location=" + keyStore, "schema.registry.url=" + server.URL}))
 	address.Add(cmd)
 	registry, err := (&Client{Timeout: time.Minute}).RegistryWith(cmd, address, settings)
 	must(err)
@@ -68,6 +76,10 @@ func TestARegistryClientFollowsAReplacedCA(t *testing.T) {
 		t.Errorf("with the initial trust store: %v", err)
 	}
 	must(os.WriteFile(file, second.PEM, 0o600))
-	_, err = registry.Subjects(t.Context(), false)
+	install(second.Client("console"))
+	protocols, err := registry.Subjects(t.Context(), false)
 	must(err)
+	if protocols[0] != "HTTP/2.0" {
+		t.Errorf("the connection uses %v, so its handshake bypasses the HTTP transport and its timeout", protocols)
+	}
 }

@@ -98,8 +98,7 @@ func (c *Client) registry(address RegistryAddress, p *properties.Properties, cre
 		}
 		access.Timeout = c.Timeout
 		if err == nil && u.Scheme == "https" {
-			access.TLS, err = p.RegistryTLS(u.Hostname())
-			access.RenewTLS = renewRegistryTLS(p, u.Hostname(), access.TLS.Clone())
+			access.TLS, err = renewingRegistryTLS(p, u.Hostname())
 		}
 		if err != nil {
 			return access, WithCode(ExitUsage, err)
@@ -108,15 +107,32 @@ func (c *Client) registry(address RegistryAddress, p *properties.Properties, cre
 	})
 }
 
-// renewRegistryTLS lets the console and other long commands follow renewed certificates. The initial stores apply if the
+// renewingRegistryTLS lets the console and other long commands follow renewed certificates. The initial stores apply if the
 // files are pipes, have been removed, or are being written.
-func renewRegistryTLS(p *properties.Properties, host string, initial *tls.Config) func() *tls.Config {
-	return func() *tls.Config {
+func renewingRegistryTLS(p *properties.Properties, host string) (*tls.Config, error) {
+	initial, err := p.RegistryTLS(host)
+	if err != nil {
+		return nil, err
+	}
+	current := func() *tls.Config {
 		if renewed, err := rereadable(p).RegistryTLS(host); err == nil {
 			return renewed
 		}
 		return initial
 	}
+	config := initial.Clone()
+	if initial.VerifyConnection != nil { // otherwise, the properties disable the verification
+		config.VerifyConnection = func(state tls.ConnectionState) error { return current().VerifyConnection(state) }
+	}
+	config.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		for _, certificate := range current().Certificates {
+			if request.SupportsCertificate(&certificate) == nil {
+				return &certificate, nil
+			}
+		}
+		return new(tls.Certificate), nil // sends no certificate
+	}
+	return config, nil
 }
 
 // ExplainRegistry adds a remedy and an exit code to an error of a registry client.

@@ -28,13 +28,11 @@ const (
 	Parallelism      = 8
 	maxResponseBytes = 256 << 20
 	maxRedirects     = 5
-	dialTimeout      = 30 * time.Second
 )
 
 // Access is how a client connects and authenticates. The zero value is anonymous, and trusts the system's CAs.
 type Access struct {
 	TLS            *tls.Config
-	RenewTLS       func() *tls.Config // if set, replaces TLS for each connection without a proxy
 	User, Password string
 	Token          func(context.Context) (string, error) // returns a bearer token
 	Timeout        time.Duration                         // of each request; 0 leaves it to the context
@@ -88,12 +86,6 @@ func newNode(u url.URL, access Access) (node, error) {
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig, transport.MaxIdleConnsPerHost = access.TLS, Parallelism
-	if access.RenewTLS != nil {
-		transport.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-			dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: access.RenewTLS()}
-			return dialer.DialContext(ctx, network, address)
-		}
-	}
 	prepare := func(r *http.Request) error { return cmp.Or(access.authenticate(r), unescapeHTML(r)) }
 	api, err := sr.NewClient(
 		sr.URLs(strings.TrimRight(u.String(), "/")), sr.UserAgent("chronik-server"), sr.PreReq(prepare),
