@@ -21,6 +21,8 @@ type findings struct {
 	state *state.State
 	// outdated is set once further records have been replayed.
 	outdated bool
+	// partial is set once a replay has stopped before the end of the topic. The unread records can have any ID.
+	partial bool
 
 	maxID      int32
 	ids        map[string][]int32 // by subject

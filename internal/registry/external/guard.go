@@ -34,6 +34,8 @@ const (
 	lookupTimeout = 2 * time.Second
 	// mirrorPatience is how long the registry may lack the schemas of a mirrored topic without a warning.
 	mirrorPatience = 10 * time.Second
+	// failurePatience is how long the topic may block new versions without a warning, as it does during an election.
+	failurePatience = 10 * time.Second
 )
 
 // Options are what a Guard needs from its node. All fields are required.
@@ -55,13 +57,14 @@ type Guard struct {
 	problems atomic.Pointer[[]problem.Problem]
 	latest   atomic.Pointer[findings] // for lookups that cannot wait for the turn
 
-	turn        *semaphore.Weighted // guards the fields below, also while the topic is read
-	replay      *replay
-	findings    *findings // nil until the topic was read to its end
-	matches     map[match]bool
-	fitting     map[*schemalog.Schema]bool // the results of state.FitsRequest
-	recheckedAt time.Time
-	behindSince time.Time // since when the registry lacks schemas of the mirrored topic
+	turn         *semaphore.Weighted // guards the fields below, also while the topic is read
+	replay       *replay
+	findings     *findings // nil until the topic was read to its end
+	matches      map[match]bool
+	fitting      map[*schemalog.Schema]bool // the results of state.FitsRequest
+	recheckedAt  time.Time
+	behindSince  time.Time // since when the registry lacks schemas of the mirrored topic
+	failingSince time.Time // since when the topic blocks all new versions
 }
 
 // match is a pair of schemas with one ID. Comparing them may require parsing, so the result is kept.
@@ -123,7 +126,7 @@ func remedy(t *metadata.Topic) string {
 	return text
 }
 
-// compare reads the new records of the topic. During an outage, earlier findings apply, since they leave room for more IDs.
+// compare reads the new records of the topic. While its leader is unavailable, earlier findings apply, unless they are partial.
 // A comparison visits every version, so findings for another state of the registry also apply, unless stateMatters.
 func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.State, stateMatters func(*findings) bool) (*findings, error) {
 	if err := g.turn.Acquire(ctx, 1); err != nil {
@@ -137,24 +140,36 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 		g.replay, g.matches, g.fitting = newReplay(t), map[match]bool{}, map[*schemalog.Schema]bool{}
 	}
 	grown, err := g.replay.catchUp(ctx, g.o.Source, t, g.o.MaxBytes)
-	if g.findings != nil && grown {
-		g.findings.outdated = true
+	if f := g.findings; f != nil {
+		f.partial = f.partial || g.replay.behind
+		f.outdated = f.outdated || f.partial || grown
 	}
 	switch {
-	case errors.Is(err, errTooLarge):
-		g.report(fmt.Sprintf("topic %s has more schemas than registry.max.bytes=%d allows; raise that limit, and %s", t.Name, g.o.MaxBytes, remedy(t)))
-		return nil, err // the unread records can have any ID
 	case err == nil:
 		if g.findings == nil || g.findings.outdated || g.findings.state != state && stateMatters(g.findings) {
 			g.findings = g.find(t.ID, state)
 			g.latest.Store(g.findings)
 		}
+		g.failingSince = time.Time{}
 		g.reportFindings(t)
-	}
-	if g.findings == nil {
+	case g.findings == nil || g.findings.partial:
+		g.reportFailure(t, err)
 		return nil, err
 	}
 	return g.findings, nil
+}
+
+// reportFailure explains why the registry accepts no new versions.
+func (g *Guard) reportFailure(t *metadata.Topic, err error) {
+	switch {
+	case errors.Is(err, errTooLarge):
+		g.report(fmt.Sprintf("topic %s has more schemas than registry.max.bytes=%d allows; raise that limit, and %s", t.Name, g.o.MaxBytes, remedy(t)))
+	case g.failingSince.IsZero():
+		g.failingSince = time.Now()
+	case time.Since(g.failingSince) >= failurePatience:
+		g.report(fmt.Sprintf("the schema registry accepts no new versions, because it cannot read topic %s (%v); recover that topic, "+
+			"or set registry.external.topic= on all brokers if all of its schemas were copied and its registry is retired", t.Name, err))
+	}
 }
 
 // reportFindings gives a mirror time to add new schemas, because it copies the topic and the registry separately.
@@ -260,9 +275,10 @@ func (g *Guard) poll(ctx context.Context, t *metadata.Topic) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	if state := g.o.Served(); t != nil && state != nil {
-		_, _ = g.compare(ctx, t, state, func(*findings) bool { return true }) // an unavailable partition is reported elsewhere
+		_, _ = g.compare(ctx, t, state, func(*findings) bool { return true }) // it reports its own errors
 	} else if g.turn.Acquire(ctx, 1) == nil {
 		g.replay, g.findings, g.matches, g.fitting = nil, nil, nil, nil
+		g.failingSince = time.Time{}
 		g.latest.Store(nil)
 		g.report("")
 		g.turn.Release(1)

@@ -22,6 +22,7 @@ import (
 type leader struct {
 	subjects []string
 	corrupt  map[int64]bool
+	failure  error // of each read
 	paused   bool
 	content  string // replaces the members of each value besides its ID
 	keyTail  string // further members of each key
@@ -35,6 +36,9 @@ func (l *leader) LogEnd(ctx context.Context, _ *metadata.Topic, _ *metadata.Part
 }
 
 func (l *leader) Read(_ context.Context, _ *metadata.Topic, _ *metadata.Partition, from int64) ([]record.Batch, int64, error) {
+	if l.failure != nil {
+		return nil, 0, l.failure
+	}
 	if l.corrupt[from] {
 		return nil, from + 1, nil
 	}
@@ -108,6 +112,46 @@ func TestNoIDIsAssignedOnceTheTopicIsTooLargeToRead(t *testing.T) {
 			t.Errorf("got %v, want %v", err, errTooLarge)
 		}
 	}
+}
+
+func TestNoIDIsAssignedWhileNewRecordsAreUnreadable(t *testing.T) {
+	source, current := &leader{subjects: []string{"a"}}, state.Empty("")
+	g, topic := watch(t, source, current)
+	source.subjects, source.failure = []string{"a", "unread"}, errors.New("corrupt")
+	for _, node := range []int32{1, metadata.NoLeader, 1} { // the operator stops the leader for a repair
+		topic.Partitions[0].Leader = node
+		if _, err := g.Admit(t.Context(), current, "unread"); err == nil {
+			t.Errorf("with leader %d, the subject accepts a version", node)
+		}
+		topic.Partitions[0].LeaderEpoch++
+	}
+	source.failure = nil
+	for _, node := range []int32{1, metadata.NoLeader} {
+		topic.Partitions[0].Leader = node
+		if _, err := g.Admit(t.Context(), current, "own"); err != nil {
+			t.Errorf("after the repair, with leader %d: %v", node, err)
+		}
+	}
+}
+
+func TestALastingRejectionOfNewVersionsIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := &leader{subjects: []string{"a"}, failure: errors.New("corrupt")}
+		g, topic := watch(t, source, registryWith(t, "a", `"int"`))
+		if got := g.Problems(); len(got) != 0 {
+			t.Errorf("after the first failure, the problems are %v", got)
+		}
+		time.Sleep(time.Minute)
+		g.poll(t.Context(), topic)
+		if got := g.Problems(); len(got) != 1 || !strings.Contains(got[0].Message, "accepts no new versions") {
+			t.Errorf("after a minute, the problems are %v", got)
+		}
+		source.failure = nil
+		g.poll(t.Context(), topic)
+		if got := g.Problems(); len(got) != 0 {
+			t.Errorf("after the repair, the problems are %v", got)
+		}
+	})
 }
 
 // A comparison takes time in proportion to the topic, and each registration changes the registry's state.

@@ -34,6 +34,7 @@ type replay struct {
 	gaps   []position // the starts of the ranges that the leaders lacked
 	log    *schemalog.Log
 	begun  bool
+	behind bool // a leader has reported records that were not replayed
 }
 
 type position struct {
@@ -103,6 +104,7 @@ func (r *replay) catchUp(ctx context.Context, source Source, t *metadata.Topic, 
 			return changed, err
 		}
 		for r.next[i] < end {
+			r.behind = true
 			if r.log.Bytes() > maxBytes {
 				return changed, errTooLarge
 			}
@@ -124,6 +126,7 @@ func (r *replay) catchUp(ctx context.Context, source Source, t *metadata.Topic, 
 			r.next[i], changed = next, true
 		}
 	}
+	r.behind = false
 	return changed, nil
 }
 
