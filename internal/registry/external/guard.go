@@ -136,10 +136,7 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 	if g.findings != nil && g.findings.topic != t.ID {
 		g.findings = nil
 	}
-	if !g.replay.continues(t) || g.isStale(ctx, t) {
-		g.replay, g.matches, g.fitting = newReplay(t), map[match]bool{}, map[*schemalog.Schema]bool{}
-	}
-	grown, err := g.replay.catchUp(ctx, g.o.Source, t, g.o.MaxBytes)
+	grown, err := g.catchUp(ctx, t)
 	if f := g.findings; f != nil {
 		f.partial = f.partial || g.replay.behind
 		f.outdated = f.outdated || f.partial || grown
@@ -157,6 +154,23 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 		return nil, err
 	}
 	return g.findings, nil
+}
+
+// catchUp continues the replay, or starts another one.
+func (g *Guard) catchUp(ctx context.Context, t *metadata.Topic) (changed bool, _ error) {
+	restart := func() { g.replay, g.matches, g.fitting = newReplay(t), map[match]bool{}, map[*schemalog.Schema]bool{} }
+	if !g.replay.continues(t) || g.isStale(ctx, t) {
+		restart()
+	}
+	changed, err := g.replay.catchUp(ctx, g.o.Source, t, g.o.MaxBytes)
+	known := g.replay.tombstones
+	if !errors.Is(err, errTooLarge) || !known.added {
+		return changed, err
+	}
+	restart()
+	known.added = false
+	g.replay.tombstones, g.replay.behind = known, true
+	return g.replay.catchUp(ctx, g.o.Source, t, g.o.MaxBytes)
 }
 
 // reportFailure explains why the registry accepts no new versions.

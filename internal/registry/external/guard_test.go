@@ -18,7 +18,7 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// leader is a Source in which offset i has version 1 of subjects[i], with the ID i+1.
+// leader is a Source in which offset i has version 1 of subjects[i], with the ID i+1. The prefix "-" means a tombstone.
 type leader struct {
 	subjects []string
 	corrupt  map[int64]bool
@@ -44,8 +44,13 @@ func (l *leader) Read(_ context.Context, _ *metadata.Topic, _ *metadata.Partitio
 	}
 	b := record.NewBuilder()
 	b.BaseOffset = from
-	key := fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1%s}`, l.subjects[from], l.keyTail)
-	b.Add(0, key, fmt.Appendf(nil, `{"id":%d,%s}`, from+1, cmp.Or(l.content, `"schema":"\"int\""`)))
+	subject, isTombstone := strings.CutPrefix(l.subjects[from], "-")
+	key := fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1%s}`, subject, l.keyTail)
+	value := fmt.Appendf(nil, `{"id":%d,%s}`, from+1, cmp.Or(l.content, `"schema":"\"int\""`))
+	if isTombstone {
+		value = nil
+	}
+	b.Add(0, key, value)
 	batch, err := b.Build()
 	return []record.Batch{batch}, from + 1, err
 }
@@ -111,6 +116,23 @@ func TestNoIDIsAssignedOnceTheTopicIsTooLargeToRead(t *testing.T) {
 		if _, err := g.Admit(t.Context(), current, "unread"); !errors.Is(err, errTooLarge) {
 			t.Errorf("got %v, want %v", err, errTooLarge)
 		}
+	}
+}
+
+func TestDeletedSchemasDoNotMakeTheTopicTooLarge(t *testing.T) {
+	current := state.Empty("")
+	source := &leader{subjects: []string{"a", "b", "c", "d", "-a", "a", "e"}, content: `"schema":"` + strings.Repeat("x", 400<<10) + `"`}
+	g, _ := watch(t, source, current)
+	before := g.replay
+	if _, err := g.Admit(t.Context(), current, "own"); !errors.Is(err, errTooLarge) || g.replay != before {
+		t.Fatalf("got %v, want %v without another replay", err, errTooLarge)
+	}
+	source.subjects = append(source.subjects, "-b", "-c", "-e")
+	if _, err := g.Admit(t.Context(), current, "own"); err != nil {
+		t.Fatal(err)
+	}
+	if f := g.findings; fmt.Sprint(f.missing) != "[6 4]" || f.maxID != 7 {
+		t.Errorf("the missing IDs are %v, and the highest ID is %d", f.missing, f.maxID)
 	}
 }
 

@@ -35,6 +35,9 @@ type replay struct {
 	log    *schemalog.Log
 	begun  bool
 	behind bool // a leader has reported records that were not replayed
+
+	oversized  bool // log has exceeded the limit, so the replay only collects tombstones
+	tombstones tombstones
 }
 
 type position struct {
@@ -44,7 +47,10 @@ type position struct {
 
 func newReplay(t *metadata.Topic) *replay {
 	n := len(t.Partitions)
-	return &replay{topic: t.ID, epochs: leaderEpochs(t), starts: make([]int64, n), next: make([]int64, n), log: schemalog.New()}
+	return &replay{
+		topic: t.ID, epochs: leaderEpochs(t), starts: make([]int64, n), next: make([]int64, n), log: schemalog.New(),
+		tombstones: tombstones{last: map[partitionKey]int64{}},
+	}
 }
 
 func leaderEpochs(t *metadata.Topic) (epochs []int32) {
@@ -105,7 +111,8 @@ func (r *replay) catchUp(ctx context.Context, source Source, t *metadata.Topic, 
 		}
 		for r.next[i] < end {
 			r.behind = true
-			if r.log.Bytes() > maxBytes {
+			r.oversized = r.log.Bytes() > maxBytes
+			if r.oversized && r.tombstones.bytes > maxBytes/tombstoneShare {
 				return changed, errTooLarge
 			}
 			batches, next, err := source.Read(ctx, t, p, r.next[i])
@@ -121,24 +128,34 @@ func (r *replay) catchUp(ctx context.Context, source Source, t *metadata.Topic, 
 				next = min(next, end)
 			}
 			for _, b := range batches {
-				r.apply(b, r.starts[i])
+				r.apply(b, i)
 			}
 			r.next[i], changed = next, true
 		}
+	}
+	if r.oversized {
+		return changed, errTooLarge
 	}
 	r.behind = false
 	return changed, nil
 }
 
 // apply replays the records of a batch. A log can start inside a batch.
-func (r *replay) apply(b record.Batch, start int64) {
+func (r *replay) apply(b record.Batch, partition int) {
 	if b.IsControl() {
 		return
 	}
 	// No registry can read a batch whose records are malformed either.
 	_ = b.Walk(maxBatchBytes, func(one record.Record) error {
-		if offset := b.BaseOffset() + int64(one.OffsetDelta); offset >= start {
-			r.log.Apply(schemalog.Record{Offset: offset, Key: one.Key, Value: one.Value})
+		switch at := (position{partition, b.BaseOffset() + int64(one.OffsetDelta)}); {
+		case at.offset < r.starts[partition]:
+		case !r.oversized:
+			r.log.Apply(schemalog.Record{Offset: at.offset, Key: one.Key, Value: one.Value}) // a deleted ID stays reserved
+			if r.tombstones.follow(one.Key, at) {
+				r.log.Apply(schemalog.Record{Offset: at.offset, Key: one.Key})
+			}
+		case one.Value == nil:
+			r.tombstones.add(one.Key, at)
 		}
 		return nil
 	})
