@@ -53,7 +53,7 @@ func Texts(list [][]byte) []string {
 
 // Exist reports whether the source is known to have schemas, or may have some that are not copied. s may be nil.
 func (s *Schemas) Exist() bool {
-	return s != nil && (s.Topic != "" || len(s.Notes) > 0 || s.Reason != "" && s.LagMillis == nil)
+	return s != nil && (s.Topic != "" || len(s.Notes) > 0 || s.LagMillis == nil)
 }
 
 // Failures returns why schemas are missing from a running copy. s may be nil.
@@ -85,7 +85,7 @@ func (s *Schemas) Summary() string {
 	case s.State == schemasCutOver:
 		return "writable since the cutover; last known lag time " + lag
 	case s.State == Paused:
-		return Paused
+		return Paused + "; lag time " + lag
 	case s.Reason != "":
 		return fmt.Sprintf("lag time %s: %s", lag, s.Reason)
 	case s.LagMillis == nil:

@@ -22,6 +22,7 @@ type location struct {
 	leaderEpoch int32
 	skipped     string // why a topic is not read
 	obstacle    string // see schemalog.Chunk
+	absent      bool   // see schemalog.Chunk
 }
 
 // relocate checks where the schemas are, and restarts the reader if that has changed.
@@ -68,7 +69,7 @@ func (r *Reader) locate(ctx context.Context) (location, error) {
 	t, err := r.describe(ctx, r.o.ExternalTopic)
 	switch {
 	case t == nil:
-		return location{}, err
+		return location{absent: r.o.ServesRegistry()}, err
 	case isDenied(t): // a source denies a topic whether it exists or not, and many have no such topic
 		found := r.unreadable("if the source has the topic " + r.o.ExternalTopic + ", grant the mirror's user READ on it")
 		if r.isChronik { // the mirror still watches for the topic of the source's own registry

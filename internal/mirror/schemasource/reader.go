@@ -94,7 +94,7 @@ func (r *Reader) Read(ctx context.Context) (schemalog.Chunk, error) {
 		return schemalog.Chunk{}, err
 	}
 	if r.location.topic == "" {
-		return schemalog.Chunk{Skipped: r.location.skipped, Obstacle: r.location.obstacle}, nil
+		return schemalog.Chunk{Skipped: r.location.skipped, Obstacle: r.location.obstacle, Absent: r.location.absent}, nil
 	}
 	chunk, err := r.fetch(ctx)
 	switch {

@@ -52,7 +52,7 @@ func (f *Follower) readSource(ctx context.Context, m *clusterv1.Mirror, local *s
 		case chunk.Topic == "" && chunk.Skipped != "":
 			return nil, errors.New(chunk.Skipped)
 		case chunk.Topic == "":
-			return nil, nil
+			return nil, w.checkUnread(chunk, local)
 		}
 		if err := w.apply(chunk); err != nil {
 			return nil, err

@@ -109,21 +109,35 @@ func (w *worker) step(ctx context.Context, reader Reader) (idle bool, _ error) {
 	return false, nil
 }
 
-// skip publishes that there is nothing to read. An obstacle is an error once the source is known to have a registry, because a
-// promotion would miss its latest schemas.
+// skip publishes that there is nothing to read.
 func (w *worker) skip(ctx context.Context, chunk schemalog.Chunk, at time.Time) error {
-	next := &progress{skipped: chunk.Skipped, syncedAt: at}
-	if chunk.Obstacle != "" {
+	if (chunk.Obstacle != "" || chunk.Absent) && w.image.Load().TopicByName(state.Topic) != nil {
 		local, err := w.readLocal(ctx)
 		if err != nil {
 			return err
 		}
-		if local.HasMerged(w.mirror.GetSourceClusterId()) {
-			return errors.New("they are no longer readable; " + chunk.Obstacle)
+		if err := w.checkUnread(chunk, local); err != nil {
+			return err
 		}
+	}
+	next := &progress{skipped: chunk.Skipped, syncedAt: at}
+	if chunk.Obstacle != "" {
 		next.notes = findings([]string{chunk.Obstacle})
 	}
 	w.progress.Store(next)
+	return nil
+}
+
+// checkUnread rejects a chunk without a topic once the source is known to have a registry, because a promotion would miss its
+// latest schemas and their conflicts.
+func (w *worker) checkUnread(chunk schemalog.Chunk, local *state.State) error {
+	switch {
+	case !local.HasMerged(w.mirror.GetSourceClusterId()):
+	case chunk.Obstacle != "":
+		return errors.New("they are no longer readable; " + chunk.Obstacle)
+	case chunk.Absent:
+		return errors.New(`the source no longer has the topic of its registry; follow "Deleted source topic" in docs/operations/mirrored-schemas.md`)
+	}
 	return nil
 }
 

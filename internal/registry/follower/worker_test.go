@@ -57,3 +57,27 @@ func TestSteadyLocalWritesDoNotStallAMerge(t *testing.T) {
 		t.Errorf("the schema is not copied: %v", err)
 	}
 }
+
+// fixedReader returns the same chunk for each read.
+type fixedReader schemalog.Chunk
+
+func (r fixedReader) Read(context.Context) (schemalog.Chunk, error) { return schemalog.Chunk(r), nil }
+
+func (fixedReader) Close() {}
+
+func TestAPreviewFailsIfCopiedSchemasAreNoLongerReadable(t *testing.T) {
+	store, m := &busyStore{current: state.Empty("")}, &clusterv1.Mirror{Name: "m", SourceClusterId: "source"}
+	f := New(Options{
+		Store: store, MaxBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler),
+		Open: func(*clusterv1.Mirror) Reader { return fixedReader{Obstacle: "denied"} },
+	})
+	if _, err := f.readSource(t.Context(), m, store.current); err != nil {
+		t.Fatalf("a source that may have no schemas: %v", err)
+	}
+	if _, err := newWorker(f, m, nil).step(t.Context(), fixedReader{Topic: "_schemas", First: true, Last: true}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.readSource(t.Context(), m, store.current); err == nil {
+		t.Error("the preview shows no displaced versions, although they are unknown")
+	}
+}

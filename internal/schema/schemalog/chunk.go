@@ -8,6 +8,8 @@ type Chunk struct {
 	Skipped string
 	// Obstacle is why a topic that may exist cannot be read, although this cluster would serve its schemas.
 	Obstacle string
+	// Absent means that the source has no topic with schemas, although this cluster would serve them.
+	Absent bool
 	// First means that the records are the first of the topic, so that all earlier chunks are void.
 	First   bool
 	Records []Record

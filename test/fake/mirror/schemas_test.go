@@ -213,6 +213,12 @@ func TestAPromotionSeesChangedACLsOfAnotherRegistry(t *testing.T) {
 		testcluster.Must(t, err)
 		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE, "refunds")
 		dst.awaitSyncNote("PROMOTION_BLOCKED refunds: cannot copy the schemas: they are no longer readable", true)
+
+		_, err = src.Admin.DeleteACLs(src.Ctx, denial)
+		testcluster.Must(t, err)
+		_, err = src.Admin.DeleteTopic(src.Ctx, "_schemas")
+		testcluster.Must(t, err)
+		dst.awaitSyncNote("PROMOTION_BLOCKED refunds: cannot copy the schemas: the source no longer has", true)
 	})
 }
 
