@@ -200,6 +200,22 @@ func TestAHungBrokerCostsSeconds(t *testing.T) {
 	}
 }
 
+func TestACopyLeavesADeposedLeaderThatStillResponds(t *testing.T) {
+	onBroker(t, func(_ *testing.T, b *broker) {
+		b.source.change(func(s *sourceState) { s.brokers = 2 })
+		b.source.produce(0, 3)
+		b.mirrorTopic()
+		pass(time.Minute)
+		b.source.change(func(s *sourceState) {
+			s.stale = new(*s)
+			s.leader, s.epoch = 2, s.epoch+1
+			s.produce(0, 1)
+		})
+		pass(80 * leaderCheckInterval) // each request goes to a random broker
+		b.wantComplete(0)
+	})
+}
+
 func TestTheLocalEpochStaysAboveTheCopiedOnes(t *testing.T) {
 	for name, above := range map[string]int32{"the same epoch": 0, "a higher epoch": 500} {
 		t.Run(name, func(t *testing.T) {

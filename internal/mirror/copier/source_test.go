@@ -51,7 +51,9 @@ type sourceState struct {
 	// brokers is 1 or 2. If hung is set, broker 1 accepts connections and responds to nothing.
 	brokers, leader int32
 	hung            bool
-	configs         map[string]string
+	// stale, if set, is what broker 1 serves, because it has lost contact with the controller.
+	stale   *sourceState
+	configs map[string]string
 	// tamper changes the results of fetches from partition 0.
 	tamper  func(*kmsg.FetchResponseTopicPartition)
 	fetches []*kmsg.FetchRequest
@@ -185,7 +187,7 @@ func (f *fakeSource) serve(conn net.Conn, first bool) {
 		if req.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16() {
 			out = append(out, 0)
 		}
-		out = f.respond(req).AppendTo(out)
+		out = f.respond(req, first).AppendTo(out)
 		binary.BigEndian.PutUint32(out, uint32(len(out)-4))
 		if _, err := conn.Write(out); err != nil {
 			return
@@ -193,10 +195,13 @@ func (f *fakeSource) serve(conn net.Conn, first bool) {
 	}
 }
 
-func (f *fakeSource) respond(req kmsg.Request) kmsg.Response {
+func (f *fakeSource) respond(req kmsg.Request, first bool) kmsg.Response {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s := &f.state
+	if first && s.stale != nil {
+		s = s.stale
+	}
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:
 		resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)

@@ -30,6 +30,8 @@ type worker struct {
 	peer
 	size     int
 	compared bool // the last pass has compared logs
+
+	leaderCheck leaderCheck
 }
 
 func newWorker(l *link, broker int32) *worker {
@@ -66,6 +68,9 @@ func (w *worker) run() {
 func (w *worker) pass() error {
 	client, err := w.l.m.o.Sources.Client(w.l.name)
 	if err != nil {
+		return err
+	}
+	if err := w.checkLeader(client); err != nil {
 		return err
 	}
 	connects := client.Connects(w.broker)

@@ -36,6 +36,7 @@ type Client struct {
 	*observer
 	kerberos *kerberosState
 	expires  time.Time // of the client certificate, or zero
+	seeds    seeds
 }
 
 func newClient(p *properties.Properties, path string, dial dialer) (*Client, error) {
@@ -43,7 +44,7 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 	if servers == "" {
 		return nil, fmt.Errorf("%s does not set bootstrap.servers; add the addresses of the source's brokers", path)
 	}
-	seeds, err := properties.ParseServers(path+": "+property, servers)
+	addresses, err := properties.ParseServers(path+": "+property, servers)
 	if err != nil {
 		return nil, err
 	}
@@ -57,9 +58,9 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 		security.Logins[i] = markedLogin{login}
 	}
 	c := &Client{observer: &observer{connects: map[int32]uint64{}}, kerberos: newKerberosState(security.Kerberos)}
-	c.expires = certs.ClientExpires(security.TLS)
+	c.expires, c.seeds.configured = certs.ClientExpires(security.TLS), addresses
 	c.Client, err = kgo.NewClient(
-		kgo.SeedBrokers(seeds...),
+		kgo.SeedBrokers(addresses...),
 		kgo.ClientID(ClientID),
 		kgo.Dialer(security.WatchTickets(secured(dial, security.TLS))),
 		kgo.SASL(security.Logins...),
@@ -83,7 +84,7 @@ func (c *Client) Dedicated() (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{Client: client, observer: c.observer, kerberos: c.kerberos, expires: c.expires}, nil
+	return &Client{Client: client, observer: c.observer, kerberos: c.kerberos, expires: c.expires, seeds: seeds{configured: c.seeds.configured}}, nil
 }
 
 // secured adds a timeout to dial and, unless config is nil, TLS.

@@ -1,7 +1,9 @@
 package source
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,6 +23,10 @@ func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 	resp, err := c.hedged(ctx, req)
 	for skips := 0; skips < maxSkips && c.mustSkip(err); skips++ {
 		resp, err = c.hedged(ctx, req)
+	}
+	if req.Key() == kmsg.Metadata.Int16() && !errors.Is(err, context.Canceled) {
+		listed, _ := resp.(*kmsg.MetadataResponse)
+		err = cmp.Or(err, c.seeds.follow(c.Client, listed))
 	}
 	return resp, c.Attribute(err)
 }
