@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -74,6 +75,9 @@ func (e *Env) setDefaults() {
 	}
 	if e.Logger == nil {
 		e.Logger = slog.New(slog.DiscardHandler)
+	}
+	if e.NoQuorum != nil {
+		e.NoQuorum = sync.OnceFunc(e.NoQuorum)
 	}
 	e.Logger = logging.Through(e.Logger, withoutRepeats)
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"net"
 	"slices"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
@@ -67,6 +68,10 @@ func (n *Node) awaitApproval(ctx context.Context, plan *kafkadata.Plan) error {
 	// The quorum state matters only for a static quorum, whose addresses are configured.
 	if quorum, _ := translate.ReadQuorum(plan.Metadata, nil, n.cfg); quorum.Dynamic {
 		useVoters(&o, quorum)
+	}
+	if n.env.NoQuorum != nil { // watchQuorum starts only after the conversion
+		report := time.AfterFunc(quorumPatience, n.env.NoQuorum)
+		defer report.Stop()
 	}
 	return cluster.AwaitApproval(ctx, o, seeder)
 }

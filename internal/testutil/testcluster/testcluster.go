@@ -137,6 +137,8 @@ type running struct {
 	err    error // valid after done
 	node   atomic.Pointer[node.Node]
 	series *prometheus.Registry
+
+	noQuorum atomic.Int32
 }
 
 // New lays out a cluster; nothing runs before Start. It must be called inside a
@@ -320,6 +322,9 @@ func (n *Node) Running() bool { return n.run != nil }
 // Ready tells whether the running node has been ready.
 func (n *Node) Ready() bool { return n.run != nil && n.run.node.Load() != nil }
 
+// NoQuorumReports returns how often the running node has called node.Env.NoQuorum.
+func (n *Node) NoQuorumReports() int { return int(n.run.noQuorum.Load()) }
+
 // Node returns the running node, nil before it was ready.
 func (n *Node) Node() *node.Node {
 	if n.run == nil {
@@ -411,6 +416,7 @@ func (n *Node) Start() {
 		Registry: r.series,
 		Logger:   logger.With("at", n.Name),
 		Ready:    func(ready *node.Node) { r.node.Store(ready) },
+		NoQuorum: func() { r.noQuorum.Add(1) },
 
 		ObjectStore: n.c.o.Store, RestoreStore: n.c.o.Source, DialSource: r.net.DialContext,
 	}

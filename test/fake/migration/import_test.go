@@ -87,6 +87,24 @@ func TestAnyStartOrder(t *testing.T) {
 	}
 }
 
+// Without that report, "systemctl start" does not return, and a script never reaches the other nodes.
+func TestWaitingNodesReportTheMissingQuorum(t *testing.T) {
+	run(t, dedicated, func(r *rig) {
+		want := r.healthy()
+		for _, id := range []int32{r.a, 1} {
+			r.Node(id).Start()
+			wait.For(r.T, fmt.Sprint("the report of node ", id), func() error {
+				if got := r.Node(id).NoQuorumReports(); got != 1 {
+					return fmt.Errorf("%d reports", got)
+				}
+				return nil
+			})
+		}
+		r.start(2, 3, r.b, r.c)
+		r.expect(want)
+	})
+}
+
 func TestPowerLossDuringTheFirstStart(t *testing.T) {
 	run(t, combined, func(r *rig) {
 		want := r.troubled()
