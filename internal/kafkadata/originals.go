@@ -23,17 +23,18 @@ func OriginalSpace(fsys vfs.FS, dataDir string) (s Space, err error) {
 func (s *Space) add(fsys vfs.FS, dir string) error {
 	infos, err := fsys.ReadDir(dir)
 	for _, info := range infos {
-		switch ext := filepath.Ext(info.Name); {
-		case info.Symlink, ext == indexSuffix, ext == timeIndexSuffix: // preallocated indexes are long, but sparse
+		size := min(info.Size, info.Allocated) // Kafka's preallocated files are sparse
+		switch {
+		case info.Symlink:
 		case info.IsDir:
 			if err := s.add(fsys, filepath.Join(dir, info.Name)); err != nil {
 				return err
 			}
 		case info.Shared:
-			s.Total += info.Size
+			s.Total += size
 		default:
-			s.Total += info.Size
-			s.Held += info.Size
+			s.Total += size
+			s.Held += size
 		}
 	}
 	return ignoreMissing(err)

@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/seed"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/text"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -26,7 +28,8 @@ type kafkaOriginals struct {
 	node        int32
 	dir         *dataDirectory
 	set         *storage.Directories
-	metadataDir string
+	metadataDir string // Kafka's metadata.log.dir, unless the node uses that directory
+	metadataFS  vfs.FS // a stall of that disk must not stop the node
 	log         *slog.Logger
 
 	imported atomic.Bool
@@ -36,7 +39,11 @@ type kafkaOriginals struct {
 }
 
 func (n *Node) newKafkaOriginals() *kafkaOriginals {
-	return &kafkaOriginals{node: n.cfg.NodeID, dir: n.dir, set: n.storage, metadataDir: n.cfg.MetadataLogDir, log: n.log, wake: make(chan struct{}, 1)}
+	dirs := seed.DirsAt(n.cfg, n.dir.path)
+	return &kafkaOriginals{
+		node: n.cfg.NodeID, dir: n.dir, set: n.storage, metadataDir: dirs.Metadata, metadataFS: n.env.unwatchedFS,
+		log: n.log, wake: make(chan struct{}, 1),
+	}
 }
 
 // OnImage implements metadata.Subscriber.
@@ -88,9 +95,14 @@ func (k *kafkaOriginals) check() string {
 		return ""
 	}
 	space, err := kafkadata.OriginalSpace(k.dir.fs, k.dir.path)
-	for _, d := range k.secondaries() {
-		more, failure := kafkadata.OriginalSpace(d.FS(), d.Path())
+	add := func(more kafkadata.Space, failure error) {
 		space.Total, space.Held, err = space.Total+more.Total, space.Held+more.Held, cmp.Or(err, failure)
+	}
+	for _, d := range k.secondaries() {
+		add(kafkadata.OriginalSpace(d.FS(), d.Path()))
+	}
+	if present && k.metadataDir != "" {
+		add(kafkadata.OriginalSpace(k.metadataFS, k.metadataDir))
 	}
 	if err != nil {
 		return fmt.Sprintf("node %d cannot measure Kafka's original files: %v", k.node, err)

@@ -179,3 +179,12 @@ func TestOriginalsAreReportedAfterTheMetadataDiskIsReplaced(t *testing.T) {
 		r.awaitStatus("Kafka's original files", 3)
 	})
 }
+
+func TestOriginalsInASeparateMetadataDirectoryAreCounted(t *testing.T) {
+	run(t, combined, func(r *rig) {
+		r.healthy()
+		r.write(r.c, r.metadataDir(r.c)+"/__cluster_metadata-0/00000000000000000000.log.deleted", strings.Repeat("x", 3<<19))
+		r.start(r.a, r.b, r.c)
+		r.awaitStatus("keeps 1.5 MiB of Kafka's original files", 1)
+	})
+}
