@@ -18,7 +18,8 @@ const (
 	expectedLogShare = 100
 )
 
-// Directories whose room is within 1/similarRoomShare of the most are equally suitable for a new log.
+// A directory whose room is below the most by at most 1/similarRoomShare of its free space is equally suitable for a new log.
+// The room itself is no scale, because many small logs make it zero or negative.
 const similarRoomShare = 20
 
 // roomAge is how long placement uses a measurement, so that placing thousands of logs takes linear time.
@@ -38,6 +39,7 @@ type placement struct {
 }
 
 type directoryLoad struct {
+	free int64
 	room int64          // the free space that the logs are not expected to take
 	logs map[string]int // by topic
 }
@@ -141,7 +143,7 @@ func (s *Directories) Place(id LogID, usable func(*Directory) bool) (*Directory,
 // disk with slightly more room would get all partitions of the topic, and limit its throughput.
 func (p *placement) spread(topic string, sorted []*Directory, rank map[*Directory]int) {
 	most, n := p.loads[sorted[0]].room, 1
-	for n < len(sorted) && rank[sorted[n]] == rank[sorted[0]] && most-p.loads[sorted[n]].room <= most/similarRoomShare {
+	for n < len(sorted) && rank[sorted[n]] == rank[sorted[0]] && most-p.loads[sorted[n]].room <= p.loads[sorted[n]].free/similarRoomShare {
 		n++
 	}
 	slices.SortStableFunc(sorted[:n], func(a, b *Directory) int { return cmp.Compare(p.loads[a].logs[topic], p.loads[b].logs[topic]) })
@@ -160,8 +162,9 @@ func expectedLogSize(dirs []*Directory) int64 {
 func (d *Directory) measureLoad(expected int64) *directoryLoad {
 	load := &directoryLoad{logs: map[string]int{}}
 	if total, free, err := d.Usage(); err == nil && total > 0 {
-		load.room = int64(min(free, math.MaxInt64))
+		load.free = int64(min(free, math.MaxInt64))
 	}
+	load.room = load.free
 	for _, l := range d.Logs() {
 		load.room -= max(expected-l.Size(), 0)
 		load.logs[l.id.Topic]++

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -46,5 +47,27 @@ func TestATopicSpreadsOverDisksWithSimilarRoom(t *testing.T) {
 		if got != want {
 			t.Errorf("the disks got %v partitions of topic %s, want %v", got, topic, want)
 		}
+	}
+}
+
+func TestATopicSpreadsOverDisksWithManySmallLogs(t *testing.T) {
+	set, larger := NewDirectories(2, nil), 0
+	for _, capacity := range []uint64{100 << 30, 104 << 30} {
+		mem := vfstest.NewMem()
+		mem.SetCapacity(capacity, 0)
+		d := memDirectory(t, mem, func(o *DirectoryOptions) { o.Set = set })
+		set.Add(d)
+		for i := range 105 {
+			createLog(t, d, fmt.Sprint("idle", capacity, "-", i), LogOptions{})
+		}
+	}
+	for i := range int32(4) {
+		d, err := set.Place(LogID{Topic: "orders", Partition: i}, func(*Directory) bool { return true })
+		noError(t, err)
+		larger += slices.Index(set.All(), d)
+		set.placement.measured = time.Now().Add(time.Hour)
+	}
+	if larger != 2 {
+		t.Errorf("the larger disk got %d of 4 partitions", larger)
 	}
 }
