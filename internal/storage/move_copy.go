@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"iter"
 	"maps"
@@ -29,6 +30,8 @@ const (
 
 // ErrMoveSource means that a move cannot read a file of the original log, for example because of a bad sector.
 var ErrMoveSource = errors.New("the log has an unreadable file")
+
+var errCorruptCopy = errors.New("the destination returns other bytes than were written; check its disk, and cordon its directory")
 
 // sourceError wraps a failed access to the original in ErrMoveSource, unless the process has only run out of resources, or
 // retention or compaction may have removed the file.
@@ -262,8 +265,8 @@ func (p *movePass) transfer(in, out vfs.File, from, to int64, isSegment bool) (e
 	if err := out.Truncate(from); err != nil {
 		return 0, err
 	}
-	at := from
-	for synced := from; at < to && p.paused == nil; {
+	at, synced, sum := from, from, uint32(0)
+	for at < to && p.paused == nil {
 		part := p.buffer[:min(moveChunk, to-at)]
 		if n, err := in.ReadAt(part, at); n < len(part) {
 			return 0, sourceError(err)
@@ -277,17 +280,41 @@ func (p *movePass) transfer(in, out vfs.File, from, to int64, isSegment bool) (e
 		if _, err := out.WriteAt(part, at); err != nil {
 			return 0, err
 		}
-		at += int64(len(part))
+		at, sum = at+int64(len(part)), crc32.Update(sum, crc32.IEEETable, part)
 		if isSegment {
 			p.size.Add(int64(len(part)))
 		}
 		if at-synced >= moveSyncBytes {
-			synced = at
-			if err := out.Datasync(); err != nil {
+			if err := p.syncAndVerify(out, synced, at, sum); err != nil {
 				return 0, err
 			}
+			synced, sum = at, 0
 		}
 		p.paused = cmp.Or(p.ctx.Err(), p.pace(len(part)))
 	}
-	return at, out.Datasync()
+	return at, p.syncAndVerify(out, synced, at, sum)
+}
+
+// syncAndVerify syncs a copy, reads a range back from the device, and compares its checksum. The original may be the only
+// replica, and is deleted long before the scrub would find that the destination corrupts writes.
+func (p *movePass) syncAndVerify(out vfs.File, from, to int64, want uint32) error {
+	if err := out.Datasync(); err != nil || from == to {
+		return err
+	}
+	if err := vfs.DropCache(out, 0, 0); err != nil { // a range would keep the pages at its edges
+		return err
+	}
+	var sum uint32
+	for at := from; at < to; at += moveChunk {
+		part := p.buffer[:min(moveChunk, to-at)]
+		if n, err := out.ReadAt(part, at); n < len(part) {
+			return fmt.Errorf("read the copy back: %w", err)
+		}
+		sum = crc32.Update(sum, crc32.IEEETable, part)
+	}
+	if sum != want {
+		p.to.logger.Warn("copy of moving log is corrupt; keeping the original", "log", p.from.String(), "error", errCorruptCopy)
+		return errCorruptCopy
+	}
+	return nil
 }

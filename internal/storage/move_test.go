@@ -191,6 +191,28 @@ func TestAMoveCompletesACopyThatWasTruncated(t *testing.T) {
 	}
 }
 
+func TestAMoveRejectsACopyThatTheDestinationCorrupts(t *testing.T) {
+	healthy, size := twelveBatches(t)
+	mem, _ := twelveBatches(t)
+	l, to := reopened(t, mem), vfstest.NewMem()
+	move, err := memDirectory(t, to).BeginMove(l.ID())
+	noError(t, err)
+	_, err = move.Copy(t.Context(), l, func(int) error {
+		if move.Copied() < l.Size() {
+			return nil
+		}
+		return overwrite(to, filepath.Join(move.path, stagedLogName, offsetName(l.active().base, logSuffix)), func(p []byte) { p[size-1] ^= 1 })
+	})
+	if err == nil {
+		t.Error("the move accepted a corrupt copy")
+	}
+	moved, err := move.Finish(t.Context(), l)
+	noError(t, err)
+	if lost := unreadableOffsets(t, moved, reopened(t, healthy)); lost != nil {
+		t.Errorf("the moved log has corrupt offsets %v", lost)
+	}
+}
+
 func TestCheckRecoverablePredictsTheEndOfAMove(t *testing.T) {
 	const removed = -1
 	for _, base := range []int64{0, 8, 16} {
