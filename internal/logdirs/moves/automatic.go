@@ -10,6 +10,17 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
+// failurePause is how long automatic moves avoid the source or the destination that has caused one to fail.
+const failurePause = time.Minute
+
+// backoff has the time of the last failure by directory ID. Moves between the other directories must continue, because a disk
+// can fill up during the pause.
+type backoff map[[16]byte]time.Time
+
+func (b backoff) start(dir *storage.Directory) { b[dir.ID()] = time.Now() }
+
+func (b backoff) active(dir *storage.Directory) bool { return time.Since(b[dir.ID()]) < failurePause }
+
 // start requests an automatic move. It does nothing if p is nil.
 func (m *Mover) start(p *replica.Partition, to *storage.Directory) {
 	if p == nil {
@@ -17,15 +28,12 @@ func (m *Mover) start(p *replica.Partition, to *storage.Directory) {
 	}
 	if err := m.begin(p, to, false); err != nil {
 		m.o.Logger.Warn("cannot start to move log; retrying", "to", to.Path(), "error", err, "retry_in", failurePause)
-		m.failedAt = time.Now()
+		m.badTargets.start(to)
 	}
 }
 
 // choose returns the next automatic move, or nil if none is needed or possible.
 func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
-	if time.Since(m.failedAt) < failurePause {
-		return nil, nil
-	}
 	dirs := m.o.Replicas.Directories().All()
 	disks := make([]disk, len(dirs))
 	partitions := make([][]*replica.Partition, len(dirs))
@@ -37,7 +45,7 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 		if dir.Freeing() && !disks[i].drained { // the free space does not show the last move yet
 			return nil, nil
 		}
-		if needsLogs(disks, i, balance) {
+		if needsLogs(disks, i, balance) && !m.badSources.active(dir) {
 			partitions[i] = m.movable(dir, disks[i].drained)
 		}
 		// A move that cannot finish frees no space, so further ones would start until all logs had a second copy.
@@ -53,6 +61,9 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 	m.stuck.Store(postponed)
 	if c, ok := plan(disks, balance); ok {
 		return partitions[c.from][c.log], dirs[c.to]
+	}
+	if slices.ContainsFunc(dirs, m.badTargets.active) { // a drain may only be waiting for its retry
+		return nil, nil
 	}
 	for i, d := range disks {
 		if d.drained && len(d.logs) > 0 {
@@ -106,7 +117,7 @@ func (m *Mover) measure(dir *storage.Directory) disk {
 		inodes: inodesOf(dir),
 		total:  int64(min(total, math.MaxInt64)), free: int64(min(free, math.MaxInt64)), count: len(dir.Logs()),
 		drained: m.o.Drained(dir.Path()), slow: dir.Slow(),
-		accepts: !dir.MetadataOnly() && !dir.Cordoned() && !dir.LacksSpace(),
+		accepts: !dir.MetadataOnly() && !dir.Cordoned() && !dir.LacksSpace() && !m.badTargets.active(dir),
 		mirrors: mirrors{reserve: dir.CopyReserve()},
 	}
 	for _, log := range dir.Logs() {

@@ -40,8 +40,6 @@ const (
 	maxFailures = 10
 	// cancelWait is how long a request waits for a move that is finishing, which needs the controller.
 	cancelWait = 2 * time.Second
-	// failurePause is how long automatic moves wait after one has failed.
-	failurePause = time.Minute
 )
 
 // ErrBusy means that an earlier move of the replica has not stopped yet.
@@ -85,19 +83,22 @@ type Mover struct {
 	mu   sync.Mutex
 	jobs []*job // in the order in which they run
 
-	canceled  cancellations
-	pins      pins
-	quotas    map[[16]byte]quota     // by directory ID; only Run uses it
-	failedAt  time.Time              // when a move was last canceled after a failure; only Run uses it
-	checkedAt time.Time              // when mustYield last checked; only Run uses it
-	yielded   bool                   // a pass of this round has ended with errYielded; only Run uses it
-	stuck     atomic.Pointer[string] // a drained directory whose replicas fit nowhere, or wait for a promotion
+	canceled   cancellations
+	pins       pins
+	quotas     map[[16]byte]quota     // by directory ID; only Run uses it
+	badSources backoff                // only Run uses it
+	badTargets backoff                // only Run uses it
+	checkedAt  time.Time              // when mustYield last checked; only Run uses it
+	yielded    bool                   // a pass of this round has ended with errYielded; only Run uses it
+	stuck      atomic.Pointer[string] // a drained directory whose replicas fit nowhere, or wait for a promotion
 }
 
 // job is one move.
 type job struct {
 	move *storage.Move
 	lag  atomic.Pointer[string] // a warning, while the passes get no shorter or the end is postponed
+	// automatic is set if this process has planned the move, and would plan it again after a failure.
+	automatic bool
 	// forDrain is set if a drain has started the move, and no operator has requested it.
 	forDrain atomic.Bool
 	// running is held while the move copies or finishes. It is locked by sending.
@@ -115,7 +116,7 @@ type job struct {
 func New(o Options) *Mover {
 	return &Mover{
 		o: o, requested: map[storage.MoveID][16]byte{}, wake: make(chan struct{}, 1), changing: make(chan struct{}, 1),
-		pins: pins{accepted: map[storage.MoveID]bool{}}, quotas: map[[16]byte]quota{},
+		pins: pins{accepted: map[storage.MoveID]bool{}}, quotas: map[[16]byte]quota{}, badSources: backoff{}, badTargets: backoff{},
 	}
 }
 
@@ -134,8 +135,8 @@ func (m *Mover) find(id storage.MoveID) *job {
 	return nil
 }
 
-func (m *Mover) add(move *storage.Move) {
-	j := &job{move: move, running: make(chan struct{}, 1)}
+func (m *Mover) add(move *storage.Move, automatic bool) {
+	j := &job{move: move, automatic: automatic, running: make(chan struct{}, 1)}
 	j.forDrain.Store(move.ForDrain())
 	j.ctx, j.cancel = context.WithCancel(context.Background())
 	m.mu.Lock()
@@ -216,7 +217,7 @@ func (m *Mover) begin(p *replica.Partition, to *storage.Directory, chosen bool) 
 		}
 	}
 	m.o.Logger.Info("moving log to another data directory", "log", log.String(), "from", log.Directory().Path(), "to", to.Path(), "bytes", log.Size())
-	m.add(move)
+	m.add(move, !chosen)
 	return nil
 }
 
@@ -229,7 +230,7 @@ func (m *Mover) Resume(dir *storage.Directory) {
 		to, requested := m.requested[move.ID]
 		switch j := m.find(move.ID); {
 		case j == nil && (!requested || to == dir.ID()):
-			m.add(move)
+			m.add(move, false)
 		case j == nil || j.move.Destination() != dir: // a later request has replaced it
 			err = errors.Join(err, move.End())
 		}
@@ -493,7 +494,13 @@ func (m *Mover) failed(j *job, p *replica.Partition, log *storage.Log, err error
 	to := j.move.Destination().Path()
 	m.o.Logger.Error("cannot move log; it stays in its directory", "log", log.String(), "to", to, "error", err)
 	m.canceled.add(j.move.ID, fmt.Sprintf("node %d canceled the move of %s to %s: %v", m.o.NodeID, log, to, err))
-	m.failedAt = time.Now()
+	switch {
+	case !j.automatic:
+	case errors.Is(err, storage.ErrMoveSource):
+		m.badSources.start(log.Directory())
+	default:
+		m.badTargets.start(j.move.Destination())
+	}
 	m.end(j)
 }
 

@@ -230,6 +230,37 @@ func TestAnUnreadableLogDoesNotBlockADrain(t *testing.T) {
 	})
 }
 
+func TestAFailedRequestDoesNotDelayAutomaticMoves(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		n.Drive(disk2).Faults().SetUsage(100<<20, 11<<19)
+		c.Must(c.move(n, disk2, 0))
+		c.Await("the move is canceled", func() bool { return c.problems(n, problem.Reassignments) != "" })
+		n.Drive(disk2).Faults().SetUsage(100<<20, 90<<20)
+		began := time.Now()
+		c.setConfig(n, "drained.log.dirs", disk0+","+disk1)
+		c.awaitMoved(n, disk1)
+		if took := time.Since(began); took > 30*time.Second {
+			t.Errorf("the drain took %v", took)
+		}
+	})
+}
+
+func TestADrainAvoidsAFailingDestination(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Drives: 3}, 1)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0))
+		c.awaitMoved(n, disk1, 0)
+		c.write(1, 1)
+		n.Drive(disk3).Faults().SetUsage(100<<20, 50<<20)
+		n.Drive(disk2).Faults().Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: "log/*.log", Err: syscall.EIO})
+		c.setConfig(n, "drained.log.dirs", disk0+","+disk1)
+		c.awaitMoved(n, disk3, 0)
+		c.verify()
+	})
+}
+
 func TestMovesRelieveAFillingDisk(t *testing.T) {
 	for _, balance := range []bool{false, true} {
 		t.Run(fmt.Sprint("balance=", balance), func(t *testing.T) {
