@@ -82,7 +82,7 @@ func (d *Draft) putPartition(topic ID, p *Partition) {
 		}
 	}
 	d.reindex(topic, old, p)
-	d.delta.touchTopic(topic, t.Name).touch(p.Index)
+	d.delta.touchTopic(topic, t.Name).touch(p.Index, leaderStays(old, p))
 }
 
 func (d *Draft) changePartition(r *metadatav1.PartitionChange) {

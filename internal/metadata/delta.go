@@ -40,7 +40,7 @@ type TopicDelta struct {
 	// Configs: the settings of the topic, its Restore, its Mirror or its ReadOnly changed.
 	Configs bool
 
-	partitions map[int32]struct{}
+	partitions map[int32]bool // the result of LeaderStayed
 }
 
 // Empty reports whether nothing was touched.
@@ -107,6 +107,14 @@ func (t *TopicDelta) Partitions(topic *Topic) iter.Seq[*Partition] {
 	}
 }
 
+// LeaderStayed reports whether a touched partition is known to have had the same leader and access in every leader epoch of the
+// delta. The images alone do not show that if they are several epochs apart.
+func (t *TopicDelta) LeaderStayed(partition int32) bool { return t.partitions[partition] }
+
+func leaderStays(from, to *Partition) bool {
+	return from != nil && to.Leader == from.Leader && to.LeaderEpoch-from.LeaderEpoch <= 1 && to.Access() == from.Access()
+}
+
 // Merge adds the keys of next, the delta that follows d. next stays as it is.
 func (d *Delta) Merge(next *Delta) {
 	d.Cluster = d.Cluster || next.Cluster
@@ -131,8 +139,8 @@ func (d *Delta) Merge(next *Delta) {
 		if n.Whole {
 			t.touchWhole()
 		}
-		for p := range n.partitions {
-			t.touch(p)
+		for p, stayed := range n.partitions {
+			t.touch(p, stayed)
 		}
 	}
 }
@@ -170,14 +178,15 @@ func (d *Delta) touchTopic(id ID, name string) *TopicDelta {
 	return t
 }
 
-func (t *TopicDelta) touch(partition int32) {
+func (t *TopicDelta) touch(partition int32, leaderStayed bool) {
 	if t.Whole {
 		return
 	}
 	if t.partitions == nil {
-		t.partitions = map[int32]struct{}{}
+		t.partitions = map[int32]bool{}
 	}
-	t.partitions[partition] = struct{}{}
+	before, touched := t.partitions[partition]
+	t.partitions[partition] = leaderStayed && (before || !touched)
 }
 
 func (t *TopicDelta) touchWhole() { t.Whole, t.partitions = true, nil }
@@ -262,7 +271,7 @@ func diffTopic(d *Delta, from, to *Topic) {
 	}
 	for n, p := range to.Partitions {
 		if n >= len(from.Partitions) || from.Partitions[n].hash != p.hash {
-			d.touchTopic(to.ID, to.Name).touch(p.Index)
+			d.touchTopic(to.ID, to.Name).touch(p.Index, n < len(from.Partitions) && leaderStays(from.Partitions[n], p))
 		}
 	}
 }

@@ -36,7 +36,7 @@ func (m *Manager) OnImage(img *metadata.Image, d *metadata.Delta) {
 			}
 		}
 		for part := range td.Partitions(t) {
-			m.updatePartition(n, t, part, changed, resolve)
+			m.updatePartition(n, t, part, td.LeaderStayed(part.Index), changed, resolve)
 		}
 	}
 	n.Send()
@@ -62,7 +62,9 @@ func (m *Manager) resolve(t *metadata.Topic) *config.Topic {
 // updatePartition passes a partition its state in the image, and adds or removes the partition if it was
 // reassigned. changed holds the topic's settings if they have changed, and is nil otherwise. The function
 // resolve returns the topic's current settings in either case.
-func (m *Manager) updatePartition(n *Notifications, t *metadata.Topic, part *metadata.Partition, changed *config.Topic, resolve func() *config.Topic) {
+func (m *Manager) updatePartition(n *Notifications, t *metadata.Topic, part *metadata.Partition, leaderStayed bool,
+	changed *config.Topic, resolve func() *config.Topic,
+) {
 	directory, here := part.Directory(m.opts.NodeID)
 	m.table.RLock()
 	p := m.ids[t.ID].at(part.Index)
@@ -78,12 +80,12 @@ func (m *Manager) updatePartition(n *Notifications, t *metadata.Topic, part *met
 	case p.view.Load().epoch < part.Mirror().GetTruncatedEpoch() && m.outdatesLog(part, directory):
 		m.removePartition(n, p, ErrNotLeader, part.Leader, part.LeaderEpoch)
 	default:
-		p.update(n, part, directory, changed)
+		p.update(n, part, leaderStayed, directory, changed)
 		return
 	}
 	p = &Partition{Topic: t.Name, TopicID: t.ID, Index: part.Index, manager: m, copyEpoch: noEpoch}
 	p.view.Store(&view{err: ErrOpening, leader: metadata.NoLeader, epoch: -1, topic: resolve()})
-	p.update(n, part, directory, resolve())
+	p.update(n, part, false, directory, resolve())
 	m.enter(t, p)
 }
 
@@ -106,7 +108,7 @@ func (m *Manager) enter(t *metadata.Topic, p *Partition) {
 
 // update records the partition's state in the image, ends a lost leadership, and queues the partition for Run.
 // Only Run starts a new leadership, because the log must start the epoch first.
-func (p *Partition) update(n *Notifications, part *metadata.Partition, directory metadata.ID, resolved *config.Topic) {
+func (p *Partition) update(n *Notifications, part *metadata.Partition, leaderStayed bool, directory metadata.ID, resolved *config.Topic) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.manager.mark(p) // before the view changes, so that Busy is true when a request sees the opening state
@@ -149,7 +151,7 @@ func (p *Partition) update(n *Notifications, part *metadata.Partition, directory
 		}
 		return
 	}
-	sameLeader := w.leader == v.leader && w.epoch == v.epoch+1 // another broker may have led in a skipped epoch
+	sameLeader := w.leader == v.leader && (leaderStayed || w.epoch == v.epoch+1) // otherwise another broker may have led in a skipped epoch
 	p.keptWatermark = sameLeader && p.failed == nil && v.access == part.Access() && !p.watermarkLagsLocked()
 	p.lead, p.copyBegun, p.truncated = nil, false, NotTruncated
 	if !sameLeader {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/storage"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
 // pause pauses a replica as the end of a move does. resume lets it lead again, some leader epochs later.
@@ -106,4 +107,31 @@ func TestTheMoveOfAFollowerKeepsTheLatestOffsetAvailable(t *testing.T) {
 			t.Errorf("the latest offset is %d, %v; want 1", got, err)
 		}
 	})
+}
+
+func TestSeveralLeaderEpochsInOneImage(t *testing.T) {
+	for between, stayed := range map[int32]bool{1: true, 2: false} {
+		inBed(t, func(t *testing.T, b *bed) {
+			p := b.shared(1, nil)
+			b.append(p, "committed", "not committed")
+			b.acknowledge(p, 1, 1)
+			b.settle()
+			_, first := p.LeaderEpoch()
+			merged := new(metadata.Delta)
+			for _, leader := range []int32{1, between, 1, 1} {
+				part := *b.img.Partition(p.TopicID, 0)
+				part.Leader, part.LeaderEpoch, part.PartitionEpoch = leader, part.LeaderEpoch+1, part.PartitionEpoch+1
+				b.index++
+				img, delta := b.img.Apply(b.index, []*metadatav1.Record{metadata.PartitionRecord(p.TopicID, &part)})
+				b.img = img
+				merged.Merge(delta)
+			}
+			b.m.OnImage(b.img, merged)
+			b.settle()
+			_, err := p.Latest()
+			if _, led := p.LedSince(first); led != stayed || (err == nil) != stayed {
+				t.Errorf("with leader %d in between, LedSince returns %t, and Latest %v", between, led, err)
+			}
+		})
+	}
 }
