@@ -100,7 +100,8 @@ func TestLogStartAboveTheEndIsReported(t *testing.T) {
 
 	f.killed(18)
 	p := f.check(Quick)
-	if f.wantBlocking(p); !strings.Contains(fmt.Sprint(p.Findings), "start offset 58") {
+	f.wantBlocking(p)
+	if !strings.Contains(fmt.Sprint(p.Findings), "start offset 58") {
 		t.Errorf("after a crash: %v", p.Findings)
 	}
 }
