@@ -21,7 +21,9 @@ type progress struct {
 }
 
 func (p *progress) status(at time.Time) *mirrorv1.SchemaStatus {
-	if p.skipped != "" && p.failure == "" {
+	// A note is an obstacle, which the source can remove at any time. A promotion must then wait for the first read.
+	unconfirmed := len(p.notes) > 0 && at.Sub(p.syncedAt) >= tolerance
+	if p.skipped != "" && p.failure == "" && !unconfirmed {
 		return off(p.skipped)
 	}
 	s := &mirrorv1.SchemaStatus{

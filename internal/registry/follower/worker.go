@@ -21,6 +21,7 @@ const (
 	// pause precedes a retry, and the next look at a source without schemas.
 	pause = time.Second
 	// tolerance is how long errors are retried before they are reported. It covers an election in either cluster.
+	// It must not exceed the quiet period of a promotion.
 	tolerance = 5 * time.Second
 	// restartPause precedes another attempt to replay a topic that is invalid or too large.
 	restartPause = time.Minute
