@@ -74,7 +74,7 @@ func TestABadResponseIsRepeatedAndDelaysNoOtherPartition(t *testing.T) {
 				r.RecordBatches[len(r.RecordBatches)-1]++
 				r.LogStartOffset = 3
 			}
-		}, "corrupt"},
+		}, "make another replica the partition's leader"},
 		{"an omitted partition", func(r *result) { r.Partition = 9 }, "omits the partition"},
 		{"another leader", func(r *result) { r.ErrorCode = kerr.NotLeaderForPartition.Code }, "NOT_LEADER"},
 		{"a failed remote read", func(r *result) {

@@ -159,6 +159,9 @@ func (p *partition) ready() error {
 
 // fail schedules the next attempt, and requests a stop if a loss persists.
 func (p *partition) fail(err error) {
+	if errors.Is(err, mirror.ErrCorrupt) {
+		err = fmt.Errorf("%w; make another replica the partition's leader at the source", err)
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now, t := time.Now(), &p.trouble
