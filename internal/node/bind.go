@@ -14,7 +14,7 @@ var addressNotAvailable = []error{syscall.EADDRNOTAVAIL, syscall.Errno(10049)}
 // bindError makes the error for a port that cannot be bound, which says what to do. hostFlag and portFlag are the flags that set the
 // two parts of the address.
 func bindError(what, addr, hostFlag, portFlag string, err error) error {
-	advice := "stop the process that uses it, or choose another " + portFlag
+	advice := "stop the process that uses it, or change the port in " + portFlag
 	var unknown *net.DNSError
 	switch {
 	case errors.Is(err, addressNotAvailable[0]), errors.Is(err, addressNotAvailable[1]):

@@ -30,7 +30,7 @@ func TestBindErrorsSayWhatToDo(t *testing.T) {
 		err  error
 		want string
 	}{
-		{os.NewSyscallError("bind", syscall.EADDRINUSE), "stop the process that uses it, or choose another --port"},
+		{os.NewSyscallError("bind", syscall.EADDRINUSE), "stop the process that uses it, or change the port in --port"},
 		{os.NewSyscallError("bind", syscall.EADDRNOTAVAIL), "set --host to a local address"},
 		{os.NewSyscallError("bind", syscall.EACCES), "above 1023"},
 		{&net.DNSError{Err: "no such host", Name: "x", IsNotFound: true}, "set --host to an address of this machine"},
