@@ -31,7 +31,8 @@ const (
 // ErrMoveSource means that a move cannot read a file of the original log, for example because of a bad sector.
 var ErrMoveSource = errors.New("the log has an unreadable file")
 
-var errCorruptCopy = errors.New("the destination returns other bytes than were written; check its disk, and cordon its directory")
+// ErrCorruptCopy means that the destination of a move has corrupted a write.
+var ErrCorruptCopy = errors.New("the destination returns other bytes than were written; check its disk, and cordon its directory")
 
 // sourceError wraps a failed access to the original in ErrMoveSource, unless the process has only run out of resources, or
 // retention or compaction may have removed the file.
@@ -313,8 +314,7 @@ func (p *movePass) syncAndVerify(out vfs.File, from, to int64, want uint32) erro
 		sum = crc32.Update(sum, crc32.IEEETable, part)
 	}
 	if sum != want {
-		p.to.logger.Warn("copy of moving log is corrupt; keeping the original", "log", p.from.String(), "error", errCorruptCopy)
-		return errCorruptCopy
+		return ErrCorruptCopy
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
-// failurePause is how long automatic moves avoid the source or the destination that has caused one to fail.
+// failurePause is how long automatic moves skip the log or the destination that has caused one to fail.
 const failurePause = time.Minute
 
 // backoff has the time of the last failure by directory ID. Moves between the other directories must continue, because a disk
@@ -20,6 +20,9 @@ type backoff map[[16]byte]time.Time
 func (b backoff) start(dir *storage.Directory) { b[dir.ID()] = time.Now() }
 
 func (b backoff) active(dir *storage.Directory) bool { return time.Since(b[dir.ID()]) < failurePause }
+
+// recent outlasts the pause, because the next failure can take longer. Two failing destinations would otherwise take turns.
+func (b backoff) recent(dir *storage.Directory) bool { return time.Since(b[dir.ID()]) < canceledAge }
 
 // start requests an automatic move. It does nothing if p is nil.
 func (m *Mover) start(p *replica.Partition, to *storage.Directory) {
@@ -45,7 +48,7 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 		if dir.Freeing() && !disks[i].drained { // the free space does not show the last move yet
 			return nil, nil
 		}
-		if needsLogs(disks, i, balance) && !m.badSources.active(dir) {
+		if needsLogs(disks, i, balance) {
 			partitions[i] = m.movable(dir, disks[i].drained)
 		}
 		// A move that cannot finish frees no space, so further ones would start until all logs had a second copy.
@@ -75,7 +78,7 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 
 // drainObstacle explains why no log of a drained disk can move.
 func drainObstacle(disks []disk, from int) string {
-	later := slices.Clone(disks)
+	later := withRetries(disks)
 	for to := range later {
 		later[to].held = 0
 		if _, fits := drain(later, from, []int{to}); fits && later[to].accepts {
@@ -88,11 +91,14 @@ func drainObstacle(disks []disk, from int) string {
 }
 
 func (m *Mover) describeLogs(d *disk, partitions []*replica.Partition) {
-	d.pinned, d.mirrors.logs = map[int]bool{}, map[int]bool{}
+	d.pinned, d.mirrors.logs, d.canceled = map[int]bool{}, map[int]bool{}, map[int]cancellation{}
 	for i, p := range partitions {
 		log := p.LocalLog()
 		d.logs, d.inodes.logs = append(d.logs, log.Size()), append(d.inodes.logs, int64(log.MaxFiles()))
 		d.pinned[i] = m.pinned(log.ID().MoveID())
+		if c := m.canceled.get(log.ID().MoveID()); !c.at.IsZero() {
+			d.canceled[i] = c
+		}
 		d.mirrors.logs[i], _ = log.Mirrored()
 	}
 }
@@ -114,9 +120,9 @@ func (m *Mover) measure(dir *storage.Directory) disk {
 		return disk{}
 	}
 	d := disk{
-		inodes: inodesOf(dir),
-		total:  int64(min(total, math.MaxInt64)), free: int64(min(free, math.MaxInt64)), count: len(dir.Logs()),
-		drained: m.o.Drained(dir.Path()), slow: dir.Slow(),
+		id: dir.ID(), inodes: inodesOf(dir),
+		total: int64(min(total, math.MaxInt64)), free: int64(min(free, math.MaxInt64)), count: len(dir.Logs()),
+		drained: m.o.Drained(dir.Path()), slow: dir.Slow(), failed: m.badTargets.recent(dir),
 		accepts: !dir.MetadataOnly() && !dir.Cordoned() && !dir.LacksSpace() && !m.badTargets.active(dir),
 		mirrors: mirrors{reserve: dir.CopyReserve()},
 	}
@@ -136,8 +142,8 @@ func inodesOf(dir *storage.Directory) inodes {
 	return inodes{total: int64(min(total, math.MaxInt64)), free: int64(min(free, math.MaxInt64))}
 }
 
-// movable returns the replicas in a directory that can start to move. It omits those whose moves have failed, unless no other
-// one is left. Except in a drain, it also omits the logs whose space Kafka's original files would mostly keep, because such moves
+// movable returns the replicas in a directory that can start to move. It omits those that were just found unreadable.
+// Except in a drain, it also omits the logs whose space Kafka's original files would mostly keep, because such moves
 // only fill the destination.
 func (m *Mover) movable(dir *storage.Directory, drained bool) (partitions []*replica.Partition) {
 	held := !drained && dir.KeepsOriginals()
@@ -146,13 +152,12 @@ func (m *Mover) movable(dir *storage.Directory, drained bool) (partitions []*rep
 			continue
 		}
 		id := log.ID()
+		if c := m.canceled.get(id.MoveID()); c.unreadable && time.Since(c.at) < failurePause {
+			continue
+		}
 		if p, err := m.o.Replicas.ByID(id.TopicID, id.Partition); err == nil && p.MovableLog() == log && m.find(id.MoveID()) == nil {
 			partitions = append(partitions, p)
 		}
-	}
-	failed := func(p *replica.Partition) bool { return m.canceled.has(p.LocalLog().ID().MoveID()) }
-	if others := slices.DeleteFunc(slices.Clone(partitions), failed); len(others) > 0 {
-		partitions = others
 	}
 	return partitions
 }

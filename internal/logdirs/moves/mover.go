@@ -11,6 +11,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -84,9 +85,9 @@ type Mover struct {
 	jobs []*job // in the order in which they run
 
 	canceled   cancellations
+	corrupted  atomic.Pointer[cancellation] // the last corrupt copy, which stays reported when its log has moved
 	pins       pins
 	quotas     map[[16]byte]quota     // by directory ID; only Run uses it
-	badSources backoff                // only Run uses it
 	badTargets backoff                // only Run uses it
 	checkedAt  time.Time              // when mustYield last checked; only Run uses it
 	yielded    bool                   // a pass of this round has ended with errYielded; only Run uses it
@@ -116,7 +117,7 @@ type job struct {
 func New(o Options) *Mover {
 	return &Mover{
 		o: o, requested: map[storage.MoveID][16]byte{}, wake: make(chan struct{}, 1), changing: make(chan struct{}, 1),
-		pins: pins{accepted: map[storage.MoveID]bool{}}, quotas: map[[16]byte]quota{}, badSources: backoff{}, badTargets: backoff{},
+		pins: pins{accepted: map[storage.MoveID]bool{}}, quotas: map[[16]byte]quota{}, badTargets: backoff{},
 	}
 }
 
@@ -469,19 +470,20 @@ func (m *Mover) finished(j *job, p *replica.Partition, from *storage.Log) {
 	}
 }
 
-// failed cancels a move that keeps failing, or that would fill its destination.
+// failed cancels a move that keeps failing, that would fill its destination, or whose copy is corrupt.
 func (m *Mover) failed(j *job, p *replica.Partition, log *storage.Log, err error) {
 	// A log with many bad sectors fails once for each of them.
 	if repairs, copied := log.Repairs(), j.move.Copied(); repairs != j.repairs && copied > j.reached {
 		j.failures, j.repairs, j.reached = 0, repairs, copied
 	}
 	j.failures++
-	if j.failures < maxFailures && !vfs.OutOfSpace(err) {
+	unreadable, corrupt := errors.Is(err, storage.ErrMoveSource), errors.Is(err, storage.ErrCorruptCopy)
+	if j.failures < maxFailures && !vfs.OutOfSpace(err) && !corrupt {
 		m.o.Logger.Debug("move of log interrupted; retrying", "log", log.String(), "error", err)
 		return
 	}
 	// Repairs cover only records. A log that awaits one must stay, because it may have records that no other replica has.
-	if errors.Is(err, storage.ErrMoveSource) && j.unreadable == nil && !log.NeedsRepair() && p.RecopyLog(log) {
+	if unreadable && j.unreadable == nil && !log.NeedsRepair() && p.RecopyLog(log) {
 		m.o.Logger.Warn("cannot read log to move it; copying it from another node", "log", log.String(), "error", err)
 		j.lag.Store(new(fmt.Sprintf("node %d cannot read all files of %s in %s, so it copies the log from another node when the ISR can spare it",
 			m.o.NodeID, log, log.Directory().Path())))
@@ -493,12 +495,11 @@ func (m *Mover) failed(j *job, p *replica.Partition, log *storage.Log, err error
 	}
 	to := j.move.Destination().Path()
 	m.o.Logger.Error("cannot move log; it stays in its directory", "log", log.String(), "to", to, "error", err)
-	m.canceled.add(j.move.ID, fmt.Sprintf("node %d canceled the move of %s to %s: %v", m.o.NodeID, log, to, err))
-	switch {
-	case !j.automatic:
-	case errors.Is(err, storage.ErrMoveSource):
-		m.badSources.start(log.Directory())
-	default:
+	m.canceled.add(j.move, unreadable, fmt.Sprintf("node %d canceled the move of %s to %s: %v", m.o.NodeID, log, to, err))
+	if corrupt {
+		m.corrupted.Store(new(m.canceled.get(j.move.ID)))
+	}
+	if corrupt || j.automatic && !unreadable {
 		m.badTargets.start(j.move.Destination())
 	}
 	m.end(j)
@@ -510,7 +511,12 @@ func (m *Mover) Problems() (problems []problem.Problem) {
 	for _, j := range m.list() {
 		lag = cmp.Or(lag, j.lag.Load())
 	}
-	for _, text := range []*string{m.canceled.summary(), m.stuck.Load(), lag} {
+	canceled := m.canceled.summary()
+	var corrupted *string
+	if c := m.corrupted.Load(); c != nil && time.Since(c.at) < canceledAge && (canceled == nil || !strings.HasPrefix(*canceled, c.message)) {
+		corrupted = &c.message
+	}
+	for _, text := range []*string{corrupted, canceled, m.stuck.Load(), lag} {
 		if text != nil {
 			problems = append(problems, problem.Problem{Kind: problem.Reassignments, Warning: true, Message: *text})
 		}

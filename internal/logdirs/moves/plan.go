@@ -21,6 +21,7 @@ const (
 
 // disk is the input to plan about one online directory.
 type disk struct {
+	id          [16]byte
 	total, free int64   // zeros if unknown
 	held        int64   // the part of free that uploads still keep
 	count       int     // of all its logs
@@ -29,8 +30,10 @@ type disk struct {
 	drained     bool // all logs must leave
 	accepts     bool // logs may move here
 	slow        bool // its flushes would lengthen the pause of a move, and all later writes
+	failed      bool // it has recently caused a move to fail
 
-	pinned   map[int]bool // the logs whose placement an operator has chosen
+	canceled map[int]cancellation // the logs whose moves have recently failed
+	pinned   map[int]bool         // the logs whose placement an operator has chosen
 	mirrors  mirrors
 	atQuota  bool // it rejects writes despite free space
 	hasQuota bool // it has recently done so
@@ -80,6 +83,12 @@ func (d *disk) hasInodes(from *disk, log int) bool {
 	return d.inodes.total == 0 || !d.inodes.crowded(from.inodes.logs[log])
 }
 
+// suits reports whether the disk has the inodes for another disk's log, and no failure suggests that the move would fail again.
+func (d *disk) suits(from *disk, log int) bool {
+	c := from.canceled[log]
+	return !c.unreadable && !slices.Contains(c.targets, d.id) && d.hasInodes(from, log)
+}
+
 // use returns the used share of the disk after it has gained some bytes, or 0 if its size is unknown.
 func (d *disk) use(gained int64) float64 {
 	if d.total == 0 {
@@ -96,7 +105,8 @@ type choice struct{ from, log, to int }
 
 // plan chooses the next move. The relief of crowded and starved disks comes first, then draining, and then, with balance,
 // even use. The destination is the emptiest disk that has room, because the emptiest of all may be too small for any log. A
-// disk that is slow or has a quota is the last choice, and gets no logs for the sake of even use.
+// disk that is slow, has a quota or has failed a move is the last choice, and gets no logs for the sake of even use. Relief and
+// drains repeat a failed move only if they have no other one.
 func plan(disks []disk, balance bool) (choice, bool) {
 	order := make([]int, len(disks))
 	for i := range order {
@@ -109,13 +119,43 @@ func plan(disks []disk, balance bool) (choice, bool) {
 	for _, i := range order {
 		switch d := &disks[i]; {
 		case !d.accepts:
-		case d.slow, d.hasQuota:
+		case d.slow, d.hasQuota, d.failed:
 			avoided = append(avoided, i)
 		default:
 			preferred = append(preferred, i)
 		}
 	}
 	targets := slices.Concat(preferred, avoided)
+	attempts := [][]disk{disks, withRetries(disks)}
+	for _, attempt := range attempts {
+		if c, ok := relieve(attempt, order, targets); ok {
+			return c, true
+		}
+	}
+	for _, attempt := range attempts {
+		for from := range attempt {
+			if c, ok := drain(attempt, from, targets); ok {
+				return c, true
+			}
+		}
+	}
+	if !balance {
+		return choice{}, false
+	}
+	return level(disks, order, preferred, false)
+}
+
+// withRetries returns a copy of the disks that allows the moves that have failed.
+func withRetries(disks []disk) []disk {
+	disks = slices.Clone(disks)
+	for i := range disks {
+		disks[i].canceled = nil
+	}
+	return disks
+}
+
+// relieve returns a move from a crowded or starved disk.
+func relieve(disks []disk, order, targets []int) (choice, bool) {
 	if c, ok := level(disks, order, targets, true); ok {
 		return c, true
 	}
@@ -127,15 +167,7 @@ func plan(disks []disk, balance bool) (choice, bool) {
 			return c, true
 		}
 	}
-	for from := range disks {
-		if c, ok := drain(disks, from, targets); ok {
-			return c, true
-		}
-	}
-	if !balance {
-		return choice{}, false
-	}
-	return level(disks, order, preferred, false)
+	return choice{}, false
 }
 
 // level returns a move to an emptier disk: with urgent from a crowded one, and otherwise for even use.
@@ -165,7 +197,7 @@ func freeInodes(disks []disk, from int, targets []int) (best choice, found bool)
 		return best, false
 	}
 	for log, files := range d.inodes.logs {
-		at := slices.IndexFunc(targets, func(to int) bool { return disks[to].useWith(d.logs[log]) <= crowded && disks[to].hasInodes(d, log) })
+		at := slices.IndexFunc(targets, func(to int) bool { return disks[to].useWith(d.logs[log]) <= crowded && disks[to].suits(d, log) })
 		if at >= 0 && (!found || files > d.inodes.logs[best.log]) {
 			best, found = choice{from, log, targets[at]}, true
 		}
@@ -188,7 +220,7 @@ func feed(disks []disk, from int, targets []int) (best choice, found bool) {
 	for log, size := range d.logs {
 		at := slices.IndexFunc(targets, func(i int) bool {
 			to := &disks[i]
-			return i != from && !to.hasQuota && to.useWith(size) <= crowded && to.hasInodes(d, log) && to.sparesMirrors(d, log)
+			return i != from && !to.hasQuota && to.useWith(size) <= crowded && to.suits(d, log) && to.sparesMirrors(d, log)
 		})
 		if size > 0 && at >= 0 && (!found || distance(log) < distance(best.log)) {
 			best, found = choice{from, log, targets[at]}, true
@@ -204,7 +236,7 @@ func drain(disks []disk, from int, targets []int) (best choice, found bool) {
 	}
 	logs := disks[from].logs
 	for log, size := range logs {
-		at := slices.IndexFunc(targets, func(to int) bool { return disks[to].useWith(size) <= ceiling && disks[to].hasInodes(&disks[from], log) })
+		at := slices.IndexFunc(targets, func(to int) bool { return disks[to].useWith(size) <= ceiling && disks[to].suits(&disks[from], log) })
 		if at >= 0 && (!found || size > logs[best.log]) {
 			best, found = choice{from, log, targets[at]}, true
 		}
@@ -223,7 +255,7 @@ func bestToMove(from, to *disk, urgent bool) int {
 		}
 		after := max(from.use(-size), to.useWith(size))
 		relieves := from.use(0) > crowded && after <= crowded
-		if size > 0 && (after <= from.use(-size/2) || relieves) && to.useWith(size) <= ceiling && to.hasInodes(from, log) && after < least {
+		if size > 0 && (after <= from.use(-size/2) || relieves) && to.useWith(size) <= ceiling && to.suits(from, log) && after < least {
 			best, least = log, after
 		}
 	}

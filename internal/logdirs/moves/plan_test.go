@@ -115,3 +115,24 @@ func TestPlansEnd(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanRepeatsAFailureOnlyAsALastChoice(t *testing.T) {
+	for name, tc := range map[string]struct {
+		logs     []int64
+		canceled cancellation // of the first log
+		failed   bool         // the emptiest disk
+		want     choice
+	}{
+		"another destination":          {[]int64{50, 38}, cancellation{targets: [][16]byte{{1}}}, false, choice{0, 0, 2}},
+		"another log":                  {[]int64{50, 38}, cancellation{targets: [][16]byte{{1}, {2}}}, false, choice{0, 1, 1}},
+		"a readable log":               {[]int64{50, 38}, cancellation{unreadable: true}, false, choice{0, 1, 1}},
+		"no other log fits":            {[]int64{5, 95}, cancellation{unreadable: true}, false, choice{0, 0, 1}},
+		"another log has failed there": {[]int64{50, 38}, cancellation{}, true, choice{0, 0, 2}},
+	} {
+		disks := []disk{{logs: tc.logs, drained: true, canceled: map[int]cancellation{0: tc.canceled}}, used(), used(10)}
+		disks[1].id[0], disks[2].id[0], disks[1].failed = 1, 2, tc.failed
+		if got, found := plan(disks, false); !found || got != tc.want {
+			t.Errorf("%s: got %v, %t, want %v", name, got, found, tc.want)
+		}
+	}
+}

@@ -261,6 +261,59 @@ func TestADrainAvoidsAFailingDestination(t *testing.T) {
 	})
 }
 
+func TestAFailedMoveDoesNotDelayRelief(t *testing.T) {
+	for name, tc := range map[string]struct {
+		disk  string
+		fault vfstest.Rule
+		small int // the record size of the other log
+		stays int32
+	}{
+		"failing destination": {disk2, vfstest.Rule{Ops: vfstest.OpWrite, Path: "log/*.log", Err: syscall.ENOSPC}, 0, 1},
+		"unreadable log":      {disk1, vfstest.Rule{Ops: vfstest.OpRead, Path: "orders-0/*.log", Err: syscall.EIO}, 1, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				c := start(t, testcluster.Options{Drives: 3, ClientOptions: uncompressed()}, 2)
+				n := c.Nodes[0]
+				c.Must(c.move(n, disk1, 0, 1))
+				c.awaitMoved(n, disk1, 0, 1)
+				c.Must(c.writeNext(c.Kafka, 0, 1000))
+				if tc.small > 0 {
+					c.Must(c.writeNext(c.Kafka, 1, tc.small))
+				}
+				c.setConfig(n, "cordoned.log.dirs", disk0)
+				n.Drive(tc.disk).Faults().Inject(tc.fault)
+				n.Drive(disk3).Faults().SetUsage(100<<20, 50<<20)
+				n.Drive(disk2).Faults().SetUsage(100<<20, 90<<20)
+				n.Drive(disk1).Faults().SetUsage(100<<20, 12<<20)
+				began := time.Now()
+				c.awaitMoved(n, disk1, tc.stays)
+				if took := time.Since(began); took > 30*time.Second {
+					t.Errorf("the relief took %v", took)
+				}
+			})
+		})
+	}
+}
+
+func TestADestinationThatCorruptsACopyIsReportedAndAvoided(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Drives: 3}, 1)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0))
+		c.awaitMoved(n, disk1, 0)
+		c.write(1, 1)
+		n.Drive(disk3).Faults().SetUsage(100<<20, 50<<20)
+		n.Drive(disk2).Faults().Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "log/*.log", Flip: true, Times: 1})
+		c.setConfig(n, "drained.log.dirs", disk0+","+disk1)
+		c.awaitMoved(n, disk3, 0)
+		if got := c.problems(n, problem.Reassignments); !strings.Contains(got, disk2+": the destination returns other bytes") {
+			t.Errorf("the node reports %q", got)
+		}
+		c.verify()
+	})
+}
+
 func TestMovesRelieveAFillingDisk(t *testing.T) {
 	for _, balance := range []bool{false, true} {
 		t.Run(fmt.Sprint("balance=", balance), func(t *testing.T) {
