@@ -495,7 +495,8 @@ func (m *Mover) failed(j *job, p *replica.Partition, log *storage.Log, err error
 	}
 	to := j.move.Destination().Path()
 	m.o.Logger.Error("cannot move log; it stays in its directory", "log", log.String(), "to", to, "error", err)
-	m.canceled.add(j.move, unreadable, fmt.Sprintf("node %d canceled the move of %s to %s: %v", m.o.NodeID, log, to, err))
+	from := log.Directory().Path() // 'node drain' shows the problems that name its directory
+	m.canceled.add(j.move, unreadable, fmt.Sprintf("node %d canceled the move of %s from %s to %s: %v", m.o.NodeID, log, from, to, err))
 	if corrupt {
 		m.corrupted.Store(new(m.canceled.get(j.move.ID)))
 	}

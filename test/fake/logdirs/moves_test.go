@@ -307,7 +307,8 @@ func TestADestinationThatCorruptsACopyIsReportedAndAvoided(t *testing.T) {
 		n.Drive(disk2).Faults().Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "log/*.log", Flip: true, Times: 1})
 		c.setConfig(n, "drained.log.dirs", disk0+","+disk1)
 		c.awaitMoved(n, disk3, 0)
-		if got := c.problems(n, problem.Reassignments); !strings.Contains(got, disk2+": the destination returns other bytes") {
+		if got := c.problems(n, problem.Reassignments); !strings.Contains(got, disk2+": the destination returns other bytes") ||
+			!strings.Contains(got, disk1) {
 			t.Errorf("the node reports %q", got)
 		}
 		c.verify()
