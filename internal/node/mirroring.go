@@ -47,6 +47,7 @@ func (n *Node) newMirrorSources() *source.Sources {
 	return source.New(source.Options{
 		NodeID: n.cfg.NodeID, Locate: n.cfg.MirrorSourceFile, ReadFile: n.readStore, Environ: os.Environ(),
 		Dial: n.env.DialSource, Logger: n.loggers.Logger("mirror"),
+		ClusterID: func(name string) string { return n.cluster.Image().Mirror(name).GetSourceClusterId() },
 		Mirrors: func() (names []string) {
 			for _, m := range n.cluster.Image().Mirrors() {
 				names = append(names, m.GetName())

@@ -41,20 +41,26 @@ type Log struct {
 	Partition int32
 }
 
+// Brokers is a client of one cluster, such as a *kgo.Client.
+type Brokers interface {
+	kmsg.Requestor
+	Broker(id int) *kgo.Broker
+}
+
 // Fetcher reads logs. It keeps the metadata of the last topic, because the client's cache copies all partitions for
 // each lookup. The zero value is ready for concurrent use.
 type Fetcher struct{ last atomic.Pointer[topicMetadata] }
 
 type topicMetadata struct {
 	*kmsg.MetadataResponse
-	client  *kgo.Client
+	client  Brokers
 	topic   string
 	at      time.Time
 	leaders map[int32]int32
 }
 
 // Fetch returns the stored batches from an offset on. The last one may be incomplete. It retries elections until ctx ends.
-func (f *Fetcher) Fetch(ctx context.Context, cl *kgo.Client, l Log, offset int64, readCommitted bool) (*adminv1.ReadSourceResponse, error) {
+func (f *Fetcher) Fetch(ctx context.Context, cl Brokers, l Log, offset int64, readCommitted bool) (*adminv1.ReadSourceResponse, error) {
 	var previous error
 	for age := metadataAge; ; age = retryPause {
 		result, err := f.fetchOnce(ctx, cl, l, age, offset, readCommitted)
@@ -69,7 +75,7 @@ func (f *Fetcher) Fetch(ctx context.Context, cl *kgo.Client, l Log, offset int64
 }
 
 func (f *Fetcher) fetchOnce(
-	ctx context.Context, cl *kgo.Client, l Log, age time.Duration, offset int64, readCommitted bool,
+	ctx context.Context, cl Brokers, l Log, age time.Duration, offset int64, readCommitted bool,
 ) (*adminv1.ReadSourceResponse, error) {
 	topicID, leader, err := f.locate(ctx, cl, l, age)
 	if err != nil {
@@ -98,7 +104,7 @@ func (f *Fetcher) fetchOnce(
 	return result, kerr.ErrorForCode(p.ErrorCode)
 }
 
-// leaderFetch is a fetch in the last version that a leader cannot redirect to a follower (KIP-392).
+// leaderFetch is a fetch in the last version that a leader cannot redirect to a follower (KIP-392). It also names its topic.
 type leaderFetch struct{ *kmsg.FetchRequest }
 
 func (leaderFetch) MaxVersion() int16 { return 10 }
@@ -106,7 +112,11 @@ func (leaderFetch) MaxVersion() int16 { return 10 }
 // fetchFromLeader repeats a fetch of one partition until the leader serves it. Kafka omits the partition if the response
 // would exceed a quota, and omits its records if it prefers a follower.
 func fetchFromLeader(ctx context.Context, leader *kgo.Broker, fetch *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
-	for req := kmsg.Request(fetch); ; {
+	req := kmsg.Request(fetch)
+	if fetch.Topics[0].TopicID == [16]byte{} { // Kafka offers later versions even while inter.broker.protocol.version is below 2.8
+		req = leaderFetch{fetch}
+	}
+	for {
 		response, err := leader.RetriableRequest(ctx, req)
 		if err != nil {
 			return nil, err
@@ -127,7 +137,7 @@ func redirected(p kmsg.FetchResponseTopicPartition) bool {
 }
 
 // metadata returns a response of at most the given age.
-func (f *Fetcher) metadata(ctx context.Context, cl *kgo.Client, topic string, age time.Duration) (*topicMetadata, error) {
+func (f *Fetcher) metadata(ctx context.Context, cl Brokers, topic string, age time.Duration) (*topicMetadata, error) {
 	if m := f.last.Load(); m != nil && m.client == cl && m.topic == topic && time.Since(m.at) < age {
 		return m, nil
 	}
@@ -149,7 +159,7 @@ func (f *Fetcher) metadata(ctx context.Context, cl *kgo.Client, topic string, ag
 	return m, nil
 }
 
-func (f *Fetcher) locate(ctx context.Context, cl *kgo.Client, l Log, age time.Duration) (topicID [16]byte, leader int32, err error) {
+func (f *Fetcher) locate(ctx context.Context, cl Brokers, l Log, age time.Duration) (topicID [16]byte, leader int32, err error) {
 	resp, err := f.metadata(ctx, cl, l.Topic, age)
 	switch {
 	case err != nil:

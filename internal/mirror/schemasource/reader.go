@@ -13,7 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -61,7 +60,7 @@ type Options struct {
 type Reader struct {
 	o       Options
 	shared  *source.Client
-	own     *kgo.Client // has the settings of shared, whose fetches a waiting fetch would delay
+	own     *source.Client // has the settings of shared, whose fetches a waiting fetch would delay
 	fetcher mirrors.Fetcher
 
 	isChronik    bool
@@ -114,7 +113,7 @@ func (r *Reader) Read(ctx context.Context) (schemalog.Chunk, error) {
 
 func (r *Reader) fetch(ctx context.Context) (chunk schemalog.Chunk, err error) {
 	if r.own == nil {
-		r.own, err = kgo.NewClient(r.shared.Opts()...)
+		r.own, err = r.shared.Dedicated()
 		if err != nil {
 			return chunk, err
 		}
@@ -146,7 +145,7 @@ func (r *Reader) fetch(ctx context.Context) (chunk schemalog.Chunk, err error) {
 // latest returns the end of the committed records. The high watermark in a new leader's fetch response can be lower, which would
 // look like a loss of schemas. ListOffsets fails instead (KIP-207).
 func (r *Reader) latest(ctx context.Context) (int64, error) {
-	ends, err := kadm.NewClient(r.own).ListEndOffsets(ctx, r.location.topic)
+	ends, err := kadm.NewClient(r.own.Client).ListEndOffsets(ctx, r.location.topic)
 	if err := cmp.Or(err, ends.Error()); err != nil {
 		return 0, err
 	}

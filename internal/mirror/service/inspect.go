@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/controller"
@@ -216,11 +215,11 @@ type readers struct {
 }
 
 type reader struct {
-	*kgo.Client
+	*source.Client
 	shared *source.Client // whose settings it has
 }
 
-func (r *readers) get(sources *source.Sources, name string) (*kgo.Client, error) {
+func (r *readers) get(sources *source.Sources, name string) (*source.Client, error) {
 	shared, err := sources.Client(name)
 	if err != nil {
 		return nil, err
@@ -229,9 +228,9 @@ func (r *readers) get(sources *source.Sources, name string) (*kgo.Client, error)
 	old := r.bySource[name]
 	if old.shared == shared || r.closed {
 		r.mu.Unlock()
-		return cmp.Or(old.Client, shared.Client), nil
+		return cmp.Or(old.Client, shared), nil
 	}
-	client, err := kgo.NewClient(shared.Opts()...)
+	client, err := shared.Dedicated()
 	if err != nil {
 		r.mu.Unlock()
 		return nil, err

@@ -25,10 +25,15 @@ func (s *Service) identify(ctx context.Context, mirror string) (client *source.C
 	if client, err = s.o.Sources.Client(mirror); err != nil {
 		return nil, "", err
 	}
-	if clusterID, err = client.ClusterID(ctx); errors.Is(err, context.DeadlineExceeded) {
-		err = errSilent
+	clusterID, err = client.ClusterID(ctx)
+	return client, clusterID, nameSilence(err)
+}
+
+func nameSilence(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return errSilent
 	}
-	return client, clusterID, err
+	return err
 }
 
 // Server returns the gRPC service through which other nodes check this node's settings.
@@ -47,7 +52,11 @@ func (v server) Probe(ctx context.Context, req *adminv1.ProbeSourceRequest) (*ad
 func (s *Service) probe(ctx context.Context, req *adminv1.ProbeSourceRequest) *adminv1.ProbeSourceResponse {
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.GetTimeoutMs())*time.Millisecond)
 	defer cancel()
-	_, id, err := s.identify(ctx, req.GetMirror())
+	var id string
+	err := nameSilence(s.o.Sources.Rebootstrap(ctx, req.GetMirror()))
+	if err == nil {
+		_, id, err = s.identify(ctx, req.GetMirror())
+	}
 	if err = cmp.Or(s.o.Sources.Broken(req.GetMirror()), err); err != nil { // the client of an earlier check does not survive a restart
 		cause := strings.TrimPrefix(err.Error(), fmt.Sprintf("node %d: ", s.o.NodeID)) // nodes with the same cause share a message
 		return &adminv1.ProbeSourceResponse{Error: metadata.Clip(cause)}

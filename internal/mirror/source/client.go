@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -34,9 +35,11 @@ type dialer = func(ctx context.Context, network, address string) (net.Conn, erro
 type Client struct {
 	*kgo.Client
 	*observer
+	options  []kgo.Opt // without the seeds
 	kerberos *kerberosState
 	expires  time.Time // of the client certificate, or zero
 	seeds    seeds
+	reached  *reached
 }
 
 func newClient(p *properties.Properties, path string, dial dialer) (*Client, error) {
@@ -59,8 +62,7 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 	}
 	c := &Client{observer: &observer{connects: map[int32]uint64{}}, kerberos: newKerberosState(security.Kerberos)}
 	c.expires, c.seeds.configured = certs.ClientExpires(security.TLS), addresses
-	c.Client, err = kgo.NewClient(
-		kgo.SeedBrokers(addresses...),
+	c.options = []kgo.Opt{
 		kgo.ClientID(ClientID),
 		kgo.Dialer(security.WatchTickets(secured(dial, security.TLS))),
 		kgo.SASL(security.Logins...),
@@ -70,7 +72,8 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 		kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.MetadataMaxAge(time.Hour), // callers request metadata themselves, and an unused client must fall idle
 		kgo.DisableClientMetrics(),
-	)
+	}
+	c, err = c.clone(nil, &reached{})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -79,12 +82,18 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 
 // Dedicated returns a client with the same settings and separate connections, whose fetches do not wait behind the long
 // polls of c. The caller closes it.
-func (c *Client) Dedicated() (*Client, error) {
-	client, err := kgo.NewClient(c.Opts()...)
+func (c *Client) Dedicated() (*Client, error) { return c.clone(c.seeds.lastListed(), c.reached) }
+
+// clone returns a client that starts at the listed brokers or, without any, at the bootstrap servers.
+func (c *Client) clone(listed []string, r *reached) (*Client, error) {
+	client, err := kgo.NewClient(append(slices.Clone(c.options), kgo.SeedBrokers(c.seeds.orConfigured(listed)...))...)
 	if err != nil {
 		return nil, err
 	}
-	return &Client{Client: client, observer: c.observer, kerberos: c.kerberos, expires: c.expires, seeds: seeds{configured: c.seeds.configured}}, nil
+	return &Client{
+		Client: client, observer: c.observer, options: c.options, kerberos: c.kerberos, expires: c.expires,
+		seeds: seeds{configured: c.seeds.configured, listed: listed}, reached: r,
+	}, nil
 }
 
 // secured adds a timeout to dial and, unless config is nil, TLS.

@@ -1,7 +1,6 @@
 package source
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -14,19 +13,34 @@ const (
 	// hedgeDelay is how long a Metadata request waits for one broker before it also goes to the next.
 	hedgeDelay = time.Second
 	maxHedges  = 3
-	// maxSkips is how often a request moves on from a broker to which the client cannot authenticate.
+	// maxSkips is how often a request moves on from a broker to which the client cannot authenticate, or that has no metadata.
 	maxSkips = 4
 )
 
 // Request implements kmsg.Requestor.
 func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	resp, err := c.hedged(ctx, req)
-	for skips := 0; skips < maxSkips && c.mustSkip(err); skips++ {
-		resp, err = c.hedged(ctx, req)
+	resp, err := c.skipping(ctx, req)
+	if req.Key() != kmsg.Metadata.Int16() || errors.Is(err, context.Canceled) {
+		return resp, err
 	}
-	if req.Key() == kmsg.Metadata.Int16() && !errors.Is(err, context.Canceled) {
-		listed, _ := resp.(*kmsg.MetadataResponse)
-		err = cmp.Or(err, c.seeds.follow(c.Client, listed))
+	if err != nil && c.seeds.lastListed() != nil { // the source may have new addresses
+		if err := c.seeds.follow(c.Client, nil); err != nil {
+			return nil, err
+		}
+		resp, err = c.skipping(ctx, req)
+	}
+	if listed, ok := resp.(*kmsg.MetadataResponse); ok && err == nil {
+		c.reached.add(listed.ClusterID)
+		err = c.seeds.follow(c.Client, listed.Brokers)
+	}
+	return resp, err
+}
+
+// skipping sends a request, and moves on from brokers that cannot serve it.
+func (c *Client) skipping(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := c.hedged(ctx, req)
+	for skips := 0; skips < maxSkips && (c.mustSkip(err) || errors.Is(err, errNoBrokers)); skips++ {
+		resp, err = c.hedged(ctx, req)
 	}
 	return resp, c.Attribute(err)
 }
@@ -37,6 +51,9 @@ func (c *Client) RequestSharded(ctx context.Context, req kmsg.Request) []kgo.Res
 	shards := c.Client.RequestSharded(ctx, req)
 	for skips := 0; skips < maxSkips && len(shards) == 1 && shards[0].Meta.NodeID < 0 && c.mustSkip(shards[0].Err); skips++ {
 		shards = c.Client.RequestSharded(ctx, req)
+	}
+	if len(shards) == 1 && shards[0].Meta.NodeID < 0 && shards[0].Err == nil { // the lookup found none, so only a seed has responded
+		shards[0].Resp, shards[0].Err = nil, errNoBrokers
 	}
 	return shards
 }
@@ -64,6 +81,9 @@ func (c *Client) hedged(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 			attempt := *metadata // the library sets its version, and selects the next broker for each call
 			go func() {
 				resp, err := c.Client.Request(attempts, &attempt)
+				if listed, ok := resp.(*kmsg.MetadataResponse); ok && err == nil && len(listed.Brokers) == 0 {
+					resp, err = nil, errNoBrokers
+				}
 				results <- result{resp, err}
 			}()
 		}

@@ -1,7 +1,7 @@
 package source
 
 import (
-	"cmp"
+	"errors"
 	"net"
 	"slices"
 	"strconv"
@@ -11,49 +11,67 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// seeds keeps requests away from a broker that the source no longer lists.
+// errNoBrokers is the response of a broker with ZooKeeper that no controller has contacted yet. It reports all topics as unknown.
+var errNoBrokers = errors.New("a broker of the source has no metadata yet; if this persists, check the source's controller")
+
+// seeds keeps requests with the brokers that the source lists.
 //
-// A Kafka broker that has lost its controller still responds, with outdated leaders, ACLs and configurations. The library
-// sends a share of all requests to the bootstrap servers, which may lead to that broker. While a broker is missing, the
-// listed ones therefore replace the bootstrap servers, until the list changes or a Metadata request fails.
+// The library sends a share of all requests to the bootstrap servers. Those may lead to a Kafka broker that has lost its
+// controller, or by now to another cluster. The listed brokers therefore replace them, until a Metadata request fails.
 type seeds struct {
 	configured []string
 
-	mu          sync.Mutex
-	replacement []string // sorted, or nil
+	mu     sync.Mutex
+	listed []string // sorted, or nil
 }
 
-// follow takes a Metadata response, or nil after a failure.
-func (s *seeds) follow(client *kgo.Client, resp *kmsg.MetadataResponse) error {
-	addresses, complete := listedBrokers(cmp.Or(resp, &kmsg.MetadataResponse{}))
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case slices.Equal(addresses, s.replacement): // only a response with the missing broker's topics reveals it
-	case !complete && len(addresses) > 0:
-		s.replacement = addresses
-		return client.UpdateSeedBrokers(addresses...)
-	case s.replacement != nil:
-		s.replacement = nil
-		return client.UpdateSeedBrokers(s.configured...)
-	}
-	return nil
-}
-
-// listedBrokers also reports whether the brokers include all replicas of the response's topics.
-func listedBrokers(resp *kmsg.MetadataResponse) (addresses []string, complete bool) {
-	listed := map[int32]bool{}
-	for _, b := range resp.Brokers {
-		listed[b.NodeID] = true
+// follow returns to the bootstrap servers if there are no brokers.
+func (s *seeds) follow(client *kgo.Client, brokers []kmsg.MetadataResponseBroker) error {
+	var addresses []string
+	for _, b := range brokers {
 		addresses = append(addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
 	}
 	slices.Sort(addresses)
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			if slices.ContainsFunc(p.Replicas, func(id int32) bool { return !listed[id] }) {
-				return addresses, false
-			}
-		}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if slices.Equal(addresses, s.listed) {
+		return nil
 	}
-	return addresses, true
+	s.listed = addresses
+	return client.UpdateSeedBrokers(s.orConfigured(addresses)...)
+}
+
+func (s *seeds) orConfigured(listed []string) []string {
+	if listed == nil {
+		return s.configured
+	}
+	return listed
+}
+
+func (s *seeds) lastListed() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.listed
+}
+
+// reached records the clusters that have responded to a client and to its dedicated clients. The library cannot forget the
+// brokers of a wrong cluster, so Sources replaces such a client.
+type reached struct {
+	mu  sync.Mutex
+	ids []string
+}
+
+func (r *reached) add(id *string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if id != nil && !slices.Contains(r.ids, *id) {
+		r.ids = append(r.ids, *id)
+	}
+}
+
+// strayed reports whether another cluster than the source has responded. If source is empty, it is the first cluster.
+func (r *reached) strayed(source string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.ids) > 1 || len(r.ids) == 1 && source != "" && r.ids[0] != source
 }

@@ -1,10 +1,14 @@
 package source
 
 import (
+	"context"
+	"errors"
 	"net"
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -36,7 +40,7 @@ func TestRequestsAvoidAFencedBootstrapServer(t *testing.T) {
 		resp.Topics = []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: 1, Replicas: []int32{0, 1}}}}}
 		return resp, nil, true
 	})
-	c := &Client{observer: &observer{}, kerberos: newKerberosState(nil), seeds: seeds{configured: brokers[:1]}}
+	c := &Client{observer: &observer{}, kerberos: newKerberosState(nil), reached: &reached{}, seeds: seeds{configured: brokers[:1]}}
 	c.Client, err = kgo.NewClient(kgo.SeedBrokers(brokers[0]), kgo.RequestRetries(0), kgo.DisableClientMetrics())
 	if err != nil {
 		t.Fatal(err)
@@ -70,4 +74,118 @@ func TestRequestsAvoidAFencedBootstrapServer(t *testing.T) {
 		}
 	}
 	t.Error("the client does not return to its bootstrap servers")
+}
+
+// redirected has the clusters "source" and "other", and a mirror "m" whose bootstrap server leads to one of them.
+type redirected struct {
+	*Sources
+	t             *testing.T
+	network       kfake.VirtualNetwork
+	source, other *kfake.Cluster
+	target        atomic.Pointer[kfake.Cluster]
+}
+
+func onRedirected(t *testing.T, sourceID string, test func(*testing.T, *redirected)) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &redirected{t: t}
+		r.source, r.other = r.start("source", 9001), r.start("other", 9002)
+		r.target.Store(r.source)
+		r.Sources, _ = running(t, map[string]string{"m": "bootstrap.servers=alias:1"})
+		r.o.ClusterID = func(string) string { return sourceID }
+		r.o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if address == "alias:1" {
+				address = r.target.Load().ListenAddrs()[0]
+			}
+			conn, err := r.network.DialContext(ctx, network, address)
+			if err != nil {
+				return nil, &net.OpError{Op: "dial", Err: err}
+			}
+			return conn, nil
+		}
+		test(t, r)
+	})
+}
+
+func (r *redirected) start(id string, port int) *kfake.Cluster {
+	cluster, err := kfake.NewCluster(kfake.Ports(port), kfake.ClusterID(id), kfake.ListenFn(r.network.Listen))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	r.t.Cleanup(cluster.Close)
+	return cluster
+}
+
+func (r *redirected) client() *Client { return clientOf(r.t, r.Sources, "m") }
+
+func (r *redirected) wantCluster(c *Client, want string) {
+	r.t.Helper()
+	if id, err := c.ClusterID(r.t.Context()); id != want {
+		r.t.Fatalf("cluster %q, %v; want %s", id, err, want)
+	}
+}
+
+func TestRequestsStayWithTheSourceAfterARedirection(t *testing.T) {
+	onRedirected(t, "source", func(t *testing.T, r *redirected) {
+		r.wantCluster(r.client(), "source")
+		r.target.Store(r.other)
+		time.Sleep(2 * time.Minute) // idle connections close
+		r.other.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+			t.Error("a request has reached the other cluster")
+			return nil, nil, false
+		})
+		for range 3 {
+			if _, err := r.client().Request(t.Context(), kmsg.NewPtrDescribeClientQuotasRequest()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		dedicated, err := r.client().Dedicated()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer dedicated.Close()
+		r.wantCluster(dedicated, "source")
+
+		r.source.Close()
+		r.target.Store(r.start("source", 9003))
+		r.wantCluster(r.client(), "source")
+		r.wantCluster(dedicated, "source")
+	})
+}
+
+func TestAClientLeavesAWrongCluster(t *testing.T) {
+	for name, sourceID := range map[string]string{"of a mirror": "source", "of a future mirror": ""} {
+		t.Run(name, func(t *testing.T) {
+			onRedirected(t, sourceID, func(t *testing.T, r *redirected) {
+				r.target.Store(r.other)
+				strayed := r.client()
+				r.wantCluster(strayed, "other")
+				r.target.Store(r.source)
+				time.Sleep(checkInterval)
+				if err := r.Rebootstrap(t.Context(), "m"); err != nil || !closed(strayed) {
+					t.Errorf("the client is still open: %v", err)
+				}
+				right := r.client()
+				r.wantCluster(right, "source")
+				time.Sleep(checkInterval)
+				if err := r.Rebootstrap(t.Context(), "m"); err != nil || closed(right) {
+					t.Errorf("the client of the source was replaced: %v", err)
+				}
+			})
+		})
+	}
+}
+
+func TestABrokerWithoutMetadataProvesNoDeletion(t *testing.T) {
+	onRedirected(t, "source", func(t *testing.T, r *redirected) {
+		r.source.ControlKey(kmsg.Metadata.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			r.source.KeepControl()
+			return &kmsg.MetadataResponse{Version: req.GetVersion(), ClusterID: new("source"), ControllerID: -1}, nil, true
+		})
+		if _, err := r.client().Request(t.Context(), kmsg.NewPtrMetadataRequest()); !errors.Is(err, errNoBrokers) {
+			t.Errorf("topics: %v", err)
+		}
+		if err := r.client().RequestSharded(t.Context(), kmsg.NewPtrListGroupsRequest())[0].Err; !errors.Is(err, errNoBrokers) {
+			t.Errorf("groups: %v", err)
+		}
+	})
 }

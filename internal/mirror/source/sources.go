@@ -45,6 +45,8 @@ type Options struct {
 	Logger   *slog.Logger
 	// Mirrors returns the names of the cluster's mirrors. If it is nil, only Client checks files.
 	Mirrors func() []string
+	// ClusterID returns the ID of a mirror's source, or "" if the mirror does not exist. It may be nil.
+	ClusterID func(mirror string) string
 }
 
 // Sources holds one client for each mirror. It is safe for concurrent use.
@@ -73,7 +75,58 @@ func (s *Sources) Client(mirror string) (*Client, error) {
 	if !due {
 		return current.client, nil
 	}
-	return s.reload(mirror, current)
+	client, err := s.reload(mirror, current)
+	if err != nil {
+		return nil, err
+	}
+	return s.replaceStrayed(mirror, client)
+}
+
+// Rebootstrap makes the client of a future mirror follow its bootstrap servers, if they lead to another cluster than before.
+func (s *Sources) Rebootstrap(ctx context.Context, mirror string) error {
+	client, err := s.Client(mirror)
+	if err != nil || s.clusterID(mirror) != "" || !client.worked.Load() {
+		return err
+	}
+	fresh, err := client.clone(nil, client.reached)
+	if err != nil {
+		return err
+	}
+	defer fresh.Close()
+	if _, err := fresh.ClusterID(ctx); err != nil {
+		return err
+	}
+	_, err = s.replaceStrayed(mirror, client)
+	return err
+}
+
+func (s *Sources) clusterID(mirror string) string {
+	if s.o.ClusterID == nil {
+		return ""
+	}
+	return s.o.ClusterID(mirror)
+}
+
+// replaceStrayed returns the client to use. It starts at the bootstrap servers if the one seen has reached a wrong cluster.
+func (s *Sources) replaceStrayed(mirror string, seen *Client) (*Client, error) {
+	if !seen.reached.strayed(s.clusterID(mirror)) {
+		return seen, nil
+	}
+	spare, err := seen.clone(nil, &reached{})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { spare.Close() }()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e := s.entries[mirror]
+	if e == nil {
+		return nil, errClosed
+	}
+	if e.client == seen { // otherwise a concurrent check was faster
+		e.client, spare = spare, seen
+	}
+	return e.client, nil
 }
 
 // reload returns the client for a mirror's current files.
