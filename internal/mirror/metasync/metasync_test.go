@@ -5,6 +5,7 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -63,6 +64,25 @@ func TestNothingIsCopiedFromARecreatedTopic(t *testing.T) {
 		}
 		r.want(r.copied(), "")
 	}, kfake.SeedTopics(1, "a"))
+}
+
+func TestWithoutTopicIDsIrreversibleChangesWaitForAFetch(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		state := func() string {
+			a, b := r.image().TopicByName("a"), r.image().TopicByName("b")
+			return fmt.Sprint(a.Configs["cleanup.policy"], " ", len(b.Partitions))
+		}
+		r.pass()
+		r.must(r.source.DeleteTopic("a"))
+		r.must(r.source.DeleteTopic("b"))
+		r.must(r.source.CreateTopic("a", 1, map[string]string{"cleanup.policy": "compact"}))
+		r.must(r.source.CreateTopic("b", 2, nil))
+		r.wantNote(r.passes(), "may have been recreated")
+		r.want(state(), "delete 1")
+		r.status = func(s *mirrorv1.PartitionStatus) { s.FetchedMs = time.Now().UnixMilli() }
+		r.wantNoNote(r.pass(), "may have been recreated")
+		r.want(state(), "compact 2")
+	}, kfake.SeedTopics(1, "a", "b"), kfake.MaxVersions(kversion.V2_7_0()))
 }
 
 func TestNothingIsCopiedFromAnotherCluster(t *testing.T) {

@@ -1,18 +1,21 @@
 package metasync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
 // syncTopics creates the selected topics, and copies new partitions and changed properties.
@@ -107,6 +110,10 @@ func (p *pass) updateTopics(
 ) (failed map[string]error) {
 	failed = map[string]error{}
 	var changed []*clusterv1.MirrorSourceTopic
+	local := sync.OnceValue(func() map[metadata.ID][]*mirrorv1.PartitionStatus {
+		partitions, _ := p.readLocal(ctx)
+		return partitions
+	})
 	for _, t := range topics {
 		s := listed[t.Name]
 		if !s.feeds(t) {
@@ -123,6 +130,16 @@ func (p *pass) updateTopics(
 				delete(values, "cleanup.policy")
 			}
 		}
+		compacts := strings.Contains(text(values["cleanup.policy"]), "compact") && !strings.Contains(t.Configs["cleanup.policy"], "compact")
+		if len(t.Mirror.GetSourceTopicId()) == 0 && (compacts || len(s.epochs) > len(t.Partitions)) && p.awaitsComparison(t, local()[t.ID]) {
+			failed[t.Name] = errUncompared
+			if compacts {
+				continue
+			}
+			s = &sourceTopic{epochs: s.epochs[:len(t.Partitions)]} // the fetches of a compacted copy may wait for the other values
+		} else if values != nil {
+			delete(p.doubted, t.ID)
+		}
 		gainedID := len(t.Mirror.GetSourceTopicId()) == 0 && s.id != metadata.ID{}
 		if len(values) > 0 || len(s.epochs) > len(t.Partitions) || gainedID {
 			changed = append(changed, s.message(t.Name, values))
@@ -130,6 +147,16 @@ func (p *pass) updateTopics(
 	}
 	p.storeTopics(ctx, changed, failed)
 	return failed
+}
+
+var errUncompared = errors.New("its new partitions or its compaction wait until all partitions have been fetched again, " +
+	"because a topic without an ID may have been recreated")
+
+// awaitsComparison reports whether a partition has not been fetched since an irreversible change of the source's topic was
+// first seen. Without a topic ID, only a fetch proves that it is still the copy's origin.
+func (p *pass) awaitsComparison(t *metadata.Topic, local []*mirrorv1.PartitionStatus) bool {
+	p.doubted[t.ID] = cmp.Or(p.doubted[t.ID], p.o.Clock.NowMillis())
+	return slices.ContainsFunc(local, func(s *mirrorv1.PartitionStatus) bool { return s.GetFetchedMs() <= p.doubted[t.ID] })
 }
 
 // accept reports whether a configuration was read, and records its notes or its error.

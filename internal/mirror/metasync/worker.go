@@ -61,6 +61,7 @@ type worker struct {
 	lastError   string
 
 	unreplicated map[string]*unreplicated // by topic, from the last pass
+	doubted      map[metadata.ID]int64    // see awaitsComparison
 	localOffsets map[groupTopic]bool      // the copied offsets that the coordinators have listed
 	// unrelated has the topics that cannot have caused a note of a group, because every comparison that found it omitted them.
 	unrelated map[note][]string
@@ -72,7 +73,7 @@ func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelF
 	w := &worker{
 		Syncer: s, name: m.GetName(), clusterID: m.GetSourceClusterId(), term: term, log: s.o.Logger.With("mirror", m.GetName()),
 		stop: stop, wake: make(chan struct{}, 1), restored: map[metadata.MirrorEntry]time.Time{},
-		unstored: map[metadata.ID]ahead{}, findings: findingsOf(s.img.Load().MirrorFindings(m.GetName())),
+		unstored: map[metadata.ID]ahead{}, doubted: map[metadata.ID]int64{}, findings: findingsOf(s.img.Load().MirrorFindings(m.GetName())),
 	}
 	initial := &pass{worker: w, mirror: m}
 	initial.noteStored()

@@ -69,7 +69,7 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 		kgo.WithHooks(hooks{c.observer}, c.kerberos),
 		kgo.BrokerMaxReadBytes(maxResponse),
 		kgo.RetryTimeout(retryTimeout),
-		kgo.MetadataMinAge(100*time.Millisecond),
+		kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.MetadataMaxAge(time.Hour), // callers request metadata themselves, and an unused client must fall idle
 		kgo.DisableClientMetrics(),
 	}
