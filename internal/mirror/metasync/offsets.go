@@ -39,15 +39,10 @@ func (p *pass) read(ctx context.Context, topics []*metadata.Topic, stable bool) 
 	if r.listed, err = p.listTopics(ctx); err != nil {
 		return nil, err
 	}
-	p.checkCoordinators(r.groups, r.listed)
-	return r, nil
-}
-
-// checkCoordinators records an error if some groups have no coordinator, because the brokers omit them silently.
-func (p *pass) checkCoordinators(groups *sourceGroups, listed map[string]*sourceTopic) {
-	if t := listed[metadata.OffsetsTopic]; t != nil && t.offline && len(p.mirror.GetGroups()) > 0 {
-		groups.errs = append(groups.errs, fmt.Errorf("cannot list all groups, because a partition of the source's %s has no leader", metadata.OffsetsTopic))
+	if err := p.checkCoordinators(ctx, r, stable); err != nil {
+		r.groups.errs = append(r.groups.errs, err)
 	}
+	return r, nil
 }
 
 // readLocal returns the status of the mirror's partitions, by topic and index, and the status of its schemas.

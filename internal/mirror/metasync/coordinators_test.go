@@ -1,0 +1,48 @@
+package metasync
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+func TestAnOfflineCoordinatorIsFoundWithoutTheOffsetsTopic(t *testing.T) {
+	partitionOf := func(group string) (hash int32) {
+		for _, c := range group {
+			hash = 31*hash + c
+		}
+		return hash % 50
+	}
+	for name, copied := range map[string]bool{"of a copied group": true, "of an unknown group": false} {
+		t.Run(name, func(t *testing.T) {
+			onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+				r.commit("g", "a", 0)
+				if copied {
+					r.groups = []*mirrorv1.ListResponse_Group{{Id: []byte("lost"), Topics: []string{"a"}}}
+				}
+				r.pass()
+				on(r, func(req *kmsg.FindCoordinatorRequest) kmsg.Response {
+					for _, key := range req.CoordinatorKeys {
+						if partitionOf(key) == partitionOf("lost") {
+							return &kmsg.FindCoordinatorResponse{Version: req.Version, Coordinators: []kmsg.FindCoordinatorResponseCoordinator{
+								{Key: key, NodeID: -1, ErrorCode: kerr.CoordinatorNotAvailable.Code},
+							}}
+						}
+					}
+					return nil
+				})
+				r.wantNoNote(r.pass(), "delete them")
+				r.change(promote)
+				r.wantNote(r.passes(), "PROMOTION_BLOCKED a: cannot list all groups")
+				on[*kmsg.FindCoordinatorRequest](r, nil)
+				r.passes()
+				r.want(r.state("a"), statePromoted.String())
+			}, kfake.SeedTopics(1, "a"))
+		})
+	}
+}
