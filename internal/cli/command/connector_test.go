@@ -79,7 +79,7 @@ func TestARegistryClientFollowsAReplacedCA(t *testing.T) {
 	install(second.Client("console"))
 	protocols, err := registry.Subjects(t.Context(), false)
 	must(err)
-	if protocols[0] != "HTTP/2.0" {
-		t.Errorf("the connection uses %v, so its handshake bypasses the HTTP transport and its timeout", protocols)
+	if protocols[0] != "HTTP/1.1" {
+		t.Errorf("the connection uses %v, so it stays in use after a request has timed out", protocols)
 	}
 }

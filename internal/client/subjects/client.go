@@ -86,6 +86,9 @@ func newNode(u url.URL, access Access) (node, error) {
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig, transport.MaxIdleConnsPerHost = access.TLS, Parallelism
+	// HTTP/2 would reuse a connection after a timeout, hide TLS alerts, and report a truncated response with a private error type.
+	transport.Protocols = new(http.Protocols)
+	transport.Protocols.SetHTTP1(true)
 	prepare := func(r *http.Request) error { return cmp.Or(access.authenticate(r), unescapeHTML(r)) }
 	api, err := sr.NewClient(
 		sr.URLs(strings.TrimRight(u.String(), "/")), sr.UserAgent("chronik-server"), sr.PreReq(prepare),
@@ -99,9 +102,11 @@ func (c *Client) Host() string { return c.nodes[c.current.Load()].host }
 // Close closes the idle connections. The client remains usable.
 func (c *Client) Close() {
 	for _, n := range c.nodes {
-		n.api.OptValue(sr.HTTPClient).(*http.Client).CloseIdleConnections()
+		n.closeIdle()
 	}
 }
+
+func (n node) closeIdle() { n.api.OptValue(sr.HTTPClient).(*http.Client).CloseIdleConnections() }
 
 func (a Access) authenticate(r *http.Request) error {
 	if a.Token != nil {

@@ -1,6 +1,7 @@
 package subjects
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,7 +57,8 @@ func (c *Client) RetryFor(patience time.Duration) { c.patience = patience }
 
 // do sends a request. The query holds names and values in turns.
 func (c *Client) do(ctx context.Context, method, path string, body, result any, query ...string) error {
-	for began := time.Now(); ; {
+	var failedAt time.Time // not the start of the request, because a timeout would exhaust the patience
+	for {
 		err := c.tryNodes(ctx, method, path, body, result, query)
 		if !isTemporary(err) {
 			c.responded.Store(true)
@@ -65,7 +67,8 @@ func (c *Client) do(ctx context.Context, method, path string, body, result any, 
 		if isFromRegistry(err) {
 			c.responded.Store(true)
 		}
-		failingFor := time.Since(began)
+		failedAt = cmp.Or(failedAt, time.Now())
+		failingFor := time.Since(failedAt)
 		if !c.responded.Load() || failingFor >= c.patience { // a wrong URL fails immediately
 			return err
 		}
@@ -129,6 +132,7 @@ func (c *Client) tryNodes(ctx context.Context, method, path string, body, result
 		cancel()
 		if failure, ok := errors.AsType[*UnreachableError](err); ok {
 			unreachable = append(unreachable, failure)
+			c.nodes[index].closeIdle() // its other connections may be dead too, and each would cost another timeout
 		} else if isUnavailable(err) {
 			rejected = err
 		} else {

@@ -1,15 +1,18 @@
 package subjects
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -211,4 +214,36 @@ func TestAGatewaysPageIsNoSuccessfulImport(t *testing.T) {
 	if err == nil {
 		t.Error("the import has succeeded")
 	}
+}
+
+func TestARequestThatTimesOutIsRepeatedOnANewConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, err := New("http://127.0.0.1:1", Access{Timeout: time.Minute})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		client.RetryFor(time.Minute)
+		transport := client.nodes[0].api.OptValue(sr.HTTPClient).(*http.Client).Transport.(boundedTransport)
+		transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
+			near, far := net.Pipe()
+			go func() { // responds only once
+				_, _ = http.ReadRequest(bufio.NewReader(far))
+				time.Sleep(time.Second)
+				fmt.Fprint(far, "HTTP/1.1 204 No Content\r\n\r\n")
+				_, _ = io.Copy(io.Discard, far)
+			}()
+			return near, nil
+		}
+		get := func() {
+			if err := client.do(t.Context(), http.MethodGet, "/", nil, nil); err != nil {
+				t.Error(err)
+			}
+		}
+		for range Parallelism {
+			go get()
+		}
+		time.Sleep(2 * time.Second)
+		get()
+	})
 }
