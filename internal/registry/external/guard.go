@@ -30,6 +30,8 @@ const (
 	pollTimeout  = 10 * time.Second
 	// recheckInterval is the time between checks for removed and repaired records, which read parts of the topic again.
 	recheckInterval = 10 * time.Second
+	// oversizedInterval is the time between replays of a topic that exceeds the limit.
+	oversizedInterval = 5 * time.Minute
 	// lookupTimeout bounds how long a request for an ID waits for the topic.
 	lookupTimeout = 2 * time.Second
 	// mirrorPatience is how long the registry may lack the schemas of a mirrored topic without a warning.
@@ -159,7 +161,7 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 // catchUp continues the replay, or starts another one.
 func (g *Guard) catchUp(ctx context.Context, t *metadata.Topic) (changed bool, _ error) {
 	restart := func() { g.replay, g.matches, g.fitting = newReplay(t), map[match]bool{}, map[*schemalog.Schema]bool{} }
-	if !g.replay.continues(t) || g.isStale(ctx, t) {
+	if !g.replay.continues(t) || g.replay.mayFitNow() || g.isStale(ctx, t) {
 		restart()
 	}
 	changed, err := g.replay.catchUp(ctx, g.o.Source, t, g.o.MaxBytes)

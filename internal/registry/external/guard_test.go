@@ -136,6 +136,26 @@ func TestDeletedSchemasDoNotMakeTheTopicTooLarge(t *testing.T) {
 	}
 }
 
+func TestAnOversizedTopicIsReadAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		current := state.Empty("")
+		source := &leader{subjects: []string{"a", "b", "c", "d"}, content: `"schema":"` + strings.Repeat("x", 400<<10) + `"`}
+		g, topic := watch(t, source, current)
+		time.Sleep(time.Hour)
+		if _, err := g.Admit(t.Context(), current, "own"); !errors.Is(err, errTooLarge) {
+			t.Fatalf("got %v, want %v", err, errTooLarge)
+		}
+		source.corrupt = map[int64]bool{1: true, 2: true} // as after a compaction
+		for range 10 {
+			time.Sleep(time.Minute)
+			g.poll(t.Context(), topic)
+		}
+		if _, err := g.Admit(t.Context(), current, "own"); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestNoIDIsAssignedWhileNewRecordsAreUnreadable(t *testing.T) {
 	source, current := &leader{subjects: []string{"a"}}, state.Empty("")
 	g, topic := watch(t, source, current)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -38,6 +39,7 @@ type replay struct {
 
 	oversized  bool // log has exceeded the limit, so the replay only collects tombstones
 	tombstones tombstones
+	startedAt  time.Time
 }
 
 type position struct {
@@ -49,7 +51,7 @@ func newReplay(t *metadata.Topic) *replay {
 	n := len(t.Partitions)
 	return &replay{
 		topic: t.ID, epochs: leaderEpochs(t), starts: make([]int64, n), next: make([]int64, n), log: schemalog.New(),
-		tombstones: tombstones{last: map[partitionKey]int64{}},
+		tombstones: tombstones{last: map[partitionKey]int64{}}, startedAt: time.Now(),
 	}
 }
 
@@ -64,6 +66,9 @@ func leaderEpochs(t *metadata.Topic) (epochs []int32) {
 func (r *replay) continues(t *metadata.Topic) bool {
 	return r != nil && r.topic == t.ID && slices.Equal(r.epochs, leaderEpochs(t))
 }
+
+// mayFitNow reports whether an oversized replay is due to be repeated. Nothing shows that compaction has shrunk a topic.
+func (r *replay) mayFitNow() bool { return r.oversized && time.Since(r.startedAt) >= oversizedInterval }
 
 // outlivesRecords reports whether retention or a deletion has removed records that were replayed.
 func (r *replay) outlivesRecords(ctx context.Context, source Source, t *metadata.Topic) bool {

@@ -165,7 +165,8 @@ func (w *worker) apply(chunk schemalog.Chunk) error {
 		}
 	}
 	if w.replay.bytes() > w.o.MaxBytes {
-		return fmt.Errorf("the source's schemas exceed registry.max.bytes=%d; raise that limit here", w.o.MaxBytes)
+		return fmt.Errorf("the source's schemas exceed registry.max.bytes=%d, counting deleted ones until its %s is compacted; "+
+			"raise that limit here", w.o.MaxBytes, chunk.Topic)
 	}
 	return nil
 }

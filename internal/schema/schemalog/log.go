@@ -115,7 +115,7 @@ func (l *Log) HighestID() int32 {
 }
 
 // Bytes returns an upper estimate of the memory of the state.
-func (l *Log) Bytes() int64 { return l.bytes }
+func (l *Log) Bytes() int64 { return l.bytes + int64(len(l.lingering))*entryBytes }
 
 // Warnings describes the records that were skipped or are incomplete.
 func (l *Log) Warnings() []string { return l.WarningsFor(func(*Schema) bool { return false }) }
@@ -234,7 +234,10 @@ func (l *Log) reserveID(value []byte) {
 func (l *Log) WithoutID() []*Version { return sortedVersions(maps.Values(l.withoutID)) }
 
 func (l *Log) applySchema(key recordKey, r Record) error {
-	delete(l.withoutID, key)
+	if l.withoutID[key] != nil {
+		delete(l.withoutID, key)
+		l.bytes -= int64(len(key.Subject) + entryBytes)
+	}
 	if len(r.Value) == 0 {
 		l.purge(key.Subject, key.Version)
 		return nil
@@ -294,7 +297,6 @@ func (l *Log) purge(subject string, number int32) {
 	l.remove(subject, number, Purged)
 	if v != nil && v.byKarapace && l.schemas[v.ID] == nil {
 		l.lingering[v.ID] = true
-		l.bytes += entryBytes
 	}
 	if v != nil && len(l.subjects[subject]) == 0 && l.karapaceConfigs[subject] {
 		_ = l.applySetting(recordKey{Type: "CONFIG", Subject: subject}, nil, l.applyConfig) // a tombstone is always valid

@@ -228,3 +228,18 @@ func TestReplacedSettingsNeedNoMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestRegisteringADeletedSchemaAgainAddsNoBytes(t *testing.T) {
+	key := []byte(`{"keytype":"SCHEMA","subject":"s","version":1}`)
+	for name, value := range map[string]string{"Karapace": `{"id":1,"schema":"{}","schemaType":"JSON"}`, "ID 0": `{"id":0,"schema":"{}"}`} {
+		log := New()
+		cycle := func() int64 {
+			log.Apply(Record{Key: key, Value: []byte(value)})
+			log.Apply(Record{Key: key})
+			return log.Bytes()
+		}
+		if first, second := cycle(), cycle(); first != second {
+			t.Errorf("%s: the size has grown from %d to %d", name, first, second)
+		}
+	}
+}
