@@ -75,6 +75,9 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	if err := from.readReferenced(ctx, source); err != nil {
 		return nil, err
 	}
+	if err := from.omitUnserved(ctx, source); err != nil {
+		return nil, err
+	}
 	if err := from.readForeign(ctx, source); err != nil {
 		return nil, err
 	}

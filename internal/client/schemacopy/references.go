@@ -106,9 +106,10 @@ func (p *Plan) omitDependent(v subjects.Entry) bool {
 		}
 		seen[wanted] = true
 		used, exists := p.from.referenced(wanted.subject, wanted.number)
+		resolved := cmp.Or(keyOf(used), wanted)
 		switch served, alias := p.servedID(wanted), p.finalAlias(wanted.subject); {
-		case exists && p.absent[keyOf(used)]:
-			p.omitVersion(v, fmt.Errorf("it references %v, which is not copied", keyOf(used)))
+		case p.absent[resolved]:
+			p.omitVersion(v, fmt.Errorf("it references %v, which is not copied", resolved))
 			return true
 		case served != used.ID:
 			p.omitVersion(v, fmt.Errorf(`it references %v, which is %s in the source, and %s in the destination; `+conflictAdvice,

@@ -34,6 +34,32 @@ func (s *snapshot) readReferenced(ctx context.Context, source *subjects.Client) 
 	return nil
 }
 
+// omitUnserved excludes the subjects that the source lists, but for which it has returned no versions, or those of another subject.
+// It needs the list of live subjects, because Karapace includes names without versions in the other list.
+func (s *snapshot) omitUnserved(ctx context.Context, source *subjects.Client) error {
+	live, err := source.Subjects(ctx, false)
+	if err != nil {
+		return fmt.Errorf("cannot list the subjects of the source: %w", err)
+	}
+	unserved := map[string]bool{}
+	for _, name := range s.names {
+		_, listed := slices.BinarySearch(live, name)
+		if versions := s.subjects[name].versions; listed && (len(versions) == 0 || versions[0].Subject != name) {
+			s.subjects[name], unserved[name] = subject{name: name, config: subjects.Config{}}, true
+			s.omitted = append(s.omitted, fmt.Errorf("%s: the source lists it, but has not returned its versions; "+
+				"bypass any proxy that rewrites paths, or use --from-topic", describe(name)))
+		}
+	}
+	for _, v := range s.versions {
+		for _, r := range v.References {
+			if unserved[r.Subject] {
+				s.removed = append(s.removed, key{r.Subject, r.Version})
+			}
+		}
+	}
+	return nil
+}
+
 // readInheritance finds the subjects that must keep following the global level. Chronik reports that level among their settings.
 func (s *snapshot) readInheritance(ctx context.Context, source *subjects.Client) error {
 	if s.retired == nil {

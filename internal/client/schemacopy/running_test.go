@@ -317,3 +317,15 @@ func TestACopyWarnsThatAnOverrideHidesTheModesOfSubjects(t *testing.T) {
 		}
 	}
 }
+
+func TestAListedSubjectThatTheSourceDoesNotServeIsReported(t *testing.T) {
+	other := avroVersion("a", 1, `"int"`)
+	other.Number = 1
+	plan, imports := planned(t, fixedRegistry(t, map[string]any{
+		"/subjects": []string{"a", "a;b", "c;d", "list"}, "/subjects?deleted=true": []string{"a", "a;b", "c;d", "list", "only-settings"},
+		"/subjects/a;b/versions": []int{1}, "/subjects/a;b/versions/1": other,
+	}, other, avroVersion("list", 3, `{"type":"array","items":"M"}`, subjects.Reference{Name: "M", Subject: "c;d", Version: 1})))
+	if imports != "a" || len(plan.Omitted) != 3 {
+		t.Errorf("imports %q, omits %q", imports, plan.Omitted)
+	}
+}

@@ -64,7 +64,7 @@ type snapshot struct {
 	// yieldsLevel means that even the first copy keeps the global level of a Chronik destination, where an operator has set it.
 	yieldsLevel bool
 	builtIn     *BuiltIn // if the topic is Chronik's
-	removed     []key    // the versions that remove has excluded
+	removed     []key    // the versions that are excluded, together with their referrers
 	omitted     []error  // the versions that no destination can accept
 	// withoutLevel lists the subjects for which a topic has settings, but no compatibility level.
 	withoutLevel []string

@@ -176,7 +176,8 @@ func subjectPath(collection, subject string) string {
 	if subject == "." || subject == ".." {
 		return collection + "/" + strings.Repeat("%2E", len(subject))
 	}
-	return strings.TrimSuffix(collection+"/"+url.PathEscape(subject), "/")
+	escaped := strings.ReplaceAll(url.PathEscape(subject), "+", "%2B") // Karapace decodes a plus sign as a space
+	return strings.TrimSuffix(collection+"/"+escaped, "/")
 }
 
 // Error is a registry's rejection of a request.

@@ -247,3 +247,9 @@ func TestARequestThatTimesOutIsRepeatedOnANewConnection(t *testing.T) {
 		get()
 	})
 }
+
+func TestASubjectSurvivesKarapacesDecoding(t *testing.T) {
+	if got := subjectPath("/subjects", "c++ a/b"); got != "/subjects/c%2B%2B%20a%2Fb" {
+		t.Errorf("got %s", got)
+	}
+}
