@@ -28,7 +28,8 @@ import (
 const recopyRemedy = "shut down this broker while other replicas are running and in sync, and move the log out of the directory"
 
 const corruptRemedy = "if the partition has other replicas, " + recopyRemedy +
-	"; otherwise remove the segment's indexes, and restart Kafka so that it truncates the segment"
+	"; otherwise remove the segment's indexes, and restart Kafka so that it truncates the segment; that deletes the segment's later " +
+	"records, and can expose aborted ones, so first see docs/migration/history.md#corrupt-batches"
 
 // checkpoints holds Kafka's offset checkpoints, by file and log.
 type checkpoints map[string]map[string]int64
@@ -184,6 +185,10 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 		f.block(name, err.Error(), "stop Kafka, and delete the log's .index files; Kafka and the import then rebuild its transactions from the records")
 	case errors.Is(err, errBaseOffset):
 		f.block(name, err.Error(), baseOffsetRemedy)
+	case errors.Is(err, errOffsetOrder):
+		f.block(name, err.Error(), offsetOrderRemedy)
+	case errors.Is(err, errFlippedBit):
+		f.block(name, err.Error(), flippedBitRemedy)
 	case segment.IsCorrupt(err):
 		f.block(name, err.Error(), corruptRemedy)
 	case err != nil:

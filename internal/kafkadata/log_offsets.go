@@ -1,10 +1,10 @@
 package kafkadata
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 // The CRC of a batch does not cover its base offset. A raised one makes a replica look like the longest, so that it wins
@@ -16,6 +16,12 @@ var errBaseOffset = fmt.Errorf("%w: base offset", record.ErrCorrupt)
 const baseOffsetRemedy = "if the partition has other replicas, " + recopyRemedy +
 	"; otherwise stop Kafka, write the expected offset at that position as 8 big-endian bytes, and delete the segment's .index file"
 
+// errOffsetOrder means that the correct base offset is unknown. Kafka's recovery neither corrects nor removes such a batch.
+var errOffsetOrder = fmt.Errorf("%w: base offset", record.ErrCorrupt)
+
+const offsetOrderRemedy = "if the partition has other replicas, " + recopyRemedy +
+	"; otherwise stop Kafka, and correct the offset; see docs/migration/history.md#corrupt-batches"
+
 // numbering relates the offsets of a batch to those of the previous one.
 type numbering struct {
 	pos, base, end int64
@@ -23,8 +29,31 @@ type numbering struct {
 	sparse         bool  // a compaction could explain a gap before the batch
 }
 
-func (r *logReader) numberingOf(s *segmentPlan, b *segment.Batch) numbering {
-	return numbering{pos: b.Pos, base: b.Header.BaseOffset(), end: b.NextOffset(), expected: s.end, sparse: r.compacting || r.compacted}
+func (r *logReader) numberingOf(h record.Batch, pos, expected int64) numbering {
+	return numbering{pos: pos, base: h.BaseOffset(), end: h.LastOffset() + 1, expected: expected, sparse: r.compacting || r.compacted}
+}
+
+// checkOrder blames the batch or the previous one if they overlap.
+func (n numbering) checkOrder(previous numbering) error {
+	switch {
+	case n.base >= n.expected:
+		return nil
+	case previous.raisedPast(n.base):
+		return previous.corrupt()
+	}
+	return n.corrupt()
+}
+
+// overlapError returns the reason why a segment starts before the end of the previous one.
+func (r *logReader) overlapError(ctx context.Context, previous, s *segmentPlan) error {
+	last, err := r.verifyBatches(ctx, previous)
+	switch {
+	case err != nil:
+		return err
+	case last.raisedPast(s.base):
+		return fmt.Errorf("%s: %w", previous.files[logSuffix].Name, last.corrupt())
+	}
+	return fmt.Errorf("%s: %w %d overlaps the previous segment, which ends at offset %d", s.files[logSuffix].Name, errOffsetOrder, s.base, last.end)
 }
 
 // raisedPast reports whether the batch follows a gap, without which it would end at an offset.
@@ -34,7 +63,7 @@ func (n numbering) raisedPast(end int64) bool {
 
 func (n numbering) corrupt() error {
 	if n.sparse {
-		return fmt.Errorf("position %d: %w: base offset %d is out of order", n.pos, record.ErrCorrupt, n.base)
+		return fmt.Errorf("position %d: %w %d is out of order", n.pos, errOffsetOrder, n.base)
 	}
 	return fmt.Errorf("position %d: %w %d, expected %d", n.pos, errBaseOffset, n.base, n.expected)
 }

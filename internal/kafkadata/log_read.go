@@ -89,7 +89,7 @@ func (r *logReader) readSegments(ctx context.Context) error {
 		case s.base < r.End && swapped:
 			continue
 		case s.base < r.End:
-			return fmt.Errorf("%w: %s overlaps the previous segment, which ends at offset %d", record.ErrCorrupt, s.files[logSuffix].Name, r.End)
+			return r.overlapError(ctx, r.segments[len(r.segments)-1], s)
 		case s.base > r.End && (torn || r.lostTail()):
 			r.tornBytes += s.size
 			continue
@@ -220,25 +220,23 @@ func (r *logReader) scan(s *segmentPlan, f io.ReaderAt) error {
 	for w.Remaining() > 0 {
 		pos := w.Pos
 		b, err := w.Next()
-		switch {
-		case err != nil && isOldFormat(f, pos):
-			return fmt.Errorf("position %d: %w", pos, errOldFormat)
-		case segment.IsCorrupt(err) && s.end >= r.flushed:
+		switch err = explainBatch(err, f, s, pos); {
+		case segment.IsCorrupt(err) && !errors.Is(err, errFlippedBit) && s.end >= r.flushed:
 			r.tornBytes += s.size - pos
 			s.size, s.torn = pos, true
 			return r.checkLastBatch(s, last)
 		case err != nil:
 			return fmt.Errorf("position %d: %w", pos, err)
-		case b.Header.BaseOffset() < s.end && last.raisedPast(b.Header.BaseOffset()):
-			return last.corrupt()
-		case b.Header.BaseOffset() < s.end || b.Header.LastOffset()-s.base > math.MaxInt32:
-			return r.numberingOf(s, &b).corrupt()
+		case b.Header.BaseOffset() < s.end:
+			return r.numberingOf(b.Header, pos, s.end).checkOrder(last)
+		case b.Header.LastOffset()-s.base > math.MaxInt32:
+			return r.numberingOf(b.Header, pos, s.end).corrupt()
 		case b.Header.LeaderEpoch() < r.lastEpoch():
 			return fmt.Errorf("position %d: %w: epoch %d follows %d", pos, errEpochOrder, b.Header.LeaderEpoch(), r.lastEpoch())
 		}
 		h := b.Header
-		last = r.numberingOf(s, &b)
-		r.compacted = r.compacted || h.BaseOffset() > s.end || h.Count() <= h.LastOffsetDelta()
+		last = r.numberingOf(h, pos, s.end)
+		r.noteCompaction(h, s.end)
 		s.hasMarkers = s.hasMarkers || h.IsControl()
 		s.newest = max(s.newest, h.MaxTimestamp())
 		r.transactional = r.transactional || h.IsTransactional()
@@ -247,6 +245,11 @@ func (r *logReader) scan(s *segmentPlan, f io.ReaderAt) error {
 		s.end, r.End, r.lastBatch = b.NextOffset(), b.NextOffset(), h.BaseOffset()
 	}
 	return r.checkLastBatch(s, last)
+}
+
+// noteCompaction accounts for a batch that would start at the expected offset in a log without gaps.
+func (r *logReader) noteCompaction(h record.Batch, expected int64) {
+	r.compacted = r.compacted || h.BaseOffset() > expected || h.Count() <= h.LastOffsetDelta()
 }
 
 // isOldFormat distinguishes a message in format 0 or 1 from zeros and garbage by its checksum.
@@ -337,9 +340,7 @@ func (l *logPlan) walk(s *segmentPlan, mode segment.Mode, visit func(h record.Ba
 	for w.Remaining() > 0 {
 		pos := w.Pos
 		b, err := w.Next()
-		if err != nil && isOldFormat(f, pos) {
-			err = errOldFormat
-		}
+		err = explainBatch(err, f, s, pos)
 		if err == nil && b.Header.IsControl() {
 			b.Header, err = w.Whole(&b)
 		}

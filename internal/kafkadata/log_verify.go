@@ -56,9 +56,13 @@ func (r *logReader) verifySegments(ctx context.Context) (hasOpen bool, err error
 		default:
 			clear(txns.open) // the segment may have their markers
 		}
-		if errors.Is(err, errTransactionIndex) || errors.Is(err, record.ErrInvalidRecord) {
-			// A corrupt batch has the same symptoms. If Kafka rebuilt the indexes, it would truncate the segment there.
-			err = cmp.Or(r.verifyChecksums(ctx, r.segments[:i+1]), err)
+		switch {
+		case errors.Is(err, errTransactionIndex), errors.Is(err, record.ErrInvalidRecord):
+			// A corrupt batch has the same symptoms. If Kafka rebuilt the indexes, it would truncate the segment there, or
+			// copy a wrong offset into them.
+			err = cmp.Or(r.findCorruption(ctx, r.segments[:i+1]), err)
+		case segment.IsCorrupt(err): // a wrong offset or length shows only at the next header
+			err = cmp.Or(r.findCorruption(ctx, r.segments[i:i+1]), err)
 		}
 		if err := cmp.Or(ctx.Err(), err); err != nil {
 			return false, err
@@ -71,13 +75,29 @@ func (r *logReader) verifySegments(ctx context.Context) (hasOpen bool, err error
 	return len(txns.open) > 0, nil
 }
 
-func (r *logReader) verifyChecksums(ctx context.Context, segments []*segmentPlan) error {
+func (r *logReader) findCorruption(ctx context.Context, segments []*segmentPlan) error {
 	for _, s := range segments {
-		if err := r.walk(s, segment.Checksums, func(record.Batch, int64) error { return ctx.Err() }); err != nil {
+		if _, err := r.verifyBatches(ctx, s); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// verifyBatches checks the CRCs and the offsets of a segment, and returns its last batch.
+func (r *logReader) verifyBatches(ctx context.Context, s *segmentPlan) (numbering, error) {
+	last := numbering{end: s.base}
+	var disorder error
+	err := r.walk(s, segment.Checksums, func(h record.Batch, pos int64) error {
+		next := r.numberingOf(h, pos, last.end)
+		disorder, last = next.checkOrder(last), next
+		r.noteCompaction(h, next.expected)
+		return cmp.Or(disorder, ctx.Err())
+	})
+	if disorder != nil { // it has its own position
+		err = fmt.Errorf("%s: %w", s.files[logSuffix].Name, disorder)
+	}
+	return last, err
 }
 
 // verifySegment reads a segment, and checks that its transaction index hides exactly the aborted records.
@@ -88,8 +108,14 @@ func (r *logReader) verifySegment(s *segmentPlan, mode segment.Mode, txns transa
 			return err
 		}
 	}
+	previous, end, wasTransactional := s.base-1, s.base, false
 	err = r.walk(s, mode, func(h record.Batch, _ int64) error {
 		producer, offset := h.ProducerID(), h.BaseOffset()
+		// The node corrects most base offsets later, but not a transaction index that was built from one.
+		if r.verify && offset < end || offset <= previous && (wasTransactional || h.IsTransactional()) {
+			return fmt.Errorf("%w %d is out of order", errOffsetOrder, offset)
+		}
+		previous, end, wasTransactional = offset, h.LastOffset()+1, h.IsTransactional()
 		_, isOpen := txns.open[producer]
 		if !h.IsControl() {
 			if !isOpen && h.IsTransactional() && h.Count() > 0 && h.LastOffset() >= r.Start {
