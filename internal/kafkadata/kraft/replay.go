@@ -155,6 +155,9 @@ func (r *replayer) batch(b record.Batch) error {
 	case started && (b.BaseOffset() < r.End.Offset || end.Epoch < r.End.Epoch):
 		return fmt.Errorf("%w: offset %d in epoch %d follows offset %d in epoch %d",
 			ErrInconsistent, b.BaseOffset(), end.Epoch, r.End.Offset-1, r.End.Epoch)
+	case started && end.Epoch > r.End.Epoch && !b.IsControl():
+		// The CRC does not cover the epoch. A raised one in the last batch would make an outdated copy the newest.
+		return fmt.Errorf("%w: epoch %d starts at offset %d without a leader change", ErrInconsistent, end.Epoch, b.BaseOffset())
 	}
 	r.End, r.Millis = end, b.MaxTimestamp()
 	return eachRecord(b, r.Snapshot.Offset, r.apply) // a snapshot can end inside a batch

@@ -70,6 +70,8 @@ func TestReplayFiles(t *testing.T) {
 		"corrupt length":                {[]File{file("0.log", a, flip(b, 9), c)}, "", ErrIncomplete},
 		"corrupt offset":                {[]File{x, file("0.log", a, flip(b, 7))}, "", ErrIncomplete},
 		"falling epoch":                 {[]File{file("0.log", a, flip(b, 15))}, "", ErrInconsistent},
+		"raised last epoch":             {[]File{file("0.log", a, flip(b, 14))}, "", ErrInconsistent},
+		"election":                      {[]File{file("0.log", a, batch(t, 1, 2, LeaderChange{}), batch(t, 2, 2, "c"))}, "ac", nil},
 		"torn earlier segment":          {[]File{file("0.log", a, b[:70]), file("2.log", c)}, "", ErrIncomplete},
 		"missing segment":               {[]File{x, file("2.log", c)}, "", ErrIncomplete},
 		"gap before an empty segment":   {[]File{x, file("2.log")}, "", ErrIncomplete},
