@@ -34,6 +34,8 @@ var (
 	ErrChecksum = errors.New("checksum mismatch: the file was edited or is corrupt")
 	// ErrLostMeta accompanies ErrIdentity if a directory has data, but no meta.properties.
 	ErrLostMeta = errors.New("no " + metaName)
+
+	errMetaVersion = errors.New("unsupported version")
 )
 
 // InitialVoter is a node that bootstrapped the cluster, with the data directory that it had then.
@@ -109,7 +111,7 @@ func decodeMeta(p []byte) (*Meta, error) {
 		}
 	}
 	if v := fields["version"]; v != "1" && v != "2" && v != "3" {
-		return nil, fmt.Errorf("unsupported version %q, expected 1 to 3", v)
+		return nil, fmt.Errorf("%w %q", errMetaVersion, v)
 	}
 	m := &Meta{ClusterID: fields["cluster.id"], Joined: fields["joined"] == "true", Guarded: fields["version"] == "2"}
 	var err error
@@ -183,6 +185,9 @@ func LoadMeta(fsys vfs.FS, dir string) (*Meta, error) {
 		return nil, fmt.Errorf("data directory %s: %w", dir, ErrExporting)
 	}
 	m, err := decodeMeta(p)
+	if errors.Is(err, errMetaVersion) { // the checksum matches, so the directory is intact
+		return nil, fmt.Errorf("%w: %s has the %w; run the newer release that wrote it", ErrIdentity, path, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: cannot read %s: %w; restore it from a backup, or start with an empty data directory", ErrIdentity, path, err)
 	}

@@ -73,6 +73,18 @@ func TestFirstGenerationIsNotWritten(t *testing.T) {
 	}
 }
 
+func TestMetaOfANewerRelease(t *testing.T) {
+	fsys, body := emptyDir(t), []byte("version=4\n")
+	err := vfs.ReplaceFileDurable(fsys, MetaPath(dataDir), fmt.Appendf(body, "crc32c=%08x\n", crc32.Checksum(body, castagnoli)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = LoadMeta(fsys, dataDir)
+	if !errors.Is(err, ErrIdentity) || !strings.HasSuffix(err.Error(), `unsupported version "4"; run the newer release that wrote it`) {
+		t.Errorf("got %v, want advice that keeps the data", err)
+	}
+}
+
 // TestDataWithoutMeta: a node does not take data whose owner is not known, and says so in one line.
 func TestDataWithoutMeta(t *testing.T) {
 	fsys := emptyDir(t)
