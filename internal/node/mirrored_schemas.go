@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/chronik-stream/chronik/internal/mirror"
@@ -45,7 +46,7 @@ func (n *Node) promotesFrom(clusterID string) bool {
 func (n *Node) admitSchema(ctx context.Context, current *state.State, subject string) (floor int32, _ error) {
 	floor, err := n.registry.external.Admit(ctx, current, subject)
 	if err != nil {
-		return 0, err
+		return 0, cmp.Or(n.registry.schemas.CheckEnabled(), err) // during an upgrade, the topic's leader may be too old to serve it
 	}
 	floor = current.Floor(max(floor, n.lostSchemaIDs()))
 	beside := func(floor int32) int32 { return n.registry.follower.IDFloor(current, floor) }

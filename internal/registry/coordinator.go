@@ -253,11 +253,19 @@ func (s *Schemas) createFor(ctx context.Context, change state.Change) error {
 	if records, err := change(s.empty, 0); err != nil || len(records) == 0 {
 		return err
 	}
-	if err := s.settings.Controller.Image().RequireFeature("schemas", metadata.RegistryVersion, 1); err != nil {
-		return state.Errorf(state.CodeNotPermitted, "The registry is read-only: %s.", err.Message)
+	if err := s.CheckEnabled(); err != nil {
+		return err
 	}
 	if _, err := binding.CreateTopic(ctx, s.settings.Controller, s.NewTopic()); err != nil {
 		return fmt.Errorf("cannot create %s: %w", state.Topic, err)
 	}
 	return coordinator.ErrLoading
+}
+
+// CheckEnabled returns an error until the feature level permits schemas.
+func (s *Schemas) CheckEnabled() error {
+	if err := s.settings.Controller.Image().RequireFeature("schemas", metadata.RegistryVersion, 1); err != nil {
+		return state.Errorf(state.CodeNotPermitted, "The registry is read-only: %s.", err.Message)
+	}
+	return nil
 }
