@@ -47,6 +47,7 @@ type restoreCheck struct {
 	RestoreSummary
 	source   *Workload
 	restored *Workload // only has the clients of the restored cluster
+	client   *kgo.Client
 	admin    *kadm.Client
 	cut      time.Time
 	topics   kadm.TopicDetails
@@ -60,7 +61,7 @@ func (w *Workload) CheckRestored(ctx context.Context, clients Clients, cut time.
 	defer w.mu.Unlock()
 	k := clients(nil)
 	defer k.Close()
-	c := &restoreCheck{source: w, restored: &Workload{Run: w.Run, Clients: clients}, admin: kadm.NewClient(k), cut: cut}
+	c := &restoreCheck{source: w, restored: &Workload{Run: w.Run, Clients: clients}, client: k, admin: kadm.NewClient(k), cut: cut}
 	for _, step := range []func(context.Context) error{c.awaitTopics, c.groups, c.records, c.transactions} {
 		if err := step(ctx); err != nil {
 			return &c.RestoreSummary, err
@@ -111,7 +112,7 @@ func (c *restoreCheck) groups(ctx context.Context) error {
 	if x := w.shares.Load(); x != nil && c.has(x.queue) {
 		var starts map[partition]int64
 		err := c.retry(ctx, "start offsets of "+x.queue, func() (err error) {
-			starts, _, err = x.startOffsets(ctx, c.admin)
+			starts, _, err = x.startOffsets(ctx, c.client)
 			return err
 		})
 		if err != nil {

@@ -123,7 +123,7 @@ func (x *shareWorkload) run(ctx context.Context) {
 		x.feed(x.busy, k)
 	}
 	for ; ctx.Err() == nil && x.QueueBacklog() != nil; x.pause(ctx, x.pace()) {
-		x.setBacklog(x.checkDrained(ctx, kadm.NewClient(k)))
+		x.setBacklog(x.checkDrained(ctx, k))
 	}
 }
 
@@ -207,12 +207,13 @@ func (x *shareWorkload) setBacklog(err error) {
 	x.backlog = err
 }
 
-func (x *shareWorkload) checkDrained(ctx context.Context, adm *kadm.Client) error {
+func (x *shareWorkload) checkDrained(ctx context.Context, k *kgo.Client) error {
+	adm := kadm.NewClient(k)
 	ends, err := logEnds(ctx, adm, x.queue)
 	if err != nil {
 		return err
 	}
-	starts, lag, err := x.startOffsets(ctx, adm)
+	starts, lag, err := x.startOffsets(ctx, k)
 	if err != nil {
 		return err
 	}
@@ -234,13 +235,33 @@ func logEnds(ctx context.Context, adm *kadm.Client, topics ...string) (map[parti
 	return ends, cmp.Or(err, listed.Error())
 }
 
-func (x *shareWorkload) startOffsets(ctx context.Context, adm *kadm.Client) (starts map[partition]int64, lag [queuePartitions]int64, err error) {
-	groups, err := adm.DescribeShareGroupOffsets(ctx, x.queue)
-	starts = map[partition]int64{}
-	for index, o := range groups[x.queue].Offsets[x.queue] {
-		starts[partition{x.queue, index}], lag[index], err = o.StartOffset, o.Lag, cmp.Or(err, o.Err)
+// startOffsets avoids kadm, which drops the error messages of partitions.
+func (x *shareWorkload) startOffsets(ctx context.Context, k kmsg.Requestor) (starts map[partition]int64, lag [queuePartitions]int64, _ error) {
+	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: x.queue}}
+	resp, err := req.RequestWith(ctx, k)
+	if err != nil {
+		return nil, lag, fmt.Errorf("describe the share offsets: %w", err)
 	}
-	return starts, lag, cmp.Or(err, groups[x.queue].Err)
+	starts = map[partition]int64{}
+	for _, g := range resp.Groups {
+		err = cmp.Or(err, errorWithMessage(g.ErrorCode, g.ErrorMessage))
+		for _, t := range g.Topics {
+			for _, p := range t.Partitions {
+				starts[partition{t.Topic, p.Partition}], lag[p.Partition] = p.StartOffset, p.Lag
+				err = cmp.Or(err, errorWithMessage(p.ErrorCode, p.ErrorMessage))
+			}
+		}
+	}
+	return starts, lag, err
+}
+
+func errorWithMessage(code int16, message *string) error {
+	err := kerr.ErrorForCode(code)
+	if err == nil || message == nil {
+		return err
+	}
+	return fmt.Errorf("%w (%s)", err, *message)
 }
 
 // check adds the anomalies of the queue to a summary. The consumers must have exited.
@@ -289,7 +310,7 @@ func (x *shareWorkload) readStored(ctx context.Context) error {
 			}
 		})
 	}
-	h.starts, _, err = x.startOffsets(ctx, adm)
+	h.starts, _, err = x.startOffsets(ctx, k)
 	return cmp.Or(ctx.Err(), err)
 }
 
