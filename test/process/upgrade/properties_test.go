@@ -4,12 +4,16 @@ package upgrade
 
 import (
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/config"
 )
+
+// tieringProperty matches the properties that stay without effect until an object store is configured, so they need no warning.
+var tieringProperty = regexp.MustCompile(`^(log\.)?(remote|local)\.|\.tiered\.`)
 
 // TestPropertiesOfTheEarlierVersion compares the properties that are said to have gained an effect with the reference that 0.1.0 prints.
 func TestPropertiesOfTheEarlierVersion(t *testing.T) {
@@ -26,7 +30,7 @@ func TestPropertiesOfTheEarlierVersion(t *testing.T) {
 		for _, p := range kind.Properties() {
 			_, entry, _ := strings.Cut(part, "### `"+p.Name+"`\n")
 			entry, _, _ = strings.Cut(entry, "\n#")
-			if p.NoEffect == "" && strings.Contains(entry, "and changes nothing.*") {
+			if p.NoEffect == "" && !tieringProperty.MatchString(p.Name) && strings.Contains(entry, "and changes nothing.*") {
 				want = append(want, p.Name)
 			}
 		}

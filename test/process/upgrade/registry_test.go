@@ -82,7 +82,7 @@ func TestRollingUpgradeEnablesTheRegistry(t *testing.T) {
 
 		r.done("cluster", "upgrade")
 		for i := range r.Nodes {
-			r.registers(url(i), `"id":1,`)
+			r.registers(url(i), `"id":100001,`) // leaves room for the IDs of the external registry
 		}
 		wait.For(t, "the announcement of the registry", func() error { // without a restart
 			if said, err := r.command("topic", "create", "validated", "-c", "confluent.value.schema.validation=true"); err != nil {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -297,8 +298,9 @@ func (r *rolling) startEarlier(n *proctest.Node) {
 	lines := strings.Split(strings.TrimSpace(n.Log()[before:]), "\n")
 	last := lines[len(lines)-1]
 	r.t.Logf("the earlier version says at last: %s", last)
-	if !strings.Contains(last, "newer") && !strings.Contains(last, "upgrade the node") { // its own error, or the controller's
-		r.t.Error("it does not say that a newer version is needed")
+	// The error is about its metadata log or its meta.properties, or comes from the controller.
+	if !regexp.MustCompile(`newer|version "2"|upgrade the node`).MatchString(last) {
+		r.t.Error("it does not name the version as the cause")
 	}
 	n.Use(r.latest)
 	r.start(n)
