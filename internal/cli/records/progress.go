@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // Progress knows how far the partitions that are read go on, to tell when the end is reached. The
@@ -210,7 +211,7 @@ func (t *Progress) skipEmpty(ctx context.Context, c *command.Client, topic kadm.
 	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p, at, req.MaxBytes
 	asked.Partitions = append(asked.Partitions, part)
 	req.Topics = append(req.Topics, asked)
-	resp, err := req.RequestWith(ctx, c.Kafka.Broker(int(topic.Partitions[p].Leader)))
+	resp, err := client.Fetch(ctx, c.Kafka.Broker(int(topic.Partitions[p].Leader)), req)
 	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return at
 	}

@@ -249,9 +249,9 @@ func (r *Reader) request(ctx context.Context, partition int32, at int64, stable 
 	if stable {
 		req.IsolationLevel = 1
 	}
-	resp, err := req.RequestWith(ctx, r.client.Broker(int(leader)))
+	resp, err := client.Fetch(ctx, r.client.Broker(int(leader)), req)
 	for err == nil && len(resp.Topics) == 0 && resp.ThrottleMillis > 0 { // the client library waits for the quota
-		resp, err = req.RequestWith(ctx, r.client.Broker(int(leader)))
+		resp, err = client.Fetch(ctx, r.client.Broker(int(leader)), req)
 	}
 	if err != nil {
 		return nil, err
