@@ -14,8 +14,9 @@ var errFlippedBit = fmt.Errorf("%w: flipped bit", record.ErrCorrupt)
 
 const flippedBitRemedy = "stop Kafka, write the expected byte, and check the disk; see docs/migration/history.md#corrupt-batches"
 
-// framingBytes are the positions in a batch of the base offset's sign, the length and the format version.
-var framingBytes = []int64{0, 8, 9, 10, 11, 16}
+// framingBits are the base offset's sign, the length and the format version, by their position in a batch. Inverting any of
+// them must invalidate an intact batch, because a running Kafka may have written one since the scanner's read.
+var framingBits = [...]byte{0: 0x80, 8: 0xff, 9: 0xff, 10: 0xff, 11: 0xff, 16: 0xff}
 
 // explainBatch replaces a scanner's error for the batch at pos with a more specific one, if there is any.
 func explainBatch(err error, f io.ReaderAt, s *segmentPlan, pos int64) error {
@@ -25,9 +26,9 @@ func explainBatch(err error, f io.ReaderAt, s *segmentPlan, pos int64) error {
 	if isOldFormat(f, pos) {
 		return errOldFormat
 	}
-	for _, at := range framingBytes {
-		for bit := range 8 {
-			if found := (flippedFile{f, pos + at, 1 << bit}).explain(s, pos); found != nil {
+	for at, bits := range framingBits {
+		for mask := byte(0x80); mask&bits != 0; mask >>= 1 {
+			if found := (flippedFile{f, pos + int64(at), mask}).explain(s, pos); found != nil {
 				return found
 			}
 		}

@@ -1,8 +1,12 @@
 package kafkadata
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"testing"
+
+	"github.com/chronik-stream/chronik/internal/record"
 )
 
 func TestFlippedBitOutsideTheCRC(t *testing.T) {
@@ -21,5 +25,13 @@ func TestFlippedBitOutsideTheCRC(t *testing.T) {
 			f.write(file, string(flipped))
 			f.wantBlocking(f.check(Quick), fmt.Sprintf("byte %d of the file is %#02x, expected %#02x", at, flipped[at], intact[at]))
 		}
+	}
+}
+
+// A running Kafka can write a batch where the scanner has just read preallocated zeros.
+func TestIntactBatchHasNoFlippedBit(t *testing.T) {
+	b := batch(6)
+	if err := explainBatch(record.ErrCorrupt, bytes.NewReader(b), &segmentPlan{base: 6, size: int64(len(b))}, 0); errors.Is(err, errFlippedBit) {
+		t.Error(err)
 	}
 }
