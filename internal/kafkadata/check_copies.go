@@ -3,6 +3,7 @@ package kafkadata
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -57,9 +58,7 @@ func (p *Plan) chooseCopy(ctx context.Context, name string, copies []logCopy, f 
 		if c.future && !c.home.is(assigned) { // Kafka reports the new directory once the future log has caught up
 			continue
 		}
-		var x checkedCopy
-		var err error
-		x.logPlan, err = retryMissing(func() (*logPlan, error) { return p.checkLog(ctx, name, c, len(copies) == 1, &x.findings) })
+		x, err := p.checkCopy(ctx, name, c, len(copies) == 1)
 		switch {
 		case err != nil:
 			return nil, err
@@ -84,6 +83,23 @@ func (p *Plan) chooseCopy(ctx context.Context, name string, copies []logCopy, f 
 		}
 	}
 	return chosen.logPlan, nil
+}
+
+// checkCopy reports a blocking finding only if two attempts agree on it. A log can look corrupt while a running Kafka compacts,
+// truncates, moves or deletes it, and the remedies for corruption discard records.
+func (p *Plan) checkCopy(ctx context.Context, name string, c logCopy, sole bool) (checkedCopy, error) {
+	var previous Findings
+	return retryMissing(func() (x checkedCopy, err error) {
+		x.logPlan, err = p.checkLog(ctx, name, c, sole, &x.findings)
+		if err == nil && x.findings.Err() != nil && !slices.Equal(x.findings, previous) {
+			previous, err = x.findings, changedError(name)
+		}
+		return x, err
+	})
+}
+
+func changedError(log string) error {
+	return fmt.Errorf("%s: Kafka replaced a segment during the check; repeat the check: %w", log, fs.ErrNotExist)
 }
 
 // chooseCurrent lets the metadata decide between duplicates. They remain if a disk fails at the end of a move, or if

@@ -21,6 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
+	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
 // recopyRemedy replaces a replica. The broker that stops last can be the only one that is known to have all records, so
@@ -136,26 +137,26 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 	if err != nil {
 		return nil, err
 	}
+	unidentified := false
 	switch id, err := storage.ParseTopicID(content); {
 	case p.Metadata == nil: // the import is blocked, but the records can be checked
 	case err != nil && !exists:
 		f.note(Dropped, name, "the log belongs to no topic")
 		return nil, nil
-	case err != nil && l.bytes() > 0: // Kafka writes the file before the first record
-		f.block(name, "partition.metadata is missing or corrupt", "copy it from another partition of the topic, or move the log out of the directory")
-		return nil, nil
-	case err == nil && exists && id != current && sole && !p.Clean:
+	case err != nil:
+		unidentified = true
+	case exists && id != current && sole && !p.Clean:
 		// A broker does not flush its copy of the metadata, so after a power loss the log may be that of a later topic.
 		f.note(Kept, name, "its topic ID %s is not the one in this node's metadata; it is used only if the controllers have that ID", kraft.UUID(id))
 		l.ID.TopicID = id
-	case err == nil && exists && id != current && sole && slices.Equal(completeReplicas(l.partitionIn(image)), []int32{p.NodeID}):
+	case exists && id != current && sole && slices.Equal(completeReplicas(l.partitionIn(image)), []int32{p.NodeID}):
 		f.note(Dropped, name, "the log has the topic ID %s of an earlier topic, and no other replica is known to be complete, so the partition "+
 			"will be offline; if partition.metadata is corrupt, first set its topic_id to %s", kraft.UUID(id), current)
 		return nil, nil
-	case err == nil && exists && id != current:
+	case exists && id != current:
 		f.note(Dropped, name, "the log belongs to an earlier topic with this name, whose ID was %s", kraft.UUID(id))
 		return nil, nil
-	case err == nil:
+	default:
 		l.ID.TopicID = id // this node's copy of the metadata may not have the topic yet
 	}
 	recoveryPoint := points.of(recoveryPointsName, name)
@@ -172,13 +173,12 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 	if c.home.clean {
 		r.flushed = segment.NoEnd
 	}
-	listed := l.segments
 	switch err := r.read(ctx); {
 	case errors.Is(err, errOldFormat):
 		f.block(name, err.Error(), "let Kafka's retention or compaction remove those records, or copy the topic with MirrorMaker and delete it; "+
 			"in __consumer_offsets, commit or delete the old offsets first")
-	case (segment.IsCorrupt(err) || errors.Is(err, errTransactionIndex) || errors.Is(err, errEpochOrder)) && l.replaced(listed):
-		return nil, fmt.Errorf("%s: Kafka replaced a segment during the check; repeat the check: %w", name, fs.ErrNotExist)
+	case errors.Is(err, txnindex.ErrInvalid): // it was valid at the first read
+		return nil, changedError(name)
 	case errors.Is(err, errEpochOrder):
 		f.block(name, err.Error(), foreignEpochsRemedy)
 	case errors.Is(err, errTransactionIndex), errors.Is(err, errForgottenTransaction):
@@ -193,6 +193,9 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 		f.block(name, err.Error(), corruptRemedy)
 	case err != nil:
 		return nil, err
+	case unidentified && l.bytes() > 0: // Kafka writes the file before the first record, but may preallocate a segment earlier
+		f.block(name, "partition.metadata is missing or corrupt", "copy it from another partition of the topic, or move the log out of the directory")
+		return nil, nil
 	default:
 		r.checkExtent(name, recoveryPoint, f)
 	}
@@ -217,18 +220,6 @@ func (r *logReader) checkExtent(name string, recoveryPoint int64, f *Findings) {
 	case r.missing > 0 && !r.compacted && !r.compacting:
 		f.note(Kept, name, "%d offsets between segments have no records, although the log is not known to be compacted", r.missing)
 	}
-}
-
-// replaced reports whether a running Kafka has compacted, truncated or deleted a segment since it was listed. Growth of
-// the active segment does not count.
-func (l *logPlan) replaced(listed []*segmentPlan) bool {
-	for i, s := range listed {
-		now, err := l.fs.Stat(l.path(s, logSuffix))
-		if size := s.files[logSuffix].Size; errors.Is(err, fs.ErrNotExist) || err == nil && (now.Size < size || now.Size > size && i < len(listed)-1) {
-			return true
-		}
-	}
-	return false
 }
 
 // summarize reports the logs that are imported, and those that the metadata expects in vain.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 // registryKey matches the keys of Chronik's schema registry, also of the kinds that a later release adds.
@@ -24,7 +25,7 @@ func (p *Plan) checkRegistryLog() {
 		for _, s := range l.segments {
 			err := WalkSegment(p.fs, filepath.Join(l.dir, s.files[logSuffix].Name), s.size, checkRegistryKey)
 			switch name := l.ID.String(); {
-			case ignoreMissing(err) == nil: // a running Kafka may have compacted the segment
+			case ignoreMissing(err) == nil, segment.IsCorrupt(err) && l.outdated(s, err): // a running Kafka may have compacted the segment
 				continue
 			case errors.Is(err, errForeignKey):
 				p.Findings.block("topic "+l.ID.Topic, "Chronik reserves this name, and "+err.Error(),
