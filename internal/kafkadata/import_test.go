@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
@@ -317,5 +318,22 @@ func TestBlockedImportChangesNothing(t *testing.T) {
 			f.wantError(err, want)
 			f.wantTree(before)
 		})
+	}
+}
+
+// Kafka flushes the snapshot at the end of a segment before the segment itself.
+func TestSnapshotAfterALostSegmentIsIgnored(t *testing.T) {
+	for _, remains := range []string{"", zeros(100)} {
+		f := newFixture(t)
+		f.metadataSegment(2, kraft.Partition{TopicID: ordersID, Replicas: []int32{1}, LeaderEpoch: 4})
+		f.segment(0, batch(0), batch(2, inTransaction(7)))
+		f.segment(4, abortMarker(4, 7))
+		f.segment(5, batch(5))
+		f.write(ordersFile(4, logSuffix), remains)
+		f.killed(4)
+		end := f.mustImport().logs[0].End
+		if state := must(producers.Decode([]byte(f.read(ordersFile(end, snapshotSuffix))))); !state.HasOpen() {
+			t.Errorf("with %d bytes left, the aborted records count as committed", len(remains))
+		}
 	}
 }

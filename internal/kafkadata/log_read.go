@@ -38,6 +38,7 @@ type logReader struct {
 	adopted   int             // how many of them have been considered for Epochs
 	tornBytes int64
 	missing   int64 // offsets between segments
+	unflushed int64 // the base offset of the first segment that may have lost records, or segment.NoEnd
 
 	startAboveEnd bool
 }
@@ -82,7 +83,7 @@ func (r *logReader) readSegments(ctx context.Context) error {
 	if len(rest) > 0 {
 		r.End = rest[0].base
 	}
-	r.Start, r.segments = max(r.Start, r.End), nil
+	r.Start, r.segments, r.unflushed = max(r.Start, r.End), nil, segment.NoEnd
 	torn, swapped := false, false
 	for i, s := range rest {
 		switch {
@@ -96,6 +97,9 @@ func (r *logReader) readSegments(ctx context.Context) error {
 		}
 		s.active = i == len(rest)-1 && !s.swapped()
 		flushed := r.flushed == segment.NoEnd || s.swapped() || i+1 < len(rest) && rest[i+1].base <= r.flushed
+		if !flushed {
+			r.unflushed = min(r.unflushed, s.base)
+		}
 		if err := cmp.Or(ctx.Err(), r.readSegment(s, flushed)); err != nil {
 			return fmt.Errorf("%s: %w", s.files[logSuffix].Name, err)
 		}
@@ -306,8 +310,9 @@ func (r *logReader) addEpoch(epoch int32, start int64) {
 }
 
 // chooseSnapshot selects the snapshot from which the producer state and the missing transaction indexes are rebuilt.
+// A snapshot can survive a power loss that empties an earlier segment, and would then close transactions without their markers.
 func (r *logReader) chooseSnapshot() error {
-	low, high := r.Start, r.End
+	low, high := min(r.Start, r.unflushed), min(r.End, r.unflushed)
 	for _, s := range r.segments {
 		if low = min(low, s.base); !s.abortsListed {
 			high = min(high, s.base)
