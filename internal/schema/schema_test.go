@@ -39,6 +39,9 @@ func parse(t testing.TB, kind Type, text string, dependencies ...Dependency) *Sc
 func checkStable(t testing.TB, s *Schema, dependencies []Dependency) {
 	t.Helper()
 	normalized := s.Normalized()
+	if s.Type() != Protobuf && !MayBeEqual(s.Text(), normalized) || s.Type() == Avro && !MayBeEqual(s.Text(), s.AvroIdentity(false)) {
+		t.Fatalf("a search would skip %s", s.Text())
+	}
 	for text, want := range map[string]string{s.Format("serialized"): s.Text(), s.Text(): s.Text(), normalized: normalized} {
 		again, err := Parse(s.Type(), text, dependencies)
 		if err != nil {

@@ -2,11 +2,12 @@ package schema
 
 import (
 	"bytes"
+	"errors"
+	"hash/maphash"
 	"regexp"
 	"strconv"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/schema/avro"
 	"github.com/chronik-stream/chronik/internal/schema/input"
 )
 
@@ -40,10 +41,41 @@ func unifyFloats(document []byte) []byte {
 	})
 }
 
+// MayBeEqual is false only if the canonical texts of two Avro or JSON schemas differ in more than order and the spelling of numbers.
+// It is far cheaper than parsing them.
+func MayBeEqual(a, b string) bool { return sumOfWords(a) == sumOfWords(b) }
+
+var wordSeed = maphash.MakeSeed()
+
+// sumOfWords ignores quotes, because Avro accepts a quoted number as a default.
+func sumOfWords(text string) (sum uint64) {
+	start := 0
+	for i := range len(text) { // each schema ends with a delimiter, or is a Boolean
+		switch text[i] {
+		case '"', ',', ':', '[', ']', '{', '}':
+			if start < i {
+				sum += hashWord(text[start:i])
+			}
+			start = i + 1
+		}
+	}
+	return sum
+}
+
+func hashWord(word string) uint64 {
+	if first := word[0]; first == '-' || '0' <= first && first <= '9' {
+		number, err := strconv.ParseFloat(word, 64)
+		if err == nil || errors.Is(err, strconv.ErrRange) {
+			return maphash.Comparable(wordSeed, number)
+		}
+	}
+	return maphash.String(wordSeed, strings.TrimPrefix(word, ".")) // release 0.4.0 stores fewer Avro names with that prefix
+}
+
 // EqualJSON reports whether the canonical texts of two JSON schemas differ at most in the notation of numbers. Confluent
 // prints them as Java's BigDecimal does, so it stores 1e-7 and 0.0000001 as 1E-7, but tells 1.0 from 1.
 func EqualJSON(a, b string) bool {
-	return avro.MayBeIdentical(a, b) && stringOrNumber.ReplaceAllStringFunc(a, unifyNumber) == stringOrNumber.ReplaceAllStringFunc(b, unifyNumber)
+	return MayBeEqual(a, b) && stringOrNumber.ReplaceAllStringFunc(a, unifyNumber) == stringOrNumber.ReplaceAllStringFunc(b, unifyNumber)
 }
 
 // unifyNumber writes a number as its digits and an exponent. It leaves a string as it is.

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/schema"
-	"github.com/chronik-stream/chronik/internal/schema/avro"
 )
 
 // Submission is a schema as a client sends it to a subject.
@@ -52,7 +51,7 @@ type candidate struct {
 	firstLevel     bool     // likewise
 	// normalized means that Text is in normal form, and that References are sorted.
 	normalized bool
-	// loose makes the candidate match every schema with its normal form. That requires parsing each of them.
+	// loose makes the candidate match every schema with its normal form.
 	loose bool
 	// equal makes an Avro or JSON candidate match the schemas that Confluent considers equal. For Avro, they have its identity.
 	equal    bool
@@ -330,6 +329,9 @@ func (s *State) sameSchema(c *candidate, stored *Schema) bool {
 		return err == nil && parsed.Format("resolved") == c.Text
 	}
 	if c.loose && c.Type == stored.Type && slices.Equal(c.References, sortedByName(stored.References)) {
+		if !stored.Unparsed && !schema.MayBeEqual(c.Text, stored.Text) {
+			return false
+		}
 		parsed, err := s.Parse(stored, nil)
 		return err == nil && schema.SameText(parsed.Normalized(), c.parsed.Normalized()) // Karapace rewrites numbers
 	}
@@ -338,7 +340,7 @@ func (s *State) sameSchema(c *candidate, stored *Schema) bool {
 
 func (s *State) equalAvro(c *candidate, stored *Schema) bool {
 	inline := len(c.References) == 0 && len(stored.References) > 0
-	if stored.Type != schema.Avro || !inline && (!slices.Equal(c.References, stored.References) || !avro.MayBeIdentical(c.Text, stored.Text)) {
+	if stored.Type != schema.Avro || !inline && (!slices.Equal(c.References, stored.References) || !schema.MayBeEqual(c.Text, stored.Text)) {
 		return false
 	}
 	parsed, err := s.Parse(stored, nil)

@@ -16,19 +16,6 @@ func (s *Schema) Identity(inline bool) string {
 	return string(format(s.root, style{sorted: true, inline: inline, identity: true}))
 }
 
-// MayBeIdentical reports false if two results of Text cannot have the same Identity. It is much faster than parsing them:
-// it compares the sums of their letters, which neither order nor the spelling of numbers affects.
-func MayBeIdentical(a, b string) bool { return sumOfLetters(a) == sumOfLetters(b) }
-
-func sumOfLetters(text string) (sum int) {
-	for _, b := range []byte(text) {
-		if b >= 'A' && b != 'e' && b != 'E' {
-			sum += int(b)
-		}
-	}
-	return sum
-}
-
 // identityValue writes a value with sorted members, and with each floating-point number in one spelling.
 func (p *printer) identityValue(v *input.Value) {
 	switch v.Kind() {
