@@ -76,6 +76,8 @@ func listing(entries []subjects.Entry, name func(subjects.Entry) string) command
 		t.Head("SUBJECT", "VERSION", "ID", "TYPE", "STATE")
 		for _, e := range entries {
 			switch {
+			case e.Number == 0 && !e.Deleted:
+				t.Row(e.Subject, "-", "-", "-", "denied")
 			case e.Number == 0:
 				t.Row(e.Subject, "-", "-", "-", "deleted")
 			case e.Deleted:

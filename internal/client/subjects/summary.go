@@ -2,6 +2,7 @@ package subjects
 
 import (
 	"context"
+	"net/http"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -31,12 +32,13 @@ func (c *Client) History(ctx context.Context, subject string, deleted bool) ([]E
 	})
 }
 
-// Newest returns the latest version of each subject. If all versions are soft-deleted, its entry has only the name.
+// Newest returns the latest version of each subject. If all versions are soft-deleted, its entry has only the name. So does the
+// entry of a listed subject that the user may not read, such as an alias of a denied subject.
 func (c *Client) Newest(ctx context.Context, names []string) ([]Entry, error) {
 	return Each(ctx, names, func(ctx context.Context, name string) (Entry, error) {
 		v, err := c.Version(ctx, name, Latest, false)
-		if IsNotFound(err) {
-			return Entry{Version{Subject: name}, true}, nil
+		if IsNotFound(err) || Status(err) == http.StatusForbidden {
+			return Entry{Version{Subject: name}, IsNotFound(err)}, nil
 		}
 		v.Subject = name // an alias returns the name of its target
 		return Entry{Version: v}, err
