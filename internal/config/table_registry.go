@@ -20,7 +20,7 @@ func registryProperties() []Property {
 		{
 			Name: "registry.max.bytes", Type: Long, Default: "268435456", Own: true, Limit: atLeast(1 << 16),
 			Doc: "The approximate memory for schemas, versions and settings on the leader of __schema_registry. At the limit, the " +
-				"registry rejects additions. Set the same value on all brokers.",
+				"registry rejects additions. Set the same value on all brokers, at most a quarter of memory.limit.",
 			field: func(s *Settings) any { return &s.RegistryMaxBytes },
 		},
 		{

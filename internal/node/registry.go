@@ -83,7 +83,7 @@ func (n *Node) buildRegistry() {
 	level, _ := schema.ParseLevel(c.RegistryCompatibility) // the configuration has checked it
 	var api *registry.API
 	n.registry.schemas = registry.NewSchemas(o, registry.SchemaOptions{
-		MaxBytes: c.RegistryMaxBytes, Level: level, Listens: listens, Controller: n.cluster, Peers: n.cluster.Conn,
+		MaxBytes: c.RegistryMaxBytes, MemoryLimit: c.MemoryLimit, Level: level, Listens: listens, Controller: n.cluster, Peers: n.cluster.Conn,
 		Serve: func(ctx context.Context, req *registryv1.Request) (*registryv1.Response, error) {
 			return api.Serve(ctx, req)
 		},

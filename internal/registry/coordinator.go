@@ -26,11 +26,12 @@ import (
 
 // SchemaOptions configure the schema registry of a node.
 type SchemaOptions struct {
-	MaxBytes   int64        // registry.max.bytes
-	Level      schema.Level // registry.compatibility.level
-	Listens    bool         // the node has registry.listeners
-	Controller binding.Controller
-	Peers      rpc.Conn
+	MaxBytes    int64        // registry.max.bytes
+	MemoryLimit int64        // memory.limit; 0 or less for none
+	Level       schema.Level // registry.compatibility.level
+	Listens     bool         // the node has registry.listeners
+	Controller  binding.Controller
+	Peers       rpc.Conn
 	// Serve handles an API request on the leader, with Read and Update.
 	Serve func(context.Context, *registryv1.Request) (*registryv1.Response, error)
 }
@@ -139,16 +140,28 @@ func (s *Schemas) NewTopic() *clusterv1.CreateTopics_Topic { return s.NewCleanTo
 
 // Problems implements problem.Source.
 func (s *Schemas) Problems() []problem.Problem {
-	switch p, limit := s.published.Load(), s.settings.MaxBytes; {
+	switch p := s.published.Load(); {
 	case p == nil:
+		return nil
 	case p.corrupt != nil:
 		return []problem.Problem{{Kind: problem.Registry, Message: fmt.Sprintf("node %d cannot serve schemas: %v", s.options.NodeID, p.corrupt)}}
-	case p.state.Usage().Bytes > limit-limit/10:
-		return []problem.Problem{{Kind: problem.Registry, Warning: true, Message: fmt.Sprintf(
-			"the schema registry uses %d bytes of registry.max.bytes=%d; raise the limit, or delete subjects permanently",
-			p.state.Usage().Bytes, limit)}}
+	default:
+		return s.sizeWarnings(p.state.Usage().Bytes)
 	}
-	return nil
+}
+
+// sizeWarnings allows the schemas a quarter of the memory, because a mirror and the topic of another registry add further copies.
+func (s *Schemas) sizeWarnings(used int64) (warnings []problem.Problem) {
+	if limit := s.settings.MaxBytes; used > limit-limit/10 {
+		warnings = append(warnings, problem.Problem{Kind: problem.Registry, Warning: true, Message: fmt.Sprintf(
+			"the schema registry uses %d bytes of registry.max.bytes=%d; raise the limit, or delete subjects permanently", used, limit)})
+	}
+	if limit := s.settings.MemoryLimit; limit > 0 && used > limit/4 {
+		warnings = append(warnings, problem.Problem{Kind: problem.Registry, Warning: true, Message: fmt.Sprintf(
+			"the schema registry uses %d bytes, more than a quarter of memory.limit=%d on node %d; "+
+				"give the brokers more memory, or delete subjects permanently", used, limit, s.options.NodeID)})
+	}
+	return warnings
 }
 
 // Served returns the committed state if this node serves the registry's requests, and otherwise nil. It may be stale.
