@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/platform/socket"
 	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
@@ -93,6 +94,10 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request) (*registryv1.Re
 		return nil, errBusy
 	}
 	defer calls.Give()
+	// After a stall of this node, the client may have repeated its change elsewhere, and made later ones. Package http cancels ctx too late.
+	if conn, ok := ctx.Value(connKey{}).(net.Conn); ok && calls == s.writes && socket.PeerClosed(conn) {
+		return nil, errors.New("the client has closed its connection")
+	}
 	return s.o.Call(ctx, req)
 }
 

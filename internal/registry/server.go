@@ -89,11 +89,15 @@ func NewServer(o Options) *Server {
 	return s
 }
 
+// connKey is the context key of the connection of a request.
+type connKey struct{}
+
 // Run serves the listeners until ctx ends, and closes them. Requests in progress then fail with status 503.
 func (s *Server) Run(ctx context.Context, listeners ...net.Listener) error {
 	group, ctx := errgroup.WithContext(ctx)
 	server := &http.Server{
 		Handler: s, BaseContext: func(net.Listener) context.Context { return ctx }, MaxHeaderBytes: 64 << 10,
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
 		ReadTimeout: transferTimeout, WriteTimeout: s.o.Timeout + 2*transferTimeout, IdleTimeout: idleTimeout,
 		ErrorLog: slog.NewLogLogger(s.o.Logger.Handler(), slog.LevelDebug), // any client can cause these
 	}

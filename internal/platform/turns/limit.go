@@ -67,6 +67,9 @@ type counted struct {
 	leave func()
 }
 
+// NetConn returns the underlying connection.
+func (c *counted) NetConn() net.Conn { return c.Conn }
+
 // Close implements net.Conn.
 func (c *counted) Close() error {
 	c.leave()
