@@ -115,8 +115,14 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 	if gap, found := mirror.FirstGap(batches, log.End); found {
 		p.progress.PassGap(gap, log.HighWatermark)
 	}
+	firstCopy := p.progress.FirstCopy()
 	p.mu.Unlock()
 
+	if !firstCopy || !p.replica.Config().Compacted() { // otherwise nearly every response has gaps, and would take three fetches
+		if err := gaps.peer.checkOrder(p, batches); err != nil {
+			return err
+		}
+	}
 	if log.Start < log.End {
 		if err := gaps.check(p, batches, log.End, lag); err != nil {
 			return err

@@ -275,6 +275,58 @@ func TestAGapStopsACompactedTopicOnlyAfterALongLag(t *testing.T) {
 	}
 }
 
+func TestAWrongBaseOffsetIsNoGap(t *testing.T) {
+	for name, tc := range map[string]struct {
+		size         int // a response has one batch of 40 kB, or two of 30 kB
+		right, wrong int64
+	}{
+		"lower":                 {40_000, 2, 0},
+		"higher":                {40_000, 2, 6},
+		"higher, after a batch": {30_000, 3, 7},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBroker(t, func(_ *testing.T, b *broker) {
+				b.source.produce(0, 1, 1)
+				b.mirrorTopic()
+				b.limitRate(4 * smallestFetch)
+				b.change(pause)
+				pass(time.Second)
+				b.source.produceLarge(0, 8, tc.size)
+				b.source.change(func(s *sourceState) {
+					s.logs[0].cuts = true
+					s.logs[0].batches[tc.right].SetBaseOffset(tc.wrong)
+				})
+				b.change(resume)
+				pass(15 * time.Second)
+				b.wantEnd(2)
+				b.wantError("the source sent corrupt records")
+
+				b.source.change(func(s *sourceState) {
+					s.logs[0].batches[tc.right].SetBaseOffset(tc.right)
+					s.compact(4, 6)
+				})
+				pass(15 * time.Second)
+				b.wantEnd(10)
+			})
+		})
+	}
+}
+
+func TestAGapInOnlyOneResponseIsNotCopied(t *testing.T) {
+	onBroker(t, func(_ *testing.T, b *broker) {
+		b.source.produceLarge(0, 6, 40_000)
+		b.source.change(func(s *sourceState) {
+			s.tamper = func(r *kmsg.FetchResponseTopicPartition) {
+				record.Batch(r.RecordBatches).SetBaseOffset(2)
+				s.tamper = nil
+			}
+		})
+		b.mirrorTopic()
+		pass(5 * time.Second)
+		b.wantComplete(0)
+	})
+}
+
 // produceLarge appends batches of one record of a size.
 func (f *fakeSource) produceLarge(index int32, batches, size int) {
 	f.change(func(s *sourceState) {

@@ -106,21 +106,11 @@ func (g *gapCheck) checkMarkers(p *partition) error {
 		if first < 0 {
 			continue
 		}
-		req := newFetchRequest(0)
-		req.MaxBytes = 1 // the first batch is returned whatever its size
-		req.add(p, first, 1)
-		resp, err := g.peer.exchange(req)
+		records, err := g.peer.fetchAt(p, first, 1)
 		if err != nil {
 			return err
 		}
-		r := resp.partitions[p.atSource()]
-		if r == nil {
-			return errOmitted
-		}
-		if r.ErrorCode != 0 && r.ErrorCode != kerr.OffsetOutOfRange.Code {
-			return kerr.ErrorForCode(r.ErrorCode)
-		}
-		header, err := firstHeader(r.RecordBatches)
+		header, err := firstHeader(records)
 		if err != nil {
 			return err
 		}

@@ -62,6 +62,7 @@ type sourceState struct {
 type sourceLog struct {
 	start, end int64
 	batches    []record.Batch
+	cuts       bool // a response ends with a partial batch, as in Kafka
 }
 
 func newFakeSource(t *testing.T) *fakeSource {
@@ -349,9 +350,11 @@ func (s *sourceState) fetch(req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, r
 func (l sourceLog) read(offset int64, maxBytes int, minOne bool) (records []byte) {
 	for _, b := range l.batches {
 		switch {
-		case b.LastOffset() < offset:
+		case b.LastOffset() < offset && len(records) == 0:
 		case len(records)+len(b) <= maxBytes, minOne && len(records) == 0:
 			records = append(records, b...)
+		case l.cuts && len(records) > 0:
+			return append(records, b[:max(maxBytes-len(records), 0)]...)
 		default:
 			return records
 		}
