@@ -210,13 +210,8 @@ type readSlot struct {
 // the long poll of the mirror's own fetch.
 type readers struct {
 	mu       sync.Mutex
-	bySource map[string]reader
+	bySource map[string]*source.Client
 	closed   bool
-}
-
-type reader struct {
-	*source.Client
-	shared *source.Client // whose settings it has
 }
 
 func (r *readers) get(sources *source.Sources, name string) (*source.Client, error) {
@@ -226,18 +221,18 @@ func (r *readers) get(sources *source.Sources, name string) (*source.Client, err
 	}
 	r.mu.Lock()
 	old := r.bySource[name]
-	if old.shared == shared || r.closed {
+	if old.Follows(shared) || r.closed {
 		r.mu.Unlock()
-		return cmp.Or(old.Client, shared), nil
+		return cmp.Or(old, shared), nil
 	}
 	client, err := shared.Dedicated()
 	if err != nil {
 		r.mu.Unlock()
 		return nil, err
 	}
-	r.bySource[name] = reader{client, shared}
+	r.bySource[name] = client
 	r.mu.Unlock()
-	if old.Client != nil {
+	if old != nil {
 		old.Close()
 	}
 	return client, nil

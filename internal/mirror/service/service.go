@@ -72,7 +72,7 @@ type Service struct {
 func New(o Options) *Service {
 	s := &Service{o: o, slots: make([]readSlot, readSlots(o.MemoryLimit)), free: make(chan *readSlot, maxReads)}
 	for i := range s.slots {
-		s.slots[i].readers.bySource = map[string]reader{}
+		s.slots[i].readers.bySource = map[string]*source.Client{}
 		s.free <- &s.slots[i]
 	}
 	o.Registerer.MustRegister(collector{s})

@@ -40,6 +40,10 @@ type Client struct {
 	expires  time.Time // of the client certificate, or zero
 	seeds    seeds
 	reached  *reached
+
+	// A dedicated client has started at the brokers that its origin listed then.
+	origin    *Client
+	inherited []string
 }
 
 func newClient(p *properties.Properties, path string, dial dialer) (*Client, error) {
@@ -82,7 +86,21 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 
 // Dedicated returns a client with the same settings and separate connections, whose fetches do not wait behind the long
 // polls of c. The caller closes it.
-func (c *Client) Dedicated() (*Client, error) { return c.clone(c.seeds.lastListed(), c.reached) }
+func (c *Client) Dedicated() (*Client, error) {
+	listed := c.seeds.lastListed()
+	d, err := c.clone(listed, c.reached)
+	if err != nil {
+		return nil, err
+	}
+	d.origin, d.inherited = c, listed
+	return d, nil
+}
+
+// Follows reports whether c is a dedicated client of shared that is worth reusing. An idle client misses changes of the
+// source's addresses, and would wait for each former one. c may be nil.
+func (c *Client) Follows(shared *Client) bool {
+	return c != nil && c.origin == shared && slices.Equal(c.inherited, shared.seeds.lastListed())
+}
 
 // clone returns a client that starts at the listed brokers or, without any, at the bootstrap servers.
 func (c *Client) clone(listed []string, r *reached) (*Client, error) {

@@ -144,10 +144,16 @@ func TestRequestsStayWithTheSourceAfterARedirection(t *testing.T) {
 		}
 		defer dedicated.Close()
 		r.wantCluster(dedicated, "source")
+		if !dedicated.Follows(r.client()) {
+			t.Error("a current client is not reused")
+		}
 
 		r.source.Close()
 		r.target.Store(r.start("source", 9003))
 		r.wantCluster(r.client(), "source")
+		if dedicated.Follows(r.client()) {
+			t.Error("a client with former addresses is reused")
+		}
 		r.wantCluster(dedicated, "source")
 	})
 }
