@@ -118,15 +118,17 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 	firstCopy := p.progress.FirstCopy()
 	p.mu.Unlock()
 
+	var err error
 	if !firstCopy || !p.replica.Config().Compacted() { // otherwise nearly every response has gaps, and would take three fetches
-		if err := gaps.peer.checkOrder(p, batches); err != nil {
-			return err
-		}
+		err = gaps.peer.checkOrder(p, batches)
 	}
-	if log.Start < log.End {
-		if err := gaps.check(p, batches, log.End, lag); err != nil {
-			return err
-		}
+	if err == nil && log.Start < log.End {
+		err = gaps.check(p, batches, log.End, lag)
+	}
+	leftOut := len(batches) == 0 && r.HighWatermark > log.End
+	p.rejected = err != nil || invalid != nil || p.rejected && leftOut
+	if err != nil {
+		return err
 	}
 	if invalid == nil {
 		p.copy.FollowStart(r.LogStartOffset) // also if the append fails: nothing else frees a full disk
@@ -143,7 +145,7 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 	if p.progress.Unaudited > 0 {
 		chans.Signal(p.m.auditWake)
 	}
-	if p.stalledSince.IsZero() {
+	if p.stalledSince.IsZero() && !p.rejected {
 		p.fetched, p.trouble = sent, trouble{}
 	}
 	return nil

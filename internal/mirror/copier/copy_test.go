@@ -327,6 +327,18 @@ func TestAGapInOnlyOneResponseIsNotCopied(t *testing.T) {
 	})
 }
 
+func TestAResponseWithoutRoomForAPartitionKeepsItsError(t *testing.T) {
+	onBroker(t, func(_ *testing.T, b *broker) {
+		b.source.produceLarge(0, 1, 70_000)
+		b.source.change(func(s *sourceState) { s.logs[0].batches[0][record.SizePrefix-1] = 1 })
+		b.mirrorTopic()
+		b.limitRate(4 * smallestFetch)
+		b.source.produceLarge(1, 100, 70_000)
+		pass(20 * time.Second)
+		b.wantStopped("message format 1")
+	})
+}
+
 // produceLarge appends batches of one record of a size.
 func (f *fakeSource) produceLarge(index int32, batches, size int) {
 	f.change(func(s *sourceState) {
