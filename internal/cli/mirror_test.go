@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,6 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
@@ -236,6 +240,25 @@ func TestAnUndoReportsWhatBecomesOfTheNamedGroups(t *testing.T) {
 	b.expect(0, "", "mirror resume dr")
 	b.expect(0, "", undo)
 	b.expect(0, "^one\n$", "consume prices")
+}
+
+func TestMirrorOfASourceThatAdvertisesAnotherCluster(t *testing.T) {
+	t.Parallel()
+	b := startMirroring(t, "PLAINTEXT")
+	source, err := kfake.NewCluster(kfake.NumBrokers(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer source.Close()
+	own := netip.MustParseAddrPort(strings.Replace(b.at["PLAINTEXT"], "localhost", "127.0.0.1", 1))
+	source.ControlKey(kmsg.Metadata.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		source.KeepControl()
+		brokers := []kmsg.MetadataResponseBroker{{Host: own.Addr().String(), Port: int32(own.Port())}}
+		return &kmsg.MetadataResponse{Version: req.GetVersion(), ClusterID: new("source"), Brokers: brokers}, nil, true
+	})
+	b.setSource("dr", source.ListenAddrs()[0])
+	b.expect(1, "correct the source's advertised.listeners", "mirror create dr")
+	b.expect(1, "correct the source's advertised.listeners", "mirror reverse dr")
 }
 
 func TestMirrorFailoverAndFailback(t *testing.T) {

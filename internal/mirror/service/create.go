@@ -35,7 +35,7 @@ func (s *Service) PlanCreate(ctx context.Context, req *adminv1.CreateMirrorReque
 		return nil, nil, err
 	}
 	m := newMirror(req.GetMirror(), result.GetSourceClusterId())
-	client, err := s.connect(ctx, m)
+	client, err := s.connectProbed(ctx, name, m.GetSourceClusterId())
 	if err != nil {
 		return nil, nil, err
 	}

@@ -91,6 +91,19 @@ func (s *Service) probeAll(ctx context.Context, img *metadata.Image, mirror stri
 	return clusterID, unchecked, err
 }
 
+// connectProbed returns the client of the source that probeAll has just identified, perhaps only at a bootstrap server.
+func (s *Service) connectProbed(ctx context.Context, mirror, probed string) (*source.Client, error) {
+	client, id, err := s.identify(ctx, mirror)
+	switch {
+	case err != nil:
+		return nil, sourceError(mirror, err)
+	case id != probed:
+		return nil, invalidf("on node %d, the addresses of the source of mirror %s lead to both cluster %s and cluster %s; "+
+			"correct the source's advertised.listeners, or bootstrap.servers in the properties file", s.o.NodeID, mirror, probed, id)
+	}
+	return client, nil
+}
+
 // probeNodes returns the running nodes with their responses, and the nodes that are down.
 func (s *Service) probeNodes(ctx context.Context, img *metadata.Image, mirror string,
 ) (nodes []int32, results []*adminv1.ProbeSourceResponse, unchecked []int32) {

@@ -51,7 +51,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 			return nil, nil, err
 		}
 	}
-	client, err := s.connect(ctx, newMirror(req.GetMirror(), id))
+	client, err := s.connectProbed(ctx, name, id)
 	if err != nil {
 		return nil, nil, err
 	}
