@@ -41,6 +41,8 @@ type Client struct {
 	seeds    seeds
 	reached  *reached
 
+	isolation isolation
+
 	// A dedicated client has started at the brokers that its origin listed then.
 	origin    *Client
 	inherited []string

@@ -31,6 +31,7 @@ func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 	}
 	if listed, ok := resp.(*kmsg.MetadataResponse); ok && err == nil {
 		c.reached.add(listed.ClusterID)
+		c.checkIsolation(listed)
 		err = c.seeds.follow(c.Client, listed.Brokers)
 	}
 	return resp, err

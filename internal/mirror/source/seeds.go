@@ -27,11 +27,7 @@ type seeds struct {
 
 // follow returns to the bootstrap servers if there are no brokers.
 func (s *seeds) follow(client *kgo.Client, brokers []kmsg.MetadataResponseBroker) error {
-	var addresses []string
-	for _, b := range brokers {
-		addresses = append(addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
-	}
-	slices.Sort(addresses)
+	addresses := addressesOf(brokers)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if slices.Equal(addresses, s.listed) {
@@ -39,6 +35,15 @@ func (s *seeds) follow(client *kgo.Client, brokers []kmsg.MetadataResponseBroker
 	}
 	s.listed = addresses
 	return client.UpdateSeedBrokers(s.orConfigured(addresses)...)
+}
+
+func addressesOf(brokers []kmsg.MetadataResponseBroker) []string {
+	var addresses []string
+	for _, b := range brokers {
+		addresses = append(addresses, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+	}
+	slices.Sort(addresses)
+	return addresses
 }
 
 func (s *seeds) orConfigured(listed []string) []string {

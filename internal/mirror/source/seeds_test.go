@@ -106,8 +106,8 @@ func onRedirected(t *testing.T, sourceID string, test func(*testing.T, *redirect
 	})
 }
 
-func (r *redirected) start(id string, port int) *kfake.Cluster {
-	cluster, err := kfake.NewCluster(kfake.Ports(port), kfake.ClusterID(id), kfake.ListenFn(r.network.Listen))
+func (r *redirected) start(id string, ports ...int) *kfake.Cluster {
+	cluster, err := kfake.NewCluster(kfake.Ports(ports...), kfake.ClusterID(id), kfake.ListenFn(r.network.Listen))
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -179,6 +179,52 @@ func TestAClientLeavesAWrongCluster(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAClientLeavesBrokersThatHaveAllLostTheirController(t *testing.T) {
+	for name, tc := range map[string]struct {
+		cluster           string // at the bootstrap server, like epoch
+		epoch, wantBroker int32
+	}{
+		"a later epoch":    {"source", 6, 1},
+		"an earlier epoch": {"source", 4, 0},
+		"another cluster":  {"other", 6, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onRedirected(t, "source", func(t *testing.T, r *redirected) {
+				leadAlone(r.source, "source", 0, 5)
+				bootstrap := r.start(tc.cluster, 9003, 9004)
+				leadAlone(bootstrap, tc.cluster, 1, tc.epoch)
+				var broker int32
+				for range 4 {
+					resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), r.client())
+					if err != nil {
+						t.Fatal(err)
+					}
+					broker = resp.Brokers[0].NodeID
+					r.target.Store(bootstrap)
+					time.Sleep(isolationInterval)
+				}
+				if broker != tc.wantBroker {
+					t.Errorf("broker %d responds, want %d", broker, tc.wantBroker)
+				}
+			})
+		})
+	}
+}
+
+// leadAlone makes a cluster list only one broker, as the leader of a partition with the replicas 0 and 1.
+func leadAlone(c *kfake.Cluster, clusterID string, broker, epoch int32) {
+	host, port, _ := net.SplitHostPort(c.ListenAddrs()[broker])
+	number, _ := strconv.Atoi(port)
+	c.ControlKey(kmsg.Metadata.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		resp := req.ResponseKind().(*kmsg.MetadataResponse)
+		resp.ClusterID, resp.Brokers = &clusterID, []kmsg.MetadataResponseBroker{{NodeID: broker, Host: host, Port: int32(number)}}
+		partition := kmsg.MetadataResponseTopicPartition{Leader: broker, LeaderEpoch: epoch, Replicas: []int32{0, 1}}
+		resp.Topics = []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{partition}}}
+		return resp, nil, true
+	})
 }
 
 func TestABrokerWithoutMetadataProvesNoDeletion(t *testing.T) {

@@ -107,12 +107,14 @@ func (s *Sources) clusterID(mirror string) string {
 	return s.o.ClusterID(mirror)
 }
 
-// replaceStrayed returns the client to use. It starts at the bootstrap servers if the one seen has reached a wrong cluster.
+// replaceStrayed returns the client to use. It starts at the bootstrap servers if the one seen has reached a wrong cluster,
+// and at the successors of brokers that have lost their controller.
 func (s *Sources) replaceStrayed(mirror string, seen *Client) (*Client, error) {
-	if !seen.reached.strayed(s.clusterID(mirror)) {
+	successors := seen.isolation.found()
+	if successors == nil && !seen.reached.strayed(s.clusterID(mirror)) {
 		return seen, nil
 	}
-	spare, err := seen.clone(nil, &reached{})
+	spare, err := seen.clone(successors, &reached{})
 	if err != nil {
 		return nil, err
 	}
