@@ -78,7 +78,7 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 
 // drainObstacle explains why no log of a drained disk can move.
 func drainObstacle(disks []disk, from int) string {
-	later := withRetries(disks)
+	later := withRetries(disks, true)
 	for to := range later {
 		later[to].held = 0
 		if _, fits := drain(later, from, []int{to}); fits && later[to].accepts {

@@ -57,7 +57,7 @@ func (m *Mover) rankOf(j *job, pressures map[*storage.Directory]rank) rank {
 	if log == nil {
 		return waiting
 	}
-	if j.lag.Load() != nil {
+	if j.lag.Load() != nil || j.automatic && m.wasUnreadable(log) {
 		return lagging
 	}
 	r, online := pressures[log.Directory()]
@@ -67,13 +67,18 @@ func (m *Mover) rankOf(j *job, pressures map[*storage.Directory]rank) rank {
 	return r
 }
 
+// wasUnreadable reports whether a log has caused its last move to fail.
+func (m *Mover) wasUnreadable(log *storage.Log) bool {
+	return m.canceled.get(log.ID().MoveID()).unreadable
+}
+
 // overtaking returns an automatic move that would have a lower rank than the given one, or nil.
 func (m *Mover) overtaking(lowest rank) (*replica.Partition, *storage.Directory) {
 	if lowest == relieving {
 		return nil, nil
 	}
 	p, to := m.choose(false)
-	if p == nil || m.pressure(p.LocalLog().Directory()) >= lowest {
+	if p == nil || m.wasUnreadable(p.LocalLog()) || m.pressure(p.LocalLog().Directory()) >= lowest {
 		return nil, nil
 	}
 	return p, to

@@ -2,6 +2,7 @@ package moves
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 )
@@ -106,7 +107,8 @@ type choice struct{ from, log, to int }
 // plan chooses the next move. The relief of crowded and starved disks comes first, then draining, and then, with balance,
 // even use. The destination is the emptiest disk that has room, because the emptiest of all may be too small for any log. A
 // disk that is slow, has a quota or has failed a move is the last choice, and gets no logs for the sake of even use. Relief and
-// drains repeat a failed move only if they have no other one.
+// drains repeat a failed move only if they have no other one. Unreadable logs come last of all, because their retries may
+// never end.
 func plan(disks []disk, balance bool) (choice, bool) {
 	order := make([]int, len(disks))
 	for i := range order {
@@ -126,32 +128,48 @@ func plan(disks []disk, balance bool) (choice, bool) {
 		}
 	}
 	targets := slices.Concat(preferred, avoided)
-	attempts := [][]disk{disks, withRetries(disks)}
-	for _, attempt := range attempts {
-		if c, ok := relieve(attempt, order, targets); ok {
-			return c, true
-		}
-	}
-	for _, attempt := range attempts {
-		for from := range attempt {
-			if c, ok := drain(attempt, from, targets); ok {
+	readable := withRetries(disks, false)
+	for _, next := range []step{relieve, drainAny} {
+		for _, attempt := range [][]disk{disks, readable} {
+			if c, ok := next(attempt, order, targets); ok {
 				return c, true
 			}
 		}
 	}
-	if !balance {
-		return choice{}, false
+	if balance {
+		if c, ok := level(disks, order, preferred, false); ok {
+			return c, true
+		}
 	}
-	return level(disks, order, preferred, false)
+	all := withRetries(disks, true)
+	if c, ok := relieve(all, order, targets); ok {
+		return c, true
+	}
+	return drainAny(all, order, targets)
 }
 
-// withRetries returns a copy of the disks that allows the moves that have failed.
-func withRetries(disks []disk) []disk {
+// step returns a move for one purpose. It gets the indexes of all disks by use, and those of the destinations by preference.
+type step func(disks []disk, order, targets []int) (choice, bool)
+
+// withRetries returns a copy of the disks that allows the moves that have failed: with unreadable all of them, and otherwise
+// those that failed because of their destinations.
+func withRetries(disks []disk, unreadable bool) []disk {
 	disks = slices.Clone(disks)
 	for i := range disks {
-		disks[i].canceled = nil
+		disks[i].canceled = maps.Clone(disks[i].canceled)
+		maps.DeleteFunc(disks[i].canceled, func(_ int, c cancellation) bool { return unreadable || !c.unreadable })
 	}
 	return disks
+}
+
+// drainAny returns a move from the first drained disk that has one.
+func drainAny(disks []disk, _, targets []int) (choice, bool) {
+	for from := range disks {
+		if c, ok := drain(disks, from, targets); ok {
+			return c, true
+		}
+	}
+	return choice{}, false
 }
 
 // relieve returns a move from a crowded or starved disk.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -193,4 +194,32 @@ func TestAMoveKeepsItsPurposeAfterARestart(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Together, their attempts take longer than the pause after each.
+func TestRetriesOfUnreadableLogsDelayNoOtherMove(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Drives: 3}, 9)
+		n, unreadable := c.Nodes[0], []int32{0, 1, 2, 3, 4, 5, 6, 7}
+		c.Must(c.move(n, disk1, unreadable...))
+		c.Must(c.move(n, disk2, 8))
+		c.awaitMoved(n, disk1, unreadable...)
+		c.awaitMoved(n, disk2, 8)
+		c.write(1, 1)
+		n.Drive(disk1).Faults().Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "orders-*/*.log", Err: syscall.EIO})
+		n.Drive(disk2).Faults().SetUsage(100<<20, 90<<20)
+		n.Drive(disk1).Faults().SetUsage(100<<20, 12<<20)
+		for _, count := range []string{"all 4", "all 8"} {
+			c.Await(count+" moves are canceled", func() bool { return strings.Contains(c.problems(n, problem.Reassignments), count) })
+		}
+		c.Await("a move is retried", func() bool { return len(c.in(n, disk2, true)) > 0 })
+		began := time.Now()
+		c.Must(c.move(n, disk3, 8))
+		c.awaitMoved(n, disk3, 8)
+		c.setConfig(n, "drained.log.dirs", disk0+","+disk3)
+		c.awaitMoved(n, disk2, 8)
+		if took := time.Since(began); took > 7*time.Second {
+			t.Errorf("the request and the drain took %v", took)
+		}
+	})
 }
