@@ -31,6 +31,7 @@ func (m *Mover) start(p *replica.Partition, to *storage.Directory) {
 	}
 	if err := m.begin(p, to, false); err != nil {
 		m.o.Logger.Warn("cannot start to move log; retrying", "to", to.Path(), "error", err, "retry_in", failurePause)
+		m.recordFailure(p.LocalLog(), to, err)
 		m.badTargets.start(to)
 	}
 }
@@ -43,7 +44,7 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 	for i, dir := range dirs {
 		disks[i] = m.measure(dir)
 	}
-	var postponed *string
+	var stuck []string
 	for i, dir := range dirs {
 		if dir.Freeing() && !disks[i].drained { // the free space does not show the last move yet
 			return nil, nil
@@ -54,14 +55,14 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 		// A move that cannot finish frees no space, so further ones would start until all logs had a second copy.
 		if at := slices.IndexFunc(partitions[i], m.promoting); at >= 0 && !disks[i].crowded() && !disks[i].starved() {
 			if disks[i].drained {
-				postponed = new(fmt.Sprintf("node %d cannot finish the drain of %s until the promotion of topic %s has finished or is canceled",
+				stuck = append(stuck, fmt.Sprintf("node %d cannot finish the drain of %s until the promotion of topic %s has finished or is canceled",
 					m.o.NodeID, dir.Path(), partitions[i][at].Topic))
 			}
 			partitions[i] = slices.DeleteFunc(partitions[i], m.promoting)
 		}
 		m.describeLogs(&disks[i], partitions[i])
 	}
-	m.stuck.Store(postponed)
+	defer m.stuck.Store(&stuck) // after the last append
 	if c, ok := plan(disks, balance); ok {
 		return partitions[c.from][c.log], dirs[c.to]
 	}
@@ -70,7 +71,7 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 	}
 	for i, d := range disks {
 		if d.drained && len(d.logs) > 0 {
-			m.stuck.Store(new(fmt.Sprintf("node %d cannot drain %s, because %s", m.o.NodeID, dirs[i].Path(), drainObstacle(disks, i))))
+			stuck = append(stuck, fmt.Sprintf("node %d cannot drain %s, because %s", m.o.NodeID, dirs[i].Path(), drainObstacle(disks, i)))
 		}
 	}
 	return nil, nil

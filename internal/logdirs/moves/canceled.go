@@ -1,7 +1,9 @@
 package moves
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -21,6 +23,7 @@ type cancellations struct {
 
 type cancellation struct {
 	id      storage.MoveID
+	from    string // the path of the source, if message names it
 	at      time.Time
 	message string
 	// unreadable is set if the log has caused the failure. Otherwise it may be able to move to a directory that is not in targets.
@@ -28,15 +31,25 @@ type cancellation struct {
 	targets    [][16]byte
 }
 
-func (c *cancellations) add(move *storage.Move, unreadable bool, message string) {
-	id, targets := move.ID, c.get(move.ID).targets
-	if to := move.Destination().ID(); !slices.Contains(targets, to) {
-		targets = append(slices.Clip(targets), to)
+// recordFailure remembers and reports that a log could not move.
+func (m *Mover) recordFailure(log *storage.Log, to *storage.Directory, err error) {
+	from := log.Directory().Path()
+	m.canceled.add(to, cancellation{
+		id: log.ID().MoveID(), from: from, unreadable: errors.Is(err, storage.ErrMoveSource),
+		message: fmt.Sprintf("node %d canceled the move of %s from %s to %s: %v", m.o.NodeID, log, from, to.Path(), err),
+	})
+}
+
+// add replaces the entry of a log, and sets its time and targets.
+func (c *cancellations) add(to *storage.Directory, e cancellation) {
+	e.at, e.targets = time.Now(), c.get(e.id).targets
+	if !slices.Contains(e.targets, to.ID()) {
+		e.targets = append(slices.Clip(e.targets), to.ID())
 	}
-	c.forget(func(other storage.MoveID) bool { return other == id })
+	c.forget(func(other storage.MoveID) bool { return other == e.id })
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.list = append(c.list, cancellation{id, time.Now(), message, unreadable, targets})
+	c.list = append(c.list, e)
 }
 
 // forget removes the entries that match, and the expired ones.
@@ -56,16 +69,19 @@ func (c *cancellations) get(id storage.MoveID) cancellation {
 	return cancellation{}
 }
 
-// summary returns the newest message, or nil if there is none.
-func (c *cancellations) summary() *string {
+// summary returns the newest message of each source, because 'node drain' shows only the problems that name its directory.
+func (c *cancellations) summary() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.list) == 0 {
-		return nil
+	newest, counts := map[string]string{}, map[string]int{}
+	for _, e := range c.list {
+		newest[e.from] = e.message
+		counts[e.from]++
 	}
-	message := c.list[len(c.list)-1].message
-	if len(c.list) > 1 {
-		message += fmt.Sprintf("; its log has all %d canceled moves", len(c.list))
+	for from, count := range counts {
+		if count > 1 {
+			newest[from] += fmt.Sprintf("; its log has all %d canceled moves", count)
+		}
 	}
-	return &message
+	return slices.Sorted(maps.Values(newest))
 }

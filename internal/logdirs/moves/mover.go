@@ -87,11 +87,11 @@ type Mover struct {
 	canceled   cancellations
 	corrupted  atomic.Pointer[cancellation] // the last corrupt copy, which stays reported when its log has moved
 	pins       pins
-	quotas     map[[16]byte]quota     // by directory ID; only Run uses it
-	badTargets backoff                // only Run uses it
-	checkedAt  time.Time              // when mustYield last checked; only Run uses it
-	yielded    bool                   // a pass of this round has ended with errYielded; only Run uses it
-	stuck      atomic.Pointer[string] // a drained directory whose replicas fit nowhere, or wait for a promotion
+	quotas     map[[16]byte]quota       // by directory ID; only Run uses it
+	badTargets backoff                  // only Run uses it
+	checkedAt  time.Time                // when mustYield last checked; only Run uses it
+	yielded    bool                     // a pass of this round has ended with errYielded; only Run uses it
+	stuck      atomic.Pointer[[]string] // the drained directories whose replicas fit nowhere, or wait for a promotion
 }
 
 // job is one move.
@@ -495,8 +495,7 @@ func (m *Mover) failed(j *job, p *replica.Partition, log *storage.Log, err error
 	}
 	to := j.move.Destination().Path()
 	m.o.Logger.Error("cannot move log; it stays in its directory", "log", log.String(), "to", to, "error", err)
-	from := log.Directory().Path() // 'node drain' shows the problems that name its directory
-	m.canceled.add(j.move, unreadable, fmt.Sprintf("node %d canceled the move of %s from %s to %s: %v", m.o.NodeID, log, from, to, err))
+	m.recordFailure(log, j.move.Destination(), err)
 	if corrupt {
 		m.corrupted.Store(new(m.canceled.get(j.move.ID)))
 	}
@@ -512,15 +511,19 @@ func (m *Mover) Problems() (problems []problem.Problem) {
 	for _, j := range m.list() {
 		lag = cmp.Or(lag, j.lag.Load())
 	}
-	canceled := m.canceled.summary()
-	var corrupted *string
-	if c := m.corrupted.Load(); c != nil && time.Since(c.at) < canceledAge && (canceled == nil || !strings.HasPrefix(*canceled, c.message)) {
-		corrupted = &c.message
+	messages := m.canceled.summary()
+	if c := m.corrupted.Load(); c != nil && time.Since(c.at) < canceledAge &&
+		!slices.ContainsFunc(messages, func(s string) bool { return strings.HasPrefix(s, c.message) }) {
+		messages = append(messages, c.message)
 	}
-	for _, text := range []*string{corrupted, canceled, m.stuck.Load(), lag} {
-		if text != nil {
-			problems = append(problems, problem.Problem{Kind: problem.Reassignments, Warning: true, Message: *text})
-		}
+	if stuck := m.stuck.Load(); stuck != nil {
+		messages = append(messages, *stuck...)
+	}
+	if lag != nil {
+		messages = append(messages, *lag)
+	}
+	for _, message := range messages {
+		problems = append(problems, problem.Problem{Kind: problem.Reassignments, Warning: true, Message: message})
 	}
 	return problems
 }

@@ -75,6 +75,7 @@ func (m *Mover) evict(j *job) bool {
 	j.cancel()
 	name := storage.LogID{Topic: p.Topic, Partition: p.Index}.String()
 	m.o.Logger.Warn("canceled waiting move of log: destination is nearly full", "log", name, "to", to.Path())
-	m.canceled.add(j.move, false, fmt.Sprintf("node %d canceled the move of %s to %s: the destination is nearly full", m.o.NodeID, name, to.Path()))
+	message := fmt.Sprintf("node %d canceled the move of %s to %s: the destination is nearly full", m.o.NodeID, name, to.Path())
+	m.canceled.add(to, cancellation{id: j.move.ID, message: message})
 	return true
 }

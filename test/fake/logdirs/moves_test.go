@@ -246,6 +246,44 @@ func TestAFailedRequestDoesNotDelayAutomaticMoves(t *testing.T) {
 	})
 }
 
+func TestAMoveThatCannotStartIsReported(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		n.Drive(disk2).Faults().Inject(vfstest.Rule{Ops: vfstest.OpMkdir, Path: "*-move", Err: syscall.EMLINK})
+		c.setConfig(n, "drained.log.dirs", disk0+","+disk1)
+		c.Await("the failure is reported", func() bool {
+			return strings.Contains(c.problems(n, problem.Reassignments), "orders-0 from "+disk1+" to "+disk2)
+		})
+	})
+}
+
+func TestEachStuckDrainIsReported(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 2)
+		n := c.Nodes[0]
+		c.write(1, 1)
+		c.Must(c.move(n, disk1, 0))
+		c.Must(c.move(n, disk2, 1))
+		for p, disk := range []string{disk1, disk2} {
+			c.awaitMoved(n, disk, int32(p))
+		}
+		for _, disk := range []string{disk1, disk2} {
+			n.Drive(disk).Faults().Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "orders-*/*.log", Err: syscall.EIO})
+		}
+		awaitBoth := func(prefix string) {
+			c.Await("both drains are reported", func() bool {
+				got := c.problems(n, problem.Reassignments)
+				return strings.Contains(got, prefix+disk1) && strings.Contains(got, prefix+disk2)
+			})
+		}
+		c.setConfig(n, "cordoned.log.dirs", disk0)
+		c.setConfig(n, "drained.log.dirs", disk1+","+disk2)
+		awaitBoth("cannot drain ")
+		c.setConfig(n, "cordoned.log.dirs", disk1)
+		awaitBoth("from ")
+	})
+}
+
 func TestADrainAvoidsAFailingDestination(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		c := start(t, testcluster.Options{Drives: 3}, 1)
