@@ -78,19 +78,21 @@ func (l *Log) ImportedTransaction(producerID int64) (open *producers.Unmarked, m
 	return l.mu.producers.UnmarkedBelow(producerID, l.KafkaEnd())
 }
 
-// ImportedSize returns the bytes of the segments that start below ImportedEnd.
-func (l *Log) ImportedSize() (bytes int64) {
+// MostlyLinked reports whether Kafka's original files would keep most of the log's space. Imported segments have separate files
+// after a move or a compaction. The linked ones are usually adjacent, so it examines only the segment in the middle of the log.
+func (l *Log) MostlyLinked() bool {
+	rest := l.Size() / 2
 	for _, s := range *l.segments.Load() {
-		if !s.imported() {
-			break
-		}
 		size, _ := s.extent()
-		bytes += size
+		rest -= size
+		if rest < 0 {
+			return s.imported() && s.shared()
+		}
 	}
-	return bytes
+	return false
 }
 
-// KeepsOriginals reports whether the directory still has Kafka's original files. Removing an imported segment then frees
+// KeepsOriginals reports whether the directory still has Kafka's original files. Removing a linked segment then frees
 // no space.
 func (d *Directory) KeepsOriginals() bool {
 	if !d.imports.linked {

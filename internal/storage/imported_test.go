@@ -19,3 +19,20 @@ func TestAnImportedCleanPointIsNotTrusted(t *testing.T) {
 		})
 	}
 }
+
+func TestAMovedLogIsNoLongerLinked(t *testing.T) {
+	l := newCleanable(t, LogOptions{}, CleanerOptions{})
+	l.put("a=1")
+	noError(t, l.dir.Flush(t.Context()))
+	l.importedEnd.Store(l.End())
+	l.dir.imports.linked = true
+	noError(t, l.mem.Link((*l.segments.Load())[0].path(logSuffix), l.dir.path+"/original"))
+	if !l.MostlyLinked() {
+		t.Error("the imported log does not count as linked")
+	}
+	moved := moveAway(t, l.Log)
+	moved.dir.imports.linked = true
+	if !moved.hasImported() || moved.MostlyLinked() {
+		t.Errorf("the moved log has imported records: %t, and counts as linked: %t", moved.hasImported(), moved.MostlyLinked())
+	}
+}

@@ -149,7 +149,7 @@ func inodesOf(dir *storage.Directory) inodes {
 func (m *Mover) movable(dir *storage.Directory, drained bool) (partitions []*replica.Partition) {
 	held := !drained && dir.KeepsOriginals()
 	for _, log := range dir.Logs() {
-		if held && log.ImportedSize() > log.Size()/2 {
+		if held && log.MostlyLinked() {
 			continue
 		}
 		id := log.ID()
