@@ -225,9 +225,10 @@ func freeInodes(disks []disk, from int, targets []int) (best choice, found bool)
 
 // feed returns a move that frees space on a starved disk, and leaves the destination neither crowded nor starved. It takes the
 // log that is closest to a quarter of the bytes, because a larger one takes longer, and may exceed an unknown quota.
+// Empty logs come last, and also leave a crowded disk. They free nothing, but could not accept records there.
 func feed(disks []disk, from int, targets []int) (best choice, found bool) {
 	d := &disks[from]
-	if !d.starved() {
+	if !d.starved() && !d.crowded() {
 		return best, false
 	}
 	var bytes int64
@@ -240,7 +241,7 @@ func feed(disks []disk, from int, targets []int) (best choice, found bool) {
 			to := &disks[i]
 			return i != from && !to.hasQuota && to.useWith(size) <= crowded && to.suits(d, log) && to.sparesMirrors(d, log)
 		})
-		if size > 0 && at >= 0 && (!found || distance(log) < distance(best.log)) {
+		if (size == 0 || d.starved()) && at >= 0 && (!found || distance(log) < distance(best.log)) {
 			best, found = choice{from, log, targets[at]}, true
 		}
 	}

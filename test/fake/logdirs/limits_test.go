@@ -180,3 +180,17 @@ func TestReplaceDiskReportsTheSizeOfTheNewDisk(t *testing.T) {
 		}
 	})
 }
+
+func TestAnEmptyLogLeavesAFullDisk(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 1)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0))
+		c.awaitMoved(n, disk1, 0)
+		n.Drive(disk2).Faults().SetUsage(100<<20, 90<<20)
+		n.Drive(disk1).Faults().SetUsage(100<<20, 1<<20)
+		c.awaitMoved(n, disk1)
+		c.write(1, 1)
+		c.verify()
+	})
+}
