@@ -149,7 +149,8 @@ func segmentProperties() []Property {
 		},
 		{
 			Name: "num.recovery.threads.per.data.dir", Type: Int, Default: "8", Kafka: "2", Limit: between(1, 256), Change: ClusterWide,
-			Doc: "The number of logs that are opened and recovered concurrently at startup. A value set at runtime is stored " +
+			Doc: "The number of logs that are opened and recovered concurrently at startup, in each data directory. Several " +
+				"directories use fewer if memory.limit has less than 16 MiB for each such log. A value set at runtime is stored " +
 				"but has no effect, because recovery runs before the node loads dynamic configuration.",
 			field: func(s *Settings) any { return &s.RecoveryThreadsPerDir },
 		},

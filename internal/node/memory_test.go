@@ -44,3 +44,15 @@ func TestTheTailCacheCountsInTheAccount(t *testing.T) {
 		t.Errorf("clients got %d bytes and the tail cache %d, of %d", account.Used(), tail, account.Limit())
 	}
 }
+
+func TestDirectoriesShareTheMemoryForRecovery(t *testing.T) {
+	for _, c := range []struct {
+		dirs  int
+		limit int64
+		want  int
+	}{{1, 64 << 20, 8}, {2, 64 << 20, 4}, {12, 128 << 20, 1}, {12, 1 << 30, 5}, {12, 8 << 30, 8}, {12, 0, 8}} {
+		if got := recoveryThreads(8, c.dirs, c.limit); got != c.want {
+			t.Errorf("%+v: got %d threads", c, got)
+		}
+	}
+}

@@ -146,7 +146,7 @@ func (n *Node) storageOptions() storage.DirectoryOptions {
 		OnCorruption:       func() { n.repairer.Wake() },
 		Needed:             n.replicas.Needed,
 		BootID:             n.dir.bootID,
-		RecoveryThreads:    int(c.RecoveryThreadsPerDir),
+		RecoveryThreads:    recoveryThreads(int(c.RecoveryThreadsPerDir), len(c.LogDirs), c.MemoryLimit),
 		RetentionInterval:  c.LogRetentionCheck,
 		WatermarkInterval:  c.WatermarkCheckpoint,
 		ProducerExpiration: c.ProducerIDExpiration,
@@ -382,6 +382,17 @@ func clientMemory(bytes, limit int64) *memory.Account {
 	account := memory.New(max(bytes, minMemory))
 	account.SetAside(tailMemory(account))
 	return account
+}
+
+// recoveryThreads returns how many logs each data directory may recover concurrently. All directories recover together, and each
+// thread holds a batch. The node always gets the configured threads of one directory, and each directory at least one.
+func recoveryThreads(configured, dirs int, memoryLimit int64) int {
+	const threadBytes = 16 << 20
+	if memoryLimit <= 0 || dirs <= 1 {
+		return configured
+	}
+	total := max(configured, int(memoryLimit/threadBytes))
+	return min(configured, max(1, total/dirs))
 }
 
 // tailMemory returns the part of the account that holds recently appended records.
