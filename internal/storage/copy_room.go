@@ -57,6 +57,9 @@ func (d *Directory) CopyRoom() int64 {
 	return math.MaxInt64
 }
 
+// CheckCopyRoom returns the error with which an append to a mirrored log would fail for lack of allowance, or nil.
+func (d *Directory) CheckCopyRoom() error { return d.copyRoom.Load().check() }
+
 // CopyReserve returns the free bytes at which the mirrored logs stop, or 0 before the first call of LimitCopies.
 func (d *Directory) CopyReserve() int64 {
 	if room := d.copyRoom.Load(); room != nil {

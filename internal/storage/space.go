@@ -45,7 +45,7 @@ func (l *Log) roomFor(essential, leads bool) error {
 	case lack != nil && (leads || lack.space == SpaceForNone) && !essential && l.replicated.Load():
 		return lack.why
 	case !essential && l.options.Load().Copied:
-		return l.dir.copyRoom.Load().check()
+		return l.dir.CheckCopyRoom()
 	}
 	return nil
 }

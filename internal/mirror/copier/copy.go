@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,18 +26,26 @@ var errDiskFull = errors.New("the local disk is full; add space, or lower the re
 // fetch requests the records after the ends of the copies, and appends them.
 func (w *worker) fetch(connects uint64) error {
 	req := newFetchRequest(idleWait)
-	room := max(w.l.m.o.Replicas.Directories().CopyRoom(), smallestFetch) // a paused copy still follows the log starts
+	room := max(w.l.m.o.Replicas.Directories().CopyRoom(), smallestFetch)
 	w.size = int(min(int64(min(w.size, w.sizeLimit())), room))
 	req.MaxBytes = int32(w.size)
-	var asked []*partition
+	var asked, paused []*partition
 	for _, p := range w.partitions {
-		if log := p.copy.State(); !p.verified || p.window.full(log.HighWatermark) {
+		switch log := p.copy.State(); {
+		case !p.verified || p.window.full(log.HighWatermark):
 			req.MaxWaitMillis = int32(busyWait.Milliseconds())
-		} else {
+		case p.copy.Directory().CopyRoom() > 0:
 			req.add(p, log.End, max(w.size/min(len(w.partitions), shares), smallestFetch))
 			asked = append(asked, p)
+		case !p.due().After(time.Now()):
+			paused = append(paused, p)
 		}
 	}
+	// A paused copy only follows the log start. Its records would use up the rate of the partitions on other disks.
+	for _, p := range paused {
+		req.add(p, p.copy.End(), 1)
+	}
+	asked = append(asked, paused...)
 	if len(asked) == 0 {
 		return clock.Sleep(w.l.ctx, busyWait)
 	}
@@ -80,6 +89,10 @@ func (w *worker) takeAll(asked []*partition, stalled *partition, resp *fetchResp
 			err := p.take(r, r == resp.first, sent, gaps)
 			if err == nil && p == stalled {
 				return errStalled
+			}
+			if _, paused := errors.AsType[mirror.NoRoomError](err); paused && p.failureLogged() {
+				p.fail(err) // it stays with the worker, because each return from the link fetches its last batch again
+				return nil
 			}
 			return err
 		}
@@ -135,6 +148,11 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 	}
 	if err := errors.Join(p.append(batches), invalid); err != nil {
 		return err
+	}
+	if leftOut {
+		if err := p.copy.Directory().CheckCopyRoom(); err != nil {
+			return err
+		}
 	}
 
 	p.mu.Lock()

@@ -339,6 +339,33 @@ func TestAResponseWithoutRoomForAPartitionKeepsItsError(t *testing.T) {
 	})
 }
 
+func TestAPausedCopyFetchesAtMostOneBatch(t *testing.T) {
+	mirroring(t, func(t *testing.T, b *broker) {
+		const batchBytes = 1000
+		dir := b.replicas.Directories().All()[0]
+		dir.LimitCopies(0, 1<<20, mirror.NoRoomError{Node: 1, Reserve: 1 << 20})
+		b.source.produceLarge(0, 20, batchBytes)
+		pass(time.Minute)
+		fetches := 0
+		b.source.change(func(s *sourceState) {
+			s.tamper = func(r *kmsg.FetchResponseTopicPartition) {
+				fetches++
+				if fetches > 4 || len(r.RecordBatches) > 2*batchBytes {
+					t.Errorf("fetch %d has %d bytes that cannot be appended", fetches, len(r.RecordBatches))
+				}
+				r.RecordBatches = nil // as if another partition had come first
+			}
+		})
+		pass(3 * longestRetry)
+		b.wantError("the copy is paused")
+
+		b.source.change(func(s *sourceState) { s.tamper = nil })
+		dir.LimitCopies(1<<30, 1<<20, nil)
+		pass(15 * time.Second)
+		b.wantComplete(0)
+	})
+}
+
 // produceLarge appends batches of one record of a size.
 func (f *fakeSource) produceLarge(index int32, batches, size int) {
 	f.change(func(s *sourceState) {

@@ -200,6 +200,13 @@ func (p *partition) overdue() error {
 	return nil
 }
 
+// failureLogged reports whether overdue has returned the current series of failures.
+func (p *partition) failureLogged() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.trouble.logged
+}
+
 // due returns the earliest time of the next attempt.
 func (p *partition) due() time.Time {
 	p.mu.Lock()
