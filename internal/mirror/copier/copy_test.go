@@ -346,17 +346,26 @@ func TestAPausedCopyFetchesAtMostOneBatch(t *testing.T) {
 		dir.LimitCopies(0, 1<<20, mirror.NoRoomError{Node: 1, Reserve: 1 << 20})
 		b.source.produceLarge(0, 20, batchBytes)
 		pass(time.Minute)
-		fetches := 0
+		b.source.takeFetches()
 		b.source.change(func(s *sourceState) {
 			s.tamper = func(r *kmsg.FetchResponseTopicPartition) {
-				fetches++
-				if fetches > 4 || len(r.RecordBatches) > 2*batchBytes {
-					t.Errorf("fetch %d has %d bytes that cannot be appended", fetches, len(r.RecordBatches))
+				if len(r.RecordBatches) > 2*batchBytes {
+					t.Errorf("a fetch has %d bytes that cannot be appended", len(r.RecordBatches))
 				}
 				r.RecordBatches = nil // as if another partition had come first
 			}
 		})
-		pass(3 * longestRetry)
+		const retries = 3
+		pass(retries * longestRetry)
+		fetches := 0
+		for _, f := range b.source.takeFetches() {
+			if slices.ContainsFunc(f.Topics[0].Partitions, func(p kmsg.FetchRequestTopicPartition) bool { return p.Partition == 0 }) {
+				fetches++
+			}
+		}
+		if fetches == 0 || fetches > retries {
+			t.Errorf("the paused partition was fetched %d times, want 1 to %d", fetches, retries)
+		}
 		b.wantError("the copy is paused")
 
 		b.source.change(func(s *sourceState) { s.tamper = nil })
