@@ -86,6 +86,12 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 	return c, nil
 }
 
+// Close closes the connections, and ends the client's background requests.
+func (c *Client) Close() {
+	c.Client.Close()
+	c.isolation.close()
+}
+
 // Dedicated returns a client with the same settings and separate connections, whose fetches do not wait behind the long
 // polls of c. The caller closes it.
 func (c *Client) Dedicated() (*Client, error) {

@@ -17,17 +17,29 @@ type isolation struct {
 	mu         sync.Mutex
 	checkedAt  time.Time
 	successors []string // the addresses of the brokers that have taken over, or nil
+	checks     sync.WaitGroup
+	closed     bool
 }
 
-func (i *isolation) due() bool {
+// startIfDue runs a check in the background. The first call only starts the interval.
+func (i *isolation) startIfDue(check func()) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if time.Since(i.checkedAt) < isolationInterval {
-		return false
+	if i.closed || time.Since(i.checkedAt) < isolationInterval {
+		return
 	}
-	first := i.checkedAt.IsZero()
+	if !i.checkedAt.IsZero() {
+		i.checks.Go(check)
+	}
 	i.checkedAt = time.Now()
-	return !first
+}
+
+// close waits for the running checks.
+func (i *isolation) close() {
+	i.mu.Lock()
+	i.closed = true
+	i.mu.Unlock()
+	i.checks.Wait()
 }
 
 func (i *isolation) found() []string {
@@ -48,9 +60,7 @@ func (c *Client) checkIsolation(resp *kmsg.MetadataResponse) {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if listed[p.Leader] && slices.ContainsFunc(p.Replicas, func(id int32) bool { return !listed[id] }) {
-				if c.isolation.due() {
-					go c.findSuccessors(*resp.ClusterID, listed, t, p)
-				}
+				c.isolation.startIfDue(func() { c.findSuccessors(*resp.ClusterID, listed, t, p) })
 				return
 			}
 		}
