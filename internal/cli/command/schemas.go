@@ -38,6 +38,7 @@ func (f *SchemaFlags) Decoder(cmd *cobra.Command, c *Client) (*serde.Decoder, er
 	}
 	registry, err := c.Registry(cmd, f.Address())
 	d.Registry = serde.NewRegistry(registry)
+	d.Registry.WaitFor(c.Timeout)
 	return d, err
 }
 

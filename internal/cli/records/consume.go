@@ -450,7 +450,14 @@ func (s *consuming) showAll(ctx context.Context, fetches kgo.Fetches) (map[strin
 		if past := s.progress.Advance(r.Topic, r.Partition, r.Offset); past && (!s.follow || s.until != "") {
 			continue // it came after the command had begun, or lies behind --until
 		}
-		if !r.Attrs.IsControl() && s.selection.accept(ctx, r) {
+		var matches, interrupted bool
+		if !r.Attrs.IsControl() {
+			matches, interrupted = s.selection.accept(ctx, r)
+		}
+		if interrupted {
+			break
+		}
+		if matches {
 			if err := s.show(r); err != nil {
 				return shown, err
 			}

@@ -59,9 +59,15 @@ func (s *selection) compile(cmd *cobra.Command, c *connection) error {
 	return err
 }
 
-// accept replaces the content of r by its decoded form, and reports whether to print it.
-func (s *selection) accept(ctx context.Context, r *kgo.Record) bool {
-	matches := s.query.Examine(ctx, messages.Record{Record: r}, &s.decoded, &s.tally)
+// accept replaces the content of r by its decoded form, and reports whether to print it. If the user has interrupted
+// the wait for its schema, r must be neither printed nor committed.
+func (s *selection) accept(ctx context.Context, r *kgo.Record) (matches, interrupted bool) {
+	before := s.tally
+	matches = s.query.Examine(ctx, messages.Record{Record: r}, &s.decoded, &s.tally)
+	if s.decoded.Problem() != nil && ctx.Err() != nil {
+		s.tally = before
+		return false, true
+	}
 	if s.tally.Undecoded == 1 && s.decoded.Problem() != nil {
 		s.warn("chronik-server: warning: using the raw bytes of records and fields that cannot be decoded, first %s-%d@%d: %s",
 			r.Topic, r.Partition, r.Offset, text.Printable(s.tally.DecodeErr.Error()))
@@ -71,7 +77,7 @@ func (s *selection) accept(ctx context.Context, r *kgo.Record) bool {
 		s.decoded.Headers = slices.DeleteFunc(s.decoded.Headers, func(h kgo.RecordHeader) bool { return slices.Contains(stale, h.Key) })
 	}
 	r.Key, r.Value, r.Headers = s.decoded.Key.Data, s.decoded.Value.Data, s.decoded.Headers
-	return matches
+	return matches, false
 }
 
 func (s *selection) reportUndecoded() {

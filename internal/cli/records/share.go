@@ -145,7 +145,10 @@ func (c *connection) pollShared(ctx context.Context, s *consuming) (int, error) 
 	err := c.readErrors(s, fetches)
 	for iter := fetches.RecordIter(); err == nil && !iter.Done(); {
 		r := iter.Next()
-		s.selection.accept(ctx, r) // there is no filter
+		if _, interrupted := s.selection.accept(ctx, r); interrupted { // there is no filter
+			c.Kafka.MarkAcks(kgo.AckRelease)
+			return 0, s.out.Flush()
+		}
 		err = s.show(r)
 	}
 	n := fetches.NumRecords()

@@ -28,14 +28,17 @@ const (
 type Registry struct {
 	client *subjects.Client
 
-	lookups sync.Mutex // held during a lookup, which therefore does not delay cached schemas
+	lookups  sync.Mutex    // held during a lookup, which therefore does not delay cached schemas
+	patience time.Duration // see WaitFor
+	failing  bool          // the last lookup has ended with a temporary error
 
-	mu       sync.Mutex
-	schemas  map[cacheKey]*Schema
-	failures map[cacheKey]error
-	misses   map[origin]int
-	down     error     // applies to all ids that are not cached
-	retryAt  time.Time // when failures, misses and down expire
+	mu        sync.Mutex
+	schemas   map[cacheKey]*Schema
+	failures  map[cacheKey]error
+	misses    map[origin]int
+	retryAt   time.Time // when failures and misses expire
+	down      error     // applies to all ids that are not cached
+	downUntil time.Time
 }
 
 // cacheKey identifies a schema. Unlike a GUID, an ID can have another meaning for each subject.
@@ -52,6 +55,10 @@ func NewRegistry(client *subjects.Client) *Registry {
 // Client returns the client that fills the cache.
 func (r *Registry) Client() *subjects.Client { return r.client }
 
+// WaitFor makes the first lookup of each outage wait for the registry. It suits a single reader that cannot return to a record.
+// The client must have no other user.
+func (r *Registry) WaitFor(patience time.Duration) { r.patience = patience }
+
 func (r *Registry) schema(ctx context.Context, id schema.Key, from origin) (*Schema, error) {
 	key := cacheKey{id: id}
 	if id.ID != 0 {
@@ -65,22 +72,35 @@ func (r *Registry) schema(ctx context.Context, id schema.Key, from origin) (*Sch
 	if s, err := r.cached(key, from); s != nil || err != nil {
 		return s, err
 	}
-	// The result is shared, so one caller's cancellation must not be remembered as a failure.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
-	defer cancel()
-	s, err := r.fetch(ctx, key)
+	start := time.Now()
+	s, err := r.fetchInTime(ctx, key)
+	r.failing = subjects.IsTemporary(err)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
-		r.misses[from]++
-		return nil, r.recordFailure(key, err)
+		return nil, r.recordFailure(key, from, err, time.Since(start))
 	}
 	if len(r.schemas) >= maxSchemas {
 		clear(r.schemas)
 	}
 	r.schemas[key] = s
 	return s, nil
+}
+
+func (r *Registry) fetchInTime(ctx context.Context, key cacheKey) (*Schema, error) {
+	// The result is shared, so one caller's cancellation must not be remembered as a failure.
+	quick, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
+	defer cancel()
+	s, err := r.fetch(quick, key)
+	if r.patience == 0 || r.failing || !subjects.IsTemporary(err) {
+		return s, err
+	}
+	r.client.RetryFor(r.patience)
+	defer r.client.RetryFor(0)
+	ctx, cancel = context.WithTimeout(ctx, r.patience+lookupTimeout)
+	defer cancel()
+	return r.fetch(ctx, key)
 }
 
 // cached returns neither a schema nor an error if the id needs a lookup.
@@ -93,6 +113,8 @@ func (r *Registry) cached(key cacheKey, from origin) (*Schema, error) {
 	if time.Now().After(r.retryAt) {
 		clear(r.failures)
 		clear(r.misses)
+	}
+	if time.Now().After(r.downUntil) {
 		r.down = nil
 	}
 	if r.misses[from] >= maxFailures && r.failures[key] == nil {
@@ -102,18 +124,20 @@ func (r *Registry) cached(key cacheKey, from origin) (*Schema, error) {
 	return nil, cmp.Or(r.failures[key], r.down)
 }
 
-func (r *Registry) recordFailure(key cacheKey, err error) error {
-	if len(r.failures) == 0 {
-		r.retryAt = time.Now().Add(retryAfter)
-	}
+func (r *Registry) recordFailure(key cacheKey, from origin, err error, took time.Duration) error {
 	if unreachable, ok := errors.AsType[*subjects.UnreachableError](err); ok {
 		remedy := "check that it is running"
 		if unreachable.InHandshake() {
 			remedy = "check the ssl.* client properties, and the registry's certificate"
 		}
 		r.down = fmt.Errorf("%w; %s", unreachable, remedy)
+		r.downUntil = time.Now().Add(min(max(10*took, time.Second), retryAfter)) // a refused connection is cheap to repeat
 		return r.down
 	}
+	if len(r.failures) == 0 {
+		r.retryAt = time.Now().Add(retryAfter)
+	}
+	r.misses[from]++
 	r.failures[key] = fmt.Errorf("cannot load schema %v from the registry at %s: %w", key.id, r.client.Host(), err)
 	return r.failures[key]
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
@@ -124,6 +125,35 @@ func TestFailedLookupsAreBoundedAndHideThePassword(t *testing.T) {
 	server.Close()
 	if _, err := withRegistry(t, address).Registry.schema(t.Context(), schema.Key{ID: 1}, origin{}); err == nil || strings.Contains(err.Error(), "s3cret") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestAReaderWaitsOncePerOutage(t *testing.T) {
+	var rejections atomic.Int32 // the number of requests that will still fail
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		body := `{"schema":"\"int\""}`
+		if rejections.Add(-1) >= 0 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			body = `{"error_code":50003,"message":"no leader"}`
+		}
+		_, _ = w.Write([]byte(body))
+	}))
+	defer server.Close()
+	d := withRegistry(t, server.URL)
+	for i, step := range []struct {
+		patience   time.Duration
+		rejections int32
+		want       string
+	}{
+		{time.Hour, 2, "-42"},
+		{time.Millisecond, 1000, "no leader"},
+		{time.Hour, 1, "no leader"}, // the same outage
+		{time.Hour, 0, "-42"},
+		{time.Hour, 2, "-42"},
+	} {
+		d.Registry.WaitFor(step.patience)
+		rejections.Store(step.rejections)
+		expect(t, d, framed(uint32(1+i), "\x53"), step.want)
 	}
 }
 

@@ -60,7 +60,7 @@ func (c *Client) do(ctx context.Context, method, path string, body, result any, 
 	var failedAt time.Time // not the start of the request, because a timeout would exhaust the patience
 	for {
 		err := c.tryNodes(ctx, method, path, body, result, query)
-		if !isTemporary(err) {
+		if !IsTemporary(err) {
 			c.responded.Store(true)
 			return err
 		}
@@ -105,7 +105,8 @@ func isFromRegistry(err error) bool {
 	return ok && (rejection.Code != 0 || rejection.Status == http.StatusTooManyRequests)
 }
 
-func isTemporary(err error) bool {
+// IsTemporary reports whether a request can succeed if it is repeated.
+func IsTemporary(err error) bool {
 	if rejection, ok := errors.AsType[*Error](err); ok {
 		return isUnavailable(err) && rejection.Code != codeCorruptStore
 	}

@@ -1,0 +1,56 @@
+package records
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
+)
+
+func TestAnInterruptedWaitForASchemaKeepsTheRecord(t *testing.T) {
+	t.Parallel()
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	interrupted, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	var available atomic.Bool
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		body := `{"schema":"\"int\""}`
+		if !available.Load() {
+			interrupt()
+			w.WriteHeader(http.StatusServiceUnavailable)
+			body = `{"error_code":50003,"message":"no leader"}`
+		}
+		_, _ = w.Write([]byte(body))
+	}))
+	defer registry.Close()
+
+	var out, log bytes.Buffer
+	env := command.Env{In: strings.NewReader("plain\n\x00\x00\x00\x00\x01\x54\n"), Out: &out, Err: &log}
+	if code := produce(t.Context(), env, "orders", "-b", cluster.ListenAddrs()[0]); code != 0 {
+		t.Fatalf("exit code %d: %s", code, &log)
+	}
+	consume := func(ctx context.Context, want string, wantCode int) {
+		t.Helper()
+		out.Reset()
+		_, code := env.Execute(ctx, ConsumeCommand(&command.Globals{Env: &env}), []string{
+			"orders", "--group", "g", "--schema-registry", registry.URL, "--timeout", "1h", "-b", cluster.ListenAddrs()[0],
+		})
+		if code != wantCode || out.String() != want {
+			t.Fatalf("got %q with exit code %d, want %q with %d: %s", &out, code, want, wantCode, &log)
+		}
+	}
+	consume(interrupted, "plain\n", 1)
+	available.Store(true)
+	consume(t.Context(), "42\n", 0)
+}
