@@ -30,6 +30,10 @@ func (w *worker) fetch(connects uint64) error {
 	w.size = int(min(int64(min(w.size, w.sizeLimit())), room))
 	req.MaxBytes = int32(w.size)
 	var asked, paused []*partition
+	poll := time.Since(w.polledAt) >= longestRetry
+	if poll {
+		w.polledAt = time.Now()
+	}
 	for _, p := range w.partitions {
 		switch log := p.copy.State(); {
 		case !p.verified || p.window.full(log.HighWatermark):
@@ -37,7 +41,7 @@ func (w *worker) fetch(connects uint64) error {
 		case p.copy.Directory().CopyRoom() > 0:
 			req.add(p, log.End, max(w.size/min(len(w.partitions), shares), smallestFetch))
 			asked = append(asked, p)
-		case !p.due().After(time.Now()):
+		case poll || !p.waitsForRoom():
 			paused = append(paused, p)
 		}
 	}
@@ -45,6 +49,7 @@ func (w *worker) fetch(connects uint64) error {
 	for _, p := range paused {
 		req.add(p, p.copy.End(), 1)
 	}
+	w.l.logOverdue(paused)
 	asked = append(asked, paused...)
 	if len(asked) == 0 {
 		return clock.Sleep(w.l.ctx, busyWait)
@@ -90,8 +95,9 @@ func (w *worker) takeAll(asked []*partition, stalled *partition, resp *fetchResp
 			if err == nil && p == stalled {
 				return errStalled
 			}
-			if _, paused := errors.AsType[mirror.NoRoomError](err); paused && p.failureLogged() {
+			if _, paused := errors.AsType[mirror.NoRoomError](err); paused {
 				p.fail(err) // it stays with the worker, because each return from the link fetches its last batch again
+				yields[p] = false
 				return nil
 			}
 			return err

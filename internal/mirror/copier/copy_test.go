@@ -375,6 +375,34 @@ func TestAPausedCopyFetchesAtMostOneBatch(t *testing.T) {
 	})
 }
 
+func TestShortPausesOfACopyRepeatFewBatches(t *testing.T) {
+	mirroring(t, func(t *testing.T, b *broker) {
+		const pauses, batchBytes = 6, 70_000
+		dir, noRoom := b.replicas.Directories().All()[0], mirror.NoRoomError{Node: 1}
+		dir.LimitCopies(0, 0, noRoom)
+		before := [2]int64{b.offsets(0).End, b.offsets(1).End}
+		b.source.produceLarge(0, pauses, batchBytes)
+		b.source.produceLarge(1, pauses, batchBytes)
+		pass(time.Second)
+		b.source.takeFetches()
+		for range pauses {
+			dir.LimitCopies(batchBytes, 0, noRoom) // admits one batch
+			pass(time.Second)
+		}
+		if fetches := len(b.source.takeFetches()); fetches > 3*pauses {
+			t.Errorf("%d batches took %d fetches", pauses, fetches)
+		}
+		for index, end := range before {
+			if copied := b.offsets(int32(index)).End - end; copied != pauses/2 {
+				t.Errorf("partition %d has copied %d of the %d batches", index, copied, pauses)
+			}
+		}
+		b.wantLogged("cannot mirror partitions", 0)
+		pass(time.Minute)
+		b.wantLogged("cannot mirror partitions", 1)
+	})
+}
+
 // produceLarge appends batches of one record of a size.
 func (f *fakeSource) produceLarge(index int32, batches, size int) {
 	f.change(func(s *sourceState) {

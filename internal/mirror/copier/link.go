@@ -89,14 +89,12 @@ func (l *link) run() {
 // takeDue returns the partitions to try now, and when the next one is due. That time is zero if none is.
 func (l *link) takeDue() (due []*partition, next time.Time) {
 	now := time.Now()
-	var overdue []error
+	var active []*partition
 	l.waiting = slices.DeleteFunc(append(l.waiting, l.take()...), func(p *partition) bool {
 		if !p.active() {
 			return p.ended.Load()
 		}
-		if err := p.overdue(); err != nil {
-			overdue = append(overdue, err)
-		}
+		active = append(active, p)
 		at := p.due()
 		if !at.After(now) {
 			due = append(due, p)
@@ -107,10 +105,21 @@ func (l *link) takeDue() (due []*partition, next time.Time) {
 		}
 		return false
 	})
+	l.logOverdue(active)
+	return due, next
+}
+
+// logOverdue logs lasting failures once.
+func (l *link) logOverdue(partitions []*partition) {
+	var overdue []error
+	for _, p := range partitions {
+		if err := p.overdue(); err != nil {
+			overdue = append(overdue, err)
+		}
+	}
 	if len(overdue) > 0 {
 		l.m.o.Logger.Warn("cannot mirror partitions; retrying", "mirror", l.name, "partitions", len(overdue), "error", overdue[0])
 	}
-	return due, next
 }
 
 // retry takes partitions back after an error.

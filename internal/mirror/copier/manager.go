@@ -8,8 +8,8 @@
 //
 // Run follows the metadata, and a reporter sends the partitions' requests to the controller. Each mirror has a link,
 // which finds the source's leaders and runs a worker for each of them. A partition belongs to its link or to one worker
-// at a time. After any error it returns to the link, so that it delays no other partition. An auditor checks the
-// first copies of compacted partitions, one at a time, while their workers continue.
+// at a time. After any error but a pause for disk space, it returns to the link, so that it delays no other partition.
+// An auditor checks the first copies of compacted partitions, one at a time, while their workers continue.
 package copier
 
 import (

@@ -200,11 +200,12 @@ func (p *partition) overdue() error {
 	return nil
 }
 
-// failureLogged reports whether overdue has returned the current series of failures.
-func (p *partition) failureLogged() bool {
+// waitsForRoom reports whether the copy is still paused for lack of disk space. The check makes the directory free some.
+func (p *partition) waitsForRoom() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.trouble.logged
+	_, paused := errors.AsType[mirror.NoRoomError](p.trouble.err)
+	return paused && p.copy.Directory().CheckCopyRoom() != nil
 }
 
 // due returns the earliest time of the next attempt.

@@ -29,7 +29,8 @@ type worker struct {
 	// These belong to run. The peer's partitions are in the order of the next request.
 	peer
 	size     int
-	compared bool // the last pass has compared logs
+	compared bool      // the last pass has compared logs
+	polledAt time.Time // when a fetch last included the partitions that wait for disk space
 
 	leaderCheck leaderCheck
 }
