@@ -86,8 +86,10 @@ func (w *worker) takeAll(asked []*partition, stalled *partition, resp *fetchResp
 		case r.ErrorCode == kerr.OffsetOutOfRange.Code:
 			outOfRange = append(outOfRange, p)
 		case r.ErrorCode == kerr.UnknownServerError.Code: // as after a failed remote read in Kafka
+			p.rejected = true
 			return fmt.Errorf("the source cannot read offset %d; check its brokers' logs and its object store: %w", p.copy.End(), kerr.UnknownServerError)
 		case r.ErrorCode != 0:
+			p.rejected = r.ErrorCode == kerr.CorruptMessage.Code || r.ErrorCode == kerr.KafkaStorageError.Code
 			return kerr.ErrorForCode(r.ErrorCode)
 		case p.active():
 			yields[p] = len(r.RecordBatches) > 0 || stalled != nil && p.reportsStall() // stalled partitions share one turn

@@ -339,6 +339,33 @@ func TestAResponseWithoutRoomForAPartitionKeepsItsError(t *testing.T) {
 	})
 }
 
+func TestAResponseWithoutRoomForAPartitionKeepsTheReadErrorOfTheSource(t *testing.T) {
+	for _, failure := range []*kerr.Error{kerr.CorruptMessage, kerr.KafkaStorageError, kerr.UnknownServerError} {
+		t.Run(failure.Message, func(t *testing.T) {
+			onBroker(t, func(_ *testing.T, b *broker) {
+				b.source.produceLarge(0, 1, 70_000)
+				b.source.change(func(s *sourceState) {
+					s.tamper = func(r *kmsg.FetchResponseTopicPartition) {
+						if len(r.RecordBatches) > 0 {
+							r.RecordBatches, r.ErrorCode = nil, failure.Code
+						}
+					}
+				})
+				b.mirrorTopic()
+				b.limitRate(4 * smallestFetch)
+				b.source.produceLarge(1, 100, 70_000)
+				pass(15 * time.Second)
+				b.wantError(failure.Message)
+				b.wantLogged("cannot mirror partitions", 1)
+
+				b.source.change(func(s *sourceState) { s.tamper = nil })
+				pass(2 * longestRetry)
+				b.wantComplete(0)
+			})
+		})
+	}
+}
+
 func TestAPausedCopyFetchesAtMostOneBatch(t *testing.T) {
 	mirroring(t, func(t *testing.T, b *broker) {
 		const batchBytes = 1000

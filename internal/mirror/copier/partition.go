@@ -60,7 +60,8 @@ type partition struct {
 	compactionChecked int64
 	// stalledSince is zero unless the source fails to return the next records. See findStalled.
 	stalledSince time.Time
-	// rejected means that the next records have failed a check. A response without room for them does not end that failure.
+	// rejected means that the next records are unreadable at the source, or have failed a check. A response without room
+	// for them does not end that failure.
 	rejected bool
 
 	rewound bool // no group has an offset beyond the point of the truncation; the reporter's alone
