@@ -312,6 +312,21 @@ func TestAWrongBaseOffsetIsNoGap(t *testing.T) {
 	}
 }
 
+func TestAnEmptyBatchThatTheSourceSkipsIsAGap(t *testing.T) {
+	onBroker(t, func(_ *testing.T, b *broker) {
+		b.source.produce(0, 2)
+		b.mirrorTopic()
+		b.wantEnd(2)
+		b.source.change(func(s *sourceState) {
+			s.logs[0].skipsEmpty = true
+			s.appendBatch(0, record.Empty(2, 4, s.epoch))
+			s.produce(0, 1)
+		})
+		pass(time.Second)
+		b.wantEnd(6)
+	})
+}
+
 func TestAGapInOnlyOneResponseIsNotCopied(t *testing.T) {
 	onBroker(t, func(_ *testing.T, b *broker) {
 		b.source.produceLarge(0, 6, 40_000)

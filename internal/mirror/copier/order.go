@@ -39,7 +39,7 @@ func (b *peer) checkOrder(p *partition, batches []record.Batch) error {
 }
 
 // confirmGap fetches a batch of a known size beside a gap, with the header of the next one. It returns ErrCorrupt if they
-// overlap, or if one lies in the gap. A response ends with its segment, so the header can be missing.
+// overlap, or if one has records in the gap. A response ends with its segment, so the header can be missing.
 func (b *peer) confirmGap(p *partition, gap offsets, offset int64, size int) error {
 	records, err := b.fetchAt(p, offset, size+record.HeaderSize)
 	if err != nil {
@@ -47,7 +47,9 @@ func (b *peer) confirmGap(p *partition, gap offsets, offset int64, size int) err
 	}
 	for next := int64(0); len(records) >= record.HeaderSize; {
 		header := record.Batch(records)
-		if base := header.BaseOffset(); base < next || gap.from <= base && base < gap.to {
+		base := header.BaseOffset()
+		hidden := gap.from <= base && base < gap.to && header.Count() != 0 // Chronik omits empty batches at the start of a response
+		if base < next || hidden {
 			return fmt.Errorf("%w: a batch with a wrong offset hides offsets %d to %d", mirror.ErrCorrupt, gap.from, gap.to-1)
 		}
 		next, records = header.LastOffset()+1, records[min(max(header.Length(), record.HeaderSize), len(records)):]

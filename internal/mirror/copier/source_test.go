@@ -63,6 +63,7 @@ type sourceLog struct {
 	start, end int64
 	batches    []record.Batch
 	cuts       bool // a response ends with a partial batch, as in Kafka
+	skipsEmpty bool // a response does not start with an empty batch, as in Chronik
 }
 
 func newFakeSource(t *testing.T) *fakeSource {
@@ -350,7 +351,7 @@ func (s *sourceState) fetch(req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, r
 func (l sourceLog) read(offset int64, maxBytes int, minOne bool) (records []byte) {
 	for _, b := range l.batches {
 		switch {
-		case b.LastOffset() < offset && len(records) == 0:
+		case len(records) == 0 && (b.LastOffset() < offset || l.skipsEmpty && b.Count() == 0):
 		case len(records)+len(b) <= maxBytes, minOne && len(records) == 0:
 			records = append(records, b...)
 		case l.cuts && len(records) > 0:
