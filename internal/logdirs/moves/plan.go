@@ -14,6 +14,8 @@ const (
 	uneven = 0.10
 	// minGain is the least difference for which a crowded disk is relieved.
 	minGain = 0.02
+	// emptyGap is that difference for empty logs. It lets them reach any disk below the ceiling before writes are rejected.
+	emptyGap = 0.04
 	// ceiling is the share of a disk that no move exceeds.
 	ceiling = 0.90
 	// nearReserve is the share of a disk that mirrored logs have left when the disk is relieved for them.
@@ -185,6 +187,28 @@ func relieve(disks []disk, order, targets []int) (choice, bool) {
 			return c, true
 		}
 	}
+	return moveEmpty(disks, order, targets)
+}
+
+// moveEmpty returns a move of an empty log from a disk that may soon reject its records. The move evens out nothing, so without
+// a wide gap, all empty logs would move back and forth between two disks whose use fluctuates.
+func moveEmpty(disks []disk, order, targets []int) (choice, bool) {
+	for _, from := range slices.Backward(order) {
+		d := &disks[from]
+		if d.use(0) <= crowded {
+			break
+		}
+		for log, size := range d.logs {
+			if size > 0 {
+				continue
+			}
+			for _, to := range targets {
+				if use := disks[to].useWith(0); use <= ceiling && d.use(0)-use > emptyGap && disks[to].suits(d, log) {
+					return choice{from, log, to}, true
+				}
+			}
+		}
+	}
 	return choice{}, false
 }
 
@@ -225,10 +249,10 @@ func freeInodes(disks []disk, from int, targets []int) (best choice, found bool)
 
 // feed returns a move that frees space on a starved disk, and leaves the destination neither crowded nor starved. It takes the
 // log that is closest to a quarter of the bytes, because a larger one takes longer, and may exceed an unknown quota.
-// Empty logs come last, and also leave a crowded disk. They free nothing, but could not accept records there.
+// Empty logs come last. They free nothing, but could not accept records there.
 func feed(disks []disk, from int, targets []int) (best choice, found bool) {
 	d := &disks[from]
-	if !d.starved() && !d.crowded() {
+	if !d.starved() {
 		return best, false
 	}
 	var bytes int64
@@ -241,7 +265,7 @@ func feed(disks []disk, from int, targets []int) (best choice, found bool) {
 			to := &disks[i]
 			return i != from && !to.hasQuota && to.useWith(size) <= crowded && to.suits(d, log) && to.sparesMirrors(d, log)
 		})
-		if (size == 0 || d.starved()) && at >= 0 && (!found || distance(log) < distance(best.log)) {
+		if at >= 0 && (!found || distance(log) < distance(best.log)) {
 			best, found = choice{from, log, targets[at]}, true
 		}
 	}
