@@ -62,30 +62,39 @@ func (m *Mover) choose(balance bool) (*replica.Partition, *storage.Directory) {
 		}
 		m.describeLogs(&disks[i], partitions[i])
 	}
-	defer m.stuck.Store(&stuck) // after the last append
+	for i, dir := range dirs {
+		if obstacle := drainObstacle(disks, i); obstacle != "" {
+			stuck = append(stuck, fmt.Sprintf("node %d cannot drain %s, because %s", m.o.NodeID, dir.Path(), obstacle))
+		}
+	}
+	m.stuck.Store(&stuck)
 	if c, ok := plan(disks, balance); ok {
 		return partitions[c.from][c.log], dirs[c.to]
-	}
-	if slices.ContainsFunc(dirs, m.badTargets.active) { // a drain may only be waiting for its retry
-		return nil, nil
-	}
-	for i, d := range disks {
-		if d.drained && len(d.logs) > 0 {
-			stuck = append(stuck, fmt.Sprintf("node %d cannot drain %s, because %s", m.o.NodeID, dirs[i].Path(), drainObstacle(disks, i)))
-		}
 	}
 	return nil, nil
 }
 
-// drainObstacle explains why no log of a drained disk can move.
+// drainObstacle explains why no log of a drained disk can move. It returns "" if a log only awaits its turn or a retry.
 func drainObstacle(disks []disk, from int) string {
+	if !disks[from].drained || len(disks[from].logs) == 0 {
+		return ""
+	}
 	later := withRetries(disks, true)
+	var targets []int
+	for to := range later {
+		if later[to].accepts {
+			targets = append(targets, to)
+		}
+	}
+	if _, fits := drain(later, from, targets); fits {
+		return ""
+	}
 	for to := range later {
 		later[to].held = 0
-		if _, fits := drain(later, from, []int{to}); fits && later[to].accepts {
-			return "uploads to the object store still keep the space of deleted files in its other directories; " +
-				"wait for them, or raise remote.log.manager.copy.max.bytes.per.second if it is set"
-		}
+	}
+	if _, fits := drain(later, from, targets); fits {
+		return "uploads to the object store still keep the space of deleted files in its other directories; " +
+			"wait for them, or raise remote.log.manager.copy.max.bytes.per.second if it is set"
 	}
 	return "its other directories are cordoned, offline or too full; " +
 		"add space, lower the local retention of tiered topics, or move partitions to other nodes"
@@ -124,7 +133,7 @@ func (m *Mover) measure(dir *storage.Directory) disk {
 		id: dir.ID(), inodes: inodesOf(dir),
 		total: int64(min(total, math.MaxInt64)), free: int64(min(free, math.MaxInt64)), count: len(dir.Logs()),
 		drained: m.o.Drained(dir.Path()), slow: dir.Slow(), failed: m.badTargets.recent(dir),
-		accepts: !dir.MetadataOnly() && !dir.Cordoned() && !dir.LacksSpace() && !m.badTargets.active(dir),
+		accepts: !dir.MetadataOnly() && !dir.Cordoned() && !dir.LacksSpace(), paused: m.badTargets.active(dir),
 		mirrors: mirrors{reserve: dir.CopyReserve()},
 	}
 	for _, log := range dir.Logs() {

@@ -34,6 +34,7 @@ type disk struct {
 	accepts     bool // logs may move here
 	slow        bool // its flushes would lengthen the pause of a move, and all later writes
 	failed      bool // it has recently caused a move to fail
+	paused      bool // it has just done so, and gets no logs for now
 
 	canceled map[int]cancellation // the logs whose moves have recently failed
 	pinned   map[int]bool         // the logs whose placement an operator has chosen
@@ -122,7 +123,7 @@ func plan(disks []disk, balance bool) (choice, bool) {
 	var preferred, avoided []int
 	for _, i := range order {
 		switch d := &disks[i]; {
-		case !d.accepts:
+		case !d.accepts, d.paused:
 		case d.slow, d.hasQuota, d.failed:
 			avoided = append(avoided, i)
 		default:

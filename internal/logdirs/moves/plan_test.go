@@ -40,6 +40,8 @@ func TestPlan(t *testing.T) {
 	drained.drained, drained.accepts, cordoned.accepts = true, false, false
 	slow := used()
 	slow.slow = true
+	paused := used()
+	paused.paused = true
 	held := used()
 	held.held = 80
 	atQuota, hasQuota, small, tiered := used(1, 5, 14), used(), mirrored(used()), mirrored(used(20, 50))
@@ -84,6 +86,7 @@ func TestPlan(t *testing.T) {
 		"a drain avoids held space":     {[]disk{drained, held, used(30)}, false, &choice{0, 1, 2}},
 		"relief avoids held space":      {[]disk{used(46, 40), held, used(30)}, false, &choice{0, 1, 2}},
 		"no balancing into held space":  {[]disk{used(5, 20, 35), held}, true, nil},
+		"a drain awaits its retry":      {[]disk{drained, paused}, false, nil},
 		"drain without room":            {[]disk{drained, used(89)}, false, nil},
 		"unknown sizes":                 {[]disk{{logs: []int64{1}, accepts: true}, {accepts: true}}, true, nil},
 	} {

@@ -284,6 +284,25 @@ func TestEachStuckDrainIsReported(t *testing.T) {
 	})
 }
 
+func TestAStuckDrainIsReportedWhileAnotherOneRetries(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Drives: 3, ClientOptions: uncompressed()}, 2)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0))
+		c.Must(c.move(n, disk2, 1))
+		c.awaitMoved(n, disk1, 0)
+		c.awaitMoved(n, disk2, 1)
+		c.Must(c.writeNext(c.Kafka, 0, 500_000))
+		n.Drive(disk3).Faults().SetUsage(1000<<20, 100<<20+250_000)
+		n.Drive(disk3).Faults().Inject(vfstest.Rule{Ops: vfstest.OpMkdir, Path: "*-move", Err: syscall.EMLINK})
+		c.setConfig(n, "drained.log.dirs", disk0+","+disk1+","+disk2)
+		c.Await("only the larger log lacks room", func() bool {
+			got := c.problems(n, problem.Reassignments)
+			return strings.Contains(got, "cannot drain "+disk1) && strings.Contains(got, "from "+disk2) && !strings.Contains(got, "cannot drain "+disk2)
+		})
+	})
+}
+
 func TestADrainAvoidsAFailingDestination(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		c := start(t, testcluster.Options{Drives: 3}, 1)
