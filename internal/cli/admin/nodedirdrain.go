@@ -369,11 +369,23 @@ func (c *connection) pollDirDrain(ctx context.Context, d nodeDir, wasOffline *bo
 	// The problems only explain a wait, so an error is ignored.
 	resp, _ := client.Call(ctx, c.Kafka.Broker(int(d.Node)), &adminv1.Request{Operation: &adminv1.Request_ListProblems{ListProblems: &adminv1.ListProblemsRequest{}}})
 	for _, p := range resp.GetListProblems().GetProblems() {
-		if message := string(p.GetMessage()); strings.Contains(message, d.Path) {
+		if message := string(p.GetMessage()); namesPath(message, d.Path) {
 			work.Waiting = append(work.Waiting, message)
 		}
 	}
 	return work, nil
+}
+
+// namesPath reports whether a message names a directory or one of its files, and not only a path such as /data10 for /data1.
+func namesPath(message, path string) bool {
+	const separators = " ,:;()'\""
+	parts := strings.Split(" "+message+" ", path)
+	for i, after := range parts[1:] {
+		if before := parts[i]; strings.TrimRight(before, separators) != before && strings.IndexAny(after, separators+`/\`) == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // neededLogs returns the work that remains in a directory without replicas.

@@ -142,3 +142,18 @@ func TestDirectoriesOnOneFileSystemShareTheirRoom(t *testing.T) {
 		t.Errorf("got %v from %v, want only /a and /b merged", got, dirs)
 	}
 }
+
+func TestNamesPath(t *testing.T) {
+	for message, want := range map[string]bool{
+		"cannot drain /data1, because":  true,
+		"from /data10 to /data1":        true,
+		"/data1/t-0/0.log is missing":   true,
+		"cannot drain /data10, because": false,
+		"from /mnt/data1 to /data1-new": false,
+		"":                              false,
+	} {
+		if got := namesPath(message, "/data1"); got != want {
+			t.Errorf("%q: got %t, want %t", message, got, want)
+		}
+	}
+}
