@@ -43,6 +43,37 @@ func sourceError(err error) error {
 	return fmt.Errorf("%w: %w", ErrMoveSource, err)
 }
 
+// partError is a failure to open or read a part of one of a log's files.
+type partError struct {
+	error
+	name     string
+	at, size int64
+}
+
+func (e partError) Unwrap() error { return e.error }
+
+// RecheckSource repeats the accesses with which a move of the log has failed with ErrMoveSource, without copying anything.
+// It returns nil if they no longer prevent a move, for example after a repair, or because retention has removed the file.
+func (l *Log) RecheckSource(cause error) error {
+	if err := l.CheckRecoverable(); err != nil {
+		return err
+	}
+	files, err := l.dir.fs.ReadDir(l.dirPath())
+	part, known := errors.AsType[partError](cause)
+	if err != nil || !known || !slices.ContainsFunc(files, func(f vfs.FileInfo) bool { return f.Name == part.name }) {
+		return err
+	}
+	f, err := l.dir.fs.Open(l.file(part.name))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if n, err := f.ReadAt(make([]byte, part.size), part.at); int64(n) < part.size {
+		return err
+	}
+	return nil
+}
+
 // copiedSegment is how much of a segment's file a move has copied. Those bytes stay the same until the log is
 // truncated, or the segment is repaired or replaced.
 type copiedSegment struct {
@@ -241,7 +272,7 @@ func (p *movePass) equal(f vfs.FileInfo) bool {
 func (p *movePass) copyRange(f vfs.FileInfo, from, to int64, stamp bool) (end int64, err error) {
 	in, err := p.from.dir.fs.Open(p.from.file(f.Name))
 	if err != nil {
-		return 0, sourceError(err)
+		return 0, sourceError(partError{error: err, name: f.Name})
 	}
 	defer in.Close()
 	name, open := p.stagedPath(f.Name), p.to.fs.OpenReadWrite
@@ -255,14 +286,14 @@ func (p *movePass) copyRange(f vfs.FileInfo, from, to int64, stamp bool) (end in
 	if err != nil {
 		return 0, err
 	}
-	end, err = p.transfer(in, out, from, to, filepath.Ext(f.Name) == logSuffix)
+	end, err = p.transfer(f.Name, in, out, from, to)
 	if err = errors.Join(err, out.Close()); err == nil && stamp && end == to {
 		_ = p.to.fs.SetModTime(name, f.ModTime) // some file systems reject it; the file is then copied again
 	}
 	return end, err
 }
 
-func (p *movePass) transfer(in, out vfs.File, from, to int64, isSegment bool) (end int64, err error) {
+func (p *movePass) transfer(name string, in, out vfs.File, from, to int64) (end int64, err error) {
 	if err := out.Truncate(from); err != nil {
 		return 0, err
 	}
@@ -270,7 +301,7 @@ func (p *movePass) transfer(in, out vfs.File, from, to int64, isSegment bool) (e
 	for at < to && p.paused == nil {
 		part := p.buffer[:min(moveChunk, to-at)]
 		if n, err := in.ReadAt(part, at); n < len(part) {
-			return 0, sourceError(err)
+			return 0, sourceError(partError{err, name, at, int64(len(part))})
 		}
 		if err := p.from.Err(); err != nil && !p.final { // for example, its topic was deleted
 			return 0, err
@@ -282,7 +313,7 @@ func (p *movePass) transfer(in, out vfs.File, from, to int64, isSegment bool) (e
 			return 0, err
 		}
 		at, sum = at+int64(len(part)), crc32.Update(sum, crc32.IEEETable, part)
-		if isSegment {
+		if filepath.Ext(name) == logSuffix {
 			p.size.Add(int64(len(part)))
 		}
 		if at-synced >= moveSyncBytes {

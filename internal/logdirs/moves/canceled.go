@@ -1,6 +1,7 @@
 package moves
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -8,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -26,6 +28,7 @@ type cancellation struct {
 	from    string // the path of the source, if message names it
 	at      time.Time
 	message string
+	cause   error
 	// unreadable is set if the log has caused the failure. Otherwise it may be able to move to a directory that is not in targets.
 	unreadable bool
 	targets    [][16]byte
@@ -35,9 +38,40 @@ type cancellation struct {
 func (m *Mover) recordFailure(log *storage.Log, to *storage.Directory, err error) {
 	from := log.Directory().Path()
 	m.canceled.add(to, cancellation{
-		id: log.ID().MoveID(), from: from, unreadable: errors.Is(err, storage.ErrMoveSource),
+		id: log.ID().MoveID(), from: from, cause: err, unreadable: errors.Is(err, storage.ErrMoveSource),
 		message: fmt.Sprintf("node %d canceled the move of %s from %s to %s: %v", m.o.NodeID, log, from, to.Path(), err),
 	})
+}
+
+// recheck finds the logs that have become readable, until ctx ends. Their retries would otherwise wait for all other moves,
+// even on a full disk.
+func (m *Mover) recheck(ctx context.Context) {
+	for clock.Sleep(ctx, failurePause) == nil {
+		for _, e := range m.canceled.unreadable() {
+			p, err := m.o.Replicas.ByID(e.id.TopicID, e.id.Partition)
+			if err != nil || ctx.Err() != nil {
+				continue
+			}
+			if log := p.MovableLog(); log != nil && log.RecheckSource(e.cause) == nil {
+				m.canceled.setReadable(e)
+			}
+		}
+	}
+}
+
+func (c *cancellations) unreadable() []cancellation {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(c.list), func(e cancellation) bool { return !e.unreadable })
+}
+
+// setReadable does nothing if a later failure has replaced the entry.
+func (c *cancellations) setReadable(e cancellation) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if at := slices.IndexFunc(c.list, func(other cancellation) bool { return other.id == e.id && other.at.Equal(e.at) }); at >= 0 {
+		c.list[at].unreadable = false
+	}
 }
 
 // add replaces the entry of a log, and sets its time and targets.

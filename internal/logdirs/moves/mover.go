@@ -264,6 +264,7 @@ func (m *Mover) Run(ctx context.Context) error {
 		var background sync.WaitGroup
 		defer background.Wait()
 		background.Go(func() { m.prune(ctx) })
+		background.Go(func() { m.recheck(ctx) })
 		background.Go(func() { m.submitPins(ctx) })
 	}
 	for {

@@ -223,3 +223,33 @@ func TestRetriesOfUnreadableLogsDelayNoOtherMove(t *testing.T) {
 		}
 	})
 }
+
+func TestALogThatIsReadableAgainLeavesAFullDiskFirst(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Drives: 3, Properties: map[string]string{moveRate: "10000"}, ClientOptions: uncompressed()}, 2)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0))
+		c.Must(c.move(n, disk2, 1))
+		c.awaitMoved(n, disk1, 0)
+		c.awaitMoved(n, disk2, 1)
+		c.write(1, 1)
+		for range 6 {
+			c.Must(c.writeNext(c.Kafka, 1, 500_000))
+		}
+		faults := n.Drive(disk1).Faults()
+		faults.Inject(vfstest.Rule{Ops: vfstest.OpRead, Path: "orders-*/*.log", Err: syscall.EIO})
+		c.Must(c.move(n, disk3, 0))
+		c.Await("the move is canceled", func() bool { return strings.Contains(c.problems(n, problem.Reassignments), "canceled") })
+		faults.Heal()
+		c.Must(c.move(n, disk0, 1))
+		c.Await("the other move copies", func() bool { return c.describe(n)[disk0].Topics[orders][1].Size > 500_000 })
+		n.Drive(disk3).Faults().SetUsage(100<<20, 90<<20)
+		faults.SetUsage(100<<20, 12<<20)
+		c.Await("relief starts", func() bool { return len(c.in(n, disk3, true))+len(c.in(n, disk3, false)) > 0 })
+		c.awaitMoved(n, disk3, 0)
+		if len(c.in(n, disk0, true)) == 0 {
+			t.Error("the requested move has ended first")
+		}
+		c.verify()
+	})
+}
