@@ -48,7 +48,7 @@ func parse(text string, dependencies []input.Dependency, lax bool) (*Schema, err
 	}
 	// A type that is used before its definition moves there, which can nest the text more deeply.
 	printed := format(root, style{})
-	if err := input.CheckLimits(printed); err != nil {
+	if err := input.CheckLimits(string(printed)); err != nil {
 		return nil, err
 	}
 	return &Schema{root: root, text: string(printed), irregular: p.irregular}, nil

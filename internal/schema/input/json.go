@@ -105,7 +105,7 @@ func (v *Value) find(name string) int {
 
 // set adds a member. As in Confluent's parser, a repeated name keeps its first position and its last value.
 func (v *Value) set(name string, value *Value) {
-	const indexFrom = 16
+	const indexFrom = 32
 	if i := v.find(name); i >= 0 {
 		v.members[i].Value = value
 		return
@@ -121,10 +121,17 @@ func (v *Value) set(name string, value *Value) {
 
 // ParseJSON parses a text that holds exactly one value. Its errors do not quote the text.
 func ParseJSON(data []byte) (*Value, error) {
-	if err := checkJSON(data); err != nil {
+	if !utf8.Valid(data) {
+		return nil, errors.New("the JSON is not valid UTF-8")
+	}
+	text := string(data)
+	if err := CheckLimits(text); err != nil {
 		return nil, err
 	}
-	r := reader{text: string(data)}
+	if !json.Valid(data) {
+		return nil, fmt.Errorf("invalid JSON at %s", LocateSyntaxError(data))
+	}
+	r := reader{text: text}
 	return r.value(), nil
 }
 
@@ -184,16 +191,6 @@ func (r *reader) value() *Value {
 	return v
 }
 
-func checkJSON(data []byte) error {
-	if !utf8.Valid(data) {
-		return errors.New("the JSON is not valid UTF-8")
-	}
-	if err := CheckLimits(data); err != nil || json.Valid(data) {
-		return err
-	}
-	return fmt.Errorf("invalid JSON at %s", LocateSyntaxError(data))
-}
-
 // LocateSyntaxError describes the place of the first error in an invalid JSON text. Columns count characters.
 func LocateSyntaxError(data []byte) string {
 	// The offset of an error in the last byte would otherwise equal that of a truncated text.
@@ -210,11 +207,11 @@ func LocateSyntaxError(data []byte) string {
 
 // CheckLimits bounds the nesting of a JSON text, the size of its tree, and its numbers: exact arithmetic with 1e999999999 would
 // not finish.
-func CheckLimits(data []byte) error {
+func CheckLimits(text string) error {
 	const maxLength, maxExponent, maxValues = 400, 400, 500_000
 	depth, values, length, exponent := 0, 0, 0, -1
-	for i := 0; i < len(data); i++ {
-		switch b := data[i]; b {
+	for i := 0; i < len(text); i++ {
+		switch b := text[i]; b {
 		case '0', '1', '2', '3', '4', '5', '6', '7', '8', '9':
 			length++
 			if exponent >= 0 {
@@ -230,7 +227,7 @@ func CheckLimits(data []byte) error {
 		case '.', '+', '-':
 			continue
 		case '"':
-			i = closingQuote(data, i)
+			i = closingQuote(text, i)
 		case ',':
 			values++
 		case '[', '{':
@@ -250,14 +247,15 @@ func CheckLimits(data []byte) error {
 	return nil
 }
 
-func closingQuote[T string | []byte](data T, opening int) int {
-	i := opening + 1
-	for ; i < len(data) && data[i] != '"'; i++ {
-		if data[i] == '\\' {
-			i++
+// closingQuote returns the end of a string, or the length of the text if there is none.
+func closingQuote(text string, opening int) int {
+	for at := opening; ; {
+		part, _, found := strings.Cut(text[at+1:], `"`)
+		at += 1 + len(part)
+		if backslashes := len(part) - len(strings.TrimRight(part, `\`)); !found || backslashes%2 == 0 {
+			return at
 		}
 	}
-	return i
 }
 
 // BlankComments replaces the comments of Java in a JSON text with spaces. It keeps the line breaks, for error messages.
@@ -267,7 +265,7 @@ func BlankComments(text string) []byte {
 		length := 0
 		switch rest := text[i:]; {
 		case rest[0] == '"':
-			i = closingQuote(data, i)
+			i = closingQuote(text, i)
 		case strings.HasPrefix(rest, "//"):
 			if length = strings.IndexAny(rest, "\r\n"); length < 0 {
 				length = len(rest)

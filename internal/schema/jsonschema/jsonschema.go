@@ -173,6 +173,9 @@ func decimal(literal string) (negative bool, digits string, exponent int) {
 }
 
 func isInteger(literal string) bool {
+	if !strings.ContainsFunc(literal, func(r rune) bool { return r == '.' || r == 'e' || r == 'E' }) {
+		return true
+	}
 	_, _, exponent := decimal(literal)
 	return exponent >= 0
 }
