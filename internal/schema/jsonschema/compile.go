@@ -17,12 +17,13 @@ var typeNames = []string{"null", "boolean", "integer", "number", "string", "arra
 
 // compiler builds the nodes of a schema and its dependencies. After an error, its results are incomplete.
 type compiler struct {
-	nodes    map[*input.Value]*node
-	byURL    map[string]*resource
-	byName   map[string]*resource // the dependencies
-	patterns map[string]*pattern
-	links    []link
-	err      error
+	nodes        map[*input.Value]*node
+	byURL        map[string]*resource
+	byName       map[string]*resource // the dependencies, without "./"
+	dependencies map[string]*document // by their exact names
+	patterns     map[string]*pattern
+	links        []link
+	err          error
 
 	reference string // the name of the dependency that is being compiled
 	current   *node  // whose keywords are being compiled

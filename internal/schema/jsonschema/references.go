@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,13 +15,22 @@ import (
 
 const maxURL = 2048
 
-// resource is a document, or a subschema with an $id.
+// document is the schema, or one of its dependencies.
+type document struct {
+	name    string
+	address string // the URL of its name
+	root    *resource
+	ids     map[string]*input.Value // see withID
+}
+
+// resource is the root of a document, or a subschema with an $id.
 type resource struct {
-	url     *url.URL
-	source  *input.Value
-	draft   draft
-	anchors map[string]*node
-	dynamic map[string]*node // $recursiveAnchor is the anchor ""
+	document *document
+	url      *url.URL
+	source   *input.Value
+	draft    draft
+	anchors  map[string]*node
+	dynamic  map[string]*node // $recursiveAnchor is the anchor ""
 }
 
 // link is a reference whose target may not be compiled yet.
@@ -34,7 +44,7 @@ type link struct {
 func Parse(text string, dependencies []input.Dependency) (*Schema, error) {
 	c := compiler{
 		nodes: map[*input.Value]*node{}, byURL: map[string]*resource{}, byName: map[string]*resource{}, patterns: map[string]*pattern{},
-		uses: map[*node][]*node{}, faults: map[*node]error{},
+		uses: map[*node][]*node{}, faults: map[*node]error{}, dependencies: map[string]*document{},
 	}
 	root := c.document(text, &resource{url: &url.URL{Scheme: "registry", Path: "/"}, draft: draft7}, "")
 	if c.err != nil {
@@ -47,6 +57,7 @@ func Parse(text string, dependencies []input.Dependency) (*Schema, error) {
 			return nil, c.err
 		}
 		c.byName[strings.TrimPrefix(d.Name, "./")] = dependency.resource
+		c.dependencies[d.Name] = dependency.resource.document
 	}
 	c.reference = ""
 	for i := 0; i < len(c.links) && c.err == nil; i++ { // a target can add links
@@ -71,11 +82,13 @@ func (c *compiler) document(text string, parent *resource, name string) *node {
 	if relative, err := url.Parse(name); err == nil { // otherwise, only its name leads to it
 		location = location.ResolveReference(relative)
 	}
-	return c.schema(source, c.addResource(location, source, draftOf(source, parent.draft)), "a document")
+	d := &document{name: name, address: location.String()}
+	d.root = c.addResource(d, location, source, draftOf(source, parent.draft))
+	return c.schema(source, d.root, "a document")
 }
 
-func (c *compiler) addResource(location *url.URL, source *input.Value, d draft) *resource {
-	r := &resource{source: source, draft: d, anchors: map[string]*node{}, dynamic: map[string]*node{}}
+func (c *compiler) addResource(in *document, location *url.URL, source *input.Value, d draft) *resource {
+	r := &resource{document: in, source: source, draft: d, anchors: map[string]*node{}, dynamic: map[string]*node{}}
 	c.locate(r, location)
 	return r
 }
@@ -90,13 +103,17 @@ func (c *compiler) locate(r *resource, location *url.URL) {
 	}
 }
 
+func (d draft) idOf(v *input.Value) string {
+	if d == draft4 {
+		return v.Get("id").Text()
+	}
+	return v.Get("$id").Text()
+}
+
 // identify applies the $id and the anchors of a schema.
 func (c *compiler) identify(n *node) {
-	v, keyword := n.source, "$id"
-	if n.resource.draft == draft4 {
-		keyword = "id"
-	}
-	location, anchor, _ := strings.Cut(v.Get(keyword).Text(), "#")
+	v := n.source
+	location, anchor, _ := strings.Cut(n.resource.draft.idOf(v), "#")
 	if n.ignoresSiblings() && v != n.resource.source {
 		return
 	}
@@ -104,7 +121,7 @@ func (c *compiler) identify(n *node) {
 		if location := n.resource.url.ResolveReference(relative); v == n.resource.source {
 			c.locate(n.resource, location)
 		} else {
-			n.resource = c.addResource(location, v, draftOf(v, n.resource.draft))
+			n.resource = c.addResource(n.resource.document, location, v, draftOf(v, n.resource.draft))
 		}
 	}
 	r := n.resource
@@ -129,40 +146,55 @@ func (n *node) ignoresSiblings() bool {
 
 func (c *compiler) resolve(l link) {
 	location, fragment, _ := strings.Cut(l.to, "#")
-	r := l.from.resource
-	if location != "" {
-		base := r.url
-		r = c.byName[strings.TrimPrefix(location, "./")]
-		if relative, err := url.Parse(location); err == nil {
-			r = cmp.Or(c.byURL[base.ResolveReference(relative).String()], r)
-		}
+	if decoded, err := url.PathUnescape(fragment); err == nil {
+		fragment = decoded
 	}
+	r, named := c.resourcesAt(l.from.resource, location)
 	if r == nil && isMetaschema(location) {
 		// Confluent bundles or downloads the metaschemas. Here, they accept any value.
 		c.irregular = true
 		return
 	}
-	if r == nil {
+	v, within := c.follow(r, fragment)
+	c.irregular = c.irregular || v == nil
+	if exact, in := c.follow(named, fragment); exact != nil {
+		r, v, within = named, exact, in
+	}
+	if v == nil {
+		v, within = c.followLeniently(l, cmp.Or(named, r), fragment)
+	}
+	switch target := c.schema(v, within, "the target of a $ref"); {
+	case target == nil && r == nil:
 		c.fail(fmt.Errorf("$ref %.200q is not among the schema's references; register its target, and add a reference with that name", l.to))
-		return
-	}
-	if decoded, err := url.PathUnescape(fragment); err == nil {
-		fragment = decoded
-	}
-	target := r.anchors[fragment]
-	if v, within := c.follow(r, fragment); v != nil {
-		target = c.schema(v, within, "the target of a $ref")
-	}
-	if target == nil {
+	case target == nil:
 		c.fail(fmt.Errorf("$ref %.200q points to nothing", l.to))
-		return
-	}
-	c.use(target)
-	if l.dynamic {
-		l.from.dynamicRef, l.from.dynamicAnchor, l.from.rebinds = target, fragment, r.dynamic[fragment] == target
-	} else {
+	case l.dynamic:
+		l.from.dynamicRef, l.from.dynamicAnchor, l.from.rebinds = target, fragment, r != nil && r.dynamic[fragment] == target
+	default:
 		l.from.ref = target
 	}
+}
+
+// resourcesAt returns the first resource at a location, and the dependency there that the location names. Either may be nil.
+// They differ if dependencies share a URL, as "../a" and "a" do, or as two files with a copied $id do.
+func (c *compiler) resourcesAt(from *resource, location string) (first, named *resource) {
+	if location == "" {
+		return from, nil
+	}
+	short := strings.TrimPrefix(location, "./")
+	relative, err := url.Parse(location)
+	if err != nil {
+		return c.byName[short], nil
+	}
+	address := from.url.ResolveReference(relative).String()
+	first = cmp.Or(c.byURL[address], c.byName[short])
+	directory, _ := path.Split(from.document.name)
+	for _, name := range []string{directory + location, directory + short, location, short} {
+		if d := c.dependencies[name]; d != nil && d.address == address && first.document != from.document {
+			return first, d.root
+		}
+	}
+	return first, nil
 }
 
 func isMetaschema(location string) bool {
@@ -170,8 +202,19 @@ func isMetaschema(location string) bool {
 	return err == nil && u.Host == "json-schema.org" && strings.HasPrefix(u.Path, "/draft")
 }
 
-// follow returns the value at a JSON pointer, or nil, and the resource that contains it.
-func (c *compiler) follow(r *resource, pointer string) (*input.Value, *resource) {
+// follow returns the value at a JSON pointer or an anchor, or nil, and the resource that contains it. r may be nil.
+func (c *compiler) follow(r *resource, fragment string) (*input.Value, *resource) {
+	if r == nil {
+		return nil, nil
+	}
+	v, within := c.followPointer(r, fragment)
+	if n := r.anchors[fragment]; v == nil && n != nil {
+		return n.source, n.resource
+	}
+	return v, within
+}
+
+func (c *compiler) followPointer(r *resource, pointer string) (*input.Value, *resource) {
 	v, tokens := r.source, strings.Split(pointer, "/")
 	if tokens[0] != "" {
 		return nil, nil
