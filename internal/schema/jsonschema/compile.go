@@ -185,7 +185,7 @@ func (k keywords) pattern(text string) *pattern {
 	if c.patterns[text] == nil && c.err == nil {
 		p, err := compilePattern(text)
 		c.fail(err)
-		c.patterns[text], c.irregular = p, c.irregular || p != nil && p.hasJavaProperty
+		c.patterns[text], c.irregular = p, c.irregular || p != nil && p.irregular
 	}
 	if len(c.patterns) > maxPatterns {
 		c.fail(input.Exceeded("the schema has more than %d patterns", maxPatterns))

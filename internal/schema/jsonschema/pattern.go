@@ -2,10 +2,13 @@ package jsonschema
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf16"
 
 	"github.com/dlclark/regexp2/v2"
 
@@ -22,9 +25,9 @@ var errPatternTimeout = input.Exceeded("matching the schema's patterns takes mor
 
 // pattern is a regular expression. Lookaheads need a backtracking engine, whose time only a timeout can bound.
 type pattern struct {
-	text            string
-	regexp          *regexp2.Regexp
-	hasJavaProperty bool
+	text      string
+	regexp    *regexp2.Regexp
+	irregular bool // see Schema.Irregular
 }
 
 func compilePattern(text string) (*pattern, error) {
@@ -33,20 +36,51 @@ func compilePattern(text string) (*pattern, error) {
 	}
 	translated := translateClasses(text, posixClass)
 	re, err := compileRegexp(translated)
-	hasJavaProperty := err != nil
-	if hasJavaProperty {
-		re, err = compileJavaProperties(translated)
+	irregular := err != nil
+	if java := translateSyntax(translated); irregular || java != translated {
+		if javaRegexp, javaErr := compileJavaProperties(java); irregular || javaErr == nil { // otherwise, it is not meant for Java
+			re, err = javaRegexp, javaErr
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("invalid pattern: %w", err)
 	}
 	re.MatchTimeout = patternTimeout
-	return &pattern{text, re, hasJavaProperty}, nil
+	return &pattern{text, re, irregular}, nil
 }
 
 func compileRegexp(text string) (*regexp2.Regexp, error) {
 	// In RE2 mode, as in ECMAScript, \d and \w are ASCII, and $ does not match before a final line feed.
 	return regexp2.Compile(text, regexp2.RE2, regexp2.OptionMaxBacktrackingStackSize(1<<22))
+}
+
+// syntaxToken matches a surrogate pair, a quotation, an escape, a POSIX class, an intersection of sets, or a bracket.
+var syntaxToken = regexp.MustCompile(`(?s)\\u(?i:d[89ab][\da-f]{2})\\u(?i:d[c-f][\da-f]{2})|\\Q.*?(?:\\E|$)|\\.|\[:\^?\w+:]|&&\[\^?|[\[\]]`)
+
+// translateSyntax rewrites the syntax of Java that the engine would read as separate characters.
+func translateSyntax(text string) string {
+	const horizontalSpace = `\t\p{Zs}`
+	inSet := false
+	return syntaxToken.ReplaceAllStringFunc(text, func(token string) string {
+		switch {
+		case strings.HasPrefix(token, `\u`) && token != `\u`:
+			pair, _ := strconv.ParseUint(strings.ReplaceAll(token, `\u`, ""), 16, 32) // it has eight digits
+			return string(utf16.DecodeRune(rune(pair>>16), rune(pair&0xffff)))
+		case token == `\R` && !inSet:
+			return `(?:\r\n|[\n-\r\x85\u2028\u2029])`
+		case token == `\h` && inSet:
+			return horizontalSpace
+		case token == `\h`:
+			return "[" + horizontalSpace + "]"
+		case token == "&&[^" && inSet:
+			return "-[" // a subtraction
+		case token == "&&[" && inSet:
+			return "-[^"
+		case token == "[" || token == "]" || token[0] == '&':
+			inSet = token != "]"
+		}
+		return token
+	})
 }
 
 var javaClasses = []string{"Alnum", "Alpha", "ASCII", "Blank", "Cntrl", "Digit", "Graph", "Lower", "Print", "Punct", "Space", "Upper", "XDigit"}
