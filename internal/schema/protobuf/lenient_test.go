@@ -169,3 +169,15 @@ func TestConfluentsGrammarIsTranslated(t *testing.T) {
 		t.Errorf("the error has lost its place: %v", err)
 	}
 }
+
+func TestAnImportFromTheCurrentDirectoryGetsTheNameOfItsReference(t *testing.T) {
+	for _, name := range []string{"d.proto", "./d.proto"} {
+		s, err := Parse(proto3+`import "./d.proto"; message M { D d = 1; }`, []input.Dependency{{Name: name, Text: proto3 + "message D {}"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(s.Text(), `import "`+name+`";`) || s.Irregular() {
+			t.Errorf("with the reference %s, irregular is %t, and the text is %s", name, s.Irregular(), s.Text())
+		}
+	}
+}

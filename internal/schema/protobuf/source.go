@@ -55,6 +55,7 @@ func (c *compiler) parse(name, source string) (parser.Result, error) {
 		}
 	})
 	if c.lenient {
+		c.shortenImports(file)
 		if err := restoreEscapes(file); err != nil {
 			return nil, err
 		}
@@ -66,6 +67,17 @@ func (c *compiler) parse(name, source string) (parser.Result, error) {
 		return parser.ResultWithoutAST(file), nil
 	}
 	return parsed, nil
+}
+
+// shortenImports removes "./" from imports, as Confluent does, unless a reference has that prefix too.
+func (c *compiler) shortenImports(file *descriptorpb.FileDescriptorProto) {
+	for i, name := range file.Dependency {
+		if short, found := strings.CutPrefix(name, "./"); found {
+			if _, err := c.read(name); err != nil {
+				file.Dependency[i] = short
+			}
+		}
+	}
 }
 
 func asDescriptor(source string) (serialized []byte, ok bool) {
