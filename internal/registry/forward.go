@@ -29,7 +29,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(r.Context(), s.o.Timeout)
+	ctx, cancel := s.contextOf(r)
 	defer cancel()
 	resp, err := s.forward(w, r.WithContext(ctx))
 	if size := int64(len(resp.GetBody())); size > smallBody {
@@ -57,6 +57,24 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	w.WriteHeader(int(resp.GetStatus()))
 	_, _ = w.Write(resp.GetBody()) // the client has left
+}
+
+func isRead(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+
+// halfCloseGrace is how long a read continues after package http has canceled it. A client such as nc in a health check closes
+// its side of the connection, but still waits for the response.
+const halfCloseGrace = stopTimeout / 2
+
+func (s *Server) contextOf(r *http.Request) (context.Context, context.CancelFunc) {
+	if !isRead(r) {
+		return context.WithTimeout(r.Context(), s.o.Timeout)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), s.o.Timeout)
+	stop := context.AfterFunc(r.Context(), func() { time.AfterFunc(halfCloseGrace, cancel) })
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
 
 func (s *Server) forward(w http.ResponseWriter, r *http.Request) (*registryv1.Response, error) {
@@ -87,7 +105,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request) (*registryv1.Re
 		}
 	}
 	calls := s.writes
-	if r.Method == http.MethodGet || r.Method == http.MethodHead {
+	if isRead(r) {
 		calls = s.reads
 	}
 	if _, err := calls.Take(ctx, caller.GetAddress()); err != nil {
