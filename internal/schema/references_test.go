@@ -23,6 +23,8 @@ func TestTargetsOfJSONReferences(t *testing.T) {
 		{`{"$ref":"c#/definitions/d"}`, []string{"../c", wrong, "c", `{` + definitions + `}`}, true},
 		{`{"$ref":"c#/definitions/d"}`, []string{"c#/definitions/d", `{` + definitions + `}`}, true},
 		{`{"$ref":"c#/definitions/d"}`, []string{"c#/definitions/d", right}, true},
+		{`{"$ref":"./c"}`, []string{"c", right, "./c", `{"$ref":"./c"}`}, false},
+		{`{"$ref":"b"}`, []string{"../c", `{"$ref":"b"}`, "c", right, "b", `{"$ref":"c"}`}, true},
 		{`{"$ref":"c#/"}`, []string{"c", right}, true},
 		{`{"$ref":"#/definitions/d/",` + definitions + `}`, nil, true},
 		{`{"$ref":"#/definitions/a+b","definitions":{"a b":` + right + `}}`, nil, true},

@@ -25,6 +25,9 @@ type compiler struct {
 	links        []link
 	err          error
 
+	prefersNames bool // see resourceAt
+	ambiguous    bool // that preference has changed a target
+
 	reference string // the name of the dependency that is being compiled
 	current   *node  // whose keywords are being compiled
 	uses      map[*node][]*node

@@ -42,10 +42,30 @@ type link struct {
 
 // Parse compiles a schema. A $ref resolves only within the schema and its dependencies, whatever its scheme.
 func Parse(text string, dependencies []input.Dependency) (*Schema, error) {
-	c := compiler{
-		nodes: map[*input.Value]*node{}, byURL: map[string]*resource{}, byName: map[string]*resource{}, patterns: map[string]*pattern{},
-		uses: map[*node][]*node{}, faults: map[*node]error{}, dependencies: map[string]*document{},
+	c := newCompiler(true)
+	s, err := c.parse(text, dependencies)
+	if !c.ambiguous {
+		return s, err
 	}
+	// Release 0.4.0 uses the first resource with a URL. Its schemas must stay valid, and its nodes must get no others.
+	old, oldErr := newCompiler(false).parse(text, dependencies)
+	regular := oldErr == nil && !old.irregular
+	if err == nil {
+		s.irregular = !regular
+	} else if regular {
+		return old, nil
+	}
+	return s, err
+}
+
+func newCompiler(prefersNames bool) *compiler {
+	return &compiler{
+		nodes: map[*input.Value]*node{}, byURL: map[string]*resource{}, byName: map[string]*resource{}, patterns: map[string]*pattern{},
+		uses: map[*node][]*node{}, faults: map[*node]error{}, dependencies: map[string]*document{}, prefersNames: prefersNames,
+	}
+}
+
+func (c *compiler) parse(text string, dependencies []input.Dependency) (*Schema, error) {
 	root := c.document(text, &resource{url: &url.URL{Scheme: "registry", Path: "/"}, draft: draft7}, "")
 	if c.err != nil {
 		return nil, c.err
@@ -149,19 +169,16 @@ func (c *compiler) resolve(l link) {
 	if decoded, err := url.PathUnescape(fragment); err == nil {
 		fragment = decoded
 	}
-	r, named := c.resourcesAt(l.from.resource, location)
+	r := c.resourceAt(l.from.resource, location)
 	if r == nil && isMetaschema(location) {
 		// Confluent bundles or downloads the metaschemas. Here, they accept any value.
 		c.irregular = true
 		return
 	}
 	v, within := c.follow(r, fragment)
-	c.irregular = c.irregular || v == nil
-	if exact, in := c.follow(named, fragment); exact != nil {
-		r, v, within = named, exact, in
-	}
 	if v == nil {
-		v, within = c.followLeniently(l, cmp.Or(named, r), fragment)
+		c.irregular = true
+		v, within = c.followLeniently(l, r, fragment)
 	}
 	switch target := c.schema(v, within, "the target of a $ref"); {
 	case target == nil && r == nil:
@@ -175,26 +192,30 @@ func (c *compiler) resolve(l link) {
 	}
 }
 
-// resourcesAt returns the first resource at a location, and the dependency there that the location names. Either may be nil.
-// They differ if dependencies share a URL, as "../a" and "a" do, or as two files with a copied $id do.
-func (c *compiler) resourcesAt(from *resource, location string) (first, named *resource) {
+// resourceAt returns the resource at a location, or nil. Dependencies can share a URL, as "../a" and "a" do, or two files with a
+// copied $id. Their names then decide.
+func (c *compiler) resourceAt(from *resource, location string) *resource {
 	if location == "" {
-		return from, nil
+		return from
 	}
 	short := strings.TrimPrefix(location, "./")
 	relative, err := url.Parse(location)
 	if err != nil {
-		return c.byName[short], nil
+		return c.byName[short]
 	}
 	address := from.url.ResolveReference(relative).String()
-	first = cmp.Or(c.byURL[address], c.byName[short])
+	first := cmp.Or(c.byURL[address], c.byName[short])
+	if !c.prefersNames || first == nil || first.document == from.document {
+		return first
+	}
 	directory, _ := path.Split(from.document.name)
 	for _, name := range []string{directory + location, directory + short, location, short} {
-		if d := c.dependencies[name]; d != nil && d.address == address && first.document != from.document {
-			return first, d.root
+		if d := c.dependencies[name]; d != nil && d.address == address {
+			c.ambiguous = c.ambiguous || d.root != first
+			return d.root
 		}
 	}
-	return first, nil
+	return first
 }
 
 func isMetaschema(location string) bool {
