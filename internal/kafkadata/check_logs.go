@@ -217,7 +217,7 @@ func (r *logReader) checkExtent(name string, recoveryPoint int64, f *Findings) {
 		f.note(Dropped, name, "all records, because the log ends below its start offset %d in %s", r.Start, logStartsName)
 	case r.tornBytes > 0:
 		f.note(Dropped, name, "%d incomplete or preallocated bytes; the log ends at offset %d", r.tornBytes, r.End)
-	case r.missing > 0 && !r.compacted && !r.compacting:
+	case r.missing > 0 && r.compacted == 0 && !r.compacting:
 		f.note(Kept, name, "%d offsets between segments have no records, although the log is not known to be compacted", r.missing)
 	}
 }

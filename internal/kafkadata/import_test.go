@@ -63,6 +63,12 @@ var logCases = map[string]struct {
 		f.write(recoveryPointsName, "0\n1\nother 0 0\n")
 		f.segment(6, batch(6))
 	}, "0 [0 2 4 6] 8"},
+	"lost tail after a recent compaction": {func(f *fixture) { f.compactedUpTo(6, batch(4)) }, "0 [4 6] 8"},
+	"gap after a copied compaction":       {func(f *fixture) { f.compactedUpTo(0, batch(4)) }, "0 [4 6 12 14 16] 18"},
+	"lost segment after a compacted tail": {func(f *fixture) {
+		f.compactedUpTo(6, batch(0))
+		f.write(ordersFile(6, logSuffix), "")
+	}, "0 [0] 2"},
 	"torn batch": {func(f *fixture) {
 		f.killed(6)
 		f.write(ordersFile(6, logSuffix), string(batch(6))+string(batch(8)[:100]))
@@ -89,6 +95,14 @@ func (f *fixture) compactedWithGap(isr ...int32) {
 	f.metadataSegment(2, kraft.Partition{TopicID: ordersID, Replicas: []int32{1, 2}, ISR: isr, LeaderEpoch: 4},
 		kraft.Config{ResourceType: 2, ResourceName: "orders", Name: "cleanup.policy", Value: new("compact")})
 	f.segment(6, batch(6))
+}
+
+// compactedUpTo is like compactedWithGap, but the first segment has also shrunk to one batch since the recovery point was saved.
+func (f *fixture) compactedUpTo(cleanPoint int64, kept record.Batch) {
+	f.compactedWithGap(1, 2)
+	f.segment(0, kept)
+	f.checkpoint(cleanPointsName, cleanPoint)
+	f.killed(0)
 }
 
 func TestImportedLogs(t *testing.T) {

@@ -30,7 +30,7 @@ type numbering struct {
 }
 
 func (r *logReader) numberingOf(h record.Batch, pos, expected int64) numbering {
-	return numbering{pos: pos, base: h.BaseOffset(), end: h.LastOffset() + 1, expected: expected, sparse: r.compacting || r.compacted}
+	return numbering{pos: pos, base: h.BaseOffset(), end: h.LastOffset() + 1, expected: expected, sparse: r.compacting || r.compacted > 0}
 }
 
 // checkOrder blames the batch or the previous one if they overlap.

@@ -30,7 +30,6 @@ type logReader struct {
 	replicated    bool
 	replaceable   bool // another replica is known to be complete
 	compacting    bool // the topic is compacted, or the log has a clean point
-	compacted     bool // the batches that were read show a compaction
 	verify        bool // the depth is Full
 	transactional bool // the log may have transactions
 
@@ -38,6 +37,7 @@ type logReader struct {
 	adopted   int             // how many of them have been considered for Epochs
 	tornBytes int64
 	missing   int64 // offsets between segments
+	compacted int64 // the offset up to which the batches that were read show a compaction, or 0
 	unflushed int64 // the base offset of the first segment that may have lost records, or segment.NoEnd
 
 	startAboveEnd bool
@@ -91,7 +91,7 @@ func (r *logReader) readSegments(ctx context.Context) error {
 			continue
 		case s.base < r.End:
 			return r.overlapError(ctx, r.segments[len(r.segments)-1], s)
-		case s.base > r.End && (torn || r.lostTail()):
+		case s.base > r.End && (torn || r.lostTail(max(r.End, rest[i-1].base))):
 			r.tornBytes += s.size
 			continue
 		}
@@ -103,8 +103,9 @@ func (r *logReader) readSegments(ctx context.Context) error {
 		if err := cmp.Or(ctx.Err(), r.readSegment(s, flushed)); err != nil {
 			return fmt.Errorf("%s: %w", s.files[logSuffix].Name, err)
 		}
-		torn, swapped = s.torn, s.swapped()
-		r.compacted = r.compacted || swapped
+		if torn, swapped = s.torn, s.swapped(); swapped {
+			r.compacted = segment.NoEnd // the compaction was interrupted, so its extent is unknown
+		}
 		if s.size > 0 {
 			r.segments = append(r.segments, s)
 		} else if i == len(rest)-1 {
@@ -114,17 +115,18 @@ func (r *logReader) readSegments(ctx context.Context) error {
 	return nil
 }
 
-// lostTail reports whether a gap at the current end means that a power loss kept a later segment but not the end of
+// lostTail reports whether a gap from an offset on means that a power loss kept a later segment but not the end of
 // this one. The log then ends at the gap, so that it fetches the records from another replica.
 //
 // The cleaner leaves gaps only below the clean point, but a follower can copy one from its leader. A log that may be
 // compacted therefore ends only at a gap that is known to be recent, and only if another replica has all records.
+// Signs of compaction suggest a copied gap only if the clean point does not account for them.
 // Without Kafka's checkpoints, any gap may be an old one that all replicas have.
-func (r *logReader) lostTail() bool {
-	if r.compacting && (r.End < r.CleanPoint || r.flushed < 0 || !r.replaceable) {
+func (r *logReader) lostTail(from int64) bool {
+	if r.compacting && (from < r.CleanPoint || r.flushed < 0 || !r.replaceable) {
 		return false
 	}
-	return r.checkpointed && r.End >= r.flushed && r.replicated && !r.compacted
+	return r.checkpointed && from >= r.flushed && r.replicated && r.compacted <= max(r.CleanPoint, 0)
 }
 
 func (r *logReader) readSegment(s *segmentPlan, flushed bool) error {
@@ -253,7 +255,9 @@ func (r *logReader) scan(s *segmentPlan, f io.ReaderAt) error {
 
 // noteCompaction accounts for a batch that would start at the expected offset in a log without gaps.
 func (r *logReader) noteCompaction(h record.Batch, expected int64) {
-	r.compacted = r.compacted || h.BaseOffset() > expected || h.Count() <= h.LastOffsetDelta()
+	if h.BaseOffset() > expected || h.Count() <= h.LastOffsetDelta() {
+		r.compacted = max(r.compacted, h.LastOffset()+1)
+	}
 }
 
 // isOldFormat distinguishes a message in format 0 or 1 from zeros and garbage by its checksum.
