@@ -125,6 +125,17 @@ func (n *Node) checkSchemas(r *report, image *kraft.Image) {
 	}
 }
 
+// earlierRegistry reports the topic of another registry, which the file of schemas would replace. It cannot compare their
+// schemas, because no node is sure to have both logs.
+func (r *report) earlierRegistry(topic string, image *kraft.Image) {
+	_, exists := image.TopicIDs[topic]
+	_, used := image.TopicIDs[metadata.SchemaRegistryTopic]
+	if exists && used {
+		r.add(kafkadata.Changed, "topic "+topic, schemasName+" has its schemas only if they were copied to Chronik's registry",
+			"if they were not, start the cluster, and run 'chronik-server schema copy --from-topic "+topic+" --to URL' before the export; see "+configurationGuide)
+	}
+}
+
 func (n *Node) writeSchemas(image *kraft.Image) error {
 	content, _, err := n.schemas(image)
 	if content == nil || err != nil {

@@ -319,3 +319,18 @@ func TestDynamicListenerSettingsThatKafkaIgnoresAreReported(t *testing.T) {
 		t.Errorf("Kafka gets %s; findings %v", configs, s.Findings)
 	}
 }
+
+func TestTheTopicOfAnEarlierRegistryIsReported(t *testing.T) {
+	cfg, err := config.Load(config.Sources{})
+	check(t, err)
+	for topics, want := range map[string]bool{"_schemas": false, "__schema_registry": false, "_schemas __schema_registry": true} {
+		s := translate(t)
+		for i, name := range strings.Fields(topics) {
+			check(t, s.Image.Apply(kraft.Record{Data: kraft.Topic{Name: name, TopicID: kraft.UUID{9, byte(i)}}}))
+		}
+		findings := fmt.Sprint(export.StaticSettings(cfg, s))
+		if strings.Contains(findings, "schema copy --from-topic _schemas") != want {
+			t.Errorf("topics %s: findings %s", topics, findings)
+		}
+	}
+}

@@ -41,6 +41,7 @@ func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	r.flushing(c, s.Image)
 	r.defaultRetention(c, s.Image)
 	r.controllerSettings(c, s.Image)
+	r.earlierRegistry(c.RegistryExternalTopic, s.Image)
 	return r.findings()
 }
 
