@@ -2,6 +2,8 @@ package storage
 
 import (
 	"errors"
+	"math"
+	"slices"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
@@ -31,5 +33,28 @@ func TestOnlyMirroredLogsStopAtTheReserve(t *testing.T) {
 	d.LimitCopies(1_000_002, 1_000_000, errPaused)
 	if err := follow(copied); err != nil {
 		t.Errorf("a batch that is larger than the room: %v", err)
+	}
+}
+
+func TestACopyDeletesAnActiveSegmentThatItsSourceHasExpired(t *testing.T) {
+	d := memDirectory(t, vfstest.NewMem())
+	l := createLog(t, d, "copied", LogOptions{Copied: true, RetainUntil: math.MaxInt64, SegmentMillis: math.MaxInt64})
+	b := makeBatch(batchSpec{valueSize: 100})
+	b.SetLeaderEpoch(0)
+	for _, step := range []struct{ end, start, kept int64 }{{2, 2, 0}, {4, 3, 2}, {5, 4, 1}} {
+		for l.End() < step.end {
+			b.SetBaseOffset(l.End())
+			if err := l.AppendReplicated([]record.Batch{slices.Clone(b)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		l.SetRetentionBound(step.end)
+		if err := l.TrimBefore(step.start); err != nil {
+			t.Fatal(err)
+		}
+		d.retain(t.Context(), d.clock.NowMillis())
+		if kept := l.Size() / int64(len(b)); kept != step.kept || l.Start() != step.start {
+			t.Errorf("%+v: the log starts at %d, and stores %d batches", step, l.Start(), kept)
+		}
 	}
 }

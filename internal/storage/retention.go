@@ -228,7 +228,8 @@ func (l *Log) rollIfOld(o *LogOptions, now int64) (rolled bool) {
 	if size == 0 {
 		return false
 	}
-	expired := o.RetentionBytes == 0 || s.expired(o, now)
+	// A copy has no retention, so only its log start shows that the source has started to delete these records.
+	expired := o.RetentionBytes == 0 || s.expired(o, now) || o.Copied && l.LocalStart() > s.base
 	return l.seal(s, now, func() bool { return expired || now-l.begunLocked(s, now) >= o.SegmentMillis })
 }
 
