@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/invariant"
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
@@ -65,6 +66,7 @@ type Fetched struct {
 	Err error
 
 	reserved bool // this response has set Partition.applyingFetch, and must clear it
+	noSpace  bool // the records continue the log, but did not fit on the disk
 }
 
 // TakeFetched applies fetch responses: each log appends the records, or is truncated where it diverges from the
@@ -127,6 +129,7 @@ func (m *Manager) QueueFetched(list []Fetched, flushed func()) (waiting bool) {
 	}
 	for i := range appends {
 		appendOf[i].end(appends[i].Err)
+		appendOf[i].noSpace = vfs.OutOfSpace(appends[i].Err)
 	}
 	if len(cuts) > 0 { // a failover may cause thousands of truncations, so start the flush before them
 		m.dirs.StartRound()
@@ -154,7 +157,7 @@ func (f *Fetched) begin() *storage.Log {
 	p := f.Partition
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	f.Err, f.reserved = nil, false
+	f.Err, f.reserved, f.noSpace = nil, false, false
 	if !p.followsLocked(f.LeaderEpoch) || p.log.End() != f.FetchOffset || p.applyingFetch {
 		f.Err = f.notFollower()
 		return nil
@@ -199,7 +202,7 @@ func (m *Manager) followBounds(list []Fetched) {
 		p := f.Partition
 		p.mu.Lock()
 		switch {
-		case p.followsLocked(f.LeaderEpoch) && f.Err == nil:
+		case p.followsLocked(f.LeaderEpoch) && (f.Err == nil || f.noSpace): // a later log start can free the space
 			before := p.hw.Load()
 			hw, start := bounds(p.log, &f.Leader, before)
 			if hw != before {

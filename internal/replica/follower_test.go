@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
@@ -71,6 +73,20 @@ func (b *bed) take(f Fetched) {
 	b.m.TakeFetched(list, func() {})
 	b.must(list[0].Err)
 	synctest.Wait()
+}
+
+func TestAFollowerWithoutSpaceFollowsTheLogStart(t *testing.T) {
+	inBed(t, func(t *testing.T, b *bed) {
+		p := b.followed("t")
+		b.take(b.fetched(p, LeaderLog{End: 5, Watermark: 2}, 2, 3))
+		p.LocalLog().Directory().SetSpace(storage.SpaceForNone, syscall.ENOSPC)
+		list := []Fetched{b.fetched(p, LeaderLog{Start: 4, End: 6, Watermark: 6}, 1)}
+		b.m.TakeFetched(list, func() {})
+		b.settle()
+		if start, hw := p.LocalLog().Start(), p.HighWatermark(); !errors.Is(list[0].Err, syscall.ENOSPC) || start != 4 || hw != 5 {
+			t.Errorf("%v; the log starts at %d, and its high watermark is %d", list[0].Err, start, hw)
+		}
+	})
 }
 
 // Logs that are cut wait for the disk. Meanwhile leaderships begin: of other partitions, and of the same.

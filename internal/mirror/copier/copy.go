@@ -38,6 +38,9 @@ func (w *worker) fetch(connects uint64) error {
 		switch log := p.copy.State(); {
 		case !p.verified || p.window.full(log.HighWatermark):
 			req.MaxWaitMillis = int32(busyWait.Milliseconds())
+			if p.verified && poll { // its followers may be paused
+				paused = append(paused, p)
+			}
 		case p.copy.Directory().CopyRoom() > 0:
 			req.add(p, log.End, max(w.size/min(len(w.partitions), shares), smallestFetch))
 			asked = append(asked, p)
@@ -121,6 +124,9 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 	}
 	response := mirror.Response{Records: r.RecordBatches, HighWatermark: r.HighWatermark, LeaderEpoch: p.sourceEpoch, First: first}
 	batches, invalid := response.Batches(log.Start, log.End)
+	if p.window.full(log.HighWatermark) {
+		batches = nil
+	}
 	compacted := log.Start < log.End && p.replica.Config().Compacted()
 
 	p.mu.Lock()

@@ -490,8 +490,19 @@ func TestTheLeaderStays16MiBAheadOfItsFollowersAtMost(t *testing.T) {
 		b.wantEnd(6 + 4)
 		b.wantComplete(1)
 
+		// The followers may wait for disk space, which only a new log start frees.
+		b.source.change(func(s *sourceState) {
+			s.expire(6)
+			s.produce(0, 1)
+		})
+		pass(longestRetry + time.Second)
+		b.wantEnd(6 + 4)
+		if s := b.status(0); s.GetLogStart() != 6 || s.GetSourceEnd() != 6+6 {
+			t.Errorf("the waiting leader does not follow the source's offsets: %v", s)
+		}
+
 		b.elect(1, 1)
-		b.wantEnd(6 + 5)
+		b.wantEnd(6 + 6)
 	})
 }
 

@@ -30,7 +30,7 @@ type worker struct {
 	peer
 	size     int
 	compared bool      // the last pass has compared logs
-	polledAt time.Time // when a fetch last included the partitions that wait for disk space
+	polledAt time.Time // when a fetch last included the partitions that wait for disk space or for followers
 
 	leaderCheck leaderCheck
 }
