@@ -120,7 +120,7 @@ func (n *Node) buildMirrorService() {
 		},
 		Gather: n.mirrors.nodes.Status, RevertOffsets: n.mirrors.nodes.RevertOffsets, PreviewSchemas: n.mirrors.nodes.PreviewSchemas,
 		FormerlyCompacted: n.mirrors.nodes.FormerlyCompacted, StoredStatus: n.mirrors.metadata.StoredStatus, KeptTierEnd: n.keptTierEnd,
-		EpochEnds: n.mirrors.nodes.EpochEnds, Clock: n.env.Clock, Registerer: n.env.Registry,
+		EpochEnds: n.mirrors.nodes.EpochEnds, Followers: n.mirrors.records, Clock: n.env.Clock, Registerer: n.env.Registry,
 	})
 	adminv1.RegisterMirrorSourcesServer(n.cluster, n.mirrors.service.Server())
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -503,6 +504,20 @@ func TestTheLeaderStays16MiBAheadOfItsFollowersAtMost(t *testing.T) {
 
 		b.elect(1, 1)
 		b.wantEnd(6 + 6)
+	})
+}
+
+func TestAPausedFollowerReportsTheCause(t *testing.T) {
+	mirroring(t, func(t *testing.T, b *broker) {
+		b.elect(2, 2)
+		if problems := b.manager.Problems(); len(problems) != 0 {
+			t.Errorf("a follower with space reports %+v", problems)
+		}
+		b.replicas.Directories().All()[0].LimitCopies(0, 0, mirror.NoRoomError{Node: 1})
+		problems := b.manager.Problems()
+		if len(problems) != 1 || problems[0].Partition != 0 || !strings.Contains(problems[0].Message, "mirror.disk.reserve.bytes") {
+			t.Errorf("a paused follower reports %+v", problems)
+		}
 	})
 }
 

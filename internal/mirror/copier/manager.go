@@ -14,7 +14,9 @@ package copier
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,6 +28,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/replica"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
@@ -180,6 +183,30 @@ func (m *Manager) updatePartitions(img *metadata.Image) {
 		l.add(added[l]...) // also wakes it for resumed partitions
 	}
 	chans.Signal(m.reportWake)
+}
+
+// Problems names the replicas here that are outside the ISR and paused for disk space. Their leaders do not know the cause.
+func (m *Manager) Problems() (problems []problem.Problem) {
+	for t, state := range m.o.Cluster.Image().BrokerPartitions(m.o.NodeID, metadata.RoleReplica) {
+		if t.Mirror == nil || !state.ReadOnly() || slices.Contains(state.ISR, m.o.NodeID) {
+			continue
+		}
+		r, err := m.o.Replicas.ByID(t.ID, state.Index)
+		if err != nil { // the replica is not open yet
+			continue
+		}
+		log := r.LocalLog()
+		if log == nil {
+			continue
+		}
+		if err := log.Directory().CheckCopyRoom(); err != nil {
+			problems = append(problems, problem.Problem{
+				Kind: problem.Mirror, Warning: true, Topic: t.Name, Partition: state.Index,
+				Message: fmt.Sprintf("of mirror %s cannot be replicated (%v)", t.Mirror.GetMirror(), err),
+			})
+		}
+	}
+	return problems
 }
 
 // Status describes the partitions of a mirror that this broker leads, before they are open.

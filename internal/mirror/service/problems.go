@@ -43,7 +43,7 @@ func (s *Service) Problems() (problems []problem.Problem) {
 			}
 		}
 	}
-	return problems
+	return append(problems, s.o.Followers.Problems()...)
 }
 
 // certificateProblems warns of a client certificate's expiry, which open connections hide until they close.

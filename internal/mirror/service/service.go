@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
@@ -44,6 +45,8 @@ type Options struct {
 	MemoryLimit int64
 	// Local returns what this node knows of a mirror, without blocking.
 	Local func(mirror string) *mirrorv1.StatusResponse
+	// Followers reports the problems of the mirrored replicas that this node does not lead.
+	Followers problem.Source
 	// Gather merges what all nodes know of a mirror.
 	Gather func(ctx context.Context, img *metadata.Image, mirror string) (status *mirrorv1.StatusResponse, unreachable []int32)
 	// StoredStatus returns the notes of a mirror that the metadata has.
