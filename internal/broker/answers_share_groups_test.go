@@ -213,3 +213,18 @@ func TestAnswersOfShareGroupAdministration(t *testing.T) {
 		}, "[0 p3 t3 [0:-1-1] 24 24 24]"},
 	})
 }
+
+// Kafka omits such a partition until a member joins.
+func TestLagOfAnEmptyShareGroupIncludesNewPartitions(t *testing.T) {
+	inBox(t, func(t *testing.T, b *box) {
+		m := firstShareClient(&asker{b.dial(), b.dial})
+		wantEqual(t, "the reset of one partition", fmt.Sprint(m.reset(1, 0), m.offsets()), "p0[0:0+10 1:0+0]")
+		grow := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: m.topic(), Count: 3}}}
+		wantEqual(t, "the code", one(t, do[*kmsg.CreatePartitionsResponse](m.rawConn, grow, 3).Topics).ErrorCode, codeNone)
+		for deadline := time.Now().Add(time.Minute); !slices.Contains(m.offsets(), "2:0+0"); time.Sleep(50 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("the offsets %v omit the new partition", m.offsets())
+			}
+		}
+	})
+}

@@ -167,7 +167,8 @@ func (g *Groups) WriteMarker(partition int32, m replica.Marker, done func(error)
 
 // OnImage implements metadata.Subscriber.
 func (g *Groups) OnImage(img *metadata.Image, d *metadata.Delta) {
-	if affectsAssignments(g.assignable.Load(), img, d) {
+	before := g.assignable.Load()
+	if affectsAssignments(before, img, d) {
 		g.assignable.Store(img)
 	}
 	if !g.mirrored.Load() && hasMirrors(img, d) {
@@ -182,6 +183,12 @@ func (g *Groups) OnImage(img *metadata.Image, d *metadata.Delta) {
 	}
 	if len(deleted) > 0 {
 		g.deleteOffsets(deleted)
+	}
+	if addsPartitions(before, img, d) {
+		for _, p := range g.shards.Partitions() {
+			// A shard that is not loaded finds the partitions when it loads.
+			g.shards.Submit(p, coordinator.Event[*group.Machine]{Run: (*group.Machine).PartitionsAdded, Fail: func(error) {}})
+		}
 	}
 }
 

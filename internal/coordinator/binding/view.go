@@ -28,6 +28,15 @@ func affectsAssignments(before, img *metadata.Image, d *metadata.Delta) bool {
 	})
 }
 
+// addsPartitions reports whether a topic of before has more partitions in img.
+func addsPartitions(before, img *metadata.Image, d *metadata.Delta) bool {
+	return slices.ContainsFunc(d.Topics(), func(td *metadata.TopicDelta) bool {
+		was, existed := topicOf(before.TopicByID(td.ID))
+		is, _ := topicOf(img.TopicByID(td.ID))
+		return existed && is.Partitions > was.Partitions
+	})
+}
+
 func (v *view) Version() uint64 { return v.img.Index() }
 
 func (v *view) Topics() iter.Seq[membership.Topic] {

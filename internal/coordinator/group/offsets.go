@@ -156,13 +156,8 @@ type DeletedTopic struct {
 // TopicsDeleted removes the committed offsets of topics that have been deleted.
 // Offsets that name another topic id belong to a later topic of that name and stay.
 func (m *Machine) TopicsDeleted(_ coordinator.Now, topics ...DeletedTopic) coordinator.Result {
-	var res coordinator.Result
+	res := coordinator.Result{Then: m.settleShareGroups()} // an empty group does not watch its topics
 	m.forget(topics, &res)
-	for _, id := range m.sorted() {
-		if s := m.shareGroup(id); s != nil {
-			res.Then = append(res.Then, s.settle) // an empty group does not watch its topics
-		}
-	}
 	return res
 }
 

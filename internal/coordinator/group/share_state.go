@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
@@ -64,7 +65,38 @@ func (s *shareGroup) intend(now coordinator.Now, next *ledger.Ledger, res *coord
 	return nil
 }
 
-// cover adds the subscribed partitions to the ledger, and removes deleted topics.
+// PartitionsAdded initializes the state of new partitions in share groups. An empty group does not watch its topics.
+func (m *Machine) PartitionsAdded(coordinator.Now) coordinator.Result {
+	return coordinator.Result{Then: m.settleShareGroups()}
+}
+
+func (m *Machine) settleShareGroups() (steps []coordinator.Step) {
+	for _, id := range m.sorted() {
+		if s := m.shareGroup(id); s != nil {
+			steps = append(steps, s.settle)
+		}
+	}
+	return steps
+}
+
+// coveredTopics returns the topics that need state in every partition. They include those of l without a subscriber: the
+// next member reads a missing partition from its start, so the lag and a reset must not omit it. In a mirrored topic,
+// such state would be mistaken for a copy of the source's, or for progress in this cluster.
+func (s *shareGroup) coveredTopics(l *ledger.Ledger) []string {
+	names := slices.Collect(maps.Keys(s.census.Topics))
+	for _, t := range l.Topics {
+		mirrored := false
+		if s.m.o.Mirroring != nil {
+			mirrored, _ = s.m.o.Mirroring(t.Name, 0)
+		}
+		if !mirrored {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+// cover adds the missing partitions to the ledger, and removes deleted topics.
 func (s *shareGroup) cover(now coordinator.Now) (res coordinator.Result) {
 	view := s.m.o.View()
 	inputs := s.inputs(view)
@@ -75,7 +107,7 @@ func (s *shareGroup) cover(now coordinator.Now) (res coordinator.Result) {
 	if next.Prune(view) {
 		res.Records = append(res.Records, s.ledgerRecord(next))
 	}
-	if next.Cover(view, maps.Keys(s.census.Topics)) {
+	if next.Cover(view, slices.Values(s.coveredTopics(next))) {
 		if err := s.intend(now, next, &res); err != nil {
 			if s.m.o.Account.warns(now, ofShareState) {
 				s.m.o.Logger.Error("cannot add partitions to share group", "group", s.id, "error", err)

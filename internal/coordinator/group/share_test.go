@@ -121,7 +121,7 @@ func TestOverlappingResets(t *testing.T) {
 	r.holdJobs = true
 	first, second := r.reset("u", 0, 7), r.reset("u", 0, 8)
 	r.runJobs()
-	r.want([]any{*first, *second, r.starts("u"), r.status()}, "[<nil> <nil> [8 none] share Empty]")
+	r.want([]any{*first, *second, r.starts("u"), r.status()}, "[<nil> <nil> [8 0] share Empty]")
 }
 
 // Leaders discard their cached state when they see another state epoch.
@@ -165,6 +165,17 @@ func TestEmptyShareGroupKeepsStateUntilItsTopicIsDeleted(t *testing.T) {
 	r.view.setTopic("u", 0)
 	r.reload(nil)
 	r.want(topics(), "0")
+}
+
+func TestEmptyShareGroupFindsNewPartitionsWhenItLoads(t *testing.T) {
+	r := newShareRig(t)
+	r.o.Mirroring = func(topic string, _ int32) (bool, bool) { return topic == "t", topic == "t" }
+	r.worker("a", "t", "u").step().stop()
+	r.view.setTopic("t", 5)
+	r.view.setTopic("u", 3)
+	r.reload(nil)
+	r.live(1)
+	r.want([]any{r.starts("t"), r.starts("u")}, "[[-1 -1 -1 -1 none] [-1 -1 0]]")
 }
 
 func TestShareGroupLimits(t *testing.T) {
