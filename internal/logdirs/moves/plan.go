@@ -16,6 +16,8 @@ const (
 	minGain = 0.02
 	// emptyGap is that difference for empty logs. It lets them reach any disk below the ceiling before writes are rejected.
 	emptyGap = 0.04
+	// negligible is the share of a disk below which all logs that could relieve it count as empty.
+	negligible = 0.005
 	// ceiling is the share of a disk that no move exceeds.
 	ceiling = 0.90
 	// nearReserve is the share of a disk that mirrored logs have left when the disk is relieved for them.
@@ -293,15 +295,22 @@ func drain(disks []disk, from int, targets []int) (best choice, found bool) {
 // back and forth. Only an urgent move may take a pinned log, or starve a mirrored one.
 func bestToMove(from, to *disk, urgent bool) int {
 	best, least := -1, math.Inf(1)
+	var movable int64
 	for log, size := range from.logs {
 		if !urgent && (from.pinned[log] || !to.sparesMirrors(from, log)) {
 			continue
 		}
 		after := max(from.use(-size), to.useWith(size))
 		relieves := from.use(0) > crowded && after <= crowded
-		if size > 0 && (after <= from.use(-size/2) || relieves) && to.useWith(size) <= ceiling && to.suits(from, log) && after < least {
-			best, least = log, after
+		if size > 0 && (after <= from.use(-size/2) || relieves) && to.useWith(size) <= ceiling && to.suits(from, log) {
+			movable += size
+			if after < least {
+				best, least = log, after
+			}
 		}
+	}
+	if float64(movable) < negligible*float64(from.total) && from.use(0)-to.useWith(0) <= emptyGap {
+		return -1
 	}
 	return best
 }

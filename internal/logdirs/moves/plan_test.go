@@ -145,3 +145,23 @@ func TestPlanRepeatsAFailureOnlyAsALastChoice(t *testing.T) {
 		}
 	}
 }
+
+func TestTinyLogsMoveOnlyIfThatHelps(t *testing.T) {
+	for name, c := range map[string]struct {
+		logs      int
+		otherFree int64
+		want      bool
+	}{
+		"few, and a narrow gap":  {20, 1700, false},
+		"few, and a wide gap":    {20, 2000, true},
+		"many, and a narrow gap": {200, 1700, true},
+	} {
+		disks := []disk{
+			{total: 10_000, free: 1400, logs: slices.Repeat([]int64{1}, c.logs), accepts: true},
+			{total: 10_000, free: c.otherFree, accepts: true},
+		}
+		if _, found := plan(disks, true); found != c.want {
+			t.Errorf("%s: a move is planned: %t, want %t", name, found, c.want)
+		}
+	}
+}
