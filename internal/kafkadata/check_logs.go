@@ -165,6 +165,7 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 	r := &logReader{
 		logPlan: l, verify: p.options.Depth == Full, flushed: recoveryPoint, confirmed: max(recoveryPoint, l.Watermark),
 		transactional: p.options.Depth >= Thorough && hasTransactions,
+		leaderEpoch:   state.LeaderEpoch,
 		checkpointed:  len(points[recoveryPointsName]) > 0,
 		replicated:    len(state.Replicas) > 1,
 		replaceable:   slices.ContainsFunc(completeReplicas(state), func(id int32) bool { return id != p.NodeID }),

@@ -63,6 +63,8 @@ var logCases = map[string]struct {
 		f.write(recoveryPointsName, "0\n1\nother 0 0\n")
 		f.segment(6, batch(6))
 	}, "0 [0 2 4 6] 8"},
+	"lost tail of a new compacted log":    {func(f *fixture) { f.newCompactedLog(1) }, "0 [0 2 4 6] 8"},
+	"gap in a reassigned log":             {func(f *fixture) { f.newCompactedLog(4) }, "0 [0 2 4 6 12 14 16] 18"},
 	"lost tail after a recent compaction": {func(f *fixture) { f.compactedUpTo(6, batch(4)) }, "0 [4 6] 8"},
 	"gap after a copied compaction":       {func(f *fixture) { f.compactedUpTo(0, batch(4)) }, "0 [4 6 12 14 16] 18"},
 	"lost segment after a compacted tail": {func(f *fixture) {
@@ -103,6 +105,14 @@ func (f *fixture) compactedUpTo(cleanPoint int64, kept record.Batch) {
 	f.segment(0, kept)
 	f.checkpoint(cleanPointsName, cleanPoint)
 	f.killed(0)
+}
+
+// newCompactedLog is like compactedWithGap, but Kafka was killed before it saved the log's recovery point. The records have epoch 1.
+func (f *fixture) newCompactedLog(leaderEpoch int32) {
+	f.compactedWithGap(1, 2)
+	f.metadataSegment(4, kraft.Partition{TopicID: ordersID, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, LeaderEpoch: leaderEpoch})
+	f.killed(0)
+	f.write(recoveryPointsName, "0\n1\nother 0 0\n")
 }
 
 func TestImportedLogs(t *testing.T) {

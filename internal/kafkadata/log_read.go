@@ -26,6 +26,7 @@ type logReader struct {
 	*logPlan
 	flushed       int64 // Kafka's recovery point
 	confirmed     int64 // the higher of its recovery point and high watermark, or -1
+	leaderEpoch   int32 // the partition's, in this node's metadata
 	checkpointed  bool  // the directory has recovery points, so a log without one is new
 	replicated    bool
 	replaceable   bool // another replica is known to be complete
@@ -123,10 +124,16 @@ func (r *logReader) readSegments(ctx context.Context) error {
 // Signs of compaction suggest a copied gap only if the clean point does not account for them.
 // Without Kafka's checkpoints, any gap may be an old one that all replicas have.
 func (r *logReader) lostTail(from int64) bool {
-	if r.compacting && (from < r.CleanPoint || r.flushed < 0 || !r.replaceable) {
+	if r.compacting && (from < r.CleanPoint || r.flushed < 0 && !r.inLeaderEpoch(from) || !r.replaceable) {
 		return false
 	}
 	return r.checkpointed && from >= r.flushed && r.replicated && r.compacted <= max(r.CleanPoint, 0)
+}
+
+// inLeaderEpoch reports whether the current leader wrote an offset itself. It then cannot have copied a gap there, whereas
+// the new logs of a reassignment may all have copied the same one.
+func (r *logReader) inLeaderEpoch(offset int64) bool {
+	return slices.ContainsFunc(r.saved, func(e storage.Epoch) bool { return e.Epoch == r.leaderEpoch && e.Start <= offset })
 }
 
 func (r *logReader) readSegment(s *segmentPlan, flushed bool) error {
