@@ -58,6 +58,10 @@ var decodingCases = []struct{ schema, body, want string }{
 		`{"a":{"c":7,"#2":{"@undecoded":"field b is not a valid string","base64":"/w=="}},"b":"","c":0}`,
 	},
 	{
+		`message M { map<string, string> a = 1; int32 b = 2; }`, "\x00\x0a\x05\x0a\x01k\x08\x01\x10\x07",
+		`{"b":7,"#1":{"@undecoded":"field a is not a valid message","text":"\n\u0001k\b\u0001"}}`,
+	},
+	{
 		`import "google/protobuf/any.proto"; message M { google.protobuf.Any a = 1; int32 b = 2; }`, "\x00\x0a\x08\x0a\x03x/Y\x12\x01z\x10\x07",
 		`{"a":{"@undecoded":"the schema has no type x/Y","type_url":"x/Y","value":"eg=="},"b":7}`,
 	},

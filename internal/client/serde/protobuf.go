@@ -154,7 +154,12 @@ func (d protoDecoder) decode(payload []byte, descriptor protoreflect.MessageDesc
 	return Payload{Data: w.out, Warning: w.warning, exact: exact.out}, nil
 }
 
-func (d protoDecoder) merge(data []byte, m protoreflect.Message) error {
+func (d protoDecoder) merge(data []byte, m protoreflect.Message) (err error) {
+	defer func() { // the library panics if a map entry repeats its key with another wire type
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("invalid %s: %v", m.Descriptor().FullName(), cause)
+		}
+	}()
 	return proto.UnmarshalOptions{Merge: true, AllowPartial: true, Resolver: d.types, RecursionLimit: maxDepth}.Unmarshal(data, m.Interface())
 }
 
