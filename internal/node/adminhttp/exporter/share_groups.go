@@ -68,7 +68,7 @@ func sumShareLags(keys []sharestate.Key, progress []sharelag.Progress) (lags map
 		}
 	}
 	for i, p := range progress {
-		if at := (groupTopic{keys[i].Group, keys[i].Topic}); (p.Err != nil || p.WaitsUnknown) && lags[at] == 0 {
+		if at := (groupTopic{keys[i].Group, keys[i].Topic}); (p.Lag < 0 || p.WaitsUnknown) && lags[at] == 0 {
 			delete(lags, at) // 0 would claim that the queue is empty
 		}
 	}
