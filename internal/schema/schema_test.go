@@ -47,6 +47,9 @@ func checkStable(t testing.TB, s *Schema, dependencies []Dependency) {
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
+		if text != want && s.Irregular() { // the serialized form lacks unresolved imports and options
+			continue
+		}
 		if again.Text() != want || again.Normalized() != normalized {
 			t.Fatalf("%s\nbecomes %s\nand %s\nwant %s\nand %s", text, again.Text(), again.Normalized(), want, normalized)
 		}

@@ -1086,7 +1086,14 @@ func FuzzRecovery(f *testing.F) {
 		if l.Err() != nil {
 			return
 		}
-		if all, err := readAll(l, l.Start()); err != nil {
+		all, err := readAll(l, l.Start())
+		if l.End() > l.Start() && len(data) >= record.HeaderSize && record.Batch(data).LeaderEpoch() < record.NoLeaderEpoch {
+			if !errors.Is(err, ErrCorrupt) { // the batch is kept for a repair; see corruptEpochs
+				t.Fatalf("a read of an impossible leader epoch returns %v", err)
+			}
+			return
+		}
+		if err != nil {
 			t.Fatalf("%d batches, then %v", len(all), err)
 		}
 		if err := indexesEqualScan(l); err != nil {
