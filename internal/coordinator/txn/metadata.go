@@ -100,7 +100,7 @@ type Metadata struct {
 }
 
 func (md *Metadata) timeout() time.Duration {
-	return time.Duration(md.TimeoutMillis) * time.Millisecond
+	return time.Duration(max(md.TimeoutMillis, 0)) * time.Millisecond // a negative duration would cancel the timer
 }
 
 // current returns the identity for the producer's next request.

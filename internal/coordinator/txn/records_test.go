@@ -62,6 +62,8 @@ func TestUnreadableRecords(t *testing.T) {
 func FuzzRecord(f *testing.F) {
 	f.Add(unhex(f, "0000 0001 61"), unhex(f, version0Value))
 	f.Add(unhex(f, "0000 0001 61"), unhex(f, version1Value))
+	negative := (&Metadata{State: Ongoing, TimeoutMillis: -1, PreviousID: NoProducerID, NextID: NoProducerID}).Record("a")
+	f.Add(negative.Key, negative.Value)
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		id, known, _ := ParseKey(key)
 		md, err := ParseValue(value)
@@ -76,7 +78,7 @@ func FuzzRecord(f *testing.F) {
 		r := newRig(t)
 		r.log, r.committed = append(r.log, rec), 1
 		r.takeOver()
-		r.advance(max(md.timeout(), 0))
+		r.advance(md.timeout())
 		if md := r.m.metadata(id); md != nil && md.State.open() {
 			t.Fatalf("the transaction is still open: %+v", md)
 		}
