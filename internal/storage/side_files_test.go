@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"maps"
@@ -119,7 +120,11 @@ func FuzzRecoveryPoint(f *testing.F) {
 			t.Fatal(err)
 		}
 		l = memDirectory(t, fsys, how2).Log("orders", 0)
-		if got, err := readAll(l, in[0].BaseOffset); err != nil || len(got) != 1 || !bytes.Equal(got[0], next) {
+		got, err := readAll(l, in[0].BaseOffset)
+		if misplaced := 2*pos != (offset-base)*int64(len(all[0])); misplaced && errors.Is(err, ErrCorrupt) {
+			return // recovery trusts a point with a valid checksum, so only a read notices that it contradicts the segment
+		}
+		if err != nil || len(got) != 1 || !bytes.Equal(got[0], next) {
 			t.Fatalf("what was written at offset %d is %d batches: %v, %v", in[0].BaseOffset, len(got), err, l.Err())
 		}
 	})
