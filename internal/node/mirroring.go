@@ -36,7 +36,7 @@ func (n *Node) buildMirroring() {
 
 func (m *mirroring) components() []component {
 	return []component{
-		{problems: m.service.Problems, interrupt: m.service.Close},
+		{name: "mirror service", stage: recovered, run: m.service.Run, problems: m.service.Problems, interrupt: m.service.Close},
 		{name: "mirror sources", stage: recovered, run: m.sources.Run},
 		{name: "mirrored partitions", stage: unfenced, run: m.records.Run, images: m.records},
 		{name: "mirror metadata", stage: unfenced, run: m.metadata.Run, images: m.metadata},

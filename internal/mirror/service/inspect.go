@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,18 +19,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
-
-// maxReads bounds the memory of the fetches that verifications have in flight.
-const maxReads = 4
-
-// readSlots returns the number of concurrent reads that suits a memory limit. A response is copied several times.
-func readSlots(memoryLimit int64) int64 {
-	const limitPerRead = 128 << 20
-	if memoryLimit <= 0 {
-		return maxReads
-	}
-	return min(max(memoryLimit/limitPerRead, 1), maxReads)
-}
 
 // Inspect reads the source's metadata for a verification.
 func (s *Service) Inspect(ctx context.Context, req *adminv1.InspectSourceRequest) (*adminv1.InspectSourceResponse, error) {
@@ -197,53 +184,4 @@ func sourceLog(img *metadata.Image, req *adminv1.ReadSourceRequest) (mirrors.Log
 	}
 	log.ClusterID, log.TopicID = t.Mirror.GetSourceClusterId(), t.Mirror.GetSourceTopicId()
 	return log, nil
-}
-
-// readSlot serves one read at a time. Concurrent reads need separate connections, because a fetch that waits for a download
-// delays the later requests on its connection.
-type readSlot struct {
-	readers readers
-	fetcher mirrors.Fetcher
-}
-
-// readers has a separate client for each source that was verified. On the shared client, each read would wait behind
-// the long poll of the mirror's own fetch.
-type readers struct {
-	mu       sync.Mutex
-	bySource map[string]*source.Client
-	closed   bool
-}
-
-func (r *readers) get(sources *source.Sources, name string) (*source.Client, error) {
-	shared, err := sources.Client(name)
-	if err != nil {
-		return nil, err
-	}
-	r.mu.Lock()
-	old := r.bySource[name]
-	if old.Follows(shared) || r.closed {
-		r.mu.Unlock()
-		return cmp.Or(old, shared), nil
-	}
-	client, err := shared.Dedicated()
-	if err != nil {
-		r.mu.Unlock()
-		return nil, err
-	}
-	r.bySource[name] = client
-	r.mu.Unlock()
-	if old != nil {
-		old.Close()
-	}
-	return client, nil
-}
-
-func (r *readers) close() {
-	r.mu.Lock()
-	open := r.bySource
-	r.bySource, r.closed = nil, true
-	r.mu.Unlock()
-	for _, c := range open {
-		c.Close()
-	}
 }

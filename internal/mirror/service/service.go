@@ -82,13 +82,6 @@ func New(o Options) *Service {
 	return s
 }
 
-// Close closes the connections that verifications have opened.
-func (s *Service) Close() {
-	for i := range s.slots {
-		s.slots[i].readers.close()
-	}
-}
-
 // image returns metadata that is at least as new as the request, because a client's requests reach any broker.
 func (s *Service) image(ctx context.Context) (*metadata.Image, error) {
 	if err := s.o.Cluster.Sync(ctx); err != nil {
