@@ -225,6 +225,7 @@ func (c *Cluster) Run(ctx context.Context) error {
 	var outer sync.WaitGroup
 	outer.Go(func() { c.images.run(last, c.brokersChanged) })
 	if c.server != nil {
+		outer.Go(func() { c.peers.WatchTrust(last, c.unfencedPeers) })
 		outer.Go(func() {
 			if err := c.server.Run(last); err != nil {
 				c.fail(err)

@@ -12,3 +12,16 @@ func (c *Cluster) RegisterService(desc *grpc.ServiceDesc, impl any) {
 // Conn returns the gRPC connection to another node's Raft port, for calling a service that the node has added
 // with RegisterService.
 func (c *Cluster) Conn(node int32) grpc.ClientConnInterface { return c.conn(node) }
+
+// UntrustedPeers returns the running nodes for whose certificates this node has no CA.
+func (c *Cluster) UntrustedPeers() []int32 { return c.peers.Untrusted() }
+
+// unfencedPeers omits fenced nodes, because another process may have their addresses.
+func (c *Cluster) unfencedPeers() (ids []int32) {
+	for _, b := range c.Image().Brokers() {
+		if !b.Fenced && b.ID != c.opts.NodeID {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}

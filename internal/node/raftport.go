@@ -51,11 +51,20 @@ func (n *Node) raftPortProblems() []problem.Problem {
 	}
 	err := n.net.secured[at].Rejected()
 	if err == nil {
-		return nil
+		return n.untrustedPeerProblems()
 	}
 	return []problem.Problem{{Kind: problem.Links, Message: fmt.Sprintf(
 		"node %d cannot open new connections to other nodes, because the certificate of its Raft port is invalid (%v); "+
 			"correct its key store or trust store before you restart any node", n.cfg.NodeID, err)}}
+}
+
+func (n *Node) untrustedPeerProblems() (problems []problem.Problem) {
+	for _, peer := range n.cluster.UntrustedPeers() {
+		problems = append(problems, problem.Problem{Kind: problem.Links, Message: fmt.Sprintf(
+			"node %d rejects new connections of node %d, because its trust store lacks the CA of that node's certificate; "+
+				"add the CA, or replace the certificate, before you restart any node", n.cfg.NodeID, peer)})
+	}
+	return problems
 }
 
 // logRaftPort says what an operator has to know about the security of the Raft port.

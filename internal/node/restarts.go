@@ -55,7 +55,13 @@ func (n *Node) checkStoresForRestart(p securedPort) error {
 	if err := n.checkCertificateOwner(next); err != nil || n.cfg.RaftTLSOptional {
 		return err
 	}
-	return next.Rejected()
+	if err := next.Rejected(); err != nil {
+		return err
+	}
+	if peers := n.cluster.UntrustedPeers(); len(peers) > 0 {
+		return fmt.Errorf("the trust store lacks the CA of the certificate of node %d", peers[0])
+	}
+	return nil
 }
 
 // dependentPartitions counts the partitions that need a node for their min ISR: those that need it until other

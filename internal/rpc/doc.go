@@ -7,7 +7,7 @@
 // mismatch returns FAILED_PRECONDITION with a raftv1.Refusal as its detail.
 //
 // With Security, connections use TLS, and each one is bound to the node that its certificate authenticates
-// (secure.go).
+// (secure.go). Peers.WatchTrust finds certificates that the next connection would reject.
 //
 // Peers also detects when another node's process has exited (process.go), and prevents a process that runs on a
 // copy of a data directory from displacing the live node (duplicates.go).

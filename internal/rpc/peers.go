@@ -58,9 +58,10 @@ type Peers struct {
 	rejections rejections
 	processes  *processes
 
-	mu     sync.Mutex
-	links  map[linkKey]*link
-	closed bool
+	mu        sync.Mutex
+	links     map[linkKey]*link
+	untrusted []int32 // see WatchTrust
+	closed    bool
 }
 
 type linkKey struct {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -226,6 +227,38 @@ func TestAnUntrustedRaftCertificateIsReported(t *testing.T) {
 		s.Nodes[0].WriteFile("/keys/ca.pem", ca.PEM)
 		s.AwaitCostly("the end of the problem", func() bool { return !reported() })
 		s.expectProbe(s.Nodes[0], "safe-to-stop", "")
+	})
+}
+
+// Node 3 misses the first step of a CA's replacement. Its own certificate still matches its trust store.
+func TestAnOutdatedTrustStoreIsReported(t *testing.T) {
+	inSecureShop(t, testcluster.Options{Nodes: 3, Properties: maps.Clone(withTLS)}, func(s *shop, ca *certstest.Authority, log *lines) {
+		problems := func() []string {
+			status, err := health.CheckOver(s.Ctx, s.Net.Host("client"), s.Kafka, s.Kafka.SeedBrokers(), time.Second)
+			testcluster.Must(s.T, err)
+			return status.Problems
+		}
+		next := certstest.New(s.T, "next")
+		both := slices.Concat(ca.PEM, next.PEM)
+		s.Nodes[1].WriteFile("/keys/ca.pem", both)
+		warnings := len(log.with("level=WARN"))
+		time.Sleep(15 * time.Second)
+		if added := log.with("level=WARN")[warnings:]; len(added) > 0 {
+			s.T.Errorf("the checks of trusted certificates have logged %q", added)
+		}
+
+		giveKeys(next, s.Nodes[0])
+		s.Nodes[0].WriteFile("/keys/ca.pem", both)
+		s.AwaitCostly("the problem", func() bool { return len(problems()) > 0 })
+		if got := problems(); len(got) != 1 || !strings.Contains(got[0], "node 3 rejects new connections of node 1") {
+			s.T.Errorf("the problems are %q", got)
+		}
+		s.expectProbe(s.Nodes[2], "safe-to-stop", "certificate")
+		s.expectProbe(s.Nodes[1], "safe-to-stop", "")
+
+		s.Nodes[2].WriteFile("/keys/ca.pem", both)
+		s.AwaitCostly("the end of the problem", func() bool { return len(problems()) == 0 })
+		s.expectProbe(s.Nodes[2], "safe-to-stop", "")
 	})
 }
 
