@@ -20,6 +20,8 @@ const (
 	negligible = 0.005
 	// ceiling is the share of a disk that no move exceeds.
 	ceiling = 0.90
+	// critical is the share of a disk above which its relief may crowd the destination, or pause a mirrored log.
+	critical = ceiling + minGain
 	// nearReserve is the share of a disk that mirrored logs have left when the disk is relieved for them.
 	nearReserve = 0.01
 )
@@ -71,6 +73,11 @@ func (d *disk) aboveReserve(gained int64) float64 {
 // sparesMirrors reports whether the disk can take another disk's log without starving a mirrored log.
 func (d *disk) sparesMirrors(from *disk, log int) bool {
 	return !d.mirrors.any && !from.mirrors.logs[log] || d.aboveReserve(from.logs[log]+d.held) >= nearReserve+minGain
+}
+
+// pauses reports whether another disk's log is mirrored, and could not grow on this disk.
+func (d *disk) pauses(from *disk, log int) bool {
+	return from.mirrors.logs[log] && d.aboveReserve(from.logs[log]+d.held) < 0
 }
 
 // inodes has the inodes of a disk. The zero value means that they are unlimited.
@@ -206,7 +213,8 @@ func moveEmpty(disks []disk, order, targets []int) (choice, bool) {
 				continue
 			}
 			for _, to := range targets {
-				if use := disks[to].useWith(0); use <= ceiling && d.use(0)-use > emptyGap && disks[to].suits(d, log) {
+				use := disks[to].useWith(0)
+				if use <= ceiling && d.use(0)-use > emptyGap && disks[to].suits(d, log) && !disks[to].pauses(d, log) {
 					return choice{from, log, to}, true
 				}
 			}
@@ -290,9 +298,9 @@ func drain(disks []disk, from int, targets []int) (best choice, found bool) {
 	return best, found
 }
 
-// bestToMove returns the log whose move leaves the fuller of two disks emptiest, or -1 if no move helps. A move must
-// close the gap by at least half of the log's size, or end the crowding of both disks, so that a growing log does not move
-// back and forth. Only an urgent move may take a pinned log, or starve a mirrored one.
+// bestToMove returns the log whose move leaves the fuller of two disks emptiest, or -1 if no move helps. Unless the source
+// is critical, a move must close the gap by at least half of the log's size, or end the crowding of both disks, so that a growing
+// log does not move back and forth. Only an urgent move may take a pinned log, or starve a mirrored one.
 func bestToMove(from, to *disk, urgent bool) int {
 	best, least := -1, math.Inf(1)
 	var movable int64
@@ -302,7 +310,8 @@ func bestToMove(from, to *disk, urgent bool) int {
 		}
 		after := max(from.use(-size), to.useWith(size))
 		relieves := from.use(0) > crowded && after <= crowded
-		if size > 0 && (after <= from.use(-size/2) || relieves) && to.useWith(size) <= ceiling && to.suits(from, log) {
+		helps := (after <= from.use(-size/2) || relieves) && !to.pauses(from, log)
+		if size > 0 && (helps || from.use(0) > critical) && to.useWith(size) <= ceiling && to.suits(from, log) {
 			movable += size
 			if after < least {
 				best, least = log, after
