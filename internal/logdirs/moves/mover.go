@@ -97,7 +97,7 @@ type Mover struct {
 // job is one move.
 type job struct {
 	move *storage.Move
-	lag  atomic.Pointer[string] // a warning, while the passes get no shorter or the end is postponed
+	lag  atomic.Pointer[lag] // set while the passes get no shorter or the end is postponed
 	// automatic is set if this process has planned the move, and would plan it again after a failure.
 	automatic bool
 	// forDrain is set if a drain has started the move, and no operator has requested it.
@@ -110,7 +110,7 @@ type job struct {
 	repairs    int64        // Log.Repairs when a repair last let the copy advance
 	reached    int64        // Move.Copied at that time
 	unreadable *storage.Log // a log that is to be replaced with a copy from another node
-	lastPass   int64        // the bytes that the previous pass copied; 0 if it was interrupted, or tried to finish
+	lastPass   pass         // the zero value if it was interrupted, or tried to finish
 }
 
 // New returns a mover.
@@ -392,8 +392,8 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 	copying, cancel := context.WithCancel(j.ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	began, before, size := time.Now(), j.lastPass, log.Size()
-	j.lastPass = 0
+	began, before, size, end := time.Now(), j.lastPass, log.Size(), log.End()
+	j.lastPass = pass{}
 	copied, err := j.move.Copy(copying, log, func(bytes int) error {
 		if err := checkRoom(j.move.Destination(), bytes); err != nil {
 			return err
@@ -406,21 +406,15 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 	if err != nil {
 		return false, err
 	}
-	stalled := before > 0 && copied > before/10*9
+	stalled := before.copied > 0 && copied > before.copied/10*9
 	if max(copied, log.Size()-size) <= caughtUp || stalled && time.Since(began) <= briefPass {
-		if from, to := log.Directory(), j.move.Destination(); m.mustWait(from, to) {
-			j.lag.Store(new(fmt.Sprintf("node %d postpones the end of the move of %s, because the disk of %s is slow, and the replica would "+
-				"pause for long; the move finishes when the disk has recovered, or you can cancel it", m.o.NodeID, log, to.Path())))
-			return false, errPostponed
-		}
-		urgent := m.pressure(log.Directory()) == relieving
-		if !urgent && m.promoting(p) {
-			j.lag.Store(new(fmt.Sprintf("node %d postpones the end of the move of %s until the promotion of its topic has finished or is canceled",
-				m.o.NodeID, log)))
+		source, to := m.pressure(log.Directory()), j.move.Destination()
+		if warning := m.postponement(p, log, to, source); warning != "" {
+			j.lag.Store(&lag{warning, func(source rank) bool { return m.postponement(p, log, to, source) == warning }})
 			return false, errPostponed
 		}
 		j.lag.Store(nil)
-		if !m.gate.enter(urgent) {
+		if !m.gate.enter(source == relieving) {
 			if m.mustYield(j) {
 				return false, errYielded
 			}
@@ -429,20 +423,27 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 		defer m.gate.leave()
 		return true, m.o.Replicas.FinishMove(ctx, p, log, j.move)
 	}
-	j.lastPass = copied
+	j.lastPass = pass{began, end, copied}
 	if stalled {
-		j.lag.Store(new(fmt.Sprintf("node %d cannot finish the move of %s from %s, because the log grows as fast as it is copied; raise "+
-			"replica.alter.log.dirs.io.max.bytes.per.second if it is set, or throttle the producers", m.o.NodeID, log, log.Directory().Path())))
-	} else if before > 0 {
+		j.lag.Store(m.outgrown(log, before, j.lastPass))
+	} else if before.copied > 0 {
 		j.lag.Store(nil)
 	}
 	return false, nil
 }
 
-// mustWait reports whether a move may not finish yet. The pause of the replica lasts for more than ten flushes of the
+// postponement returns why a move may not finish yet, or "". The pause of the replica lasts for more than ten flushes of the
 // destination, which only an urgent move justifies on a slow disk.
-func (m *Mover) mustWait(from, to *storage.Directory) bool {
-	return to.Slow() && !from.Slow() && m.pressure(from) == ordinary
+func (m *Mover) postponement(p *replica.Partition, log *storage.Log, to *storage.Directory, source rank) string {
+	switch {
+	case source == ordinary && to.Slow() && !log.Directory().Slow():
+		return fmt.Sprintf("node %d postpones the end of the move of %s, because the disk of %s is slow, and the replica would "+
+			"pause for long; the move finishes when the disk has recovered, or you can cancel it", m.o.NodeID, log, to.Path())
+	case source != relieving && m.promoting(p):
+		return fmt.Sprintf("node %d postpones the end of the move of %s until the promotion of its topic has finished or is canceled",
+			m.o.NodeID, log)
+	}
+	return ""
 }
 
 // promoting reports whether a replica's topic is being promoted. Its applications are stopped until all its partitions have been
@@ -486,8 +487,9 @@ func (m *Mover) failed(j *job, p *replica.Partition, log *storage.Log, err error
 	// Repairs cover only records. A log that awaits one must stay, because it may have records that no other replica has.
 	if unreadable && j.unreadable == nil && !log.NeedsRepair() && p.RecopyLog(log) {
 		m.o.Logger.Warn("cannot read log to move it; copying it from another node", "log", log.String(), "error", err)
-		j.lag.Store(new(fmt.Sprintf("node %d cannot read all files of %s in %s, so it copies the log from another node when the ISR can spare it",
-			m.o.NodeID, log, log.Directory().Path())))
+		warning := fmt.Sprintf("node %d cannot read all files of %s in %s, so it copies the log from another node when the ISR can spare it",
+			m.o.NodeID, log, log.Directory().Path())
+		j.lag.Store(&lag{warning, func(rank) bool { return p.LocalLog() == log }})
 		j.unreadable, j.failures = log, 0
 		return
 	}
@@ -508,9 +510,9 @@ func (m *Mover) failed(j *job, p *replica.Partition, log *storage.Log, err error
 
 // Problems implements problem.Source.
 func (m *Mover) Problems() (problems []problem.Problem) {
-	var lag *string
+	var first *lag
 	for _, j := range m.list() {
-		lag = cmp.Or(lag, j.lag.Load())
+		first = cmp.Or(first, j.lag.Load())
 	}
 	messages := m.canceled.summary()
 	if c := m.corrupted.Load(); c != nil && time.Since(c.at) < canceledAge &&
@@ -520,8 +522,8 @@ func (m *Mover) Problems() (problems []problem.Problem) {
 	if stuck := m.stuck.Load(); stuck != nil {
 		messages = append(messages, *stuck...)
 	}
-	if lag != nil {
-		messages = append(messages, *lag)
+	if first != nil {
+		messages = append(messages, first.warning)
 	}
 	for _, message := range messages {
 		problems = append(problems, problem.Problem{Kind: problem.Reassignments, Warning: true, Message: message})

@@ -1,6 +1,7 @@
 package moves
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -18,6 +19,35 @@ const (
 	lagging // it may never finish
 	waiting // its log is not in service
 )
+
+// lag is why a move cannot finish for now.
+type lag struct {
+	warning string
+	// persists reports whether the cause remains, given the pressure of the source. A pass cannot find that out, because the
+	// move gets none while there are other moves.
+	persists func(source rank) bool
+}
+
+// pass describes a complete pass of a move.
+type pass struct {
+	began  time.Time
+	end    int64 // of the log at that time
+	copied int64 // in bytes
+}
+
+// outgrown returns the lag of a move whose last pass, which has just ended, was no shorter than the one before. It persists
+// while the log grows, on average, at least half as fast as that pass has copied it.
+func (m *Mover) outgrown(log *storage.Log, before, last pass) *lag {
+	limit, speed := m.rate(), float64(last.end-before.end)/time.Since(last.began).Seconds()
+	return &lag{
+		warning: fmt.Sprintf("node %d cannot finish the move of %s from %s, because the log grows as fast as it is copied; raise "+
+			"replica.alter.log.dirs.io.max.bytes.per.second if it is set, or throttle the producers", m.o.NodeID, log, log.Directory().Path()),
+		persists: func(rank) bool {
+			growth := float64(log.End()-last.end) / time.Since(last.began).Seconds()
+			return growth >= speed/2 && m.rate() <= limit && !log.Directory().Full()
+		},
+	}
+}
 
 // pressure returns the rank of the moves that leave a directory.
 func (m *Mover) pressure(dir *storage.Directory) rank {
@@ -57,12 +87,15 @@ func (m *Mover) rankOf(j *job, pressures map[*storage.Directory]rank) rank {
 	if log == nil {
 		return waiting
 	}
-	if j.lag.Load() != nil || j.automatic && m.wasUnreadable(log) {
-		return lagging
-	}
 	r, online := pressures[log.Directory()]
 	if !online {
 		return waiting
+	}
+	if l := j.lag.Load(); l != nil && !l.persists(r) {
+		j.lag.Store(nil)
+	}
+	if j.lag.Load() != nil || j.automatic && m.wasUnreadable(log) {
+		return lagging
 	}
 	return r
 }
@@ -74,10 +107,7 @@ func (m *Mover) wasUnreadable(log *storage.Log) bool {
 
 // overtaking returns an automatic move that would have a lower rank than the given one, or nil.
 func (m *Mover) overtaking(lowest rank) (*replica.Partition, *storage.Directory) {
-	if lowest == relieving {
-		return nil, nil
-	}
-	p, to := m.choose(false)
+	p, to := m.choose(false) // even during relief, because it updates the warnings about drains
 	if p == nil || m.wasUnreadable(p.LocalLog()) || m.pressure(p.LocalLog().Directory()) >= lowest {
 		return nil, nil
 	}

@@ -253,3 +253,62 @@ func TestALogThatIsReadableAgainLeavesAFullDiskFirst(t *testing.T) {
 		c.verify()
 	})
 }
+
+func TestAMoveThatLagsNoLongerRegainsItsRank(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{Properties: map[string]string{moveRate: "500000"}, ClientOptions: uncompressed()}, 2)
+		n := c.Nodes[0]
+		c.Must(c.move(n, disk1, 0))
+		c.Must(c.move(n, disk2, 1))
+		c.awaitMoved(n, disk1, 0)
+		c.awaitMoved(n, disk2, 1)
+		c.write(5, 500_000)
+		for range 25 {
+			c.Must(c.writeNext(c.Kafka, 1, 500_000))
+		}
+		stop := c.flood(900 * time.Millisecond)
+		c.setConfig(n, "drained.log.dirs", disk1)
+		c.Await("the move lags", func() bool { return strings.Contains(c.problems(n, problem.Reassignments), "grows as fast") })
+		c.Must(c.move(n, disk0, 1))
+		stop()
+		c.awaitMoved(n, disk1)
+		if !slices.Contains(c.in(n, disk0, true), 1) {
+			t.Error("the requested move has ended first")
+		}
+	})
+}
+
+func TestAStuckDrainIsReportedDuringRelief(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := longMove(t)
+		stuck := func() bool { return strings.Contains(c.problems(n, problem.Reassignments), "cannot drain "+disk2) }
+		n.Drive(disk3).Faults().SetUsage(1<<30, 100<<20)
+		c.setConfig(n, "cordoned.log.dirs", disk0+","+disk1)
+		c.setConfig(n, "drained.log.dirs", disk2)
+		c.Await("the drain is reported", stuck)
+		c.setConfig(n, "drained.log.dirs", "")
+		c.Await("the warning ends", func() bool { return !stuck() })
+		if len(c.in(n, disk1, true)) == 0 {
+			t.Error("the relief has ended first")
+		}
+	})
+}
+
+func TestAPostponedMoveRunsFirstWhenItsDiskFills(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := longMove(t)
+		c.Must(c.move(n, disk3, 0)) // cancels the long move
+		n.Drive(disk1).Faults().Inject(vfstest.Rule{Ops: vfstest.OpSync | vfstest.OpSyncDir, Delay: 2 * time.Second})
+		c.Must(c.move(n, disk1, 1))
+		c.Await("the move is postponed", func() bool { return strings.Contains(c.problems(n, problem.Reassignments), "postpones") })
+		c.setConfig(n, moveRate, "50000")
+		c.Must(c.move(n, disk0, 0))
+		c.Await("the long move copies", func() bool { return c.describe(n)[disk0].Topics[orders][0].Size > 0 })
+		n.Drive(disk1).Heal()
+		n.Drive(disk2).Faults().SetUsage(1<<30, 100<<20)
+		c.Await("the log has moved", func() bool { return slices.Contains(c.in(n, disk1, false), 1) })
+		if !slices.Contains(c.in(n, disk0, true), 0) {
+			t.Error("the long move has ended first")
+		}
+	})
+}
