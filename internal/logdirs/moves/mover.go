@@ -414,7 +414,7 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 			return false, errPostponed
 		}
 		j.lag.Store(nil)
-		if !m.gate.enter(source == relieving) {
+		if !m.gate.enter(source <= relieving) {
 			if m.mustYield(j) {
 				return false, errYielded
 			}
@@ -439,7 +439,7 @@ func (m *Mover) postponement(p *replica.Partition, log *storage.Log, to *storage
 	case source == ordinary && to.Slow() && !log.Directory().Slow():
 		return fmt.Sprintf("node %d postpones the end of the move of %s, because the disk of %s is slow, and the replica would "+
 			"pause for long; the move finishes when the disk has recovered, or you can cancel it", m.o.NodeID, log, to.Path())
-	case source != relieving && m.promoting(p):
+	case source > relieving && m.promoting(p):
 		return fmt.Sprintf("node %d postpones the end of the move of %s until the promotion of its topic has finished or is canceled",
 			m.o.NodeID, log)
 	}

@@ -13,7 +13,8 @@ import (
 type rank int
 
 const (
-	relieving rank = iota // the source is crowded or starved, and may soon reject writes
+	rescuing  rank = iota // the source rejects writes, or soon will
+	relieving             // the source is crowded or starved
 	draining
 	ordinary
 	lagging // it may never finish
@@ -52,6 +53,8 @@ func (m *Mover) outgrown(log *storage.Log, before, last pass) *lag {
 // pressure returns the rank of the moves that leave a directory.
 func (m *Mover) pressure(dir *storage.Directory) rank {
 	switch d := m.measure(dir); {
+	case d.use(0) > critical, dir.Full():
+		return rescuing
 	case d.crowded(), d.starved():
 		return relieving
 	case d.drained:

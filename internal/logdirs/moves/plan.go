@@ -20,8 +20,10 @@ const (
 	negligible = 0.005
 	// ceiling is the share of a disk that no move exceeds.
 	ceiling = 0.90
-	// critical is the share of a disk above which its relief may crowd the destination, or pause a mirrored log.
+	// critical is the share of a disk above which its relief comes first, and may crowd the destination or pause a mirrored log.
 	critical = ceiling + minGain
+	// minQuick is the least share of a critical disk that a log must free to move before larger ones.
+	minQuick = 0.001
 	// nearReserve is the share of a disk that mirrored logs have left when the disk is relieved for them.
 	nearReserve = 0.01
 )
@@ -236,11 +238,27 @@ func level(disks []disk, order, targets []int, urgent bool) (choice, bool) {
 				continue
 			}
 			if log := bestToMove(&disks[from], &disks[to], urgent); log >= 0 {
+				if urgent && use > critical {
+					log = quickest(&disks[from], &disks[to], log)
+				}
 				return choice{from, log, to}, true
 			}
 		}
 	}
 	return choice{}, false
+}
+
+// quickest returns the smallest log that frees some space and leaves room for the log best, or else best. A move frees nothing
+// until it ends, so a full disk would reject writes during the whole copy of a large log.
+func quickest(from, to *disk, best int) int {
+	quick := best
+	for log, size := range from.logs {
+		fits := to.useWith(size+from.logs[best]) <= ceiling && to.suits(from, log) && !to.pauses(from, log)
+		if fits && size < from.logs[quick] && float64(size) >= minQuick*float64(from.total) {
+			quick = log
+		}
+	}
+	return quick
 }
 
 // freeInodes returns a move of the log with the most files that crowds no other disk, if a disk is running out of inodes.

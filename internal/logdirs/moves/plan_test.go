@@ -65,6 +65,8 @@ func TestPlan(t *testing.T) {
 		"an empty mirror would pause":   {[]disk{mirrored(used(96, 0)), mirrored(used(75))}, false, nil},
 		"a small mirror would pause":    {[]disk{mirrored(used(85, 1)), mirrored(used(75))}, false, nil},
 		"paused rather than full":       {[]disk{mirrored(used(85, 10)), mirrored(used(75))}, false, &choice{0, 1, 1}},
+		"a full disk needs space soon":  {[]disk{used(45, 5, 2, 0, 44), used()}, false, &choice{0, 2, 1}},
+		"the large log must still fit":  {[]disk{used(45, 2, 52), used(44)}, false, &choice{0, 0, 1}},
 		"cordoned destination":          {[]disk{used(46, 40), cordoned}, true, nil},
 		"drain the largest that fits":   {[]disk{drained, used(60)}, false, &choice{0, 2, 1}},
 		"relief before a drain":         {[]disk{drained, used(46, 40), used()}, false, &choice{1, 0, 2}},

@@ -312,3 +312,16 @@ func TestAPostponedMoveRunsFirstWhenItsDiskFills(t *testing.T) {
 		}
 	})
 }
+
+func TestANearlyFullDiskInterruptsTheReliefOfAnother(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := longMove(t)
+		n.Drive(disk1).Faults().SetUsage(1<<30, 1<<29)
+		n.Drive(disk3).Faults().SetUsage(1<<30, 140<<20)
+		n.Drive(disk2).Faults().SetUsage(1<<30, 70<<20)
+		c.awaitMoved(n, disk2)
+		if !slices.Contains(c.in(n, disk1, true), 0) {
+			t.Error("the long move has ended first")
+		}
+	})
+}
