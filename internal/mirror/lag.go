@@ -82,6 +82,9 @@ func (p *Progress) Proven() Observation {
 // FirstCopy reports whether the partition has never caught up with the source.
 func (p *Progress) FirstCopy() bool { return p.Proven().Millis == 0 }
 
+// Filling reports whether the copy may still be reading records from before it began, whose tombstones can have any age.
+func (p *Progress) Filling() bool { return p.Proven().Millis <= p.Began.Millis }
+
 // Restart records that a first copy has been emptied. It forgets the observations, which the log would otherwise
 // reach without any of their records.
 func (p *Progress) Restart() {

@@ -33,6 +33,7 @@ type Copy struct {
 	partition *Partition
 	log       *storage.Log
 	epoch     int32
+	purges    int64 // see ExpectPurges
 }
 
 // newCopyLocked returns a Copy for the leader epoch. It returns nil if the log is not open, or if a fetch
@@ -114,6 +115,9 @@ func (c *Copy) Append(batches []record.Batch) (PendingWrite, error) {
 		return PendingWrite{}, err
 	}
 	appends := []storage.Replicated{{Log: c.log, Batches: bridged(batches, c.log.End(), lastEpoch(c.log)), LeaderEpoch: c.epoch}}
+	if len(batches) > 0 { // a cutover can end the copy after any batch
+		appends[0].PurgeOffset = min(c.purges, batches[len(batches)-1].LastOffset()+1)
+	}
 	before := c.log.Size()
 	p.manager.dirs.AppendReplicated(appends, func() {})
 	var n Notifications

@@ -44,6 +44,9 @@ type leadership struct {
 	durable bool
 	cached  int64
 
+	// sourcePurges is the purge offset that the log reaches when it has copied a mirror's source; see Copy.ExpectPurges.
+	sourcePurges int64
+
 	// proposed is the ISR of the pending request to the controller, or nil. Until the outcome is known, the high
 	// watermark waits for the members of both isr and proposed, because the controller may elect any of them
 	// (KIP-497). proposedDurable is that request's value for durable.

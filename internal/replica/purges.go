@@ -61,6 +61,7 @@ func (l *leadership) missedPurge(q *FollowerFetch, purged int64, m *moment) (boo
 	if f == nil {
 		return false, ErrNotReplica
 	}
+	purged = max(purged, l.sourcePurges)
 	if q.End >= purged && f.copier == 0 {
 		return false, nil
 	}
@@ -74,6 +75,30 @@ func (l *leadership) missedPurge(q *FollowerFetch, purged int64, m *moment) (boo
 		f.copier = q.BrokerEpoch
 	}
 	return q.End < purged && !l.exempt(f), nil
+}
+
+// ExpectPurges announces that the next batches may lack tombstones and markers below an offset, which a mirror's source has
+// purged. This log does not need them, but a replica that has copied further under an earlier leader may. Leader epochs do
+// not reveal that replica, because all leaders copy the source's.
+func (c *Copy) ExpectPurges(below int64) {
+	c.purges = max(c.purges, below)
+	p := c.partition
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.lead != nil && p.want.epoch == c.epoch {
+		p.lead.expectPurges(c.log.PurgeOffset(), c.purges, p.manager.img.Load())
+	}
+}
+
+// expectPurges exempts the current followers, because they have only records of this log. purged is its purge offset so far.
+func (l *leadership) expectPurges(purged, below int64, img *metadata.Image) {
+	for i := range l.followers {
+		f := &l.followers[i]
+		if f.copier == 0 && img.Live(f.id, f.directory) && (f.end >= max(purged, l.sourcePurges) || l.exempt(f)) {
+			f.copier = f.brokerEpoch
+		}
+	}
+	l.sourcePurges = below
 }
 
 // exempt reports whether a follower may read below the purge offset. That applies to a follower that copies the

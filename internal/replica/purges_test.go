@@ -47,6 +47,23 @@ func TestWhoHasMissedAPurge(t *testing.T) {
 	}
 }
 
+func TestWhoHasMissedThePurgesOfAMirrorsSource(t *testing.T) {
+	for _, follows := range []bool{false, true} {
+		l, m := ledPartition(t, 1, 2)
+		if follows {
+			if err := l.note(at(3, 10, 10), m); err != nil {
+				t.Fatal(err)
+			}
+		}
+		l.expectPurges(0, 200, m.img)
+		for _, end := range []int64{20, 100, 20} { // reaching the leader's current end changes nothing
+			if missed, err := l.missedPurge(at(3, end, end), 100, m); missed == follows || err != nil {
+				t.Errorf("at offset %d, missed is %v with error %v; the replica has followed before: %v", end, missed, err, follows)
+			}
+		}
+	}
+}
+
 func TestPurgeLimit(t *testing.T) {
 	l, m := ledPartition(t, 1, 2)
 	want := func(when string, limit int64) {

@@ -139,10 +139,11 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 	if compacted && p.fetched == 0 { // an earlier leader may have passed gaps since it stored the source's end
 		p.progress.PassGap(log.Start, log.HighWatermark)
 	}
-	if gap, found := mirror.FirstGap(batches, log.End); found {
+	gap, sparse := mirror.FirstGap(batches, log.End)
+	if sparse {
 		p.progress.PassGap(gap, log.HighWatermark)
 	}
-	firstCopy := p.progress.FirstCopy()
+	firstCopy, filling := p.progress.FirstCopy(), p.progress.Filling()
 	p.mu.Unlock()
 
 	var err error
@@ -159,6 +160,9 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 	}
 	if invalid == nil {
 		p.copy.FollowStart(r.LogStartOffset) // also if the append fails: nothing else frees a full disk
+	}
+	if sparse && filling && p.resumed {
+		p.copy.ExpectPurges(r.HighWatermark)
 	}
 	if err := errors.Join(p.append(batches), invalid); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/replica"
 )
 
 // slowBatch is a size of which a slow copy fetches one batch per second.
@@ -133,4 +134,35 @@ func TestACopyIsNotStableUntilItHasWhatReplacesCompactedRecords(t *testing.T) {
 			t.Errorf("the status is %v; want a copy that is stable up to offset 12", s)
 		}
 	})
+}
+
+func TestAFormerLeaderCopiesAgainIfItMayLackAPurgedTombstone(t *testing.T) {
+	for _, empty := range []bool{true, false} {
+		onBroker(t, func(t *testing.T, b *broker) {
+			if !empty {
+				b.source.change(func(s *sourceState) { s.write("a") })
+			}
+			b.mirrorTopic("cleanup.policy=compact")
+			pass(progressInterval)
+			b.elect(2, 2)
+			former := &replica.FollowerFetch{Broker: 2, BrokerEpoch: 1, End: 3, Flushed: 3}
+			b.source.change(func(s *sourceState) {
+				if former.LastEpoch = s.epoch; empty {
+					s.write("a k b -k c")
+				} else { // a copy that was recently complete cannot have missed a tombstone
+					s.write("k b k k")
+				}
+				s.compact(1, 3)
+			})
+			b.elect(1, 1)
+			b.wantEnd(5)
+			former.LeaderEpoch = b.state().LeaderEpoch
+			if leader, err := b.partition(0).Fetched(former, new(replica.Notifications)); leader.Diverges != empty || err != nil {
+				t.Errorf("the former leader gets %+v, %v; want it to discard its log: %v", leader, err, empty)
+			}
+			if purged, err := b.partition(0).PurgeOffset(); (purged == 5) != empty || err != nil {
+				t.Errorf("later leaders inherit the purge offset %d, %v; the log was empty: %v", purged, err, empty)
+			}
+		})
+	}
 }

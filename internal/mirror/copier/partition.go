@@ -48,6 +48,7 @@ type partition struct {
 	sourceCluster string
 	epoch         int32
 	phase         clusterv1.MirrorPhase
+	resumed       bool // the copy has started in an earlier leader epoch, so another replica may have copied further
 	ended         atomic.Bool
 
 	// These belong to the link or the worker that has the partition.
@@ -101,6 +102,7 @@ func newPartition(m *Manager, t *metadata.Topic, state *metadata.Partition, prev
 			p.progress = previous.progress
 		}
 	}
+	p.resumed = p.progress.SourceEnd >= 0
 	return p
 }
 
