@@ -79,7 +79,7 @@ func (p *Progress) Proven() Observation {
 	return p.Synced
 }
 
-// FirstCopy reports whether the partition has never caught up with the source.
+// FirstCopy reports whether the partition has never caught up with the source, or awaits an audit.
 func (p *Progress) FirstCopy() bool { return p.Proven().Millis == 0 }
 
 // Filling reports whether the copy may still be reading records from before it began, whose tombstones can have any age.

@@ -5,6 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 )
@@ -163,6 +166,49 @@ func TestAFormerLeaderCopiesAgainIfItMayLackAPurgedTombstone(t *testing.T) {
 			if purged, err := b.partition(0).PurgeOffset(); (purged == 5) != empty || err != nil {
 				t.Errorf("later leaders inherit the purge offset %d, %v; the log was empty: %v", purged, err, empty)
 			}
+		})
+	}
+}
+
+func TestACompactedCopyIsAuditedAfterAnUncleanElection(t *testing.T) {
+	for _, tc := range []struct {
+		name, lost string
+		beganAgain bool // the other leader has started with an empty log
+		stop       string
+	}{
+		{"a superseded value", "a a", false, ""},
+		{"a missed tombstone", "-a c", false, "tombstone or transaction marker for offset 0"},
+		{"a tombstone from before the other leader's copy", "-a c", true, "tombstone or transaction marker for offset 0"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			onBroker(t, func(t *testing.T, b *broker) {
+				b.source.change(func(s *sourceState) { s.write("a b") })
+				b.mirrorTopic("cleanup.policy=compact", "delete.retention.ms=3000")
+				b.elect(2, 2)
+				b.source.change(func(s *sourceState) {
+					s.write(tc.lost)
+					s.compact(0, 2)
+				})
+				state, now := proto.CloneOf(b.state().Mirror()), time.Now().UnixMilli()
+				state.Progress.SourceEnd, state.Progress.SyncedOffset, state.Progress.SyncedMs = 4, 4, now
+				if tc.beganAgain {
+					state.Progress.BeganMs = now
+				}
+				b.publish(metadata.MirrorPartitionRecord(topicID, 0, state))
+				b.elect(1, 1)
+				pass(15 * time.Second)
+				if tc.stop != "" {
+					b.wantStopped(tc.stop)
+					if b.state().Mirror().GetProgress().GetSyncedMs() != 0 {
+						t.Error("a later leader would not repeat the audit")
+					}
+					return
+				}
+				b.wantNotStopped()
+				if s := b.status(0); s.GetHighWatermark() != 4 || s.GetSyncedMs() < now {
+					t.Errorf("the copy has not caught up: %v", s)
+				}
+			})
 		})
 	}
 }

@@ -58,9 +58,9 @@ func (g *gapCheck) check(p *partition, batches []record.Batch, end, lagMillis in
 		return nil
 	}
 	p.mu.Lock()
-	firstCopy := p.progress.FirstCopy()
+	firstCopy := p.progress.FirstCopy() && p.stored.GetProgress().GetSyncedMs() == 0
 	p.mu.Unlock()
-	if !firstCopy || !p.replica.Config().Compacted() { // a later leader audits only a topic that is compacted here
+	if !firstCopy || !p.replica.Config().Compacted() { // a later leader audits only a stored first copy that is compacted here
 		return mirror.Purged(gap, lagMillis)
 	}
 	if err := g.checkMarkers(p); err != nil {

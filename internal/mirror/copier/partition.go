@@ -141,11 +141,13 @@ func (p *partition) open() error {
 		return fmt.Errorf("the local log is not ready: %w", err)
 	}
 	log := p.copy.State()
+	lost := log.End < p.progress.Synced.Offset
 	p.progress.Open(log.End)
 	if log.Start < log.End && r.Config().Compacted() { // an earlier leader may have passed gaps
 		p.progress.PassGap(log.Start, log.HighWatermark)
-		if p.progress.FirstCopy() {
+		if p.progress.FirstCopy() || lost { // the age of lost records is unknown, so only an audit can judge their gaps
 			p.progress.Unaudited = log.End
+			chans.Signal(p.m.reportWake)
 		}
 	}
 	return nil

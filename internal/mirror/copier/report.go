@@ -143,10 +143,10 @@ func (p *partition) copyReport(periodic bool) *report {
 }
 
 // urgentProgressLocked reports whether the progress must be stored before the next periodic report. A later leader must
-// know that the first copy has ended, or it would skip expired records.
+// know that the first copy has ended, or it would skip expired records. It must also know that an audit is due again.
 func (p *partition) urgentProgressLocked() bool {
 	stored := p.stored.GetProgress()
-	return stored == nil || stored.GetSyncedMs() == 0 && !p.progress.FirstCopy()
+	return stored == nil || (stored.GetSyncedMs() == 0) != p.progress.FirstCopy()
 }
 
 // seal takes the next step of a cutover: it has the open transactions recorded, aborts them, and waits for the ISR.
