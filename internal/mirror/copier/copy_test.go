@@ -547,3 +547,22 @@ func TestAFetchGrowsWithItsResponsesAndShrinksWhenIdle(t *testing.T) {
 		}
 	})
 }
+
+func TestManyWorkersLeaveMemoryToTheLocalClients(t *testing.T) {
+	mirroring(t, func(t *testing.T, b *broker) {
+		const workers = 256
+		b.manager.busy.Add(workers - 1)
+		b.source.produceLarge(0, 1, 400_000)
+		b.source.produceLarge(1, 1, 400_000)
+		pass(2 * time.Second)
+		b.source.restart(func(*sourceState) {}) // the comparison fetches both batches again
+		pass(5 * time.Second)
+		b.wantComplete(0)
+		b.wantComplete(1)
+		for _, f := range b.source.takeFetches() {
+			if total := workers * int64(f.MaxBytes); total > b.memory.Limit()/2 {
+				t.Fatalf("all workers would reserve %d of %d bytes", total, b.memory.Limit())
+			}
+		}
+	})
+}

@@ -68,6 +68,7 @@ type Options struct {
 type Manager struct {
 	o      Options
 	copied *prometheus.CounterVec
+	busy   atomic.Int64 // the number of workers that are in a pass
 
 	partitions atomic.Pointer[map[partitionID]*partition] // replaced by Run
 	links      map[string]*link                           // Run's alone

@@ -31,7 +31,7 @@ func (m *Manager) newReader(ctx context.Context, client *source.Client, t *metad
 	p.origin = t.Mirror
 	return &reader{
 		peer: peer{ctx: ctx, memory: m.o.Memory, client: client, partitions: []*partition{p}, allowance: largestFetch},
-		p:    p, size: smallestFetch, sizeLimit: sizeLimit(m.o.Memory, rate),
+		p:    p, size: smallestFetch, sizeLimit: m.sizeLimit(rate),
 	}
 }
 

@@ -168,9 +168,13 @@ func (w *worker) requestLastBatches(list []*comparison) error {
 func (w *worker) requestTogether(list []*comparison) (rest []*comparison, _ error) {
 	req := newFetchRequest(0)
 	var asked []*comparison
-	for rest = list; len(rest) > 0 && int(req.MaxBytes) < w.sizeLimit(); rest = rest[1:] {
+	limit := w.sizeLimit()
+	for rest = list; len(rest) > 0; rest = rest[1:] {
 		if c := rest[0]; c.pending {
-			size := min(c.tail.Last.Length(), w.sizeLimit())
+			size := min(c.tail.Last.Length(), limit)
+			if int(req.MaxBytes)+size > limit {
+				break
+			}
 			req.add(c.p, c.tail.End-1, size)
 			req.MaxBytes, asked = req.MaxBytes+int32(size), append(asked, c)
 		}

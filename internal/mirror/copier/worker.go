@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
-	"github.com/chronik-stream/chronik/internal/platform/memory"
 )
 
 const (
@@ -67,6 +66,8 @@ func (w *worker) run() {
 
 // pass compares the logs that need it, or fetches once. The two take turns. An error concerns all partitions that remain.
 func (w *worker) pass() error {
+	w.l.m.busy.Add(1)
+	defer w.l.m.busy.Add(-1)
 	client, err := w.l.m.o.Sources.Client(w.l.name)
 	if err != nil {
 		return err
@@ -106,11 +107,13 @@ func (w *worker) keep(list []*partition, check func(*partition) error) []*partit
 
 // sizeLimit returns the size of the largest fetch that suits the memory account and the rate limit.
 func (w *worker) sizeLimit() int {
-	return sizeLimit(w.memory, w.l.rate.Load())
+	return w.l.m.sizeLimit(w.l.rate.Load())
 }
 
-func sizeLimit(account *memory.Account, rate int64) int {
-	limit := min(largestFetch, account.Limit()/16)
+// sizeLimit divides half of the memory account among the workers. They hold their shares while a source is slow or hangs,
+// and the local clients need the rest.
+func (m *Manager) sizeLimit(rate int64) int {
+	limit := min(largestFetch, m.o.Memory.Limit()/max(2*m.busy.Load(), 16))
 	if rate > 0 {
 		limit = min(limit, rate/4)
 	}
