@@ -168,6 +168,7 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 		leaderEpoch:   state.LeaderEpoch,
 		checkpointed:  len(points[recoveryPointsName]) > 0,
 		replicated:    len(state.Replicas) > 1,
+		inSync:        slices.Contains(state.ISR, p.NodeID),
 		replaceable:   slices.ContainsFunc(completeReplicas(state), func(id int32) bool { return id != p.NodeID }),
 		compacting:    l.CleanPoint >= 0 || strings.Contains(p.topicConfig(topic)["cleanup.policy"], "compact"),
 	}

@@ -42,7 +42,7 @@ var logCases = map[string]struct {
 	"gap inside a segment":   {func(f *fixture) { f.segment(6, batch(6), batch(10)) }, "0 [0 2 4 6 10 12 14 16] 18"},
 	"emptied segments":       {func(f *fixture) { f.segment(0); f.segment(6) }, "0 [12 14 16] 18"},
 	"gap beyond 32 bits":     {func(f *fixture) { f.segment(5e9) }, "0 [0 2 4 6 8 10 12 14 16] 5000000000"},
-	"lost tail of a segment": {func(f *fixture) { f.killed(6); f.segment(6, batch(6)) }, "0 [0 2 4 6] 8"},
+	"lost tail of a segment": {func(f *fixture) { f.killed(6); f.loseTail() }, "0 [0 2 4 6] 8"},
 	"gap above the recovery point": {func(f *fixture) {
 		f.killed(0)
 		f.checkpoint(cleanPointsName, 12)
@@ -52,19 +52,46 @@ var logCases = map[string]struct {
 		f.killed(6)
 		f.checkpoint(cleanPointsName, 0)
 		f.metadataSegment(2, kraft.Partition{TopicID: ordersID, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, LeaderEpoch: 4})
-		f.segment(6, batch(6))
+		f.loseTail()
 	}, "0 [0 2 4 6] 8"},
 	"lost tail of a compacted topic":   {func(f *fixture) { f.compactedWithGap(1, 2); f.killed(6) }, "0 [0 2 4 6] 8"},
 	"gap in the last complete replica": {func(f *fixture) { f.compactedWithGap(1); f.killed(6) }, "0 [0 2 4 6 12 14 16] 18"},
 	"gap without a recovery point":     {func(f *fixture) { f.compactedWithGap(1, 2); f.remove(cleanShutdownName) }, "0 [0 2 4 6 12 14 16] 18"},
-	"gap without any checkpoint":       {func(f *fixture) { f.segment(6, batch(6)); f.remove(cleanShutdownName) }, "0 [0 2 4 6 12 14 16] 18"},
+	"gap without any checkpoint":       {func(f *fixture) { f.loseTail(); f.remove(cleanShutdownName) }, "0 [0 2 4 6 12 14 16] 18"},
 	"lost tail of a new log": {func(f *fixture) {
 		f.killed(0)
 		f.write(recoveryPointsName, "0\n1\nother 0 0\n")
-		f.segment(6, batch(6))
+		f.loseTail()
 	}, "0 [0 2 4 6] 8"},
-	"lost tail of a new compacted log":    {func(f *fixture) { f.newCompactedLog(1) }, "0 [0 2 4 6] 8"},
-	"gap in a reassigned log":             {func(f *fixture) { f.newCompactedLog(4) }, "0 [0 2 4 6 12 14 16] 18"},
+	"lost tail of a new compacted log": {func(f *fixture) { f.newCompactedLog(1) }, "0 [0 2 4 6] 8"},
+	"gap in a reassigned log":          {func(f *fixture) { f.newCompactedLog(4); f.copyGap() }, "0 [0 2 4 6 12 14 16] 18"},
+	"lost tail before an election":     {func(f *fixture) { f.newCompactedLog(4) }, "0 [0 2 4 6] 8"},
+	"lost tail without index entries":  {func(f *fixture) { f.newCompactedLog(1); f.copyGap() }, "0 [0 2 4 6] 8"},
+	"lost tail and time index": {func(f *fixture) {
+		f.killed(0)
+		f.segment(0, batch(0))
+		f.write(ordersFile(0, timeIndexSuffix), "")
+	}, "0 [0] 2"},
+	"lost tail with older timestamps": {func(f *fixture) {
+		f.killed(0)
+		index := f.read(ordersFile(6, indexSuffix))
+		f.copyGap()
+		f.write(ordersFile(6, indexSuffix), index)
+	}, "0 [0 2 4 6] 8"},
+	"lost tail before empty segments": {func(f *fixture) { f.killed(0); f.loseTail(); f.segment(12); f.segment(18) }, "0 [0 2 4 6] 8"},
+	"copied gap of a compacted topic": {func(f *fixture) { f.compactedWithGap(1, 2); f.copyGap(); f.killed(0) }, "0 [0 2 4 6 12 14 16] 18"},
+	"copied gap of an earlier policy": {func(f *fixture) { f.copyGap(); f.killed(0) }, "0 [0 2 4 6 12 14 16] 18"},
+	"copied gap at the start":         {func(f *fixture) { f.segment(0); f.killed(0) }, "0 [6 8 10 12 14 16] 18"},
+	"copied gap with stale metadata": {func(f *fixture) {
+		f.newCompactedLog(1)
+		f.metadataSegment(5, kraft.Partition{TopicID: ordersID, Replicas: []int32{1, 2}, ISR: []int32{2}, LeaderEpoch: 1})
+		f.copyGap()
+	}, "0 [0 2 4 6 12 14 16] 18"},
+	"copied gap without indexes": {func(f *fixture) {
+		f.copyGap()
+		f.killed(0)
+		f.removeAll(indexSuffix, timeIndexSuffix)
+	}, "0 [0 2 4 6 12 14 16] 18"},
 	"lost tail after a recent compaction": {func(f *fixture) { f.compactedUpTo(6, batch(4)) }, "0 [4 6] 8"},
 	"gap after a copied compaction":       {func(f *fixture) { f.compactedUpTo(0, batch(4)) }, "0 [4 6 12 14 16] 18"},
 	"lost segment after a compacted tail": {func(f *fixture) {
@@ -92,11 +119,17 @@ var logCases = map[string]struct {
 	}, wholeLog},
 }
 
+// loseTail removes the end of the second segment, but not its index entries.
+func (f *fixture) loseTail() { f.write(ordersFile(6, logSuffix), string(batch(6))) }
+
+// copyGap writes the second segment like a follower whose leader has compacted its end.
+func (f *fixture) copyGap() { f.segment(6, batch(6)) }
+
 // compactedWithGap makes the topic compacted, and removes the end of its second segment.
 func (f *fixture) compactedWithGap(isr ...int32) {
 	f.metadataSegment(2, kraft.Partition{TopicID: ordersID, Replicas: []int32{1, 2}, ISR: isr, LeaderEpoch: 4},
 		kraft.Config{ResourceType: 2, ResourceName: "orders", Name: "cleanup.policy", Value: new("compact")})
-	f.segment(6, batch(6))
+	f.loseTail()
 }
 
 // compactedUpTo is like compactedWithGap, but the first segment has also shrunk to one batch since the recovery point was saved.

@@ -29,6 +29,7 @@ type logReader struct {
 	leaderEpoch   int32 // the partition's, in this node's metadata
 	checkpointed  bool  // the directory has recovery points, so a log without one is new
 	replicated    bool
+	inSync        bool // this replica is in the ISR
 	replaceable   bool // another replica is known to be complete
 	compacting    bool // the topic is compacted, or the log has a clean point
 	verify        bool // the depth is Full
@@ -92,8 +93,9 @@ func (r *logReader) readSegments(ctx context.Context) error {
 			continue
 		case s.base < r.End:
 			return r.overlapError(ctx, r.segments[len(r.segments)-1], s)
-		case s.base > r.End && (torn || r.lostTail(max(r.End, rest[i-1].base))):
+		case s.base > r.End && (torn || r.lostTail(rest[i-1])):
 			r.tornBytes += s.size
+			torn = true
 			continue
 		}
 		s.active = i == len(rest)-1 && !s.swapped()
@@ -116,22 +118,47 @@ func (r *logReader) readSegments(ctx context.Context) error {
 	return nil
 }
 
-// lostTail reports whether a gap from an offset on means that a power loss kept a later segment but not the end of
+// lostTail reports whether the gap after a segment means that a power loss kept a later segment but not the end of
 // this one. The log then ends at the gap, so that it fetches the records from another replica.
 //
-// The cleaner leaves gaps only below the clean point, but a follower can copy one from its leader. A log that may be
-// compacted therefore ends only at a gap that is known to be recent, and only if another replica has all records.
-// Signs of compaction suggest a copied gap only if the clean point does not account for them.
+// The cleaner leaves gaps only below the clean point, but a follower can copy one from its leader, also if the topic is no
+// longer compacted. Signs of compaction suggest a copied gap only if the clean point does not account for them.
 // Without Kafka's checkpoints, any gap may be an old one that all replicas have.
-func (r *logReader) lostTail(from int64) bool {
-	if r.compacting && (from < r.CleanPoint || r.flushed < 0 && !r.inLeaderEpoch(from) || !r.replaceable) {
+func (r *logReader) lostTail(s *segmentPlan) bool {
+	from := max(r.End, s.base)
+	if r.compacting && (from < r.CleanPoint || !r.replaceable) {
 		return false
 	}
-	return r.checkpointed && from >= r.flushed && r.replicated && r.compacted <= max(r.CleanPoint, 0)
+	return r.checkpointed && from >= r.flushed && r.replicated && r.compacted <= max(r.CleanPoint, 0) &&
+		(r.inSync && r.inLeaderEpoch(from) || r.contradictsIndexes(s))
+}
+
+// contradictsIndexes reports whether a scanned segment and its indexes end differently. When Kafka rolls a segment, it adds
+// the greatest timestamp to the time index, and trims both indexes. Missing indexes prove nothing, because operators delete them.
+func (r *logReader) contradictsIndexes(s *segmentPlan) bool {
+	offsets, offsetsOK := r.indexTail(s, indexSuffix, segment.OffsetEntrySize)
+	times, timesOK := r.indexTail(s, timeIndexSuffix, segment.TimeEntrySize)
+	if !offsetsOK || !timesOK {
+		return false
+	}
+	newest, valid := s.checkIndexes(offsets, times, s.end)
+	return !valid || newest != s.newest
+}
+
+// checkIndexes returns the greatest timestamp of the last index entries, and whether they are valid for a segment with that end.
+// The zeros of a preallocated index are not.
+func (s *segmentPlan) checkIndexes(offsets, times []byte, end int64) (newest int64, valid bool) {
+	entries := segment.DecodeTimeEntries(times)
+	for _, e := range entries {
+		newest = max(newest, e.Timestamp)
+	}
+	return newest, segment.CheckOffsetEntries(segment.DecodeOffsetEntries(offsets), end-s.base, s.size) == nil &&
+		segment.CheckTimeEntries(entries, end-s.base) == nil
 }
 
 // inLeaderEpoch reports whether the current leader wrote an offset itself. It then cannot have copied a gap there, whereas
-// the new logs of a reassignment may all have copied the same one.
+// the new logs of a reassignment may all have copied the same one. That holds only inside the ISR, because this node's
+// metadata may lack the end of the reassignment that has removed that leader.
 func (r *logReader) inLeaderEpoch(offset int64) bool {
 	return slices.ContainsFunc(r.saved, func(e storage.Epoch) bool { return e.Epoch == r.leaderEpoch && e.Start <= offset })
 }
@@ -187,15 +214,11 @@ func (r *logReader) sample(s *segmentPlan, f io.ReaderAt) bool {
 	if r.endsInDoubt(s, end) {
 		return false
 	}
-	// The zeros of a preallocated index fail these checks.
-	timeEntries := segment.DecodeTimeEntries(times)
-	if end-1-s.base > math.MaxInt32 || segment.CheckOffsetEntries(entries, end-s.base, s.size) != nil ||
-		segment.CheckTimeEntries(timeEntries, end-s.base) != nil {
+	newest, valid := s.checkIndexes(offsets, times, end)
+	if !valid || end-1-s.base > math.MaxInt32 {
 		return false
 	}
-	for _, e := range timeEntries {
-		s.newest = max(s.newest, e.Timestamp)
-	}
+	s.newest = newest
 	r.fill(s.base, first)
 	r.noteEpoch(first, start)
 	r.adoptEpochs(end, last)
