@@ -339,7 +339,6 @@ func (p *Plan) requireSpace(d *dirPlan, links bool) error {
 	const (
 		nodeBytes   = 128 << 20 // the reserve, the write-ahead log and the Raft log
 		filesPerLog = 8
-		blockBytes  = 4096
 		listedBytes = 200 // the journal lists the files of each segment
 	)
 	if p.phase == datadir.Converting {
@@ -348,8 +347,12 @@ func (p *Plan) requireSpace(d *dirPlan, links bool) error {
 	logs := p.logsIn(d)
 	files, bytes := uint64(filesPerLog*(len(logs)+4)), uint64(nodeBytes)
 	for _, l := range logs {
+		bytes += uint64(l.producers) * producerBytes
 		for _, s := range l.segments {
 			bytes += listedBytes
+			if s.end > l.replayFrom {
+				files, bytes = files+1, bytes+uint64(s.size/snapshotRatio)
+			}
 			copied := s.torn || !links || s.files[logSuffix].Symlink
 			if copied {
 				bytes += uint64(s.size)

@@ -49,6 +49,7 @@ type logPlan struct {
 	fillers     []filler
 	snapshots   []int64 // the offsets of the producer snapshots to keep, ascending
 	replayFrom  int64   // the offset of the last of them, or 0
+	producers   int     // the number of producers in that snapshot
 	epochsStart int64   // the offset at which Kafka's leader epochs start, or 0
 	lastBatch   int64   // the base offset of the last batch
 

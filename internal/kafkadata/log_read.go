@@ -359,7 +359,7 @@ func (r *logReader) chooseSnapshot() error {
 			return err
 		}
 		if err == nil && (at >= r.CleanPoint || !state.HasOpen()) { // otherwise compaction may have purged the markers
-			r.replayFrom = at
+			r.replayFrom, r.producers = at, state.Len()
 			break
 		}
 		r.snapshots = r.snapshots[:i]

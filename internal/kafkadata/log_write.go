@@ -17,12 +17,19 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
+const (
+	blockBytes    = 4096
+	producerBytes = 80   // of a producer with one batch in Chronik's snapshot
+	snapshotRatio = 1000 // replayed bytes for each byte of the snapshots between segments
+)
+
 // logWriter builds Chronik's log from a logPlan.
 type logWriter struct {
 	*logPlan
 	target  string
 	state   *producers.State
 	digests map[int64]txnindex.Digest
+	unsaved int64 // bytes replayed since the last snapshot
 }
 
 // write creates the log in a new directory, without syncing it.
@@ -117,14 +124,21 @@ func (w *logWriter) linkSegment(s *segmentPlan) error {
 	return nil
 }
 
+// wantsSnapshot reports whether the next segment starts with a snapshot. No producer expires during a replay, so one for every
+// segment could need far more space than the log. An open transaction needs one, because tiering can evict its first records.
+func (w *logWriter) wantsSnapshot() bool {
+	return w.state.HasOpen() || int64(w.state.Len())*producerBytes <= blockBytes+w.unsaved/snapshotRatio
+}
+
 // indexSegment writes the indexes that are not linked, and advances the producer state.
 func (w *logWriter) indexSegment(s *segmentPlan) (err error) {
 	files, index := map[string][]byte{}, storage.NewIndexBuilder(s.base)
-	if s.base > w.replayFrom {
-		files[offsetName(s.base, snapshotSuffix)] = w.state.Encode()
+	if s.base > w.replayFrom && w.wantsSnapshot() {
+		files[offsetName(s.base, snapshotSuffix)], w.unsaved = w.state.Encode(), 0
 	}
 	var aborts []txnindex.Entry
 	if !s.indexed || s.end > w.replayFrom {
+		w.unsaved += s.size
 		err = w.walk(s, segment.Headers, func(h record.Batch, pos int64) error {
 			if index.Add(h, pos); !h.HasProducerID() || h.LastOffset() < w.replayFrom {
 				return nil
@@ -133,6 +147,7 @@ func (w *logWriter) indexSegment(s *segmentPlan) (err error) {
 			if aborted {
 				aborts = append(aborts, txnindex.Entry(txn))
 			}
+			w.state.Limit(storage.MaxProducers)
 			return err
 		})
 	}

@@ -11,12 +11,12 @@ import (
 )
 
 // A producer id costs a client nothing, but costs the log about 300 bytes until it expires. A log therefore
-// evicts producers when it has more than maxProducers. When the logs of a node together exceed
+// evicts producers when it has more than MaxProducers. When the logs of a node together exceed
 // maxAllProducers, each log that gains producers is gradually reduced to about an equal share of that limit.
 // Producers with an open transaction are not evicted. A live producer that is evicted continues as an unknown
 // one, so a retry of its last batches may be appended again.
 const (
-	maxProducers    = 100_000
+	MaxProducers    = 100_000
 	maxAllProducers = 1_000_000
 )
 
@@ -40,7 +40,7 @@ func (l *Log) limitProducersLocked() {
 	if l.mu.producers.Len() <= l.mu.counted {
 		return
 	}
-	l.mu.producers.Limit(maxProducers)
+	l.mu.producers.Limit(MaxProducers)
 	l.countProducersLocked()
 	if tracked, logs := l.dir.nodeProducers(); tracked > l.dir.maxProducers {
 		// Lower the limit by at most an eighth of the log's producers per append, so that the log does not
@@ -135,7 +135,7 @@ func (s *logSegment) replay(state *producers.State, b *segment.Batch, w *segment
 	if aborts && aborted != nil {
 		aborted(a)
 	}
-	state.Limit(maxProducers)
+	state.Limit(MaxProducers)
 	return nil
 }
 

@@ -127,7 +127,7 @@ func TestTransactionMarkers(t *testing.T) {
 func TestProducersAreBounded(t *testing.T) {
 	d := memDirectory(t, vfstest.NewMem())
 	l := createLog(t, d, "a", LogOptions{})
-	const n = maxProducers + maxProducers/4
+	const n = MaxProducers + MaxProducers/4
 	made := func(id int) record.Batch {
 		return makeBatch(batchSpec{records: 1, timestamp: 1_700_000_000_000, pid: int64(id)})
 	}
@@ -139,7 +139,7 @@ func TestProducersAreBounded(t *testing.T) {
 		mustAppend(t, l, 0, batches...)
 	}
 	have := len(l.Producers())
-	if have > maxProducers || have < maxProducers/4*3 || d.producers.Load() != int64(have) {
+	if have > MaxProducers || have < MaxProducers/4*3 || d.producers.Load() != int64(have) {
 		t.Errorf("%d producers are remembered, the directory counts %d", have, d.producers.Load())
 	}
 	again, err := l.producersAt(l.End()) // from the log alone
@@ -151,7 +151,7 @@ func TestProducersAreBounded(t *testing.T) {
 		for _, p := range state.All() {
 			known[p.ProducerID] = true
 		}
-		for id := range int64(maxProducers / 4 * 3) {
+		for id := range int64(MaxProducers / 4 * 3) {
 			if !known[1+id] {
 				t.Fatalf("producer %d is forgotten", 1+id)
 			}
