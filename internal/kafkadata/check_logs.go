@@ -165,12 +165,11 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 	r := &logReader{
 		logPlan: l, verify: p.options.Depth == Full, flushed: recoveryPoint, confirmed: max(recoveryPoint, l.Watermark),
 		transactional: p.options.Depth >= Thorough && hasTransactions,
-		leaderEpoch:   state.LeaderEpoch,
-		checkpointed:  len(points[recoveryPointsName]) > 0,
-		replicated:    len(state.Replicas) > 1,
-		inSync:        slices.Contains(state.ISR, p.NodeID),
-		replaceable:   slices.ContainsFunc(completeReplicas(state), func(id int32) bool { return id != p.NodeID }),
-		compacting:    l.CleanPoint >= 0 || strings.Contains(p.topicConfig(topic)["cleanup.policy"], "compact"),
+		leaderEpoch:   state.LeaderEpoch, inSync: slices.Contains(state.ISR, p.NodeID),
+		checkpointed: len(points[recoveryPointsName]) > 0,
+		replicated:   len(state.Replicas) > 1,
+		replaceable:  slices.ContainsFunc(completeReplicas(state), func(id int32) bool { return id != p.NodeID }),
+		compacting:   l.CleanPoint >= 0 || strings.Contains(p.topicConfig(topic)["cleanup.policy"], "compact"),
 	}
 	if c.home.clean {
 		r.flushed = segment.NoEnd
