@@ -118,8 +118,12 @@ func TestMutantsAreCaught(t *testing.T) {
 	}
 	for _, m := range selected {
 		t.Run(m.Name, func(t *testing.T) {
-			for pkg := range m.Tests {
-				if err := r.Check(m, pkg, testFlags[pkg]...); err != nil {
+			for pkg, names := range m.Tests {
+				flags := testFlags[pkg]
+				if names == "TestReplicationModel" { // slow, and every run has the same schedules
+					flags = nil
+				}
+				if err := r.Check(m, pkg, flags...); err != nil {
 					t.Errorf("%s: %v", pkg, err)
 				}
 			}

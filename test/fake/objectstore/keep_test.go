@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/client/backups"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -40,6 +41,13 @@ func TestAKeptPointOutlastsTheRetention(t *testing.T) {
 		w.set("backup.retention.ms", "1")
 		if err := backups.Keep(w.Ctx, w.Kafka, expired); !strings.Contains(fmt.Sprint(err), "has expired") {
 			t.Errorf("keeping an expired point: %v", err)
+		}
+		// The next sweep would replace a deleted root, so look for it right after the first one.
+		w.Await("the expiry", func() bool {
+			return !slices.ContainsFunc(w.points(), func(p metadata.BackupPoint) bool { return p.ID == expired })
+		})
+		if !slices.Contains(w.points(), kept) {
+			t.Fatal("the sweep has deleted the root of the kept point")
 		}
 		w.awaitStored(".index", 2)
 		if faults := w.faults(kept); faults != nil || !slices.Contains(w.points(), kept) {
