@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
@@ -56,9 +57,10 @@ type check struct {
 	topic    string
 	payloads bool
 
-	unavailable error     // why a record could not be decided
-	abort       error     // stops the pass
-	deadline    time.Time // for JSON payloads; zero before the first
+	unavailable error        // why a record could not be decided
+	abort       error        // stops the pass
+	lastJSON    time.Time    // when the previous JSON payload started; zero before the first
+	effort      clock.Effort // since the first JSON payload
 }
 
 // field is the key or the value of a topic's records.
@@ -165,15 +167,15 @@ func (c *check) postpone(f *field) {
 }
 
 // payload decodes a key or value. The patterns of a JSON schema may be slow for each record, and other batches wait for
-// this one's slot, so JSON has a deadline.
+// this one's slot, so JSON has a time limit.
 func (c *check) payload(s *schema.Schema, frame schema.Frame, body []byte) error {
 	if s.Type() == schema.JSON {
-		if now := time.Now(); c.deadline.IsZero() {
-			c.deadline = now.Add(c.payloadTimeout)
-		} else if !now.Before(c.deadline) {
+		now := time.Now()
+		if !c.lastJSON.IsZero() && c.effort.Add(now.Sub(c.lastJSON)) >= c.payloadTimeout {
 			c.abort = errSlowPayloads
 			return nil
 		}
+		c.lastJSON = now
 	}
 	return s.Validate(frame, body)
 }

@@ -428,6 +428,24 @@ func TestSlowPayloadsEndTheBatch(t *testing.T) {
 	})
 }
 
+func TestOnePauseDoesNotEndTheBatch(t *testing.T) {
+	s, err := schema.Parse(schema.JSON, jsonOrder, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	withRig(t, func(r *rig) {
+		c := check{Validator: r.Validator}
+		delays := []time.Duration{0, r.payloadTimeout / 2, time.Hour, 0, r.payloadTimeout / 2}
+		for i, delay := range delays {
+			time.Sleep(delay)
+			err := c.payload(s, schema.Frame{}, []byte(`{"item":"tea"}`))
+			if isLast := i == len(delays)-1; err != nil || (c.abort != nil) != isLast {
+				r.t.Fatalf("record %d: %v, %v", i, err, c.abort)
+			}
+		}
+	})
+}
+
 // warm returns a check of 16 records of 1 KiB whose schema is cached.
 func warm(t testing.TB, settings ...string) func() {
 	r := newRig(t)

@@ -12,12 +12,13 @@ import (
 
 	"github.com/dlclark/regexp2/v2"
 
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/schema/input"
 )
 
 const (
 	maxPattern = 4096
-	// patternTimeout bounds the time that one validation or comparison spends on patterns.
+	// patternTimeout bounds each match, and the effort that one validation or comparison spends on patterns.
 	patternTimeout = time.Second
 )
 
@@ -26,7 +27,7 @@ var errPatternTimeout = input.Exceeded("matching the schema's patterns takes mor
 // pattern is a regular expression. Lookaheads need a backtracking engine, whose time only a timeout can bound.
 type pattern struct {
 	text      string
-	regexp    *regexp2.Regexp
+	matches   func(text string) (bool, error)
 	irregular bool // see Schema.Irregular
 }
 
@@ -46,7 +47,7 @@ func compilePattern(text string) (*pattern, error) {
 		return nil, fmt.Errorf("invalid pattern: %w", err)
 	}
 	re.MatchTimeout = patternTimeout
-	return &pattern{text, re, irregular}, nil
+	return &pattern{text, re.MatchString, irregular}, nil
 }
 
 func compileRegexp(text string) (*regexp2.Regexp, error) {
@@ -145,14 +146,18 @@ func translateClasses(text string, translate func(escape, name string) string) s
 }
 
 // matcher runs the matches of one validation or comparison.
-type matcher struct{ spent time.Duration }
+type matcher struct{ effort clock.Effort }
 
 func (m *matcher) match(p *pattern, text string) (bool, error) {
-	start := time.Now()
-	ok, err := p.regexp.MatchString(text)
-	m.spent += time.Since(start)
-	if err != nil || m.spent > patternTimeout {
-		return false, errPatternTimeout // the engine's error quotes the text
+	for range 2 { // a pause of the process also causes a timeout
+		start := time.Now()
+		ok, err := p.matches(text)
+		if m.effort.Add(time.Since(start)) > patternTimeout {
+			break
+		}
+		if err == nil {
+			return ok, nil
+		}
 	}
-	return ok, nil
+	return false, errPatternTimeout // the engine's error quotes the text
 }
