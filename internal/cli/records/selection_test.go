@@ -16,11 +16,18 @@ import (
 
 func TestAnInterruptedWaitForASchemaKeepsTheRecord(t *testing.T) {
 	t.Parallel()
+	t.Run("consumer group", func(t *testing.T) { interruptWaitForSchema(t, "--share=false") })
+	t.Run("share group", func(t *testing.T) { interruptWaitForSchema(t, "--share") })
+}
+
+func interruptWaitForSchema(t *testing.T, flag string) {
+	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer cluster.Close()
+	cluster.SetGroupConfigs("g", map[string]string{"share.auto.offset.reset": "earliest"})
 	interrupted, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	var available atomic.Bool
@@ -44,7 +51,7 @@ func TestAnInterruptedWaitForASchemaKeepsTheRecord(t *testing.T) {
 		t.Helper()
 		out.Reset()
 		_, code := env.Execute(ctx, ConsumeCommand(&command.Globals{Env: &env}), []string{
-			"orders", "--group", "g", "--schema-registry", registry.URL, "--timeout", "1h", "-b", cluster.ListenAddrs()[0],
+			"orders", "--group", "g", flag, "--schema-registry", registry.URL, "--timeout", "1h", "-b", cluster.ListenAddrs()[0],
 		})
 		if code != wantCode || out.String() != want {
 			t.Fatalf("got %q with exit code %d, want %q with %d: %s", &out, code, want, wantCode, &log)

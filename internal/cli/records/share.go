@@ -143,15 +143,14 @@ func (c *connection) pollShared(ctx context.Context, s *consuming) (int, error) 
 	defer cancel()
 	fetches := c.Kafka.PollRecords(wait, int(min(s.remaining, shareBatch)))
 	err := c.readErrors(s, fetches)
-	for iter := fetches.RecordIter(); err == nil && !iter.Done(); {
-		r := iter.Next()
-		if _, interrupted := s.selection.accept(ctx, r); interrupted { // there is no filter
-			c.Kafka.MarkAcks(kgo.AckRelease)
-			return 0, s.out.Flush()
+	records, n := fetches.Records(), 0
+	for ; err == nil && n < len(records); n++ {
+		if _, interrupted := s.selection.accept(ctx, records[n]); interrupted { // there is no filter
+			c.Kafka.MarkAcks(kgo.AckRelease, records[n:]...)
+			break
 		}
-		err = s.show(r)
+		err = s.show(records[n])
 	}
-	n := fetches.NumRecords()
 	if err = cmp.Or(err, s.out.Flush()); err != nil || n == 0 {
 		c.Kafka.MarkAcks(kgo.AckRelease)
 		return 0, err
