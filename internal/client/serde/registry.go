@@ -30,6 +30,7 @@ type Registry struct {
 
 	lookups  sync.Mutex    // held during a lookup, which therefore does not delay cached schemas
 	patience time.Duration // see WaitFor
+	minPause time.Duration // between a failed lookup and recheckAt
 	failing  bool          // the last lookup has ended with a temporary error
 
 	mu        sync.Mutex
@@ -38,7 +39,7 @@ type Registry struct {
 	misses    map[origin]int
 	retryAt   time.Time // when failures and misses expire
 	down      error     // applies to all ids that are not cached
-	downUntil time.Time
+	recheckAt time.Time // when down expires, and failed lookups are repeated until one fails again
 }
 
 // cacheKey identifies a schema. Unlike a GUID, an ID can have another meaning for each subject.
@@ -49,7 +50,10 @@ type cacheKey struct {
 
 // NewRegistry returns an empty cache of a client's schemas.
 func NewRegistry(client *subjects.Client) *Registry {
-	return &Registry{client: client, schemas: map[cacheKey]*Schema{}, failures: map[cacheKey]error{}, misses: map[origin]int{}}
+	return &Registry{
+		client: client, minPause: time.Second,
+		schemas: map[cacheKey]*Schema{}, failures: map[cacheKey]error{}, misses: map[origin]int{},
+	}
 }
 
 // Client returns the client that fills the cache.
@@ -73,14 +77,23 @@ func (r *Registry) schema(ctx context.Context, id schema.Key, from origin) (*Sch
 		return s, err
 	}
 	start := time.Now()
-	s, err := r.fetchInTime(ctx, key)
+	// The result is shared, so one caller's cancellation must not be remembered as a failure.
+	s, err := r.fetchWithin(context.WithoutCancel(ctx), key, lookupTimeout)
+	cost := time.Since(start)
+	if r.patience > 0 && subjects.IsTemporary(err) && !r.hasWaitedFor(key) {
+		r.client.RetryFor(r.patience)
+		s, err = r.fetchWithin(ctx, key, r.patience+lookupTimeout)
+		r.client.RetryFor(0)
+	}
 	r.failing = subjects.IsTemporary(err)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
-		return nil, r.recordFailure(key, from, err, time.Since(start))
+		r.recheckAt = time.Now().Add(max(min(10*cost, retryAfter), r.minPause)) // an immediate failure is cheap to repeat
+		return nil, r.recordFailure(key, from, err)
 	}
+	delete(r.failures, key)
 	if len(r.schemas) >= maxSchemas {
 		clear(r.schemas)
 	}
@@ -88,19 +101,11 @@ func (r *Registry) schema(ctx context.Context, id schema.Key, from origin) (*Sch
 	return s, nil
 }
 
-func (r *Registry) fetchInTime(ctx context.Context, key cacheKey) (*Schema, error) {
-	// The result is shared, so one caller's cancellation must not be remembered as a failure.
-	quick, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookupTimeout)
-	defer cancel()
-	s, err := r.fetch(quick, key)
-	if r.patience == 0 || r.failing || !subjects.IsTemporary(err) {
-		return s, err
-	}
-	r.client.RetryFor(r.patience)
-	defer r.client.RetryFor(0)
-	ctx, cancel = context.WithTimeout(ctx, r.patience+lookupTimeout)
-	defer cancel()
-	return r.fetch(ctx, key)
+// hasWaitedFor reports whether a temporary error continues an outage, of the registry or of one schema.
+func (r *Registry) hasWaitedFor(key cacheKey) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.failing || subjects.IsTemporary(r.failures[key])
 }
 
 // cached returns neither a schema nor an error if the id needs a lookup.
@@ -114,30 +119,32 @@ func (r *Registry) cached(key cacheKey, from origin) (*Schema, error) {
 		clear(r.failures)
 		clear(r.misses)
 	}
-	if time.Now().After(r.downUntil) {
-		r.down = nil
-	}
 	if r.misses[from] >= maxFailures && r.failures[key] == nil {
 		return nil, fmt.Errorf("schema %v was not requested from the registry, after %d failed lookups for similar data within %v",
 			key.id, maxFailures, retryAfter)
 	}
+	if time.Now().After(r.recheckAt) {
+		r.down = nil
+		return nil, nil
+	}
 	return nil, cmp.Or(r.failures[key], r.down)
 }
 
-func (r *Registry) recordFailure(key cacheKey, from origin, err error, took time.Duration) error {
+func (r *Registry) recordFailure(key cacheKey, from origin, err error) error {
 	if unreachable, ok := errors.AsType[*subjects.UnreachableError](err); ok {
 		remedy := "check that it is running"
 		if unreachable.InHandshake() {
 			remedy = "check the ssl.* client properties, and the registry's certificate"
 		}
 		r.down = fmt.Errorf("%w; %s", unreachable, remedy)
-		r.downUntil = time.Now().Add(min(max(10*took, time.Second), retryAfter)) // a refused connection is cheap to repeat
 		return r.down
 	}
-	if len(r.failures) == 0 {
+	if len(r.misses) == 0 {
 		r.retryAt = time.Now().Add(retryAfter)
 	}
-	r.misses[from]++
+	if r.failures[key] == nil {
+		r.misses[from]++
+	}
 	r.failures[key] = fmt.Errorf("cannot load schema %v from the registry at %s: %w", key.id, r.client.Host(), err)
 	return r.failures[key]
 }
@@ -149,7 +156,9 @@ func (r *Registry) lookup(ctx context.Context, key cacheKey) (subjects.Version, 
 	return r.client.ByGUID(ctx, key.id.GUID.String())
 }
 
-func (r *Registry) fetch(ctx context.Context, key cacheKey) (*Schema, error) {
+func (r *Registry) fetchWithin(ctx context.Context, key cacheKey, timeout time.Duration) (*Schema, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	stored, err := r.lookup(ctx, key)
 	if err != nil {
 		return nil, err

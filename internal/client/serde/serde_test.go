@@ -116,6 +116,7 @@ func TestFailedLookupsAreBoundedAndHideThePassword(t *testing.T) {
 	defer server.Close()
 	address := strings.Replace(server.URL, "//", "//user:s3cret@", 1)
 	d := withRegistry(t, address)
+	d.Registry.minPause = time.Hour
 	for id := range uint32(4 * maxFailures) {
 		expect(t, d, framed(1+id/2, ""), "registry")
 	}
@@ -154,6 +155,33 @@ func TestAReaderWaitsOncePerOutage(t *testing.T) {
 		d.Registry.WaitFor(step.patience)
 		rejections.Store(step.rejections)
 		expect(t, d, framed(uint32(1+i), "\x53"), step.want)
+	}
+}
+
+func TestFailedLookupsAreRepeatedAfterAPause(t *testing.T) {
+	for _, failure := range []int32{http.StatusNotFound, http.StatusBadGateway} {
+		var status, lookups atomic.Int32
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			lookups.Add(1)
+			w.WriteHeader(int(status.Load()))
+			_, _ = w.Write([]byte(`{"schema":"\"int\""}`))
+		}))
+		t.Cleanup(server.Close)
+		d := withRegistry(t, server.URL)
+		d.Registry.minPause = time.Hour
+		for i, step := range []struct {
+			status, lookups int32
+			want            string
+		}{{failure, 3, "HTTP"}, {failure, 1, "HTTP"}, {http.StatusOK, 3, "-42"}} {
+			status.Store(step.status)
+			for id := range uint32(6) {
+				expect(t, d, framed(1+id%3, "\x53"), step.want)
+			}
+			if n := lookups.Swap(0); n != step.lookups {
+				t.Errorf("status %d, step %d: %d lookups, want %d", failure, i, n, step.lookups)
+			}
+			d.Registry.recheckAt = time.Time{}
+		}
 	}
 }
 
