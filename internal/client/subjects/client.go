@@ -3,10 +3,12 @@
 package subjects
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -143,7 +145,8 @@ func (n node) do(ctx context.Context, method, path string, body, result any, que
 	for i := 0; i < len(query); i += 2 {
 		values.Set(query[i], query[i+1])
 	}
-	err := n.api.Do(sr.WithParams(ctx, sr.RawParams(values)), method, path, body, result)
+	var content []byte
+	err := n.api.Do(sr.WithParams(ctx, sr.RawParams(values)), method, path, body, &content)
 	if response, ok := errors.AsType[*sr.ResponseError](err); ok { // its own text may be a proxy's whole page
 		return &Error{response.StatusCode, response.ErrorCode, response.Message}
 	}
@@ -153,7 +156,21 @@ func (n node) do(ctx context.Context, method, path string, body, result any, que
 	if _, isNetwork := errors.AsType[net.Error](err); isNetwork || errors.Is(err, io.ErrUnexpectedEOF) { // within the response
 		return &UnreachableError{Host: n.host, Cause: networkCause(cmp.Or(errors.Unwrap(err), err))}
 	}
-	return err
+	if bytes.HasPrefix(bytes.TrimSpace(content), []byte("<")) { // a gateway's page can have status 200 too
+		return unexpectedResponse(n.host, method, path, errors.New("it is a web page"))
+	}
+	if err != nil || result == nil {
+		return err
+	}
+	if err := json.Unmarshal(content, result); err != nil {
+		return unexpectedResponse(n.host, method, path, err)
+	}
+	return nil
+}
+
+func unexpectedResponse(host, method, path string, cause error) error {
+	return fmt.Errorf("unexpected response from %s to %s %s: %w; check that the URL is that of a schema registry, "+
+		"and that no gateway intercepts the request", host, method, path, cause)
 }
 
 // networkCause removes the addresses from an error. A TLS alert stays whole, because only its wrapper identifies it.

@@ -253,3 +253,23 @@ func TestASubjectSurvivesKarapacesDecoding(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestAGatewaysPageConfirmsNoChange(t *testing.T) {
+	respondingWith := func(body string) *Client {
+		return newClient(t, startNode(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }).url)
+	}
+	ctx := t.Context()
+	for body, want := range map[string]bool{"<html>Request rejected</html>": false, "": true, "FULL": true} {
+		c := respondingWith(body)
+		for i, err := range []error{
+			c.SetMode(ctx, "s", ReadOnly, false), c.SetMode(ctx, "s", "", false), c.UpdateConfig(ctx, "s", Config{}), c.DeleteConfig(ctx, "s"),
+		} {
+			if (err == nil) != want {
+				t.Errorf("change %d with the response %q: %v", i, body, err)
+			}
+		}
+	}
+	if v, err := respondingWith(`{"status":"ok"}`).Register(ctx, "s", Schema{}, false); err == nil {
+		t.Errorf("registered %+v", v)
+	}
+}

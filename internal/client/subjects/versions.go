@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -103,7 +104,10 @@ func (c *Client) Register(ctx context.Context, subject string, s Schema, normali
 	path, normalized := subjectPath("/subjects", subject), strconv.FormatBool(normalize)
 	v, err := c.fetch(ctx, http.MethodPost, path+"/versions", s, "normalize", normalized)
 	if err == nil && v.Number == 0 { // older registries return only the ID
-		return c.fetch(ctx, http.MethodPost, path, s, "normalize", normalized)
+		v, err = c.fetch(ctx, http.MethodPost, path, s, "normalize", normalized)
+	}
+	if err == nil && v.Number == 0 && v.ID == 0 {
+		err = unexpectedResponse(c.Host(), http.MethodPost, path, errors.New("it has no schema ID"))
 	}
 	v.Subject = cmp.Or(v.Subject, subject)
 	return v, err
