@@ -64,7 +64,7 @@ var kafkaMetadataMutants = []mutant{
 	{
 		Name:  "import-reuses-producer-ids",
 		Bug:   "an imported cluster allocates Kafka's producer ids again",
-		Tests: tests{"test/fake/migration": "TestLostController"},
+		Tests: tests{"test/fake/migration": "TestLargeImportResumes"},
 		Edits: []edit{{
 			File: "internal/kafkadata/translate/metadata.go",
 			Old:  `t.producerIDs()`,
