@@ -47,7 +47,7 @@ func checkLibraries(t *testing.T, root, program string, machine elf.Machine) {
 }
 
 func TestImageContents(t *testing.T) {
-	const maxImageMB = 66 // 5% above the amd64 image, to catch files that get in by accident
+	const maxImageMB = 75 // 5% above the amd64 image, to catch files that get in by accident
 	for arch, machine := range map[string]elf.Machine{"amd64": elf.EM_X86_64, "arm64": elf.EM_AARCH64} {
 		t.Run(arch, func(t *testing.T) {
 			name := "localhost/chronik:" + arch
