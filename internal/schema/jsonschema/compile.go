@@ -221,6 +221,9 @@ func (k keywords) general() {
 		n.constant = keys(v)
 	}
 	n.allOf, n.anyOf, n.oneOf = k.schemaList("allOf"), k.schemaList("anyOf"), k.schemaList("oneOf")
+	if k.c.err == nil { // otherwise, branches can be nil
+		n.anyOfIndex, n.oneOfIndex = indexBranches(n.anyOf), indexBranches(n.oneOf)
+	}
 	n.not, n.condition = k.schema("not"), k.schema("if")
 	if n.condition != nil {
 		n.then, n.otherwise = k.schema("then"), k.schema("else")

@@ -71,6 +71,7 @@ type node struct {
 
 	allOf, anyOf, oneOf             []*node
 	not, condition, then, otherwise *node
+	anyOfIndex, oneOfIndex          *branchIndex
 
 	*stringRules
 	*numberRules

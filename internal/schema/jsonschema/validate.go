@@ -42,6 +42,9 @@ type validator struct {
 	key    []byte
 	err    error // a limit, after which verdicts are meaningless
 
+	verdicts   map[application]verdict // see acceptsShared
+	rebindings int                     // counts the targets that have depended on scopes
+
 	// The latest failure: its keyword, and the innermost property that the schema declares.
 	keyword, property string
 }
@@ -252,7 +255,7 @@ func (v *validator) member(r *objectRules, m input.Member) (ok, applied bool) {
 }
 
 func (v *validator) combinations(n *node, value *input.Value, seen evaluated) bool {
-	if !v.accepts(n.ref, value, seen) || !v.accepts(v.dynamicTarget(n), value, seen) {
+	if !v.acceptsShared(n.ref, value, seen) || !v.accepts(v.dynamicTarget(n), value, seen) {
 		return false
 	}
 	for _, part := range n.allOf {
@@ -273,8 +276,8 @@ func (v *validator) combinations(n *node, value *input.Value, seen evaluated) bo
 	if seen != nil { // every matching branch evaluates
 		enough = len(n.anyOf)
 	}
-	return v.require(n.anyOf == nil || v.count(n.anyOf, enough, value, seen) > 0, "anyOf") &&
-		v.require(n.oneOf == nil || v.count(n.oneOf, 2, value, seen) == 1, "oneOf") &&
+	return v.require(n.anyOf == nil || v.countIndexed(n.anyOf, n.anyOfIndex, enough, value, seen) > 0, "anyOf") &&
+		v.require(n.oneOf == nil || v.countIndexed(n.oneOf, n.oneOfIndex, 2, value, seen) == 1, "oneOf") &&
 		v.require(n.not == nil || !v.accepts(n.not, value, nil), "not")
 }
 
@@ -289,7 +292,11 @@ func (v *validator) count(branches []*node, enough int, value *input.Value, seen
 }
 
 func (v *validator) dynamicTarget(n *node) *node {
-	for i := 0; n.rebinds && i < len(v.scopes) && v.spend(1); i++ {
+	if !n.rebinds {
+		return n.dynamicRef
+	}
+	v.rebindings++
+	for i := 0; i < len(v.scopes) && v.spend(1); i++ {
 		if target := v.scopes[i].dynamic[n.dynamicAnchor]; target != nil {
 			return target
 		}
