@@ -164,6 +164,10 @@ func TestAReservationInConfluentsRegistryIsOnlySoftDeleted(t *testing.T) {
 	writes := make(chan string, 20)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		writes <- r.Method + " " + r.URL.RequestURI()
+		if r.Method == http.MethodPut {
+			fmt.Fprint(w, `{"mode":"IMPORT"}`)
+			return
+		}
 		fmt.Fprint(w, "null")
 	}))
 	defer server.Close()

@@ -36,8 +36,9 @@ func (n *normalizingRegistry) ServeHTTP(w http.ResponseWriter, r *http.Request) 
 	case r.Method == http.MethodDelete:
 		delete(n.settings, path)
 	case r.Method == http.MethodPut && n.settings[path] == nil:
-		n.settings[path] = body
+		n.settings[path], response = body, body
 	case r.Method == http.MethodPut:
+		response = body
 		maps.Copy(n.settings[path], body)
 		maps.DeleteFunc(n.settings[path], func(_ string, value any) bool { return value == nil })
 	case r.Method == http.MethodPost:
@@ -47,6 +48,7 @@ func (n *normalizingRegistry) ServeHTTP(w http.ResponseWriter, r *http.Request) 
 		}
 		body["subject"], n.versions[name] = name, body
 	case strings.HasPrefix(path, "/schemas/ids/"):
+		response = map[string]any{"schema": `"int"`}
 	case path == "/subjects":
 		response = slices.Sorted(maps.Keys(n.versions))
 	case n.settings[path] != nil:

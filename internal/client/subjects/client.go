@@ -168,6 +168,28 @@ func (n node) do(ctx context.Context, method, path string, body, result any, que
 	return nil
 }
 
+// recognized decodes a response only if it has one of some members. Otherwise, a gateway's JSON object would pass for an empty result.
+type recognized struct {
+	result  any
+	members []string
+}
+
+func withMember(result any, members ...string) *recognized { return &recognized{result, members} }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (r *recognized) UnmarshalJSON(content []byte) error {
+	var object map[string]json.RawMessage
+	if err := json.Unmarshal(content, &object); err != nil {
+		return err
+	}
+	for _, name := range r.members {
+		if object[name] != nil {
+			return json.Unmarshal(content, r.result)
+		}
+	}
+	return fmt.Errorf("it lacks the member %q", r.members[0])
+}
+
 func unexpectedResponse(host, method, path string, cause error) error {
 	return fmt.Errorf("unexpected response from %s to %s %s: %w; check that the URL is that of a schema registry, "+
 		"and that no gateway intercepts the request", host, method, path, cause)

@@ -59,7 +59,7 @@ func (c *Client) HiddenVersions(ctx context.Context, subject string) ([]Entry, e
 // the response for an existing ID.
 func (c *Client) MaxID(ctx context.Context, existing int) (int, error) {
 	var response struct{ MaxID int }
-	err := c.do(ctx, http.MethodGet, "/schemas/ids/"+strconv.Itoa(existing), nil, &response, "fetchMaxId", "true")
+	err := c.do(ctx, http.MethodGet, "/schemas/ids/"+strconv.Itoa(existing), nil, withMember(&response, versionMembers...), "fetchMaxId", "true")
 	return response.MaxID, err
 }
 

@@ -261,15 +261,23 @@ func TestAGatewaysPageConfirmsNoChange(t *testing.T) {
 	ctx := t.Context()
 	for body, want := range map[string]bool{"<html>Request rejected</html>": false, "": true, "FULL": true} {
 		c := respondingWith(body)
-		for i, err := range []error{
-			c.SetMode(ctx, "s", ReadOnly, false), c.SetMode(ctx, "s", "", false), c.UpdateConfig(ctx, "s", Config{}), c.DeleteConfig(ctx, "s"),
-		} {
+		for i, err := range []error{c.SetMode(ctx, "s", "", false), c.DeleteConfig(ctx, "s")} {
 			if (err == nil) != want {
 				t.Errorf("change %d with the response %q: %v", i, body, err)
 			}
 		}
 	}
-	if v, err := respondingWith(`{"status":"ok"}`).Register(ctx, "s", Schema{}, false); err == nil {
-		t.Errorf("registered %+v", v)
+	errorOf := func(_ any, err error) error { return err }
+	for _, body := range []string{"<html>Request rejected</html>", "Request rejected", "", "null", `{"status":"ok"}`} {
+		c := respondingWith(body)
+		for i, err := range []error{
+			c.SetMode(ctx, "s", ReadOnly, false), c.UpdateConfig(ctx, "s", Config{"compatibility": "FULL"}),
+			errorOf(c.Register(ctx, "s", Schema{}, false)), errorOf(c.Check(ctx, "s", 0, Schema{}, false)),
+			errorOf(c.Version(ctx, "s", 1, false)), errorOf(c.Mode(ctx, "s", false)), errorOf(c.MaxID(ctx, 1)),
+		} {
+			if !strings.Contains(fmt.Sprint(err), "unexpected response") {
+				t.Errorf("request %d with the response %q: %v", i, body, err)
+			}
+		}
 	}
 }

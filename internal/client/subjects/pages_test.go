@@ -87,7 +87,7 @@ func TestAVersionThatIsRegisteredMeanwhileIsNotDeleted(t *testing.T) {
 	c := newClient(t, startNode(t, func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case !strings.HasSuffix(r.URL.Path, "/versions"):
-			fmt.Fprint(w, "{}")
+			fmt.Fprint(w, `{"id":1}`)
 		case r.URL.Query().Has("offset"):
 			fmt.Fprint(w, "[1]")
 		default:

@@ -61,7 +61,11 @@ func ConfigOf(stored map[string]any) Config {
 
 // UpdateConfig changes the given settings, and keeps the others.
 func (c *Client) UpdateConfig(ctx context.Context, subject string, config Config) error {
-	return c.do(ctx, http.MethodPut, subjectPath("/config", subject), config, nil)
+	var result any
+	if config["compatibility"] != nil { // the only setting that every registry has, and confirms
+		result = withMember(new(struct{}), "compatibility", "compatibilityLevel")
+	}
+	return c.do(ctx, http.MethodPut, subjectPath("/config", subject), config, result)
 }
 
 // DeleteConfig removes all settings of a subject, if it has any.
@@ -76,7 +80,8 @@ type modeBody struct {
 // Mode returns the mode of a subject, or "" if it has none. With inherit, it then returns the global mode.
 func (c *Client) Mode(ctx context.Context, subject string, inherit bool) (string, error) {
 	var body modeBody
-	err := c.doOptional(ctx, http.MethodGet, subjectPath("/mode", subject), nil, &body, "defaultToGlobal", strconv.FormatBool(inherit))
+	err := c.doOptional(ctx, http.MethodGet, subjectPath("/mode", subject), nil, withMember(&body, "mode"),
+		"defaultToGlobal", strconv.FormatBool(inherit))
 	if isUnsupported(err) { // the subject has no mode, or the registry has no modes
 		return "", nil
 	}
@@ -89,7 +94,7 @@ func (c *Client) SetMode(ctx context.Context, subject, mode string, force bool) 
 	if mode == "" {
 		return ignoreNotFound(c.do(ctx, http.MethodDelete, path, nil, nil))
 	}
-	return c.do(ctx, http.MethodPut, path, modeBody{mode}, nil, "force", strconv.FormatBool(force))
+	return c.do(ctx, http.MethodPut, path, modeBody{mode}, withMember(new(struct{}), "mode"), "force", strconv.FormatBool(force))
 }
 
 func ignoreNotFound(err error) error {

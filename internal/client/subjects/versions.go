@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"net/url"
 	"slices"
@@ -42,9 +41,12 @@ type Version struct {
 	Schema
 }
 
+// versionMembers identify a version in a response. A registration may return only the ID, and Confluent omits an empty text.
+var versionMembers = []string{"schema", "id", "schemaType"}
+
 // fetch requests a version. Registries omit the type of Avro schemas.
 func (c *Client) fetch(ctx context.Context, method, path string, body any, query ...string) (v Version, _ error) {
-	err := c.do(ctx, method, path, body, &v, query...)
+	err := c.do(ctx, method, path, body, withMember(&v, versionMembers...), query...)
 	v.Type = cmp.Or(v.Type, "AVRO")
 	return v, err
 }
@@ -106,9 +108,6 @@ func (c *Client) Register(ctx context.Context, subject string, s Schema, normali
 	if err == nil && v.Number == 0 { // older registries return only the ID
 		v, err = c.fetch(ctx, http.MethodPost, path, s, "normalize", normalized)
 	}
-	if err == nil && v.Number == 0 && v.ID == 0 {
-		err = unexpectedResponse(c.Host(), http.MethodPost, path, errors.New("it has no schema ID"))
-	}
 	v.Subject = cmp.Or(v.Subject, subject)
 	return v, err
 }
@@ -138,7 +137,8 @@ func (c *Client) Check(ctx context.Context, subject string, version int, s Schem
 	if version == 0 {
 		path = subjectPath("/subjects", subject) + "/versions"
 	}
-	err := c.do(ctx, http.MethodPost, "/compatibility"+path, s, &v, "verbose", "true", "normalize", strconv.FormatBool(normalize))
+	err := c.do(ctx, http.MethodPost, "/compatibility"+path, s, withMember(&v, "is_compatible"),
+		"verbose", "true", "normalize", strconv.FormatBool(normalize))
 	return v, err
 }
 
