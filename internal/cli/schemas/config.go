@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -85,24 +86,23 @@ func (c configChange) apply(ctx context.Context, registry *subjects.Client, subj
 			return err
 		}
 	}
+	mode := strings.ToUpper(c.mode)
+	// IMPORT is always forced, because otherwise the registry permanently deletes all soft-deleted versions.
+	setMode := func() error { return registry.SetMode(ctx, subject, mode, mode == subjects.Import) }
 	var steps []func() error
 	if c.reset {
-		steps = append(steps,
-			func() error { return registry.SetMode(ctx, subject, "", false) },
-			func() error { return registry.DeleteConfig(ctx, subject) })
-	}
-	var changes []func() error
-	if mode := strings.ToUpper(c.mode); mode != "" {
-		// IMPORT is always forced, because otherwise the registry permanently deletes all soft-deleted versions.
-		changes = append(changes, func() error { return registry.SetMode(ctx, subject, mode, mode == subjects.Import) })
+		steps = append(steps, func() error { return removeSettings(ctx, registry, subject) })
 	}
 	if len(config) > 0 {
-		changes = append(changes, func() error { return registry.UpdateConfig(ctx, subject, config) })
+		steps = append(steps, func() error { return registry.UpdateConfig(ctx, subject, config) })
 	}
-	if strings.HasPrefix(strings.ToUpper(c.mode), subjects.ReadOnly) { // which rejects changes of the settings
-		slices.Reverse(changes)
+	// A read-only mode rejects changes of the settings, and so may the global mode that a reset exposes.
+	if mode == subjects.ReadWrite || mode == subjects.Import {
+		steps = slices.Insert(steps, 0, setMode)
+	} else if mode != "" || c.reset {
+		steps = append(steps, setMode)
 	}
-	for _, step := range append(steps, changes...) {
+	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
 		}
@@ -110,8 +110,27 @@ func (c configChange) apply(ctx context.Context, registry *subjects.Client, subj
 	return nil
 }
 
+// removeSettings first removes a read-only mode of the subject, which would reject that change.
+func removeSettings(ctx context.Context, registry *subjects.Client, subject string) error {
+	mode, err := registry.Mode(ctx, subject, false)
+	if err != nil {
+		return err
+	}
+	if !strings.HasPrefix(mode, subjects.ReadOnly) {
+		return registry.DeleteConfig(ctx, subject)
+	}
+	if err := registry.SetMode(ctx, subject, "", false); err != nil {
+		return err
+	}
+	if err := registry.DeleteConfig(ctx, subject); err != nil {
+		return fmt.Errorf("removed the mode of %q, but not its settings: %w", subject, err)
+	}
+	return nil
+}
+
 // checkNoSchemas returns an error if a subject has versions, including soft-deleted ones. Global stands for all subjects.
 func checkNoSchemas(ctx context.Context, registry *subjects.Client, subject string) error {
+	subject = strings.TrimPrefix(subject, ":.:") // the list omits the default context
 	names, err := registry.Subjects(ctx, true)
 	if slices.Contains(names, subject) || subject == subjects.Global && len(names) > 0 {
 		return command.Usagef("schemas exist, and imports skip the compatibility check; confirm the mode IMPORT with --force")
@@ -136,8 +155,11 @@ func (c connection) printConfig(ctx context.Context, registry *subjects.Client, 
 	if mode != "" {
 		effective["mode"] = mode
 	}
-	if ownMode != "" {
+	if ownMode == mode { // the global READONLY_OVERRIDE hides the subject's mode
 		own["mode"] = ownMode
+	}
+	if target, _ := own["alias"].(string); target != "" && target != subject {
+		c.Notef("chronik-server: %q is an alias, so its schemas follow the settings and the mode of %q instead", subject, target)
 	}
 	names, settings := slices.Sorted(maps.Keys(effective)), []setting{}
 	for _, name := range names {
