@@ -75,7 +75,7 @@ type partition struct {
 	replica  *replica.Partition // nil until open succeeds, like copy
 	copy     *replica.Copy
 	progress mirror.Progress
-	fetched  int64 // the time of the last successful fetch
+	fetched  int64 // the time of the last successful fetch, or 0 if that no longer vouches for the copy
 	trouble  trouble
 	stop     string // the reason to report
 	raise    int32  // the source's epoch to report, or -1
@@ -111,6 +111,9 @@ func (p *partition) update(t *metadata.Topic, state *metadata.Partition, mirrorP
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if t.Mirror.GetSinceMs() != p.origin.GetSinceMs() || mirrorPaused != p.paused {
+		if p.trouble.err != nil || !p.activeLocked() { // the source may have replaced its log since the last fetch
+			p.fetched = 0
+		}
 		p.stop, p.trouble = "", trouble{}
 	}
 	p.origin, p.stored, p.paused = t.Mirror, state.Mirror(), mirrorPaused
@@ -120,6 +123,10 @@ func (p *partition) update(t *metadata.Topic, state *metadata.Partition, mirrorP
 func (p *partition) active() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	return p.activeLocked()
+}
+
+func (p *partition) activeLocked() bool {
 	state := p.origin.GetState()
 	return !p.ended.Load() && !p.paused && p.stop == "" && p.raise < 0 &&
 		(state == clusterv1.MirrorState_MIRROR_STATE_MIRRORING || state == clusterv1.MirrorState_MIRROR_STATE_PROMOTING)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/record"
 )
 
@@ -262,4 +263,23 @@ func TestAnEmptyCopyDoesNotSkipRecordsThatItHasMissed(t *testing.T) {
 			t.Errorf("the lag omits the expired records: the source ends at offset %d", end)
 		}
 	})
+}
+
+// The group offsets of a verified partition are copied, and would refer to the source's new records.
+func TestAResumedCopyIsUnverifiedUntilItIsCompared(t *testing.T) {
+	for _, topics := range [][]string{nil, {topicName}} {
+		mirroring(t, func(t *testing.T, b *broker) {
+			b.change(pause, topics...)
+			b.source.restart(func(s *sourceState) { s.hung = true })
+			b.change(resume, topics...)
+			if s := b.status(0); mirror.Verified(s) {
+				t.Errorf("the copy counts as verified before the source has responded: %v", s)
+			}
+			b.source.restart(func(s *sourceState) { s.hung = false })
+			pass(10 * time.Second)
+			if s := b.status(0); !mirror.Verified(s) {
+				t.Errorf("the copy is still unverified: %v", s)
+			}
+		})
+	}
 }
