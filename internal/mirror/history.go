@@ -72,10 +72,17 @@ func (t Tail) Continues(h History) error {
 		}
 	}
 	// A replica that was built from a compacted log does not know the epochs whose batches are all gone.
-	if h.EpochEnd >= 0 && (h.EpochEnd < t.End || h.Epoch >= 0 && h.Epoch < t.Epoch && !t.Compacted) {
+	lostEpoch := h.Epoch >= 0 && h.Epoch < t.Epoch && (!t.Compacted || predates(h.Batch, t.Epoch))
+	if h.EpochEnd >= 0 && (h.EpochEnd < t.End || lostEpoch) {
 		return truncated(t.End)
 	}
 	return nil
+}
+
+// predates reports whether a batch was written before a leader epoch. Its log then had no record of that epoch at a lower
+// offset, even if compaction has removed that offset. b may be nil.
+func predates(b record.Batch, epoch int32) bool {
+	return b != nil && !isPlaceholder(b) && b.LeaderEpoch() >= 0 && b.LeaderEpoch() < epoch
 }
 
 // Differ reports whether the batches that two logs have at one offset were written separately. It is false if

@@ -283,3 +283,30 @@ func TestAResumedCopyIsUnverifiedUntilItIsCompared(t *testing.T) {
 		})
 	}
 }
+
+func TestACompactedSourceLacksTheLastCopiedEpoch(t *testing.T) {
+	for name, step := range map[string]int32{"its batches are compacted": 1, "a former leader has returned": -1} {
+		t.Run(name, func(t *testing.T) {
+			onBroker(t, func(_ *testing.T, b *broker) {
+				b.source.change(func(s *sourceState) {
+					s.write("a")
+					s.epoch++
+					s.write("k")
+				})
+				b.mirrorTopic("cleanup.policy=compact")
+				b.source.restart(func(s *sourceState) {
+					s.compact(1)
+					s.epoch += step
+					s.write("k")
+					s.epoch += 2
+				})
+				pass(15 * time.Second)
+				if step < 0 {
+					b.wantStopped("truncated or replaced copied records below offset 2")
+				} else {
+					b.wantEnd(3)
+				}
+			})
+		})
+	}
+}
