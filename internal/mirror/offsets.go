@@ -24,10 +24,14 @@ func Verified(s *mirrorv1.PartitionStatus) bool {
 }
 
 // Cap limits a position to the records that are committed here. After a failover, new records take the offsets above
-// them, and a group that was ahead would skip those.
+// them, and a group that was ahead would skip those. An earlier epoch than the copy's remains: the source has lost the
+// consumed records, and the consumer needs that epoch to find the records that have replaced them.
 func (p Position) Cap(s *mirrorv1.PartitionStatus) Position {
 	if p.Offset > s.GetHighWatermark() {
-		return Position{Offset: s.GetHighWatermark(), LeaderEpoch: s.GetLastEpoch()}
+		p.Offset = s.GetHighWatermark()
+		if p.LeaderEpoch < 0 || p.LeaderEpoch > s.GetLastEpoch() {
+			p.LeaderEpoch = s.GetLastEpoch()
+		}
 	}
 	return p
 }

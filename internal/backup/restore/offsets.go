@@ -48,7 +48,7 @@ func (s *source) committedOffsets(ctx context.Context, c *contents, topic string
 func (c *contents) limitToCopy(o *group.Committed) {
 	failover, found := group.FindFailoverPoint(c.image, o.TopicPartition)
 	if found && failover.Limits(o) {
-		o.Offset, o.LeaderEpoch = failover.Offset, failover.LeaderEpoch
+		o.Offset, o.LeaderEpoch = failover.Offset, group.LoweredEpoch(o.LeaderEpoch, failover.LeaderEpoch)
 	}
 	t := c.image.TopicByName(o.Topic)
 	if end := c.Log(t.ID, o.Partition).End; t.Mirror != nil && o.Offset > end {

@@ -218,7 +218,7 @@ func (m *Machine) rewind(c Committed) Committed {
 		return c
 	}
 	if point := state.GetPoint(); c.Offset > point.GetOffset() {
-		c.Offset, c.LeaderEpoch = point.GetOffset(), point.GetLeaderEpoch()
+		c.Offset, c.LeaderEpoch = point.GetOffset(), LoweredEpoch(c.LeaderEpoch, point.GetLeaderEpoch())
 	}
 	switch {
 	case c.rewound() && (!c.Local || !state.GetFailback()): // already released, or kept for an undo
@@ -228,6 +228,15 @@ func (m *Machine) rewind(c Committed) Committed {
 		c.Local, c.Replaced = false, &Replaced{Offset: -1, LeaderEpoch: -1}
 	}
 	return c
+}
+
+// LoweredEpoch returns the leader epoch of an offset that is lowered to a point. An earlier epoch than the point's belongs to
+// lost records, and the consumer needs it to find the records that have replaced them (KIP-320).
+func LoweredEpoch(committed, point int32) int32 {
+	if committed < 0 {
+		return point
+	}
+	return min(committed, point)
 }
 
 // FailoverPoint is the end of a partition's mirrored records, and the time of its failover.
@@ -258,7 +267,7 @@ func (p FailoverPoint) Limits(c *Committed) bool {
 // is, so that a failover needs no coordinator.
 func (m *Machine) limitToFailover(c *Committed) {
 	if point, limited := m.failoverLimit(c); limited {
-		c.Offset, c.LeaderEpoch = point.Offset, point.LeaderEpoch
+		c.Offset, c.LeaderEpoch = point.Offset, LoweredEpoch(c.LeaderEpoch, point.LeaderEpoch)
 	}
 }
 

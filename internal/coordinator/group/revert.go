@@ -293,7 +293,7 @@ func (m *Machine) Revert(drill Drill, answer func(more bool, err error)) coordin
 func (m *Machine) limitReplaced(c *Committed) {
 	point, limited := m.failoverLimit(&Committed{TopicPartition: c.TopicPartition, Offset: c.Replaced.Offset})
 	if limited {
-		c.Replaced = &Replaced{Offset: point.Offset, LeaderEpoch: point.LeaderEpoch, Millis: c.Replaced.Millis}
+		c.Replaced = &Replaced{Offset: point.Offset, LeaderEpoch: LoweredEpoch(c.Replaced.LeaderEpoch, point.LeaderEpoch), Millis: c.Replaced.Millis}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/record"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 func marker(producerID int64, commit bool) *coordinator.Transaction {
@@ -168,6 +169,24 @@ func TestARevertDoesNotReviveALoweredOffset(t *testing.T) {
 		b.take(b.m.Revert(Drill{Topics: map[string]DrillTopic{"t": {}}}, func(_ bool, result error) { err = result }))
 		if got := b.m.groups["g"].offsets[TopicPartition{"t", 0}].Offset; err != nil || got != want {
 			t.Errorf("the copied offset %d returns as %d with the error %v, want %d", copied, got, err, want)
+		}
+	}
+}
+
+func TestALoweredOffsetKeepsAnEarlierEpoch(t *testing.T) {
+	m := &Machine{}
+	m.o.FailoverPoint = func(TopicPartition) (FailoverPoint, bool) {
+		return FailoverPoint{Offset: 3, LeaderEpoch: 2, Millis: 1}, true
+	}
+	m.o.Truncation = func(TopicPartition) *clusterv1.MirrorPartition {
+		return &clusterv1.MirrorPartition{Point: &clusterv1.MirrorPoint{Offset: 3, LeaderEpoch: 2}}
+	}
+	for epoch, want := range map[int32]int32{-1: 2, 1: 1, 4: 2} {
+		c := Committed{Offset: 5, LeaderEpoch: epoch}
+		rewound := m.rewind(c)
+		m.limitToFailover(&c)
+		if c.LeaderEpoch != want || rewound.LeaderEpoch != want {
+			t.Errorf("epoch %d becomes %d in a failover and %d in a failback, want %d", epoch, c.LeaderEpoch, rewound.LeaderEpoch, want)
 		}
 	}
 }
