@@ -162,11 +162,28 @@ func (p *pass) readAllEnds(ctx context.Context, r *reading) map[metadata.ID]*sou
 	byName, byID := p.readEnds(ctx, topics, r.listed), make(map[metadata.ID]*sourceEnds, len(topics))
 	for _, t := range topics {
 		byID[t.ID] = byName[t.Name]
+		if err := r.checkShortened(t, byName[t.Name]); err != nil {
+			byID[t.ID] = &sourceEnds{err: err}
+		}
 		if s := r.listed[t.Name]; s != nil && s.recreated(t) {
 			byID[t.ID] = &sourceEnds{err: errors.New("the source has recreated the topic")}
 		}
 	}
 	return byID
+}
+
+// checkShortened fails if a copy was longer than the source's log before its ends were read. The source then writes new
+// results at offsets that the copy has already reached, and a paused topic does not notice that.
+func (r *reading) checkShortened(t *metadata.Topic, ends *sourceEnds) error {
+	if ends.err != nil {
+		return ends.err
+	}
+	for i, end := range ends.Ends {
+		if copied := r.status(t, i).GetHighWatermark(); copied > end.GetOffset() {
+			return fmt.Errorf("partition %d ends at offset %d there, but at %d here, so the source may have lost records", i, end.GetOffset(), copied)
+		}
+	}
+	return nil
 }
 
 // obstacles returns one obstacle for each topic that has not reached a checkpoint. Stopped topics and partitions in

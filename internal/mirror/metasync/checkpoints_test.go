@@ -92,6 +92,10 @@ func TestOffsetsWaitForATopicThatMayBeCopiedFurther(t *testing.T) {
 			p.copyOutputUpTo(1)
 			p.change(clusterv1.ChangeMirror_ACTION_PAUSE, "out")
 		},
+		"its end offsets at the source are unknown: partition 0 ends at offset 2 there, but at 5 here": func(p *pipeline) {
+			p.copyOutputUpTo(5)
+			p.change(clusterv1.ChangeMirror_ACTION_PAUSE, "out")
+		},
 		"partition 0 has no available leader": func(p *pipeline) {
 			state := &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_COPYING, Progress: &clusterv1.MirrorProgress{SyncedMs: 1}}
 			p.apply(metadata.MirrorPartitionRecord(p.image().TopicByName("out").ID, 0, state))
