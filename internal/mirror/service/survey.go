@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
@@ -49,12 +50,13 @@ func (s *Service) forecast(ctx context.Context, client *source.Client, img *meta
 	return plan.Space(), plan.Risks()
 }
 
-func surveyTopics(ctx context.Context, client *source.Client, img *metadata.Image, names []string) (topics []forecast.Topic, _ error) {
-	listed, err := kadm.NewClient(client.Client).ListTopics(ctx, names...)
+func surveyTopics(ctx context.Context, from *source.Client, img *metadata.Image, names []string) (topics []forecast.Topic, _ error) {
+	listed, err := kadm.NewClient(from.Client).ListTopics(ctx, names...)
 	if err != nil {
 		return nil, err
 	}
-	configs, err := metasync.ReadConfigs(ctx, client, img, names)
+	listed, _ = client.WithoutAddingReplicas(ctx, from.Client, listed) // after an error, a replication factor can only be too high
+	configs, err := metasync.ReadConfigs(ctx, from, img, names)
 	if err != nil {
 		return nil, err
 	}

@@ -242,3 +242,13 @@ func TestAnUndoWaitsForTheEndOfAMove(t *testing.T) {
 		awaitCopied(src, dst, "t")
 	})
 }
+
+func TestADryRunDoesNotCountTheReplicasThatAMoveAdds(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{Nodes: 3}, testcluster.Options{})
+		src.Must(src.Node(3).Stop())
+		src.CreateTopic("t", 1, 2)
+		src.assign("t", 1, 2, 3)
+		wantText(t, dst.dryRun().GetRisks(), "the replication factor is 2 at the source")
+	})
+}
