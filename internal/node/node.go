@@ -120,6 +120,7 @@ type network struct {
 	certificates chan struct{}    // has a token when properties have changed, so that keys and certificates are read again
 	advertised   config.Endpoint  // of the listener for brokers
 	raft         *rpc.Security    // of the Raft port; nil: it is plaintext
+	raftAtStart  *tls.Config      // the stores with which this process has joined the cluster
 	raftHost     string           // by which other nodes reach the Raft port
 	admin        *adminhttp.Server
 	adminTLS     func() *tls.Config // nil: plaintext

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"crypto/tls"
 	"fmt"
 	"net"
 	"slices"
@@ -27,6 +28,7 @@ func (n *Node) secureRaft() error {
 		return blamed(n.cfg, &port, err)
 	}
 	n.net.raft = &rpc.Security{TLS: keeper.Server, Optional: n.cfg.RaftTLSOptional, ChecksHost: keeper.ChecksHost}
+	n.net.raftAtStart = keeper.Server()
 	return nil
 }
 
@@ -39,6 +41,18 @@ func (n *Node) checkCertificateOwner(keeper *certs.Keeper) error {
 				Hint: fmt.Sprintf("use the file that 'chronik-server cert node --id %d' creates", n.cfg.NodeID),
 			}
 		}
+	}
+	return nil
+}
+
+// checkNamesKept rejects a certificate that drops a name by which other nodes authenticate this one.
+func (n *Node) checkNamesKept(before, after *tls.Config) error {
+	_, wasNamed := authority.NodeID(before.Certificates[0].Leaf)
+	if _, named := authority.NodeID(after.Certificates[0].Leaf); wasNamed && !named {
+		return fmt.Errorf("the new certificate lacks the URI %s, which the other nodes require", authority.NodeURI(n.cfg.NodeID))
+	}
+	if n.net.raft.ChecksHost() && wrongHost(before, n.net.raftHost) == nil {
+		return wrongHost(after, n.net.raftHost)
 	}
 	return nil
 }

@@ -2,8 +2,12 @@ package node
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"slices"
+	"time"
+
+	"golang.org/x/sync/singleflight"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -13,9 +17,13 @@ import (
 
 // The probes of a rolling restart. They need no authentication, so their messages name no topics.
 
+// handshakeLimit keeps a node that does not respond from using up the time of the certificate check.
+const handshakeLimit = time.Second
+
 // safeToStop returns the checks that pass if the cluster can spare this node now.
 func (n *Node) safeToStop() []adminhttp.Check {
 	var warnings logging.Limiter
+	var checking singleflight.Group // so that concurrent requests open only one connection to each node
 	return []adminhttp.Check{
 		n.clusterCheck("raft-leader"), // without these two, the image may be out of date
 		n.clusterCheck("metadata-image"),
@@ -33,9 +41,10 @@ func (n *Node) safeToStop() []adminhttp.Check {
 			}
 			return nil
 		}),
-		{Name: "certificate", Run: func(context.Context) error {
+		{Name: "certificate", Run: func(ctx context.Context) error {
 			for _, p := range n.net.secured {
-				if err := n.checkStoresForRestart(p); err != nil {
+				_, err, _ := checking.Do(p.Name, func() (any, error) { return nil, n.checkStoresForRestart(context.WithoutCancel(ctx), p) })
+				if err != nil {
 					// The cause can name files and subjects, so only the log has it.
 					warnings.Warn(n.log, p.Name, "a restart would load an unusable key store or trust store", "listener", p.Name, "error", err)
 					return fmt.Errorf("the key store or trust store of listener %s would not work after a restart; the node's log has the cause", p.Name)
@@ -47,7 +56,7 @@ func (n *Node) safeToStop() []adminhttp.Check {
 }
 
 // checkStoresForRestart checks the files of a port. A running node keeps its previous keys if those are unusable.
-func (n *Node) checkStoresForRestart(p securedPort) error {
+func (n *Node) checkStoresForRestart(ctx context.Context, p securedPort) error {
 	next, err := p.AfterRestart()
 	if err != nil || p.Name != config.RaftListener {
 		return err
@@ -61,7 +70,14 @@ func (n *Node) checkStoresForRestart(p securedPort) error {
 	if peers := n.cluster.UntrustedPeers(); len(peers) > 0 {
 		return fmt.Errorf("the trust store lacks the CA of the certificate of node %d", peers[0])
 	}
-	return nil
+	for _, before := range []*tls.Config{n.net.raftAtStart, p.Server()} {
+		if err := n.checkNamesKept(before, next.Server()); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, handshakeLimit)
+	defer cancel()
+	return n.cluster.TryStores(ctx, next.Server)
 }
 
 // dependentPartitions counts the partitions that need a node for their min ISR: those that need it until other

@@ -286,15 +286,20 @@ func respondInTLS(raw net.Conn) {
 	}
 }
 
+// isAlert reports whether the other end has aborted a TLS handshake.
+func isAlert(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error"
+}
+
 // reject counts and logs a connection that was rejected before the caller identified itself. It returns err.
 func (s *Server) reject(raw net.Conn, err error) error {
 	s.opts.Metrics.rejected.WithLabelValues("TLS").Inc()
 	from, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
 	suppressed, ok := s.rejections.Allow("tls " + from)
-	var told *net.OpError // the caller aborted the handshake
 	switch {
 	case !ok:
-	case errors.As(err, &told) && told.Op == "remote error":
+	case isAlert(err):
 		s.opts.Logger.Warn("peer rejected this node's certificate", "from", from, "error", err, logging.Suppressed(suppressed),
 			"advice", "give this node an unexpired certificate from the cluster's CA for the host name that the other nodes use; their logs have details")
 	default:

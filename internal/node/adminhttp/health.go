@@ -16,7 +16,7 @@ type Check struct {
 	// Name is short and fit for a URL: raft, storage, registered.
 	Name string
 	// Run returns nil if the check succeeds. Otherwise its error says what is wrong, why, and how to mend it. Run is called for
-	// each request, by many goroutines. It must return soon, so it reads state and does not probe. A check that outlives its
+	// each request, by many goroutines. It must return soon, so it reads state or probes briefly. A check that outlives its
 	// context counts as failed.
 	Run func(ctx context.Context) error
 }

@@ -262,6 +262,32 @@ func TestAnOutdatedTrustStoreIsReported(t *testing.T) {
 	})
 }
 
+// Each pair of stores is consistent, and the node has not reloaded it yet.
+func TestSafeToStopFailsForStoresThatOnlyPeersReject(t *testing.T) {
+	inSecureShop(t, testcluster.Options{Nodes: 3, Properties: maps.Clone(withTLS)}, func(s *shop, ca *certstest.Authority, _ *lines) {
+		n, next := s.Nodes[0], certstest.New(s.T, "next")
+		both := slices.Concat(ca.PEM, next.PEM)
+		for _, c := range []struct {
+			name    string
+			own     certstest.Issued
+			trusted []byte
+			failing string
+		}{
+			{"a CA that the peers lack", next.Node(n.ID, n.Name), both, "certificate"},
+			{"only a new CA", next.Node(n.ID, n.Name), next.PEM, "certificate"},
+			{"another host", ca.Node(n.ID, "other"), both, "certificate"},
+			{"no URI", ca.Server(n.Name), both, "certificate"},
+			{"an additional host", ca.Node(n.ID, n.Name, "other"), both, ""},
+		} {
+			n.WriteFile("/keys/node.pem", slices.Concat(c.own.Key, c.own.Cert))
+			n.WriteFile("/keys/ca.pem", c.trusted)
+			if got := s.failing(n, "safe-to-stop"); got != c.failing {
+				s.T.Errorf("with %s, the checks %q fail, want %q", c.name, got, c.failing)
+			}
+		}
+	})
+}
+
 // The node keeps its old certificate, but would load the untrusted one at its next start.
 func TestARejectedRenewalIsReported(t *testing.T) {
 	inSecureShop(t, testcluster.Options{Nodes: 3, Properties: maps.Clone(withTLS)}, func(s *shop, ca *certstest.Authority, _ *lines) {
