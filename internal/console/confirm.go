@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
@@ -55,13 +56,24 @@ func (r *request) confirm(name, button, warning string) error {
 // confirmPlan returns the plan that the user has confirmed, or else a confirmation that preview fills in.
 func confirmPlan[P any](r *request, name string, preview func(*confirmation) (P, error)) (plan P, err error) {
 	c := &confirmation{Name: typeable(name)}
-	if r.get("confirm") == c.Name && json.Unmarshal([]byte(r.get("plan")), &plan) == nil {
-		return plan, nil
+	var previewed struct {
+		Plan   P
+		Topics client.TopicIDs
 	}
-	if plan, err = preview(c); err != nil {
+	if r.get("confirm") == c.Name && json.Unmarshal([]byte(r.get("plan")), &previewed) == nil && previewed.Topics != nil {
+		return previewed.Plan, previewed.Topics.Check(r.ctx, r.kafka)
+	}
+	if previewed.Plan, err = preview(c); err != nil {
 		return plan, err
 	}
-	encoded, err := json.Marshal(plan)
+	var topics []string
+	for _, change := range c.Changes {
+		topics = append(topics, change.Topic)
+	}
+	if previewed.Topics, err = client.LookUpTopicIDs(r.ctx, r.kafka, topics); err != nil {
+		return plan, err
+	}
+	encoded, err := json.Marshal(previewed)
 	c.Plan = string(encoded)
 	return plan, cmp.Or[error](err, c)
 }

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"html"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -153,6 +154,23 @@ func TestTheServerChecksTheTypedName(t *testing.T) {
 		}
 	}
 	s.expect(t, http.StatusOK, "POST", "/topics/orders/delete?confirm=orders")
+}
+
+func TestAPreviewDoesNotApplyToARecreatedTopic(t *testing.T) {
+	s := newSite(t, Config{})
+	const truncate = "/topics/orders/truncate?before=end"
+	preview := func() (confirmed string) {
+		_, plan, _ := strings.Cut(s.send("POST", truncate).Body.String(), `name="plan" value="`)
+		plan, _, _ = strings.Cut(plan, `"`)
+		return truncate + "&confirm=orders&plan=" + url.QueryEscape(html.UnescapeString(plan))
+	}
+	s.expect(t, http.StatusOK, "POST", "/topics/orders/produce?value=old")
+	outdated := preview()
+	s.expect(t, http.StatusOK, "POST", "/topics/orders/delete?confirm=orders")
+	s.expect(t, http.StatusOK, "POST", "/topics?name=orders&partitions=1&replicas=1")
+	s.expect(t, http.StatusOK, "POST", "/topics/orders/produce?value=new")
+	s.expect(t, http.StatusBadRequest, "POST", outdated)
+	s.expect(t, http.StatusOK, "POST", preview())
 }
 
 func TestBadInputIsExplained(t *testing.T) {

@@ -145,11 +145,7 @@ func (c *connection) topicTruncate() *cobra.Command {
 				return c.Print(truncationResult(plan, "would be deleted"))
 			}
 			if !yes {
-				records := int64(0)
-				for _, p := range plan {
-					records += p.NewStart - p.Start
-				}
-				if err := c.Confirm(ctx, fmt.Sprintf("delete %s from %s?", client.Plural(records, "record"), client.Plural(len(plan), "partition"))); err != nil {
+				if err := c.confirmTruncation(ctx, names, plan); err != nil {
 					return err
 				}
 			}
@@ -173,6 +169,25 @@ func (c *connection) planTruncation(ctx context.Context, names []string, partiti
 		return nil, err
 	}
 	return c.topicOps().PlanTruncation(ctx, topics, names, partitions, spec)
+}
+
+func (c *connection) confirmTruncation(ctx context.Context, names []string, plan []client.Truncation) error {
+	before, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	ids, err := client.LookUpTopicIDs(before, c.Kafka, names)
+	if err != nil {
+		return err
+	}
+	records := int64(0)
+	for _, p := range plan {
+		records += p.NewStart - p.Start
+	}
+	if err := c.Confirm(ctx, fmt.Sprintf("delete %s from %s?", client.Plural(records, "record"), client.Plural(len(plan), "partition"))); err != nil {
+		return err
+	}
+	after, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	return ids.Check(after, c.Kafka)
 }
 
 func (c *connection) truncate(ctx context.Context, plan []client.Truncation) error {
