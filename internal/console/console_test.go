@@ -178,6 +178,7 @@ func TestBadInputIsExplained(t *testing.T) {
 	for _, target := range []string{
 		"/topics?name=a&partitions=0", "/topics?name=a&settings=retention", "/topics/orders/truncate", "/topics/orders/produce?partition=1",
 		"/topics/orders/produce?value=z&value-encoding=hex", "/group/reset?id=g&to=shift", "/users?name=a", "/acls?user=a", "/quotas?value=1",
+		"/topics/orders/produce?key=k&value=text&value-encoding=null",
 	} {
 		s.expect(t, http.StatusBadRequest, "POST", target)
 	}

@@ -133,6 +133,9 @@ func (r *request) payload(name string) (data []byte, err error) {
 	value, encoding := r.form.Get(name), r.get(name+"-encoding")
 	switch data = []byte(value); encoding {
 	case "null":
+		if r.get(name) != "" {
+			return nil, client.Invalidf("the %s has text, but its format is null; clear the text, or select another format", name)
+		}
 		data = nil
 	case "JSON":
 		err = json.Unmarshal(data, new(json.RawMessage))

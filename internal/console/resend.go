@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/messages"
 	"github.com/chronik-stream/chronik/internal/client/replay"
 	"github.com/chronik-stream/chronik/internal/client/serde"
@@ -71,8 +70,5 @@ func (r *request) editedPayload(name string) (*[]byte, error) {
 		return nil, nil
 	}
 	data, err := r.payload(name)
-	if err == nil && r.get(name+"-encoding") == "null" && r.get(name) != "" {
-		err = client.Invalidf("the %s has text, but its format is null; clear the text, or select another format", name)
-	}
 	return &data, err
 }

@@ -84,6 +84,10 @@ func (w world) replay(t *testing.T, admin user) {
 	u.sees("Wrote 120 of 120 records", "done")
 	w.expectReturned(t, "mail", 120)
 
+	u.await(`!!(window.fetch = () => Promise.reject())`)
+	u.click("Sign out")
+	u.await(`$("#toast").textContent.includes("does not respond")`)
+	u.open("/topics")
 	u.click("Sign out")
 	u.sees("Sign in")
 	u.signIn("admin", adminPassword)

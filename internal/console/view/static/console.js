@@ -195,14 +195,25 @@ async function post(form) {
     if (response.ok) return finish(form, await response.json());
     const reply = parse(await response.text()).body;
     if (response.status === 409 && state() !== submitted) return; // an outdated preview
-    form.querySelector(".reply")?.replaceChildren(...reply.childNodes);
+    showReply(form, reply);
     const confirm = form.elements.namedItem("confirm");
     if (confirm instanceof HTMLInputElement) confirm.focus();
   } catch {
-    form.querySelector(".reply")?.replaceChildren(unreachable);
+    showReply(form, parse(unreachable).body);
   } finally {
     form.removeAttribute("aria-busy");
   }
+}
+
+/**
+ * Shows a response in its form, or in a toast if the form is only a button.
+ * @param {HTMLFormElement} form
+ * @param {HTMLElement} reply
+ */
+function showReply(form, reply) {
+  const place = form.querySelector(".reply");
+  if (place) place.replaceChildren(...reply.childNodes);
+  else toast(reply.textContent ?? "");
 }
 
 /**
