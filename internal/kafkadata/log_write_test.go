@@ -75,3 +75,30 @@ func TestTheSpaceCheckCoversProducers(t *testing.T) {
 	f.segment(10, shortLived(10, 5000)...)
 	f.wantBlocking(f.check(Quick), "the import needs")
 }
+
+func TestEvictionKeepsTheProducersOfSegmentsWithoutSnapshots(t *testing.T) {
+	f := newFixture(t)
+	for base := int64(0); base < 400; base += 100 {
+		f.segment(base, shortLived(base, base+100)...)
+	}
+	f.removeAll(indexSuffix, snapshotSuffix)
+	f.mustImport()
+	for _, start := range []int64{100, 200} {
+		_, l, stop := f.open(storage.DirectoryOptions{Clean: true})
+		l.SetTiered(0, 400)
+		f.ok(l.TrimBefore(start))
+		if n := must(producers.Decode(must(l.Prefix(start)).Producers)).Len(); int64(n) != start {
+			t.Errorf("a new replica gets %d producers, want %d", n, start)
+		}
+		stop()
+	}
+
+	// An eviction is also the repair of a corrupt segment.
+	f.corrupt(ordersFile(200, logSuffix), 63)
+	_, l, _ := f.open(storage.DirectoryOptions{Clean: true})
+	l.SetTiered(0, 400)
+	f.ok(l.TrimBefore(300))
+	if left := l.SealedSegments(); len(left) != 1 || l.Err() != nil || len(l.Corruptions()) > 0 {
+		t.Errorf("segments %v, error %v, corruptions %v", left, l.Err(), l.Corruptions())
+	}
+}

@@ -129,7 +129,11 @@ func (l *Log) dropBelowStart(logStart int64, reason string) error {
 			state = s.snapshot
 		}
 	}
+	missing := state == nil && l.mu.producers.Len() > 0 && !slices.Contains(l.mu.checkpoint.snapshots, first)
 	l.mu.Unlock()
+	if missing && logStart < first {
+		l.rebuildSnapshot(first)
+	}
 	if state != nil {
 		if err := l.writeSnapshot(first, state); err != nil {
 			return fmt.Errorf("%w: %s: producer state at %d: %w", ErrStorage, l.id, first, err)
@@ -147,6 +151,20 @@ func (l *Log) dropBelowStart(logStart int64, reason string) error {
 		return fmt.Errorf("%w: %s: delete segments below offset %d: %w", ErrStorage, l.id, start, err)
 	}
 	return nil
+}
+
+// rebuildSnapshot writes the producer state at the start of a segment, before the earlier segments are evicted. A new
+// replica of a tiered log inherits that state, and an imported segment may lack it. A failure must not stop the eviction,
+// which may be the remedy for corruption or a full disk.
+func (l *Log) rebuildSnapshot(at int64) {
+	state, err := l.producersAt(at)
+	if err == nil {
+		err = l.writeSnapshot(at, state.Encode())
+	}
+	if err != nil {
+		l.dir.logger.Warn("cannot save the producer state of evicted segments; new replicas may not detect retries of their batches",
+			"log", l.id.String(), "offset", at, "error", err)
+	}
 }
 
 // forgetBelow removes the segments whose base offsets are below first from the log's in-memory state. If one of
