@@ -36,7 +36,7 @@ func TestTestcontainers(t *testing.T) {
 func TestManualQuotesTheExamples(t *testing.T) {
 	page, err := os.ReadFile(filepath.Join(top, "docs/applications/testing.md"))
 	must(t, err)
-	excerpts := regexp.MustCompile("(?s)```(?:go|java|python|ts)\n(.*?)```.*?\\]\\(\\.\\./(test/.*?)\\)").FindAllSubmatch(page, -1)
+	excerpts := regexp.MustCompile("(?s)```(?:go|java|python|ts)\n(.*?)```.*?\\]\\((?:\\.\\./)+(test/.*?)\\)").FindAllSubmatch(page, -1)
 	if len(excerpts) == 0 {
 		t.Fatal("the page has no examples")
 	}
