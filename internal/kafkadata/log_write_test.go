@@ -102,3 +102,20 @@ func TestEvictionKeepsTheProducersOfSegmentsWithoutSnapshots(t *testing.T) {
 		t.Errorf("segments %v, error %v, corruptions %v", left, l.Err(), l.Corruptions())
 	}
 }
+
+func TestANewReplicaGetsIdleProducersDespiteACorruptSnapshot(t *testing.T) {
+	f := newFixture(t)
+	f.segment(0, shortLived(0, 10)...)
+	f.segment(10, shortLived(10, 20)...)
+	f.removeAll(indexSuffix, snapshotSuffix)
+	f.mustImport()
+	_, l, _ := f.open(storage.DirectoryOptions{Clean: true})
+	l.SetTiered(0, 20)
+	f.ok(l.TrimBefore(10))
+	intact := must(l.Prefix(10)).Producers
+	f.corrupt(ordersFile(10, snapshotSuffix), 20)
+	got := must(l.Prefix(10)).Producers
+	if n := must(producers.Decode(got)).Len(); n != 10 || string(got) != string(intact) {
+		t.Errorf("a new replica gets %d producers, want the 10 of the intact snapshot", n)
+	}
+}

@@ -29,6 +29,10 @@ func (l *Log) Prefix(end int64) (*Prefix, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: producer state at %d: %w", ErrStorage, l.id, end, err)
 	}
+	// The snapshot at the local start may be missing or unusable, and the evicted batches cannot be replayed.
+	l.mu.Lock()
+	state.AddIdle(l.mu.producers, end)
+	l.mu.Unlock()
 	return &Prefix{End: end, Epochs: cutEpochs(trimEpochs(*l.epochs.Load(), l.Start()), end), Producers: state.Encode()}, nil
 }
 

@@ -258,6 +258,19 @@ func (s *State) Limit(most int) {
 	s.limited = true
 }
 
+// AddIdle completes the state at an offset from a later state of the same log. It adds the missing producers that have
+// written nothing from that offset on, and have no open transaction.
+func (s *State) AddIdle(later *State, offset int64) {
+	for id, p := range later.byID {
+		if s.byID[id] != nil || p.n == 0 || p.txnStart >= 0 || max(p.lastDataOffset(), p.marker) >= offset {
+			continue
+		}
+		idle := *p
+		idle.marker, idle.epochMarker = -1, -1 // s has not seen these markers
+		s.byID[id], s.lastOffset = &idle, max(s.lastOffset, p.lastDataOffset())
+	}
+}
+
 // Intersect forgets the ids that other does not know.
 func (s *State) Intersect(other *State) {
 	maps.DeleteFunc(s.byID, func(id int64, _ *producer) bool { return other.byID[id] == nil })
