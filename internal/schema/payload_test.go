@@ -72,9 +72,16 @@ var payloadCases = []struct {
 	{JSON, `{"type":"array","items":{"$ref":"#"}}`, `[[],[[1]]]`, "type"},
 	{JSON, `{}`, strings.Repeat("[", 100_000), "levels deep"},
 	{JSON, `{"multipleOf":3}`, `1e999999999`, "exponent"},
-	{JSON, `{"allOf":[{"items":{"$ref":"#"}},{"items":{"$ref":"#"}}]}`, strings.Repeat("[", 80) + strings.Repeat("]", 80), "too many steps"},
-	{JSON, `{"not":{"allOf":[{"items":{"$ref":"#/not"}},{"items":{"$ref":"#/not"}}]}}`, strings.Repeat("[", 80) + strings.Repeat("]", 80), "too many steps"},
+	{JSON, `{"allOf":[{"items":{"$ref":"#"}},{"items":{"$ref":"#"}}]}`, nestedArrays, ""},
+	{JSON, `{"not":{"allOf":[{"items":{"$ref":"#/not"}},{"items":{"$ref":"#/not"}}]}}`, nestedArrays, "violates not"},
+	{JSON, `{"$schema":"https://json-schema.org/draft/2020-12/schema",` + doubling + `}`, nestedArrays, "too many steps"},
+	{JSON, `{"$schema":"https://json-schema.org/draft/2020-12/schema","not":{` + doubling + `}}`, nestedArrays, "too many steps"},
 }
+
+// doubling doubles the work at each level of nestedArrays, because the verdicts of a $dynamicRef are not remembered.
+const doubling = `"$dynamicAnchor":"a","allOf":[{"items":{"$dynamicRef":"#a"}},{"items":{"$dynamicRef":"#a"}}]`
+
+var nestedArrays = strings.Repeat("[", 80) + strings.Repeat("]", 80)
 
 func TestValidate(t *testing.T) {
 	for _, c := range payloadCases {
