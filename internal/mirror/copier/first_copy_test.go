@@ -150,7 +150,8 @@ func TestAFormerLeaderCopiesAgainIfItMayLackAPurgedTombstone(t *testing.T) {
 			b.elect(2, 2)
 			former := &replica.FollowerFetch{Broker: 2, BrokerEpoch: 1, End: 3, Flushed: 3}
 			b.source.change(func(s *sourceState) {
-				if former.LastEpoch = s.epoch; empty {
+				former.LastEpoch = s.epoch
+				if empty {
 					s.write("a k b -k c")
 				} else { // a copy that was recently complete cannot have missed a tombstone
 					s.write("k b k k")
