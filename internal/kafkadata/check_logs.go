@@ -230,6 +230,9 @@ func (r *logReader) checkExtent(name string, recoveryPoint int64, f *Findings) {
 		f.note(Dropped, name, "the segments with offsets %d to %d are missing", r.End, recoveryPoint-1)
 	case r.startAboveEnd:
 		f.note(Dropped, name, "all records, because the log ends below its start offset %d in %s", r.Start, logStartsName)
+	case r.cutGapEnd > 0:
+		f.note(Dropped, name, "offsets %d to %d are missing, as after a power loss, so the log ends there; its %d later bytes must come "+
+			"from another replica", r.End, r.cutGapEnd-1, r.tornBytes)
 	case r.tornBytes > 0:
 		f.note(Dropped, name, "%d incomplete or preallocated bytes; the log ends at offset %d", r.tornBytes, r.End)
 	case r.missing > 0 && r.compacted == 0 && !r.compacting:

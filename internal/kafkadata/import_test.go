@@ -94,6 +94,12 @@ var logCases = map[string]struct {
 		f.metadataSegment(5, kraft.Config{ResourceType: 2, ResourceName: "orders", Name: "cleanup.policy"},
 			kraft.Config{ResourceType: 4, Name: "log.cleanup.policy", Value: new("compact")})
 	}, "0 [0 2 4 6 12 14 16] 18"},
+	"copied gap of an earlier policy with empty indexes": {func(f *fixture) {
+		f.copyGap()
+		f.segment(12, batch(14), batch(16))
+		f.killed(0)
+		f.write(ordersFile(6, timeIndexSuffix), "")
+	}, "0 [0 2 4 6 14 16] 18"},
 	"copied gap without indexes": {func(f *fixture) {
 		f.copyGap()
 		f.killed(0)
@@ -191,6 +197,16 @@ func TestImportedLogs(t *testing.T) {
 			must(Undo(f.fs, f.dirs, UndoOptions{}))
 			f.wantTree(before)
 		})
+	}
+}
+
+func TestACutAtAGapNamesTheMissingOffsets(t *testing.T) {
+	f := newFixture(t)
+	f.threeSegments()
+	f.killed(6)
+	f.loseTail()
+	if got := fmt.Sprint(f.check(Thorough).Findings); !strings.Contains(got, "offsets 8 to 11 are missing") {
+		t.Error(got)
 	}
 }
 

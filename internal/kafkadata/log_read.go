@@ -1,7 +1,6 @@
 package kafkadata
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -39,6 +38,7 @@ type logReader struct {
 	saved     []storage.Epoch // Kafka's leader epochs
 	adopted   int             // how many of them have been considered for Epochs
 	tornBytes int64
+	cutGapEnd int64 // the end of the gap at which the log is cut, or 0
 	missing   int64 // offsets between segments
 	compacted int64 // the offset up to which the batches that were read show a compaction, or 0
 	unflushed int64 // the base offset of the first segment that may have lost records, or segment.NoEnd
@@ -94,7 +94,10 @@ func (r *logReader) readSegments(ctx context.Context) error {
 			continue
 		case s.base < r.End:
 			return r.overlapError(ctx, r.segments[len(r.segments)-1], s)
-		case s.base > r.End && (torn || r.lostTail(rest[i-1])):
+		case s.base > r.End && (torn || r.lostTail(ctx, rest[i-1], rest[i:])):
+			if !torn {
+				r.cutGapEnd = s.base
+			}
 			r.tornBytes += s.size
 			torn = true
 			continue
@@ -117,63 +120,6 @@ func (r *logReader) readSegments(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// lostTail reports whether the gap after a segment means that a power loss kept a later segment but not the end of
-// this one. The log then ends at the gap, so that it fetches the records from another replica.
-//
-// The cleaner leaves gaps only below the clean point, but a follower can copy one from its leader, also if the topic is no
-// longer compacted. Signs of compaction suggest a copied gap only if the clean point does not account for them.
-// Without Kafka's checkpoints, any gap may be an old one that all replicas have.
-func (r *logReader) lostTail(s *segmentPlan) bool {
-	from := max(r.End, s.base)
-	if r.compacting && (from < r.CleanPoint || !r.replaceable) {
-		return false
-	}
-	return r.checkpointed && from >= r.flushed && r.replicated && r.compacted <= max(r.CleanPoint, 0) &&
-		(r.inSync && r.inLeaderEpoch(from) || r.contradictsIndexes(s))
-}
-
-// contradictsIndexes reports whether a scanned segment and its indexes end differently. When Kafka rolls a segment, it adds
-// the greatest timestamp to the time index, and trims both indexes. Missing indexes prove nothing, because operators delete them.
-func (r *logReader) contradictsIndexes(s *segmentPlan) bool {
-	offsets, offsetsOK := r.indexTail(s, indexSuffix, segment.OffsetEntrySize)
-	times, timesOK := r.indexTail(s, timeIndexSuffix, segment.TimeEntrySize)
-	if !offsetsOK || !timesOK {
-		return false
-	}
-	if r.compacting { // a power loss can leave all new replicas with unflushed indexes, so only entries for missing records count
-		newest, valid := s.checkIndexes(written(offsets, segment.OffsetEntrySize), written(times, segment.TimeEntrySize), s.end)
-		return !valid || newest > s.newest
-	}
-	newest, valid := s.checkIndexes(offsets, times, s.end)
-	return !valid || newest != s.newest
-}
-
-// written returns index entries without the preallocated ones at their end.
-func written(entries []byte, entrySize int) []byte {
-	for zeros := make([]byte, entrySize); bytes.HasSuffix(entries, zeros); {
-		entries = entries[:len(entries)-entrySize]
-	}
-	return entries
-}
-
-// checkIndexes returns the greatest timestamp of the last index entries, and whether they are valid for a segment with that end.
-// The zeros of a preallocated index are not.
-func (s *segmentPlan) checkIndexes(offsets, times []byte, end int64) (newest int64, valid bool) {
-	entries := segment.DecodeTimeEntries(times)
-	for _, e := range entries {
-		newest = max(newest, e.Timestamp)
-	}
-	return newest, segment.CheckOffsetEntries(segment.DecodeOffsetEntries(offsets), end-s.base, s.size) == nil &&
-		segment.CheckTimeEntries(entries, end-s.base) == nil
-}
-
-// inLeaderEpoch reports whether the current leader wrote an offset itself. It then cannot have copied a gap there, whereas
-// the new logs of a reassignment may all have copied the same one. That holds only inside the ISR, because this node's
-// metadata may lack the end of the reassignment that has removed that leader.
-func (r *logReader) inLeaderEpoch(offset int64) bool {
-	return slices.ContainsFunc(r.saved, func(e storage.Epoch) bool { return e.Epoch == r.leaderEpoch && e.Start <= offset })
 }
 
 func (r *logReader) readSegment(s *segmentPlan, flushed bool) error {
@@ -239,6 +185,17 @@ func (r *logReader) sample(s *segmentPlan, f io.ReaderAt) bool {
 	return true
 }
 
+// checkIndexes returns the greatest timestamp of the last index entries, and whether they are valid for a segment with that end.
+// The zeros of a preallocated index are not.
+func (s *segmentPlan) checkIndexes(offsets, times []byte, end int64) (newest int64, valid bool) {
+	entries := segment.DecodeTimeEntries(times)
+	for _, e := range entries {
+		newest = max(newest, e.Timestamp)
+	}
+	return newest, segment.CheckOffsetEntries(segment.DecodeOffsetEntries(offsets), end-s.base, s.size) == nil &&
+		segment.CheckTimeEntries(entries, end-s.base) == nil
+}
+
 // indexTail returns up to two entries from the end of an index.
 func (r *logReader) indexTail(s *segmentPlan, suffix string, entrySize int64) (p []byte, ok bool) {
 	info := s.files[suffix]
@@ -298,7 +255,7 @@ func (r *logReader) scan(s *segmentPlan, f io.ReaderAt) error {
 
 // noteCompaction accounts for a batch that would start at the expected offset in a log without gaps.
 func (r *logReader) noteCompaction(h record.Batch, expected int64) {
-	if h.BaseOffset() > expected || h.Count() <= h.LastOffsetDelta() {
+	if showsCompaction(h, expected) {
 		r.compacted = max(r.compacted, h.LastOffset()+1)
 	}
 }
