@@ -12,33 +12,56 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
 )
 
-// probedPartitions is how many partitions of __consumer_offsets a promotion checks. Kafka's default is 50.
+// probedPartitions is how many partitions of __consumer_offsets a promotion or a verification checks. Kafka's default is 50.
 const probedPartitions = 200
 
 var errNoCoordinator = errors.New("cannot list all groups, because a partition of the source's " + metadata.OffsetsTopic + " has no leader")
 
-// checkCoordinators returns an error if some groups have no working coordinator, because the brokers omit them silently.
-// If the source hides its offsets topic from the mirror's user, or a leader cannot load its partition of that topic, only
-// a request for such a group shows that.
+// CheckGroupListing returns an error if a listing of the source's groups may be incomplete.
+func CheckGroupListing(ctx context.Context, client *source.Client, listed []string) error {
+	topics, _, err := listTopics(ctx, client, metadata.OffsetsTopic)
+	if err != nil {
+		return err
+	}
+	t := topics[metadata.OffsetsTopic]
+	if t != nil && t.err != nil {
+		t = nil
+	}
+	return probeCoordinators(ctx, client, t, namesInAllPartitions(listed, t != nil))
+}
+
+// checkCoordinators probes the copied groups that the source no longer lists, and for a final copy all partitions.
 func (p *pass) checkCoordinators(ctx context.Context, r *reading, final bool) error {
-	t := r.listed[metadata.OffsetsTopic]
-	switch {
-	case len(p.mirror.GetGroups()) == 0:
+	if len(p.mirror.GetGroups()) == 0 {
 		return nil
-	case t != nil && t.offline:
+	}
+	t, ids := r.listed[metadata.OffsetsTopic], p.unlistedGroups(r.groups)
+	if final {
+		known := slices.AppendSeq(slices.Clone(ids), maps.Keys(r.groups.byID))
+		ids = append(ids, namesInAllPartitions(known, t != nil)...)
+	}
+	return probeCoordinators(ctx, p.client, t, ids)
+}
+
+// probeCoordinators returns an error if some groups have no working coordinator, because the brokers omit them silently.
+// If the source hides its offsets topic t from the mirror's user, or a leader cannot load its partition of that topic, only
+// a request for such a group shows that.
+func probeCoordinators(ctx context.Context, client *source.Client, t *sourceTopic, ids []string) error {
+	if t != nil && t.offline {
 		return errNoCoordinator
 	}
 	req := kmsg.NewPtrFindCoordinatorRequest()
-	req.CoordinatorKeys = p.probedGroups(r.groups, final, t != nil)
+	req.CoordinatorKeys = ids
 	if t != nil && len(t.epochs) > 0 { // old brokers need a request for each name
 		req.CoordinatorKeys = onePerPartition(req.CoordinatorKeys, int32(len(t.epochs)))
 	}
 	if len(req.CoordinatorKeys) == 0 {
 		return nil
 	}
-	resp, err := call[*kmsg.FindCoordinatorResponse](ctx, p.client, req)
+	resp, err := call[*kmsg.FindCoordinatorResponse](ctx, client, req)
 	if err != nil {
 		return fmt.Errorf("cannot find the source's group coordinators: %w", err)
 	}
@@ -52,7 +75,7 @@ func (p *pass) checkCoordinators(ctx context.Context, r *reading, final bool) er
 		}
 	}
 	for _, broker := range slices.Sorted(maps.Keys(byBroker)) {
-		if err := p.checkLoaded(ctx, broker, byBroker[broker]); err != nil {
+		if err := checkLoaded(ctx, client, broker, byBroker[broker]); err != nil {
 			return fmt.Errorf("cannot list all groups of the source's broker %d: %w", broker, err)
 		}
 	}
@@ -60,8 +83,8 @@ func (p *pass) checkCoordinators(ctx context.Context, r *reading, final bool) er
 }
 
 // checkLoaded returns an error unless a broker acts as the coordinator of some groups, which need not exist.
-func (p *pass) checkLoaded(ctx context.Context, broker int32, ids []string) error {
-	resp, err := call[*kmsg.DescribeGroupsResponse](ctx, p.client.Broker(int(broker)), &kmsg.DescribeGroupsRequest{Groups: ids})
+func checkLoaded(ctx context.Context, client *source.Client, broker int32, ids []string) error {
+	resp, err := call[*kmsg.DescribeGroupsResponse](ctx, client.Broker(int(broker)), &kmsg.DescribeGroupsRequest{Groups: ids})
 	if err != nil {
 		return err
 	}
@@ -85,26 +108,29 @@ func onePerPartition(ids []string, partitions int32) []string {
 	})
 }
 
-// probedGroups returns copied groups that the source no longer lists. For a final copy, it adds a name in each partition.
-// It returns none unless the source has had a group, because a lookup would create the offsets topic.
-func (p *pass) probedGroups(listed *sourceGroups, final, topicExists bool) []string {
+// unlistedGroups returns copied groups that the source no longer lists.
+func (p *pass) unlistedGroups(listed *sourceGroups) []string {
 	missing := map[string]bool{}
 	for o := range p.localOffsets {
 		if listed.byID[o.group] == nil && p.selection.Group(o.group) && len(missing) < batchSize {
 			missing[o.group] = true
 		}
 	}
-	ids := slices.Collect(maps.Keys(missing))
-	if !final || len(ids)+len(listed.byID) == 0 && !topicExists {
-		return ids
-	}
+	return slices.Collect(maps.Keys(missing))
+}
+
+// namesInAllPartitions returns a group name in each partition of the offsets topic. It returns none unless the source has
+// had a group, because a lookup would create that topic.
+func namesInAllPartitions(known []string, topicExists bool) (ids []string) {
 	// A prefixed ACL of a known group also covers these names. Their Java hash codes, which select the partition, are consecutive.
-	known := "chronik-mirror"
-	if all := slices.AppendSeq(slices.Clone(ids), maps.Keys(listed.byID)); len(all) > 0 {
-		known = slices.Min(all)
+	prefix := "chronik-mirror"
+	if len(known) > 0 {
+		prefix = slices.Min(known)
+	} else if !topicExists {
+		return nil
 	}
 	for i := range probedPartitions {
-		ids = append(ids, fmt.Sprintf("%.200s-%c%c", known, 'A'+i/31, 'A'+i%31))
+		ids = append(ids, fmt.Sprintf("%.200s-%c%c", prefix, 'A'+i/31, 'A'+i%31))
 	}
 	return ids
 }

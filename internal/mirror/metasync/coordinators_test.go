@@ -1,6 +1,7 @@
 package metasync
 
 import (
+	"fmt"
 	"sync/atomic"
 	"testing"
 
@@ -70,9 +71,13 @@ func TestACoordinatorThatCannotLoadItsGroupsBlocksAPromotion(t *testing.T) {
 					return resp
 				})
 				r.wantNoNote(r.pass(), "delete them")
+				client, err := r.w.o.Client("m")
+				r.must(err)
+				r.wantNote(fmt.Sprint(CheckGroupListing(r.t.Context(), client, nil)), "cannot list all groups")
 				r.change(promote)
 				r.wantNote(r.passes(), "PROMOTION_BLOCKED a: cannot list all groups")
 				on[*kmsg.DescribeGroupsRequest](r, nil)
+				r.must(CheckGroupListing(r.t.Context(), client, nil))
 				r.passes()
 				r.want(r.state("a"), statePromoted.String())
 			}, kfake.SeedTopics(1, "a"), kfake.SeedTopics(3, metadata.OffsetsTopic))

@@ -41,7 +41,8 @@ func (p *pass) noteMissingHistory(ctx context.Context, r *reading) {
 		delete(p.findings, check{checkHistory, t.Name})
 		if missing > 0 {
 			p.found(check{checkHistory, t.Name}, note{kind: kindNotCopied, topic: t.Name, message: fmt.Sprintf(
-				"the copy lacks %s at the start of the source's log, which this cluster has deleted; "+historyRemedy, client.Plural(missing, "offset"))})
+				"the copy lacks %s at the start of the source's log, after a deletion here or an unclean election there; "+historyRemedy,
+				client.Plural(missing, "offset"))})
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/mirror/metasync"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // Inspect reads the source's metadata for a verification.
@@ -51,7 +52,7 @@ func (s *Service) Inspect(ctx context.Context, req *adminv1.InspectSourceRequest
 	}
 	result := &adminv1.InspectSourceResponse{}
 	if len(req.GetTopics()) == 0 && len(groups) == 0 {
-		result, err = listSource(ctx, client, selection, img.ClusterID())
+		result, err = listSource(ctx, client, m, selection, img.ClusterID())
 	} else if result.Topics, err = inspectTopics(ctx, client, req.GetTopics()); err == nil {
 		result.Groups, err = inspectGroups(ctx, client, groups, func(topic string) bool {
 			_, err := findTopic(img, m, topic)
@@ -64,7 +65,8 @@ func (s *Service) Inspect(ctx context.Context, req *adminv1.InspectSourceRequest
 	return result, nil
 }
 
-func listSource(ctx context.Context, client *source.Client, selection mirror.Selection, ownID string) (*adminv1.InspectSourceResponse, error) {
+func listSource(ctx context.Context, client *source.Client, m *clusterv1.Mirror, selection mirror.Selection, ownID string,
+) (*adminv1.InspectSourceResponse, error) {
 	result := &adminv1.InspectSourceResponse{}
 	ids, err := copiableTopics(ctx, client, selection, ownID)
 	if err != nil {
@@ -79,7 +81,13 @@ func listSource(ctx context.Context, client *source.Client, selection mirror.Sel
 			result.Groups = append(result.Groups, &adminv1.InspectSourceResponse_Group{Name: []byte(g.Group), Active: g.State != "Empty"})
 		}
 	}
-	return result, err
+	if err != nil || len(m.GetGroups()) == 0 {
+		return result, err
+	}
+	if err := metasync.CheckGroupListing(ctx, client, groups.Groups()); err != nil {
+		result.GroupsError = err.Error() // the topics can still be compared
+	}
+	return result, nil
 }
 
 func inspectTopics(ctx context.Context, client *source.Client, names []string) (topics []*adminv1.InspectSourceResponse_Topic, err error) {

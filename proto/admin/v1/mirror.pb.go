@@ -1594,9 +1594,11 @@ func (x *InspectSourceRequest) GetTimeoutMs() int32 {
 }
 
 type InspectSourceResponse struct {
-	state         protoimpl.MessageState         `protogen:"open.v1"`
-	Topics        []*InspectSourceResponse_Topic `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
-	Groups        []*InspectSourceResponse_Group `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
+	state  protoimpl.MessageState         `protogen:"open.v1"`
+	Topics []*InspectSourceResponse_Topic `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	Groups []*InspectSourceResponse_Group `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
+	// Why a listing may lack some groups. Release 0.4.0 omits it.
+	GroupsError   string `protobuf:"bytes,3,opt,name=groups_error,json=groupsError,proto3" json:"groups_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1643,6 +1645,13 @@ func (x *InspectSourceResponse) GetGroups() []*InspectSourceResponse_Group {
 		return x.Groups
 	}
 	return nil
+}
+
+func (x *InspectSourceResponse) GetGroupsError() string {
+	if x != nil {
+		return x.GroupsError
+	}
+	return ""
 }
 
 // ReadSourceRequest fetches from the source of a mirrored topic. It needs READ on the topic, and after the cutover
@@ -2461,10 +2470,11 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06groups\x18\x03 \x03(\fR\x06groups\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xd4\x04\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xf7\x04\n" +
 	"\x15InspectSourceResponse\x12E\n" +
 	"\x06topics\x18\x01 \x03(\v2-.chronik.admin.v1.InspectSourceResponse.TopicR\x06topics\x12E\n" +
-	"\x06groups\x18\x02 \x03(\v2-.chronik.admin.v1.InspectSourceResponse.GroupR\x06groups\x1a\xbb\x01\n" +
+	"\x06groups\x18\x02 \x03(\v2-.chronik.admin.v1.InspectSourceResponse.GroupR\x06groups\x12!\n" +
+	"\fgroups_error\x18\x03 \x01(\tR\vgroupsError\x1a\xbb\x01\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12;\n" +
 	"\x05topic\x18\x02 \x01(\v2%.chronik.cluster.v1.MirrorSourceTopicR\x05topic\x12\x1d\n" +

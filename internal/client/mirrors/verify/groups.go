@@ -17,11 +17,14 @@ import (
 const groupsPerRequest = 100
 
 // groups compares the committed offsets in the topics before their cutover.
-func (v *verifier) groups(ctx context.Context, listed []*adminv1.InspectSourceResponse_Group) error {
+func (v *verifier) groups(ctx context.Context, listing *adminv1.InspectSourceResponse) error {
 	if len(v.ends) == 0 {
 		return nil
 	}
-	for chunk := range slices.Chunk(listed, groupsPerRequest) {
+	if reason := listing.GetGroupsError(); reason != "" {
+		v.differ(Finding{}, "some groups were not compared: %s", reason)
+	}
+	for chunk := range slices.Chunk(listing.GetGroups(), groupsPerRequest) {
 		req, active := &adminv1.InspectSourceRequest{}, map[string]bool{}
 		var names []string
 		for _, g := range chunk {

@@ -74,7 +74,9 @@ func (f Finding) String() string {
 // DifferentTopics returns the sorted names of the topics with a difference.
 func (r *Report) DifferentTopics() (names []string) {
 	for _, f := range r.Differences {
-		names = append(names, f.Topic)
+		if f.Topic != "" {
+			names = append(names, f.Topic)
+		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -127,7 +129,7 @@ func Run(ctx context.Context, cl *kgo.Client, m mirrors.Mirror, o Options) (*Rep
 	if err := v.findStalled(ctx); err != nil {
 		return nil, err
 	}
-	return v.report, v.groups(ctx, listing.GetGroups())
+	return v.report, v.groups(ctx, listing)
 }
 
 func (v *verifier) differ(f Finding, format string, args ...any) {
