@@ -78,6 +78,12 @@ func TestManyAlternativesStayWithinTheLimit(t *testing.T) {
 				`[{"op":300}]`: "anyOf", `[{"op":[]}]`: "anyOf", `[{"op":1,"api":2}]`: "anyOf",
 			},
 		},
+		"nested tag": {
+			`{"items":{"oneOf":[` + numbered(300, `{"properties":{"meta":{"properties":{"op":{"const":%d}}}}}`) + `]}}`,
+			map[string]string{
+				"[" + numbered(250, `{"meta":{"op":%d}}`) + "]": "", `[{"meta":{"op":300}}]`: "oneOf", `[{"meta":1}]`: "oneOf", `[{"op":1}]`: "oneOf",
+			},
+		},
 		"tag after an array": {
 			`{"oneOf":[` + numbered(10, `{"properties":{"data":{"items":{"minimum":0}},"op":{"const":%d}}}`) + `]}`,
 			map[string]string{`{"data":[` + strings.Repeat("0,", 50) + `0],"op":1}`: "", `{"data":[-1],"op":1}`: "oneOf"},

@@ -13,12 +13,33 @@ const (
 	maxTagValues = 16
 	// entrySteps accounts for the memory of an entry in an index.
 	entrySteps = 16
+	// maxTagDepth covers envelopes that keep the type of an event in a header object.
+	maxTagDepth = 3
 )
 
-// tag is a scalar that distinguishes the alternatives of a union: a property of the value, or else the value itself.
+// tag locates a scalar that distinguishes the alternatives of a union, by the properties that lead to it. At depth 0, it is the
+// value itself.
 type tag struct {
-	isProperty bool
-	name       string
+	depth int
+	names [maxTagDepth]string
+}
+
+func (t tag) child(name string) tag {
+	t.names[t.depth] = name
+	t.depth++
+	return t
+}
+
+// steps accounts for hashing or looking up the names.
+func (t tag) steps() (steps int) {
+	for _, name := range t.names {
+		steps += len(name) / 64
+	}
+	return steps
+}
+
+func compareTags(a, b tag) int {
+	return cmp.Or(cmp.Compare(a.depth, b.depth), slices.Compare(a.names[:], b.names[:]))
 }
 
 // branchIndex selects the alternatives that a value can match. It changes no verdict, but trying all alternatives can exceed the
@@ -31,11 +52,14 @@ type branchIndex struct {
 
 // countIndexed is count for branches that may have an index.
 func (v *validator) countIndexed(branches []*node, index *branchIndex, enough int, value *input.Value, seen evaluated) int {
-	scalar := value
-	if index != nil && index.isProperty && v.spend(len(index.name)/64) {
-		scalar = value.Get(index.name)
+	if index == nil || !v.spend(index.steps()) {
+		return v.count(branches, enough, value, seen)
 	}
-	if index == nil || scalar == nil || isContainer(scalar) { // whose key is expensive
+	scalar := value
+	for i := 0; i < index.depth && scalar != nil; i++ {
+		scalar = scalar.Get(index.names[i])
+	}
+	if scalar == nil || isContainer(scalar) { // whose key is expensive
 		return v.count(branches, enough, value, seen)
 	}
 	matches := v.count(index.byKey[string(v.keyOf(scalar))], enough, value, seen)
@@ -43,7 +67,10 @@ func (v *validator) countIndexed(branches []*node, index *branchIndex, enough in
 }
 
 // indexer bounds the work for the indexes of a schema, because any number of unions can refer to a large definition.
-type indexer struct{ steps int }
+type indexer struct {
+	steps int
+	depth int // of the deepest tags that it considers
+}
 
 func (x *indexer) spend(steps int) bool {
 	x.steps -= steps
@@ -54,8 +81,16 @@ func (x *indexer) spend(steps int) bool {
 func indexUnions(unions []*node, size int) {
 	x := indexer{steps: 4096 + 4*size}
 	slices.SortStableFunc(unions, func(a, b *node) int { return len(b.anyOf) + len(b.oneOf) - len(a.anyOf) - len(a.oneOf) })
-	for _, n := range unions {
-		n.anyOfIndex, n.oneOfIndex = x.index(n.anyOf), x.index(n.oneOf)
+	// Nested tags come last, because the search for them can use up the steps.
+	for x.depth = 1; x.depth <= maxTagDepth; x.depth++ {
+		for _, n := range unions {
+			if n.anyOfIndex == nil {
+				n.anyOfIndex = x.index(n.anyOf)
+			}
+			if n.oneOfIndex == nil {
+				n.oneOfIndex = x.index(n.oneOf)
+			}
+		}
 	}
 }
 
@@ -66,7 +101,7 @@ type tagValues map[*node]map[string]bool
 func (x *indexer) index(branches []*node) *branchIndex {
 	tags := x.tags(branches)
 	best, most := tag{}, 0
-	for _, t := range slices.SortedFunc(maps.Keys(tags), func(a, b tag) int { return cmp.Compare(a.name, b.name) }) {
+	for _, t := range slices.SortedFunc(maps.Keys(tags), compareTags) {
 		if excluded := x.excluded(tags[t]); excluded > most {
 			best, most = t, excluded
 		}
@@ -97,7 +132,7 @@ func (x *indexer) tags(branches []*node) map[tag]tagValues {
 		if values == nil {
 			values = n.enum
 		}
-		if values == nil || len(values) > maxTagValues && n != branch || !x.spend(1+len(t.name)/64) {
+		if values == nil || len(values) > maxTagValues && n != branch || !x.spend(1+t.steps()) {
 			return
 		}
 		if tags[t] == nil {
@@ -107,16 +142,20 @@ func (x *indexer) tags(branches []*node) map[tag]tagValues {
 			tags[t][branch] = values
 		}
 	}
-	for _, branch := range branches {
-		x.conditions(branch, func(part *node) {
-			add(tag{}, branch, part)
-			if part.objectRules == nil {
+	var search func(t tag, branch, schema *node)
+	search = func(t tag, branch, schema *node) {
+		x.conditions(schema, func(n *node) {
+			add(t, branch, n)
+			if n.objectRules == nil || t.depth == x.depth {
 				return
 			}
-			for name, property := range part.properties {
-				x.conditions(property, func(n *node) { add(tag{true, name}, branch, n) })
+			for name, property := range n.properties {
+				search(t.child(name), branch, property)
 			}
 		})
+	}
+	for _, branch := range branches {
+		search(tag{}, branch, branch)
 	}
 	return tags
 }
