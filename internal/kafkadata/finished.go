@@ -4,14 +4,12 @@ import (
 	"path/filepath"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
-// finishedName is an empty file that remains of a finished import.
-const finishedName = "kafka-import.finished"
-
 func markFinished(fsys vfs.FS, dataDir string) error {
-	return vfs.ReplaceFileDurable(fsys, filepath.Join(dataDir, finishedName), nil)
+	return vfs.ReplaceFileDurable(fsys, filepath.Join(dataDir, storage.ImportFinishedName), nil)
 }
 
 // FromKafka reports whether a data directory holds Kafka's data, or is in or past any phase of an import. An unreadable
@@ -22,6 +20,6 @@ func FromKafka(fsys vfs.FS, dataDir string) bool {
 	if err == nil && phase != datadir.NoImport {
 		return true
 	}
-	finished, err := vfs.Exists(fsys, filepath.Join(dataDir, finishedName))
+	finished, err := vfs.Exists(fsys, filepath.Join(dataDir, storage.ImportFinishedName))
 	return err == nil && finished || datadir.IsKafka(fsys, dataDir)
 }

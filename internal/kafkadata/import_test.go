@@ -210,6 +210,33 @@ func TestACutAtAGapNamesTheMissingOffsets(t *testing.T) {
 	}
 }
 
+// A Kafka follower that has copied a compacted log has gaps, but no clean point.
+func TestImportedGapsSurviveLostCheckpoints(t *testing.T) {
+	const ends, points = "import-offset-checkpoint", "recovery-point"
+	for name, lose := range map[string]func(*fixture){
+		"missing":      func(f *fixture) { f.remove(ends) },
+		"finished":     func(f *fixture) { f.ok(Finish(f.fs, f.dirs)); f.remove(ends) },
+		"both missing": func(f *fixture) { f.remove(ends); f.remove(points) },
+		"both corrupt": func(f *fixture) { f.corrupt(ends, 8); f.corrupt(points, 8) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.threeSegments()
+			f.segment(6, batch(6), batch(10))
+			f.mustImport()
+			lose(f)
+			for range 2 { // the next start must find the gaps recorded
+				if damage := must(storage.FindCorruptLogs(f.fs, "/data", "orders-0")); len(damage) > 0 {
+					t.Error(damage[0].Reason)
+				}
+				_, l, stop := f.open(storage.DirectoryOptions{Clean: true})
+				f.wantLog(l, "0 [0 2 4 6 10 12 14 16] 18")
+				stop()
+			}
+		})
+	}
+}
+
 func TestSegmentLostAfterImportIsDetected(t *testing.T) {
 	f := newFixture(t)
 	f.threeSegments()

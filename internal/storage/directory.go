@@ -53,7 +53,7 @@ type Directory struct {
 	walEnds     map[wal.Key]int64 // where the WAL entries end that Recover could not replay
 	loaded      *checkpoint       // the recovery points of the previous process; nil if missing or corrupt
 	pointsLost  bool              // at startup, the recovery-point file was corrupt, or missing although logs existed
-	gapsUnknown bool              // the clean points were corrupt too, so only its batches show whether a log was compacted
+	gapsUnknown bool              // the clean points or imported ends were lost too, so only its batches show a log's compaction
 	relocated   Relocated         // the entries of loaded that come from other directories
 
 	// recovered is set once Recover has finished. Until then, Close must not write the recovery points, because

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
@@ -16,6 +17,20 @@ import (
 
 // importedEndsName is the file that stores Log.ImportedEnd for the imported logs.
 const importedEndsName = "import-offset-checkpoint"
+
+// ImportFinishedName is an empty file that remains of a finished import.
+const ImportFinishedName = "kafka-import.finished"
+
+// lacksImportedEnds reports whether an imported directory has lost importedEndsName, which a node never removes.
+func lacksImportedEnds(fsys vfs.FS, dir string) (bool, error) {
+	for _, name := range []string{importedEndsName, datadir.OriginalName, ImportFinishedName} {
+		found, err := vfs.Exists(fsys, filepath.Join(dir, name))
+		if found || err != nil {
+			return found && name != importedEndsName, err
+		}
+	}
+	return false, nil
+}
 
 // ParseOffsets decodes one of Kafka's offset checkpoint files. The keys are the names of log directories.
 func ParseOffsets(p []byte) (map[string]int64, error) { return decodeOffsets(p) }

@@ -43,7 +43,14 @@ func (m *imports) load() (err error) {
 		return err
 	}
 	m.heldUntil = d.clock.NowMillis() + time.Hour.Milliseconds()
-	if err := m.ends.load("all existing segments count as imported from Kafka"); err != nil {
+	const without = "all existing segments count as imported from Kafka"
+	if m.ends.unsure, err = lacksImportedEnds(d.fs, d.path); err != nil {
+		return err
+	}
+	if m.ends.unsure {
+		d.logger.Warn(importedEndsName + " is missing; " + without)
+	}
+	if err := m.ends.load(without); err != nil {
 		return err
 	}
 	if m.ends.unsure && d.loaded != nil {

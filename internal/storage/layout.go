@@ -44,7 +44,7 @@ type Layouts struct {
 	points       map[string]checkpointEntry
 	cleanPoints  map[string]int64
 	importedEnds map[string]int64
-	sparse       bool // a corrupt file leaves open which logs have offset gaps
+	sparse       bool // a corrupt or lost file leaves open which logs have offset gaps
 	kafka        bool
 }
 
@@ -65,6 +65,8 @@ func ReadLayouts(fsys vfs.FS, dir string) *Layouts {
 	}
 	all.cleanPoints = offsets(cleanPointsName)
 	all.importedEnds = offsets(importedEndsName)
+	lost, err := lacksImportedEnds(fsys, dir)
+	all.sparse = all.sparse || lost || err != nil
 	return all
 }
 

@@ -42,7 +42,6 @@ func (d *Directory) Recover(ctx context.Context) error {
 	if err := d.cleaner.points.load("compaction restarts from the start of each log"); err != nil {
 		return fmt.Errorf("recover %s: %w", d.path, err)
 	}
-	d.gapsUnknown = d.pointsLost && d.cleaner.points.unsure
 	if err := d.watermarks.load("replicas recover their high watermarks from each other"); err != nil {
 		return fmt.Errorf("recover %s: %w", d.path, err)
 	}
@@ -52,6 +51,7 @@ func (d *Directory) Recover(ctx context.Context) error {
 	if err := d.imports.load(); err != nil {
 		return fmt.Errorf("recover %s: %w", d.path, err)
 	}
+	d.gapsUnknown = d.pointsLost && (d.cleaner.points.unsure || d.imports.ends.unsure)
 	if !d.clean {
 		// After a process crash, the page cache shows changes that are not durable. Recovery acts on them, for
 		// example when it removes segments below a start offset, so they are synced first.
