@@ -320,19 +320,21 @@ func (p *Plan) checkSpace() (err error) {
 
 // checkMetadataSpace covers a separate metadata.log.dir, in which the import creates the lock, kafka.original and two identities.
 func (p *Plan) checkMetadataSpace() error {
-	const files, bytes = 4, 1 << 20 // XFS reserves room for the worst case of each operation
-	dir := p.options.Metadata
 	if !p.options.Separate() || p.phase == datadir.Converting {
 		return nil
 	}
+	return p.blockIfFull(p.options.Metadata, "metadata.log.dir", "enlarge the volume, or remove files that are not Kafka's")
+}
+
+func (p *Plan) blockIfFull(dir, role, remedy string) error {
+	const files, bytes = 4, 1 << 20 // XFS reserves room for the worst case of each operation
 	total, free, err := p.fs.Usage(dir)
 	if err != nil {
 		return err
 	}
 	inodes, freeInodes, err := p.fs.Inodes(dir)
 	if total > 0 && free < bytes || inodes > 0 && freeInodes < files {
-		p.Findings.block(dir, fmt.Sprintf("the volume of metadata.log.dir is full; the import needs %d MiB and %d inodes there", bytes>>20, files),
-			"enlarge the volume, or remove files that are not Kafka's")
+		p.Findings.block(dir, fmt.Sprintf("the volume of %s is full; it has less than %d MiB or %d inodes left", role, bytes>>20, files), remedy)
 	}
 	return err
 }
@@ -343,8 +345,8 @@ func (p *Plan) requireSpace(d *dirPlan, links bool) error {
 		filesPerLog = 8
 		listedBytes = 200 // the journal lists the files of each segment
 	)
-	if p.phase == datadir.Converting {
-		return nil // the interrupted attempt holds space that the next one reuses
+	if p.phase == datadir.Converting { // the interrupted attempt holds space that the next one reuses
+		return p.blockIfFull(d.path, "the interrupted import", "enlarge the volume, or run 'chronik-server kafka undo'")
 	}
 	logs := p.logsIn(d)
 	files, bytes := uint64(filesPerLog*(len(logs)+4)), uint64(nodeBytes)

@@ -41,6 +41,19 @@ func TestAFullMetadataVolumeBlocks(t *testing.T) {
 	f.wantBlocking(f.check(Quick))
 }
 
+func TestAFullVolumeBlocksAResumedImport(t *testing.T) {
+	f := newFixture(t)
+	f.threeSegments()
+	faults := f.faults()
+	faults.Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: leaderEpochsName, Err: syscall.ENOSPC})
+	_, err := f.tryImport()
+	f.wantError(err, "no space")
+	faults.SetUsage(1<<30, 4096)
+	f.wantBlocking(f.check(Quick), "interrupted import is full")
+	faults.SetUsage(1<<30, 10<<20)
+	f.wantBlocking(f.check(Quick))
+}
+
 func TestUndoNeedsNoSpaceInAnUnclaimedDirectory(t *testing.T) {
 	f := newFixtureOn(t, vfstest.NewMem(), Dirs{Data: "/data", Metadata: "/metadata"})
 	f.threeSegments()
