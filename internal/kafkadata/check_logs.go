@@ -196,6 +196,8 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 		return nil, changedError(name)
 	case errors.Is(err, errEpochOrder):
 		f.block(name, err.Error(), foreignEpochsRemedy)
+	case errors.Is(err, errLastEpoch):
+		f.block(name, err.Error(), lastEpochRemedy)
 	case errors.Is(err, errTransactionIndex), errors.Is(err, errForgottenTransaction):
 		f.block(name, err.Error(), "stop Kafka, and delete the log's .index files; Kafka and the import then rebuild its transactions from the records")
 	case errors.Is(err, errBaseOffset):

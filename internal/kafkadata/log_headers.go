@@ -70,5 +70,9 @@ func (f flippedFile) explain(s *segmentPlan, pos int64) error {
 		return nil
 	}
 	want := b.Header[f.at-pos]
-	return fmt.Errorf("%w: byte %d of the file is %#02x, expected %#02x", errFlippedBit, f.at, want^f.mask, want)
+	return flippedBitError(f.at, want^f.mask, want)
+}
+
+func flippedBitError(at int64, found, want byte) error {
+	return fmt.Errorf("%w: byte %d of the file is %#02x, expected %#02x", errFlippedBit, at, found, want)
 }

@@ -10,7 +10,6 @@ import (
 	"io"
 	"io/fs"
 	"math"
-	"path/filepath"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/record"
@@ -21,7 +20,8 @@ import (
 
 var errOldFormat = errors.New("message formats 0 and 1 are not supported")
 
-// logReader completes a logPlan with what Kafka would recover. Of a flushed segment, it reads only both ends.
+// logReader completes a logPlan with what Kafka would recover. Of a flushed segment, it reads only both ends
+// and the starts of leader epochs.
 type logReader struct {
 	*logPlan
 	flushed       int64 // Kafka's recovery point
@@ -47,11 +47,9 @@ type logReader struct {
 }
 
 func (r *logReader) read(ctx context.Context) error {
-	content, err := readText(r.fs, filepath.Join(r.dir, leaderEpochsName))
-	if err != nil {
+	if err := r.loadEpochs(); err != nil {
 		return err
 	}
-	r.saved, _ = storage.ParseEpochs(content) // without them, every segment is scanned
 	if len(r.saved) > 0 {
 		r.epochsStart = r.saved[0].Start
 	}
@@ -62,6 +60,9 @@ func (r *logReader) read(ctx context.Context) error {
 	if r.End < r.Start { // the records below the start were not flushed
 		r.startAboveEnd = true
 		r.End, r.segments, r.fillers, r.snapshots, r.Epochs = r.Start, nil, nil, nil, nil
+	}
+	if err := r.checkLastEpoch(); err != nil {
+		return err
 	}
 	r.Watermark = min(r.Watermark, r.End)
 	if r.CleanPoint > r.End { // Kafka also restarts the compaction
@@ -108,7 +109,11 @@ func (r *logReader) readSegments(ctx context.Context) error {
 			r.unflushed = min(r.unflushed, s.base)
 		}
 		if err := cmp.Or(ctx.Err(), r.readSegment(s, flushed)); err != nil {
-			return fmt.Errorf("%s: %w", s.files[logSuffix].Name, err)
+			err = fmt.Errorf("%s: %w", s.files[logSuffix].Name, err)
+			if errors.Is(err, errEpochOrder) {
+				return r.explainEpochs(ctx, s, err)
+			}
+			return err
 		}
 		if torn, swapped = s.torn, s.swapped(); swapped {
 			r.compacted = segment.NoEnd // the compaction was interrupted, so its extent is unknown
@@ -174,7 +179,7 @@ func (r *logReader) sample(s *segmentPlan, f io.ReaderAt) bool {
 		return false
 	}
 	newest, valid := s.checkIndexes(offsets, times, end)
-	if !valid || end-1-s.base > math.MaxInt32 {
+	if !valid || end-1-s.base > math.MaxInt32 || r.refutesEpochs(s, f, start, end, first, last) {
 		return false
 	}
 	s.newest = newest
@@ -213,7 +218,7 @@ func (r *logReader) indexTail(s *segmentPlan, suffix string, entrySize int64) (p
 
 // agrees reports whether Kafka's leader epochs, which begin at the log start, account for a batch.
 func (r *logReader) agrees(h record.Batch) bool {
-	n, _ := slices.BinarySearchFunc(r.saved, max(h.LastOffset(), r.Start)+1, func(e storage.Epoch, at int64) int { return cmp.Compare(e.Start, at) })
+	n := r.savedUpTo(max(h.LastOffset(), r.Start))
 	epoch := h.LeaderEpoch()
 	return n > 0 && epoch >= r.lastEpoch() && (epoch == r.saved[n-1].Epoch || epoch < r.saved[n-1].Epoch && h.LastOffset() < r.Start)
 }
