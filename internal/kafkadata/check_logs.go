@@ -174,20 +174,7 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 		l.ID.TopicID = id // this node's copy of the metadata may not have the topic yet
 	}
 	recoveryPoint := points.of(recoveryPointsName, name)
-	_, hasTransactions := image.TopicIDs[metadata.TransactionStateTopic]
-	state := l.partitionIn(image)
-	r := &logReader{
-		logPlan: l, verify: p.options.Depth == Full, flushed: recoveryPoint, confirmed: max(recoveryPoint, l.Watermark),
-		transactional: p.options.Depth >= Thorough && hasTransactions,
-		leaderEpoch:   state.LeaderEpoch, inSync: slices.Contains(state.ISR, p.NodeID),
-		checkpointed: len(points[recoveryPointsName]) > 0,
-		replicated:   len(state.Replicas) > 1,
-		replaceable:  slices.ContainsFunc(completeReplicas(state), func(id int32) bool { return id != p.NodeID }),
-		compacting:   l.CleanPoint >= 0 || strings.Contains(p.cleanupPolicy(topic), "compact"),
-	}
-	if c.home.clean {
-		r.flushed = segment.NoEnd
-	}
+	r := p.newReader(l, recoveryPoint)
 	switch err := r.read(ctx); {
 	case errors.Is(err, errOldFormat):
 		f.block(name, err.Error(), "let Kafka's retention or compaction remove those records, or copy the topic with MirrorMaker and delete it; "+
@@ -217,6 +204,24 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 		r.checkExtent(name, recoveryPoint, f)
 	}
 	return l, nil
+}
+
+func (p *Plan) newReader(l *logPlan, recoveryPoint int64) *logReader {
+	_, hasTransactions := p.image().TopicIDs[metadata.TransactionStateTopic]
+	state := l.partitionIn(p.image())
+	r := &logReader{
+		logPlan: l, verify: p.options.Depth == Full, flushed: recoveryPoint, confirmed: max(recoveryPoint, l.Watermark),
+		transactional: p.options.Depth >= Thorough && hasTransactions,
+		leaderEpoch:   state.LeaderEpoch, inSync: slices.Contains(state.ISR, p.NodeID),
+		checkpointed: len(l.home.points[recoveryPointsName]) > 0,
+		replicated:   len(state.Replicas) > 1,
+		replaceable:  slices.ContainsFunc(completeReplicas(state), func(id int32) bool { return id != p.NodeID }),
+		compacting:   l.CleanPoint >= 0 || strings.Contains(p.cleanupPolicy(l.ID.Topic), "compact"),
+	}
+	if l.home.clean {
+		r.flushed = segment.NoEnd
+	}
+	return r
 }
 
 // checkExtent reports the offsets that a readable log lacks.
