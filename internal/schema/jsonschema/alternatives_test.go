@@ -84,6 +84,19 @@ func TestManyAlternativesStayWithinTheLimit(t *testing.T) {
 				"[" + numbered(250, `{"meta":{"op":%d}}`) + "]": "", `[{"meta":{"op":300}}]`: "oneOf", `[{"meta":1}]`: "oneOf", `[{"op":1}]`: "oneOf",
 			},
 		},
+		"nested tag beside a version": {
+			`{"items":{"oneOf":[` + numbered(300, `{"properties":{"v":{"const":1},"meta":{"properties":{"op":{"const":%d}}}}}`) +
+				`,{"properties":{"v":{"const":2}}}]}}`,
+			map[string]string{
+				"[" + numbered(250, `{"v":1,"meta":{"op":%d}}`) + "]": "", "[" + numbered(250, `{"v":2,"n":%d}`) + "]": "",
+				`[{"v":1,"meta":{"op":300}}]`: "oneOf", `[{"meta":{"op":1}}]`: "oneOf", `[{"v":3,"meta":{"op":1}}]`: "oneOf",
+			},
+		},
+		"nested tag beside a shared definition": {
+			`{"$defs":{"row":{"properties":{` + numbered(600, `"%d":{}`) + `}}},"items":{"oneOf":[` +
+				numbered(300, `{"properties":{"row":{"$ref":"#/$defs/row"},"meta":{"properties":{"op":{"const":%d}}}}}`) + `]}}`,
+			map[string]string{"[" + numbered(250, `{"meta":{"op":%d}}`) + "]": "", `[{"meta":{"op":300}}]`: "oneOf"},
+		},
 		"tag after an array": {
 			`{"oneOf":[` + numbered(10, `{"properties":{"data":{"items":{"minimum":0}},"op":{"const":%d}}}`) + `]}`,
 			map[string]string{`{"data":[` + strings.Repeat("0,", 50) + `0],"op":1}`: "", `{"data":[-1],"op":1}`: "oneOf"},

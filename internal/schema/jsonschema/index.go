@@ -24,8 +24,10 @@ type tag struct {
 	names [maxTagDepth]string
 }
 
-func (t tag) child(name string) tag {
-	t.names[t.depth] = name
+// within returns the tag as seen from an object that has its value in a property.
+func (t tag) within(name string) tag {
+	copy(t.names[1:], t.names[:])
+	t.names[0] = name
 	t.depth++
 	return t
 }
@@ -46,30 +48,47 @@ func compareTags(a, b tag) int {
 // limit on steps, especially if the tag follows large members.
 type branchIndex struct {
 	tag
-	byKey  map[string][]*node
-	others []*node // accept any tag, as far as the index knows
+	byKey    map[string][]*node
+	others   []*node      // accept any tag, as far as the index knows
+	excluded int          // the number of alternatives that it excludes in the worst case
+	weaker   *branchIndex // by a less nested tag, which can be the better one for some values
 }
 
 // countIndexed is count for branches that may have an index.
 func (v *validator) countIndexed(branches []*node, index *branchIndex, enough int, value *input.Value, seen evaluated) int {
-	if index == nil || !v.spend(index.steps()) {
-		return v.count(branches, enough, value, seen)
+	var others []*node
+	for ; index != nil && v.spend(index.steps()); index = index.weaker {
+		scalar := value
+		for i := 0; i < index.depth && scalar != nil; i++ {
+			scalar = scalar.Get(index.names[i])
+		}
+		if scalar == nil || isContainer(scalar) { // whose key is expensive
+			continue
+		}
+		if tagged := index.byKey[string(v.keyOf(scalar))]; len(tagged)+len(index.others) <= len(branches)+len(others) {
+			branches, others = tagged, index.others
+		}
 	}
-	scalar := value
-	for i := 0; i < index.depth && scalar != nil; i++ {
-		scalar = scalar.Get(index.names[i])
-	}
-	if scalar == nil || isContainer(scalar) { // whose key is expensive
-		return v.count(branches, enough, value, seen)
-	}
-	matches := v.count(index.byKey[string(v.keyOf(scalar))], enough, value, seen)
-	return matches + v.count(index.others, enough-matches, value, seen)
+	matches := v.count(branches, enough, value, seen)
+	return matches + v.count(others, enough-matches, value, seen)
 }
 
 // indexer bounds the work for the indexes of a schema, because any number of unions can refer to a large definition.
 type indexer struct {
-	steps int
-	depth int // of the deepest tags that it considers
+	steps    int
+	depth    int // of the deepest tags that it considers
+	searched map[searchedObject][]restriction
+}
+
+type searchedObject struct {
+	rules *objectRules
+	depth int
+}
+
+// restriction has the keys that a schema accepts for a tag.
+type restriction struct {
+	tag
+	values map[string]bool
 }
 
 func (x *indexer) spend(steps int) bool {
@@ -79,17 +98,12 @@ func (x *indexer) spend(steps int) bool {
 
 // indexUnions indexes the nodes with the most alternatives first. size is the length of the schema with its dependencies.
 func indexUnions(unions []*node, size int) {
-	x := indexer{steps: 4096 + 4*size}
+	x := indexer{steps: 4096 + 4*size, searched: map[searchedObject][]restriction{}}
 	slices.SortStableFunc(unions, func(a, b *node) int { return len(b.anyOf) + len(b.oneOf) - len(a.anyOf) - len(a.oneOf) })
 	// Nested tags come last, because the search for them can use up the steps.
 	for x.depth = 1; x.depth <= maxTagDepth; x.depth++ {
 		for _, n := range unions {
-			if n.anyOfIndex == nil {
-				n.anyOfIndex = x.index(n.anyOf)
-			}
-			if n.oneOfIndex == nil {
-				n.oneOfIndex = x.index(n.oneOf)
-			}
+			n.anyOfIndex, n.oneOfIndex = x.index(n.anyOf, n.anyOfIndex), x.index(n.oneOf, n.oneOfIndex)
 		}
 	}
 }
@@ -97,23 +111,31 @@ func indexUnions(unions []*node, size int) {
 // tagValues has the keys that the alternatives accept for one tag. It omits those that do not restrict the tag.
 type tagValues map[*node]map[string]bool
 
-// index uses the tag that excludes the most alternatives in the worst case. It returns nil if there is none.
-func (x *indexer) index(branches []*node) *branchIndex {
+// index uses the tag that excludes the most alternatives in the worst case. Unless that improves on an earlier index, it returns
+// that index, which may be nil.
+func (x *indexer) index(branches []*node, earlier *branchIndex) *branchIndex {
+	reached := 0
+	if earlier != nil {
+		reached = earlier.excluded
+	}
+	if reached >= len(branches)-1 {
+		return earlier
+	}
 	tags := x.tags(branches)
-	best, most := tag{}, 0
+	best, most := tag{}, reached
 	for _, t := range slices.SortedFunc(maps.Keys(tags), compareTags) {
 		if excluded := x.excluded(tags[t]); excluded > most {
 			best, most = t, excluded
 		}
 	}
-	if most == 0 {
-		return nil
+	if most == reached {
+		return earlier
 	}
-	index, accepted := &branchIndex{tag: best, byKey: map[string][]*node{}}, tags[best]
+	index, accepted := &branchIndex{tag: best, byKey: map[string][]*node{}, excluded: most, weaker: earlier}, tags[best]
 	for _, branch := range branches {
 		values := accepted[branch]
 		if !x.spend(entrySteps * len(values)) {
-			return nil
+			return earlier
 		}
 		if values == nil {
 			index.others = append(index.others, branch)
@@ -127,37 +149,53 @@ func (x *indexer) index(branches []*node) *branchIndex {
 
 func (x *indexer) tags(branches []*node) map[tag]tagValues {
 	tags := map[tag]tagValues{}
-	add := func(t tag, branch, n *node) {
+	for _, branch := range branches {
+		x.restrictions(branch, x.depth, func(r restriction) {
+			if tags[r.tag] == nil {
+				tags[r.tag] = tagValues{}
+			}
+			if earlier := tags[r.tag][branch]; earlier == nil || len(r.values) < len(earlier) { // a subtype narrows its base
+				tags[r.tag][branch] = r.values
+			}
+		})
+	}
+	return tags
+}
+
+// restrictions visits the tags of a schema, down to some depth.
+func (x *indexer) restrictions(schema *node, depth int, visit func(restriction)) {
+	x.conditions(schema, func(n *node) {
 		values := n.constant
 		if values == nil {
 			values = n.enum
 		}
-		if values == nil || len(values) > maxTagValues && n != branch || !x.spend(1+t.steps()) {
+		isBranch := n == schema && depth == x.depth
+		if values != nil && (len(values) <= maxTagValues || isBranch) {
+			visit(restriction{values: values})
+		}
+		if n.objectRules == nil || depth == 0 {
 			return
 		}
-		if tags[t] == nil {
-			tags[t] = tagValues{}
-		}
-		if earlier := tags[t][branch]; earlier == nil || len(values) < len(earlier) { // a subtype narrows its base
-			tags[t][branch] = values
-		}
-	}
-	var search func(t tag, branch, schema *node)
-	search = func(t tag, branch, schema *node) {
-		x.conditions(schema, func(n *node) {
-			add(t, branch, n)
-			if n.objectRules == nil || t.depth == x.depth {
-				return
+		for _, r := range x.inProperties(n.objectRules, depth) {
+			if x.spend(1 + r.steps()) {
+				visit(r)
 			}
-			for name, property := range n.properties {
-				search(t.child(name), branch, property)
-			}
-		})
+		}
+	})
+}
+
+// inProperties searches each object only once, because alternatives tend to share large definitions that have few tags.
+func (x *indexer) inProperties(rules *objectRules, depth int) []restriction {
+	key := searchedObject{rules, depth}
+	list, found := x.searched[key]
+	if found {
+		return list
 	}
-	for _, branch := range branches {
-		search(tag{}, branch, branch)
+	for name, property := range rules.properties {
+		x.restrictions(property, depth-1, func(r restriction) { list = append(list, restriction{r.within(name), r.values}) })
 	}
-	return tags
+	x.searched[key] = list
+	return list
 }
 
 // conditions visits a schema, and others that each of its values must satisfy.
