@@ -90,12 +90,12 @@ func (c configChange) apply(ctx context.Context, registry *subjects.Client, subj
 	}
 	mode := strings.ToUpper(c.mode)
 	changeSettings := func(ctx context.Context) error {
-		if c.reset {
-			if err := registry.DeleteConfig(ctx, subject); err != nil {
-				return err
-			}
-		}
-		if len(config) == 0 {
+		switch {
+		case c.reset && len(config) > 0:
+			return replaceConfig(ctx, registry, subject, config)
+		case c.reset:
+			return registry.DeleteConfig(ctx, subject)
+		case len(config) == 0:
 			return nil
 		}
 		return registry.UpdateConfig(ctx, subject, config)
@@ -107,6 +107,30 @@ func (c configChange) apply(ctx context.Context, registry *subjects.Client, subj
 		return setMode(ctx, registry, subject, mode)
 	}
 	return changeSettings(ctx)
+}
+
+// replaceConfig takes two requests. If one fails, it restores the settings, which can have metadata and rules that no flag sets.
+func replaceConfig(ctx context.Context, registry *subjects.Client, subject string, config subjects.Config) error {
+	before, err := registry.OwnConfig(ctx, subject)
+	if err != nil {
+		return err
+	}
+	ctx = context.WithoutCancel(ctx)
+	err = registry.DeleteConfig(ctx, subject)
+	if err == nil {
+		err = registry.UpdateConfig(ctx, subject, config)
+	} else if !subjects.IsTemporary(err) { // otherwise, the deletion may have taken effect
+		return err
+	}
+	if err == nil || len(before) == 0 {
+		return err
+	}
+	if errRestore := registry.UpdateConfig(ctx, subject, before); errRestore != nil {
+		return command.WithCode(command.ExitFailed, // keeps the text after an interruption
+			fmt.Errorf("%w; the settings were %s, and cannot be restored: %w; check them with 'chronik-server schema config'",
+				err, settingText(before), errRestore))
+	}
+	return err
 }
 
 // setMode always forces IMPORT, because otherwise the registry permanently deletes all soft-deleted versions.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -63,6 +64,47 @@ func TestAnUnfinishedChangeLeavesNoSubjectWritableSilently(t *testing.T) {
 		interrupt()
 		if mode.Load() != c.mode || !strings.Contains(output, c.output) {
 			t.Errorf("%s: got the mode %q, and the output %s", name, mode.Load(), output)
+		}
+	}
+}
+
+func TestAFailedReplacementLosesNoSettingsSilently(t *testing.T) {
+	const before, wanted = `{"compatibility":"FULL"}`, `{"alias":"t"}`
+	// The writes remove the settings, and set the new ones.
+	for name, c := range map[string]struct {
+		interruptAt, loseResponse, denyFrom, denyTo int32
+		settings, output                            string
+	}{
+		"interrupted":       {interruptAt: 1, settings: wanted},
+		"lost response":     {loseResponse: 1, settings: before, output: "HTTP 504"},
+		"rejected":          {denyFrom: 2, denyTo: 2, settings: before, output: "HTTP 403"},
+		"restoration fails": {interruptAt: 2, denyFrom: 2, denyTo: 3, output: "the settings were " + before},
+	} {
+		ctx, interrupt := context.WithCancel(t.Context())
+		var writes atomic.Int32
+		var settings atomic.Value
+		paths := http.NewServeMux()
+		paths.HandleFunc("GET /config/s", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, before) })
+		paths.HandleFunc("/config/s", func(w http.ResponseWriter, r *http.Request) {
+			n := writes.Add(1)
+			if n == c.interruptAt {
+				interrupt()
+			}
+			body, err := io.ReadAll(r.Body)
+			if err != nil || c.denyFrom <= n && n <= c.denyTo {
+				w.WriteHeader(http.StatusForbidden)
+				return
+			}
+			settings.Store(strings.TrimSpace(string(body)))
+			if n == c.loseResponse {
+				w.WriteHeader(http.StatusGatewayTimeout)
+			}
+			fmt.Fprint(w, settings.Load())
+		})
+		output, _ := runAgainst(ctx, paths.ServeHTTP, "config s --reset --alias t")
+		interrupt()
+		if settings.Load() != c.settings || !strings.Contains(output, c.output) {
+			t.Errorf("%s: got the settings %q, and the output %s", name, settings.Load(), output)
 		}
 	}
 }
