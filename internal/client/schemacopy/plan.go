@@ -72,6 +72,9 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	if len(from.names) == unpagedLimit {
 		from.warnf("the source lists exactly %d subjects; if that is its limit, as in Apicurio Registry, raise it, and repeat the copy", unpagedLimit)
 	}
+	if err := from.warnOfHiddenSubjects(ctx, source); err != nil {
+		return nil, SourceError{err}
+	}
 	if err := from.readReferenced(ctx, source); err != nil {
 		return nil, err
 	}

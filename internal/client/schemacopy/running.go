@@ -3,11 +3,25 @@ package schemacopy
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
+
+// warnOfHiddenSubjects detects a user whose permissions cover only some names, because lists silently omit all other subjects.
+func (s *snapshot) warnOfHiddenSubjects(ctx context.Context, source *subjects.Client) error {
+	_, err := source.Versions(ctx, journalName, true)
+	switch status := subjects.Status(err); {
+	case status == http.StatusForbidden:
+		s.warnf("the source lets its user read only some subjects, and hides any others from the copy; " +
+			"to copy all, permit that user to read every subject, and repeat the copy")
+	case err != nil && status/100 != 4:
+		return fmt.Errorf("cannot check the permissions in the registry at %s: %w", source.Host(), err)
+	}
+	return nil
+}
 
 // readReferenced reads the subjects again that lack a referenced version. A running source may have added it meanwhile, and
 // the referencing version would otherwise be imported as unparsed text.

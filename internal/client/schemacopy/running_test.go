@@ -84,6 +84,15 @@ func TestASourceThatListsExactlyItsLimitCausesAWarning(t *testing.T) {
 	}
 }
 
+func TestASourceThatMayHideSubjectsCausesAWarning(t *testing.T) {
+	plan, imports := planned(t, fixedRegistry(t, map[string]any{
+		"/subjects": []string{"a"}, "/subjects/" + journalName + "/versions": subjects.Error{Status: http.StatusForbidden},
+	}, avroVersion("a", 1, `"int"`)))
+	if imports != "a" || len(plan.Warnings) != 1 || !strings.Contains(plan.Warnings[0], "only some subjects") {
+		t.Errorf("imports %q, warnings %q", imports, plan.Warnings)
+	}
+}
+
 func TestAReferenceMayNameTheDefaultContext(t *testing.T) {
 	registry := func(used string) *subjects.Client {
 		return fixedRegistry(t, map[string]any{"/subjects": []string{"list", "m"}},
