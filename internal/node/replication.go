@@ -23,6 +23,7 @@ func (n *Node) replicate() {
 	logger := n.loggers.Logger("replica")
 	n.repairer = repair.New(repair.Options{
 		NodeID: n.cfg.NodeID, Replicas: n.replicas, Image: n.cluster.Image, Conn: n.cluster.Conn, Logger: logger, Registerer: n.env.Registry,
+		SchemaTopics: []string{metadata.SchemaRegistryTopic, n.cfg.RegistryExternalTopic},
 		Origin: func(topic metadata.ID, partition int32) patch.Source {
 			return n.mirrors.records.RepairSource(topic, partition)
 		},

@@ -104,9 +104,10 @@ func Advice(list []Leaderless, running ...int32) (lines []string) {
 	return lines
 }
 
-// RegistryLossWarning states what an unclean election costs the schema registry.
+// RegistryLossWarning states what an unclean election costs the schema registry. The recovery starts before the election,
+// because new registrations would take the numbers of the lost versions.
 const RegistryLossWarning = "if " + metadata.SchemaRegistryTopic + " loses records, consumers cannot decode the records of the lost schemas; " +
-	`after an unclean election, follow "Recover lost schemas" in docs/applications/schemas.md`
+	`before an unclean election, follow "Recover lost schemas" in docs/applications/schemas.md`
 
 // ScopeOf writes partitions as commands take them. Where there are many, it names their topic alone, unless that would
 // include more of all, which has every partition that the command could affect.

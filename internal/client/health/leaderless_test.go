@@ -27,7 +27,7 @@ func TestAdviceForPartitionsWithoutALeader(t *testing.T) {
 func TestAdviceWarnsOfLosingSchemas(t *testing.T) {
 	for _, replicas := range [][]int32{{3}, {1, 3}} {
 		got := Advice([]Leaderless{NewLeaderless("__schema_registry", 0, replicas, []int32{3}, []int32{3}, Eligible{})})
-		if len(got) != 2 || got[1] != RegistryLossWarning {
+		if len(got) != 2 || got[1] != RegistryLossWarning || !strings.Contains(got[1], "before an unclean election") {
 			t.Errorf("replicas %v: %q", replicas, got)
 		}
 	}

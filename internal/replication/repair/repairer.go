@@ -45,6 +45,8 @@ type Options struct {
 	Replicas *replica.Manager
 	Image    func() *metadata.Image
 	Conn     func(node int32) grpc.ClientConnInterface
+	// SchemaTopics are the topics that a schema registry replays into its memory.
+	SchemaTopics []string
 	// Origin returns the source of a mirrored partition, or nil.
 	Origin     func(topic metadata.ID, partition int32) patch.Source
 	Logger     *slog.Logger
@@ -173,6 +175,10 @@ func (r *Repairer) sources(id storage.LogID, state *metadata.Partition) []patch.
 	return append(inSync, others...)
 }
 
+// saveSchemas precedes the remedies that stop a node, because a registry's memory can have the last copy of the records.
+const saveSchemas = `if the schema registry still responds, restart nothing, and follow "Save a running registry" in ` +
+	"docs/operations/schema-recovery.md; otherwise, "
+
 // Problems implements problem.Source.
 func (r *Repairer) Problems() (list []problem.Problem) {
 	r.mu.Lock()
@@ -192,15 +198,19 @@ func (r *Repairer) Problems() (list []problem.Problem) {
 			}
 		}
 		p := problem.Problem{Kind: problem.Records, Topic: log.ID().Topic, Partition: log.ID().Partition}
+		precaution := ""
+		if slices.Contains(r.opts.SchemaTopics, p.Topic) {
+			precaution = saveSchemas
+		}
 		if len(lost) > 0 {
-			p.Message = "with lost records of which no replica has an intact copy; restore a backup, or stop the leader and " +
-				"accept the loss with 'chronik-server repair-log DATA-DIR TOPIC-PARTITION'"
+			p.Message = "with lost records of which no replica has an intact copy; " + precaution +
+				"restore a backup, or stop the leader and accept the loss with 'chronik-server repair-log DATA-DIR TOPIC-PARTITION'"
 			p.Detail = describe(lost)
 			list = append(list, p)
 		}
 		if len(unreadable) > 0 {
-			p.Message = "with records that the disk fails to read and no other replica supplies; they may be intact, so fix the disk " +
-				"or copy its files to another one before you accept a loss with 'chronik-server repair-log'"
+			p.Message = "with records that the disk fails to read and no other replica supplies; " + precaution +
+				"they may be intact, so fix the disk or copy its files to another one before you accept a loss with 'chronik-server repair-log'"
 			p.Detail = fmt.Sprintf("%s on node %d", describe(unreadable), r.opts.NodeID)
 			list = append(list, p)
 		}

@@ -166,5 +166,12 @@ func TestTheRegistryAssignsNoIDWhileItsExternalTopicIsCorrupt(t *testing.T) {
 		q.flip(testcluster.DataDir+"/jobs-0/00000000000000000000.log", 80, 1)
 		n := q.c.Node(1)
 		q.watchJobs(n).want(n, registerFixed("b", "1"), "cannot read the schema IDs")
+		wait.For(q.t, "the advice", func() error {
+			status, err := q.status()
+			if err == nil && !strings.Contains(fmt.Sprint(status.Problems), "Save a running registry") {
+				err = fmt.Errorf("the problems are %q", status.Problems)
+			}
+			return err
+		})
 	})
 }
