@@ -225,6 +225,9 @@ func (c *Client) login(ctx context.Context, p *prober, seed string, login int) e
 		return fmt.Errorf("%s: the SASL handshake failed: %w", seed, client.Cause(err))
 	}
 	session, message, err := m.Authenticate(ctx, seed)
+	if err != nil { // a network error is not about the node, so its context must stay
+		return fmt.Errorf("%s: authentication with %s failed: %w", seed, m.Name(), err)
+	}
 	for done := false; err == nil && (!done || len(message) > 0); {
 		var answer kmsg.SASLAuthenticateResponse
 		if err = p.ask(&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: message}, &answer); err != nil {

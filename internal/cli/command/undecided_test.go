@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -28,6 +29,21 @@ func (m oneToken) Authenticate(context.Context, string) (sasl.Session, []byte, e
 }
 
 func (oneToken) Challenge([]byte) (bool, []byte, error) { return true, nil, nil }
+
+// noProvider is a mechanism that cannot reach its identity provider.
+type noProvider struct{ oneToken }
+
+func (noProvider) Authenticate(context.Context, string) (sasl.Session, []byte, error) {
+	return nil, nil, fmt.Errorf("cannot get a token: %w", &net.OpError{Op: "dial", Err: errors.New("connection refused")})
+}
+
+func TestAnUnreachableIdentityProviderIsNamed(t *testing.T) {
+	never := func(kmsg.Key, int32) bool { return false }
+	err := runThrough(t, noProvider{"OAUTHBEARER"}, never, io.Discard, func(ctx context.Context, c *Client) error { return c.Kafka.Ping(ctx) })
+	if err == nil || !strings.Contains(err.Error(), "cannot get a token") {
+		t.Errorf("got %v", err)
+	}
+}
 
 // pingThrough runs a command against a node that closes the connection in the authentications that closes selects. They
 // are counted from 1.

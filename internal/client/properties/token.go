@@ -3,6 +3,9 @@ package properties
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -18,8 +21,17 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/certs"
 )
 
-// tokenTimeout is how long an identity provider has for its answer.
-const tokenTimeout = 10 * time.Second
+const (
+	// tokenTimeout is how long an identity provider has for its answer.
+	tokenTimeout = 10 * time.Second
+	// unknownLifetime is assumed for a token whose provider does not reveal its expiry.
+	unknownLifetime = time.Minute
+)
+
+// ProviderError is a failure to get a token from an identity provider. Its message includes the remedy.
+type ProviderError struct{ error }
+
+func (e ProviderError) Unwrap() error { return e.error }
 
 // token returns the SASL mechanism that presents a token.
 func (p *Properties) token(a *credentials) (sasl.Mechanism, error) {
@@ -69,14 +81,50 @@ func (p *Properties) tokenSource(a *credentials) (func(context.Context) (string,
 		return nil, p.wrong("sasl.jaas.config", "option "+err.Error(), "")
 	}
 	ctx := context.WithValue(context.Background(), oauth2.HTTPClient, &http.Client{Timeout: tokenTimeout, Transport: transport})
-	source := c.TokenSource(ctx) // keeps a token until it ends
+	source := oauth2.ReuseTokenSource(nil, expiring(func() (*oauth2.Token, error) { return c.Token(ctx) }))
 	return func(context.Context) (string, error) {
 		t, err := source.Token()
 		if err != nil {
-			return "", p.refused(at, err)
+			return "", ProviderError{p.refused(at, err)}
 		}
 		return t.AccessToken, nil
 	}, nil
+}
+
+// expiring gives each new token an expiry time. The library reuses a token forever if the optional expires_in is missing.
+// A caching gateway can also repeat an outdated expires_in, whereas brokers apply the token's own claim.
+type expiring func() (*oauth2.Token, error)
+
+// Token implements oauth2.TokenSource.
+func (request expiring) Token() (*oauth2.Token, error) {
+	t, err := request()
+	if err != nil {
+		return nil, err
+	}
+	claimed, found := claimedExpiry(t.AccessToken)
+	switch {
+	case found && (t.Expiry.IsZero() || claimed.Before(t.Expiry)):
+		t.Expiry = claimed
+	case t.Expiry.IsZero():
+		t.Expiry = time.Now().Add(unknownLifetime)
+	}
+	return t, nil
+}
+
+// claimedExpiry returns the unverified exp claim of a JWT. Other tokens are opaque.
+func claimedExpiry(token string) (_ time.Time, found bool) {
+	parts := strings.Split(token, ".")
+	if len(parts) != 3 {
+		return time.Time{}, false
+	}
+	var claims struct {
+		Exp float64 `json:"exp"`
+	}
+	payload, err := base64.RawURLEncoding.DecodeString(parts[1])
+	if err == nil {
+		err = json.Unmarshal(payload, &claims)
+	}
+	return time.Unix(int64(claims.Exp), 0), err == nil && claims.Exp > 0
 }
 
 // refused words an error of an identity provider.
@@ -84,11 +132,18 @@ func (p *Properties) refused(at *url.URL, err error) error {
 	var r *oauth2.RetrieveError
 	if errors.As(err, &r) {
 		why := cmp.Or(r.ErrorDescription, r.ErrorCode, r.Response.Status)
+		if code := r.Response.StatusCode; code >= http.StatusInternalServerError || code == http.StatusTooManyRequests {
+			return fmt.Errorf("cannot get a token from %s: %s; if this persists, check the identity provider", at.Host, why)
+		}
 		return fmt.Errorf("%s rejected the token request: %s; check the client id, client secret and scope", at.Host, why)
 	}
 	var u *url.Error
 	if errors.As(err, &u) {
 		err = u.Err
 	}
-	return fmt.Errorf("cannot get a token from %s: %w", at.Host, err)
+	remedy := "check the identity provider, and sasl.oauthbearer.token.endpoint.url"
+	if errors.As(err, &x509.UnknownAuthorityError{}) {
+		remedy = "set the option ssl.truststore.location inside sasl.jaas.config to the identity provider's CA"
+	}
+	return fmt.Errorf("cannot get a token from %s: %w; %s", at.Host, err, remedy)
 }
