@@ -133,7 +133,7 @@ func secured(dial dialer, config *tls.Config) dialer {
 		}
 		conn = &proxiedConn{Conn: &patientConn{Conn: conn}}
 		if config == nil {
-			return conn, nil
+			return &plaintextConn{Conn: conn}, nil
 		}
 		host, _, _ := net.SplitHostPort(address)
 		encrypted := tls.Client(conn, certs.ForHost(config, host))

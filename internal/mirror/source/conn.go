@@ -9,7 +9,30 @@ import (
 	"time"
 )
 
-var errClosedEarly = errors.New("the connection closed before the first response")
+var (
+	errClosedEarly = errors.New("the connection closed before the first response")
+	errTLSRequired = errors.New("the listener requires TLS")
+)
+
+// tlsAlert is the first byte of a TLS alert record.
+const tlsAlert = 21
+
+// plaintextConn reports a TLS alert in place of the first response as a failed dial. The library would read the alert as
+// the size of a response, which is below maxResponse, and allocate 336 MiB for each attempt.
+type plaintextConn struct {
+	net.Conn
+	responded atomic.Bool
+}
+
+// Read implements net.Conn.
+func (c *plaintextConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	first := n > 0 && !c.responded.Swap(true)
+	if first && p[0] == tlsAlert {
+		return 0, &net.OpError{Op: "dial", Net: "tcp", Addr: c.RemoteAddr(), Err: errTLSRequired}
+	}
+	return n, err
+}
 
 // proxiedConn reports a connection that closes before its first byte as a failed dial. A TCP proxy does that for a broker
 // that is down, and the library tries the next broker after a failed dial, but not after an early EOF.

@@ -58,11 +58,14 @@ func (m markedLogin) Authenticate(ctx context.Context, address string) (sasl.Ses
 // show whether the source supports the request.
 func NotConnected(err error) bool {
 	op, _ := errors.AsType[*net.OpError](err)
-	return op != nil && (op.Op == "dial" || op.Op == "remote error") || is[*handshakeError](err) || notAuthenticated(err)
+	return op != nil && op.Op == "dial" || is[*handshakeError](err) || NotAuthenticated(err)
 }
 
-func notAuthenticated(err error) bool {
-	return is[loginError](err) || is[*properties.RejectedTicketError](err) ||
+// NotAuthenticated reports whether a broker is running, but TLS or SASL authentication has failed in either direction.
+func NotAuthenticated(err error) bool {
+	op, _ := errors.AsType[*net.OpError](err)
+	return op != nil && op.Op == "remote error" || is[*tls.CertificateVerificationError](err) || errors.Is(err, errTLSRequired) ||
+		is[loginError](err) || is[*properties.RejectedTicketError](err) ||
 		errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
 }
 
@@ -79,7 +82,7 @@ func (e *explained) Unwrap() error { return e.err }
 // Explain adds the remedy to an error of a connection, of TLS, of SASL, of authorization or of storage. It returns
 // other errors, and errors that are already explained, unchanged.
 func Explain(err error) error {
-	if err == nil || is[*explained](err) || is[*blocked](err) {
+	if err == nil || is[*explained](err) || is[*blocked](err) || is[properties.ProviderError](err) {
 		return err
 	}
 	if remedy := remedy(err); remedy != "" {
@@ -109,6 +112,10 @@ func remedy(err error) string {
 		return "renew the source's certificate, or check this node's clock"
 	case op != nil && op.Op == "remote error" && strings.Contains(op.Err.Error(), "certificate"):
 		return "set ssl.keystore.location" + file + " to an unexpired client certificate from a CA that the source trusts"
+	case errors.Is(err, errTLSRequired):
+		return "set security.protocol" + file + " to SSL or SASL_SSL"
+	case op != nil && op.Op == "remote error" && is[*handshakeError](err):
+		return "check that the source's listener accepts the ssl.enabled.protocols, ssl.cipher.suites and client certificate" + file
 	case errors.Is(err, errClosedEarly):
 		return "if a proxy has that address, check its broker; otherwise check that security.protocol" + file + " matches the source's listener"
 	case is[*handshakeError](err), is[*kgo.ErrFirstReadEOF](err), errors.Is(err, kerr.IllegalSaslState):
