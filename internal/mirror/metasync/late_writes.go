@@ -3,13 +3,18 @@ package metasync
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -20,6 +25,40 @@ type lateWrites struct {
 	offsets    int64
 	recreated  bool
 	failedBack bool
+}
+
+// watchFormerSource is the pass of a mirror that has nothing left to copy.
+func (p *pass) watchFormerSource(ctx context.Context) {
+	if len(p.topics(statePromoted, stateFailedOver)) == 0 {
+		p.lateWrites, p.lateTopics = nil, nil
+		return
+	}
+	if err := p.connect(ctx); err != nil {
+		p.noteUnwatched("", err)
+		return
+	}
+	p.findLateWrites(ctx)
+}
+
+// noteUnwatched reports an error that hides the late writes of a running source, in one topic or in all. It ignores other
+// errors, because a source is expected to disappear after the cutover.
+func (p *pass) noteUnwatched(topic string, err error) {
+	if source.NotAuthenticated(err) || errors.Is(err, kerr.TopicAuthorizationFailed) {
+		p.notes.add(note{kind: kindNotCopied, topic: topic, message: fmt.Sprintf("%s: %v", mirrors.Unwatched, err)})
+	}
+}
+
+// noteHiddenTopics requests the unlisted topics by name, because a listing omits denied topics like deleted ones.
+func (p *pass) noteHiddenTopics(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic) {
+	unlisted := slices.DeleteFunc(names(topics), func(name string) bool { return listed[name] != nil })
+	if len(unlisted) == 0 {
+		return
+	}
+	named, _, err := listTopics(ctx, p.client, unlisted...)
+	p.noteUnwatched("", err)
+	for _, name := range slices.Sorted(maps.Keys(named)) {
+		p.noteUnwatched(name, named[name].err)
+	}
 }
 
 // findLateWrites compares the topics that are cut over with the source. A topic keeps its last result while the source
@@ -36,8 +75,10 @@ func (p *pass) findLateWrites(ctx context.Context) {
 	}
 	listed, err := p.listTopics(ctx)
 	if err != nil {
+		p.noteUnwatched("", err)
 		return
 	}
+	p.noteHiddenTopics(ctx, topics, listed)
 	ends, late := p.readLateEnds(ctx, topics, listed), map[metadata.ID]lateWrites{}
 	kept, keptErr := p.readKept(ctx, topics, ends)
 	keptErr = cmp.Or(keptErr, p.addReverted(ctx, topics, listed, ends, kept))
@@ -55,6 +96,7 @@ func (p *pass) findLateWrites(ctx context.Context) {
 			late[t.ID] = l
 		case listed[t.Name] != nil:
 			late[t.ID] = p.lateWrites[t.ID]
+			p.noteUnwatched(t.Name, e.err)
 		}
 		failedBack = failedBack || late[t.ID].failedBack
 		if late[t.ID].offsets > 0 && p.lateWrites[t.ID].offsets == 0 {

@@ -170,12 +170,7 @@ func (p *pass) run(ctx context.Context) {
 	case p.mirror.GetPaused():
 		p.blockPromotions("the mirror is paused; resume it")
 	case p.img.Load().MirrorIsComplete(p.mirror):
-		// The source is expected to disappear now, so its errors are not reported.
-		if len(p.topics(statePromoted, stateFailedOver)) == 0 {
-			p.lateWrites, p.lateTopics = nil, nil
-		} else if p.connect(ctx) == nil {
-			p.findLateWrites(ctx)
-		}
+		p.watchFormerSource(ctx)
 	default:
 		if err := p.copyMetadata(ctx); err != nil {
 			p.notes.fail(err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -60,5 +61,14 @@ func TestTheStoredNotesAreShownWithoutAController(t *testing.T) {
 	list, err := s.Describe(t.Context(), "m")
 	if err != nil || list[0].GetSync() != stored {
 		t.Errorf("the description is %v, with the error %v", list, err)
+	}
+}
+
+func TestAnUnwatchedSourceIsAWarning(t *testing.T) {
+	for message, want := range map[string]bool{mirrors.Unwatched + ": denied": true, "a property is not copied": false} {
+		p, found := noteProblem(nil, &mirrorv1.SyncStatus_Note{Kind: mirrorv1.SyncStatus_Note_KIND_NOT_COPIED, Message: []byte(message)}, 0)
+		if found != want || found && !p.Warning {
+			t.Errorf("%q: got %+v, %t", message, p, found)
+		}
 	}
 }

@@ -2,6 +2,7 @@ package service
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/client"
@@ -110,6 +111,12 @@ func noteProblem(d *adminv1.MirrorDescription, note *mirrorv1.SyncStatus_Note, n
 		p.Warning, p.Message = true, "not copied by mirror "+name+", because the name is in use here; 'chronik-server mirror describe' shows the remedy"
 	case mirrorv1.SyncStatus_Note_KIND_LATE_WRITES:
 		p.Message = "of mirror " + name + " written to at the source after the cutover; 'chronik-server mirror describe' shows the remedy"
+	case mirrorv1.SyncStatus_Note_KIND_NOT_COPIED:
+		p.Warning, p.Message = true, fmt.Sprintf("mirror %s: %s", name, note.GetMessage())
+		if p.Topic != "" {
+			p.Message = "of mirror " + name + " not checked for late writes; 'chronik-server mirror describe' shows the remedy"
+		}
+		return p, strings.HasPrefix(string(note.GetMessage()), mirrors.Unwatched)
 	case mirrorv1.SyncStatus_Note_KIND_ERROR:
 		p.Warning = now-d.GetSync().GetFailingSinceMs() < tolerance.Milliseconds()
 		switch {
