@@ -21,7 +21,7 @@ const probedPartitions = 200
 var errNoCoordinator = errors.New("cannot list all groups, because a partition of the source's " + metadata.OffsetsTopic + " has no leader")
 
 // CheckGroupListing returns an error if a listing of the source's groups may be incomplete.
-func CheckGroupListing(ctx context.Context, client *source.Client, listed []string) error {
+func CheckGroupListing(ctx context.Context, client *source.Client, listed []string, selected func(group string) bool) error {
 	topics, _, err := listTopics(ctx, client, metadata.OffsetsTopic)
 	if err != nil {
 		return err
@@ -30,7 +30,9 @@ func CheckGroupListing(ctx context.Context, client *source.Client, listed []stri
 	if t != nil && t.err != nil {
 		t = nil
 	}
-	return probeCoordinators(ctx, client, t, namesInAllPartitions(listed, t != nil))
+	// DESCRIBE on the cluster lists all groups, but the ACLs for the lookups may cover only the selected ones.
+	known := slices.DeleteFunc(slices.Clone(listed), func(id string) bool { return !selected(id) })
+	return probeCoordinators(ctx, client, t, namesInAllPartitions(known, t != nil || len(listed) > 0))
 }
 
 // checkCoordinators probes the copied groups that the source no longer lists, and for a final copy all partitions.

@@ -2,6 +2,7 @@ package metasync
 
 import (
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -73,16 +74,36 @@ func TestACoordinatorThatCannotLoadItsGroupsBlocksAPromotion(t *testing.T) {
 				r.wantNoNote(r.pass(), "delete them")
 				client, err := r.w.o.Client("m")
 				r.must(err)
-				r.wantNote(fmt.Sprint(CheckGroupListing(r.t.Context(), client, nil)), "cannot list all groups")
+				r.wantNote(fmt.Sprint(CheckGroupListing(r.t.Context(), client, nil, nil)), "cannot list all groups")
 				r.change(promote)
 				r.wantNote(r.passes(), "PROMOTION_BLOCKED a: cannot list all groups")
 				on[*kmsg.DescribeGroupsRequest](r, nil)
-				r.must(CheckGroupListing(r.t.Context(), client, nil))
+				r.must(CheckGroupListing(r.t.Context(), client, nil, nil))
 				r.passes()
 				r.want(r.state("a"), statePromoted.String())
 			}, kfake.SeedTopics(1, "a"), kfake.SeedTopics(3, metadata.OffsetsTopic))
 		})
 	}
+}
+
+func TestAListingIsCheckedWithTheACLsOfTheSelectedGroups(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		selected := func(id string) bool { return strings.HasPrefix(id, "team-") }
+		on(r, func(req *kmsg.FindCoordinatorRequest) kmsg.Response {
+			resp := &kmsg.FindCoordinatorResponse{Version: req.Version}
+			for _, key := range req.CoordinatorKeys {
+				c := kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, ErrorCode: kerr.GroupAuthorizationFailed.Code}
+				if selected(key) {
+					c.ErrorCode = kerr.CoordinatorNotAvailable.Code
+				}
+				resp.Coordinators = append(resp.Coordinators, c)
+			}
+			return resp
+		})
+		client, err := r.w.o.Client("m")
+		r.must(err)
+		r.wantNote(fmt.Sprint(CheckGroupListing(r.t.Context(), client, []string{"other", "team-a"}, selected)), "cannot list all groups")
+	})
 }
 
 func TestAPromotionListsTheGroupsOfACoordinatorThatHasJustReturned(t *testing.T) {

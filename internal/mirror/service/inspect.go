@@ -84,7 +84,7 @@ func listSource(ctx context.Context, client *source.Client, m *clusterv1.Mirror,
 	if err != nil || len(m.GetGroups()) == 0 {
 		return result, err
 	}
-	if err := metasync.CheckGroupListing(ctx, client, groups.Groups()); err != nil {
+	if err := metasync.CheckGroupListing(ctx, client, groups.Groups(), selection.Group); err != nil {
 		result.GroupsError = err.Error() // the topics can still be compared
 	}
 	return result, nil
