@@ -103,7 +103,8 @@ type movePass struct {
 	ctx     context.Context
 	final   bool // the log is closed
 	pace    func(bytes int) error
-	staged  map[string]vfs.FileInfo
+	staged  map[string]vfs.FileInfo // the files of the copy, except a segment that is being written
+	swept   *[]*logSegment          // the log's segments at the last sweep
 	records int64
 	paused  error // why the pass must end early, although all copied bytes are durable
 }
@@ -156,11 +157,52 @@ func (p *movePass) run() error {
 		if removed := errors.Is(err, fs.ErrNotExist) && !p.final; err != nil && !removed {
 			return err
 		}
+		if err := p.sweep(); err != nil {
+			return err
+		}
 		if p.paused != nil {
 			break
 		}
 	}
 	return errors.Join(fsys.SyncDir(p.stagedPath("")), fsys.SyncDir(p.path))
+}
+
+// sweep removes the copies of the segments that have left the log. A pass can take hours. They would fill the destination
+// meanwhile, and count as progress.
+func (p *movePass) sweep() error {
+	segments := p.from.segments.Load()
+	if segments == p.swept {
+		return nil
+	}
+	p.swept = segments
+	for name := range p.staged {
+		if base, isSegment := parseOffsetName(name, logSuffix); isSegment && p.outdated(name, base) {
+			if err := p.dropSegment(name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// outdated reports whether a segment has left the log, or was replaced after it was copied.
+func (p *movePass) outdated(name string, base int64) bool {
+	segments, copied := *p.from.segments.Load(), p.copied[name]
+	current := segments[findSegment(segments, base)]
+	return current.base != base || copied != nil && copied.segment != current
+}
+
+// trimmed reports whether a file is a segment that was deleted from the start of the log. Its copy must stop, because the open
+// file keeps its space.
+func (p *movePass) trimmed(name string) bool {
+	base, isSegment := parseOffsetName(name, logSuffix)
+	return isSegment && base < (*p.from.segments.Load())[0].base
+}
+
+func (p *movePass) dropSegment(name string) error {
+	p.size.Add(-p.staged[name].Size)
+	delete(p.staged, name)
+	return p.remove(name)
 }
 
 func segmentFileBytes(files iter.Seq[vfs.FileInfo]) (size int64) {
@@ -208,7 +250,7 @@ func (p *movePass) update(f vfs.FileInfo) error {
 	now := &copiedSegment{truncations: p.from.tail.truncations.Load()}
 	segments := *p.from.segments.Load()
 	if now.segment = segments[findSegment(segments, base)]; now.segment.base != base {
-		return p.remove(f.Name) // the file is being added to the log or removed from it
+		return p.dropSegment(f.Name) // the file is being added to the log or removed from it
 	}
 	now.repairs = now.segment.repairs.Load()
 	now.bytes, _ = now.segment.extent()
@@ -226,6 +268,7 @@ func (p *movePass) update(f vfs.FileInfo) error {
 		from = min(before.bytes, now.bytes)
 	}
 	delete(p.copied, f.Name)
+	delete(p.staged, f.Name)
 	p.size.Add(from - staged.Size)
 	end, err := p.copyRange(f, from, now.bytes, settled && (p.final || now.bytes == f.Size))
 	if errors.Is(err, ErrMoveSource) && !p.final {
@@ -235,7 +278,11 @@ func (p *movePass) update(f vfs.FileInfo) error {
 		return err
 	}
 	now.bytes, p.copied[f.Name] = end, now
+	p.staged[f.Name] = vfs.FileInfo{Name: f.Name, Size: end}
 	p.records += now.bytes - from
+	if p.outdated(f.Name, base) {
+		return p.dropSegment(f.Name)
+	}
 	return nil
 }
 
@@ -268,7 +315,8 @@ func (p *movePass) equal(f vfs.FileInfo) bool {
 }
 
 // copyRange durably makes the copy of a file end at the position to, and copies the bytes from the position from on.
-// With stamp, it then sets the modification time. It returns the end of the copy, which is earlier if the pass has paused.
+// With stamp, it then sets the modification time. It returns the end of the copy, which is earlier if the pass has paused
+// or the file was trimmed.
 func (p *movePass) copyRange(f vfs.FileInfo, from, to int64, stamp bool) (end int64, err error) {
 	in, err := p.from.dir.fs.Open(p.from.file(f.Name))
 	if err != nil {
@@ -298,7 +346,10 @@ func (p *movePass) transfer(name string, in, out vfs.File, from, to int64) (end 
 		return 0, err
 	}
 	at, synced, sum := from, from, uint32(0)
-	for at < to && p.paused == nil {
+	for at < to && p.paused == nil && !p.trimmed(name) {
+		if err := p.sweep(); err != nil {
+			return 0, err
+		}
 		part := p.buffer[:min(moveChunk, to-at)]
 		if n, err := in.ReadAt(part, at); n < len(part) {
 			return 0, sourceError(partError{err, name, at, int64(len(part))})

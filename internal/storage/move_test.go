@@ -66,6 +66,31 @@ func TestAnInterruptedMoveContinuesWithinASegment(t *testing.T) {
 	}
 }
 
+func TestAMoveDropsSegmentsThatAreDeletedDuringAPass(t *testing.T) {
+	l := createLog(t, memDirectory(t, vfstest.NewMem()), "orders", LogOptions{SegmentBytes: 5 * moveChunk})
+	for range 3 {
+		mustAppend(t, l, 0, simpleBatch(1, 4*moveChunk))
+	}
+	move, err := memDirectory(t, vfstest.NewMem()).BeginMove(l.ID())
+	noError(t, err)
+	all := l.Size()
+	copied, err := move.Copy(t.Context(), l, func(int) error {
+		if move.Copied() > all/3 { // within the second segment
+			return l.TrimBefore(2)
+		}
+		return nil
+	})
+	noError(t, err)
+	if l.Size() != all/3 || move.Copied() != l.Size() || copied != all/3*2+moveChunk {
+		t.Errorf("%d of %d bytes were copied; the log now has %d, and the copy %d", copied, all, l.Size(), move.Copied())
+	}
+	moved, err := move.Finish(t.Context(), l)
+	noError(t, err)
+	if moved.End() != 3 || moved.Size() != all/3 {
+		t.Errorf("the moved log ends at %d with %d bytes", moved.End(), moved.Size())
+	}
+}
+
 func TestAResumedMoveKeepsASegmentThatWasRestored(t *testing.T) {
 	healthy, size := twelveBatches(t)
 	mem, _ := twelveBatches(t)
