@@ -149,7 +149,7 @@ func (m *Mover) measure(dir *storage.Directory) disk {
 		return disk{}
 	}
 	d := disk{
-		id: dir.ID(), inodes: inodesOf(dir), full: dir.Full(),
+		id: dir.ID(), inodes: inodesOf(dir), full: dir.Full(), lacking: dir.LacksSpace(),
 		total: int64(min(total, math.MaxInt64)), free: int64(min(free, math.MaxInt64)), count: len(dir.Logs()),
 		drained: m.o.Drained(dir.Path()), slow: dir.Slow(), failed: m.badTargets.recent(dir),
 		accepts: !dir.MetadataOnly() && !dir.Cordoned() && !dir.LacksSpace(), paused: m.badTargets.active(dir),

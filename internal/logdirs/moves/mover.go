@@ -464,10 +464,18 @@ func (m *Mover) promoting(p *replica.Partition) bool {
 	return t != nil && t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_PROMOTING
 }
 
-// checkRoom stops a move before its destination rejects the writes of clients, which it does below 5% or 5 GiB of free space.
-func checkRoom(to *storage.Directory, bytes int) error {
+// roomIn returns the bytes that moves may add to a directory. It rejects the writes of clients below 5% or 5 GiB of free space.
+func roomIn(to *storage.Directory) int64 {
 	total, free, err := to.Usage()
-	if err == nil && total > 0 && free < min(total/100*6, 6<<30)+uint64(bytes) {
+	if err != nil || total == 0 {
+		return math.MaxInt64
+	}
+	return int64(min(free, math.MaxInt64)) - int64(min(total/100*6, 6<<30))
+}
+
+// checkRoom stops a move before its destination rejects the writes of clients.
+func checkRoom(to *storage.Directory, bytes int) error {
+	if roomIn(to) < int64(bytes) {
 		return fmt.Errorf("the destination is nearly full: %w", syscall.ENOSPC)
 	}
 	return nil

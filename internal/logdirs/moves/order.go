@@ -14,7 +14,8 @@ import (
 type rank int
 
 const (
-	unblocking rank = iota // the source rejects writes
+	unblocking rank = iota // the source rejects all writes
+	resuming               // it rejects those of replicated partitions
 	rescuing               // it soon will
 	relieving              // the source is crowded or starved
 	draining
@@ -57,6 +58,8 @@ func (m *Mover) pressure(dir *storage.Directory) rank {
 	switch d := m.measure(dir); {
 	case d.full:
 		return unblocking
+	case d.lacking:
+		return resuming
 	case d.needsRescue():
 		return rescuing
 	case d.crowded(), d.starved():
@@ -120,24 +123,36 @@ func (m *Mover) wasUnreadable(log *storage.Log) bool {
 	return m.canceled.get(log.ID().MoveID()).unreadable
 }
 
-// overtaking returns an automatic move that is more urgent than the first one of the lowest rank, or nil.
-func (m *Mover) overtaking(first *job, lowest rank) (*replica.Partition, *storage.Directory) {
+// overtaking returns an automatic move that is more urgent than those of the lowest rank, or nil.
+func (m *Mover) overtaking(jobs []*job, lowest rank) (*replica.Partition, *storage.Directory) {
 	p, to := m.choose(false) // even during relief, because it updates the warnings about drains
 	if p == nil || m.wasUnreadable(p.LocalLog()) {
 		return nil, nil
 	}
 	log := p.LocalLog()
-	if r := m.pressure(log.Directory()); r < lowest || r == lowest && r <= rescuing && m.freesSooner(log, to, first) {
+	if r := m.pressure(log.Directory()); r < lowest || r == lowest && r <= rescuing && m.freesSooner(log, to, jobs) {
 		return p, to
 	}
 	return nil, nil
 }
 
-// freesSooner reports whether a log would free space much sooner than a move, and leave that move its room.
-func (m *Mover) freesSooner(log *storage.Log, to *storage.Directory, than *job) bool {
+// freesSooner reports whether a log would free space much sooner than the first of some moves, and leave them their room.
+func (m *Mover) freesSooner(log *storage.Log, to *storage.Directory, than []*job) bool {
 	source, target := m.measure(log.Directory()), m.measure(to)
-	size, rest := log.Size(), m.remaining(than)
-	return size < rest/2 && source.quicker(size, rest) && target.useWith(size+m.incoming(to)) <= ceiling
+	size, rest := log.Size(), m.remaining(than[0])
+	return size < rest/2 && source.quicker(size, rest) && target.useWith(size+m.claimed(to, than)) <= ceiling
+}
+
+// claimed returns the bytes that some moves have yet to copy into a directory. It omits the moves that do not fit, because
+// they will be canceled without freeing any space.
+func (m *Mover) claimed(to *storage.Directory, jobs []*job) (bytes int64) {
+	room := roomIn(to)
+	for _, j := range jobs {
+		if rest := m.remaining(j); j.move.Destination() == to && bytes+rest <= room {
+			bytes += rest
+		}
+	}
+	return bytes
 }
 
 // due returns the moves of the next round. It starts a more urgent move even if others are unfinished.
@@ -146,7 +161,7 @@ func (m *Mover) due() []*job {
 	if len(jobs) == 0 {
 		return nil
 	}
-	if p, to := m.overtaking(jobs[0], lowest); p != nil {
+	if p, to := m.overtaking(jobs, lowest); p != nil {
 		m.start(p, to)
 		jobs, _ = m.foremost()
 	}
@@ -163,6 +178,6 @@ func (m *Mover) mustYield(j *job) bool {
 	if !slices.Contains(jobs, j) || lowest <= rescuing && m.remaining(jobs[0]) < m.remaining(j)/2 {
 		return true
 	}
-	p, _ := m.overtaking(jobs[0], lowest)
+	p, _ := m.overtaking(jobs, lowest)
 	return p != nil
 }

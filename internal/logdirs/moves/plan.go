@@ -46,7 +46,8 @@ type disk struct {
 	canceled map[int]cancellation // the logs whose moves have recently failed
 	pinned   map[int]bool         // the logs whose placement an operator has chosen
 	mirrors  mirrors
-	full     bool // it rejects writes
+	full     bool // it rejects all writes
+	lacking  bool // it rejects at least those of replicated partitions
 	atQuota  bool // it rejects writes despite free space
 	hasQuota bool // it has recently done so
 }
@@ -154,7 +155,7 @@ func plan(disks []disk, balance bool) (choice, bool) {
 	for i := range booked {
 		booked[i].held += booked[i].incoming
 	}
-	for _, next := range []step{unblock, rescue, relieve, drainAny} {
+	for _, next := range []step{unblock, resume, rescue, relieve, drainAny} {
 		for _, attempt := range [][]disk{booked, disks, readable} {
 			if c, ok := next(attempt, order, targets); ok {
 				return c, true
@@ -200,6 +201,11 @@ func drainAny(disks []disk, _, targets []int) (choice, bool) {
 // unblock is relieve for the disks that reject writes. A lack of inodes or quota would otherwise wait for every crowded disk.
 func unblock(disks []disk, order, targets []int) (choice, bool) {
 	return relieveSoonest(disks, order, targets, func(d *disk) bool { return d.full })
+}
+
+// resume is relieve for the disks that reject the writes of replicated partitions. Such a disk may never become full.
+func resume(disks []disk, order, targets []int) (choice, bool) {
+	return relieveSoonest(disks, order, targets, func(d *disk) bool { return d.lacking })
 }
 
 // rescue is relieve for the disks that will soon reject writes.
