@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"errors"
+	"strconv"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -117,4 +118,30 @@ func TestFilesKeptOpen(t *testing.T) {
 			t.Errorf("%d of %d", got, limit)
 		}
 	}
+}
+
+func TestIdleFilesAreClosedAfterABurstOfWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const logs, limit = 20, 3
+		d := memDirectory(t, vfstest.NewMem(), func(o *DirectoryOptions) { o.MaxOpenFiles = limit })
+		for i := range logs {
+			mustAppend(t, createLog(t, d, "topic"+strconv.Itoa(i), LogOptions{}), 0, simpleBatch(1, 10))
+		}
+		if open := d.files.len(); open != logs {
+			t.Errorf("%d of %d unsynced files are open", open, logs)
+		}
+		r := run(t, d)
+		time.Sleep(3 * evictionInterval)
+		r.end(t)
+		open := 0
+		for _, l := range d.Logs() {
+			if l.active().open != nil {
+				open++
+			}
+		}
+		if open != limit {
+			t.Errorf("%d files are open, want %d", open, limit)
+		}
+		d.shutAll()
+	})
 }

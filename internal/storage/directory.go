@@ -149,6 +149,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 		d.logger = slog.New(slog.DiscardHandler)
 	}
 	d.files.max = cmp.Or(o.MaxOpenFiles, max(1, filesKeptOpen(vfs.FileLimit())/set.shares))
+	d.files.exceeded = make(chan struct{}, 1)
 	d.initWAL(&o)
 	d.trails.parts = make([]*trailMarks, trailParts)
 	d.committer = committer{dir: d, threads: d.flushThreads, onRound: o.OnRound, wake: make(chan struct{}, 1), round: newIOMutex()}
@@ -228,9 +229,13 @@ func (d *Directory) loadCheckpoint() error {
 //   - aging: marks writes as no longer recent, so that reads verify them (verified_read.go).
 //   - reserve: keeps space for a full disk (datadir.Reserve).
 //   - preallocator: releases preallocated space (preallocate.go).
+//   - file cache: closes the idle segment files that exceed its limit (files.go).
 func (d *Directory) Run(ctx context.Context) error {
 	var parts sync.WaitGroup
-	for _, run := range []func(context.Context){d.committer.run, d.checkpoints.run, d.runRetention, d.remover.run, d.cleaner.run, d.watermarks.run, d.reads.run, d.runScrub, d.runAging, d.runReserve, d.preallocator.run} {
+	for _, run := range []func(context.Context){
+		d.committer.run, d.checkpoints.run, d.runRetention, d.remover.run, d.cleaner.run, d.watermarks.run,
+		d.reads.run, d.runScrub, d.runAging, d.runReserve, d.preallocator.run, d.files.run,
+	} {
 		parts.Go(func() { run(ctx) })
 	}
 	parts.Wait()

@@ -2,9 +2,12 @@ package storage
 
 import (
 	"container/list"
+	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
@@ -31,9 +34,10 @@ func (h *handle) release() {
 // fileCache limits how many segments keep their files open. When a newly opened file exceeds the limit, the
 // cache evicts others, oldest first. It skips files that were used since the last check, that are pinned, or
 // that have unsynced bytes, because a sync needs the same descriptor to see a write error. The limit can
-// therefore be exceeded.
+// therefore be exceeded, until run closes the excess.
 type fileCache struct {
-	max int
+	max      int
+	exceeded chan struct{} // capacity 1: an eviction has left more than max files open
 
 	mu   sync.Mutex
 	open list.List // of *logSegment; mu also guards logSegment.elem
@@ -62,16 +66,50 @@ func (c *fileCache) enter(s *logSegment) (victims []*logSegment) {
 	if s.elem == nil {
 		s.elem = c.open.PushBack(s)
 	}
+	return c.evictLocked(s)
+}
+
+// evictionInterval is the time between two evictions while the cache exceeds its limit.
+const evictionInterval = 2 * time.Second
+
+// run closes the idle files that exceed the limit, until ctx ends. After a burst of writes to many logs, they
+// would otherwise hold the descriptors of connections until another segment is opened.
+func (c *fileCache) run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.exceeded:
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(evictionInterval):
+		}
+		c.mu.Lock()
+		victims := c.evictLocked(nil)
+		c.mu.Unlock()
+		for _, victim := range victims {
+			victim.closeFile()
+		}
+	}
+}
+
+// evictLocked removes segments other than keep while the cache exceeds its limit. The caller closes their files.
+func (c *fileCache) evictLocked(keep *logSegment) (victims []*logSegment) {
 	for tries := c.open.Len(); c.open.Len() > c.max && tries > 0; tries-- {
 		front := c.open.Front()
 		victim := front.Value.(*logSegment)
-		if victim == s || victim.hot.Swap(false) || victim.dirty.Load() || victim.pinned.Load() {
+		if victim == keep || victim.hot.Swap(false) || victim.dirty.Load() || victim.pinned.Load() {
 			c.open.MoveToBack(front)
 			continue
 		}
 		c.open.Remove(front)
 		victim.elem = nil
 		victims = append(victims, victim)
+	}
+	if c.open.Len() > c.max {
+		chans.Signal(c.exceeded)
 	}
 	return victims
 }

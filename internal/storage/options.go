@@ -165,7 +165,7 @@ type DirectoryOptions struct {
 	RecoveryThreads    int           // logs recovered at the same time; default 8
 	FlushThreads       int           // logs that a flush round or a checkpoint syncs at the same time; default 8
 	VolumeSyncLogs     int           // a round with at least this many logs may sync the whole file system; default 16
-	MaxOpenFiles       int           // idle segment files kept open; default is the lower of 4096 and 1/8 of the open file limit
+	MaxOpenFiles       int           // idle segment files kept open; default is the lower of 16384 and 1/8 of the open file limit
 	RetentionInterval  time.Duration // time between retention checks; default 5 min
 	CheckpointInterval time.Duration // minimum time between passes of the checkpointer; default 1 s
 	WatermarkInterval  time.Duration // delay from a change of a high watermark to its checkpoint; default 5 s

@@ -70,14 +70,13 @@ func (b *bench) partitionsIn(ctx context.Context, s shape) error {
 	if err := s.fill(ctx, k); err != nil {
 		return err
 	}
-	after, err := openFiles(n.Pid())
-	if err != nil {
+	if err := b.reportFiles(n, s.name+": open files per partition", before); err != nil {
 		return err
 	}
-	files := float64(after-before) / allPartitions
-	b.Report.Amount(s.name+": open files per partition", fmt.Sprintf("%.2f", files), files)
-
 	if err := b.idle(ctx, n, s); err != nil {
+		return err
+	}
+	if err := b.reportFiles(n, s.name+": open files per idle partition", before); err != nil {
 		return err
 	}
 	served, err := s.killed(ctx, n, k)
@@ -85,6 +84,17 @@ func (b *bench) partitionsIn(ctx context.Context, s shape) error {
 		return err
 	}
 	b.Report.Measure(s.name+": served again after kill -9", seconds(served))
+	return nil
+}
+
+// reportFiles reports the node's open files per partition, without the ones that it had before.
+func (b *bench) reportFiles(n *proctest.Node, name string, before int) error {
+	after, err := openFiles(n.Pid())
+	if err != nil {
+		return err
+	}
+	files := float64(after-before) / allPartitions
+	b.Report.Amount(name, fmt.Sprintf("%.2f", files), files)
 	return nil
 }
 
