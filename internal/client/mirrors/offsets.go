@@ -27,7 +27,7 @@ func BelowStart(ctx context.Context, admin *kadm.Client, topics []string) (group
 	err = cmp.Or(err, listErr)
 	for name, r := range admin.FetchManyOffsets(ctx, listed.Groups()...) {
 		if !errors.Is(r.Err, kerr.GroupIDNotFound) { // a share group continues at the log start offset
-			err = cmp.Or(err, r.Err)
+			err = cmp.Or(err, r.Err, r.Fetched.Error())
 		}
 		r.Fetched.Each(func(o kadm.OffsetResponse) {
 			if start, found := starts.Lookup(o.Topic, o.Partition); found && o.At >= 0 && o.At < start.Offset {
