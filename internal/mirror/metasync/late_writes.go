@@ -48,21 +48,28 @@ func (p *pass) noteUnwatched(topic string, err error) {
 	}
 }
 
-// noteHiddenTopics requests the unlisted topics by name, because a listing omits denied topics like deleted ones.
-func (p *pass) noteHiddenTopics(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic) {
-	unlisted := slices.DeleteFunc(names(topics), func(name string) bool { return listed[name] != nil })
+// findHiddenTopics returns the unlisted topics that may still exist. It requests them by name, because a listing omits denied
+// topics like deleted ones.
+func (p *pass) findHiddenTopics(ctx context.Context, watched []string, listed map[string]*sourceTopic) map[string]bool {
+	unlisted := slices.DeleteFunc(watched, func(name string) bool { return listed[name] != nil })
 	if len(unlisted) == 0 {
-		return
+		return nil
 	}
 	named, _, err := listTopics(ctx, p.client, unlisted...)
 	p.noteUnwatched("", err)
-	for _, name := range slices.Sorted(maps.Keys(named)) {
-		p.noteUnwatched(name, named[name].err)
+	hidden := map[string]bool{}
+	for _, name := range slices.Sorted(slices.Values(unlisted)) {
+		t := named[name]
+		if t != nil {
+			p.noteUnwatched(name, t.err)
+		}
+		hidden[name] = t == nil || !errors.Is(t.err, kerr.UnknownTopicOrPartition)
 	}
+	return hidden
 }
 
 // findLateWrites compares the topics that are cut over with the source. A topic keeps its last result while the source
-// does not respond.
+// does not respond, or denies it.
 func (p *pass) findLateWrites(ctx context.Context) {
 	topics := slices.DeleteFunc(p.topics(statePromoted, stateFailedOver), func(t *metadata.Topic) bool {
 		// The points of a read-only topic are not known yet. An exclusion ends the alert for a topic that was failed
@@ -78,7 +85,7 @@ func (p *pass) findLateWrites(ctx context.Context) {
 		p.noteUnwatched("", err)
 		return
 	}
-	p.noteHiddenTopics(ctx, topics, listed)
+	hidden := p.findHiddenTopics(ctx, names(topics), listed)
 	ends, late := p.readLateEnds(ctx, topics, listed), map[metadata.ID]lateWrites{}
 	kept, keptErr := p.readKept(ctx, topics, ends)
 	keptErr = cmp.Or(keptErr, p.addReverted(ctx, topics, listed, ends, kept))
@@ -97,6 +104,8 @@ func (p *pass) findLateWrites(ctx context.Context) {
 		case listed[t.Name] != nil:
 			late[t.ID] = p.lateWrites[t.ID]
 			p.noteUnwatched(t.Name, e.err)
+		case hidden[t.Name]:
+			late[t.ID] = p.lateWrites[t.ID]
 		}
 		failedBack = failedBack || late[t.ID].failedBack
 		if late[t.ID].offsets > 0 && p.lateWrites[t.ID].offsets == 0 {
@@ -134,6 +143,14 @@ func (p *pass) findLateTopics(ctx context.Context, listed map[string]*sourceTopi
 		}
 		if late[name] > 0 && p.lateTopics[name] == 0 {
 			p.log.Warn("source has records after the cutover", "topic", name, "offsets", late[name])
+		}
+	}
+	reported := slices.DeleteFunc(slices.Collect(maps.Keys(p.lateTopics)), func(name string) bool {
+		return p.lateTopics[name] == 0 || !p.selection.Topic(name)
+	})
+	for name, hidden := range p.findHiddenTopics(ctx, reported, listed) {
+		if hidden {
+			late[name] = p.lateTopics[name]
 		}
 	}
 	p.lateTopics = late

@@ -24,6 +24,10 @@ func TestASourceThatHidesLateWritesIsNoted(t *testing.T) {
 				Request: &clusterv1.ReportMirror_Partition_Sealed{Sealed: &clusterv1.MirrorPoint{}},
 			}},
 		}}})
+		_, err := r.admin.CreateTopic(r.t.Context(), 1, 1, nil, "uncopied")
+		r.must(err)
+		r.produce("a", 2)
+		r.produce("uncopied", 3)
 		r.wantNoNote(r.pass(), mirrors.Unwatched)
 
 		cluster, err := kmsg.NewPtrMetadataRequest().RequestWith(r.t.Context(), r.kafka)
@@ -38,8 +42,13 @@ func TestASourceThatHidesLateWritesIsNoted(t *testing.T) {
 			})
 			return r.pass()
 		}
-		r.wantNote(unlisted(kerr.TopicAuthorizationFailed), "NOT_COPIED a: "+mirrors.Unwatched)
-		r.wantNoNote(unlisted(kerr.UnknownTopicOrPartition), mirrors.Unwatched)
+		denied := unlisted(kerr.TopicAuthorizationFailed)
+		r.wantNote(denied, "NOT_COPIED a: "+mirrors.Unwatched)
+		r.wantNote(denied, "LATE_WRITES a: the source has 2 offsets")
+		r.wantNote(denied, "LATE_WRITES uncopied: the source has 3 offsets")
+		deleted := unlisted(kerr.UnknownTopicOrPartition)
+		r.wantNoNote(deleted, mirrors.Unwatched)
+		r.wantNoNote(deleted, "LATE_WRITES")
 
 		failing := func(err error) string {
 			r.w.o.Client = func(string) (*source.Client, error) { return nil, err }
