@@ -1,6 +1,7 @@
 package vfstest
 
 import (
+	"cmp"
 	"io"
 	"os"
 	"path/filepath"
@@ -53,10 +54,11 @@ func (m *Mounts) resolve(name string) (fs vfs.FS, inner string, device uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	fs, inner = m.root, name
-	var longest int
+	clean, longest := filepath.Clean(name), 0
 	for path, at := range m.points {
-		if rest, ok := strings.CutPrefix(filepath.Clean(name)+separator, path+separator); ok && len(path) > longest {
-			fs, inner, device, longest = at.fs, filepath.Clean(separator+rest), at.device, len(path)
+		rest, ok := strings.CutPrefix(clean, path)
+		if ok && len(path) > longest && (rest == "" || strings.HasPrefix(rest, separator)) {
+			fs, inner, device, longest = at.fs, cmp.Or(rest, separator), at.device, len(path)
 		}
 	}
 	return fs, inner, device
