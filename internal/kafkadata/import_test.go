@@ -216,6 +216,7 @@ func TestImportedGapsSurviveLostCheckpoints(t *testing.T) {
 	for name, lose := range map[string]func(*fixture){
 		"missing":      func(f *fixture) { f.remove(ends) },
 		"finished":     func(f *fixture) { f.ok(Finish(f.fs, f.dirs)); f.remove(ends) },
+		"secondary":    func(f *fixture) { f.ok(FinishOther(f.fs, "/data")); f.remove(ends) },
 		"both missing": func(f *fixture) { f.remove(ends); f.remove(points) },
 		"both corrupt": func(f *fixture) { f.corrupt(ends, 8); f.corrupt(points, 8) },
 	} {

@@ -79,5 +79,8 @@ func FinishOther(fsys vfs.FS, dir string) error {
 	if found, err := vfs.Exists(fsys, originals(dir)); !found {
 		return err
 	}
-	return removeAll(fsys, dir, datadir.OriginalName)
+	if err := removeAll(fsys, dir, datadir.OriginalName); err != nil {
+		return err
+	}
+	return markFinished(fsys, dir)
 }
