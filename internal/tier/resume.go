@@ -10,7 +10,6 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
@@ -153,10 +152,7 @@ func (v *view) chooseManifest(ctx context.Context, inv *inventory) (*manifest.Ro
 		if err := v.saveLastCopies(ctx, newest); err != nil {
 			return nil, err
 		}
-		// Both histories may have used the same leader epochs. With an epoch for the last offset that no replica has,
-		// every replica finds that its log diverges.
-		unused := manifest.Epoch{Epoch: max(v.epoch, newest.LastEpoch()) + 1, Start: end - 1}
-		newest.Epochs = append(slices.DeleteFunc(newest.Epochs, func(e manifest.Epoch) bool { return e.Start >= unused.Start }), unused)
+		v.divergeFromReplicas(newest)
 	case err != nil:
 		return nil, err
 	case !needed:
@@ -165,6 +161,13 @@ func (v *view) chooseManifest(ctx context.Context, inv *inventory) (*manifest.Ro
 		return nil, interrupted(errors.New("the log has grown during the comparison"))
 	}
 	return newest, nil
+}
+
+// divergeFromReplicas gives a manifest's last offset an epoch that no replica has, so that every replica finds that its log
+// diverges. Both histories may have used the same leader epochs.
+func (v *view) divergeFromReplicas(root *manifest.Root) {
+	unused := manifest.Epoch{Epoch: max(v.epoch, root.LastEpoch()) + 1, Start: root.Extent().End - 1}
+	root.Epochs = append(slices.DeleteFunc(root.Epochs, func(e manifest.Epoch) bool { return e.Start >= unused.Start }), unused)
 }
 
 // logLacks reports whether any record of a half-open range below the log end is corrupt, or no longer on the disk. The log
@@ -276,44 +279,4 @@ func readBatch(src io.ReaderAt, size, offset int64) (record.Batch, error) {
 		}
 	}
 	return nil, nil
-}
-
-// replaceSweptRoot helps a restored or forked leader that lacks uploaded records, and cannot open because the other
-// cluster has swept the pointer's root. It continues at the end of the newest manifest instead.
-func (l *leader) replaceSweptRoot(ctx context.Context) (worked bool, err error) {
-	v, p, err := l.pointerView()
-	if err != nil || v.pointer.Empty() || !errors.Is(p.AlignmentError(), objectstore.ErrNotFound) {
-		return false, err
-	}
-	writer := v.pointer.Manifest.Cluster
-	if writer == v.cluster && !v.pointer.Adopting {
-		return false, nil
-	}
-	inv, err := v.takeInventory(ctx, writer)
-	if err != nil || !inv.lacks(v.pointer.Manifest) {
-		return false, err
-	}
-	if writer != v.cluster && l.m.readsRestoreSource() { // a newer manifest of the source is not the point's history
-		return false, fmt.Errorf("the source of the restore lacks %s, which the partition needs to open; replace the object, "+
-			"start a replica with a complete log, or restore the cluster again", v.id.Key(v.pointer.Manifest, manifest.KindRoot))
-	}
-	v.version, v.adoption = max(v.version, inv.version+1), v.owner.Adoption
-	newest, err := v.newestManifest(ctx, inv)
-	switch {
-	case err != nil:
-		return false, err
-	case newest != nil && newest.Extent().End >= v.pointer.End:
-		v.m.o.Logger.Warn("replacing a deleted manifest with the newest one", "topic", v.topic, "partition", v.id.Index,
-			"old_start", v.pointer.Start, "tiered_start", newest.Start, "tiered_end", newest.Extent().End)
-		return true, v.commitAdopted(ctx, newest)
-	case !v.pointer.Adopting:
-		return false, fmt.Errorf("the store has no manifest under %s that reaches offset %d; check remote.storage.url, "+
-			"restore the objects, or delete the topic", v.id.Prefix(writer), v.pointer.End-1)
-	case v.owner.Prefer != metadata.PreferStore:
-		return false, fmt.Errorf("%w: the log is incomplete below offset %d, and the store has dropped those records; "+
-			"only --prefer store can resume it", errConflict, v.pointer.End)
-	}
-	v.m.o.Logger.Warn("the store has dropped all tiered records; raising the log start",
-		"topic", v.topic, "partition", v.id.Index, "old_start", v.pointer.Start, "start", v.pointer.End)
-	return true, v.replacePointer(ctx, v.pointer.Cleared(v.pointer.End))
 }

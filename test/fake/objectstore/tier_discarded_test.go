@@ -117,6 +117,47 @@ func TestAForkOfADiscardedHistoryTakesNoLaterRecords(t *testing.T) {
 	}
 }
 
+func TestALeaderBelowTheTieredEndTakesAnotherHistoryOnlyOnRequest(t *testing.T) {
+	for name, fork := range map[string]bool{"reverted": false, "forked": true} {
+		t.Run(name, func(t *testing.T) {
+			withSite(t, 1, func(s *site) {
+				s.stop()
+				revert := s.backup()
+				s.start()
+				s.offload(1)
+				logs := s.Nodes[0].Snapshot() // a backup that copies the logs before the metadata
+				s.offload(1)
+				s.stop()
+				returnToDiscarded := s.backup()
+				revert()
+				s.start()
+				s.adopt("local")
+				s.offload(3)
+				s.awaitObjects(3, 1)
+				s.stop()
+				stored := s.want
+				returnToDiscarded()
+				s.Nodes[0].Restore(logs)
+				if fork {
+					s.Nodes[0].Fork(raftcluster.NewClusterID())
+					s.start()
+					s.awaitStatus("belongs to another history", true)
+					return
+				}
+				s.start()
+				s.awaitStatus(".manifest", true)
+				s.adopt("")
+				s.awaitStatus("only --prefer store", true)
+				s.adopt("store")
+				s.awaitStatus("object store", false)
+				s.want = stored
+				s.offload(1)
+				s.verify(0)
+			})
+		})
+	}
+}
+
 // The source has discarded the point's history, and has uploaded its offsets again.
 func TestARestoredPartitionTakesNoObjectFromAfterItsPoint(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
