@@ -97,6 +97,25 @@ func (m *Move) Copy(ctx context.Context, l *Log, pace func(bytes int) error) (in
 	return m.copyFiles(ctx, l, false, pace)
 }
 
+// TrackChanges returns a function that reports how many bytes of the log's segments were written since this call. Unlike the
+// change of Size, that includes compacted segments, and deletions do not offset it. After a truncation, all bytes count.
+func (l *Log) TrackChanges() (changed func() int64) {
+	truncations, before := l.tail.truncations.Load(), map[*logSegment]int64{}
+	for _, s := range *l.segments.Load() {
+		before[s], _ = s.extent()
+	}
+	return func() (bytes int64) {
+		for _, s := range *l.segments.Load() {
+			size, _ := s.extent()
+			bytes += size - before[s]
+		}
+		if l.tail.truncations.Load() != truncations {
+			return l.Size()
+		}
+		return bytes
+	}
+}
+
 // movePass is one comparison of a log with its copy.
 type movePass struct {
 	*Move

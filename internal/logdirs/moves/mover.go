@@ -31,7 +31,7 @@ import (
 const (
 	// interval is the pause between two plans, and before a move is retried.
 	interval = time.Second
-	// caughtUp is the most that a pass may have copied, and that the log may have grown meanwhile, for the move to finish. The
+	// caughtUp is the most that a pass may have copied, and that the log may have gained meanwhile, for the move to finish. The
 	// replica pauses while the rest is copied, without the throttle.
 	caughtUp = 2 << 20
 	// briefPass is the longest that a pass may take for a move to finish although it gets no closer. The flushes of a pass
@@ -397,7 +397,7 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 	copying, cancel := context.WithCancel(j.ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	began, before, size, end := time.Now(), j.lastPass, log.Size(), log.End()
+	began, before, changed, end := time.Now(), j.lastPass, log.TrackChanges(), log.End()
 	j.lastPass = pass{}
 	copied, err := j.move.Copy(copying, log, func(bytes int) error {
 		if err := checkRoom(j.move.Destination(), bytes); err != nil {
@@ -415,7 +415,7 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 		return false, err
 	}
 	stalled := before.copied > 0 && copied > before.copied/10*9
-	if max(copied, log.Size()-size) <= caughtUp || stalled && time.Since(began) <= briefPass {
+	if max(copied, changed()) <= caughtUp || stalled && time.Since(began) <= briefPass {
 		source, to := m.pressure(log.Directory()), j.move.Destination()
 		if warning := m.postponement(p, log, to, source); warning != "" {
 			j.lag.Store(&lag{warning, func(source rank) bool { return m.postponement(p, log, to, source) == warning }})
