@@ -17,6 +17,7 @@ import (
 // AlterReplicaLogDirs (key 34), versions 1 and 2, at any broker, for its own replicas. It responds when the moves
 // have durably started; DescribeLogDirs shows their progress. A request for the current directory cancels a move. A request
 // for a replica that the broker does not have yet fails, but selects the directory in which that replica is created.
+// As in Kafka, an offline or cordoned directory is rejected first.
 //   - 1: throttling after the response (KIP-219).
 //   - 2: flexible.
 func (b *Broker) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
@@ -52,9 +53,21 @@ func (b *Broker) alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsReque
 
 // moveReplica starts a move, and returns its error code.
 func (b *Broker) moveReplica(topic string, index int32, to logdirs.Status) int16 {
+	if to.Logs == nil {
+		return codeKafkaStorageError
+	}
+	if _, _, err := to.Logs.Usage(); err != nil {
+		return codeKafkaStorageError
+	}
 	p, missing := b.opts.Replicas.ByName([]byte(topic), index)
 	future := missing != nil || p.LocalLog() == nil && !p.Offline()
-	if future && to.Logs != nil && validTopicName(topic) {
+	if !future && p.Offline() {
+		return codeKafkaStorageError
+	}
+	if (future || p.LocalLog().Directory() != to.Logs) && (to.Logs.Cordoned() || to.Logs.MetadataOnly()) {
+		return metadata.CodeInvalidReplicaAssignment
+	}
+	if future && validTopicName(topic) {
 		b.opts.Replicas.Directories().Prefer(topic, index, to.Logs)
 	}
 	switch {
@@ -62,14 +75,6 @@ func (b *Broker) moveReplica(topic string, index int32, to logdirs.Status) int16
 		return code(missing)
 	case future:
 		return codeReplicaNotAvailable // clients retry, since a reassignment may be adding the replica
-	case to.Logs == nil || p.Offline():
-		return codeKafkaStorageError
-	}
-	if _, _, err := to.Logs.Usage(); err != nil {
-		return codeKafkaStorageError
-	}
-	if p.LocalLog().Directory() != to.Logs && (to.Logs.Cordoned() || to.Logs.MetadataOnly()) {
-		return metadata.CodeInvalidReplicaAssignment
 	}
 	err := b.opts.Mover.Request(p, to.Logs)
 	if errors.Is(err, moves.ErrBusy) {

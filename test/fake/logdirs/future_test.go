@@ -1,0 +1,28 @@
+package logdirs
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+)
+
+// The error for an unknown partition would mean that the node remembers the choice.
+func TestAFutureReplicaCannotChooseAnUnusableDirectory(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 1)
+		n := c.Nodes[0]
+		c.setConfig(n, "cordoned.log.dirs", disk1)
+		n.Drive(disk2).Unmount()
+		c.awaitOffline(n, disk2, true)
+		for path, want := range map[string]error{
+			disk0: kerr.UnknownTopicOrPartition, disk1: kerr.InvalidReplicaAssignment, disk2: kerr.KafkaStorageError,
+		} {
+			if err := c.move(n, path, 1); !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", path, err, want)
+			}
+		}
+	})
+}
