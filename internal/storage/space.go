@@ -32,7 +32,10 @@ func (d *Directory) SetSpace(s Space, why error) {
 
 // HasRoomToFollow reports whether the disk has room for records from the leader, as far as is known without a
 // write.
-func (l *Log) HasRoomToFollow() bool { return l.roomFor(l.options.Load().Internal, false) == nil }
+func (l *Log) HasRoomToFollow() bool { return l.HasRoom(false) }
+
+// HasRoom is HasRoomToFollow, but with leads for records from clients.
+func (l *Log) HasRoom(leads bool) bool { return l.roomFor(l.options.Load().Internal, leads) == nil }
 
 // roomFor returns nil if the disk has room for an append, and otherwise the error for the append. leads is set
 // if this replica leads the partition. Essential appends may use the reserve: those to internal topics, and

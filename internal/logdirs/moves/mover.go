@@ -433,7 +433,7 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 	}
 	last := pass{began, end, copied}
 	if stalled {
-		j.lag.Store(m.outgrown(log, before, last))
+		j.lag.Store(m.outgrown(p, log, before, last))
 		return false, nil
 	}
 	j.lastPass = last

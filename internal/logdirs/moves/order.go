@@ -40,15 +40,23 @@ type pass struct {
 }
 
 // outgrown returns the lag of a move whose last pass, which has just ended, was no shorter than the one before. It persists
-// while the log grows, on average, at least half as fast as that pass has copied it.
-func (m *Mover) outgrown(log *storage.Log, before, last pass) *lag {
-	limit, speed := m.rate(), float64(last.end-before.end)/time.Since(last.began).Seconds()
+// while the log accepts records, and grows more than half as fast as that pass has copied it. The growth is averaged over
+// one to two durations of the pass, which evens out bursts, but does not depend on how long the move has waited.
+func (m *Mover) outgrown(p *replica.Partition, log *storage.Log, before, last pass) *lag {
+	limit, window := m.rate(), time.Since(last.began)
+	speed := float64(max(last.end-before.end, 0)) / window.Seconds()
+	older, newer := last, last // only Run uses them
 	return &lag{
 		warning: fmt.Sprintf("node %d cannot finish the move of %s from %s, because the log grows as fast as it is copied; raise "+
 			"replica.alter.log.dirs.io.max.bytes.per.second if it is set, or throttle the producers", m.o.NodeID, log, log.Directory().Path()),
 		persists: func(rank) bool {
-			growth := float64(log.End()-last.end) / time.Since(last.began).Seconds()
-			return growth >= speed/2 && m.rate() <= limit && !log.Directory().Full()
+			if time.Since(newer.began) >= window {
+				older, newer = newer, pass{began: time.Now(), end: log.End()}
+			}
+			growth := float64(log.End()-older.end) / time.Since(older.began).Seconds()
+			leader, _ := p.LeaderEpoch()
+			accepts := log.HasRoom(leader == m.o.NodeID) && !log.Directory().Full()
+			return growth > speed/2 && m.rate() <= limit && accepts
 		},
 	}
 }
