@@ -34,35 +34,69 @@ type markerTarget struct {
 // startMarkers is txn.Options.WriteMarkers.
 func (t *Transactions) startMarkers(m *txn.Markers) (cancel func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	t.writers.Go(func() { t.deliver(ctx, m) })
+	d := &markerDelivery{markers: m}
+	if m.Imported != nil {
+		t.resends.add(ctx, &t.writers, func() (time.Duration, bool) { return t.attempt(ctx, d) })
+	} else {
+		t.writers.Go(func() { t.deliver(ctx, d) })
+	}
 	return cancel
 }
 
+// markerDelivery is the progress of a transaction's markers.
+type markerDelivery struct {
+	markers   *txn.Markers
+	delivered int             // the number of markers.Earlier that are written
+	earlier   *markerDelivery // of the next of those, or nil
+	began     time.Time       // zero until all of those are written
+	left      []markerTarget
+}
+
 // deliver retries until the markers are written and the machine knows it, or until ctx is done.
-func (t *Transactions) deliver(ctx context.Context, m *txn.Markers) {
-	for _, earlier := range m.Earlier {
-		t.deliver(ctx, earlier)
-	}
-	left := make([]markerTarget, len(m.Partitions))
-	for i, p := range m.Partitions {
-		left[i].Partition = p
-	}
-	for began := time.Now(); ctx.Err() == nil; {
-		var err error
-		if left, err = t.sendMarkers(ctx, m, left); len(left) == 0 {
-			if err = t.complete(ctx, m); err == nil {
-				return
-			}
-		}
-		failing := time.Since(began)
-		if clock.Sleep(ctx, clock.Backoff(failing, shortestPause, longestPause)) != nil {
+func (t *Transactions) deliver(ctx context.Context, d *markerDelivery) {
+	for {
+		pause, done := t.attempt(ctx, d)
+		if done || clock.Sleep(ctx, pause) != nil {
 			return
 		}
-		if failing > overdue {
-			const msg = "cannot write transaction markers, retrying"
-			t.warnings.Warn(t.o.Logger, msg, msg, "transactional_id", m.ID, "partitions", len(left), "error", err)
+	}
+}
+
+// attempt continues a delivery until it is complete or canceled. After a failure, it returns the pause before the next attempt.
+func (t *Transactions) attempt(ctx context.Context, d *markerDelivery) (pause time.Duration, done bool) {
+	m := d.markers
+	for ; d.delivered < len(m.Earlier); d.delivered++ {
+		if d.earlier == nil {
+			d.earlier = &markerDelivery{markers: m.Earlier[d.delivered]}
+		}
+		if pause, done = t.attempt(ctx, d.earlier); !done {
+			return pause, false
+		}
+		d.earlier = nil
+	}
+	if ctx.Err() != nil {
+		return 0, true
+	}
+	if d.began.IsZero() {
+		d.began, d.left = time.Now(), make([]markerTarget, len(m.Partitions))
+		for i, p := range m.Partitions {
+			d.left[i].Partition = p
 		}
 	}
+	left, err := t.sendMarkers(ctx, m, d.left)
+	d.left = left
+	if len(left) == 0 {
+		err = t.complete(ctx, m)
+	}
+	if err == nil || ctx.Err() != nil {
+		return 0, true
+	}
+	failing := time.Since(d.began)
+	if failing > overdue {
+		const msg = "cannot write transaction markers, retrying"
+		t.warnings.Warn(t.o.Logger, msg, msg, "transactional_id", m.ID, "partitions", len(left), "error", err)
+	}
+	return clock.Backoff(failing, shortestPause, longestPause), false
 }
 
 // complete tells the machine that the markers are written.

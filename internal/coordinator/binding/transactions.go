@@ -48,6 +48,7 @@ type Transactions struct {
 	peers    Peers
 	settings TransactionSettings
 	writers  sync.WaitGroup
+	resends  resendQueue
 	warnings logging.Limiter
 	rejected atomic.Pointer[time.Time] // when a request last exceeded the memory limit
 }

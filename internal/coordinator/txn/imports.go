@@ -142,6 +142,8 @@ func (s *imports) resend(coordinatorEpoch int32, write func(*Markers) (cancel fu
 		for _, m := range slices.Concat(earlier, latest) {
 			pending[m], s.resending[id] = write(m), pending
 		}
+		delete(s.last, id) // the copies need about as much memory
+		delete(s.histories, id)
 	}
 	s.last, s.histories = nil, nil
 }
