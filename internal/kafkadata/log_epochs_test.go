@@ -19,7 +19,7 @@ func (f *fixture) segmentInEpochs(base int64, epochs ...int32) {
 
 func TestBatchesCorrectTheEpochsInsideASegment(t *testing.T) {
 	const intact = "2 6"
-	for _, entry := range []string{intact, "2 2", "2 4", "2 8", "3 6"} {
+	for _, entry := range []string{intact, "2 2", "2 4", "2 7", "2 8", "3 6"} {
 		t.Run(entry, func(t *testing.T) {
 			f := newFixture(t)
 			f.segmentInEpochs(0, 1, 1, 1, 2, 2, 2, 4, 4)

@@ -219,6 +219,9 @@ func (r *logReader) indexTail(s *segmentPlan, suffix string, entrySize int64) (p
 // agrees reports whether Kafka's leader epochs, which begin at the log start, account for a batch.
 func (r *logReader) agrees(h record.Batch) bool {
 	n := r.savedUpTo(max(h.LastOffset(), r.Start))
+	if n > 1 && r.saved[n-1].Start > max(h.BaseOffset(), r.Start) { // only DeleteRecords moves a start into a batch, and only the first one
+		return false
+	}
 	epoch := h.LeaderEpoch()
 	return n > 0 && epoch >= r.lastEpoch() && (epoch == r.saved[n-1].Epoch || epoch < r.saved[n-1].Epoch && h.LastOffset() < r.Start)
 }
