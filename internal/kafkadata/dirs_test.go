@@ -411,7 +411,7 @@ func TestUndoWithACorruptIdentityOfTheSecondDisk(t *testing.T) {
 // Kafka's separate metadata directory has a copy of the node's directory ID.
 func TestSeparateMetadataDirectoryRemainsKafkas(t *testing.T) {
 	f, _ := crashFixture(t)
-	for _, step := range []func(){func() {}, func() { f.mustImport() }, func() { f.ok(Finish(f.fs, f.dirs)) }} {
+	for _, step := range []func(){func() {}, func() { f.mustImport() }, func() { f.ok(Finish(f.Context(), f.fs, f.dirs)) }} {
 		step()
 		if layout := must(datadir.Survey(f.fs, "/metadata", []string{firstDir}, time.Hour)); layout.Metadata != firstDir {
 			t.Fatalf("the metadata directory is %s", layout.Metadata)

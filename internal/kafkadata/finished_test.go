@@ -8,9 +8,9 @@ func TestDirectoryIsFromKafkaAtEveryStepOfFinish(t *testing.T) {
 		t.Fatal("Kafka's directory is not told from a new one")
 	}
 	f.mustImport()
-	f.atEveryStep(func(f *fixture) { _ = Finish(f.fs, f.dirs) }, func(f *fixture) {
+	f.atEveryStep(func(f *fixture) { _ = Finish(f.Context(), f.fs, f.dirs) }, func(f *fixture) {
 		interrupted := FromKafka(f.fs, "/data")
-		f.ok(Finish(f.fs, f.dirs))
+		f.ok(Finish(f.Context(), f.fs, f.dirs))
 		if !interrupted || !FromKafka(f.fs, "/data") {
 			f.Fatal("the directory has lost its origin")
 		}

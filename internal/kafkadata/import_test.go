@@ -215,8 +215,8 @@ func TestImportedGapsSurviveLostCheckpoints(t *testing.T) {
 	const ends, points = "import-offset-checkpoint", "recovery-point"
 	for name, lose := range map[string]func(*fixture){
 		"missing":      func(f *fixture) { f.remove(ends) },
-		"finished":     func(f *fixture) { f.ok(Finish(f.fs, f.dirs)); f.remove(ends) },
-		"secondary":    func(f *fixture) { f.ok(FinishOther(f.fs, "/data")); f.remove(ends) },
+		"finished":     func(f *fixture) { f.ok(Finish(f.Context(), f.fs, f.dirs)); f.remove(ends) },
+		"secondary":    func(f *fixture) { f.ok(FinishOther(f.Context(), f.fs, "/data")); f.remove(ends) },
 		"both missing": func(f *fixture) { f.remove(ends); f.remove(points) },
 		"both corrupt": func(f *fixture) { f.corrupt(ends, 8); f.corrupt(points, 8) },
 	} {
@@ -347,7 +347,7 @@ func TestImportDoesNotReadFlushedRecords(t *testing.T) {
 		}
 		f.fs = meteredFS{f.fs, &read}
 		f.mustImport()
-		if space := must(OriginalSpace(f.fs, "/data")); int64(read) > space.Total/50 || space.Held > space.Total/50 {
+		if space := must(OriginalSpace(f.Context(), f.fs, "/data")); int64(read) > space.Total/50 || space.Held > space.Total/50 {
 			t.Errorf("clean=%v: read %d bytes of %+v", clean, read, space)
 		}
 		if o := must(LoadOrigin(f.fs, "/data")); o.Clean != clean || clean != (o.BrokerEpoch == 42) {

@@ -1,6 +1,7 @@
 package kafkadata
 
 import (
+	"context"
 	"errors"
 	"path/filepath"
 
@@ -15,19 +16,22 @@ type Space struct {
 }
 
 // OriginalSpace measures the originals in a data directory, if there are any. It lists all their files.
-func OriginalSpace(fsys vfs.FS, dataDir string) (s Space, err error) {
-	err = s.add(fsys, originals(dataDir))
+func OriginalSpace(ctx context.Context, fsys vfs.FS, dataDir string) (s Space, err error) {
+	err = s.add(ctx, fsys, originals(dataDir))
 	return s, err
 }
 
-func (s *Space) add(fsys vfs.FS, dir string) error {
+func (s *Space) add(ctx context.Context, fsys vfs.FS, dir string) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	infos, err := fsys.ReadDir(dir)
 	for _, info := range infos {
 		size := min(info.Size, info.Allocated) // Kafka's preallocated files are sparse
 		switch {
 		case info.Symlink:
 		case info.IsDir:
-			if err := s.add(fsys, filepath.Join(dir, info.Name)); err != nil {
+			if err := s.add(ctx, fsys, filepath.Join(dir, info.Name)); err != nil {
 				return err
 			}
 		case info.Shared:
@@ -40,10 +44,10 @@ func (s *Space) add(fsys vfs.FS, dir string) error {
 	return ignoreMissing(err)
 }
 
-// Finish removes the originals of a complete import, if there are any. The node may be running. After a crash, the
-// import cannot be undone, and another call completes the removal.
+// Finish removes the originals of a complete import, if there are any. The node may be running. After a crash or
+// a cancellation, the import cannot be undone, and another call completes the removal.
 // d.Metadata defaults to the path at the import. The caller then calls FinishOther for each other directory.
-func Finish(fsys vfs.FS, d Dirs) error {
+func Finish(ctx context.Context, fsys vfs.FS, d Dirs) error {
 	phase, err := datadir.ImportPhase(fsys, d.Data)
 	if phase != datadir.Imported && phase != datadir.Finishing {
 		return err
@@ -62,7 +66,7 @@ func Finish(fsys vfs.FS, d Dirs) error {
 	}
 	for _, dir := range (Dirs{Data: d.Data, Metadata: j.MetadataDir}).All() {
 		if dir == d.Data || importedTogether(fsys, j.dirs()) {
-			if err := removeAll(fsys, dir, datadir.OriginalName); err != nil {
+			if err := removeOriginals(ctx, fsys, dir); err != nil {
 				return err
 			}
 		}
@@ -75,12 +79,44 @@ func Finish(fsys vfs.FS, d Dirs) error {
 
 // FinishOther removes the originals of a secondary directory, if there are any. It needs no journal, so a directory that
 // is offline during Finish can follow later.
-func FinishOther(fsys vfs.FS, dir string) error {
+func FinishOther(ctx context.Context, fsys vfs.FS, dir string) error {
 	if found, err := vfs.Exists(fsys, originals(dir)); !found {
 		return err
 	}
-	if err := removeAll(fsys, dir, datadir.OriginalName); err != nil {
+	if err := removeOriginals(ctx, fsys, dir); err != nil {
 		return err
 	}
 	return markFinished(fsys, dir)
+}
+
+// removeOriginals can take minutes, so it stops between two files when ctx ends.
+func removeOriginals(ctx context.Context, fsys vfs.FS, dir string) error {
+	info, err := fsys.Stat(originals(dir))
+	if err != nil { // it may be a broken link
+		return removeAll(fsys, dir, datadir.OriginalName)
+	}
+	if err := removeTree(ctx, fsys, originals(dir), info); err != nil {
+		return err
+	}
+	return fsys.SyncDir(dir)
+}
+
+// removeTree does not follow symbolic links.
+func removeTree(ctx context.Context, fsys vfs.FS, path string, info vfs.FileInfo) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if !info.IsDir || info.Symlink {
+		return fsys.RemoveAll(path)
+	}
+	entries, err := fsys.ReadDir(path)
+	if err != nil { // unlike the listing, this needs no access to the targets of links
+		return fsys.RemoveAll(path)
+	}
+	for _, e := range entries {
+		if err := removeTree(ctx, fsys, filepath.Join(path, e.Name), e); err != nil {
+			return err
+		}
+	}
+	return fsys.RemoveAll(path)
 }

@@ -49,7 +49,7 @@ func TestUndoOrFinishOfACopySparesKafkasMetadata(t *testing.T) {
 
 		_, err := Undo(f.fs, Dirs{Data: "/copy1"}, accepted)
 		f.wantError(err, "one is a copy")
-		f.ok(Finish(f.fs, Dirs{Data: "/copy1", Metadata: metadataDir}))
+		f.ok(Finish(f.Context(), f.fs, Dirs{Data: "/copy1", Metadata: metadataDir}))
 		f.wantTree(imported)
 		if kept := must(vfs.Exists(f.fs, originals("/copy2"))); kept != (metadataDir == "") {
 			t.Errorf("with metadata.log.dir=%s, the copy's originals remain: %t", metadataDir, kept)
@@ -293,7 +293,7 @@ func TestAnUnfinishedImportRevealsAnUnmountedDataVolume(t *testing.T) {
 	f.ok(CheckDataMounted(f.fs, f.dirs))
 	f.wantError(CheckDataMounted(f.fs, unmounted), "mount the data volume")
 	f.wantError(CheckDataMounted(f.fs, unmounted), "If no other controller remains") // --replace-disk would wait forever
-	f.ok(Finish(f.fs, f.dirs))
+	f.ok(Finish(f.Context(), f.fs, f.dirs))
 	f.ok(CheckDataMounted(f.fs, unmounted))
 }
 

@@ -279,11 +279,11 @@ func TestPowerCutDuringUndo(t *testing.T) {
 func TestPowerCutDuringFinish(t *testing.T) {
 	f, want := crashFixture(t)
 	f.mustImport()
-	f.atEveryStep(func(f *fixture) { _ = Finish(f.fs, Dirs{Data: "/data"}) }, func(f *fixture) {
-		f.ok(Finish(f.fs, Dirs{Data: "/data"}))
+	f.atEveryStep(func(f *fixture) { _ = Finish(f.Context(), f.fs, Dirs{Data: "/data"}) }, func(f *fixture) {
+		f.ok(Finish(f.Context(), f.fs, Dirs{Data: "/data"}))
 		_, err := Undo(f.fs, f.dirs, accepted)
 		f.wantError(err, "no import to undo")
-		if _, err := ReadMetadata(f.fs, f.dirs); !errors.Is(err, fs.ErrNotExist) || must(OriginalSpace(f.fs, "/data")) != (Space{}) {
+		if _, err := ReadMetadata(f.fs, f.dirs); !errors.Is(err, fs.ErrNotExist) || must(OriginalSpace(f.Context(), f.fs, "/data")) != (Space{}) {
 			f.Fatal("originals remain")
 		}
 		_, l, stop := f.open(storage.DirectoryOptions{Clean: true})
@@ -330,7 +330,7 @@ func TestCorruptJournal(t *testing.T) {
 		f.wantTree(before)
 	})
 
-	f.ok(Finish(f.fs, f.dirs))
+	f.ok(Finish(f.Context(), f.fs, f.dirs))
 	for _, dir := range f.dirs.All() {
 		if must(vfs.Exists(f.fs, originals(dir))) {
 			t.Errorf("the originals remain in %s", dir)

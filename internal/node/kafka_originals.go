@@ -60,10 +60,12 @@ func (k *kafkaOriginals) OnImage(img *metadata.Image, _ *metadata.Delta) {
 func (k *kafkaOriginals) Run(ctx context.Context) error {
 	for {
 		var again <-chan time.Time
-		if warning := k.check(); warning != "" {
+		switch warning := k.check(ctx); {
+		case ctx.Err() != nil: // the warning would only report the cancellation
+		case warning != "":
 			k.warning.Store(&warning)
 			again = time.After(originalsCheck)
-		} else {
+		default:
 			k.warning.Store(nil)
 		}
 		if k.imported.Load() && k.set.Several() { // a directory may return with its originals
@@ -79,14 +81,18 @@ func (k *kafkaOriginals) Run(ctx context.Context) error {
 }
 
 // check removes the originals if that is due, and describes those that remain.
-func (k *kafkaOriginals) check() string {
+func (k *kafkaOriginals) check(ctx context.Context) string {
 	phase, err := datadir.ImportPhase(k.dir.fs, k.dir.path)
 	present := phase == datadir.Imported || err != nil
 	if k.finished.Load() {
-		if err := k.finish(); err != nil {
+		pending := present || phase == datadir.Finishing
+		if pending || slices.ContainsFunc(k.secondaries(), (*storage.Directory).KeepsOriginals) {
+			k.announce("removing")
+		}
+		if err := k.finish(ctx); err != nil {
 			return fmt.Sprintf("node %d cannot remove Kafka's original files, and retries every minute: %v", k.node, err)
 		}
-		if present {
+		if pending {
 			k.log.Info("removed Kafka's original files", "data_dir", k.dir.path)
 		}
 		return ""
@@ -94,15 +100,18 @@ func (k *kafkaOriginals) check() string {
 	if !present && !k.imported.Load() { // the other directories keep their originals if the metadata disk is replaced
 		return ""
 	}
-	space, err := kafkadata.OriginalSpace(k.dir.fs, k.dir.path)
+	if present && k.warning.Load() == nil {
+		k.announce("measuring")
+	}
+	space, err := kafkadata.OriginalSpace(ctx, k.dir.fs, k.dir.path)
 	add := func(more kafkadata.Space, failure error) {
 		space.Total, space.Held, err = space.Total+more.Total, space.Held+more.Held, cmp.Or(err, failure)
 	}
 	for _, d := range k.secondaries() {
-		add(kafkadata.OriginalSpace(d.FS(), d.Path()))
+		add(kafkadata.OriginalSpace(ctx, d.FS(), d.Path()))
 	}
 	if present && k.metadataDir != "" {
-		add(kafkadata.OriginalSpace(k.metadataFS, k.metadataDir))
+		add(kafkadata.OriginalSpace(ctx, k.metadataFS, k.metadataDir))
 	}
 	if err != nil {
 		return fmt.Sprintf("node %d cannot measure Kafka's original files: %v", k.node, err)
@@ -114,13 +123,18 @@ func (k *kafkaOriginals) check() string {
 		"remove them with 'chronik-server kafka finish'", k.node, text.FormatBytes(space.Total), text.FormatBytes(space.Held))
 }
 
-func (k *kafkaOriginals) finish() error {
-	if err := kafkadata.Finish(k.dir.fs, kafkadata.Dirs{Data: k.dir.path, Metadata: k.metadataDir}); err != nil {
+// announce reports the originals during an activity that can take minutes.
+func (k *kafkaOriginals) announce(activity string) {
+	k.warning.Store(new(fmt.Sprintf("node %d is %s Kafka's original files", k.node, activity)))
+}
+
+func (k *kafkaOriginals) finish(ctx context.Context) error {
+	if err := kafkadata.Finish(ctx, k.dir.fs, kafkadata.Dirs{Data: k.dir.path, Metadata: k.metadataDir}); err != nil {
 		return err
 	}
 	var errs []error
 	for _, d := range k.secondaries() {
-		errs = append(errs, kafkadata.FinishOther(d.FS(), d.Path()))
+		errs = append(errs, kafkadata.FinishOther(ctx, d.FS(), d.Path()))
 	}
 	return cmp.Or(errs...)
 }

@@ -34,7 +34,7 @@ func (n *Node) Convert(ctx context.Context, s *Snapshot) error {
 	n.Position = s.Source // a repetition must not install an older snapshot
 	_, n.createdDir = n.metadataAncestors()
 	for _, step := range []func() error{
-		func() error { return n.WithReserve(func() error { return n.begin(s) }) },
+		func() error { return n.WithReserve(func() error { return n.begin(ctx, s) }) },
 		n.guardMetadataDir,
 		func() error { return n.eachDir(n.removeOwnFiles) },
 		func() error { return n.convertLogs(ctx) },
@@ -65,7 +65,7 @@ func (n *Node) WithReserve(write func() error) error {
 	return write()
 }
 
-func (n *Node) begin(s *Snapshot) error {
+func (n *Node) begin(ctx context.Context, s *Snapshot) error {
 	n.Checksum = n.checksum()
 	manifest, err := json.Marshal(n)
 	if err != nil {
@@ -74,7 +74,7 @@ func (n *Node) begin(s *Snapshot) error {
 	if err := vfs.MkdirAllDurable(n.fs, n.dirs.Metadata); err != nil {
 		return err
 	}
-	if err := kafkadata.Finish(n.fs, n.dirs); err != nil {
+	if err := kafkadata.Finish(ctx, n.fs, n.dirs); err != nil {
 		return err
 	}
 	// The metadata log is removed next, and the operator's file may be in a container or in /tmp, which a crash discards.

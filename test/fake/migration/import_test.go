@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/security/certs/certstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
@@ -405,6 +406,30 @@ func TestFinish(t *testing.T) {
 			r.awaitRemoved(n.ID, "kafka.original")
 		}
 		r.awaitStatus(originals, 0)
+		r.expect(want)
+	})
+}
+
+func TestAShutdownInterruptsTheRemovalOfTheOriginals(t *testing.T) {
+	run(t, combined, func(r *rig) {
+		want := r.healthy()
+		r.start(r.a, r.b, r.c)
+		r.awaitStatus("of Kafka's original files", combined)
+		n := r.Node(r.a)
+		for _, path := range []string{"kafka.original", "kafka.original/*", "kafka.original/*/*"} {
+			n.Disk().Inject(vfstest.Rule{Ops: vfstest.OpRemove, Path: path, Delay: 10 * time.Second})
+		}
+		k := r.client()
+		defer k.Close()
+		r.Must(health.FinishImport(r.T.Context(), k))
+		r.awaitStatus(fmt.Sprintf("node %d is removing Kafka's original files", n.ID), 1)
+		r.Must(n.Stop())
+		if !r.exists(n.ID, "kafka.original") {
+			r.T.Fatal("the shutdown has waited for the removal")
+		}
+		r.start(n.ID)
+		r.awaitRemoved(n.ID, "kafka.original")
+		r.awaitStatus("Kafka's original files", 0)
 		r.expect(want)
 	})
 }
