@@ -82,6 +82,15 @@ func Check(ctx context.Context, fsys vfs.FS, o Options) (*Plan, error) {
 	return p, nil
 }
 
+// Producers counts the producers of all logs. A running or killed Kafka may have more, because it saves them only at the end of
+// a segment and at a shutdown.
+func (p *Plan) Producers() (n int64) {
+	for _, l := range p.logs {
+		n += int64(l.producers)
+	}
+	return n
+}
+
 // blockIfDenied returns err, unless it is a lack of permission. One finding covers all of those, since they have one remedy.
 func (p *Plan) blockIfDenied(err error) error {
 	const subject = "file ownership"

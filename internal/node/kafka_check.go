@@ -56,7 +56,8 @@ func checkKafka(ctx context.Context, cfg *config.Config, env Env, depth kafkadat
 		}
 	}
 	plan.Findings = slices.Concat(plan.Findings, blockers(errs), n.unusableCAs(), strandedBrokers(cfg, img), metadataAboveLimit(cfg, img),
-		offsetsAboveLimit(cfg, plan.StateBytes[metadata.OffsetsTopic]), stateAboveLimit(cfg, plan.StateBytes), changedHosts(ctx, cfg, *env.Machine, img))
+		offsetsAboveLimit(cfg, plan.StateBytes[metadata.OffsetsTopic]), stateAboveLimit(cfg, plan.StateBytes),
+		producersAboveLimit(cfg, plan.Producers()), changedHosts(ctx, cfg, *env.Machine, img))
 	if plan.Metadata != nil {
 		plan.Findings = append(plan.Findings, translate.RaftHost(ctx, cfg, *env.Machine, plan.Metadata)...)
 	}
@@ -222,6 +223,21 @@ func metadataAboveLimit(cfg *config.Config, img *metadata.Image) kafkadata.Findi
 		Detail: fmt.Sprintf("importing %d metadata records, such as ACLs and partitions, needs about %d MiB, but the limit is %d MiB, "+
 			"so the node may stall or be killed", records, need, cfg.MemoryLimit/mib),
 		Remedy: fmt.Sprintf("until the import is complete, set memory.limit to %d, and give the node that memory", 2*need*mib),
+	}}
+}
+
+// producersAboveLimit reports producer state that needs most of memory.limit. A starting node loads all of it.
+func producersAboveLimit(cfg *config.Config, producers int64) kafkadata.Findings {
+	const bytesPerProducer, mib = 300, 1 << 20
+	if cfg.MemoryLimit <= 0 || producers*bytesPerProducer <= cfg.MemoryLimit/2 {
+		return nil
+	}
+	need := producers*bytesPerProducer/mib + 1
+	return kafkadata.Findings{{
+		Outcome: kafkadata.Changed, Subject: "memory.limit",
+		Detail: fmt.Sprintf("this broker's logs track %d producers, which alone need about %d MiB, and the limit is %d MiB, "+
+			"so the node may stall or be killed", producers, need, cfg.MemoryLimit/mib),
+		Remedy: fmt.Sprintf("set memory.limit to %d, and give the node that memory", 2*need*mib),
 	}}
 }
 

@@ -43,3 +43,13 @@ func TestMetadataAboveTheMemoryLimitIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestProducersAboveTheMemoryLimitAreReported(t *testing.T) {
+	for limit, want := range map[int64]int{0: 0, 256 << 20: 1, 2 << 30: 0} {
+		var cfg config.Config
+		cfg.MemoryLimit = limit
+		if findings := producersAboveLimit(&cfg, 2_000_000); len(findings) != want || findings.Err() != nil {
+			t.Errorf("limit %d: findings %v", limit, findings)
+		}
+	}
+}
