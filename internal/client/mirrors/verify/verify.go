@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -286,10 +287,17 @@ func batchAt(ctx context.Context, read mirrors.Reader, offset int64) record.Batc
 
 func (l local) compacted() bool { return strings.Contains(l.configs["cleanup.policy"], "compact") }
 
+// normalValue removes differences of notation. For example, Kafka describes the ratio 0.0001 as "1.0E-4".
+func normalValue(value string) string {
+	if number, err := strconv.ParseFloat(value, 64); err == nil && strings.ContainsAny(value, ".eE") { // a long integer would lose digits
+		return strconv.FormatFloat(number, 'f', -1, 64)
+	}
+	return strings.ReplaceAll(value, " ", "")
+}
+
 func (v *verifier) configs(topic string, original *adminv1.InspectSourceResponse_Topic, copied local) {
-	normal := func(list string) string { return strings.ReplaceAll(list, " ", "") }
 	for _, c := range original.GetTopic().GetConfigs() {
-		if value := copied.configs[c.GetName()]; c.Value != nil && normal(value) != normal(c.GetValue()) {
+		if value := copied.configs[c.GetName()]; c.Value != nil && normalValue(value) != normalValue(c.GetValue()) {
 			v.differ(Finding{Topic: topic}, "%s is %q at the source, but %q here", c.GetName(), c.GetValue(), value)
 		}
 	}
