@@ -56,7 +56,7 @@ func checkTopicTogether(configs map[string]string) error {
 // Topic resolves a topic's configuration on this broker: its own values over the broker's
 // defaults. A value that cannot be read (written by a newer version, say) leaves the default.
 func (c *Config) Topic(overrides map[string]string) Topic {
-	t := c.topic.with(overrides)
+	t := c.topic.With(overrides)
 	if t.RemoteStorageEnable && t.Compacted() {
 		// The default policy has changed since tiering was enabled. Uploaded records cannot be compacted, so the
 		// removal of a tombstone would bring back its key.
@@ -77,10 +77,11 @@ func DefaultTopic() Topic {
 	for _, p := range table().topics {
 		defaults[p.Name] = p.Default
 	}
-	return Topic{}.with(defaults)
+	return Topic{}.With(defaults)
 }
 
-func (t Topic) with(overrides map[string]string) Topic {
+// With returns the settings of a topic that overrides some of t. It ignores invalid overrides.
+func (t Topic) With(overrides map[string]string) Topic {
 	for name, text := range overrides {
 		p := TopicProperty(name)
 		if p == nil {

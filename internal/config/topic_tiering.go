@@ -37,12 +37,12 @@ func substitute(value, special, replacement int64) int64 {
 // KIP-950). For a new topic, before is nil.
 func CheckTiering(defaults Topic, before, after map[string]string) *Error {
 	const enable = "remote.storage.enable"
-	switch t := defaults.with(after); {
+	switch t := defaults.With(after); {
 	case t.RemoteStorageEnable && t.Compacted():
 		return &Error{Name: enable, Value: "true", Why: "compacted topics cannot be tiered", Hint: "use cleanup.policy=delete"}
 	case t.RemoteStorageEnable:
 		return t.checkLocalRetention("")
-	case defaults.with(before).RemoteStorageEnable && !t.RemoteLogDeleteOnDisable:
+	case defaults.With(before).RemoteStorageEnable && !t.RemoteLogDeleteOnDisable:
 		return &Error{
 			Name: enable, Why: "disabling tiered storage deletes the remote records",
 			Hint: "to confirm, also set remote.log.delete.on.disable=true; to keep them and stop uploads, set remote.log.copy.disable=true instead",
@@ -65,7 +65,7 @@ func FitLocalRetention(t Topic) map[string]string {
 			follow = sameAsLocalRetention
 		}
 		overrides[conflict.Name] = strconv.Itoa(follow)
-		t = t.with(overrides)
+		t = t.With(overrides)
 	}
 	return overrides
 }

@@ -1,9 +1,10 @@
 package controller
 
 import (
+	"maps"
 	"slices"
-	"strconv"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -23,33 +24,17 @@ func (d *decision) checkMirrorConfigs(topic string, after map[string]string) *me
 }
 
 // fitLocalRetention extends the changes that a mirror makes to a topic with the properties in before. A tiered topic
-// rejects a retention below its local retention, so the local retention then follows the source's retention.
+// rejects a retention that conflicts with its local retention or copy lag, so those then follow the source's retention.
 func (d *decision) fitLocalRetention(r *clusterv1.AlterConfigs_Resource, before map[string]string) {
 	after, err := AlteredConfigs(before, r)
 	if err != nil || !metadata.Tiered(after) {
 		return
 	}
-	defaults := d.topicDefaults()
-	for _, l := range []struct {
-		unit         string
-		total, local int64
-	}{{"ms", defaults.RetentionMillis, defaults.LocalRetentionMillis}, {"bytes", defaults.RetentionBytes, defaults.LocalRetentionBytes}} {
-		name := "local.retention." + l.unit
-		total, local := numberOr(after["retention."+l.unit], l.total), numberOr(after[name], l.local)
-		if total < 0 || local != -1 && local <= total {
-			continue
-		}
+	fitted := config.FitLocalRetention(d.topicDefaults().With(after))
+	for _, name := range slices.Sorted(maps.Keys(fitted)) {
 		r.Changes = slices.DeleteFunc(r.Changes, func(c *clusterv1.AlterConfigs_Change) bool { return c.GetName() == name })
-		r.Changes = append(r.Changes, &clusterv1.AlterConfigs_Change{Name: name, Op: clusterv1.ConfigOp_CONFIG_OP_SET, Value: "-2"})
+		r.Changes = append(r.Changes, &clusterv1.AlterConfigs_Change{Name: name, Op: clusterv1.ConfigOp_CONFIG_OP_SET, Value: fitted[name]})
 	}
-}
-
-func numberOr(value string, otherwise int64) int64 {
-	n, err := strconv.ParseInt(value, 10, 64)
-	if err != nil {
-		return otherwise
-	}
-	return n
 }
 
 // limitTier makes a truncation also apply to the object store. An object records the outcomes of its transactions,

@@ -87,6 +87,9 @@ func (d *decision) createMirrorTopic(
 	if err != nil {
 		return err
 	}
+	if c := d.topicDefaults().With(configs); c.Compacted() { // the replaced copy may have been tiered
+		delete(configs, "remote.storage.enable")
+	}
 	request.Name, request.NumPartitions = from.GetName(), int32(len(from.GetLeaderEpochs()))
 	for name, value := range configs {
 		request.Configs = append(request.Configs, &clusterv1.ConfigEntry{Name: name, Value: value})

@@ -122,11 +122,10 @@ func (p *pass) updateTopics(
 		}
 		var values map[string]*string
 		if c, read := configs[t.Name]; read && p.accept(t.Name, c, failed) {
-			values = maps.Clone(c.values)
-			maps.DeleteFunc(values, func(name string, value *string) bool {
-				local, set := t.Configs[name]
-				return set == (value != nil) && local == text(value)
-			})
+			values = changedValues(t, c.values)
+			if t.Tiered() && c.compacted() {
+				values, failed[t.Name] = changedValues(t, c.uncompactedValues()), errTieredCopy
+			}
 			if slices.ContainsFunc(t.Partitions, (*metadata.Partition).Truncating) { // the policy decides whether a replica empties its log
 				delete(values, "cleanup.policy")
 			}
@@ -142,9 +141,7 @@ func (p *pass) updateTopics(
 		} else if values != nil {
 			delete(p.doubted, t.ID)
 		}
-		gainedID := len(knownID) == 0 && s.id != metadata.ID{}
-		if len(values) > 0 || len(s.epochs) > len(t.Partitions) || gainedID {
-			m := s.message(t.Name, values)
+		for _, m := range s.changes(t, values) {
 			if !hasID { // a gateway can hide it, and the controller ignores the changes of what seems to be another topic
 				m.SourceTopicId = knownID
 			}
@@ -152,7 +149,52 @@ func (p *pass) updateTopics(
 		}
 	}
 	p.storeTopics(ctx, changed, failed)
+	for name := range failed {
+		if c, read := configs[name]; read && c.err == nil {
+			p.noteOutdated(name, listed[name], c)
+		}
+	}
 	return failed
+}
+
+// changedValues returns the values that a topic does not have yet.
+func changedValues(t *metadata.Topic, values map[string]*string) map[string]*string {
+	values = maps.Clone(values)
+	maps.DeleteFunc(values, func(name string, value *string) bool {
+		local, set := t.Configs[name]
+		return set == (value != nil) && local == text(value)
+	})
+	return values
+}
+
+// changes returns the updates of a copy. Properties and partitions are separate, because the controller can reject either.
+func (s *sourceTopic) changes(t *metadata.Topic, values map[string]*string) (list []*clusterv1.MirrorSourceTopic) {
+	gainedID := len(t.Mirror.GetSourceTopicId()) == 0 && s.id != metadata.ID{}
+	if len(values) > 0 || gainedID {
+		m := s.message(t.Name, values)
+		m.LeaderEpochs = s.epochs[:len(t.Partitions)]
+		list = append(list, m)
+	}
+	if len(s.epochs) > len(t.Partitions) {
+		list = append(list, s.message(t.Name, nil))
+	}
+	return list
+}
+
+// noteOutdated adds what a copy lacks after a failed update to the findings that accept has just replaced. A failover needs
+// them, because an outage of the source replaces the error.
+func (p *pass) noteOutdated(name string, s *sourceTopic, c sourceConfig) {
+	t, key := p.img.Load().TopicByName(name), check{checkTopicConfig, name}
+	if t == nil {
+		return
+	}
+	if len(s.epochs) > len(t.Partitions) {
+		p.findings[key] = append(p.findings[key], note{kind: kindNotCopied, topic: name, message: fmt.Sprintf(
+			"the copy has only %d of the source's %d partitions, and its lag omits the records of the others", len(t.Partitions), len(s.epochs))})
+	}
+	if outdated := slices.Sorted(maps.Keys(changedValues(t, c.values))); len(outdated) > 0 {
+		p.findings[key] = append(p.findings[key], note{kind: kindNotCopied, topic: name, message: "the copy lacks the source's " + strings.Join(outdated, ", ")})
+	}
 }
 
 var errUncompared = errors.New("its new partitions or its compaction wait until all partitions have been fetched again, " +

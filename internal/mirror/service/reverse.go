@@ -29,6 +29,7 @@ const maxPatternBytes = 1000
 
 const (
 	reasonTookOver = "its latest cutover was to this cluster; run the command on the other cluster"
+	reasonTiered   = "the other cluster compacts it, but it is tiered here and cannot be compacted"
 	// deleteObsolete leaves the choice to the operator, because a deleted topic takes the order of the cutovers with it.
 	deleteObsolete = "if the applications use the other cluster's topic, delete this one to copy it from the start; " +
 		"otherwise run the command on the other cluster"
@@ -67,7 +68,15 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err != nil {
 		return nil, nil, sourceError(name, err)
 	}
-	commands, result, err := s.planReverse(img, req, other, topics, shortened)
+	var local []*metadata.Topic
+	for _, t := range topics {
+		local = append(local, img.TopicByName(t.GetName()))
+	}
+	conflicts, err := tieringConflicts(ctx, client, img, local)
+	if err != nil {
+		return nil, nil, sourceError(name, err)
+	}
+	commands, result, err := s.planReverse(img, req, other, topics, shortened, conflicts)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -123,6 +132,23 @@ func (s *Service) checkCompaction(ctx context.Context, client *source.Client, im
 	return nil
 }
 
+// tieringConflicts returns the names of the tiered topics that the other cluster compacts. The remedy of checkCompaction would
+// delete their tiered records before they are shown or saved. A topic may be nil.
+func tieringConflicts(ctx context.Context, client *source.Client, img *metadata.Image, topics []*metadata.Topic) (map[string]bool, error) {
+	var tiered []string
+	for _, t := range topics {
+		if t != nil && t.Tiered() {
+			tiered = append(tiered, t.Name)
+		}
+	}
+	configs, err := metasync.ReadConfigs(ctx, client, img, tiered)
+	conflicts := map[string]bool{}
+	for name, c := range configs { // checkCompaction reports the errors of the topics that are not skipped
+		conflicts[name] = strings.Contains(c.Settings["cleanup.policy"].Value, "compact")
+	}
+	return conflicts, err
+}
+
 func (s *Service) compacted(t *metadata.Topic) bool {
 	c := s.o.Resolve(t.Configs)
 	return c.Compacted()
@@ -153,7 +179,7 @@ func requestCutovers(ctx context.Context, cl *source.Client, name, ownID string)
 }
 
 func (s *Service) planReverse(img *metadata.Image, req *adminv1.ReverseMirrorRequest, other *adminv1.DescribeCutoversResponse,
-	topics []*adminv1.MirroredTopic, shortened map[string]shortenedTopic,
+	topics []*adminv1.MirroredTopic, shortened map[string]shortenedTopic, conflicts map[string]bool,
 ) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
 	name, otherID := req.GetMirror().GetName(), other.GetClusterId()
 	result := &adminv1.ReverseMirrorResponse{SourceClusterId: otherID, Skipped: map[string]string{}}
@@ -181,6 +207,8 @@ func (s *Service) planReverse(img *metadata.Image, req *adminv1.ReverseMirrorReq
 		case reason != "":
 		case len(req.GetTopics()) == 0 && !selection.Topic(local.Name):
 			reason = "the patterns do not select it; to reverse it anyway, name it"
+		case conflicts[local.Name]:
+			reason = reasonTiered + "; save its records with --save and without naming topics, and delete it here to copy it from the start"
 		case remote.GetOrigin().GetWasCompacted() && !s.compacted(local):
 			// The replicas would keep a log in which discarded records may have replaced earlier ones.
 			reason = "its compaction was disabled after the cutover, and may have removed records below the cut; " +

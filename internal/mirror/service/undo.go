@@ -55,9 +55,13 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 				"'chronik-server mirror resync', or exclude it from the mirror"
 		}
 	}
+	conflicts, err := tieringConflicts(ctx, client, img, topics)
+	if err != nil {
+		return nil, nil, sourceError(m.GetName(), err)
+	}
 	var commands []*clusterv1.Command
 	for _, t := range topics {
-		if reason := cmp.Or(origins.obstacle(img, t), s.compactionObstacle(t)); reason != "" {
+		if reason := cmp.Or(origins.obstacle(img, t), s.compactionObstacle(t, conflicts[t.Name])); reason != "" {
 			if len(req.GetTopics()) > 0 {
 				return nil, nil, invalidf("the cutover of topic %s cannot be undone: %s", t.Name, reason)
 			}
@@ -87,7 +91,10 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 }
 
 // compactionObstacle covers a drill that has disabled compaction again, because the replicas empty only a compacted log.
-func (s *Service) compactionObstacle(t *metadata.Topic) string {
+func (s *Service) compactionObstacle(t *metadata.Topic, tieringConflict bool) string {
+	if tieringConflict {
+		return reasonTiered + "; to discard it, delete it here and run 'chronik-server mirror resync'"
+	}
 	if s.compacted(t) || !t.Mirror.GetWasCompacted() {
 		return ""
 	}

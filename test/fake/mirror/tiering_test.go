@@ -213,7 +213,8 @@ func TestATieredCopyFollowsItsSource(t *testing.T) {
 		testcluster.Must(t, src.deleteBefore("t", 1))
 		awaitSameOffsets(src, dst, "t")
 
-		// The local retention must not keep the copy from following a shorter retention.
+		// The local retention and the copy lag must not keep the copy from following a shorter retention.
+		dst.setTopic("t", "remote.copy.lag.ms", "7200000")
 		src.setTopic("t", "local.retention.ms", "3600000")
 		src.setTopic("t", "retention.ms", "3600000")
 		dst.AwaitImage("the new retention", func(img *metadata.Image) bool { return img.TopicByName("t").Configs["retention.ms"] == "3600000" })
