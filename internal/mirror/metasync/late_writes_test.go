@@ -55,6 +55,7 @@ func TestASourceThatHidesLateWritesIsNoted(t *testing.T) {
 			return r.pass()
 		}
 		r.wantNote(failing(kerr.SaslAuthenticationFailed), "NOT_COPIED : "+mirrors.Unwatched)
+		r.wantNote(failing(kerr.IllegalSaslState), "NOT_COPIED : "+mirrors.Unwatched)
 		r.wantNoNote(failing(context.DeadlineExceeded), mirrors.Unwatched)
 	}, kfake.SeedTopics(1, "a"))
 }

@@ -57,6 +57,8 @@ type sourceTopic struct {
 	offline  bool // a partition has no leader
 	degraded bool // a replica is outside its ISR
 	err      error
+	// leaderless has the partitions without a leader.
+	leaderless map[int32]bool
 }
 
 // recreated reports whether the topic is known not to be the origin of t.
@@ -89,12 +91,16 @@ func listTopics(ctx context.Context, client kmsg.Requestor, names ...string) (_ 
 	topics := make(map[string]*sourceTopic, len(resp.Topics))
 	for _, rt := range resp.Topics {
 		t := &sourceTopic{id: rt.TopicID, internal: rt.IsInternal, epochs: make([]int32, len(rt.Partitions)), err: codeError(rt.ErrorCode)}
+		t.leaderless = map[int32]bool{}
 		for _, rp := range rt.Partitions {
 			if rp.Partition < 0 || int(rp.Partition) >= len(t.epochs) {
 				t.err = fmt.Errorf("the source reports partition %d among %d partitions", rp.Partition, len(t.epochs))
 				break
 			}
 			t.epochs[rp.Partition], t.offline = max(rp.LeaderEpoch, 0), t.offline || rp.Leader < 0
+			if rp.Leader < 0 {
+				t.leaderless[rp.Partition] = true
+			}
 			t.degraded = t.degraded || len(rp.ISR) < len(rp.Replicas)
 		}
 		topics[text(rt.Topic)] = t
@@ -235,6 +241,17 @@ func (p *pass) readOffsets(ctx context.Context, topics []*metadata.Topic, listed
 	return p.readOffsetsAt(ctx, topics, listed, func(*metadata.Topic, int) int64 { return timestamp })
 }
 
+// readAvailable is readOffsets for the topics in which only some partitions have a leader. The other partitions have offset 0.
+func (p *pass) readAvailable(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic, timestamp int64) map[string]*sourceEnds {
+	partial := map[string]*sourceTopic{}
+	for name, s := range listed {
+		if s.offline && len(s.leaderless) < len(s.epochs) {
+			partial[name] = &sourceTopic{epochs: s.epochs, leaderless: s.leaderless, err: s.err}
+		}
+	}
+	return p.readOffsets(ctx, topics, partial, timestamp)
+}
+
 func (p *pass) readOffsetsAt(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic,
 	timestamp func(t *metadata.Topic, partition int) int64,
 ) map[string]*sourceEnds {
@@ -248,7 +265,11 @@ func (p *pass) readOffsetsAt(ctx context.Context, topics []*metadata.Topic, list
 		default:
 			ends[t.Name] = &sourceEnds{Ends: make(mirror.Ends, len(s.epochs))}
 			rt := kmsg.ListOffsetsRequestTopic{Topic: t.Name}
-			for i := range s.epochs {
+			for i, epoch := range s.epochs {
+				if s.leaderless[int32(i)] { // see readAvailable
+					ends[t.Name].Ends[i] = &clusterv1.MirrorPoint{LeaderEpoch: epoch}
+					continue
+				}
 				rp := kmsg.NewListOffsetsRequestTopicPartition()
 				rp.Partition, rp.Timestamp = int32(i), timestamp(t, i)
 				rt.Partitions = append(rt.Partitions, rp)

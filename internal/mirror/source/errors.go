@@ -66,7 +66,7 @@ func NotAuthenticated(err error) bool {
 	op, _ := errors.AsType[*net.OpError](err)
 	return op != nil && op.Op == "remote error" || is[*tls.CertificateVerificationError](err) || errors.Is(err, errTLSRequired) ||
 		is[loginError](err) || is[*properties.RejectedTicketError](err) ||
-		errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
+		errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism) || errors.Is(err, kerr.IllegalSaslState)
 }
 
 // explained is an error with its remedy.

@@ -2,6 +2,7 @@ package mirror_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -78,5 +79,26 @@ func TestRecordsAboveAWithheldHighWatermarkAreReported(t *testing.T) {
 		b.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
 		b.awaitWritable("t")
 		b.awaitSyncNote("LATE_WRITES t: the source has 2 offsets", true)
+	})
+}
+
+func TestLateWritesAreFoundBesideAnOfflinePartition(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{Nodes: 3}, testcluster.Options{})
+		src.CreateTopic("copied", 3, 1)
+		dst.mirrorAll()
+		awaitCopied(src, dst, "copied")
+		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		dst.awaitWritable("copied")
+		src.CreateTopic("uncopied", 3, 1)
+		src.Must(src.Node(3).Stop())
+		for _, topic := range []string{"copied", "uncopied"} {
+			ledBy := func(node int32) int {
+				return slices.IndexFunc(src.Image().TopicByName(topic).Partitions, func(p *metadata.Partition) bool { return p.Leader == node })
+			}
+			src.Await("an offline partition", func() bool { return ledBy(metadata.NoLeader) >= 0 })
+			src.Produce(topic, int32(ledBy(1)), "late")
+			dst.awaitSyncNote("LATE_WRITES "+topic+": the source has 1 offset", true)
+		}
 	})
 }
