@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -122,6 +123,33 @@ func TestATopicIsNotCreatedWithoutItsConfiguration(t *testing.T) {
 		r.want(r.image().TopicByName("a") == nil, "true")
 		r.want(r.image().TopicByName("b").Configs, "map[retention.ms:-1]")
 	}, kfake.SeedTopics(1, "a", "b"))
+}
+
+func TestAFailedConfigurationIsReportedBetweenItsTurns(t *testing.T) {
+	topics := make([]string, batchSize+1)
+	for i := range topics {
+		topics[i] = fmt.Sprintf("t%03d", i)
+	}
+	denied := topics[batchSize-1] // the second turn omits it
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		var code atomic.Int32
+		on(r, func(req *kmsg.DescribeConfigsRequest) kmsg.Response {
+			resp := &kmsg.DescribeConfigsResponse{Version: req.Version}
+			for _, requested := range req.Resources {
+				described := kmsg.DescribeConfigsResponseResource{ResourceName: requested.ResourceName}
+				if requested.ResourceName == denied {
+					described.ErrorCode = int16(code.Load())
+				}
+				resp.Resources = append(resp.Resources, described)
+			}
+			return resp
+		})
+		r.pass()
+		code.Store(int32(kerr.TopicAuthorizationFailed.Code))
+		for range 2 {
+			r.wantNote(r.pass(), "ERROR "+denied+": cannot read the topic's configuration")
+		}
+	}, kfake.SeedTopics(1, topics...))
 }
 
 func TestInternalTopicsAreNotMirrored(t *testing.T) {

@@ -31,6 +31,7 @@ func (p *pass) syncTopics(ctx context.Context) error {
 	}
 	p.listed = listed
 	failed := p.updateTopics(ctx, existing, listed, configs)
+	p.failed = failed
 	unmirrored, err := p.dropCopiedTopics(ctx, p.unmirroredTopics(listed))
 	if err != nil {
 		return err
@@ -65,12 +66,14 @@ func names(topics []*metadata.Topic) []string {
 }
 
 // dueConfigs returns the topics whose configurations this pass reads. Many topics take turns, because a configuration
-// is large and rarely changes.
+// is large and rarely changes. A failed topic is always due, or the passes between its turns would count as successes.
 func (p *pass) dueConfigs(topics []*metadata.Topic) []*metadata.Topic {
 	first, _ := slices.BinarySearchFunc(topics, p.nextConfigs, func(t *metadata.Topic, name string) int { return strings.Compare(t.Name, name) })
 	due := slices.Concat(topics[first:], topics[:first])
 	if len(due) > batchSize {
-		p.nextConfigs, due = due[batchSize].Name, due[:batchSize]
+		p.nextConfigs = due[batchSize].Name
+		retried := slices.DeleteFunc(due[batchSize:], func(t *metadata.Topic) bool { return p.failed[t.Name] == nil })
+		due = append(due[:batchSize], retried...)
 	}
 	return due
 }

@@ -49,6 +49,7 @@ type worker struct {
 	fed         map[string][]byte    // the source's topic ID of each copy, by name
 	uploaded    map[metadata.ID]bool // the copies that had tiered records in the last pass
 	nextConfigs string               // the topic whose configuration is read next
+	failed      map[string]error     // the topics that the last pass could not update
 	promotions  map[promotionKey]*mirror.Promotion
 	lateWrites  map[metadata.ID]lateWrites
 	lateTopics  map[string]int64 // the offsets of the source's topics that had no copy in the failover
