@@ -119,9 +119,7 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 		}
 	}
 	if to.retired != nil { // in Confluent, a subject with other settings inherits no level
-		for _, name := range from.inheriting {
-			delete(from.subjects[name].config, levelSetting)
-		}
+		from.dropInheritedLevels()
 	}
 	if leavesChronik(from, to) {
 		from.spellOutInheritance()

@@ -74,22 +74,29 @@ func (s *snapshot) omitUnserved(ctx context.Context, source *subjects.Client) er
 	return nil
 }
 
-// readInheritance finds the subjects that must keep following the global level. Chronik reports that level among their settings.
-func (s *snapshot) readInheritance(ctx context.Context, source *subjects.Client) error {
+// readInheritance finds the settings that have no level themselves. Chronik reports the inherited level among them.
+func (s *snapshot) readInheritance(ctx context.Context, c *subjects.Client) error {
 	if s.retired == nil {
 		return nil
 	}
 	configured := slices.DeleteFunc(slices.Clone(s.names), func(name string) bool { return len(s.subjects[name].config) == 0 })
-	configs, err := subjects.Each(ctx, configured, source.OwnConfig)
+	configs, err := subjects.Each(ctx, append([]string{subjects.Global}, configured...), c.OwnConfig)
 	if err != nil {
-		return fmt.Errorf("cannot read the settings of the source: %w", err)
+		return fmt.Errorf("cannot read the settings of the registry at %s: %w", c.Host(), err)
 	}
-	for i, own := range configs {
+	s.storesLevel = configs[0][levelSetting] != nil
+	for i, own := range configs[1:] {
 		if own[levelSetting] == nil {
 			s.inheriting = append(s.inheriting, configured[i])
 		}
 	}
 	return nil
+}
+
+func (s *snapshot) dropInheritedLevels() {
+	for _, name := range s.inheriting {
+		delete(s.subjects[name].config, levelSetting)
+	}
 }
 
 // hasOneMode reports whether each subject with live versions has the global mode as its own. The others may have none.

@@ -29,6 +29,17 @@ func readDestination(ctx context.Context, destination *subjects.Client, from *sn
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the registry at %s: %w", destination.Host(), err)
 	}
+	if to.retired == nil || to.isReadOnly() { // a frozen destination is up to date if its levels have the same effect
+		return to, nil
+	}
+	// An inherited level is no substitute for a stored one, because it changes with the global or the startup level.
+	if err := to.readInheritance(ctx, destination); err != nil {
+		return nil, err
+	}
+	to.dropInheritedLevels()
+	if !to.storesLevel && (from.storesLevel || from.fromTopic) {
+		delete(to.subjects[subjects.Global].config, levelSetting)
+	}
 	return to, nil
 }
 

@@ -70,6 +70,8 @@ type snapshot struct {
 	withoutLevel []string
 	// inheriting lists the subjects of a Chronik registry whose settings have the level only from the global ones.
 	inheriting []string
+	// storesLevel means that the global level of a running Chronik registry is a setting, and not only its startup level.
+	storesLevel bool
 	// journal has the encoded original of subjects, as the registry stores it. It must be set before put.
 	journal map[string]any
 }
@@ -114,6 +116,10 @@ func (s *snapshot) remove(v subjects.Entry) {
 	one := s.subjects[v.Subject]
 	one.versions = slices.DeleteFunc(one.versions, func(other subjects.Entry) bool { return other.Number == v.Number })
 	s.subjects[v.Subject] = one
+}
+
+func (s *snapshot) isReadOnly() bool {
+	return strings.HasPrefix(s.subjects[subjects.Global].mode, subjects.ReadOnly)
 }
 
 // hasRetired reports whether a GUID belongs to a permanently deleted schema.
