@@ -259,3 +259,13 @@ func TestADisplacedSubjectHasTheACLsOfItsOrigin(t *testing.T) {
 	r.actAs("eve", permission{acl.Read, "other"})
 	r.want("GET /schemas/ids/1", 40301)
 }
+
+func TestTheRecordOfADeletedSchemaNamesNoHiddenSubject(t *testing.T) {
+	r := newRig(t)
+	r.want(importRetired(5, `,"pins":[{"subject":"b","version":1,"digest":"`+someDigest+`"}]`), `{}`)
+	r.want("GET /chronik/retired-ids", `[{"id":5,"record":null}]`)
+	r.actAs("bob", permission{acl.Describe, ""})
+	r.want("GET /chronik/retired-ids?records=true", `[{"id":5,"record":null}]`)
+	r.actAs("bob", permission{acl.Describe, "b"})
+	r.want("GET /chronik/retired-ids?records=true", `[{"id":5,"record":{"pins":[{"subject":"b"}]}}]`)
+}

@@ -239,16 +239,32 @@ func (c *call) listRetiredIDs() (any, error) {
 		return nil, err
 	}
 	type item struct {
-		ID   int32  `json:"id"`
-		GUID string `json:"guid"`
+		ID     int32         `json:"id"`
+		GUID   string        `json:"guid"`
+		Record *state.Schema `json:"record,omitempty"`
 	}
+	withRecords := c.flag("records")
 	return page(c, func(yield func(item) bool) {
 		for s := range c.state.Retired() {
-			if !yield(item{s.ID, s.GUID}) {
+			next := item{ID: s.ID, GUID: s.GUID}
+			if withRecords && c.seesPins(s) {
+				next.Record = s
+			}
+			if !yield(next) {
 				return
 			}
 		}
 	}, unlimited)
+}
+
+// seesPins reports whether the client may list each subject that the record of a permanently deleted schema names.
+func (c *call) seesPins(s *state.Schema) bool {
+	for _, pin := range s.Pins {
+		if !c.visible(pin.Subject) {
+			return false
+		}
+	}
+	return true
 }
 
 // checkRetiredID reports whether the ID in the body had that schema, and was deleted permanently.

@@ -54,8 +54,9 @@ func PrepareFromBuiltIn(ctx context.Context, source *BuiltIn, destination *subje
 	}
 	from.maxID, from.idFloor, from.omitted = source.MaxID, source.IDFloor, source.Lost
 	guids := map[int]string{}
+	from.retiredRecords = map[int]json.RawMessage{}
 	for id, retired := range source.Retired {
-		guids[id] = retired.GUID
+		guids[id], from.retiredRecords[id] = retired.GUID, retired.Record
 	}
 	from.setRetired(guids)
 	from.journal = journalOf(source.Subjects[journalName].Config)
@@ -90,11 +91,11 @@ func (p *Plan) warnOfOwnTopic(ctx context.Context, destination *subjects.Client)
 // planRetired selects the permanently deleted IDs that the destination does not know. Without them, a later copy from a backup
 // or from _schemas would revive their schemas. byID holds the destination's versions.
 func (p *Plan) planRetired(byID map[int]subjects.Entry) {
-	if p.from.builtIn == nil || p.to.retired == nil {
+	if p.to.retired == nil || p.to.isReadOnly() && !p.from.fromTopic { // a frozen copy is up to date if it has all versions
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(p.from.retired)) {
-		if p.to.retired[id] == "" && byID[id].ID == 0 {
+		if p.to.retired[id] == "" && byID[id].ID == 0 && p.from.retiredRecords[id] != nil {
 			p.RetiredIDs = append(p.RetiredIDs, id)
 		}
 	}
@@ -103,7 +104,7 @@ func (p *Plan) planRetired(byID map[int]subjects.Entry) {
 // writeRetired must follow the imports, because a permanently deleted schema can keep a version from getting the same GUID.
 func (p *Plan) writeRetired(ctx context.Context, destination *subjects.Client) error {
 	for i, id := range p.RetiredIDs {
-		err := destination.ImportRetired(ctx, id, p.from.builtIn.Retired[id].Record)
+		err := destination.ImportRetired(ctx, id, p.from.retiredRecords[id])
 		if isRejection(err) || subjects.Status(err) == http.StatusMethodNotAllowed { // as by a standby, or by release 0.4.0
 			p.Warnings = append(p.Warnings, fmt.Sprintf("not copying the permanently deleted IDs from %d on, "+
 				"so a copy from an older source can revive their schemas: %v", id, err))

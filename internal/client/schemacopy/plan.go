@@ -90,6 +90,11 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	if err := from.omitDuplicates(ctx, source); err != nil {
 		return nil, err
 	}
+	if len(from.retired) > 0 {
+		if from.retiredRecords, err = source.RetiredRecords(ctx); err != nil {
+			return nil, fmt.Errorf("cannot read the permanently deleted IDs of the registry at %s: %w", source.Host(), err)
+		}
+	}
 	from.idFloor, err = source.IDFloor(ctx)
 	if err != nil { // it depends on another topic, whose outage must not prevent a recovery
 		from.warnf("cannot read the source's next ID, so the reserved IDs may not cover it: %v; if the source stays in use, repeat the copy", err)

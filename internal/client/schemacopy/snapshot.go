@@ -54,6 +54,8 @@ type snapshot struct {
 	skipped  []string         // subjects of named contexts, which have separate IDs
 	foreign  []subjects.Entry // the versions of those subjects
 	warnings []string
+	// retiredRecords has what a Chronik source has kept of its permanently deleted IDs.
+	retiredRecords map[int]json.RawMessage
 	// endsInReservation means that a copy has reserved maxID, and that the registry has assigned no ID since.
 	endsInReservation bool
 	// fromTopic means that the destination has succeeded this registry, so that its own changes take precedence.

@@ -96,6 +96,23 @@ func (c *Client) RetiredIDs(ctx context.Context) (map[int]string, error) {
 	return guids, err
 }
 
+// RetiredRecords returns the argument of ImportRetired for the permanently deleted IDs of a Chronik registry. It lacks the records
+// that name a subject which the user may not read, and all those of release 0.4.0.
+func (c *Client) RetiredRecords(ctx context.Context) (map[int]json.RawMessage, error) {
+	type item struct {
+		ID     int
+		Record json.RawMessage
+	}
+	items, err := list(ctx, c, "/chronik/retired-ids", func(i item) int { return i.ID }, "records", "true")
+	records := map[int]json.RawMessage{}
+	for _, i := range items {
+		if i.Record != nil {
+			records[i.ID] = i.Record
+		}
+	}
+	return records, err
+}
+
 // ImportRetired marks an unused ID as permanently deleted. record is the value that the topic of a Chronik registry has for the ID.
 func (c *Client) ImportRetired(ctx context.Context, id int, record json.RawMessage) error {
 	result := &recognized{result: new(struct{}), members: []string{"id"}, mayBeEmpty: true}
