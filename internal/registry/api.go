@@ -45,8 +45,9 @@ type APIOptions struct {
 
 // API computes responses. It is safe for concurrent use.
 type API struct {
-	o    APIOptions
-	work *turns.Turns
+	o      APIOptions
+	work   *turns.Turns
+	queues subjectQueues
 }
 
 // NewAPI returns an API.

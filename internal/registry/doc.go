@@ -19,5 +19,6 @@
 // # Concurrency
 //
 // All work runs in the goroutine of its request. Work that grows with schemas or with the registry takes a turn, so that it
-// leaves half of the processors to the broker.
+// leaves half of the processors to the broker. Registrations that compete for a subject's next version wait in a queue,
+// without a turn.
 package registry

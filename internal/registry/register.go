@@ -68,19 +68,35 @@ func (c *call) register() (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	e, err := c.tryRegister(sub, func() bool { return !c.queues.has(sub.Subject) })
+	if errors.Is(err, state.ErrChanged) { // usually, another producer has registered the same schema, which needs no queue
+		e, err = c.retryRegister(sub, false)
+	}
+	if !errors.Is(err, errContended) {
+		return e, err
+	}
+	c.giveTurn()
+	return c.queues.run(c.ctx, sub.Subject, func() (*entity, error) { return c.retryRegister(sub, true) })
+}
+
+// errContended means that a registration must wait in the queue of its subject.
+var errContended = errors.New("other requests are changing the subject")
+
+// retryRegister repeats tryRegister with the newest state.
+func (c *call) retryRegister(sub *state.Submission, mayCommit bool) (e *entity, err error) {
 	for {
-		e, err := c.tryRegister(sub)
-		if !errors.Is(err, state.ErrChanged) {
-			return e, err
-		}
 		if c.state, err = c.o.Store.Read(c.ctx); err != nil {
 			return nil, err
+		}
+		e, err = c.tryRegister(sub, func() bool { return mayCommit })
+		if !errors.Is(err, state.ErrChanged) {
+			return e, err
 		}
 	}
 }
 
 // tryRegister checks a submission against the request's state, and commits it unless that has changed.
-func (c *call) tryRegister(sub *state.Submission) (*entity, error) {
+func (c *call) tryRegister(sub *state.Submission, mayCommit func() bool) (*entity, error) {
 	if err := c.takeTurn(); err != nil {
 		return nil, err
 	}
@@ -95,6 +111,8 @@ func (c *call) tryRegister(sub *state.Submission) (*entity, error) {
 		return nil, err
 	case r.Existing != nil:
 		return c.entityOf(r.Existing, c.state.SchemaOf(r.Existing))
+	case !mayCommit():
+		return nil, errContended
 	}
 	e, err := c.commit(sub, r)
 	if r.Substitute != nil && state.IsRejection(err) && c.takeTurn() == nil {
