@@ -108,6 +108,7 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	if err != nil {
 		return nil, fmt.Errorf("cannot identify the registry at %s: %w", source.Host(), err)
 	}
+	from.warnOfUnlistedIDs(ctx, source, isKarapace)
 	return prepare(ctx, from, func(int) bool { return isKarapace }, destination)
 }
 
