@@ -94,7 +94,7 @@ func (c configChange) apply(ctx context.Context, registry *subjects.Client, subj
 		case c.reset && len(config) > 0:
 			return replaceConfig(ctx, registry, subject, config)
 		case c.reset:
-			return registry.DeleteConfig(ctx, subject)
+			return registry.ResetConfig(ctx, subject)
 		case len(config) == 0:
 			return nil
 		}
@@ -116,7 +116,7 @@ func replaceConfig(ctx context.Context, registry *subjects.Client, subject strin
 		return err
 	}
 	ctx = context.WithoutCancel(ctx)
-	err = registry.DeleteConfig(ctx, subject)
+	err = registry.ResetConfig(ctx, subject)
 	if err == nil {
 		err = registry.UpdateConfig(ctx, subject, config)
 	} else if !subjects.IsTemporary(err) { // otherwise, the deletion may have taken effect

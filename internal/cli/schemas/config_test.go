@@ -109,6 +109,20 @@ func TestAFailedReplacementLosesNoSettingsSilently(t *testing.T) {
 	}
 }
 
+func TestAResetThatIsDeniedWithStatus404Fails(t *testing.T) {
+	paths := http.NewServeMux()
+	paths.HandleFunc("GET /config/s", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"compatibilityLevel":"FULL"}`) })
+	paths.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { http.Error(w, `{"error_code":40401}`, http.StatusNotFound) })
+	for args, want := range map[string]int{
+		"config s --reset": command.ExitFailed, "config s --reset --compatibility NONE": command.ExitFailed, "config unset --reset": 0,
+	} {
+		output, code := runAgainst(t.Context(), paths.ServeHTTP, args)
+		if code != want || want != 0 && !strings.Contains(output, "has not removed") {
+			t.Errorf("%s: exit code %d: %s", args, code, output)
+		}
+	}
+}
+
 func TestCommandsWithThePathsOfKarapace(t *testing.T) {
 	const karapace = `{"karapace_version":"6.0.0"}`
 	for _, c := range []struct {

@@ -2,6 +2,7 @@ package subjects
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"strconv"
 
@@ -80,6 +81,19 @@ func (c *Client) UpdateConfig(ctx context.Context, subject string, config Config
 // DeleteConfig removes all settings of a subject, if it has any.
 func (c *Client) DeleteConfig(ctx context.Context, subject string) error {
 	return ignoreNotFound(c.do(ctx, http.MethodDelete, subjectPath("/config", subject), nil, nil))
+}
+
+// ResetConfig is DeleteConfig, but checks a response that the subject has no settings, with which Karapace also denies access.
+func (c *Client) ResetConfig(ctx context.Context, subject string) error {
+	err := c.do(ctx, http.MethodDelete, subjectPath("/config", subject), nil, nil)
+	if !IsNotFound(err) {
+		return err
+	}
+	remaining, err := c.OwnConfig(ctx, subject)
+	if len(remaining) > 0 {
+		return fmt.Errorf("the registry has not removed the settings of %q (HTTP 404); check that your user may change them", subject)
+	}
+	return err
 }
 
 type modeBody struct {
