@@ -91,6 +91,7 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 	}
 	m.noteReferenced(referenced)
 	m.resolveUnparsed()
+	m.addRetired()
 	m.noteDisplaced()
 	m.noteDeleted()
 	m.noteRetired()

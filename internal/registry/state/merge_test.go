@@ -147,6 +147,20 @@ func TestACopyFollowsItsSource(t *testing.T) {
 	}
 }
 
+func TestACopyRecordsTheDeletionsThatPrecedeIt(t *testing.T) {
+	a, b := newSites(t)
+	a.register("s", "x")
+	a.register("s", "y")
+	backup := *a
+	a.remove("s", 2, false, true)
+	b.mirror(a, Unclaimed, false)
+	if !b.IsRetired(&Submission{ID: 2, Content: Content{Text: recordSchema("y")}}) {
+		t.Error("the copy does not know the deleted ID")
+	}
+	b.mirror(&backup, SharedClaim, false)
+	b.want("*s/1=1 *s/2=2")
+}
+
 func TestADrillAndAFailbackKeepEveryID(t *testing.T) {
 	a, b := newSites(t)
 	a.register("s", "first")

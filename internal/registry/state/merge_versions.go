@@ -312,10 +312,29 @@ func (m *merger) insert(v *Version, extra ...coordinator.Record) (conflict strin
 			return unresolved(r)
 		}
 	}
-	records := []coordinator.Record{theirs.record(), v.record()}
-	if v.ID > m.local.lastID {
-		records = append(records, Key{Kind: KindCounter}.record(counterValue{LastID: v.ID}))
-	}
-	m.write(append(records, extra...)...)
+	m.write(append(m.withCounter(v.ID, theirs.record(), v.record()), extra...)...)
 	return ""
+}
+
+// withCounter completes the records that assign an ID.
+func (m *merger) withCounter(id int32, records ...coordinator.Record) []coordinator.Record {
+	if id > m.local.lastID {
+		records = append(records, Key{Kind: KindCounter}.record(counterValue{LastID: id}))
+	}
+	return records
+}
+
+// addRetired records the IDs that the source has deleted permanently before they were copied. After a cutover, they would otherwise
+// look like schemas of _schemas or of a backup that are yet to be copied.
+func (m *merger) addRetired() {
+	if !m.Claim(Global).Follows() {
+		return
+	}
+	for theirs := range m.from.Retired() {
+		if !m.More && m.local.Assigned(theirs.ID) == nil && m.from.Assigned(theirs.ID) != nil { // which omits reservations
+			retired := *theirs
+			retired.ByMirror = true
+			m.write(m.withCounter(retired.ID, retired.record())...)
+		}
+	}
 }
