@@ -556,5 +556,7 @@ func TestANormalizedLookupFindsTheIntegersThatKarapaceHasRounded(t *testing.T) {
 		"POST /subjects/b?normalize=true "+body(price(`"type":"double","default":100000000000000000000`)), `{"id":2}`,
 		register("c", `{"maximum":18446744073709551615}`, typeJSON), `{"id":3}`,
 		"POST /subjects/c?normalize=true "+body(`{"maximum":18446744073709551614}`, typeJSON), 40403,
+		register("d", price(`"type":"double","default":0`)), `{"id":4}`,
+		"POST /subjects/d?normalize=true "+body(price(`"type":"double","default":-0`)), `{"id":4}`,
 	)
 }

@@ -31,6 +31,9 @@ var stringOrNumber = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|(-?)(\d+)(?:\.(\d+))?
 // unifyFloats spells each number in one way, unless it is an integer of 64 bits. Karapace rounds larger ones.
 func unifyFloats(document []byte) []byte {
 	return stringOrNumber.ReplaceAllFunc(document, func(token []byte) []byte {
+		if string(token) == "-0" { // an integer, which Karapace stores without the sign
+			return token[1:]
+		}
 		f, err := strconv.ParseFloat(string(token), 64)
 		_, errSigned := strconv.ParseInt(string(token), 10, 64)
 		_, errUnsigned := strconv.ParseUint(string(token), 10, 64)
