@@ -112,7 +112,9 @@ func TestAFailedReplacementLosesNoSettingsSilently(t *testing.T) {
 func TestAResetThatIsDeniedWithStatus404Fails(t *testing.T) {
 	paths := http.NewServeMux()
 	paths.HandleFunc("GET /config/s", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"compatibilityLevel":"FULL"}`) })
-	paths.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { http.Error(w, `{"error_code":40401}`, http.StatusNotFound) })
+	paths.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"error_code":40401}`, http.StatusNotFound)
+	})
 	for args, want := range map[string]int{
 		"config s --reset": command.ExitFailed, "config s --reset --compatibility NONE": command.ExitFailed, "config unset --reset": 0,
 	} {
