@@ -58,7 +58,7 @@ func (f *Follower) readSource(ctx context.Context, m *clusterv1.Mirror, local *s
 			return nil, err
 		}
 		if chunk.Last {
-			source, _, err := w.replay.result(local)
+			source, _, err := w.result(local)
 			return source, err
 		}
 	}

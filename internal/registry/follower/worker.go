@@ -39,6 +39,7 @@ type worker struct {
 
 	// The remaining fields belong to the worker's goroutine.
 	replay       replay
+	hasRecords   bool   // in replay
 	merged       inputs // of the last merge that changed nothing
 	failingSince time.Time
 }
@@ -154,8 +155,9 @@ func (w *worker) readLocal(ctx context.Context) (*state.State, error) {
 
 func (w *worker) apply(chunk schemalog.Chunk) error {
 	if chunk.First {
-		w.replay = newReplay(chunk.Topic)
+		w.replay, w.hasRecords = newReplay(chunk.Topic), false
 	}
+	w.hasRecords = w.hasRecords || len(chunk.Records) > 0
 	if old := w.progress.Load(); old.topic != chunk.Topic {
 		w.progress.Store(&progress{topic: chunk.Topic, failure: old.failure})
 	}
@@ -171,10 +173,20 @@ func (w *worker) apply(chunk schemalog.Chunk) error {
 	return nil
 }
 
+// result returns the state of the source. Like checkUnread, it rejects a deleted topic, which the consumer of a running Confluent
+// registry immediately creates again.
+func (w *worker) result(local *state.State) (*state.State, state.Omissions, error) {
+	if !w.hasRecords && local.HasCopiedVersions(w.mirror.GetSourceClusterId()) {
+		return nil, state.Omissions{}, errors.New("the topic of the source's registry has become empty; keep that registry running, " +
+			`and follow "Deleted source topic" in docs/operations/mirrored-schemas.md`)
+	}
+	return w.replay.result(local)
+}
+
 // merge writes until the registry lacks nothing that can be copied, and puts the findings into p.
 func (w *worker) merge(ctx context.Context, p *progress) error {
 	if local := w.o.Store.Served(); local != nil && local == w.merged.local {
-		source, _, err := w.replay.result(local)
+		source, _, err := w.result(local)
 		if err != nil || w.merged == (inputs{local, source, w.changes.Load()}) {
 			return err
 		}
@@ -198,7 +210,7 @@ func (w *worker) mergeOnce(ctx context.Context, p *progress, update state.Update
 	if err != nil {
 		return false, err
 	}
-	source, omitted, err := w.replay.result(local)
+	source, omitted, err := w.result(local)
 	if err != nil {
 		return false, err
 	}

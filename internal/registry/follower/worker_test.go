@@ -81,3 +81,26 @@ func TestAPreviewFailsIfCopiedSchemasAreNoLongerReadable(t *testing.T) {
 		t.Error("the preview shows no displaced versions, although they are unknown")
 	}
 }
+
+func TestATopicThatHasBecomeEmptyIsAnError(t *testing.T) {
+	store, m := &busyStore{current: state.Empty("")}, &clusterv1.Mirror{Name: "m", SourceClusterId: "source"}
+	empty := fixedReader{Topic: "_schemas", First: true, Last: true}
+	filled := empty
+	filled.Records = []schemalog.Record{{Key: []byte(`{"keytype":"SCHEMA","subject":"s","version":1}`), Value: []byte(`{"id":1,"schema":"\"int\""}`)}}
+	f := New(Options{Store: store, MaxBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler), Open: func(*clusterv1.Mirror) Reader { return empty }})
+	w := newWorker(f, m, nil)
+	for i, reader := range []fixedReader{empty, empty, filled, {Topic: "_schemas", Last: true}} {
+		if _, err := w.step(t.Context(), reader); err != nil {
+			t.Fatalf("step %d: %v", i, err)
+		}
+	}
+	if _, err := w.step(t.Context(), empty); err == nil {
+		t.Error("the mirror has followed the empty topic")
+	}
+	if _, err := f.readSource(t.Context(), m, store.current); err == nil {
+		t.Error("the preview accepts the empty topic")
+	}
+	if _, err := w.step(t.Context(), filled); err != nil {
+		t.Errorf("after the recovery: %v", err)
+	}
+}

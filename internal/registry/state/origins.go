@@ -89,3 +89,13 @@ func Undisplaced(subject string) string {
 
 // HasMerged reports whether a mirror has ever read the whole registry of a source cluster.
 func (s *State) HasMerged(source string) bool { return s.sources.get(source) != nil }
+
+// HasCopiedVersions reports whether a mirror has copied a version from a source cluster, and has not seen it disappear there.
+func (s *State) HasCopiedVersions(source string) bool {
+	for mark := range s.copies.under("") {
+		if mark.Source == source && mark.Version > 0 {
+			return true
+		}
+	}
+	return false
+}
