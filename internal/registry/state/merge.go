@@ -84,6 +84,7 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 	}
 	referenced := m.removeVersions()
 	m.addVersions()
+	m.noteReused()
 	for _, subject := range subjects {
 		m.mergeSettings(s, subject)
 		m.review(subject)
@@ -323,6 +324,25 @@ func (m *merger) noteDisplaced() {
 			m.Notes = append(m.Notes, fmt.Sprintf("subject %q is no longer needed here, because %q has its ID", subject, origin))
 		}
 	}
+}
+
+// noteReused notes the IDs that the source has deleted permanently, and that have another schema here. They are no conflicts,
+// because such a deletion is also how an operator resolves one.
+func (m *merger) noteReused() {
+	var ids []int32
+	for theirs := range m.from.Retired() {
+		if ours := m.local.Schema(theirs.ID); ours != nil && m.from.Assigned(theirs.ID) != nil && !sameSchema(ours, theirs) {
+			ids = append(ids, theirs.ID)
+		}
+	}
+	if len(ids) == 0 {
+		return
+	}
+	which := fmt.Sprintf("ID %d, which has another schema", ids[0])
+	if len(ids) > 1 {
+		which = fmt.Sprintf("%d IDs from %d to %d, which have other schemas", len(ids), ids[0], ids[len(ids)-1])
+	}
+	m.Notes = append(m.Notes, "the source has permanently deleted "+which+" here; mirrored records with such an ID decode with the wrong schema")
 }
 
 // noteRetired notes the IDs that were deleted here, although the records of mirrored topics may have them.

@@ -161,6 +161,19 @@ func TestACopyRecordsTheDeletionsThatPrecedeIt(t *testing.T) {
 	b.want("*s/1=1 *s/2=2")
 }
 
+func TestADeletedIDWithASecondMeaningIsReported(t *testing.T) {
+	a, b := newSites(t)
+	a.register("s", "x")
+	a.remove("s", 1, false, true)
+	b.register("t", "y")
+	if m := b.mirror(a, Unclaimed, false); len(m.Conflicts) > 0 || !strings.Contains(fmt.Sprint(m.Notes), "ID 1, which has another schema") {
+		t.Errorf("deleted in the source: %+v", m)
+	}
+	if m := a.mirror(b, Unclaimed, false); !strings.Contains(fmt.Sprint(m.Conflicts), "do not decode") {
+		t.Errorf("deleted here: %+v", m)
+	}
+}
+
 func TestADrillAndAFailbackKeepEveryID(t *testing.T) {
 	a, b := newSites(t)
 	a.register("s", "first")

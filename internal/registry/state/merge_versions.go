@@ -204,6 +204,9 @@ func (m *merger) addVersion(v *Version) (conflict string) {
 		return ""
 	}
 	if m.hasTwoMeanings(v) {
+		if m.local.Schema(v.ID) == nil {
+			return "its ID belongs to another schema that was deleted permanently, here or in a source, so its records do not decode"
+		}
 		return "its ID belongs to another schema here, so its records decode with the wrong one"
 	}
 	old := m.local.versions.get(v.key())
