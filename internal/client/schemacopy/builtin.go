@@ -101,6 +101,28 @@ func (p *Plan) planRetired(byID map[int]subjects.Entry) {
 	}
 }
 
+// warnOfServedRetired reports the permanently deleted IDs that a Chronik destination serves. Other registries derive their GUIDs.
+func (p *Plan) warnOfServedRetired(byID map[int]subjects.Entry) {
+	kept, reused := map[int]bool{}, map[int]bool{}
+	for id, guid := range p.from.retired {
+		switch existing, served := byID[id]; {
+		case !served || p.to.retired == nil:
+		case p.differentGUIDs(subjects.Entry{Version: subjects.Version{GUID: guid}}, existing):
+			reused[id] = true
+		default:
+			kept[id] = true
+		}
+	}
+	if len(kept) > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("not repeating the permanent deletion of the schema IDs %s; if it still applies, "+
+			"delete their versions in the destination, which GET /schemas/ids/ID/versions?deleted=true lists", someIDs(kept)))
+	}
+	if len(reused) > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("the source has permanently deleted the schema IDs %s, which have other schemas in "+
+			"the destination; the source's records with such an ID decode with the wrong schema there", someIDs(reused)))
+	}
+}
+
 // writeRetired must follow the imports, because a permanently deleted schema can keep a version from getting the same GUID.
 func (p *Plan) writeRetired(ctx context.Context, destination *subjects.Client) error {
 	for i, id := range p.RetiredIDs {

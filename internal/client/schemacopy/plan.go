@@ -175,6 +175,7 @@ func newPlan(from, to *snapshot) *Plan {
 	slices.Reverse(p.Deletions)
 	p.reserve(highest)
 	p.planRetired(byID)
+	p.warnOfServedRetired(byID)
 	referrers := to.referrers()
 	for _, name := range append([]string{subjects.Global}, from.names...) {
 		p.compareSettings(name, referrers[name])
