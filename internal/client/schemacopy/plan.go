@@ -95,7 +95,7 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 			return nil, fmt.Errorf("cannot read the permanently deleted IDs of the registry at %s: %w", source.Host(), err)
 		}
 	}
-	from.idFloor, err = source.IDFloor(ctx)
+	from.idFloor, from.hidesInheritance, err = source.IDFloor(ctx)
 	if err != nil { // it depends on another topic, whose outage must not prevent a recovery
 		from.warnf("cannot read the source's next ID, so the reserved IDs may not cover it: %v; if the source stays in use, repeat the copy", err)
 	}
@@ -119,12 +119,13 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 		return nil, err
 	}
 	if from.idFloor > from.maxID { // both may continue above the same foreign IDs
-		to.idFloor, err = destination.IDFloor(ctx)
+		to.idFloor, _, err = destination.IDFloor(ctx)
 		if err != nil {
 			from.warnf("cannot read the destination's next ID, which may be that of the source: %v; if the source stays in use, repeat the copy", err)
 		}
 	}
 	if to.retired != nil { // in Confluent, a subject with other settings inherits no level
+		from.guessInheritance(to)
 		from.dropInheritedLevels()
 	}
 	if leavesChronik(from, to) {

@@ -3,6 +3,7 @@ package schemacopy
 import (
 	"errors"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/client/subjects"
@@ -31,5 +32,24 @@ func TestRelease040GetsNoSchemaThatItWouldChange(t *testing.T) {
 		if !errors.Is(err, c.want) {
 			t.Errorf("%+v: got %v", c, err)
 		}
+	}
+}
+
+func TestLevelsThatRelease040MayInheritStayInherited(t *testing.T) {
+	global, normalized := subjects.Config{"compatibilityLevel": "BACKWARD"}, subjects.Config{"compatibilityLevel": "BACKWARD", "normalize": true}
+	old := fixedRegistry(t, map[string]any{
+		"/subjects": []string{"a", "b"}, "/chronik/retired-ids": []int{}, "/config": global, "/config/a": normalized, "/config/b": normalized,
+	}, avroVersion("a", 1, `"int"`), avroVersion("b", 2, `"long"`))
+	const own = "?defaultToGlobal=false&ownLevel=true"
+	current := fixedRegistry(t, map[string]any{
+		"/subjects": []string{"a"}, "/chronik/retired-ids": []int{}, "/config": global, "/config/a": normalized,
+		"/config" + own: subjects.Config{}, "/config/a" + own: subjects.Config{"normalize": true},
+	}, avroVersion("a", 1, `"int"`))
+	plan, err := Prepare(t.Context(), old, current)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(plan.Settings) != 1 || plan.Settings[0].Subject != "b" || !strings.Contains(strings.Join(plan.Warnings, ""), "subjects b, because") {
+		t.Errorf("settings %v, warnings %q", plan.Settings, plan.Warnings)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
 
@@ -91,6 +92,28 @@ func (s *snapshot) readInheritance(ctx context.Context, c *subjects.Client) erro
 		}
 	}
 	return nil
+}
+
+// guessInheritance handles the subjects of release 0.4.0 whose level may be inherited. They keep inheriting it if they do so in
+// the destination.
+func (s *snapshot) guessInheritance(to *snapshot) {
+	if !s.hidesInheritance || !s.storesLevel {
+		return
+	}
+	var pinned []string
+	for _, name := range s.names {
+		switch one := s.subjects[name]; {
+		case len(one.config) < 2 || !sameValue(one.config[levelSetting], s.subjects[subjects.Global].config[levelSetting]):
+		case slices.Contains(to.inheriting, name):
+			s.inheriting = append(s.inheriting, name)
+		case len(to.subjects[name].config) == 0 && !one.isAlias():
+			pinned = append(pinned, name)
+		}
+	}
+	if len(pinned) > 0 {
+		s.warnf("storing a compatibility level for the subjects %s, because release 0.4.0 does not show whether they inherit it; "+
+			"if they must follow the global level, set their other settings again with 'schema config SUBJECT --reset'", client.Some(pinned))
+	}
 }
 
 func (s *snapshot) dropInheritedLevels() {

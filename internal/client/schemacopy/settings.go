@@ -37,7 +37,7 @@ func readDestination(ctx context.Context, destination *subjects.Client, from *sn
 		return nil, err
 	}
 	to.dropInheritedLevels()
-	if !to.storesLevel && (from.storesLevel || from.fromTopic) {
+	if !to.storesLevel && (from.storesLevel && !from.hidesInheritance || from.fromTopic) {
 		delete(to.subjects[subjects.Global].config, levelSetting)
 	}
 	return to, nil

@@ -74,6 +74,8 @@ type snapshot struct {
 	inheriting []string
 	// storesLevel means that the global level of a running Chronik registry is a setting, and not only its startup level.
 	storesLevel bool
+	// hidesInheritance means that a running source may report inherited levels as stored ones, as release 0.4.0 does.
+	hidesInheritance bool
 	// journal has the encoded original of subjects, as the registry stores it. It must be set before put.
 	journal map[string]any
 }

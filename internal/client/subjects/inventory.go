@@ -63,14 +63,14 @@ func (c *Client) MaxID(ctx context.Context, existing int) (int, error) {
 	return response.MaxID, err
 }
 
-// IDFloor returns the ID above which the registry assigns its next one, or 0. Only Chronik reports it.
-func (c *Client) IDFloor(ctx context.Context) (int, error) {
+// IDFloor returns the ID above which the registry assigns its next one, or 0. Only Chronik after release 0.4.0 reports it.
+func (c *Client) IDFloor(ctx context.Context) (floor int, unsupported bool, _ error) {
 	var response struct{ IDFloor int }
 	err := c.doOptional(ctx, http.MethodGet, "/chronik/id-floor", nil, withMember(&response, "idFloor"))
 	if isUnsupported(err) {
-		return 0, nil
+		return 0, true, nil
 	}
-	return response.IDFloor, err
+	return response.IDFloor, false, err
 }
 
 // ClusterID returns the ID of the Kafka cluster in which the registry stores its schemas.

@@ -272,11 +272,12 @@ func TestAGatewaysPageConfirmsNoChange(t *testing.T) {
 	errorOf := func(_ any, err error) error { return err }
 	for _, body := range []string{"<html>Request rejected</html>", "Request rejected", "", "null", `{"status":"ok"}`} {
 		c := respondingWith(t, body)
+		_, _, errFloor := c.IDFloor(ctx)
 		for i, err := range []error{
 			c.SetMode(ctx, "s", ReadOnly, false), c.UpdateConfig(ctx, "s", Config{"compatibility": "FULL"}),
 			errorOf(c.Register(ctx, "s", Schema{}, false)), errorOf(c.Check(ctx, "s", 0, Schema{}, false)),
 			errorOf(c.Version(ctx, "s", 1, false)), errorOf(c.Mode(ctx, "s", false)), errorOf(c.MaxID(ctx, 1)),
-			c.Import(ctx, Entry{}), c.ImportRetired(ctx, 1, nil), errorOf(c.IsRetired(ctx, Version{})), errorOf(c.IDFloor(ctx)),
+			c.Import(ctx, Entry{}), c.ImportRetired(ctx, 1, nil), errorOf(c.IsRetired(ctx, Version{})), errFloor,
 			errorOf(c.ClusterID(ctx)),
 		} {
 			if !strings.Contains(fmt.Sprint(err), "unexpected response") {
