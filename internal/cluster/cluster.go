@@ -75,6 +75,7 @@ type Cluster struct {
 	contactAt atomic.Int64 // time of the last contact with the cluster, relative to began; see lease.go
 	bypassed  atomic.Int64 // when a peer last reported a Raft leader that this node cannot hear, relative to began
 	reads     quorumReads
+	followed  atomic.Pointer[sessionTiming] // nil until a controller has shortened the configured timing
 
 	callMetrics      *rpc.Metrics
 	transportMetrics *raftrpc.Metrics

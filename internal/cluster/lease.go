@@ -27,20 +27,20 @@ import (
 
 // CutOff reports whether other brokers have probably taken over the partitions that this broker leads according
 // to its image. That is the case after two session timeouts without contact.
-func (c *Cluster) CutOff() bool { return c.sinceContact() > 2*c.opts.Timing.Session }
+func (c *Cluster) CutOff() bool { return c.sinceContact() > 2*c.sessionTimeout() }
 
 // Deposed reports whether this node is cut off while the cluster continues without it: within the last two
 // session timeouts, a peer has reported a Raft leader that this node cannot hear, and changes that this node
 // lacks. A lost quorum alone does not make it true, because then no peer has a leader.
 func (c *Cluster) Deposed() bool {
 	at := time.Duration(c.bypassed.Load())
-	return at > 0 && time.Since(c.began)-at < 2*c.opts.Timing.Session && c.CutOff()
+	return at > 0 && time.Since(c.began)-at < 2*c.sessionTimeout() && c.CutOff()
 }
 
 // Lease reports whether this node was in contact with the cluster within the last session timeout. If so, no
 // other broker has taken over the partitions that this broker leads according to its image: the controller
 // moves a leadership only after the session has expired, or else notifies this broker immediately.
-func (c *Cluster) Lease() bool { return c.sinceContact() < c.opts.Timing.Session }
+func (c *Cluster) Lease() bool { return c.sinceContact() < c.sessionTimeout() }
 
 // sinceContact returns the time since this node's last contact with the cluster.
 func (c *Cluster) sinceContact() time.Duration {
@@ -69,7 +69,7 @@ func (c *Cluster) checkContact(ctx context.Context) bool {
 		return false
 	case leads && c.recordLeaderContact():
 		return true
-	case !leads && leader != NoNode && responded != nil && now.Sub(responded.sent) < 2*c.opts.Timing.Beat && c.recordBeatContact(responded):
+	case !leads && leader != NoNode && responded != nil && now.Sub(responded.sent) < 2*c.beatInterval() && c.recordBeatContact(responded):
 		return true
 	}
 	asked, needed := []int32{leader}, 1 // no usable heartbeat response: the leader may not be the controller yet, or heartbeats are suspended
@@ -100,7 +100,7 @@ func (c *Cluster) recordLeaderContact() bool {
 		c.recordContact(time.Now())
 		return true
 	}
-	if c.sinceContact() > 2*c.opts.Timing.Beat {
+	if c.sinceContact() > 2*c.beatInterval() {
 		return false
 	}
 	heard := make([]time.Time, len(others))
@@ -136,7 +136,7 @@ func (c *Cluster) hasImage(index uint64) bool { return c.images.current.Load().I
 // and no change that this node's image lacks. It returns as soon as the result is certain, because one of the
 // nodes may be down.
 func (c *Cluster) agree(ctx context.Context, nodes []int32, leader int32, needed int) bool {
-	ctx, cancel := context.WithTimeout(ctx, max(c.opts.Timing.Beat, c.opts.Timing.Heartbeat/2)) // Heartbeat is configured higher on slow links
+	ctx, cancel := context.WithTimeout(ctx, max(c.beatInterval(), c.opts.Timing.Heartbeat/2)) // Heartbeat is configured higher on slow links
 	var asked sync.WaitGroup
 	defer asked.Wait()
 	defer cancel()

@@ -204,13 +204,13 @@ func (l *lifecycle) session(ctx context.Context, leader int32, leaderCtx context
 		}
 	}
 	for {
-		next := time.After(clock.UntilTick(l.cluster.opts.Timing.Beat)) // set first, so that a slow response does not delay the next heartbeat
+		next := time.After(clock.UntilTick(l.cluster.beatInterval())) // set first, so that a slow response does not delay the next heartbeat
 		if err := l.beat(ctx, exchange); err != nil {
 			return err
 		}
 		var drainStep <-chan time.Time
 		if l.draining() {
-			drainStep = time.After(l.cluster.opts.Timing.Beat / 10) // each step of a controlled shutdown takes a heartbeat
+			drainStep = time.After(l.cluster.beatInterval() / 10) // each step of a controlled shutdown takes a heartbeat
 		}
 		select {
 		case <-next:
@@ -263,7 +263,10 @@ func (l *lifecycle) beat(ctx context.Context, exchange func(*clusterv1.Beat) (*c
 	case metadata.CodeNone:
 		responded := &respondedBeat{sent, r.GetImageIndex(), time.Duration(r.GetSilenceMs()) * time.Millisecond}
 		l.responded.Store(responded)
-		l.cluster.recordBeatContact(responded)
+		current := l.cluster.recordBeatContact(responded)
+		if l.cluster.followController(r, current) {
+			chans.Signal(l.wake) // the next heartbeat was scheduled with the previous interval
+		}
 	case metadata.CodeStaleBrokerEpoch:
 		return fatalf(ReasonDuplicate, "node %d lost its registration (broker epoch %d): %s; two processes use the same --node-id, so stop one of them", l.cluster.opts.NodeID, l.epoch.Load(), r.GetMessage())
 	case metadata.CodeBrokerIDNotRegistered:

@@ -203,7 +203,7 @@ func (c *Cluster) watchPeers(ctx context.Context) {
 			last = conf.Servers
 			c.followMembers(conf)
 		}
-		wait := c.opts.Timing.Beat
+		wait := c.beatInterval()
 		if !c.checkContact(ctx) {
 			wait /= 4 // check again sooner, because a leader may be about to be elected
 		}

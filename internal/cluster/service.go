@@ -115,6 +115,7 @@ func (c *Cluster) respondToBeat(b *clusterv1.Beat) (*clusterv1.BeatReply, error)
 	if err == nil {
 		c.recordLeaderContact()
 		r.SilenceMs = uint32(c.sinceContact().Milliseconds())
+		r.IntervalMs, r.SessionMs = uint32(c.opts.Timing.Beat.Milliseconds()), uint32(c.opts.Timing.Session.Milliseconds())
 	}
 	return r, err
 }

@@ -57,7 +57,7 @@ func (c *Cluster) Sync(ctx context.Context) error {
 // readQuorum performs one quorum read. It retries until it succeeds or this node is cut off, for at most two
 // session timeouts.
 func (c *Cluster) readQuorum(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*c.opts.Timing.Session)
+	ctx, cancel := context.WithTimeout(ctx, 2*c.sessionTimeout())
 	defer cancel()
 	for !c.CutOff() {
 		if majority := c.catchUpWithMajority(ctx, c.reads.majority); majority != nil {

@@ -241,14 +241,15 @@ func sessionProperties() []Property {
 	return []Property{
 		{
 			Name: "broker.heartbeat.interval.ms", Type: Int, Default: "100", Kafka: "2000", Limit: atLeast(10),
-			Doc:   "The interval between a broker's heartbeats to the controller.",
+			Doc:   "The interval between a broker's heartbeats to the controller. If the active controller has a lower value, that applies.",
 			field: func(s *Settings) any { return &s.BrokerHeartbeatInterval },
 		},
 		{
 			Name: "broker.session.timeout.ms", Type: Int, Default: "450", Kafka: "9000", Limit: atLeast(30),
 			Doc: "How long the controller waits for a heartbeat before it fences a broker and moves the leadership of its " +
 				"partitions. The wait grows up to fivefold while the broker's heartbeats arrive late, and is skipped if its " +
-				"process has exited. Must be at least three heartbeat intervals.",
+				"process has exited. Must be at least three heartbeat intervals. A broker also uses it to detect that it is isolated, " +
+				"but never exceeds the active controller's value. Use the same value on all controllers.",
 			field: func(s *Settings) any { return &s.BrokerSessionTimeout },
 		},
 		{

@@ -2361,7 +2361,10 @@ type BeatReply struct {
 	// Of the controller's image. A broker with an older one does not know yet who leads by now.
 	ImageIndex uint64 `protobuf:"varint,7,opt,name=image_index,json=imageIndex,proto3" json:"image_index,omitempty"`
 	// How long ago the controller has heard a majority: a broker may be cut off together with it.
-	SilenceMs     uint32 `protobuf:"varint,8,opt,name=silence_ms,json=silenceMs,proto3" json:"silence_ms,omitempty"`
+	SilenceMs uint32 `protobuf:"varint,8,opt,name=silence_ms,json=silenceMs,proto3" json:"silence_ms,omitempty"`
+	// The controller's broker.heartbeat.interval.ms and broker.session.timeout.ms. Version 0.4.0 omits and ignores them.
+	IntervalMs    uint32 `protobuf:"varint,9,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"`
+	SessionMs     uint32 `protobuf:"varint,10,opt,name=session_ms,json=sessionMs,proto3" json:"session_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2448,6 +2451,20 @@ func (x *BeatReply) GetImageIndex() uint64 {
 func (x *BeatReply) GetSilenceMs() uint32 {
 	if x != nil {
 		return x.SilenceMs
+	}
+	return 0
+}
+
+func (x *BeatReply) GetIntervalMs() uint32 {
+	if x != nil {
+		return x.IntervalMs
+	}
+	return 0
+}
+
+func (x *BeatReply) GetSessionMs() uint32 {
+	if x != nil {
+		return x.SessionMs
 	}
 	return 0
 }
@@ -9273,7 +9290,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x12failed_directories\x18\b \x03(\fR\x11failedDirectories\x12\x18\n" +
 	"\agoodbye\x18\t \x01(\bR\agoodbye\x12\x19\n" +
 	"\bflush_ms\x18\n" +
-	" \x01(\rR\aflushMs\"\xff\x01\n" +
+	" \x01(\rR\aflushMs\"\xbf\x02\n" +
 	"\tBeatReply\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06fenced\x18\x02 \x01(\bR\x06fenced\x12!\n" +
@@ -9284,7 +9301,12 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\vimage_index\x18\a \x01(\x04R\n" +
 	"imageIndex\x12\x1d\n" +
 	"\n" +
-	"silence_ms\x18\b \x01(\rR\tsilenceMs\"I\n" +
+	"silence_ms\x18\b \x01(\rR\tsilenceMs\x12\x1f\n" +
+	"\vinterval_ms\x18\t \x01(\rR\n" +
+	"intervalMs\x12\x1d\n" +
+	"\n" +
+	"session_ms\x18\n" +
+	" \x01(\rR\tsessionMs\"I\n" +
 	"\vPeerAddress\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12!\n" +
 	"\fraft_address\x18\x02 \x01(\tR\vraftAddress\"]\n" +
