@@ -25,6 +25,7 @@ func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	r.movedSettings(moved)
 	r.staticLimits(corrected, moved)
 	r.allowedHosts(c, s.Image)
+	r.shortSession(c)
 	r.saslSettings(c, readByKafka(c))
 	r.dynamicMechanisms(c, moved)
 	r.tlsSettings(c)

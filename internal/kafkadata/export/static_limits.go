@@ -2,6 +2,7 @@ package export
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -91,6 +92,19 @@ func (r *report) allowedHosts(c *config.Config, image *kraft.Image) {
 		r.add(kafkadata.Changed, perIP, "Kafka applies the limit of 0 also to its own brokers and controllers",
 			"include the addresses of all nodes in "+perIPOverrides+"; if that has a dynamic value, change it before the export")
 	}
+}
+
+// shortSession reports a session timeout that relies on Chronik's shorter default for the heartbeat interval. A dedicated
+// controller does not know the brokers' interval.
+func (r *report) shortSession(c *config.Config) {
+	const heartbeat, session = "broker.heartbeat.interval.ms", "broker.session.timeout.ms"
+	interval, timeout := numberOr(config.Lookup(heartbeat).Kafka, 0), numberInKafka(c, session)
+	if timeout >= 2*interval || !c.HasRole(config.RoleController) || c.HasRole(config.RoleBroker) && c.Given(heartbeat) {
+		return
+	}
+	r.add(kafkadata.Changed, session,
+		fmt.Sprintf("%d is too short for Kafka's default heartbeat interval of %d ms, so Kafka can fence healthy brokers", timeout, interval),
+		addLine(heartbeat, strconv.FormatInt(c.BrokerHeartbeatInterval.Milliseconds(), 10))+" on all brokers")
 }
 
 // numberInKafka returns the static value of a property, or else Kafka's default. It is 0 if there is neither.

@@ -43,6 +43,23 @@ func TestStaticLinesKeepWithinKafkasLimits(t *testing.T) {
 	}
 }
 
+func TestShortSessionGetsAHeartbeatInterval(t *testing.T) {
+	const session = "CHRONIK_BROKER_SESSION_TIMEOUT_MS="
+	for given, want := range map[string]bool{
+		"":               false,
+		session + "1500": true,
+		session + "4000": false,
+		session + "1500 CHRONIK_BROKER_HEARTBEAT_INTERVAL_MS=300": false,
+	} {
+		cfg, err := config.Load(config.Sources{Environ: strings.Fields(given)})
+		check(t, err)
+		findings := fmt.Sprint(export.StaticSettings(cfg, translate(t)))
+		if strings.Contains(findings, "add broker.heartbeat.interval.ms=100 ") != want || strings.Contains(findings, "too short") != want {
+			t.Errorf("%q: findings %s", given, findings)
+		}
+	}
+}
+
 func TestStaticLinesFitTheDynamicSettings(t *testing.T) {
 	const perIP, placeholder = "max.connections.per.ip", "add max.connections.per.ip.overrides=0.0.0.0:0 "
 	for _, c := range []struct{ static, broker, name, value, want, unwanted string }{
