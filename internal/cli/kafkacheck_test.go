@@ -155,6 +155,18 @@ func TestKafkaCheckReportsEverythingInOneRun(t *testing.T) {
 		"ssl.keystore.location", "initial.users.file", "cannot bind the Raft port", "cannot bind the admin port")
 }
 
+// A container that only runs the check does not have the address of Kafka's container.
+func TestKafkaCheckAcceptsPortsOnTheHostOfAListener(t *testing.T) {
+	on := func(host string) []string {
+		return []string{
+			"listener.security.protocol.map=IN:PLAINTEXT,CTL:PLAINTEXT", "listeners=IN://192.0.2.10:9092",
+			"admin.addr=" + host + ":9644", "registry.listeners=http://" + host + ":8081",
+		}
+	}
+	newKafkaNode(t, 2, on("192.0.2.10")...).want(0, []string{"check"}, "can be imported")
+	newKafkaNode(t, 2, on("192.0.2.1")...).want(1, []string{"check"}, "cannot bind the admin port", "cannot bind the schema registry port")
+}
+
 func TestKafkaCheckNamesSettingsOfTheController(t *testing.T) {
 	controller := newKafkaNode(t, 1, "listener.security.protocol.map=CTL:PLAINTEXT", "delete.topic.enable=false", "num.partitions=6",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS", "acl.audit=on")

@@ -294,10 +294,13 @@ func (n *Node) rehearseStore() error {
 func (n *Node) probePorts(ctx context.Context) (results []error) {
 	probe := func(what, addr, property string) error {
 		bound, err := n.env.Network.Listen(ctx, "tcp", addr)
-		if err != nil {
-			return bindError(what, addr, property, property, err)
+		switch {
+		case err == nil:
+			return bound.Close()
+		case isNotLocal(err) && hasListenersHost(n.cfg, addr): // the check may run in another container than the node
+			return nil
 		}
-		return bound.Close()
+		return bindError(what, addr, property, property, err)
 	}
 	if addr := n.cfg.RaftListenAddr(); addr != "" && !n.cfg.HasRole(config.RoleController) {
 		// The host comes from Kafka's listener, so it need not be local to a container that only runs the check.
@@ -312,6 +315,23 @@ func (n *Node) probePorts(ctx context.Context) (results []error) {
 		results = append(results, probe("schema registry", l.Addr(), "registry.listeners"))
 	}
 	return results
+}
+
+// isNotLocal reports whether a bind failed because of its host.
+func isNotLocal(err error) bool {
+	_, unresolved := errors.AsType[*net.DNSError](err)
+	return unresolved || slices.ContainsFunc(addressNotAvailable, func(target error) bool { return errors.Is(err, target) })
+}
+
+// hasListenersHost reports whether one of Kafka's listeners binds the host of addr, which is then local to the node.
+func hasListenersHost(cfg *config.Config, addr string) bool {
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return false
+	}
+	binds := func(other string) bool { return strings.HasPrefix(other, net.JoinHostPort(host, "")) }
+	return cfg.HasRole(config.RoleController) && binds(cfg.RaftListenAddr()) ||
+		slices.ContainsFunc(cfg.Listeners(), func(l config.Listener) bool { return binds(l.Addr()) })
 }
 
 // blockers returns a blocking finding for each distinct error among results.
