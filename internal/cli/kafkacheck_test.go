@@ -167,6 +167,15 @@ func TestKafkaCheckAcceptsPortsOnTheHostOfAListener(t *testing.T) {
 	newKafkaNode(t, 2, on("192.0.2.1")...).want(1, []string{"check"}, "cannot bind the admin port", "cannot bind the schema registry port")
 }
 
+func TestKafkaCheckNamesBrokerSettingsThatTheControllerNeeds(t *testing.T) {
+	broker := newKafkaNode(t, 2, "listener.security.protocol.map=IN:PLAINTEXT,CTL:PLAINTEXT", "log.cleanup.policy=compact",
+		"offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=3")
+	out := broker.want(0, []string{"check"}, "to keep 1, set it on the controllers", "stops their compaction")
+	if strings.Contains(out, "to keep 3") || strings.Contains(out, "to keep 0") {
+		t.Errorf("the check reports a replication factor that does not change:\n%s", out)
+	}
+}
+
 func TestKafkaCheckNamesSettingsOfTheController(t *testing.T) {
 	controller := newKafkaNode(t, 1, "listener.security.protocol.map=CTL:PLAINTEXT", "delete.topic.enable=false", "num.partitions=6",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS", "acl.audit=on")

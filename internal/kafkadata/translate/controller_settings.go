@@ -43,3 +43,28 @@ func (r *report) controllerSettings(cfg *config.Config) {
 			"for brokers that do not set it; set it on the brokers too", cfg.NumPartitions)
 	}
 }
+
+// brokerSettings reports the static settings that Kafka reads only on the brokers, but Chronik also on the controller.
+func (r *report) brokerSettings(cfg *config.Config) {
+	if cfg.HasRole(config.RoleController) {
+		return
+	}
+	const standardFactor = 3
+	for _, s := range []struct {
+		name   string
+		factor int
+	}{
+		{"offsets.topic.replication.factor", int(cfg.OffsetsTopicReplicationFactor)},
+		{"transaction.state.log.replication.factor", int(cfg.TransactionTopicReplicationFactor)},
+		{"share.coordinator.state.topic.replication.factor", int(cfg.ShareTopicReplicationFactor)},
+	} {
+		if 0 < s.factor && s.factor < standardFactor {
+			r.add(kafkadata.Changed, s.name, "a controller without this setting raises the topic to as many as %d replicas; "+
+				"to keep %d, set it on the controllers too", standardFactor, s.factor)
+		}
+	}
+	if defaults := cfg.Topic(nil); defaults.Compacted() {
+		r.add(kafkadata.Changed, "log.cleanup.policy", "a controller without this setting accepts remote.storage.enable for topics "+
+			"that are compacted by default, which stops their compaction; set it on the controllers too")
+	}
+}
