@@ -23,7 +23,7 @@ func (p *pass) readKept(ctx context.Context, topics []*metadata.Topic, ends map[
 		}
 		for i, end := range e.Ends[:min(len(e.Ends), len(t.Partitions))] {
 			point := t.Partitions[i].Mirror().GetPoint()
-			if point != nil && point.GetLeaderEpoch() >= 0 && point.GetLeaderEpoch() < end.GetLeaderEpoch() {
+			if point != nil && !e.unread[int32(i)] && point.GetLeaderEpoch() >= 0 && point.GetLeaderEpoch() < end.GetLeaderEpoch() {
 				req.Add(t.Name, int32(i), point.GetLeaderEpoch())
 			}
 		}
@@ -91,7 +91,7 @@ func (p *pass) addReverted(ctx context.Context, topics []*metadata.Topic, listed
 		after := map[int]int64{}
 		for i, end := range e.Ends[:min(len(e.Ends), len(t.Partitions))] {
 			state := t.Partitions[i].Mirror()
-			if end.GetOffset() < state.GetPoint().GetOffset() {
+			if !e.unread[int32(i)] && end.GetOffset() < state.GetPoint().GetOffset() {
 				after[i] = cmp.Or(state.GetProgress().GetSyncedMs(), t.Mirror.GetSinceMs()) + 1
 			}
 		}

@@ -85,24 +85,20 @@ func (p *pass) findLateWrites(ctx context.Context) {
 		p.noteUnwatched("", err)
 		return
 	}
+	listed = availableParts(listed) // producers can still write to the partitions that have a leader
 	hidden := p.findHiddenTopics(ctx, names(topics), listed)
 	ends, late := p.readLateEnds(ctx, topics, listed), map[metadata.ID]lateWrites{}
 	kept, keptErr := p.readKept(ctx, topics, ends)
 	keptErr = cmp.Or(keptErr, p.addReverted(ctx, topics, listed, ends, kept))
 	p.includeUnreplicated(ctx, topics, listed, ends)
-	available := p.readAvailable(ctx, topics, listed, timestampLatest)
 	failedOver, failedBack := false, false
 	for _, t := range topics {
 		failedOver = failedOver || t.Mirror.GetState() == stateFailedOver
-		e, partial := ends[t.Name], available[t.Name].err == nil
-		if partial { // producers can still write to the partitions that have a leader
-			e = available[t.Name]
-		}
-		switch {
+		switch e := ends[t.Name]; {
 		case e.err == nil:
 			recreated := listed[t.Name].recreated(t)
 			l := lateWrites{mirror.LateWrites(t, e.Ends, recreated, kept[t.Name]), recreated, mirror.FailedBack(t, e.Ends)}
-			if (keptErr != nil || partial) && !l.failedBack {
+			if (keptErr != nil || e.partial()) && !l.failedBack {
 				l.offsets = max(l.offsets, p.lateWrites[t.ID].offsets)
 			}
 			late[t.ID] = l
@@ -141,14 +137,13 @@ func (p *pass) findLateTopics(ctx context.Context, listed map[string]*sourceTopi
 	late, starts := map[string]int64{}, p.readOffsets(ctx, uncopied, listed, timestampEarliest)
 	ends := p.readLateEnds(ctx, uncopied, listed)
 	p.includeUnreplicated(ctx, uncopied, listed, ends)
-	availableStarts, availableEnds := p.readAvailable(ctx, uncopied, listed, timestampEarliest), p.readAvailable(ctx, uncopied, listed, timestampLatest)
 	for name, e := range ends {
 		late[name] = p.lateTopics[name]
 		if start := starts[name]; e.err == nil && start.err == nil {
 			late[name] = max(0, e.Original()-start.Original())
 		}
-		if start, end := availableStarts[name], availableEnds[name]; start.err == nil && end.err == nil {
-			late[name] = max(late[name], end.Original()-start.Original())
+		if e.partial() {
+			late[name] = max(late[name], p.lateTopics[name])
 		}
 		if late[name] > 0 && p.lateTopics[name] == 0 {
 			p.log.Warn("source has records after the cutover", "topic", name, "offsets", late[name])

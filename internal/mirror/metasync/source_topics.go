@@ -223,8 +223,11 @@ func describeTopic(ctx context.Context, client *source.Client, name string, valu
 // sourceEnds are the ends of a source topic's partitions.
 type sourceEnds struct {
 	mirror.Ends
-	err error
+	err    error
+	unread map[int32]bool // see availableParts
 }
+
+func (e *sourceEnds) partial() bool { return len(e.unread) > 0 }
 
 // readEnds returns an entry for each topic.
 func (p *pass) readEnds(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic) map[string]*sourceEnds {
@@ -241,15 +244,18 @@ func (p *pass) readOffsets(ctx context.Context, topics []*metadata.Topic, listed
 	return p.readOffsetsAt(ctx, topics, listed, func(*metadata.Topic, int) int64 { return timestamp })
 }
 
-// readAvailable is readOffsets for the topics in which only some partitions have a leader. The other partitions have offset 0.
-func (p *pass) readAvailable(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic, timestamp int64) map[string]*sourceEnds {
-	partial := map[string]*sourceTopic{}
+// availableParts returns a listing with which readOffsets also reads the topics in which only some partitions have a leader.
+// The other partitions get offset 0.
+func availableParts(listed map[string]*sourceTopic) map[string]*sourceTopic {
+	available := maps.Clone(listed)
 	for name, s := range listed {
 		if s.offline && len(s.leaderless) < len(s.epochs) {
-			partial[name] = &sourceTopic{epochs: s.epochs, leaderless: s.leaderless, err: s.err}
+			part := *s
+			part.offline = false
+			available[name] = &part
 		}
 	}
-	return p.readOffsets(ctx, topics, partial, timestamp)
+	return available
 }
 
 func (p *pass) readOffsetsAt(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic,
@@ -263,10 +269,10 @@ func (p *pass) readOffsetsAt(ctx context.Context, topics []*metadata.Topic, list
 		case s.err != nil || s.offline: // the client would retry, and delay the other topics
 			ends[t.Name] = &sourceEnds{err: cmp.Or(s.err, errors.New("a partition has no leader"))}
 		default:
-			ends[t.Name] = &sourceEnds{Ends: make(mirror.Ends, len(s.epochs))}
+			ends[t.Name] = &sourceEnds{Ends: make(mirror.Ends, len(s.epochs)), unread: s.leaderless}
 			rt := kmsg.ListOffsetsRequestTopic{Topic: t.Name}
 			for i, epoch := range s.epochs {
-				if s.leaderless[int32(i)] { // see readAvailable
+				if s.leaderless[int32(i)] {
 					ends[t.Name].Ends[i] = &clusterv1.MirrorPoint{LeaderEpoch: epoch}
 					continue
 				}

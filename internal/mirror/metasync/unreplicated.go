@@ -46,11 +46,14 @@ func (p *pass) readUnreplicated(ctx context.Context, topics []*metadata.Topic, e
 		}
 		rt := kmsg.OffsetForLeaderEpochRequestTopic{Topic: t.Name}
 		for i, end := range e.Ends {
+			if e.unread[int32(i)] {
+				continue
+			}
 			rt.Partitions = append(rt.Partitions, kmsg.OffsetForLeaderEpochRequestTopicPartition{
 				Partition: int32(i), CurrentLeaderEpoch: end.GetLeaderEpoch(), LeaderEpoch: end.GetLeaderEpoch(),
 			})
 		}
-		req.Topics, missing[t.Name] = append(req.Topics, rt), len(e.Ends)
+		req.Topics, missing[t.Name] = append(req.Topics, rt), len(rt.Partitions)
 	}
 	if len(req.Topics) == 0 {
 		return found
@@ -125,23 +128,24 @@ func (p *pass) blockUnreplicated(ctx context.Context, topics []*metadata.Topic, 
 // noteUnreplicated notes the topics in which such records have stayed since the last pass. Under load, some are always
 // being replicated.
 func (p *pass) noteUnreplicated(ctx context.Context, r *reading) {
-	topics := slices.DeleteFunc(slices.Clone(r.topics), func(t *metadata.Topic) bool { return !r.listed[t.Name].feeds(t) || r.listed[t.Name].offline })
+	listed := availableParts(r.listed)
+	topics := slices.DeleteFunc(slices.Clone(r.topics), func(t *metadata.Topic) bool { return !listed[t.Name].feeds(t) || listed[t.Name].offline })
 	var degraded []*metadata.Topic
 	for _, t := range topics {
 		if r.listed[t.Name].degraded {
 			degraded = append(degraded, t)
-		} else {
+		} else if !r.listed[t.Name].offline {
 			delete(p.findings, check{checkUnreplicated, t.Name})
 		}
 	}
 	previous := p.unreplicated
-	p.unreplicated = p.readUnreplicated(ctx, degraded, p.readEnds(ctx, degraded, r.listed))
+	p.unreplicated = p.readUnreplicated(ctx, degraded, p.readEnds(ctx, degraded, listed))
 	for name, now := range p.unreplicated {
 		switch c, before := (check{checkUnreplicated, name}), previous[name]; {
 		case now.err != nil || before == nil || before.err != nil:
 		case now.stalledSince(before):
 			p.found(c, note{kind: kindNotCopied, topic: name, message: unreplicatedRecords})
-		default:
+		case !r.listed[name].offline: // otherwise the records may be in a partition without a leader
 			delete(p.findings, c)
 		}
 	}

@@ -102,3 +102,23 @@ func TestLateWritesAreFoundBesideAnOfflinePartition(t *testing.T) {
 		}
 	})
 }
+
+func TestUnreplicatedRecordsAreFoundBesideAnOfflinePartition(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{Nodes: 3}, testcluster.Options{})
+		src.CreateTopic("t", 2, 1, "min.insync.replicas=2")
+		lost := src.Image().TopicByName("t").Partitions[1].Leader
+		src.assign("t", src.Image().TopicByName("t").Partitions[0].Leader, lost)
+		dst.mirrorAll()
+		awaitCopied(src, dst, "t")
+		src.Must(src.Node(lost).Stop())
+		src.AwaitImage("an offline partition and a smaller ISR", func(img *metadata.Image) bool {
+			partitions := img.TopicByName("t").Partitions
+			return len(partitions[0].ISR) == 1 && partitions[1].Leader == metadata.NoLeader
+		})
+		src.ProduceWith(src.NewClient(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite()), "t", 0, "late", "writes")
+		dst.awaitSyncNote("NOT_COPIED t: the source has records that too few", true)
+		dst.failOver("t")
+		dst.awaitSyncNote("LATE_WRITES t: the source has 2 offsets", true)
+	})
+}
