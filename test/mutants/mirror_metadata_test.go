@@ -12,6 +12,16 @@ var mirrorMetadataMutants = []mutant{
 		}},
 	},
 	{
+		Name:  "mirror-erases-share-start",
+		Bug:   "a source that reports no start offset erases the copied one, and the share group skips its backlog",
+		Tests: tests{"test/fake/mirror": "TestAShareGroupKeepsAStartOffsetThatTheSourceLacks"},
+		Edits: []edit{{
+			File: "internal/coordinator/binding/mirror_offsets.go",
+			Old:  `o.Offset.Offset < 0 && !o.Delivered`,
+			New:  `o.Offset.Offset < 0 && !o.Delivered && !MUTATED`,
+		}},
+	},
+	{
 		Name:  "mirror-offsets-ahead-of-output",
 		Bug:   "a group's offsets are copied before the records that its application wrote earlier",
 		Tests: tests{"internal/mirror/metasync": "TestOffsetsWaitForTheOutput"},

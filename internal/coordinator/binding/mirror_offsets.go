@@ -181,8 +181,11 @@ func (g *Groups) markStored(ctx context.Context, groupID string, offsets []group
 			if err != nil {
 				return fmt.Errorf("read the share state: %w", err)
 			}
-			o.Stored = s.StartOffset == o.Offset.Offset && s.Completed == 0
 			o.Delivered = delivered(g.Image(), key, s)
+			// Kafka also returns -1, without an error, if its share coordinator fails. Without its start offset, the group
+			// would skip its backlog.
+			unknown := o.Offset.Offset < 0 && !o.Delivered
+			o.Stored = unknown || s.StartOffset == o.Offset.Offset && s.Completed == 0
 			return nil
 		})
 	}

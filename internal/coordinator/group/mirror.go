@@ -23,7 +23,7 @@ var (
 // CopiedOffset is an offset of a mirror's source.
 type CopiedOffset struct {
 	Offset
-	// Stored is set if the share state already starts at the offset.
+	// Stored is set if the share state already starts at the offset, or stays because the source reports none.
 	Stored bool
 	// Delivered is set if this cluster has served the share group from the mirrored partition.
 	Delivered bool

@@ -144,7 +144,7 @@ func (r *reading) uncommittedPartitions() (starts []*mirrorv1.Offset) {
 	for _, g := range r.groups.byID {
 		for name, offsets := range g.offsets {
 			count := len(r.groups.topics[name].Partitions)
-			if len(offsets) >= count {
+			if len(offsets) >= count && g.typ != typeShare {
 				continue
 			}
 			if uncommitted[name] == nil {
@@ -165,7 +165,7 @@ func (r *reading) uncommittedPartitions() (starts []*mirrorv1.Offset) {
 func partitionsOf(offsets []sourceOffset) map[int32]bool {
 	partitions := make(map[int32]bool, len(offsets))
 	for _, o := range offsets {
-		partitions[o.partition] = true
+		partitions[o.partition] = o.Offset >= 0
 	}
 	return partitions
 }

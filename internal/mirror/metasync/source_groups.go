@@ -97,8 +97,9 @@ func (p *pass) readGroups(ctx context.Context, topics []*metadata.Topic, stable 
 	for batch := range slices.Chunk(consumers, batchSize) {
 		s.checkRead(batch, s.readCommitted(ctx, p.client, batch, names, stable))
 	}
+	state := p.listed[metadata.ShareGroupStateTopic]
 	for batch := range slices.Chunk(shares, batchSize) {
-		s.checkRead(batch, s.readStarts(ctx, p.client, batch))
+		s.checkRead(batch, s.readStarts(ctx, p.client, batch, state != nil && state.offline))
 	}
 	return s
 }
@@ -214,12 +215,18 @@ func (s *sourceGroups) readCommitted(ctx context.Context, client kmsg.Requestor,
 	return err
 }
 
-func (s *sourceGroups) readStarts(ctx context.Context, client kmsg.Requestor, groups []*sourceGroup) error {
+var errNoShareCoordinator = errors.New("a partition of the source's " + metadata.ShareGroupStateTopic + " has no leader; start its replicas")
+
+// readStarts must know whether a share coordinator is offline, because Kafka then responds late, and with -1 instead of an error.
+func (s *sourceGroups) readStarts(ctx context.Context, client kmsg.Requestor, groups []*sourceGroup, coordinatorOffline bool) error {
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	for _, g := range groups {
 		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: g.id})
 	}
 	resp, err := call[*kmsg.DescribeShareGroupOffsetsResponse](ctx, client, req)
+	if err != nil && coordinatorOffline {
+		err = fmt.Errorf("%w (%w)", errNoShareCoordinator, err)
+	}
 	if resp == nil {
 		return err
 	}
@@ -230,6 +237,10 @@ func (s *sourceGroups) readStarts(ctx context.Context, client kmsg.Requestor, gr
 		}
 		for _, rt := range rg.Topics {
 			for _, rp := range rt.Partitions {
+				if rp.StartOffset < 0 && coordinatorOffline && s.topics[rt.Topic] != nil {
+					s.topicErrs[rt.Topic] = offsetsError(g, errNoShareCoordinator)
+					continue
+				}
 				s.add(g, rt.Topic, sourceOffset{Position: mirror.Position{Offset: max(rp.StartOffset, -1), LeaderEpoch: -1}, partition: rp.Partition}, rp.ErrorCode)
 			}
 		}

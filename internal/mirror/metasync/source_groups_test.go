@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // unnamedOffset responds with offset 7 in a topic whose name the library has failed to look up. It adds the error code.
@@ -34,4 +36,38 @@ func TestListedTopicsNameTheOffsetsOfAFailedLookup(t *testing.T) {
 			t.Errorf("topic ID %d: got the offsets %v and the error %v, want the error %v", id[0], g.offsets, err, want)
 		}
 	}
+}
+
+// serveQueue gives the source the share group "workers", which has no members, with a state in the topic "jobs".
+func (r *rig) serveQueue(start, lag int64) {
+	on(r, func(req kmsg.Request) kmsg.Response {
+		switch req := req.(type) {
+		case *kmsg.ListGroupsRequest:
+			group := kmsg.ListGroupsResponseGroup{Group: "workers", GroupType: typeShare, GroupState: "Empty"}
+			return &kmsg.ListGroupsResponse{Version: req.Version, Groups: []kmsg.ListGroupsResponseGroup{group}}
+		case *kmsg.DescribeShareGroupOffsetsRequest:
+			topic := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{
+				Topic: "jobs", Partitions: []kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{{StartOffset: start, Lag: lag}},
+			}
+			return &kmsg.DescribeShareGroupOffsetsResponse{Version: req.Version, Groups: []kmsg.DescribeShareGroupOffsetsResponseGroup{
+				{GroupID: "workers", Topics: []kmsg.DescribeShareGroupOffsetsResponseGroupTopic{topic}},
+			}}
+		}
+		return nil
+	})
+}
+
+func TestAMissingStartOffsetIsAnErrorWhileAShareCoordinatorIsOffline(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.serveQueue(-1, -1)
+		r.pass()
+		p := &pass{worker: r.w, mirror: r.image().Mirror("m")}
+		r.must(p.connect(r.t.Context()))
+		for offline, want := range map[bool]error{false: nil, true: errNoShareCoordinator} {
+			p.listed = map[string]*sourceTopic{metadata.ShareGroupStateTopic: {offline: offline}}
+			if err := p.readGroups(r.t.Context(), p.topics(stateMirroring), true).topicErrs["jobs"]; !errors.Is(err, want) {
+				r.t.Errorf("offline=%v: got the error %v, want %v", offline, err, want)
+			}
+		}
+	}, kfake.SeedTopics(1, "jobs"))
 }

@@ -219,6 +219,22 @@ func TestAShareGroupThatHasMovedKeepsItsProgress(t *testing.T) {
 	})
 }
 
+// Kafka reports the start offset -1 while its share coordinator is unreachable.
+func TestAShareGroupKeepsAStartOffsetThatTheSourceLacks(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.CreateTopic("jobs", 1, -1)
+		src.Produce("jobs", 0, "done", "waiting")
+		dst.mirrorAll()
+		src.resetQueue(1)
+		dst.awaitShareStart(1)
+		src.resetQueue(-1)
+		dst.awaitSyncNote("DELETED workers: the source has no offsets of the group in 1 partition", true)
+		dst.failOver("jobs")
+		dst.receiveJob("waiting", kgo.AckAccept)
+	})
+}
+
 // work accepts the next record of "jobs" in the share group "workers", and waits until the group starts after it.
 func (c *cluster) work(want int64) {
 	c.T.Helper()

@@ -154,6 +154,20 @@ func TestGroupOffsetsFollowTheSourceUntilTheCutover(t *testing.T) {
 	})
 }
 
+// resetQueue sets the start offset of the share group "workers" in the topic "jobs".
+func (c *cluster) resetQueue(start int64) {
+	c.T.Helper()
+	wait.For(c.T, "the reset of the share group", func() error {
+		resp, err := (&kmsg.AlterShareGroupOffsetsRequest{GroupID: "workers", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
+			{Topic: "jobs", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: start}}},
+		}}).RequestWith(c.Ctx, c.Kafka)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+}
+
 func TestShareGroupsGetTheirStartOffsets(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
@@ -161,15 +175,7 @@ func TestShareGroupsGetTheirStartOffsets(t *testing.T) {
 		src.Produce("jobs", 0, "a", "b", "c")
 		dst.mirrorAll()
 		for _, start := range []int64{2, 1} {
-			wait.For(t, "the reset of the share group", func() error {
-				resp, err := (&kmsg.AlterShareGroupOffsetsRequest{GroupID: "workers", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
-					{Topic: "jobs", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: start}}},
-				}}).RequestWith(src.Ctx, src.Kafka)
-				if err != nil {
-					return err
-				}
-				return kerr.ErrorForCode(resp.ErrorCode)
-			})
+			src.resetQueue(start)
 			dst.awaitShareStart(start)
 		}
 		stateEnd := func() int64 {
