@@ -31,6 +31,9 @@ type reading struct {
 	local   map[metadata.ID][]*mirrorv1.PartitionStatus // nil where the leader has not reported
 	schemas *mirrorv1.SchemaStatus
 	listed  map[string]*sourceTopic
+
+	// idleEnds is set for the final copy of a promotion. The source had these ends for the quiet period before the reading.
+	idleEnds map[string]*sourceEnds
 }
 
 func (p *pass) read(ctx context.Context, topics []*metadata.Topic, stable bool) (r *reading, err error) {
@@ -70,6 +73,15 @@ func (r *reading) status(t *metadata.Topic, partition int) *mirrorv1.PartitionSt
 	return nil
 }
 
+// position returns where a group continues. Kafka stores the start offset from before a share group's last acknowledgment, so
+// even a drained queue would repeat records. Only an idle topic proves which end the lag refers to.
+func (r *reading) position(topic string, o sourceOffset) mirror.Position {
+	if e := r.idleEnds[topic]; o.drained && e != nil && int(o.partition) < len(e.Ends) {
+		o.Offset = max(o.Offset, e.Ends[o.partition].GetOffset())
+	}
+	return o.Position
+}
+
 // entry is a part of a group's offsets, with an estimate of the size of its records.
 type entry struct {
 	*mirrorv1.Group
@@ -91,7 +103,7 @@ func (r *reading) entries(g *sourceGroup) (entries []*entry) {
 			if len(entries) == 0 || entries[len(entries)-1].bytes > maxEntryBytes {
 				entries = append(entries, &entry{Group: &mirrorv1.Group{Id: []byte(g.id), Share: g.typ == typeShare}})
 			}
-			e, at := entries[len(entries)-1], o.Cap(local[o.partition])
+			e, at := entries[len(entries)-1], r.position(name, o).Cap(local[o.partition])
 			e.bytes += offsetBytes + len(g.id) + len(name) + len(o.metadata)
 			e.Offsets = append(e.Offsets, &mirrorv1.Offset{
 				TopicId: t.ID[:], Partition: o.partition, Offset: at.Offset, LeaderEpoch: at.LeaderEpoch, Metadata: []byte(o.metadata),

@@ -40,7 +40,7 @@ func (p *pass) promote(ctx context.Context, r *reading) error {
 		promotions[keyOf(t)] = cmp.Or(p.promotions[keyOf(t)], &mirror.Promotion{})
 	}
 	p.promotions = promotions
-	topics, _, err := p.unblocked(ctx, r, topics)
+	topics, idleEnds, err := p.unblocked(ctx, r, topics)
 	if err != nil || len(topics) == 0 {
 		return err
 	}
@@ -61,6 +61,7 @@ func (p *pass) promote(ctx context.Context, r *reading) error {
 	if r, err = p.read(ctx, topics, true); err != nil {
 		return err
 	}
+	r.idleEnds = idleEnds
 	if err := p.markLagging(ctx, r); err != nil {
 		return err
 	}

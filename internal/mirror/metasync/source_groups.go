@@ -38,6 +38,7 @@ type sourceOffset struct {
 	mirror.Position
 	partition int32
 	metadata  string
+	drained   bool // a share group has no lag
 }
 
 // sourceGroups are the selected groups with their offsets in some topics.
@@ -208,7 +209,8 @@ func (s *sourceGroups) readCommitted(ctx context.Context, client kmsg.Requestor,
 				if unnamed && rp.Offset >= 0 && rp.ErrorCode == kerr.UnknownTopicID.Code { // a broker's error has no offset
 					rp.ErrorCode = 0
 				}
-				s.add(g, rt.Topic, sourceOffset{mirror.Position{Offset: rp.Offset, LeaderEpoch: rp.LeaderEpoch}, rp.Partition, text(rp.Metadata)}, rp.ErrorCode)
+				at := mirror.Position{Offset: rp.Offset, LeaderEpoch: rp.LeaderEpoch}
+				s.add(g, rt.Topic, sourceOffset{Position: at, partition: rp.Partition, metadata: text(rp.Metadata)}, rp.ErrorCode)
 			}
 		}
 	}
@@ -241,7 +243,9 @@ func (s *sourceGroups) readStarts(ctx context.Context, client kmsg.Requestor, gr
 					s.topicErrs[rt.Topic] = offsetsError(g, errNoShareCoordinator)
 					continue
 				}
-				s.add(g, rt.Topic, sourceOffset{Position: mirror.Position{Offset: max(rp.StartOffset, -1), LeaderEpoch: -1}, partition: rp.Partition}, rp.ErrorCode)
+				at := mirror.Position{Offset: max(rp.StartOffset, -1), LeaderEpoch: -1}
+				drained := rp.StartOffset >= 0 && rp.Lag == 0 // the lag is -1 in a version without that field
+				s.add(g, rt.Topic, sourceOffset{Position: at, partition: rp.Partition, drained: drained}, rp.ErrorCode)
 			}
 		}
 	}

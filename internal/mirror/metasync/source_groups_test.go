@@ -71,3 +71,25 @@ func TestAMissingStartOffsetIsAnErrorWhileAShareCoordinatorIsOffline(t *testing.
 		}
 	}, kfake.SeedTopics(1, "jobs"))
 }
+
+func TestAPromotionStartsADrainedQueueAtItsEnd(t *testing.T) {
+	for _, c := range []struct{ start, lag, want int64 }{{2, 0, 5}, {2, 1, 2}, {2, -1, 2}, {-1, 0, -1}} {
+		onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+			expect := func(when string, want int64) {
+				if got := r.copies[len(r.copies)-1].GetGroups()[0].GetOffsets()[0].GetOffset(); got != want {
+					r.t.Errorf("start offset %d with lag %d is copied as %d %s the promotion, want %d", c.start, c.lag, got, when, want)
+				}
+			}
+			r.produce("jobs", 5)
+			r.serveQueue(c.start, c.lag)
+			r.pass()
+			r.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+			r.pass()
+			expect("before", c.start)
+			sleepQuietPeriod()
+			r.pass()
+			r.want(r.state("jobs"), statePromoted.String())
+			expect("in", c.want)
+		}, kfake.SeedTopics(1, "jobs"))
+	}
+}
