@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -25,6 +26,8 @@ type lateWrites struct {
 	offsets    int64
 	recreated  bool
 	failedBack bool
+	// irreversible is set if the source cannot run 'mirror reverse'.
+	irreversible bool
 }
 
 // watchFormerSource is the pass of a mirror that has nothing left to copy.
@@ -91,16 +94,18 @@ func (p *pass) findLateWrites(ctx context.Context) {
 	kept, keptErr := p.readKept(ctx, topics, ends)
 	keptErr = cmp.Or(keptErr, p.addReverted(ctx, topics, listed, ends, kept))
 	p.includeUnreplicated(ctx, topics, listed, ends)
+	reversible := sync.OnceValue(func() bool { return p.sourceMayMirror(ctx) })
 	failedOver, failedBack := false, false
 	for _, t := range topics {
 		failedOver = failedOver || t.Mirror.GetState() == stateFailedOver
 		switch e := ends[t.Name]; {
 		case e.err == nil:
 			recreated := listed[t.Name].recreated(t)
-			l := lateWrites{mirror.LateWrites(t, e.Ends, recreated, kept[t.Name]), recreated, mirror.FailedBack(t, e.Ends)}
+			l := lateWrites{offsets: mirror.LateWrites(t, e.Ends, recreated, kept[t.Name]), recreated: recreated, failedBack: mirror.FailedBack(t, e.Ends)}
 			if (keptErr != nil || e.partial()) && !l.failedBack {
 				l.offsets = max(l.offsets, p.lateWrites[t.ID].offsets)
 			}
+			l.irreversible = l.offsets > 0 && !reversible()
 			late[t.ID] = l
 		case listed[t.Name] != nil:
 			late[t.ID] = p.lateWrites[t.ID]
@@ -177,6 +182,9 @@ func (p *pass) noteLateWrites() {
 			"move its producers to this cluster", n)
 		switch {
 		case t.Mirror.GetState() != stateFailedOver:
+		case p.lateWrites[t.ID].irreversible:
+			message = fmt.Sprintf("the source has %s that this cluster lacks since the failover, and does not support a failback; "+
+				`follow "Save the records of a Kafka source" in docs/operations/failback-losses.md, or end a drill with 'mirror undo'`, client.Plural(n, "offset"))
 		case p.lateWrites[t.ID].recreated: // possibly after a failback, so either topic may be the one in use
 			message = fmt.Sprintf("the source has recreated the topic, and this cluster lacks its %s; in the cluster whose topic is obsolete, "+
 				"save the records with 'chronik-server mirror reverse --save', and delete the topic", client.Plural(n, "offset"))

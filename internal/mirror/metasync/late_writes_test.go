@@ -29,6 +29,7 @@ func TestASourceThatHidesLateWritesIsNoted(t *testing.T) {
 		r.produce("a", 2)
 		r.produce("uncopied", 3)
 		r.wantNoNote(r.pass(), mirrors.Unwatched)
+		r.wantNote(r.pass(), "does not support a failback") // the source is not Chronik
 
 		cluster, err := kmsg.NewPtrMetadataRequest().RequestWith(r.t.Context(), r.kafka)
 		r.must(err)

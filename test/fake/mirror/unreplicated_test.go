@@ -120,5 +120,6 @@ func TestUnreplicatedRecordsAreFoundBesideAnOfflinePartition(t *testing.T) {
 		dst.awaitSyncNote("NOT_COPIED t: the source has records that too few", true)
 		dst.failOver("t")
 		dst.awaitSyncNote("LATE_WRITES t: the source has 2 offsets", true)
+		dst.awaitSyncNote("mirror reverse --save", true)
 	})
 }
