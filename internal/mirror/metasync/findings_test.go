@@ -217,6 +217,22 @@ func TestExpiredGroupsDoNotHideADeletedTopic(t *testing.T) {
 	}, kfake.SeedTopics(1, "a", "b"))
 }
 
+func TestANoteAboutAllTopicsDoesNotHideOthers(t *testing.T) {
+	var all []note
+	for _, message := range []string{"common", "other"} {
+		for i := range 2 * maxNotes {
+			all = append(all, note{topic: strconv.Itoa(i), message: message})
+		}
+	}
+	counts := map[string]int{}
+	for _, n := range limited(all) {
+		counts[n.message]++
+	}
+	if counts["common"] != maxNotes || counts["other"] != maxOtherNotes {
+		t.Errorf("got the notes %v, want %d common and %d other ones", counts, maxNotes, maxOtherNotes)
+	}
+}
+
 func TestOffsetsThatAreDeletedWithoutTheSourceAreNoted(t *testing.T) {
 	for _, paused := range [][]string{nil, {"a"}} {
 		onRig(t, &clusterv1.Mirror{}, func(r *rig) {

@@ -13,6 +13,10 @@ import (
 // topics, groups and neither: the expired groups of a year must not hide a missing topic.
 const maxNotes = 1000
 
+// maxOtherNotes bounds the notes beyond maxNotes whose messages are new. A note that applies to all topics must not hide
+// that one of them lacks partitions.
+const maxOtherNotes = 100
+
 const (
 	kindConflict    = mirrorv1.SyncStatus_Note_KIND_CONFLICT
 	kindNotCopied   = mirrorv1.SyncStatus_Note_KIND_NOT_COPIED
@@ -71,16 +75,19 @@ func (n *notes) list() (list []*mirrorv1.SyncStatus_Note) {
 	return list
 }
 
-// limited applies maxNotes to the notes of one kind.
+// limited applies maxNotes and maxOtherNotes to the notes of one kind.
 func limited(all []note) (shown []note) {
 	type subject struct{ topic, group bool }
-	counts := map[subject]int{}
+	counts, known := map[subject]int{}, map[string]bool{}
 	for _, one := range all {
 		s := subject{one.topic != "", one.group != ""}
-		counts[s]++
-		if counts[s] <= maxNotes {
-			shown = append(shown, one)
+		if counts[s] < maxNotes {
+			known[one.message] = true
+		} else if known[one.message] || counts[s] >= maxNotes+maxOtherNotes {
+			continue
 		}
+		counts[s]++
+		shown = append(shown, one)
 	}
 	return shown
 }
