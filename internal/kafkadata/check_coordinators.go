@@ -57,6 +57,12 @@ type topicLoss struct {
 const unreadableRemedy = "Chronik repairs corrupt records if another replica passes the check; otherwise save the offsets of the groups while " +
 	"Kafka runs, and run 'chronik-server repair-log' after the import"
 
+// errRecordFormat marks a record that has a valid checksum, so all replicas have the same one, and no repair removes it.
+var errRecordFormat = errors.New("an intact record has an unknown format")
+
+const recordFormatRemedy = "early access features write such records, for example the consumer protocol of Kafka 3.7 " +
+	"and the share groups of Kafka 4.0; mirror the topics to a new cluster"
+
 // offsetsCheck is a retention check that Kafka has certainly run.
 type offsetsCheck struct {
 	millis    int64
@@ -84,7 +90,11 @@ func (p *Plan) CheckCoordinators(ctx context.Context, retention, interval time.D
 		p.StateBytes[topic.name] = all.stateBytes
 		for _, name := range slices.Sorted(maps.Keys(all.unreadable)) {
 			detail := fmt.Sprintf("its %s would be unavailable, because the coordinator cannot load it: %v", topic.owners, all.unreadable[name])
-			report(config.LossCorruptState, name, detail, unreadableRemedy)
+			if errors.Is(all.unreadable[name], errRecordFormat) {
+				p.Findings.block(name, detail, recordFormatRemedy)
+			} else {
+				report(config.LossCorruptState, name, detail, unreadableRemedy)
+			}
 		}
 		if len(all.misplaced) > 0 {
 			detail := fmt.Sprintf("the %s %s have state from before it gained partitions, so %s", topic.owners, examples(all.misplaced), topic.effect)
@@ -227,11 +237,17 @@ func checkShareUpdate(topic string, r coordinator.Record) error {
 
 // walkRecords visits the records of all segments. It returns fs.ErrNotExist if a running Kafka has replaced one.
 func (l *logPlan) walkRecords(ctx context.Context, visit func(coordinator.Record) error) error {
+	decode := func(r coordinator.Record) error {
+		if err := visit(r); err != nil {
+			return fmt.Errorf("%w: %w", errRecordFormat, err)
+		}
+		return nil
+	}
 	for _, s := range l.segments {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		err := WalkSegment(l.fs, l.path(s, logSuffix), s.size, visit)
+		err := WalkSegment(l.fs, l.path(s, logSuffix), s.size, decode)
 		if err != nil && l.outdated(s, err) {
 			return fs.ErrNotExist
 		}

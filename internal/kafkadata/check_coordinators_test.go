@@ -178,6 +178,7 @@ func TestAnInvalidValueWithAValidChecksumBlocks(t *testing.T) {
 		topic string
 		key   []byte
 	}{
+		"share group":    {metadata.OffsetsTopic, []byte("\x00\x0b\x00\x01g")},
 		"transaction":    {metadata.TransactionStateTopic, txn.Tombstone("g").Key},
 		"share snapshot": {metadata.ShareGroupStateTopic, snapshotKey},
 		"share update":   {metadata.ShareGroupStateTopic, append([]byte{0, 1}, snapshotKey[2:]...)},
@@ -185,8 +186,8 @@ func TestAnInvalidValueWithAValidChecksumBlocks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
 			f.coordinatorTopic(c.topic, 1, coordinator.Record{Key: c.key, Value: []byte{0, 9}})
-			f.wantBlocking(f.checkCoordinators(day), "cannot load it")
-			f.wantBlocking(f.checkCoordinators(day, config.LossCorruptState))
+			f.wantBlocking(f.checkCoordinators(day), "unknown format")
+			f.wantBlocking(f.checkCoordinators(day, config.LossCorruptState), "unknown format") // no repair would remove the record
 		})
 	}
 }
