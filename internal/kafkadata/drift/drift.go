@@ -31,8 +31,9 @@ func Since(imported, current *metadata.Image, node int32, static kafkadata.Defau
 	loss.Approximate = metadata.CompareKafkaPositions(imported.KafkaOrigin().GetMetadataEnd(), current.KafkaOrigin().GetMetadataEnd()) < 0
 	before, after := describe(imported), describe(current)
 	for _, name := range slices.Sorted(maps.Keys(before)) {
-		if state, found := after[name]; !found {
+		if state, found := after[name]; !found || recreated(imported, current, name) {
 			loss.Changes = append(loss.Changes, "deleted "+name)
+			delete(before, name)
 		} else if state != before[name] {
 			loss.Changes = append(loss.Changes, "changed "+name)
 		}
@@ -43,6 +44,12 @@ func Since(imported, current *metadata.Image, node int32, static kafkadata.Defau
 		}
 	}
 	return loss
+}
+
+// recreated reports whether an entry that describe lists for both images is another topic with the same name.
+func recreated(imported, current *metadata.Image, name string) bool {
+	topic, isTopic := strings.CutPrefix(name, "topic ")
+	return isTopic && imported.TopicByName(topic).ID != current.TopicByName(topic).ID
 }
 
 // automatic reports whether the cluster itself creates an entry of describe. Coordinators create their topics, whose
@@ -62,7 +69,7 @@ func automatic(img *metadata.Image, static kafkadata.Defaults, name, state strin
 func describe(img *metadata.Image) map[string]string {
 	all := map[string]string{}
 	for t := range img.Topics() {
-		all["topic "+t.Name] = fmt.Sprint(t.ID, replicationFactors(t), t.Configs)
+		all["topic "+t.Name] = fmt.Sprint(replicationFactors(t), t.Configs)
 	}
 	for _, r := range img.Resources() {
 		for name, value := range r.Configs {

@@ -53,6 +53,20 @@ func TestSince(t *testing.T) {
 	}
 }
 
+func TestARecreatedTopicIsListedAsDeletedAndCreated(t *testing.T) {
+	with := func(id byte) *metadata.Image {
+		img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+			metadata.FeatureRecord(metadata.MetadataVersion, metadata.LevelUsers), metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{}),
+			metadata.TopicRecord(metadata.ID{id}, "t"),
+		})
+		return img
+	}
+	want := []string{"deleted topic t", "created topic t"}
+	if got := Since(with(1), with(2), 1, static).Changes; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestChangesToWhatTheClusterCreatesAreListed(t *testing.T) {
 	state := func(value string) []*metadata.Record {
 		settings := map[string]string{"min.insync.replicas": value, "unclean.leader.election.enable": "true"}
