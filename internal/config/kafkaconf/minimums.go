@@ -12,7 +12,7 @@ var minimums = map[string]int64{
 	"segment.index.bytes": 4,
 	"flush.messages":      1,
 	"retention.bytes":     -1, "log.retention.bytes": -1,
-	"log.retention.ms": -1,
+	"log.retention.ms": -1, "log.retention.minutes": -1, "log.retention.hours": -1,
 }
 
 // RaiseToMinimum returns the valid equivalent of a value that only Kafka accepts, and any other value unchanged.
