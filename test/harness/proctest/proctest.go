@@ -306,7 +306,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		if !n.Running() {
 			return fmt.Errorf("node %d ended before it was ready: %w\n%s", n.ID, n.Wait(), n.LogTail(20))
 		}
-		body, err := n.get(ctx, "/readyz?verbose")
+		body, err := n.get(ctx, "/readyz?verbose", pollTimeout)
 		if err == nil {
 			return nil
 		}
@@ -316,8 +316,8 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	}
 }
 
-// Metrics returns the text of /metrics.
-func (n *Node) Metrics(ctx context.Context) (string, error) { return n.get(ctx, "/metrics") }
+// Metrics returns the text of /metrics. Its callers do not retry, so it outwaits the stalls of a busy machine.
+func (n *Node) Metrics(ctx context.Context) (string, error) { return n.get(ctx, "/metrics", Patience) }
 
 // Status is what a node's /healthz tells of the cluster as it knows it.
 type Status struct {
@@ -328,7 +328,7 @@ type Status struct {
 
 // Status asks the admin port, whatever the health.
 func (n *Node) Status(ctx context.Context) (Status, error) {
-	body, err := n.get(ctx, "/healthz?format=json")
+	body, err := n.get(ctx, "/healthz?format=json", pollTimeout)
 	var report struct {
 		Status *Status `json:"status"`
 	}
@@ -338,8 +338,11 @@ func (n *Node) Status(ctx context.Context) (Status, error) {
 	return *report.Status, nil
 }
 
-func (n *Node) get(ctx context.Context, path string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+// pollTimeout limits a request that its caller repeats.
+const pollTimeout = 2 * time.Second
+
+func (n *Node) get(ctx context.Context, path string, timeout time.Duration) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://%s:%d%s", n.Host, n.AdminPort, path), nil)
 	if err != nil {
