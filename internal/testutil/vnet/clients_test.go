@@ -84,7 +84,7 @@ func TestGRPC(t *testing.T) {
 	})
 }
 
-// A franz-go client runs over the network in a bubble.
+// A franz-go client runs over the network in a bubble, and retries a request after a reset, as on a real network.
 func TestKafkaClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := vnet.New(vnet.Latency(time.Millisecond))
@@ -107,6 +107,13 @@ func TestKafkaClient(t *testing.T) {
 		}
 		if err := cl.Ping(t.Context()); err != nil {
 			t.Errorf("ping: %v", err)
+		}
+		time.AfterFunc(time.Millisecond/2, func() {
+			n.Between("client", "broker", vnet.Reset)
+			n.Heal()
+		})
+		if _, err := cl.SeedBrokers()[0].RetriableRequest(t.Context(), kmsg.NewPtrMetadataRequest()); err != nil {
+			t.Errorf("a request that meets a reset: %v", err)
 		}
 		cl.Close()
 		n.Close()

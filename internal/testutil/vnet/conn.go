@@ -1,6 +1,7 @@
 package vnet
 
 import (
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -171,7 +172,12 @@ func (c *conn) forget() {
 	}
 }
 
+// failed wraps an error as package net does. Clients depend on that: franz-go retries a request after a reset only if
+// the error is an os.SyscallError.
 func (c *conn) failed(op string, err error) error {
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		err = os.NewSyscallError(op, errno)
+	}
 	return &net.OpError{Op: op, Net: "tcp", Source: c.local, Addr: c.remote, Err: err}
 }
 

@@ -184,7 +184,7 @@ func (n *Network) lookup(from *Host, name string) (*Host, error) {
 				return h, nil
 			}
 		}
-		return nil, syscall.EHOSTUNREACH
+		return nil, os.NewSyscallError("connect", syscall.EHOSTUNREACH)
 	}
 	return nil, &net.DNSError{Err: "no such host", Name: name, IsNotFound: true}
 }
@@ -248,7 +248,7 @@ func (h *Host) Listen(_ context.Context, network, address string) (net.Listener,
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if h.down {
-		return nil, fail(syscall.ENETDOWN)
+		return nil, fail(os.NewSyscallError("bind", syscall.ENETDOWN))
 	}
 	k := int(port)
 	if k == 0 {
@@ -328,7 +328,7 @@ func (n *Network) connect(ctx context.Context, from, to *Host, port int) (net.Co
 		case ctx.Err() != nil:
 			return nil, dialError(ctx)
 		case from.down:
-			return nil, syscall.ENETDOWN
+			return nil, os.NewSyscallError("connect", syscall.ENETDOWN)
 		case from != to && there == Refuse:
 			return nil, os.NewSyscallError("connect", syscall.ECONNREFUSED)
 		case from != to && there == Reset:
