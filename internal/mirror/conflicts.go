@@ -8,9 +8,14 @@ import (
 )
 
 // ConflictRemedy returns what to do about a local topic that has the name of a selected topic of the source. It advises a
-// deletion only if the two are unrelated. t is nil if the names only collide.
-func ConflictRemedy(img *metadata.Image, m *clusterv1.Mirror, t *metadata.Topic, sourceTopicID metadata.ID) string {
-	related := t != nil && t.Mirror.GetSourceClusterId() == m.GetSourceClusterId()
+// deletion only if the two are unrelated.
+func ConflictRemedy(img *metadata.Image, m *clusterv1.Mirror, name string, sourceTopicID metadata.ID) string {
+	t := img.TopicByName(name)
+	if t == nil {
+		return fmt.Sprintf("it collides with %s, because metric names do not distinguish '.' from '_'; "+
+			"exclude it, or delete %[1]s here if you do not need its records", img.CollidingTopic(name))
+	}
+	related := t.Mirror.GetSourceClusterId() == m.GetSourceClusterId()
 	switch {
 	case related && t.Mirroring():
 		return fmt.Sprintf("mirror %s already copies it, so exclude it", t.Mirror.GetMirror())
@@ -24,7 +29,7 @@ func ConflictRemedy(img *metadata.Image, m *clusterv1.Mirror, t *metadata.Topic,
 			undo = fmt.Sprintf("create the mirror as %s, and %s", earlier, undo)
 		}
 		return "it was cut over from this source; exclude it to keep it writable, or to make it a copy again, " + undo
-	case t != nil && t.ID == sourceTopicID:
+	case t.ID == sourceTopicID:
 		return fmt.Sprintf("the source's topic has the same ID; if the source has taken over from this cluster, "+
 			"run 'chronik-server mirror reverse %s', and otherwise exclude it, or delete it here if you do not need its records", m.GetName())
 	}

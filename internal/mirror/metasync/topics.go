@@ -101,7 +101,7 @@ func (p *pass) missingTopics(listed map[string]*sourceTopic, unmirrored []string
 		case t == nil && !kerr.IsRetriable(s.err):
 			p.notes.add(note{kind: kindError, topic: name, message: fmt.Sprintf("cannot describe the source's topic: %v", s.err)})
 		case t != nil:
-			p.notes.add(note{kind: kindConflict, topic: name, message: "a topic of this name already exists here; " + mirror.ConflictRemedy(img, p.mirror, t, s.id)})
+			p.notes.add(note{kind: kindConflict, topic: name, message: "a topic of this name already exists here; " + mirror.ConflictRemedy(img, p.mirror, name, s.id)})
 		}
 	}
 	return missing

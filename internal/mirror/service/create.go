@@ -49,9 +49,9 @@ func (s *Service) PlanCreate(ctx context.Context, req *adminv1.CreateMirrorReque
 		return nil, nil, sourceError(name, err)
 	}
 	for _, topic := range slices.Sorted(maps.Keys(ids)) {
-		if t := img.TopicByName(topic); t != nil || img.CollidingTopic(topic) != "" {
+		if img.TopicByName(topic) != nil || img.CollidingTopic(topic) != "" {
 			result.Conflicts = append(result.Conflicts, topic)
-			result.ConflictRemedies[topic] = mirror.ConflictRemedy(img, m, t, ids[topic])
+			result.ConflictRemedies[topic] = mirror.ConflictRemedy(img, m, topic, ids[topic])
 		} else {
 			result.Topics = append(result.Topics, topic)
 		}
