@@ -146,7 +146,9 @@ func LateWrites(t *metadata.Topic, ends Ends, recreated bool, kept map[int32]int
 		case recreated || i >= len(t.Partitions):
 			offsets += end.GetOffset()
 		case t.Partitions[i].Mirror() == nil: // added here since, and at the source either separately or by a failback
-			offsets += ends[i : i+1].Original()
+			if end.GetLeaderEpoch() < metadata.MirrorHeadroom { // too low for a copy
+				offsets += end.GetOffset()
+			}
 		default:
 			shared, shortened := kept[int32(i)]
 			if !shortened {
@@ -169,12 +171,10 @@ func FailedBack(t *metadata.Topic, ends Ends) bool {
 	return false
 }
 
-// Original returns the offsets of the partitions that no mirror has created, because their leader epochs are too low.
-func (e Ends) Original() (offsets int64) {
+// Sum returns the sum of the offsets.
+func (e Ends) Sum() (offsets int64) {
 	for _, end := range e {
-		if end.GetLeaderEpoch() < metadata.MirrorHeadroom {
-			offsets += end.GetOffset()
-		}
+		offsets += end.GetOffset()
 	}
 	return offsets
 }

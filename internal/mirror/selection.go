@@ -47,8 +47,12 @@ func (s Selection) Topic(name string) bool {
 	return !reserved && s.topics.match(name) && !s.excludeTopics.match(name) && !brokerTopics.MatchString(name)
 }
 
+// Excludes reports whether an exclusion names a topic. An existing copy continues if the other patterns no longer select it, so
+// only an exclusion ends its warnings.
+func (s Selection) Excludes(topic string) bool { return s.excludeTopics.match(topic) }
+
 // Schemas reports whether the schemas are selected. The records of any topic may need them, so only an exclusion applies.
-func (s Selection) Schemas() bool { return !s.excludeTopics.match(metadata.SchemaRegistryTopic) }
+func (s Selection) Schemas() bool { return !s.Excludes(metadata.SchemaRegistryTopic) }
 
 // Group reports whether a group is selected.
 func (s Selection) Group(name string) bool {

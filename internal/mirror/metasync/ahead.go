@@ -200,7 +200,7 @@ func (r *reading) purged(t *metadata.Topic, offsets []sourceOffset, stored *mirr
 // until the topic is excluded.
 func (p *pass) noteAhead() {
 	selection, err := mirror.NewSelection(p.mirror)
-	failedOver := slices.DeleteFunc(p.topics(stateFailedOver), func(t *metadata.Topic) bool { return err == nil && !selection.Topic(t.Name) })
+	failedOver := slices.DeleteFunc(p.topics(stateFailedOver), func(t *metadata.Topic) bool { return err == nil && selection.Excludes(t.Name) })
 	for _, t := range slices.Concat(p.copies(), failedOver) {
 		a := p.aheadOf(t)
 		if a.exemption != notExempt {

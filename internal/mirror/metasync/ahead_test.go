@@ -69,8 +69,9 @@ func TestInputThatANewGroupDeletesIsNotedBeyondTheFailover(t *testing.T) {
 		p.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
 		p.electController()
 		p.wantNote(p.pass(), purgedNote)
-		excluding := &clusterv1.Mirror{Name: "m", Topics: []string{".*"}, ExcludeTopics: []string{"in"}}
-		p.command(&clusterv1.Command{Kind: &clusterv1.Command_PutMirror{PutMirror: &clusterv1.PutMirror{Mirror: excluding}}})
+		p.selectTopics("other", "")
+		p.wantNote(p.pass(), purgedNote)
+		p.selectTopics(".*", "in")
 		p.wantNoNote(p.pass(), purgedNote)
 	})
 }

@@ -15,14 +15,7 @@ func TestTheTailOfAnEarlierEpochCountsAsLateWrites(t *testing.T) {
 		r.must(r.source.MoveTopicPartition("a", 0, 0))
 		r.must(r.source.MoveTopicPartition("a", 0, 0))
 		r.pass()
-		r.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
-		a := r.image().TopicByName("a")
-		r.command(&clusterv1.Command{Kind: &clusterv1.Command_ReportMirror{ReportMirror: &clusterv1.ReportMirror{
-			BrokerId: 1, Partitions: []*clusterv1.ReportMirror_Partition{{
-				TopicId: a.ID[:], LeaderEpoch: a.Partitions[0].LeaderEpoch,
-				Request: &clusterv1.ReportMirror_Partition_Sealed{Sealed: &clusterv1.MirrorPoint{Offset: 3, LeaderEpoch: 1}},
-			}},
-		}}})
+		r.failOverAt("a", &clusterv1.MirrorPoint{Offset: 3, LeaderEpoch: 1})
 		on(r, func(req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
 			return logEndResponse(req, epochEnds{{LeaderEpoch: 0, EndOffset: 3}})
 		})

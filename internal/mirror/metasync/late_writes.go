@@ -25,6 +25,7 @@ const stateFailedOver = clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER
 type lateWrites struct {
 	offsets    int64
 	recreated  bool
+	shortened  bool // the source has lost records below a failover point
 	failedBack bool
 	// irreversible is set if the source cannot run 'mirror reverse'.
 	irreversible bool
@@ -77,7 +78,7 @@ func (p *pass) findLateWrites(ctx context.Context) {
 	topics := slices.DeleteFunc(p.topics(statePromoted, stateFailedOver), func(t *metadata.Topic) bool {
 		// The points of a read-only topic are not known yet. An exclusion ends the alert for a topic that was failed
 		// over to keep the copy, and whose name the source still uses.
-		return t.ReadOnly() || t.Mirror.GetState() == stateFailedOver && !p.selection.Topic(t.Name)
+		return t.ReadOnly() || t.Mirror.GetState() == stateFailedOver && p.selection.Excludes(t.Name)
 	})
 	if len(topics) == 0 {
 		p.lateWrites, p.lateTopics = nil, nil
@@ -102,8 +103,9 @@ func (p *pass) findLateWrites(ctx context.Context) {
 		case e.err == nil:
 			recreated := listed[t.Name].recreated(t)
 			l := lateWrites{offsets: mirror.LateWrites(t, e.Ends, recreated, kept[t.Name]), recreated: recreated, failedBack: mirror.FailedBack(t, e.Ends)}
-			if (keptErr != nil || e.partial()) && !l.failedBack {
-				l.offsets = max(l.offsets, p.lateWrites[t.ID].offsets)
+			l.shortened = len(kept[t.Name]) > 0
+			if earlier := p.lateWrites[t.ID]; (keptErr != nil || e.partial()) && !l.failedBack {
+				l.offsets, l.shortened = max(l.offsets, earlier.offsets), l.shortened || earlier.shortened
 			}
 			l.irreversible = l.offsets > 0 && !reversible()
 			late[t.ID] = l
@@ -139,13 +141,20 @@ func (p *pass) findLateTopics(ctx context.Context, listed map[string]*sourceTopi
 			uncopied = append(uncopied, &metadata.Topic{Name: name})
 		}
 	}
+	if len(uncopied) > 0 {
+		copies, err := p.readCopies(ctx)
+		if err != nil {
+			return
+		}
+		uncopied = slices.DeleteFunc(uncopied, func(t *metadata.Topic) bool { return copies.Topics[t.Name] })
+	}
 	late, starts := map[string]int64{}, p.readOffsets(ctx, uncopied, listed, timestampEarliest)
 	ends := p.readLateEnds(ctx, uncopied, listed)
 	p.includeUnreplicated(ctx, uncopied, listed, ends)
 	for name, e := range ends {
 		late[name] = p.lateTopics[name]
 		if start := starts[name]; e.err == nil && start.err == nil {
-			late[name] = max(0, e.Original()-start.Original())
+			late[name] = max(0, e.Sum()-start.Sum())
 		}
 		if e.partial() {
 			late[name] = max(late[name], p.lateTopics[name])
@@ -183,8 +192,7 @@ func (p *pass) noteLateWrites() {
 		switch {
 		case t.Mirror.GetState() != stateFailedOver:
 		case p.lateWrites[t.ID].irreversible:
-			message = fmt.Sprintf("the source has %s that this cluster lacks since the failover, and does not support a failback; "+
-				`follow "Save the records of a Kafka source" in docs/operations/failback-losses.md, or end a drill with 'mirror undo'`, client.Plural(n, "offset"))
+			message = p.lateWrites[t.ID].savingRemedy()
 		case p.lateWrites[t.ID].recreated: // possibly after a failback, so either topic may be the one in use
 			message = fmt.Sprintf("the source has recreated the topic, and this cluster lacks its %s; in the cluster whose topic is obsolete, "+
 				"save the records with 'chronik-server mirror reverse --save', and delete the topic", client.Plural(n, "offset"))
@@ -194,4 +202,18 @@ func (p *pass) noteLateWrites() {
 		}
 		p.notes.add(note{kind: kindLateWrites, topic: t.Name, message: message})
 	}
+}
+
+// savingRemedy is the note for a source without a failback. The operator must learn if the missing records start below the
+// failover points, because no command finds them there.
+func (l lateWrites) savingRemedy() string {
+	const save = `follow "Save the records of a Kafka source" in docs/operations/failback-losses.md`
+	lacks := fmt.Sprintf("the source has %s that this cluster lacks since the failover, and does not support a failback; ", client.Plural(l.offsets, "offset"))
+	switch {
+	case l.recreated:
+		return lacks + "it has recreated the topic, so start at the beginning when you " + save
+	case l.shortened:
+		return lacks + "it has lost the end of its log and reused offsets, so start at the beginning when you " + save
+	}
+	return lacks + save + ", or end a drill with 'mirror undo'"
 }

@@ -2,6 +2,7 @@ package metasync
 
 import (
 	"context"
+	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -9,21 +10,109 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/wire"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
+
+// failOverAt fails over all topics, and opens the only partition of one.
+func (r *rig) failOverAt(topic string, point *clusterv1.MirrorPoint) {
+	r.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+	t := r.image().TopicByName(topic)
+	r.command(&clusterv1.Command{Kind: &clusterv1.Command_ReportMirror{ReportMirror: &clusterv1.ReportMirror{
+		BrokerId: 1, Partitions: []*clusterv1.ReportMirror_Partition{{
+			TopicId: t.ID[:], LeaderEpoch: t.Partitions[0].LeaderEpoch, Request: &clusterv1.ReportMirror_Partition_Sealed{Sealed: point},
+		}},
+	}}})
+}
+
+func (r *rig) selectTopics(topics, excluded string) {
+	m := &clusterv1.Mirror{Name: "m", Topics: []string{topics}, ExcludeTopics: []string{excluded}}
+	r.command(&clusterv1.Command{Kind: &clusterv1.Command_PutMirror{PutMirror: &clusterv1.PutMirror{Mirror: m}}})
+}
+
+func TestOnlyAnExclusionEndsTheLateWritesOfACopy(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.pass()
+		r.selectTopics("other", "")
+		r.failOverAt("a", &clusterv1.MirrorPoint{})
+		r.produce("a", 2)
+		r.wantNote(r.pass(), "LATE_WRITES a: the source has 2 offsets")
+		r.selectTopics("other", "a")
+		r.wantNoNote(r.pass(), "LATE_WRITES")
+	}, kfake.SeedTopics(1, "a"))
+}
+
+// A topic has high leader epochs after a migration, a failback, or many elections.
+func TestAnUncopiedTopicHasLateWritesUnlessItIsACopyOfThisCluster(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.pass()
+		r.failOverAt("a", &clusterv1.MirrorPoint{})
+		_, err := r.admin.CreateTopic(r.t.Context(), 1, 1, nil, "migrated")
+		r.must(err)
+		r.produce("migrated", 3)
+		for range metadata.MirrorHeadroom {
+			r.must(r.source.MoveTopicPartition("migrated", 0, 0))
+		}
+		r.wantNote(r.pass(), "LATE_WRITES migrated: the source has 3 offsets")
+
+		on(r, func(req *kmsg.DescribeClusterRequest) kmsg.Response {
+			resp := &kmsg.DescribeClusterResponse{Version: req.Version}
+			copies := &adminv1.DescribeCutoversResponse{Topics: []*adminv1.MirroredTopic{{Name: "migrated"}}}
+			result := &adminv1.Response{Result: &adminv1.Response_DescribeCutovers{DescribeCutovers: copies}}
+			r.must(wire.SetMessage(&resp.UnknownTags, wire.TagEnvelope, result))
+			return resp
+		})
+		r.wantNoNote(r.pass(), "LATE_WRITES")
+	}, kfake.SeedTopics(1, "a"))
+}
+
+func TestLateWritesBelowTheFailoverPointAreSavedFromTheBeginning(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.produce("a", 3)
+		r.pass()
+		r.failOverAt("a", &clusterv1.MirrorPoint{Offset: 3})
+		r.produce("a", 1)
+		r.wantNote(r.pass(), "does not support a failback; follow")
+
+		r.must(r.source.MoveTopicPartition("a", 0, 0))
+		on(r, func(req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
+			return logEndResponse(req, epochEnds{{LeaderEpoch: 0, EndOffset: 1}})
+		})
+		r.wantNote(r.pass(), "it has lost the end of its log and reused offsets, so start at the beginning")
+
+		on[*kmsg.OffsetForLeaderEpochRequest](r, nil)
+		_, err := r.admin.DeleteTopic(r.t.Context(), "a")
+		r.must(err)
+		_, err = r.admin.CreateTopic(r.t.Context(), 1, 1, nil, "a")
+		r.must(err)
+		r.kafka.PurgeTopicsFromClient("a")
+		r.produce("a", 5)
+		r.wantNote(r.pass(), "it has recreated the topic, so start at the beginning")
+	}, kfake.SeedTopics(1, "a"))
+}
+
+func TestATopicIsLeftOutIfTheMirrorClosesDuringAPass(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.pass()
+		_, err := r.admin.CreateTopic(r.t.Context(), 1, 1, nil, "new")
+		r.must(err)
+		failOver := sync.OnceFunc(func() { r.failOverAt("a", &clusterv1.MirrorPoint{}) })
+		on(r, func(*kmsg.DescribeConfigsRequest) kmsg.Response {
+			failOver()
+			return nil
+		})
+		r.pass()
+		r.wantNote(r.pass(), "NOT_COPIED new: "+leftOut)
+	}, kfake.SeedTopics(1, "a"))
+}
 
 func TestASourceThatHidesLateWritesIsNoted(t *testing.T) {
 	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
 		r.pass()
-		r.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
-		a := r.image().TopicByName("a")
-		r.command(&clusterv1.Command{Kind: &clusterv1.Command_ReportMirror{ReportMirror: &clusterv1.ReportMirror{
-			BrokerId: 1, Partitions: []*clusterv1.ReportMirror_Partition{{
-				TopicId: a.ID[:], LeaderEpoch: a.Partitions[0].LeaderEpoch,
-				Request: &clusterv1.ReportMirror_Partition_Sealed{Sealed: &clusterv1.MirrorPoint{}},
-			}},
-		}}})
+		r.failOverAt("a", &clusterv1.MirrorPoint{})
 		_, err := r.admin.CreateTopic(r.t.Context(), 1, 1, nil, "uncopied")
 		r.must(err)
 		r.produce("a", 2)

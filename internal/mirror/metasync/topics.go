@@ -94,7 +94,7 @@ func (p *pass) missingTopics(listed map[string]*sourceTopic, unmirrored []string
 	img := p.img.Load()
 	for _, name := range unmirrored {
 		switch s, t := listed[name], img.TopicByName(name); {
-		case t == nil && p.mirror.GetClosed():
+		case t == nil && img.Mirror(p.name).GetClosed(): // possibly during this pass, which has waited for the source
 			p.notes.add(note{kind: kindNotCopied, topic: name, message: leftOut})
 		case t == nil && s.err == nil:
 			missing = append(missing, name)
