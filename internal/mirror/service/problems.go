@@ -109,8 +109,14 @@ func noteProblem(d *adminv1.MirrorDescription, note *mirrorv1.SyncStatus_Note, n
 	switch note.GetKind() {
 	case mirrorv1.SyncStatus_Note_KIND_CONFLICT:
 		p.Warning, p.Message = true, "not copied by mirror "+name+", because the name is in use here; 'chronik-server mirror describe' shows the remedy"
+		if p.Topic == "" { // the number of omitted notes
+			p.Message = fmt.Sprintf("conflicts of mirror %s: %s", name, note.GetMessage())
+		}
 	case mirrorv1.SyncStatus_Note_KIND_LATE_WRITES:
 		p.Message = "of mirror " + name + " written to at the source after the cutover; 'chronik-server mirror describe' shows the remedy"
+		if p.Topic == "" { // the number of omitted notes
+			p.Message = fmt.Sprintf("topics of mirror %s with late writes: %s", name, note.GetMessage())
+		}
 	case mirrorv1.SyncStatus_Note_KIND_NOT_COPIED:
 		p.Warning, p.Message = true, fmt.Sprintf("mirror %s: %s", name, note.GetMessage())
 		if p.Topic != "" {
