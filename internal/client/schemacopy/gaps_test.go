@@ -1,12 +1,26 @@
 package schemacopy
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
+
+func TestIDsThatTheSourceDeniesCauseAWarning(t *testing.T) {
+	listed := avroVersion("a", 100_002, `"int"`)
+	for _, id := range []int{1, 100_001, 100_003, 200_001} { // as around the IDs that copies have reserved
+		plan, _ := planned(t, fixedRegistry(t, map[string]any{
+			"/subjects": []string{"a"}, fmt.Sprint("/schemas/ids/", id): subjects.Error{Status: http.StatusForbidden},
+			"/schemas/ids/100002?fetchMaxId=true": map[string]any{"schema": listed.Text, "maxId": 200_001},
+		}, listed))
+		if want := fmt.Sprintf("denies access to some IDs, such as %d,", id); len(plan.Warnings) != 1 || !strings.Contains(plan.Warnings[0], want) {
+			t.Errorf("ID %d: warnings %q", id, plan.Warnings)
+		}
+	}
+}
 
 func TestIDsThatTheSourceDoesNotListCauseAWarning(t *testing.T) {
 	karapace, unlisted := map[string]any{"master_available": true}, avroVersion("", 0, `"long"`)
