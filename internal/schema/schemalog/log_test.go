@@ -53,6 +53,12 @@ func TestReplay(t *testing.T) {
 		"Karapace still serves a permanently deleted ID": {
 			[]string{version("a", 1, 1, sorted), tombstone("a", 1)}, "", 1, 1,
 		},
+		"Karapace still serves a permanently deleted map": {
+			[]string{version("a", 1, 1, `{"type":"map","values":`+sorted+`}`), tombstone("a", 1)}, "", 1, 1,
+		},
+		"Confluent no longer serves a permanently deleted map": {
+			[]string{version("a", 1, 1, `{"type":"map","values":`+original+`}`), tombstone("a", 1)}, "", 1, 0,
+		},
 		"Karapace gives a permanently deleted schema its ID again": {
 			[]string{version("a", 1, 1, "x", protobuf), tombstone("a", 1), version("b", 1, 1, "x", protobuf)}, "b/1=1:x", 1, 0,
 		},

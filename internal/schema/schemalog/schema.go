@@ -89,7 +89,8 @@ func writtenByKarapace(t schema.Type, text string, value []byte) bool {
 // hasLateType reports whether an Avro type starts with another member than "type", which Confluent never stores.
 func hasLateType(t *input.Value) bool {
 	if members := t.Members(); len(members) > 0 {
-		return members[0].Name != "type"
+		// A map is the only type whose sorted members can start with "type".
+		return members[0].Name != "type" || len(members) > 1 && members[1].Name == "values" && hasLateType(members[1].Value)
 	}
 	return slices.ContainsFunc(t.Items(), hasLateType)
 }
