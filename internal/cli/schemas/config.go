@@ -3,7 +3,6 @@ package schemas
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -128,7 +127,7 @@ func replaceConfig(ctx context.Context, registry *subjects.Client, subject strin
 	if errRestore := registry.UpdateConfig(ctx, subject, before); errRestore != nil {
 		return command.WithCode(command.ExitFailed, // keeps the text after an interruption
 			fmt.Errorf("%w; the settings were %s, and cannot be restored: %w; check them with 'chronik-server schema config'",
-				err, settingText(before), errRestore))
+				err, subjects.SettingText(before), errRestore))
 	}
 	return err
 }
@@ -251,15 +250,7 @@ func (c connection) printConfig(ctx context.Context, registry *subjects.Client, 
 	return c.Print(command.Result{Value: settings, Names: names, Table: func(t *command.Table) {
 		t.Head("NAME", "VALUE", "SOURCE")
 		for _, s := range settings {
-			t.Row(s.Name, settingText(s.Value), s.Source)
+			t.Row(s.Name, subjects.SettingText(s.Value), s.Source)
 		}
 	}})
-}
-
-func settingText(value any) string {
-	if text, ok := value.(string); ok {
-		return text
-	}
-	encoded, _ := json.Marshal(value) // it was decoded from JSON
-	return string(encoded)
 }

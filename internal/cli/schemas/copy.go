@@ -214,7 +214,7 @@ func (r copyReport) table(t *command.Table) {
 	for _, s := range r.Settings {
 		var pairs []string
 		for _, name := range slices.Sorted(maps.Keys(s.Config)) {
-			pairs = append(pairs, name+"="+settingText(s.Config[name]))
+			pairs = append(pairs, name+"="+subjects.SettingText(s.Config[name]))
 		}
 		if s.Mode != "" {
 			pairs = append(pairs, "mode="+s.Mode)

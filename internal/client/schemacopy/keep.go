@@ -130,7 +130,8 @@ func (s *snapshot) keepSettings(name string, existing subject) {
 	one := s.subjects[name]
 	for _, setting := range slices.Sorted(maps.Keys(one.config)) {
 		if value, isSet := existing.config[setting]; isSet && !sameValue(value, one.config[setting]) {
-			s.warnf("keeping %s=%v of %s; the topic has %v", setting, value, describe(name), one.config[setting])
+			s.warnf("keeping %s=%s of %s; the topic has %s",
+				setting, subjects.SettingText(value), describe(name), subjects.SettingText(one.config[setting]))
 			one.config[setting] = value
 		}
 	}
@@ -147,7 +148,12 @@ func (s *snapshot) keepRemovals(name string, existing subject) {
 	one := s.subjects[name]
 	for _, setting := range slices.Sorted(maps.Keys(one.config)) {
 		if _, isSet := existing.config[setting]; !isSet {
-			s.warnf("not repeating the copy of %s=%v for %s; if you need it, set it with 'schema config'", setting, one.config[setting], describe(name))
+			remedy := "'schema config'"
+			if setting != levelSetting && setting != normalizeSetting && setting != "alias" { // that command has no other flags
+				remedy = "PUT " + subjects.ConfigPath(name)
+			}
+			s.warnf("not repeating the copy of %s=%s for %s; if you need it, set it with %s",
+				setting, subjects.SettingText(one.config[setting]), describe(name), remedy)
 			delete(one.config, setting)
 			one.settled = true
 		}

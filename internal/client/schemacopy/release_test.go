@@ -49,7 +49,11 @@ func TestLevelsThatRelease040MayInheritStayInherited(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(plan.Settings) != 1 || plan.Settings[0].Subject != "b" || !strings.Contains(strings.Join(plan.Warnings, ""), "subjects b, because") {
+	warnings := strings.Join(plan.Warnings, "")
+	if !strings.Contains(warnings, `{"compatibility": null}`) {
+		t.Errorf("the remedy must remove only the level: %q", warnings)
+	}
+	if len(plan.Settings) != 1 || plan.Settings[0].Subject != "b" || !strings.Contains(warnings, "subjects b, because") {
 		t.Errorf("settings %v, warnings %q", plan.Settings, plan.Warnings)
 	}
 }

@@ -112,7 +112,7 @@ func (s *snapshot) guessInheritance(to *snapshot) {
 	}
 	if len(pinned) > 0 {
 		s.warnf("storing a compatibility level for the subjects %s, because release 0.4.0 does not show whether they inherit it; "+
-			"if they must follow the global level, set their other settings again with 'schema config SUBJECT --reset'", client.Some(pinned))
+			`if they must follow the global level, send {"compatibility": null} with PUT /config/SUBJECT`, client.Some(pinned))
 	}
 }
 

@@ -2,6 +2,7 @@ package subjects
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -23,6 +24,18 @@ const (
 // Config holds settings by the names under which the API updates them, such as compatibility and alias.
 type Config map[string]any
 
+// SettingText formats the value of a setting for an operator.
+func SettingText(value any) string {
+	if text, ok := value.(string); ok {
+		return text
+	}
+	encoded, _ := json.Marshal(value) // it was decoded from JSON
+	return string(encoded)
+}
+
+// ConfigPath returns the path of a subject's settings.
+func ConfigPath(subject string) string { return subjectPath("/config", subject) }
+
 // asSettings decodes a response that is empty or has a known setting.
 func asSettings(result any) *recognized {
 	return &recognized{result: result, mayBeEmpty: true, members: []string{
@@ -35,7 +48,7 @@ func asSettings(result any) *recognized {
 // Config returns the settings of a subject, which may be empty. With inherit, global settings replace missing ones.
 func (c *Client) Config(ctx context.Context, subject string, inherit bool) (Config, error) {
 	config := Config{}
-	err := c.do(ctx, http.MethodGet, subjectPath("/config", subject), nil, asSettings(&config), "defaultToGlobal", strconv.FormatBool(inherit))
+	err := c.do(ctx, http.MethodGet, ConfigPath(subject), nil, asSettings(&config), "defaultToGlobal", strconv.FormatBool(inherit))
 	return ConfigOf(config), ignoreNotFound(err)
 }
 
@@ -43,7 +56,7 @@ func (c *Client) Config(ctx context.Context, subject string, inherit bool) (Conf
 // registries ignore that request.
 func (c *Client) OwnConfig(ctx context.Context, subject string) (Config, error) {
 	config := Config{}
-	err := c.do(ctx, http.MethodGet, subjectPath("/config", subject), nil, asSettings(&config), "defaultToGlobal", "false", "ownLevel", "true")
+	err := c.do(ctx, http.MethodGet, ConfigPath(subject), nil, asSettings(&config), "defaultToGlobal", "false", "ownLevel", "true")
 	return ConfigOf(config), ignoreNotFound(err)
 }
 
@@ -75,17 +88,17 @@ func (c *Client) UpdateConfig(ctx context.Context, subject string, config Config
 	if config["compatibility"] != nil { // the only setting that every registry has, and confirms
 		result = withMember(new(struct{}), "compatibility", "compatibilityLevel")
 	}
-	return c.do(ctx, http.MethodPut, subjectPath("/config", subject), config, result)
+	return c.do(ctx, http.MethodPut, ConfigPath(subject), config, result)
 }
 
 // DeleteConfig removes all settings of a subject, if it has any.
 func (c *Client) DeleteConfig(ctx context.Context, subject string) error {
-	return ignoreNotFound(c.do(ctx, http.MethodDelete, subjectPath("/config", subject), nil, nil))
+	return ignoreNotFound(c.do(ctx, http.MethodDelete, ConfigPath(subject), nil, nil))
 }
 
 // ResetConfig is DeleteConfig, but checks a response that the subject has no settings, with which Karapace also denies access.
 func (c *Client) ResetConfig(ctx context.Context, subject string) error {
-	err := c.do(ctx, http.MethodDelete, subjectPath("/config", subject), nil, nil)
+	err := c.do(ctx, http.MethodDelete, ConfigPath(subject), nil, nil)
 	if !IsNotFound(err) {
 		return err
 	}
