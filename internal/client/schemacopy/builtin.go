@@ -1,6 +1,7 @@
 package schemacopy
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -69,22 +70,23 @@ func PrepareFromBuiltIn(ctx context.Context, source *BuiltIn, destination *subje
 	if err != nil {
 		return nil, err
 	}
-	p.warnOfOwnTopic(ctx, destination)
+	p.warnOfOwnSource(ctx, destination, "-b", func(context.Context) (string, error) { return source.ClusterID, nil })
 	return p, nil
 }
 
-// warnOfOwnTopic reports a copy that may have read the destination's own topic, because its success suggests that a recovery is
-// complete. It is no error, because a node from an offline backup has the same cluster ID.
-func (p *Plan) warnOfOwnTopic(ctx context.Context, destination *subjects.Client) {
-	if len(p.Imports) > 0 || p.to.retired == nil {
+// warnOfOwnSource reports a copy that may have read the destination itself, because its success suggests that a recovery is
+// complete. It is no error, because a node from an offline backup has the same cluster ID. flag selects the source.
+func (p *Plan) warnOfOwnSource(ctx context.Context, destination *subjects.Client, flag string, sourceID func(context.Context) (string, error)) {
+	if len(p.Imports) > 0 || p.from.retired == nil || p.to.retired == nil {
 		return
 	}
-	id, err := destination.ClusterID(ctx)
-	if err != nil {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("cannot check that the topic is not the destination's own: %v", err))
-	} else if id == p.from.builtIn.ClusterID {
-		p.Warnings = append(p.Warnings, "the topic and the destination have the same cluster ID, so this may be a copy of the registry "+
-			"to itself; check -b and --to before you remove the source")
+	from, errFrom := sourceID(ctx)
+	to, errTo := destination.ClusterID(ctx)
+	if err := cmp.Or(errFrom, errTo); err != nil {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("cannot check that the source is not the destination itself: %v", err))
+	} else if from == to {
+		p.Warnings = append(p.Warnings, "the source and the destination have the same cluster ID, so this may be a copy of the registry "+
+			"to itself; check "+flag+" and --to before you remove the source")
 	}
 }
 

@@ -109,7 +109,13 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 		return nil, fmt.Errorf("cannot identify the registry at %s: %w", source.Host(), err)
 	}
 	from.warnOfUnlistedIDs(ctx, source, isKarapace)
-	return prepare(ctx, from, func(int) bool { return isKarapace }, destination)
+	from.warnOfAssociations(ctx, source)
+	p, err := prepare(ctx, from, func(int) bool { return isKarapace }, destination)
+	if err != nil {
+		return nil, err
+	}
+	p.warnOfOwnSource(ctx, destination, "--from", source.ClusterID)
+	return p, nil
 }
 
 func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, destination *subjects.Client) (*Plan, error) {

@@ -128,8 +128,10 @@ func TestOnlyAReservedIDCanStillBeImported(t *testing.T) {
 }
 
 func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
+	clusters := 0
 	registry := func(responses map[string]any) *subjects.Client {
-		responses["/subjects"] = []string{"a"}
+		clusters++
+		responses["/subjects"], responses["/v1/metadata/id"] = []string{"a"}, clusterScope(fmt.Sprint(clusters))
 		return fixedRegistry(t, responses, avroVersion("a", 7, `"int"`))
 	}
 	floored := func(floor int) *subjects.Client {
@@ -139,6 +141,7 @@ func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
 	empty, confluent := fixedRegistry(t, map[string]any{"/subjects": []string{}}), registry(map[string]any{})
 	chronik := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{}})
 	copied := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{reservation}})
+	copiedToo := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{reservation}})
 	for name, c := range map[string]struct {
 		from, to *subjects.Client
 		want     int
@@ -149,7 +152,7 @@ func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
 		"after a copy of 0.4.0":    {confluent, chronik, 100_000},
 		"source that may jump":     {chronik, empty, 200_000},
 		"opposite direction":       {copied, chronik, 0},
-		"two copies of one source": {copied, copied, 300_000},
+		"two copies of one source": {copied, copiedToo, 300_000},
 		"source beside high IDs":   {floored(100_000), empty, 200_000},
 		"both beside high IDs":     {floored(300_000), floored(300_000), 400_000},
 		"source that has evaded":   {floored(200_000), copied, 0},
@@ -340,5 +343,26 @@ func TestAListedSubjectThatTheSourceDoesNotServeIsReported(t *testing.T) {
 	}, other, avroVersion("list", 3, `{"type":"array","items":"M"}`, subjects.Reference{Name: "M", Subject: "c;d", Version: 1})))
 	if imports != "a" || len(plan.Omitted) != 3 {
 		t.Errorf("imports %q, omits %q", imports, plan.Omitted)
+	}
+}
+
+func clusterScope(id string) any {
+	return map[string]any{"scope": map[string]any{"clusters": map[string]string{"kafka-cluster": id}}}
+}
+
+func TestACopyOfARunningRegistryToItselfCausesAWarning(t *testing.T) {
+	registry := func(cluster string) *subjects.Client {
+		return fixedRegistry(t, map[string]any{
+			"/subjects": []string{"a"}, "/chronik/retired-ids": []int{}, "/v1/metadata/id": clusterScope(cluster),
+		}, avroVersion("a", 1, `"int"`))
+	}
+	for cluster, want := range map[string]bool{"same": true, "other": false} {
+		plan, err := Prepare(t.Context(), registry("same"), registry(cluster))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Contains(strings.Join(plan.Warnings, ""), "same cluster ID"); got != want {
+			t.Errorf("%s cluster: warnings %q", cluster, plan.Warnings)
+		}
 	}
 }
