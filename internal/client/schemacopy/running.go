@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/subjects"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // warnOfHiddenSubjects detects a user whose permissions cover only some names, because lists silently omit all other subjects.
@@ -22,6 +23,16 @@ func (s *snapshot) warnOfHiddenSubjects(ctx context.Context, source *subjects.Cl
 		return fmt.Errorf("cannot check the permissions in the registry at %s: %w", source.Host(), err)
 	}
 	return nil
+}
+
+func (s *snapshot) warnOfAssociations(ctx context.Context, source *subjects.Client) {
+	all, err := source.Associations(ctx)
+	if err != nil { // the schemas are still worth copying
+		s.warnf(`cannot check whether the source associates topics with subjects: %v; see "Associations" in docs/migration/schemas.md`, err)
+	}
+	if text := schema.AssociationWarning(all, func(name string) string { return s.aliases[name] }); text != "" {
+		s.warnf("%s", text)
+	}
 }
 
 // readReferenced reads the subjects again that lack a referenced version. A running source may have added it meanwhile, and

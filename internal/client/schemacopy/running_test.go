@@ -84,6 +84,25 @@ func TestASourceThatListsExactlyItsLimitCausesAWarning(t *testing.T) {
 	}
 }
 
+func TestAssociationsOfTheSourceCauseAWarning(t *testing.T) {
+	association := func(topic, subject string) map[string]string {
+		return map[string]string{"resourceType": "topic", "resourceName": topic, "associationType": "value", "subject": subject}
+	}
+	for name, c := range map[string]struct {
+		response any
+		warning  string
+	}{
+		"another subject": {[]any{association("a", "a-value"), association("orders", "Order")}, `such as "orders-value" instead of "Order"`},
+		"default subject": {[]any{association("a", "a-value")}, ""},
+		"failure":         {subjects.Error{Status: http.StatusInternalServerError}, "cannot check"},
+	} {
+		plan, _ := planned(t, fixedRegistry(t, map[string]any{"/subjects": []string{}, "/associations/resources/-/-": c.response}))
+		if warnings := strings.Join(plan.Warnings, "\n"); !strings.Contains(warnings, c.warning) || c.warning == "" && warnings != "" {
+			t.Errorf("%s: warnings %q", name, warnings)
+		}
+	}
+}
+
 func TestASourceThatMayHideSubjectsCausesAWarning(t *testing.T) {
 	plan, imports := planned(t, fixedRegistry(t, map[string]any{
 		"/subjects": []string{"a"}, "/subjects/" + journalName + "/versions": subjects.Error{Status: http.StatusForbidden},

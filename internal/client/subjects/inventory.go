@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // Names returns in order all subjects, the soft-deleted ones, and the names that have only settings. Chronik lists all
@@ -53,6 +55,18 @@ func (c *Client) HiddenVersions(ctx context.Context, subject string) ([]Entry, e
 		all[i].Deleted = !slices.ContainsFunc(live, func(e Entry) bool { return e.Subject == subject && e.Number == v.Number })
 	}
 	return all, cmp.Or(errAll, errLive)
+}
+
+// allAssociations has a wildcard for the namespace and for the name.
+const allAssociations = "/associations/resources/-/-"
+
+// Associations returns the associations of topics with subjects. Only Confluent's registry has any.
+func (c *Client) Associations(ctx context.Context) ([]schema.Association, error) {
+	all, err := list(ctx, c, allAssociations, itself[schema.Association])
+	if isUnsupported(err) {
+		return nil, nil
+	}
+	return all, err
 }
 
 // MaxID returns the highest ID that the registry has assigned, or 0 if it does not report that. The API attaches it to

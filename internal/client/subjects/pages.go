@@ -19,7 +19,7 @@ func list[T any, K comparable](ctx context.Context, c *Client, path string, key 
 	seen := map[K]bool{}
 	limit, smallerLimits := "", []string{"128", "16", "2"} // an overlapping page needs two items
 	get := c.do
-	if path == "/schemas" { // older registries lack it
+	if path == "/schemas" || path == allAssociations { // older registries lack them
 		get = c.doOptional
 	}
 	for offset, overlaps := 0, false; ; {

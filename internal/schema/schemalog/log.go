@@ -14,6 +14,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // Global is the subject of the registry's own settings.
@@ -65,6 +67,7 @@ type Log struct {
 	withoutID       map[recordKey]*Version
 	foreign         map[recordKey]*Version
 	maxForeignID    int32
+	associations    map[schema.Association]bool
 	sharedConfig    map[string]any // of allContexts
 	hasGlobalConfig bool
 	duplicates      []*Version          // in the order of their records
@@ -89,7 +92,7 @@ func New() *Log {
 		Configs: map[string]map[string]any{}, Modes: map[string]string{}, Foreign: map[string]bool{},
 		subjects: map[string]map[int32]*Version{}, schemas: map[int32]*Schema{}, karapaceConfigs: map[string]bool{},
 		withoutID: map[recordKey]*Version{}, foreign: map[recordKey]*Version{}, lingering: map[int32]bool{},
-		settingBytes: map[recordKey]int64{},
+		settingBytes: map[recordKey]int64{}, associations: map[schema.Association]bool{},
 	}
 }
 
@@ -141,6 +144,9 @@ func (l *Log) WarningsFor(has func(*Schema) bool) (all []string) {
 	}
 	if n := l.Misplaced(); n > 0 {
 		all = append(all, fmt.Sprintf("skipped %d of Redpanda's writes, whose offsets exceed the seq in their keys", n))
+	}
+	if text := schema.AssociationWarning(slices.Collect(maps.Keys(l.associations)), l.Alias); text != "" {
+		all = append(all, text)
 	}
 	if omitted > 0 {
 		all = append(all, fmt.Sprintf("%d more records were skipped or are incomplete", omitted))
@@ -196,6 +202,9 @@ func (l *Log) apply(r Record) error {
 		l.reserveID(r.Value)
 		return nil
 	}
+	if key.Type == "ASSOC" { // its subject may be in any context
+		return l.applyAssociation(r)
+	}
 	key.Subject = unqualified(key.Subject)
 	if key.Subject == allContexts && key.Type != "CONFIG" {
 		return nil
@@ -219,6 +228,23 @@ func (l *Log) apply(r Record) error {
 		}
 	}
 	return nil // the other kinds, such as NOOP and CONTEXT, do not affect the default context
+}
+
+func (l *Log) applyAssociation(r Record) error {
+	var a schema.Association
+	if err := json.Unmarshal(r.Key, &a); err != nil {
+		return err
+	}
+	size := int64(len(a.ResourceType) + len(a.Namespace) + len(a.Resource) + len(a.Type) + len(a.Subject) + entryBytes)
+	if l.associations[a] {
+		delete(l.associations, a)
+		l.bytes -= size
+	}
+	if len(r.Value) > 0 {
+		l.associations[a] = true
+		l.bytes += size
+	}
+	return nil
 }
 
 // reserveID raises MaxID to the ID in a skipped value, which records have if the write was skipped by mistake.

@@ -249,3 +249,29 @@ func TestRegisteringADeletedSchemaAgainAddsNoBytes(t *testing.T) {
 		}
 	}
 }
+
+func TestAssociationsThatSelectAnotherSubjectCauseAWarning(t *testing.T) {
+	key := func(subject string) string {
+		return fmt.Sprintf(`{"keytype":"ASSOC","resourceName":"t","resourceNamespace":"c","resourceType":"topic",`+
+			`"associationType":"key","subject":%q}`, subject)
+	}
+	const value, alias = ` {"lifecycle":"WEAK"}`, `{"keytype":"CONFIG","subject":"t-key"} {"subject":"t-key","alias":"a"}`
+	for name, c := range map[string]struct {
+		records []string
+		warning string
+	}{
+		"another subject": {[]string{key("a") + value}, `"t-key" instead of "a"`},
+		"named context":   {[]string{key(":.c:t-key") + value}, `"t-key" instead of ":.c:t-key"`},
+		"default subject": {[]string{key(":.:t-key") + value}, ""},
+		"alias":           {[]string{key("a") + value, alias}, ""},
+		"deleted":         {[]string{key("a") + value, key("a") + value, key("a")}, ""},
+	} {
+		l := replay(c.records...)
+		if warnings := strings.Join(l.Warnings(), "\n"); !strings.Contains(warnings, c.warning) || c.warning == "" && warnings != "" {
+			t.Errorf("%s: warnings %q", name, warnings)
+		}
+		if name == "deleted" && l.Bytes() != 0 {
+			t.Errorf("a deleted association keeps %d bytes", l.Bytes())
+		}
+	}
+}
