@@ -26,6 +26,7 @@ var releasedTags = []struct {
 	{"ListOffsets", 10_030, "per partition: the first offset and the age in ms of an overdue transaction, as two int64"},
 	{"ListOffsets", 10_050, "share partitions that cannot write dead letters, as a JSON array"},
 	{"DescribeShareGroupOffsets", wire.TagQueueWaits, "per partition: the records that are not due yet, and their first and last due time in ms, as three int64; then a byte that is 1 at their limit"},
+	{"ListGroups", wire.TagOmittedGroups, "present if the response omits the groups of a partition that fails to load"},
 	{"DescribeCluster", 10_001, "unclean elections, as lines of text"},
 	{"DescribeCluster", 10_002, "slow or nearly full disks, as lines of text"},
 	{"DescribeCluster", 10_010, "nodes that this node cannot reach, as int32 each"},

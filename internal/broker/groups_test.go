@@ -388,6 +388,7 @@ func TestListGroupsWithoutACoordinator(t *testing.T) {
 		if list.ErrorCode != codeNone || len(list.Groups) != 1 || list.Groups[0].Group != "h" {
 			t.Errorf("listed: %+v", list)
 		}
+		wantEqual(t, "tags that were not requested", list.UnknownTags.Len(), 0)
 		hb := kmsg.NewPtrHeartbeatRequest()
 		hb.Group = "g"
 		wantEqual(t, "heartbeat", do[*kmsg.HeartbeatResponse](c, hb, 4).ErrorCode, codeNotCoordinator)

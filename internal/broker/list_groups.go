@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/wire"
 )
 
 // ListGroups (key 16), versions 0 to 5, at any broker: the groups that it coordinates. A client queries every
@@ -21,7 +22,8 @@ import (
 //   - 5: group types, and a filter by type (KIP-848).
 //
 // While a shard is loading, the whole response is COORDINATOR_LOAD_IN_PROGRESS, because clients would mistake a
-// partial list for a complete one. As in Kafka, the groups of a shard that fails to load are omitted.
+// partial list for a complete one. As in Kafka, the groups of a shard that fails to load are omitted;
+// wire.TagOmittedGroups reports that.
 func (b *Broker) listGroups(c *call, req *kmsg.ListGroupsRequest, r *reply) {
 	resp := kmsg.NewPtrListGroupsResponse()
 	groups, s := b.opts.Groups, c.session
@@ -41,7 +43,11 @@ func (b *Broker) listGroups(c *call, req *kmsg.ListGroupsRequest, r *reply) {
 			switch {
 			case errors.Is(a.Err, coordinator.ErrUnconfirmed): // fail, because it is possible that no other broker lists this shard's groups
 				resp.ErrorCode = codeCoordinatorNotAvailable
-			case errors.Is(a.Err, coordinator.ErrNotCoordinator): // skip the shard: it has moved to another broker, or failed to load
+			case errors.Is(a.Err, coordinator.ErrLoadFailed):
+				if _, requested := wire.Tag(&req.UnknownTags, wire.TagOmittedGroups); requested {
+					resp.UnknownTags.Set(wire.TagOmittedGroups, []byte{})
+				}
+			case errors.Is(a.Err, coordinator.ErrNotCoordinator): // skip the shard: it has moved to another broker
 			case a.Err != nil:
 				resp.ErrorCode = code(a.Err)
 			default:

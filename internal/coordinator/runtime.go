@@ -192,6 +192,21 @@ func (r *Runtime[M]) State(partition int32) error {
 	return err
 }
 
+// LoadError returns why the shard of a partition keeps failing to load. It returns nil during the first second of
+// attempts, because a change of leadership causes brief failures too.
+func (r *Runtime[M]) LoadError(partition int32) error {
+	r.mu.Lock()
+	s := r.shards[partition]
+	r.mu.Unlock()
+	if s == nil {
+		return nil
+	}
+	if err := s.stuck.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
 // Await waits while the shard of a partition reads its log, until ctx ends at the latest. It returns the State.
 func (r *Runtime[M]) Await(ctx context.Context, partition int32) error {
 	for {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/clock"
@@ -26,6 +27,8 @@ type shard[M Machine] struct {
 
 	predecessor <-chan struct{} // closed when the shard that this one replaces has ended; nil: there is none
 	ended       chan struct{}   // closed when this one has ended
+
+	stuck atomic.Pointer[error] // why the shard keeps failing to load; see Runtime.LoadError
 
 	life struct {
 		sync.Mutex
@@ -145,7 +148,11 @@ func (s *shard[M]) run(ctx context.Context) {
 	for retry := firstRetry; ; retry = min(2*retry, lastRetry) {
 		err, closed := s.load(ctx), ErrLoadFailed
 		s.noteLoad(err != nil)
+		if err != nil && retry == lastRetry {
+			s.stuck.Store(new(err))
+		}
 		if err == nil {
+			s.stuck.Store(nil)
 			s.lastFailure = ""
 			s.r.metrics.active.Inc()
 			began := time.Now()

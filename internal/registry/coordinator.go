@@ -142,7 +142,7 @@ func (s *Schemas) NewTopic() *clusterv1.CreateTopics_Topic { return s.NewCleanTo
 func (s *Schemas) Problems() []problem.Problem {
 	switch p := s.published.Load(); {
 	case p == nil:
-		return nil
+		return s.Coordinator.Problems()
 	case p.corrupt != nil:
 		return []problem.Problem{{Kind: problem.Registry, Message: fmt.Sprintf("node %d cannot serve schemas: %v", s.options.NodeID, p.corrupt)}}
 	default:

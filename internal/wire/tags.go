@@ -26,6 +26,10 @@ const TagBrokenLinks = 10_010
 // advertise. The response describes each in a line of text.
 const TagSharedAddresses = 10_011
 
+// TagOmittedGroups is a tagged field of ListGroups. If the request has it, so does a response that omits the groups of
+// a partition that fails to load. It has no value.
+const TagOmittedGroups = 10_070
+
 // The tagged fields of DescribeQuorum. The response has them only if the request has TagVoterChange. Their values
 // are text.
 const (

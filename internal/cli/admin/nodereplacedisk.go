@@ -270,7 +270,7 @@ func (c *connection) groupsWithOffsets(ctx context.Context, partitions []string)
 	if leaderless > 0 { // ListGroups omits their groups without an error
 		err = errors.New("a partition of __consumer_offsets has no leader")
 	}
-	listed, listErr := c.Admin.ListGroups(ctx)
+	listed, listErr := client.ListGroups(ctx, c.Kafka)
 	err = cmp.Or(err, listErr)
 	names := slices.DeleteFunc(listed.Groups(), func(name string) bool { return strings.EqualFold(listed[name].GroupType, groups.Share) })
 	for name, response := range c.groupOps().FetchCommitted(ctx, names...) {

@@ -340,7 +340,7 @@ func (c *connection) findOmitted(ctx context.Context, m mirrors.Mirror) (omitted
 func (c *connection) warnOfResets(ctx context.Context, topics []string) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	groups, affected, err := mirrors.BelowStart(ctx, c.Admin, topics)
+	groups, affected, err := mirrors.BelowStart(ctx, c.Kafka, topics)
 	if len(groups) > 0 {
 		c.Warn(text.Printable(fmt.Sprintf("these groups have offsets below the log start of %s, and skip their backlog with auto.offset.reset=latest: %s; "+
 			"before you start them, find those partitions with 'chronik-server group describe', and run 'group reset --to-earliest' for them",

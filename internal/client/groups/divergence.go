@@ -84,7 +84,7 @@ func (d *Description) setDivergence(ends kadm.OffsetsForLeaderEpochs) {
 // ListDiverged returns the sorted names of the groups that AddDivergence would mark. With an error, the list may be
 // incomplete. It skips what the user may not describe, and what has been deleted.
 func (c Client) ListDiverged(ctx context.Context) ([]string, error) {
-	listed, err := c.Admin.ListGroups(ctx)
+	listed, err := client.ListGroups(ctx, c.Kafka)
 	failure := unexpected(err)
 	commits := map[key]map[int32][]groupOffset{} // by leader epoch
 	for name, group := range c.FetchCommitted(ctx, client.DescribableGroups(ctx, c.Kafka, listed.Groups())...) {

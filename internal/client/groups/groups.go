@@ -49,7 +49,7 @@ type Filter struct {
 
 // List returns the groups that match f, sorted by name.
 func (c Client) List(ctx context.Context, f Filter) ([]Summary, error) {
-	listed, err := c.Admin.ListGroups(ctx, f.States...)
+	listed, err := client.ListGroups(ctx, c.Kafka, f.States...)
 	if err = c.AllowPartial(err, "list the groups"); err != nil {
 		return nil, err
 	}

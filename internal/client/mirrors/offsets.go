@@ -8,14 +8,18 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/client"
 )
 
 // BelowStart returns the sorted consumer groups that have committed an offset below a log start offset of the topics, and
 // the topics in which they have. With an error, both lists may be incomplete.
-func BelowStart(ctx context.Context, admin *kadm.Client, topics []string) (groups, affected []string, _ error) {
+func BelowStart(ctx context.Context, kafka *kgo.Client, topics []string) (groups, affected []string, _ error) {
 	if len(topics) == 0 { // kadm would list every topic
 		return nil, nil, nil
 	}
+	admin := kadm.NewClient(kafka)
 	starts, err := admin.ListStartOffsets(ctx, topics...)
 	err = cmp.Or(err, starts.Error())
 	trimmed := false
@@ -23,7 +27,7 @@ func BelowStart(ctx context.Context, admin *kadm.Client, topics []string) (group
 	if !trimmed {
 		return nil, nil, err
 	}
-	listed, listErr := admin.ListGroups(ctx)
+	listed, listErr := client.ListGroups(ctx, kafka)
 	err = cmp.Or(err, listErr)
 	for name, r := range admin.FetchManyOffsets(ctx, listed.Groups()...) {
 		if !errors.Is(r.Err, kerr.GroupIDNotFound) { // a share group continues at the log start offset

@@ -29,7 +29,7 @@ func TestBelowStartReportsOffsetsThatItCannotCheck(t *testing.T) {
 	must(admin.CommitAllOffsets(t.Context(), "g", kadm.Offsets{"a": {0: {Topic: "a"}}}))
 	_, err = admin.DeleteRecords(t.Context(), kadm.Offsets{"a": {0: {Topic: "a", At: 1}}})
 	must(err)
-	if groups, _, err := BelowStart(t.Context(), admin, []string{"a"}); len(groups) != 1 || err != nil {
+	if groups, _, err := BelowStart(t.Context(), kafka, []string{"a"}); len(groups) != 1 || err != nil {
 		t.Fatalf("got the groups %v and the error %v, want one group", groups, err)
 	}
 
@@ -40,7 +40,7 @@ func TestBelowStartReportsOffsetsThatItCannotCheck(t *testing.T) {
 		}}}
 		return resp, nil, true
 	})
-	if _, _, err := BelowStart(t.Context(), admin, []string{"a"}); !errors.Is(err, kerr.UnknownTopicID) {
+	if _, _, err := BelowStart(t.Context(), kafka, []string{"a"}); !errors.Is(err, kerr.UnknownTopicID) {
 		t.Errorf("got the error %v for a topic whose name is unknown", err)
 	}
 }

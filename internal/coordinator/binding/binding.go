@@ -13,6 +13,7 @@ package binding
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"math"
 	"strconv"
@@ -24,6 +25,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage/compaction"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -104,6 +106,19 @@ func (c *Coordinator[M]) Shards() *coordinator.Runtime[M] { return c.shards }
 
 // Image returns the newest image that the shards follow.
 func (c *Coordinator[M]) Image() *metadata.Image { return c.img.Load() }
+
+// Problems implements problem.Source. A log can be intact and still fail to load, so its replica may report nothing.
+func (c *Coordinator[M]) Problems() (problems []problem.Problem) {
+	for _, p := range c.shards.Partitions() {
+		if err := c.shards.LoadError(p); err != nil {
+			problems = append(problems, problem.Problem{
+				Kind: problem.Records, Topic: c.topic, Partition: p, Detail: fmt.Sprintf("(%v)", err),
+				Message: fmt.Sprintf("without a working coordinator on node %d; check its disk and its log", c.o.NodeID),
+			})
+		}
+	}
+	return problems
+}
 
 // OnImage loads the shards of the partitions that this broker leads and unloads the others. It waits for neither.
 func (c *Coordinator[M]) OnImage(img *metadata.Image, d *metadata.Delta) {

@@ -13,7 +13,8 @@ import (
 const rejectedFor = time.Minute
 
 // Problems implements problem.Source.
-func (g *Groups) Problems() (problems []problem.Problem) {
+func (g *Groups) Problems() []problem.Problem {
+	problems := g.Coordinator.Problems()
 	members, offsets := g.account.Rejecting(time.Now())
 	if members {
 		problems = append(problems, memoryWarning(g.o.NodeID, "group members", "subscribe to fewer topics"))
@@ -26,11 +27,11 @@ func (g *Groups) Problems() (problems []problem.Problem) {
 
 // Problems implements problem.Source.
 func (t *Transactions) Problems() []problem.Problem {
-	last := t.rejected.Load()
-	if last == nil || time.Since(*last) >= rejectedFor {
-		return nil
+	problems := t.Coordinator.Problems()
+	if last := t.rejected.Load(); last != nil && time.Since(*last) < rejectedFor {
+		problems = append(problems, memoryWarning(t.o.NodeID, "transactional IDs", "use fewer of them"))
 	}
-	return []problem.Problem{memoryWarning(t.o.NodeID, "transactional IDs", "use fewer of them")}
+	return problems
 }
 
 func memoryWarning(node int32, state, remedy string) problem.Problem {

@@ -86,14 +86,15 @@ func (s *ShareState) NewTopic() *clusterv1.CreateTopics_Topic { return s.NewClea
 
 // Problems implements problem.Source.
 func (s *ShareState) Problems() []problem.Problem {
+	problems := s.Coordinator.Problems()
 	if !s.budget.Exhausted() {
-		return nil
+		return problems
 	}
-	return []problem.Problem{{
+	return append(problems, problem.Problem{
 		Kind: problem.Queues, Warning: true,
 		Message: fmt.Sprintf("node %d has no memory for more share group state, so new subscriptions are not assigned; "+
 			"raise memory.limit, or delete unused share groups", s.o.NodeID),
-	}}
+	})
 }
 
 // remind notifies the leader of a share partition of its unwritten dead letters.

@@ -169,7 +169,7 @@ func (t *Transactions) List(ctx context.Context, match func(*txn.Metadata) bool)
 		switch {
 		case err == nil:
 			all = append(all, list...)
-		case errors.Is(err, coordinator.ErrUnconfirmed): // there may be no other broker that lists them
+		case errors.Is(err, coordinator.ErrUnconfirmed), errors.Is(err, coordinator.ErrLoadFailed): // there may be no other broker that lists them
 			return nil, coordinator.ErrUnavailable
 		case !errors.Is(err, coordinator.ErrNotCoordinator):
 			return nil, err
