@@ -248,6 +248,7 @@ func (c *connection) consumeAll(ctx context.Context, s *consuming) (err error) {
 		}
 	}()
 	s.began = time.Now()
+	watermarks := c.highWatermarks(ctx, s)
 	lookup, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	topics, err := c.FindTopics(lookup, s.topics)
@@ -264,8 +265,10 @@ func (c *connection) consumeAll(ctx context.Context, s *consuming) (err error) {
 	if s.begin, err = c.startOffsets(lookup, s, topics, ends); err != nil {
 		return err
 	}
+	open := openTransactions(ends, watermarks)
 	defer func() {
 		if err == nil {
+			c.warnOfOpenTransactions(s, open, ends)
 			err = s.unservedError(topics)
 		}
 	}()

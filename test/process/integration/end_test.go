@@ -14,12 +14,13 @@ func TestCommandsReachTheEndOfATransactionalLog(t *testing.T) {
 	}
 	// Groups continue where they were, so they print only the new records.
 	var all, committed string
-	readToEnd := func(records int, newRecords, newCommitted string) {
+	readToEnd := func(records int, newRecords, newCommitted, warning string) {
 		t.Helper()
 		all, committed = all+newRecords, committed+newCommitted
 		for flags, want := range map[string]string{
-			"": all, "--until @9999999999999": all, "--read-committed": committed, "--read-committed --until @9999999999999": committed,
-			"--read-committed --offset end": "", "-g lax --share": newRecords, "-g strict --share": newCommitted,
+			"": all, "--until @9999999999999": all, "--read-committed": committed + warning,
+			"--read-committed --until @9999999999999": committed + warning, "--read-committed --offset end": warning,
+			"-g lax --share": newRecords, "-g strict --share": newCommitted,
 		} {
 			s.want(0, "consume orders "+flags, "^"+want+"$")
 		}
@@ -29,16 +30,16 @@ func TestCommandsReachTheEndOfATransactionalLog(t *testing.T) {
 
 	s.want(0, "produce orders --transactional-id first kept", "")
 	s.await("txn describe first", "CompleteCommit")
-	readToEnd(1, "kept\n", "kept\n")
+	readToEnd(1, "kept\n", "kept\n", "")
 
 	open := s.begin("second", "dropped")
-	readToEnd(2, "dropped\n", "")
-	s.want(0, "consume orders -g billing --read-committed", "^kept\n$")
+	readToEnd(2, "dropped\n", "", openFrom(2))
+	s.want(0, "consume orders -g billing --read-committed", "^kept\n"+openFrom(2)+"$")
 
 	s.want(0, "txn abort second", "")
 	open.in.Close()
 	_ = open.Wait() // it is fenced
 	s.await("group describe billing", `lag 2, .* 0\.0\nthe lag on orders-0 consists of transaction markers, aborted records`)
-	readToEnd(2, "", "")
+	readToEnd(2, "", "", "")
 	s.want(0, "consume orders --format json", "may include aborted records")
 }

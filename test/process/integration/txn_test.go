@@ -2,6 +2,7 @@ package integration
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -58,6 +59,11 @@ func (s *shell) await(line, pattern string) {
 	}
 }
 
+// openFrom matches the warning of a consume command that ends at an open transaction.
+func openFrom(offset int) string {
+	return fmt.Sprintf("chronik-server: warning: an open transaction hides the records of orders-0 from offset %d; .*\n", offset)
+}
+
 // producer is a produce command whose transaction stays open until its input ends.
 type producer struct {
 	*exec.Cmd
@@ -92,7 +98,9 @@ func TestTransactionCommands(t *testing.T) {
 
 	interrupted, fenced := s.begin("second", "interrupted"), s.begin("third", "fenced")
 	s.want(0, "produce orders plain", "wrote 1 record")
-	s.want(0, "consume orders --read-committed", "^a\nb\n$")
+	s.want(0, "consume orders --read-committed", "^a\nb\n"+openFrom(3)+"$")
+	s.want(0, "consume orders --read-committed --until 1", "^a\n$")
+	s.want(0, "consume orders --read-committed -n 1", "^a\n$")
 	s.want(0, "txn list --state ongoing --format name", "^second\nthird\n$")
 	s.want(0, "txn describe third", `third +Ongoing .* 10m0s +\S+ +orders:0`)
 	s.want(0, "txn find-hanging --min-age 0", "no hanging transactions")
@@ -105,7 +113,7 @@ func TestTransactionCommands(t *testing.T) {
 		t.Errorf("the interrupted producer: %v: %s", err, &interrupted.out)
 	}
 	s.await("txn describe second", "CompleteAbort")
-	s.want(0, "consume orders --read-committed", "^a\nb\n$") // ends after an aborted record, whose marker it cannot read yet
+	s.want(0, "consume orders --read-committed", "^a\nb\n"+openFrom(4)+"$") // ends after an aborted record, whose marker it cannot read yet
 
 	s.want(0, "txn abort third", "fenced the producer of third")
 	fenced.in.Close()
@@ -158,7 +166,7 @@ func TestAHangingTransactionIsFoundAndAborted(t *testing.T) {
 	}
 
 	s.await("produce orders after", "offset 2")
-	s.want(0, "consume orders --read-committed", "^before\n$")
+	s.want(0, "consume orders --read-committed", "^before\n"+openFrom(1)+"$")
 	s.want(0, "txn find-hanging --min-age 2h", "no hanging transactions\n.*add --min-age 0")
 	s.want(1, "txn find-hanging", `orders +0 +1 +777777 +3 (?s:.*)txn abort --topic orders --partition 0 --start-offset 1`)
 	s.want(3, "txn abort --topic orders --partition 0 --start-offset 0", "no open transaction starts at offset 0")
