@@ -23,8 +23,8 @@ const (
 	// sync delays the flushes of other logs for long.
 	moveChunk     = 256 << 10
 	moveSyncBytes = 4 << 20
-	// settledAge is the age from which a modification time is sure to change with the next write, even on a file
-	// system with coarse timestamps.
+	// settledAge is how far a modification time must be from the clock to be sure to change with the next write, even on a file
+	// system with coarse timestamps. It is in the future after the clock was set back.
 	settledAge = 2 * time.Second
 )
 
@@ -81,6 +81,8 @@ type copiedSegment struct {
 	repairs     int32
 	truncations uint64
 	bytes       int64
+	// stamp is the modification time of the original if the copy is complete. The destination may have rounded or rejected it.
+	stamp time.Time
 }
 
 // Copy copies what has changed in a log since the last call, and returns how many bytes of records that were. It
@@ -245,24 +247,24 @@ func (p *movePass) remove(name string) error {
 // segments: they are small, and would be copied again anyway.
 func (p *movePass) update(f vfs.FileInfo) error {
 	staged, exists := p.staged[f.Name]
-	stamped := exists && staged.Size == f.Size && staged.ModTime.Equal(f.ModTime)
-	settled := p.final || time.Since(f.ModTime) >= settledAge
+	before := p.copied[f.Name]
+	stamped := exists && staged.Size == f.Size && (staged.ModTime.Equal(f.ModTime) || before != nil && before.stamp.Equal(f.ModTime))
+	settled := p.final || time.Since(f.ModTime).Abs() >= settledAge
 	base, isSegment := parseOffsetName(f.Name, logSuffix)
 	if !isSegment {
-		current := stamped && (p.copied[f.Name] != nil || p.equal(f))
-		if p.paused != nil || !current && !settled {
+		if stamped && (before != nil || p.equal(f)) {
+			p.copied[f.Name] = &copiedSegment{stamp: f.ModTime} // it needs no further comparison
 			return nil
 		}
-		p.copied[f.Name] = &copiedSegment{} // it needs no further comparison
-		if current {
+		if p.paused != nil || !settled {
 			return nil
 		}
-		_, err := p.copyRange(f, 0, f.Size, true)
+		end, err := p.copyRange(f, 0, f.Size, true)
 		if ext := filepath.Ext(f.Name); errors.Is(err, ErrMoveSource) && (ext == indexSuffix || ext == timeIndexSuffix) {
 			return p.remove(f.Name) // the copy rebuilds a missing index
 		}
-		if err != nil {
-			delete(p.copied, f.Name)
+		if err == nil && end == f.Size {
+			p.copied[f.Name] = &copiedSegment{stamp: f.ModTime}
 		}
 		return err
 	}
@@ -275,11 +277,10 @@ func (p *movePass) update(f vfs.FileInfo) error {
 	now.bytes, _ = now.segment.extent()
 	now.bytes = min(now.bytes, f.Size)
 	var from int64
-	before := p.copied[f.Name]
 	same := before != nil && before.segment == now.segment && before.repairs == now.repairs
 	switch {
 	case stamped && (same || before == nil && p.equal(f)):
-		p.copied[f.Name] = now
+		now.stamp, p.copied[f.Name] = f.ModTime, now
 		return nil
 	case p.paused != nil:
 		return nil
@@ -289,12 +290,16 @@ func (p *movePass) update(f vfs.FileInfo) error {
 	delete(p.copied, f.Name)
 	delete(p.staged, f.Name)
 	p.size.Add(from - staged.Size)
-	end, err := p.copyRange(f, from, now.bytes, settled && (p.final || now.bytes == f.Size))
+	stamp := settled && (p.final || now.bytes == f.Size)
+	end, err := p.copyRange(f, from, now.bytes, stamp)
 	if errors.Is(err, ErrMoveSource) && !p.final {
 		now.segment.requestRepair()
 	}
 	if err != nil {
 		return err
+	}
+	if stamp && end == now.bytes {
+		now.stamp = f.ModTime
 	}
 	now.bytes, p.copied[f.Name] = end, now
 	p.staged[f.Name] = vfs.FileInfo{Name: f.Name, Size: end}
@@ -355,7 +360,7 @@ func (p *movePass) copyRange(f vfs.FileInfo, from, to int64, stamp bool) (end in
 	}
 	end, err = p.transfer(f.Name, in, out, from, to)
 	if err = errors.Join(err, out.Close()); err == nil && stamp && end == to {
-		_ = p.to.fs.SetModTime(name, f.ModTime) // some file systems reject it; the file is then copied again
+		_ = p.to.fs.SetModTime(name, f.ModTime) // some file systems reject it; the file is then copied again after a restart
 	}
 	return end, err
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
@@ -119,6 +120,37 @@ func TestAResumedMoveKeepsASegmentThatWasRestored(t *testing.T) {
 	noError(t, err)
 	if lost := unreadableOffsets(t, moved, reopened(t, healthy)); lost != nil {
 		t.Errorf("the moved log has corrupt offsets %v", lost)
+	}
+}
+
+// coarseTimes stores modification times in whole seconds.
+type coarseTimes struct{ vfs.FS }
+
+func (c coarseTimes) SetModTime(name string, at time.Time) error {
+	return c.FS.SetModTime(name, at.Truncate(time.Second))
+}
+
+// The replica is paused during the last pass.
+func TestTheLastPassOfAMoveSkipsUnchangedFiles(t *testing.T) {
+	for name, age := range map[string]time.Duration{"old files": time.Hour, "clock was set back": -time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			mem, _ := twelveBatches(t)
+			l := reopened(t, mem)
+			files, err := mem.ReadDir(l.dirPath())
+			noError(t, err)
+			for _, f := range files {
+				noError(t, mem.SetModTime(l.file(f.Name), time.Now().Add(-age).Truncate(time.Second).Add(time.Millisecond)))
+			}
+			to := vfstest.NewFaults(vfstest.NewMem())
+			move, err := memDirectory(t, coarseTimes{to}).BeginMove(l.ID())
+			noError(t, err)
+			_, err = move.Copy(t.Context(), l, func(int) error { return nil })
+			noError(t, err)
+			to.Inject(vfstest.Rule{Ops: vfstest.OpTruncate | vfstest.OpRead, Err: syscall.EIO})
+			if _, err := move.copyFiles(t.Context(), l, true, func(int) error { return nil }); err != nil {
+				t.Errorf("a file was compared or written again: %v", err)
+			}
+		})
 	}
 }
 
