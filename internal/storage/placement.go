@@ -39,10 +39,19 @@ type placement struct {
 }
 
 type directoryLoad struct {
-	free int64
-	room int64          // the free space that the logs are not expected to take
-	logs map[string]int // by topic
+	*diskLoad
+	claimed int64          // the free space that its logs are expected to take
+	logs    map[string]int // by topic
 }
+
+// diskLoad is shared by the directories on one file system.
+type diskLoad struct {
+	device uint64 // 0 if it is unknown
+	free   int64
+	room   int64 // the free space that the logs are not expected to take
+}
+
+func (l *directoryLoad) claim(bytes int64) { l.claimed, l.room = l.claimed+bytes, l.room-bytes }
 
 // SetCordoned sets whether new logs avoid the directory.
 func (d *Directory) SetCordoned(cordoned bool) { d.cordoned.Store(cordoned) }
@@ -111,7 +120,7 @@ func (s *Directories) Place(id LogID, usable func(*Directory) bool) (*Directory,
 	rank := map[*Directory]int{}
 	for _, d := range dirs {
 		if p.loads[d] == nil {
-			p.loads[d] = d.measureLoad(p.expected)
+			p.loads[d] = p.measure(d)
 		}
 		switch {
 		case d.Blocked():
@@ -127,14 +136,15 @@ func (s *Directories) Place(id LogID, usable func(*Directory) bool) (*Directory,
 		}
 	}
 	slices.SortStableFunc(dirs, func(a, b *Directory) int {
-		return cmp.Or(cmp.Compare(rank[a], rank[b]), cmp.Compare(p.loads[b].room, p.loads[a].room))
+		x, y := p.loads[a], p.loads[b]
+		return cmp.Or(cmp.Compare(rank[a], rank[b]), cmp.Compare(y.room, x.room), cmp.Compare(x.claimed, y.claimed))
 	})
 	p.spread(id.Topic, dirs, rank)
 	for len(dirs) > 1 && dirs[0].Frozen() {
 		dirs = dirs[1:]
 	}
 	best := dirs[0]
-	p.loads[best].room -= p.expected
+	p.loads[best].claim(p.expected)
 	p.loads[best].logs[id.Topic]++
 	return best, nil
 }
@@ -159,15 +169,29 @@ func expectedLogSize(dirs []*Directory) int64 {
 	return int64(size)
 }
 
-func (d *Directory) measureLoad(expected int64) *directoryLoad {
-	load := &directoryLoad{logs: map[string]int{}}
-	if total, free, err := d.Usage(); err == nil && total > 0 {
-		load.free = int64(min(free, math.MaxInt64))
-	}
-	load.room = load.free
+func (p *placement) measure(d *Directory) *directoryLoad {
+	load := &directoryLoad{diskLoad: p.diskOf(d), logs: map[string]int{}}
 	for _, l := range d.Logs() {
-		load.room -= max(expected-l.Size(), 0)
+		load.claim(max(p.expected-l.Size(), 0))
 		load.logs[l.id.Topic]++
 	}
 	return load
+}
+
+// diskOf returns the load of a directory's file system, and measures it unless another directory has done so.
+func (p *placement) diskOf(d *Directory) *diskLoad {
+	disk := &diskLoad{}
+	if info, err := d.fs.Stat(d.path); err == nil {
+		disk.device = info.ID.Device
+	}
+	for _, other := range p.loads {
+		if disk.device != 0 && other.device == disk.device {
+			return other.diskLoad
+		}
+	}
+	if total, free, err := d.Usage(); err == nil && total > 0 {
+		disk.free = int64(min(free, math.MaxInt64))
+	}
+	disk.room = disk.free
+	return disk
 }

@@ -29,6 +29,29 @@ func TestASmallDiskDoesNotAttractLogs(t *testing.T) {
 	}
 }
 
+func TestDirectoriesOnOneDiskShareItsRoom(t *testing.T) {
+	mounts, set := vfstest.NewMounts(vfstest.NewMem()), NewDirectories(3, nil)
+	for _, path := range []string{"/single", "/shared"} {
+		mem := vfstest.NewMem()
+		mem.SetCapacity(100<<30, 0)
+		mounts.Mount(path, mem)
+	}
+	for _, path := range []string{"/single/a", "/shared/a", "/shared/b"} {
+		noError(t, mounts.MkdirAll(path))
+		set.Add(memDirectory(t, mounts, func(o *DirectoryOptions) { o.Set, o.Path = set, path }))
+	}
+	var got [3]int
+	for i := range 60 {
+		d, err := set.Place(LogID{Topic: fmt.Sprint("topic", i)}, func(*Directory) bool { return true })
+		noError(t, err)
+		got[slices.Index(set.All(), d)]++
+		set.placement.measured = time.Now().Add(time.Hour) // the logs are not created, so a measurement would miss them
+	}
+	if want := [3]int{30, 15, 15}; got != want {
+		t.Errorf("the directories got %v logs, want %v", got, want)
+	}
+}
+
 func TestATopicSpreadsOverDisksWithSimilarRoom(t *testing.T) {
 	set := NewDirectories(4, nil)
 	for _, capacity := range []uint64{4000 << 30, 3000 << 30, 4040 << 30, 3950 << 30} {
