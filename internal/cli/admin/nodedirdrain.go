@@ -297,8 +297,10 @@ func dirWork(d nodeDir, dirs kadm.DescribedLogDirs, replicas []*adminv1.ListNeed
 	work, dir := &clusterv1.BalanceStatus_Work{}, dirs[d.Path]
 	recopies := wasOffline || dir.Err != nil
 	dir.Topics.Each(func(p kadm.DescribedLogDirPartition) {
-		work.Partitions++
-		work.Bytes += p.Size
+		if !p.IsFuture { // the drain cancels that move
+			work.Partitions++
+			work.Bytes += p.Size
+		}
 	})
 	var offline []string
 	for _, other := range dirs.Sorted() {
@@ -360,6 +362,9 @@ func (c *connection) pollDirDrain(ctx context.Context, d nodeDir, wasOffline *bo
 	}
 	*wasOffline = *wasOffline || d.offline(dirs, needed)
 	work := dirWork(d, dirs, needed.GetReplicas(), *wasOffline)
+	if work.GetPartitions() == 0 { // a move into the directory may still finish before it is canceled
+		work.Partitions = int32(len(dirs[d.Path].Topics.Sorted()))
+	}
 	if work.GetPartitions() == 0 {
 		return neededLogs(needed.GetPartitions()), nil
 	}

@@ -24,6 +24,7 @@ func TestDirWork(t *testing.T) {
 		reasons        int
 	}{
 		{"moving", with(100, false), with(30, true), []int32{1, 2}, 1, 70, 0},
+		{"moving in", with(30, true), with(100, false), []int32{1, 2}, 0, 0, 0},
 		{"moved", empty, with(100, false), []int32{2}, 0, 0, 0},
 		{"the log is not open yet", empty, empty, []int32{2}, 1, 0, 0},
 		{"the replica is in another, offline directory", empty, offline, []int32{2}, 0, 0, 0},
