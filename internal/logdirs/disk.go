@@ -40,6 +40,7 @@ type disk struct {
 
 	clean      bool  // the directory was closed cleanly
 	registered int64 // the broker epoch that it had recorded when it was opened
+	wasOffline bool  // it has missed the last broker epoch or the last sequence number of its extent
 	extent     extent
 
 	recovered atomic.Bool               // all its logs are open

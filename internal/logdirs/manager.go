@@ -30,6 +30,8 @@ type Primary struct {
 	Reserve *datadir.Reserve
 	Clean   bool // the last shutdown was clean
 	Fresh   bool // the node has not joined a cluster yet
+	// Registered is the broker epoch of the previous run.
+	Registered int64
 	// Owns returns an error unless the secondary directory with this path and identity belongs to the node.
 	Owns func(path string, meta *datadir.Meta) error
 	// InitialVoters returns the initial voters in its meta.properties.
@@ -154,6 +156,11 @@ func (m *Manager) Metadata() *storage.Directory { return m.primary.logs }
 
 // HasMetadata reports whether a path names the metadata directory.
 func (m *Manager) HasMetadata(path string) bool { return datadir.SamePath(path, m.primary.path) }
+
+// WasOffline reports whether a directory was offline at the end of the node's previous run, or has failed since.
+func (m *Manager) WasOffline(dir *storage.Directory) bool {
+	return slices.ContainsFunc(m.disks(), func(d *disk) bool { return d.logs == dir && d.wasOffline })
+}
 
 // disks returns the open directories, the metadata directory first. Some may just have failed.
 func (m *Manager) disks() []*disk {

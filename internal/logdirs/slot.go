@@ -532,6 +532,7 @@ func (s *slot) recover(ctx context.Context, d *disk) error {
 		return err
 	}
 	d.registered, d.clean = registration.Epoch, clean && epoch == 0 // a log that returns later proves nothing by being intact
+	d.wasOffline = d.registered < m.o.Primary.Registered || own.Sequence < recorded.Sequence
 	if err := datadir.RemoveCleanShutdown(d.fs, s.path); err != nil {
 		return err
 	}

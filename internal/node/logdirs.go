@@ -167,7 +167,7 @@ func (n *Node) buildDirectories(options storage.DirectoryOptions) (err error) {
 		FS: n.env.unwatchedFS, Layout: n.layout, Config: n.live.Config, Storage: options, Replicas: n.replicas,
 		Primary: logdirs.Primary{
 			Path: n.dir.path, ID: n.dir.id, Watch: n.watch, Reserve: n.reserve, Clean: n.dir.clean, Fresh: n.dir.fresh,
-			Owns: n.ownsDirectory, InitialVoters: n.dir.initialVoters,
+			Registered: n.dir.registered.Epoch, Owns: n.ownsDirectory, InitialVoters: n.dir.initialVoters,
 		},
 		NoCopyRoom: func(reserve int64) error { return mirror.NoRoomError{Node: n.cfg.NodeID, Reserve: reserve} },
 		Image:      n.cluster.Image, Submit: n.submit, Fail: n.storageFailed,
@@ -187,7 +187,7 @@ func (n *Node) buildDirectories(options storage.DirectoryOptions) (err error) {
 		NodeID: n.cfg.NodeID, Replicas: n.replicas, Drained: n.dirs.Drained, Logger: n.loggers.Logger("storage"),
 		Rate:    func() int64 { return n.live.Config().LogDirMoveRate },
 		Balance: func() bool { return decisions.AutoBalance(n.cluster.Image(), static) },
-		Image:   n.cluster.Image, Pin: n.pinReplicas,
+		Image:   n.cluster.Image, Pin: n.pinReplicas, WasOffline: n.dirs.WasOffline,
 	})
 	return nil
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/rate"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -49,6 +50,9 @@ var ErrBusy = errors.New("an earlier move of the replica is still finishing")
 // errYielded ends a pass in favor of an urgent move.
 var errYielded = errors.New("another move is more urgent")
 
+// errTooSmall means that a log would not fit in the destination even if that were empty.
+var errTooSmall = errors.New("the destination's disk is too small")
+
 // errPostponed means that a move has caught up, but must not finish yet.
 var errPostponed = errors.New("the end of the move is postponed")
 
@@ -60,6 +64,8 @@ type Options struct {
 	Rate func() int64
 	// Drained reports whether all replicas must leave the directory at a path.
 	Drained func(path string) bool
+	// WasOffline reports whether a directory was offline at the end of the node's previous run, or has failed since.
+	WasOffline func(*storage.Directory) bool
 	// Balance reports whether the disks are to be evenly used.
 	Balance func() bool
 	Image   func() *metadata.Image
@@ -77,8 +83,8 @@ type Mover struct {
 
 	// changing is held while a move starts or ends, which waits for a disk. It is locked by sending.
 	changing chan struct{}
-	// requested has the destination of the last request for each replica, because a directory that was offline may return
-	// with an earlier move. changing guards it.
+	// requested has the destination of the last request or resumed move for each replica, because a directory that was
+	// offline may return with an earlier move. changing guards it.
 	requested map[storage.MoveID][16]byte
 
 	mu   sync.Mutex
@@ -222,7 +228,8 @@ func (m *Mover) begin(p *replica.Partition, to *storage.Directory, chosen bool) 
 	return nil
 }
 
-// Resume continues the moves into a directory that was just opened.
+// Resume continues the moves into a directory that was just opened. If it was offline before a restart, its moves end instead,
+// because the node has forgotten the requests that canceled or replaced them meanwhile.
 func (m *Mover) Resume(dir *storage.Directory) {
 	m.changing <- struct{}{}
 	defer func() { <-m.changing }()
@@ -230,7 +237,12 @@ func (m *Mover) Resume(dir *storage.Directory) {
 	for _, move := range moves {
 		to, requested := m.requested[move.ID]
 		switch j := m.find(move.ID); {
+		case j == nil && !requested && m.o.WasOffline(dir):
+			m.o.Logger.Warn("canceled move of log: destination was offline before the restart",
+				"topic_id", metadata.FormatID(move.ID.TopicID), "partition", move.ID.Partition, "to", dir.Path())
+			err = errors.Join(err, move.End())
 		case j == nil && (!requested || to == dir.ID()):
+			m.requested[move.ID] = dir.ID()
 			m.add(move, false)
 		case j == nil || j.move.Destination() != dir: // a later request has replaced it
 			err = errors.Join(err, move.End())
@@ -400,7 +412,7 @@ func (m *Mover) advance(ctx context.Context, j *job, p *replica.Partition, log *
 	began, before, changed, end := time.Now(), j.lastPass, log.TrackChanges(), log.End()
 	j.lastPass = pass{}
 	copied, err := j.move.Copy(copying, log, func(bytes int) error {
-		if err := checkRoom(j.move.Destination(), bytes); err != nil {
+		if err := checkRoom(j.move.Destination(), int64(bytes), log.Size()); err != nil {
 			return err
 		}
 		if err := m.pacer.Admit(copying, int64(bytes), m.rate); err != nil { // first, because the bytes are already written
@@ -464,19 +476,25 @@ func (m *Mover) promoting(p *replica.Partition) bool {
 	return t != nil && t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_PROMOTING
 }
 
-// roomIn returns the bytes that moves may add to a directory. It rejects the writes of clients below 5% or 5 GiB of free space.
-func roomIn(to *storage.Directory) int64 {
+// roomIn returns the bytes that moves may add to a directory now, and if its disk were empty. It rejects the writes of clients
+// below 5% or 5 GiB of free space.
+func roomIn(to *storage.Directory) (now, most int64) {
 	total, free, err := to.Usage()
 	if err != nil || total == 0 {
-		return math.MaxInt64
+		return math.MaxInt64, math.MaxInt64
 	}
-	return int64(min(free, math.MaxInt64)) - int64(min(total/100*6, 6<<30))
+	margin := int64(min(total/100*6, 6<<30))
+	return int64(min(free, math.MaxInt64)) - margin, int64(min(total, math.MaxInt64)) - margin
 }
 
-// checkRoom stops a move before its destination rejects the writes of clients.
-func checkRoom(to *storage.Directory, bytes int) error {
-	if roomIn(to) < int64(bytes) {
+// checkRoom stops a move before its next bytes make the destination reject the writes of clients. If the log can never fit, it
+// does so immediately, because relief would otherwise move all other logs out of the way.
+func checkRoom(to *storage.Directory, bytes, logSize int64) error {
+	switch now, most := roomIn(to); {
+	case now < bytes:
 		return fmt.Errorf("the destination is nearly full: %w", syscall.ENOSPC)
+	case most < logSize:
+		return fmt.Errorf("%w for a log of %s; choose a larger one", errTooSmall, text.FormatBytes(logSize))
 	}
 	return nil
 }
@@ -499,7 +517,7 @@ func (m *Mover) failed(j *job, p *replica.Partition, log *storage.Log, err error
 	}
 	j.failures++
 	unreadable, corrupt := errors.Is(err, storage.ErrMoveSource), errors.Is(err, storage.ErrCorruptCopy)
-	if j.failures < maxFailures && !vfs.OutOfSpace(err) && !corrupt {
+	if j.failures < maxFailures && !vfs.OutOfSpace(err) && !errors.Is(err, errTooSmall) && !corrupt {
 		m.o.Logger.Debug("move of log interrupted; retrying", "log", log.String(), "error", err)
 		return
 	}

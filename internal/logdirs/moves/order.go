@@ -154,7 +154,7 @@ func (m *Mover) freesSooner(log *storage.Log, to *storage.Directory, than []*job
 // claimed returns the bytes that some moves have yet to copy into a directory. It omits the moves that do not fit, because
 // they will be canceled without freeing any space.
 func (m *Mover) claimed(to *storage.Directory, jobs []*job) (bytes int64) {
-	room := roomIn(to)
+	room, _ := roomIn(to)
 	for _, j := range jobs {
 		if rest := m.remaining(j); j.move.Destination() == to && bytes+rest <= room {
 			bytes += rest

@@ -84,7 +84,7 @@ func (m *Mover) incoming(dir *storage.Directory) (bytes int64) {
 // may wait indefinitely, for example for its offline source. While it copies, it checks the space itself.
 func (m *Mover) evict(j *job) bool {
 	to := j.move.Destination()
-	if len(j.running) > 0 || j.move.Copied() == 0 || checkRoom(to, 0) == nil && !to.Full() {
+	if len(j.running) > 0 || j.move.Copied() == 0 || checkRoom(to, 0, 0) == nil && !to.Full() {
 		return false
 	}
 	p, err := m.o.Replicas.ByID(j.move.ID.TopicID, j.move.ID.Partition)

@@ -517,6 +517,53 @@ func TestAReturningDiskDoesNotResumeAReplacedMove(t *testing.T) {
 	})
 }
 
+func TestARestartDoesNotReviveAReplacedMove(t *testing.T) {
+	for _, missingAtStart := range []bool{false, true} {
+		t.Run(fmt.Sprint("missing at start=", missingAtStart), func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c, n := longMove(t)
+				drive := n.Drive(disk1)
+				if missingAtStart {
+					c.Kill()
+					drive.Unmount()
+					c.StartAll()
+				} else {
+					drive.Unmount()
+				}
+				c.awaitOffline(n, disk1, true)
+				c.Await("the move is canceled", func() bool { return c.move(n, disk3, 0) == nil })
+				c.Kill()
+				drive.Mount(disk1)
+				c.StartAll()
+				c.awaitMoved(n, disk1)
+			})
+		})
+	}
+}
+
+func TestAReturningDiskResumesItsMove(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := longMove(t)
+		c.Kill()
+		c.StartAll()
+		c.Await("the move has resumed", func() bool { return len(c.in(n, disk1, true)) > 0 })
+		drive := n.Drive(disk1)
+		drive.Unmount()
+		c.awaitOffline(n, disk1, true)
+		drive.Mount(disk1)
+		c.awaitMoved(n, disk1, 0)
+	})
+}
+
+func TestAMoveToATooSmallDiskIsCanceledEarly(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := longMove(t)
+		n.Drive(disk1).Faults().SetUsage(7<<20, 7<<20)
+		c.Await("the move is canceled", func() bool { return strings.Contains(c.problems(n, problem.Reassignments), "too small") })
+		c.awaitMoved(n, disk1)
+	})
+}
+
 func TestACanceledMoveIsReportedUntilItsLogMoves(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		c, n := longMove(t)
