@@ -2,6 +2,7 @@ package metasync
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -153,7 +154,7 @@ func TestSchemaConflictsStayNotedUntilTheSchemasAreComparedAgain(t *testing.T) {
 func TestANewControllerHasTheNotesBeforeItsFirstPass(t *testing.T) {
 	onTrimmedCopy(t, func(r *rig) {
 		r.electController()
-		r.wantNote(r.w.status.Load().String(), "the copy lacks 3 offsets")
+		r.wantNote(r.w.status().String(), "the copy lacks 3 offsets")
 	})
 }
 
@@ -179,6 +180,23 @@ func TestHistoryThatIsDeletedWithoutTheSourceIsNoted(t *testing.T) {
 		r.wantNote(r.pass(), historyNote)
 		r.wantNoNote(r.pass(), "tiered records")
 	}, kfake.SeedTopics(1, "a", "expired"))
+}
+
+func TestDeletionsHereAreNotedBeforeTheNextPass(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.pass()
+		tiered := r.image().TopicByName("tiered").ID
+		r.apply(metadata.TierRecord(tiered, 0, metadata.TierPointer{Version: 1, End: 3, UploadedEnd: 3, Manifest: metadata.ObjectName{Cluster: "c", Version: 1}}))
+		r.want(r.pass(), "")
+		r.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		r.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "writable")
+
+		r.deleteTopic("a")
+		r.deleteTopic("writable")
+		r.apply(metadata.TierRemovedRecord(tiered))
+		r.want(r.notes(), "NOT_COPIED tiered: "+uploadsDeleted+"\nNOT_COPIED a: "+copyDeleted+"\n")
+		r.want(strings.Count(r.pass(), "NOT_COPIED"), "2")
+	}, kfake.SeedTopics(1, "a", "tiered", "writable"))
 }
 
 func TestAConflictOutlastsADrill(t *testing.T) {

@@ -108,7 +108,7 @@ func TestNothingIsCopiedFromAnotherCluster(t *testing.T) {
 	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
 		r.wantNote(r.pass(), `ERROR : the source's addresses lead to cluster "other" instead of source`)
 		r.want(r.image().TopicByName("a") == nil, "true")
-		r.want(r.w.status.Load().GetSyncedMs(), "0")
+		r.want(r.w.status().GetSyncedMs(), "0")
 	}, kfake.SeedTopics(1, "a"), kfake.ClusterID("other"))
 }
 

@@ -218,8 +218,13 @@ func (r *rig) pass() string {
 	p := &pass{worker: r.w, mirror: r.image().Mirror("m")}
 	p.run(r.t.Context())
 	p.publish(r.w.o.Clock.NowMillis())
+	return r.notes()
+}
+
+// notes returns the current notes as lines.
+func (r *rig) notes() string {
 	var b strings.Builder
-	for _, n := range r.w.status.Load().GetNotes() {
+	for _, n := range r.w.status().GetNotes() {
 		fmt.Fprintf(&b, "%s %s%s: %s\n", strings.TrimPrefix(n.GetKind().String(), "KIND_"), n.GetTopic(), n.GetGroup(), n.GetMessage())
 	}
 	return b.String()

@@ -94,16 +94,17 @@ func (s *Syncer) OnImage(img *metadata.Image, d *metadata.Delta) {
 // Status returns the outcome of a mirror's last pass, or nil if this node does not copy its metadata.
 func (s *Syncer) Status(mirror string) *mirrorv1.SyncStatus {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if w := s.workers[mirror]; w != nil {
-		return w.status.Load()
+	w := s.workers[mirror]
+	s.mu.Unlock()
+	if w == nil {
+		return nil
 	}
-	return nil
+	return w.status()
 }
 
 // StoredStatus returns the notes with which a new controller would start. Any node can call it.
 func (s *Syncer) StoredStatus(m *clusterv1.Mirror) *mirrorv1.SyncStatus {
-	return newWorker(s, m, 0, nil).status.Load()
+	return newWorker(s, m, 0, nil).status()
 }
 
 // Run copies metadata until ctx is done.

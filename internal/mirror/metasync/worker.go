@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
@@ -41,7 +42,7 @@ type worker struct {
 	log             *slog.Logger
 	stop            context.CancelFunc
 	wake            chan struct{}
-	status          atomic.Pointer[mirrorv1.SyncStatus]
+	published       atomic.Pointer[outcome]
 
 	// The remaining fields belong to the worker's goroutine.
 	findings    findings
@@ -78,7 +79,7 @@ func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelF
 	}
 	initial := &pass{worker: w, mirror: m}
 	initial.noteStored()
-	w.status.Store(&mirrorv1.SyncStatus{Notes: initial.notes.list()})
+	w.setStatus(&mirrorv1.SyncStatus{Notes: initial.notes.list()})
 	return w
 }
 
@@ -86,7 +87,7 @@ func (w *worker) run(ctx context.Context) {
 	// A source that hangs delays the first pass, and a failover needs the notes meanwhile.
 	first := &pass{worker: w, mirror: w.img.Load().Mirror(w.name)}
 	first.noteLocal(ctx)
-	w.status.Store(&mirrorv1.SyncStatus{Notes: first.notes.list()})
+	w.setStatus(&mirrorv1.SyncStatus{Notes: first.notes.list()})
 	for {
 		began := w.o.Clock.NowMillis()
 		p := &pass{worker: w, mirror: w.img.Load().Mirror(w.name)}
@@ -283,17 +284,47 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 	return p.promote(ctx, r)
 }
 
+// outcome is the status of a pass, with the copies that the pass has seen. It is immutable.
+type outcome struct {
+	status   *mirrorv1.SyncStatus
+	fed      map[string][]byte
+	uploaded map[metadata.ID]bool
+}
+
+func (w *worker) setStatus(status *mirrorv1.SyncStatus) {
+	w.published.Store(&outcome{status, w.fed, w.uploaded})
+}
+
+// status returns the outcome of the last pass, and notes what was deleted here since. A failover needs those notes immediately,
+// but the next pass first waits for the lost source. Any goroutine can call it.
+func (w *worker) status() *mirrorv1.SyncStatus {
+	last := w.published.Load()
+	since := &pass{
+		worker: &worker{Syncer: w.Syncer, name: w.name, clusterID: w.clusterID, fed: last.fed, uploaded: last.uploaded, findings: findings{}},
+		mirror: w.img.Load().Mirror(w.name),
+	}
+	since.noteDeletedCopies()
+	since.noteDeletedUploads()
+	if len(since.findings) == 0 || since.mirror == nil {
+		return last.status
+	}
+	since.noteFindings()
+	status := proto.CloneOf(last.status)
+	status.Notes = append(status.Notes, since.notes.list()...)
+	return status
+}
+
 // publish makes the outcome of the pass visible.
 func (p *pass) publish(began int64) {
-	status := &mirrorv1.SyncStatus{SyncedMs: p.status.Load().GetSyncedMs(), Notes: p.notes.list()}
+	status := &mirrorv1.SyncStatus{SyncedMs: p.published.Load().status.GetSyncedMs(), Notes: p.notes.list()}
 	failure := p.notes.firstError()
 	if failure == "" && !p.mirror.GetPaused() {
 		status.SyncedMs = began
 	}
 	if failure != "" {
-		status.FailingSinceMs = cmp.Or(p.status.Load().GetFailingSinceMs(), began)
+		status.FailingSinceMs = cmp.Or(p.published.Load().status.GetFailingSinceMs(), began)
 	}
-	p.status.Store(status)
+	p.setStatus(status)
 	switch {
 	case failure != "" && p.lastError == "":
 		p.log.Warn("cannot copy all metadata of the source", "error", failure)
