@@ -123,13 +123,14 @@ func copies(m mirrors.Mirror) []string {
 	return inStates(m, mirrors.Mirroring, mirrors.Paused, mirrors.Stopped, mirrors.Promoting, mirrors.Truncating)
 }
 
-// unknownNotes returns a line if the controller may lack notes, which the previous one kept only in memory.
+// unknownNotes returns a line if the age of the metadata is unknown. The controller is new and may lack notes, or each of its
+// passes had an error, possibly in only one topic.
 func unknownNotes(m mirrors.Mirror) []string {
 	if m.MetadataCopied != nil || len(copies(m)) == 0 {
 		return nil
 	}
-	return []string{"the current controller has not read all metadata of the source, so it may not know of topics without a copy, " +
-		"or of offsets that are ahead of the records; check the mirror's alerts from before the outage"}
+	return []string{"the current controller has not yet copied the metadata without errors, so changes of ACLs, quotas, configurations and " +
+		"group offsets may be missing, and so may warnings about topics; check the mirror's alerts from before the outage"}
 }
 
 // outdatedMetadata returns a line if the copy of the metadata had failed while records still arrived. The outage has
