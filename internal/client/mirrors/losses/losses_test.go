@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -411,5 +412,27 @@ func TestAnIncompleteReadIsAnError(t *testing.T) {
 	_, err = partitionOf(t, "a", "b", "").Read(t.Context(), func(*kgo.Record) error { return full })
 	if !errors.Is(err, full) {
 		t.Errorf("a record that cannot be saved: %v", err)
+	}
+}
+
+func TestSavedRecordsKeepTimestampsBeyondTheRangeOfNanoseconds(t *testing.T) {
+	want := []int64{1_800_000_000_000, 1_800_000_000_000_000, -1, 1_800_000_000_000_000_000}
+	builder := record.NewBuilder()
+	builder.Add(1, nil, []byte("below the cut"))
+	for _, millis := range want {
+		builder.Add(millis, nil, []byte("v"))
+	}
+	b, err := builder.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []int64
+	log := Log(func(context.Context, int64) ([]byte, error) { return b, nil })
+	err = log.records(t.Context(), 1, b.LastOffset()+1, func(_ record.Batch, r *kgo.Record) error {
+		got = append(got, r.Timestamp.UnixMilli())
+		return nil
+	})
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("got timestamps %v and error %v, want %v", got, err, want)
 	}
 }
