@@ -1,7 +1,10 @@
 package mirrors
 
 import (
+	"errors"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,5 +27,31 @@ func TestATopicWithoutAnIDIsFetchedByName(t *testing.T) {
 	resp, err := fetchFromLeader(t.Context(), client.Broker(0), req)
 	if err != nil || len(resp.Topics) != 1 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 		t.Errorf("response %+v, %v", resp, err)
+	}
+}
+
+func TestAFetchOutlastsAFewClosedConnections(t *testing.T) {
+	for closes, fails := range map[int32]bool{3: false, 1000: true} {
+		synctest.Test(t, func(t *testing.T) {
+			var network kfake.VirtualNetwork
+			cluster, err := kfake.NewCluster(kfake.Ports(9001), kfake.SeedTopics(1, "t"), kfake.ListenFn(network.Listen))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer cluster.Close()
+			var fetches atomic.Int32
+			cluster.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
+				cluster.KeepControl()
+				return nil, errors.New("closed"), fetches.Add(1) <= closes
+			})
+			client, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DisableClientMetrics(), kgo.Dialer(network.DialContext))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer client.Close()
+			if _, err := new(Fetcher).Fetch(t.Context(), client, Log{Topic: "t"}, 0, false); (err != nil) != fails {
+				t.Errorf("got error %v after %d fetches", err, fetches.Load())
+			}
+		})
 	}
 }

@@ -116,9 +116,9 @@ func remedy(err error) string {
 		return "set security.protocol" + file + " to SSL or SASL_SSL"
 	case op != nil && op.Op == "remote error" && is[*handshakeError](err):
 		return "check that the source's listener accepts the ssl.enabled.protocols, ssl.cipher.suites and client certificate" + file
-	case errors.Is(err, errClosedEarly):
+	case errors.Is(err, errClosedEarly), is[*kgo.ErrFirstReadEOF](err):
 		return "if a proxy has that address, check its broker; otherwise check that security.protocol" + file + " matches the source's listener"
-	case is[*handshakeError](err), is[*kgo.ErrFirstReadEOF](err), errors.Is(err, kerr.IllegalSaslState):
+	case is[*handshakeError](err), errors.Is(err, kerr.IllegalSaslState):
 		return "check that security.protocol" + file + " matches the source's listener"
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
 		return "set sasl.mechanism" + file + " to a mechanism that the source enables"
