@@ -38,6 +38,8 @@ type Comparison struct {
 	Overrides []Override
 	// Leftovers stay here although the source has deleted them, or may have.
 	Leftovers []metadata.MirrorEntry
+	// Unselected are ACLs that stay although their topic is no longer selected. After a failback, they may be the originals.
+	Unselected []metadata.MirrorEntry
 	// Restored were deleted here, and Changes creates them again.
 	Restored []metadata.MirrorEntry
 }
@@ -61,6 +63,14 @@ func CompareACLs(img *metadata.Image, mirror string, s Selection, source Entries
 		_, atSource := source[e]
 		return s.Entry(img, mirror, e) || img.EntryOwner(e) == mirror && (!reversed || !atSource)
 	})
+	if reversed {
+		for e := range source {
+			if _, exists := img.Entry(e); exists && img.EntryOwner(e) == mirror && !s.Entry(img, mirror, e) && !released.hasACL(e) {
+				c.Unselected = append(c.Unselected, e)
+			}
+		}
+		slices.SortFunc(c.Unselected, metadata.MirrorEntry.Compare)
+	}
 	rank := func(c EntryChange) int {
 		switch deny := c.Entry.ACL.Permission == acl.Deny; {
 		case deny && !c.Remove:

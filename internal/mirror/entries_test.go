@@ -36,3 +36,24 @@ func TestACLChanges(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestAnACLThatOutlastsTheSelectionOfItsTopicIsReported(t *testing.T) {
+	e := metadata.MirrorEntry{ACL: acl.Binding{
+		Resource: acl.Topic, Pattern: acl.Literal, Name: "abandoned", Principal: "User:u", Host: "*", Operation: acl.Read, Permission: acl.Allow,
+	}}
+	id := metadata.ID{1}
+	img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.MirrorRecord(&clusterv1.Mirror{Name: "m"}),
+		metadata.TopicRecord(id, "undone"),
+		metadata.PartitionRecord(id, &metadata.Partition{Replicas: []int32{1}, ISR: []int32{1}, Leader: metadata.NoLeader}),
+		metadata.MirrorTopicRecord(id, &clusterv1.MirrorTopic{Mirror: "m", State: clusterv1.MirrorState_MIRROR_STATE_MIRRORING}),
+		metadata.MirrorPartitionRecord(id, 0, &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_COPYING, TruncatedEpoch: 1}),
+		metadata.ACLRecord(e.ACL), metadata.MirrorOwnerRecord("m", e),
+	})
+	for excluded, want := range map[string][]metadata.MirrorEntry{"abandoned": {e}, "other": nil} {
+		s, _ := NewSelection(&clusterv1.Mirror{Topics: []string{".*"}, ExcludeTopics: []string{excluded}})
+		if c := CompareACLs(img, "m", s, Entries{e: {}}); len(c.Changes) > 0 || !slices.Equal(c.Unselected, want) {
+			t.Errorf("without %s, got %+v, want the unselected ACLs %v", excluded, c, want)
+		}
+	}
+}

@@ -163,6 +163,10 @@ func (p *pass) storeEntries(ctx context.Context, kind string, compared mirror.Co
 			"the %v keeps its local value %s; the source has %s", o.Entry, o.Local, o.Source)})
 	}
 	p.noteLeftovers(compared.Leftovers)
+	for _, e := range compared.Unselected {
+		p.notes.add(note{kind: kindDeleted, message: fmt.Sprintf(
+			"the %v stays here although the mirror no longer selects its topic; delete it unless this cluster needs it", e)})
+	}
 	defer p.recordRestored(compared.Restored)
 	changes := compared.Changes
 	if len(changes) == 0 {
