@@ -49,6 +49,9 @@ func findDiverged(ctx context.Context, topics []*adminv1.ReverseMirrorResponse_T
 		case client.Denied(err): // the count of the lost records reports it
 		case errors.Is(err, kerr.OffsetOutOfRange): // retention has just deleted the batch
 		case errors.Is(err, kerr.ResourceNotFound): // a broker of release 0.4.0 reads only the sources of its mirrored topics
+		case unreadable(err):
+			return nil, fmt.Errorf("cannot compare offset %d of %s-%d with the other cluster, and nothing was changed: %s",
+				d.Cut-1, d.Topic, d.Partition, unreadableRemedy)
 		case err != nil:
 			return nil, fmt.Errorf("cannot compare offset %d of %s-%d with the other cluster, and nothing was changed: %w; "+
 				"check 'chronik-server cluster status' in both clusters, or name the other topics", d.Cut-1, d.Topic, d.Partition, explain(err))
@@ -58,6 +61,13 @@ func findDiverged(ctx context.Context, topics []*adminv1.ReverseMirrorResponse_T
 		}
 	}
 	return reasons, nil
+}
+
+const unreadableRemedy = "a log or a tiered object is corrupt or unavailable; " +
+	"follow the advice of 'chronik-server cluster status' in both clusters, or name the other topics"
+
+func unreadable(err error) bool {
+	return errors.Is(err, kerr.CorruptMessage) || errors.Is(err, kerr.KafkaStorageError)
 }
 
 // strand moves topics to the skipped ones of a plan. Where their logs diverge is unknown, so all their records count.

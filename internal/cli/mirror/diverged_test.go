@@ -73,4 +73,7 @@ func TestTopicsThatDifferBelowTheCutAreSkipped(t *testing.T) {
 	if err == nil || errors.Is(err, kerr.KafkaStorageError) || !strings.Contains(err.Error(), "offset 1 of equal-0") {
 		t.Errorf("an unreadable batch causes the error %v", err)
 	}
+	if !strings.Contains(err.Error(), "tiered object") || strings.Contains(err.Error(), "disk") {
+		t.Errorf("a lost object is blamed on the disk: %v", err)
+	}
 }

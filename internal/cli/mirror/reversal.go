@@ -303,9 +303,8 @@ func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, to
 			list[i].Records, denied = nil, append(denied, list[i].Topic)
 		case errors.Is(err, kerr.OffsetOutOfRange):
 			return nil, fmt.Errorf("records of %s were deleted while they were read, and nothing was changed; repeat the command", list[i].name())
-		case errors.Is(err, kerr.CorruptMessage), errors.Is(err, kerr.KafkaStorageError):
-			return nil, fmt.Errorf("cannot read the lost records of %s, and nothing was changed: a log or a tiered object is corrupt or unavailable; "+
-				"follow the advice of 'chronik-server cluster status' in both clusters, or name the other topics", list[i].name())
+		case unreadable(err):
+			return nil, fmt.Errorf("cannot read the lost records of %s, and nothing was changed: %s", list[i].name(), unreadableRemedy)
 		case err != nil:
 			r.Notef("chronik-server: cannot read or save the lost records of %s; nothing was changed", list[i].name())
 			return nil, err
