@@ -239,6 +239,11 @@ func (p *Plan) reserve(highest int) {
 	case reserved <= highest:
 		return
 	case len(p.Imports) > 0:
+	case from.retired == nil && to.retired == nil:
+		// A reservation would move the source to the IDs that a built-in registry beside it assigns.
+		p.Warnings = append(p.Warnings, "the destination is not Chronik's registry and lacks no version, so it may be the source itself, "+
+			"and gets no reserved IDs; to copy to Chronik, set --to to its URL from registry.listeners")
+		return
 	case from.endsInReservation && to.maxID > 0 && int(schema.RoomAbove(int32(to.maxID))) <= from.maxID:
 		return // the source has left room for the destination, and copies in both directions must not use up the IDs
 	case strings.HasPrefix(mode, subjects.ReadOnly) && from.maxID <= highest:

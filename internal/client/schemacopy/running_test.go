@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
 // fixedRegistry responds to the given paths, and serves version 1 of each given subject.
@@ -159,6 +160,8 @@ func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
 	reservation := subjects.Version{ID: 100_000, GUID: schema.GUID(md5.Sum([]byte(schema.Reservation(100_000)))).String()}
 	empty, confluent := fixedRegistry(t, map[string]any{"/subjects": []string{}}), registry(map[string]any{})
 	chronik := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{}})
+	flooredChronik := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{}, "/chronik/id-floor": map[string]int{"idFloor": 300_000}})
+	readOnly := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{}, "/mode": map[string]string{"mode": subjects.ReadOnly}})
 	copied := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{reservation}})
 	copiedToo := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{reservation}})
 	for name, c := range map[string]struct {
@@ -167,16 +170,16 @@ func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
 	}{
 		"first copy":               {confluent, empty, 100_000},
 		"repeated copy":            {confluent, copied, 0},
-		"empty source":             {empty, empty, 100_000},
+		"empty source":             {empty, chronik, 100_000},
 		"after a copy of 0.4.0":    {confluent, chronik, 100_000},
 		"source that may jump":     {chronik, empty, 200_000},
 		"opposite direction":       {copied, chronik, 0},
 		"two copies of one source": {copied, copiedToo, 300_000},
 		"source beside high IDs":   {floored(100_000), empty, 200_000},
-		"both beside high IDs":     {floored(300_000), floored(300_000), 400_000},
+		"both beside high IDs":     {floored(300_000), flooredChronik, 400_000},
 		"source that has evaded":   {floored(200_000), copied, 0},
 		"empty copy of another":    {fixedRegistry(t, map[string]any{"/subjects": []string{}, "/chronik/retired-ids": []subjects.Version{reservation}}), empty, 300_000},
-		"read-only destination":    {confluent, registry(map[string]any{"/mode": map[string]string{"mode": subjects.ReadOnly}}), 0},
+		"read-only destination":    {confluent, readOnly, 0},
 	} {
 		plan, err := Prepare(t.Context(), c.from, c.to)
 		if err != nil {
@@ -187,6 +190,23 @@ func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
 		}
 		if warned := len(plan.Warnings) > 0; warned != (name == "read-only destination") {
 			t.Errorf("%s: warnings %q", name, plan.Warnings)
+		}
+	}
+}
+
+// A built-in registry beside the source assigns the IDs that follow the reservation.
+func TestACopyOfAnotherProductToItselfReservesNoIDs(t *testing.T) {
+	confluent := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}}, avroVersion("a", 1, `"int"`))
+	log := schemalog.New()
+	log.Apply(schemalog.Record{Key: []byte(`{"keytype":"SCHEMA","subject":"a","version":1}`), Value: []byte(`{"id":1,"schema":"\"int\""}`)})
+	fromURL, errURL := Prepare(t.Context(), confluent, confluent)
+	fromTopic, errTopic := PrepareFromLog(t.Context(), log, func(*schemalog.Schema) string { return "" }, confluent)
+	if errURL != nil || errTopic != nil {
+		t.Fatal(errURL, errTopic)
+	}
+	for source, plan := range map[string]*Plan{"URL": fromURL, "topic": fromTopic} {
+		if !plan.Empty() || !strings.Contains(strings.Join(plan.Warnings, ""), "may be the source itself") {
+			t.Errorf("from the %s: reserves %d, warnings %q", source, plan.ReservedID, plan.Warnings)
 		}
 	}
 }
