@@ -34,7 +34,7 @@ type findings struct {
 	contested  []versionKey       // the versions with two IDs
 	missing    []int32            // the IDs that a copy would add
 	stranded   []int32            // the IDs that a copy would skip
-	incomplete map[string]bool    // the subjects with missing IDs
+	incomplete map[string]bool    // the subjects with missing IDs, and their aliases
 }
 
 type versionKey struct {
@@ -90,7 +90,19 @@ func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 			f.incomplete[v.Subject] = true
 		}
 	}
+	g.addAliases(current, f)
 	return f
+}
+
+// addAliases lets an alias wait for the copy of its target. A version under its name would bypass the target's compatibility
+// check, and keep the copy from setting the alias.
+func (g *Guard) addAliases(current *state.State, f *findings) {
+	targets := maps.Clone(f.incomplete) // aliases do not chain
+	for name := range g.replay.log.Configs {
+		if target := g.replay.log.Alias(name); targets[target] && !g.omitsAlias(current, name) {
+			f.incomplete[name], f.ids[name] = true, append(f.ids[name], f.ids[target]...)
+		}
+	}
 }
 
 func (g *Guard) findShadowed(current *state.State) map[int32][]string {

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/registry/state"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -90,6 +91,18 @@ func registryWith(t *testing.T, subject, text string) *state.State {
 		t.Fatal(err)
 	}
 	return current
+}
+
+func TestAnAliasWaitsForTheCopyOfItsTarget(t *testing.T) {
+	for local, waits := range map[string]bool{"unrelated": true, "alias": false} { // a copy sets no alias that hides a version
+		current := registryWith(t, local, `"long"`)
+		g, _ := watch(t, &leader{subjects: []string{"-unused", "target"}}, current)
+		g.replay.log.Apply(schemalog.Record{Key: []byte(`{"keytype":"CONFIG","subject":"alias"}`), Value: []byte(`{"alias":"target"}`)})
+		g.findings.outdated = true
+		if _, err := g.Admit(t.Context(), current, "alias"); state.IsRejection(err) != waits {
+			t.Errorf("with a version of %q, a registration in the alias returns %v", local, err)
+		}
+	}
 }
 
 func TestRepairedRecordsAreReplayed(t *testing.T) {
