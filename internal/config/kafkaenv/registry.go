@@ -37,8 +37,8 @@ var (
 	registryPlumbing = regexp.MustCompile(`^SCHEMA_REGISTRY_((KAFKASTORE|KAFKAGROUP|LOG4J|JMX|CUB|INTER_INSTANCE|SCHEMA_CACHE)_\w+|` +
 		`(\w+_)?OPTS|HOST_NAME|DEBUG|(LEADER|MASTER)_\w+|SCHEMA_REGISTRY_(GROUP_ID|INTER_INSTANCE_PROTOCOL))$`)
 
-	// registrySecurity matches the variables that restrict who may use the registry.
-	registrySecurity = regexp.MustCompile(`^SCHEMA_REGISTRY_((SSL|AUTHENTICATION|CONFLUENT_SCHEMA_REGISTRY|OAUTHBEARER)_\w+|` +
+	// registrySecurity matches the variables that restrict who may use the registry, or one of its listeners.
+	registrySecurity = regexp.MustCompile(`^SCHEMA_REGISTRY_((LISTENER_NAME_\w+_)?(SSL|AUTHENTICATION|CONFLUENT_SCHEMA_REGISTRY|OAUTHBEARER)_\w+|` +
 		`(SCHEMA_REGISTRY_)?RESOURCE_EXTENSION_CLASS(ES)?|REST_SERVLET_INITIALIZOR_CLASSES)$`)
 
 	listenerHost = regexp.MustCompile(`://([^:/\[\],]+|\[[^\],]+\]):`)

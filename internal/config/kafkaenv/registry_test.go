@@ -12,6 +12,7 @@ func TestRegistryVariables(t *testing.T) {
 		SCHEMA_REGISTRY_AVRO_COMPATIBILITY_LEVEL=full SCHEMA_REGISTRY_SCHEMA_COMPATIBILITY_LEVEL=none
 		SCHEMA_REGISTRY_ACCESS_CONTROL_ALLOW_ORIGIN='*' SCHEMA_REGISTRY_KAFKASTORE_TOPIC=schemas`
 	const mutability, basic = "SCHEMA_REGISTRY_MODE_MUTABILITY", "SCHEMA_REGISTRY_AUTHENTICATION_METHOD"
+	const mutualTLS = "SCHEMA_REGISTRY_LISTENER_NAME_HTTPS_SSL_CLIENT_AUTH"
 	for environ, want := range map[string]struct {
 		listeners string
 		cautions  []string
@@ -25,6 +26,7 @@ func TestRegistryVariables(t *testing.T) {
 		"SCHEMA_REGISTRY_LISTENERS=http://[::1]:1":                         {"http://[::1]:1", []string{mutability}},
 		"SCHEMA_REGISTRY_LISTENERS=http://sr:1,http://localhost:2":         {"http://:1,http://localhost:2", []string{mutability}},
 		"SCHEMA_REGISTRY_LISTENERS=http://:8081 " + basic + "=BASIC":       {"", []string{registryListeners}},
+		"SCHEMA_REGISTRY_LISTENERS=https://:1 " + mutualTLS + "=true":      {"", []string{registryListeners}},
 		"CHRONIK_REGISTRY_LISTENERS=http://:8081 " + basic + "=BASIC":      {"http://:8081", []string{basic, mutability}},
 		"CHRONIK_REGISTRY_LISTENERS=http://:1 SCHEMA_REGISTRY_LISTENERS=x": {"http://:1", []string{mutability}},
 	} {
