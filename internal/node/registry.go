@@ -95,7 +95,7 @@ func (n *Node) buildRegistry() {
 	n.registry.follower = n.newSchemaFollower()
 	api = registry.NewAPI(registry.APIOptions{
 		Store: n.registry.schemas, ClusterID: n.cluster.ClusterID, Version: n.env.Version, Audit: n.audit,
-		Admit: n.admitSchema, Shadowed: n.registry.external.Shadowed,
+		ExternalTopic: c.RegistryExternalTopic, Admit: n.admitSchema, Shadowed: n.registry.external.Shadowed,
 		Writable: n.registry.follower.Writable, RequireLevel: n.requireRegistryLevel,
 		ACLs: func() *acl.Set { return n.cluster.Image().ACLs() },
 		Denied: func(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string) {
@@ -110,7 +110,7 @@ func (n *Node) buildRegistry() {
 	}
 	front := registry.Options{
 		Call: n.registry.schemas.Call, Authorization: n.authorization, Ready: n.registry.ready, Timeout: c.RegistryRequestTimeout,
-		Logger: o.Logger, Registerer: n.env.Registry,
+		ExternalTopic: c.RegistryExternalTopic, Level: level, Logger: o.Logger, Registerer: n.env.Registry,
 		CORS: registry.CORS{
 			Origins: c.RegistryAllowedOrigins, Methods: c.RegistryAllowedMethods,
 			Headers: c.RegistryAllowedHeaders, ExposedHeaders: c.RegistryExposedHeaders,

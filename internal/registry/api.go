@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/sysmon"
 	"github.com/chronik-stream/chronik/internal/platform/turns"
 	"github.com/chronik-stream/chronik/internal/registry/state"
+	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
@@ -31,6 +32,8 @@ type APIOptions struct {
 	ClusterID func() string
 	Version   string
 	Audit     *audit.Log
+	// ExternalTopic is registry.external.topic.
+	ExternalTopic string
 	// RequireLevel returns an error that names what was requested, unless the cluster is at metadata.LevelUnparsedSchemas.
 	RequireLevel func(what string) error
 	// Admit precedes a new version that is no import. It returns an ID that the ID of a new schema must exceed.
@@ -63,6 +66,9 @@ type call struct {
 	vars  map[string]string // the variables in the route's path
 	query url.Values
 	body  []byte
+	// The startup settings of the node that received the request, or "".
+	externalTopic string
+	startupLevel  schema.Level
 
 	hasTurn bool
 }
@@ -70,6 +76,7 @@ type call struct {
 // Serve handles a request. A rejection is a response. An error means that the request may be sent to the leader again.
 func (a *API) Serve(ctx context.Context, req *registryv1.Request) (*registryv1.Response, error) {
 	c := &call{API: a, ctx: ctx, access: a.accessOf(req.GetCaller()), body: req.GetBody()}
+	c.externalTopic, c.startupLevel = req.GetExternalTopic(), schema.Level(req.GetStartupLevel())
 	defer c.giveTurn()
 	result, err := c.serve(req)
 	if err == nil {

@@ -93,7 +93,10 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request) (*registryv1.Re
 	if _, _, err := match(r.Method, path); err != nil {
 		return nil, err // also without a leader, because serializers probe for paths
 	}
-	req := &registryv1.Request{Method: r.Method, Path: []byte(path), Query: []byte(queryOf(r)), Caller: caller}
+	req := &registryv1.Request{
+		Method: r.Method, Path: []byte(path), Query: []byte(queryOf(r)), Caller: caller,
+		ExternalTopic: s.o.ExternalTopic, StartupLevel: string(s.o.Level),
+	}
 	if r.Method == http.MethodPost || r.Method == http.MethodPut {
 		release, err := s.admitBody(r)
 		if err != nil {

@@ -135,6 +135,9 @@ func (c *call) commit(sub *state.Submission, r *state.Registration) (_ *entity, 
 		err = c.o.RequireLevel("imports of Protobuf schemas with a nested message after a map")
 	}
 	if err == nil && sub.ID == 0 {
+		if err := c.checkStartupSettings(sub.Subject); err != nil {
+			return nil, err
+		}
 		c.giveTurn()
 		r.IDFloor, err = c.o.Admit(c.ctx, c.state, sub.Subject)
 	}
@@ -151,6 +154,20 @@ func (c *call) commit(sub *state.Submission, r *state.Registration) (_ *entity, 
 		return nil, err
 	}
 	return c.entityOf(v, stored)
+}
+
+// checkStartupSettings rejects a new version if the leader would ignore a setting of the node that received the request. Any broker
+// can be the leader, and without the external topic it would reuse that topic's IDs. The error is temporary, as in a rolling restart.
+func (c *call) checkStartupSettings(subject string) error {
+	const format = "This node has %[1]s=%[2]s, but the leader of " + state.Topic + " has %[1]s=%[3]s; " +
+		"set the same value on all brokers, also on those without registry.listeners."
+	switch level := c.state.StartupLevel(); {
+	case c.externalTopic != "" && c.externalTopic != c.o.ExternalTopic:
+		return state.Errorf(state.CodeUnavailable, format, "registry.external.topic", c.externalTopic, c.o.ExternalTopic)
+	case c.startupLevel != "" && c.startupLevel != level && c.state.UsesStartupLevel(subject):
+		return state.Errorf(state.CodeUnavailable, format, "registry.compatibility.level", c.startupLevel, level)
+	}
+	return nil
 }
 
 func (c *call) importRetiredID() (any, error) {

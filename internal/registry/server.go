@@ -15,6 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/turns"
 	"github.com/chronik-stream/chronik/internal/registry/state"
+	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
@@ -33,6 +34,9 @@ type Options struct {
 	Authorization *acl.Settings
 	// Ready is closed when the node has its metadata. Earlier requests wait.
 	Ready <-chan struct{}
+	// ExternalTopic is registry.external.topic, and Level is registry.compatibility.level.
+	ExternalTopic string
+	Level         schema.Level
 	// Timeout is registry.request.timeout.ms.
 	Timeout    time.Duration
 	CORS       CORS

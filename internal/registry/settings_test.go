@@ -283,3 +283,21 @@ func TestAnImportKeepsTheIDOfANull(t *testing.T) {
 		`POST /subjects/a {"schema":"\"int\"","metadata":{"properties":{"owner":null}}}`, `{"id":2}`,
 	)
 }
+
+func TestANewVersionRequiresALeaderWithTheStartupSettingsOfItsNode(t *testing.T) {
+	const body = ` {"schema":"\"int\""}`
+	r := newRig(t)
+	r.want("POST /subjects/old/versions"+body, `{"id":1}`)
+	r.want(`PUT /config/configured {"compatibility":"NONE"}`, `{}`)
+
+	r.server.o.ExternalTopic = "schemas"
+	r.want("POST /subjects/configured/versions"+body, 50301)
+	r.want("POST /subjects/old/versions"+body, `{"id":1}`)
+
+	r.server.o.ExternalTopic, r.server.o.Level = "", "FULL"
+	r.want("POST /subjects/new/versions"+body, 50301)
+	r.want("POST /subjects/configured/versions"+body, `{"id":1}`)
+
+	r.server.o.Level = "BACKWARD"
+	r.want("POST /subjects/new/versions"+body, `{"id":1}`)
+}

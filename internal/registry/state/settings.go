@@ -64,6 +64,12 @@ func (s *State) InheritsLevel(subject string) bool {
 // StartupLevel returns the compatibility level that applies while Global has none.
 func (s *State) StartupLevel() schema.Level { return cmp.Or(s.level, schema.Backward) }
 
+// UsesStartupLevel reports whether neither a subject nor Global has a compatibility level.
+func (s *State) UsesStartupLevel(subject string) bool {
+	own, global := cmp.Or(s.configs.get(subject), &Config{}), cmp.Or(s.configs.get(Global), &Config{})
+	return own.Level == "" && global.Level == ""
+}
+
 // Config returns the effective settings of a subject: its own over the global ones.
 func (s *State) Config(subject string) Config {
 	own, global := cmp.Or(s.configs.get(subject), &Config{}), cmp.Or(s.configs.get(Global), &Config{})

@@ -32,10 +32,14 @@ type Request struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Method string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`
 	// The path and the query, both percent-encoded.
-	Path          []byte  `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	Query         []byte  `protobuf:"bytes,3,opt,name=query,proto3" json:"query,omitempty"`
-	Body          []byte  `protobuf:"bytes,4,opt,name=body,proto3" json:"body,omitempty"`
-	Caller        *Caller `protobuf:"bytes,5,opt,name=caller,proto3" json:"caller,omitempty"`
+	Path   []byte  `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Query  []byte  `protobuf:"bytes,3,opt,name=query,proto3" json:"query,omitempty"`
+	Body   []byte  `protobuf:"bytes,4,opt,name=body,proto3" json:"body,omitempty"`
+	Caller *Caller `protobuf:"bytes,5,opt,name=caller,proto3" json:"caller,omitempty"`
+	// registry.external.topic and registry.compatibility.level of the node that received the request. The leader adds no
+	// version that its own values would treat differently. Release 0.4.0 sends neither.
+	ExternalTopic string `protobuf:"bytes,6,opt,name=external_topic,json=externalTopic,proto3" json:"external_topic,omitempty"`
+	StartupLevel  string `protobuf:"bytes,7,opt,name=startup_level,json=startupLevel,proto3" json:"startup_level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -103,6 +107,20 @@ func (x *Request) GetCaller() *Caller {
 		return x.Caller
 	}
 	return nil
+}
+
+func (x *Request) GetExternalTopic() string {
+	if x != nil {
+		return x.ExternalTopic
+	}
+	return ""
+}
+
+func (x *Request) GetStartupLevel() string {
+	if x != nil {
+		return x.StartupLevel
+	}
+	return ""
 }
 
 // Caller is the client of a Request.
@@ -475,13 +493,15 @@ var File_chronik_registry_v1_registry_proto protoreflect.FileDescriptor
 
 const file_chronik_registry_v1_registry_proto_rawDesc = "" +
 	"\n" +
-	"\"chronik/registry/v1/registry.proto\x12\x13chronik.registry.v1\"\x94\x01\n" +
+	"\"chronik/registry/v1/registry.proto\x12\x13chronik.registry.v1\"\xe0\x01\n" +
 	"\aRequest\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\fR\x04path\x12\x14\n" +
 	"\x05query\x18\x03 \x01(\fR\x05query\x12\x12\n" +
 	"\x04body\x18\x04 \x01(\fR\x04body\x123\n" +
-	"\x06caller\x18\x05 \x01(\v2\x1b.chronik.registry.v1.CallerR\x06caller\"\xa1\x01\n" +
+	"\x06caller\x18\x05 \x01(\v2\x1b.chronik.registry.v1.CallerR\x06caller\x12%\n" +
+	"\x0eexternal_topic\x18\x06 \x01(\tR\rexternalTopic\x12#\n" +
+	"\rstartup_level\x18\a \x01(\tR\fstartupLevel\"\xa1\x01\n" +
 	"\x06Caller\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\fR\x04user\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12#\n" +
