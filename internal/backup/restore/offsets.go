@@ -153,6 +153,9 @@ func (s *offsets) list(c *contents) (list []restoredOffset) {
 	for key, o := range s.committed {
 		t := c.image.TopicByName(key.Topic)
 		l := c.Log(t.ID, key.Partition)
+		if o.NeedsImportedID() {
+			o.TopicID = c.image.ImportedID(key.Topic)
+		}
 		if o.deleted || l == nil || o.TopicID != (metadata.ID{}) && o.TopicID != t.ID {
 			continue
 		}

@@ -26,3 +26,17 @@ func TestAnOffsetBeyondAFailoverPointKeepsAnEarlierEpoch(t *testing.T) {
 		}
 	}
 }
+
+func TestKafkasOffsetsAreRestoredOnlyForTheImportedTopic(t *testing.T) {
+	id := metadata.ID{1}
+	for want, importEpochs := range [][]int32{nil, {1}} {
+		image, _ := metadata.Empty().Apply(1, []*metadata.Record{
+			metadata.TopicRecord(metadata.ID{2}, group.Topic, 1), metadata.TopicRecord(id, "t", importEpochs...),
+		})
+		s := newOffsets(nil)
+		s.committed[offsetKey{"g", group.TopicPartition{Topic: "t"}}] = offset{Committed: group.Committed{Offset: 5, ExpireMillis: -1}}
+		if got := s.list(&contents{&point.Index{Logs: []*point.Log{{Topic: id, End: 10}}}, image}); len(got) != want {
+			t.Errorf("with the import epochs %v, the offsets are %v", importEpochs, got)
+		}
+	}
+}

@@ -70,6 +70,7 @@ func NewGroups(o Options, s GroupSettings) *Groups {
 		MaxRecordBytes:        o.Topic.MaxEventBytes(),
 		Account:               g.account,
 		Deleted:               g.isDeleted,
+		ImportedID:            g.importedID,
 		PausedUntil:           g.pausedUntil,
 		Mirrored:              g.mirrored.Load,
 		Mirroring:             g.mirroring,
@@ -91,6 +92,8 @@ func NewGroups(o Options, s GroupSettings) *Groups {
 // the current image or an older one, because the image that makes this broker a leader is newer than the images of
 // earlier leaders. So a topic that is missing from the image was deleted.
 func (g *Groups) isDeleted(topicID [16]byte) bool { return g.Image().TopicByID(topicID) == nil }
+
+func (g *Groups) importedID(topic string) [16]byte { return g.Image().ImportedID(topic) }
 
 // pausedUntil keeps the offsets of a restored or mirrored topic, which would otherwise expire before their consumers
 // arrive. The retention of mirrored offsets starts with the cutover.

@@ -38,6 +38,8 @@ type Options struct {
 	Account *Account
 	// Deleted reports whether the topic of a committed offset was deleted. nil: that is not known.
 	Deleted func(topicID [16]byte) bool
+	// ImportedID returns the topic ID for an offset that Kafka has stored without one. nil: it stays unknown.
+	ImportedID func(topic string) [16]byte
 	// PausedUntil returns the time before which the committed offsets of a topic do not expire. nil: there is none.
 	PausedUntil func(topic string) int64
 	// Mirrored reports whether the cluster has mirrored another one, whose group members may arrive. nil: it has not.
@@ -164,7 +166,7 @@ func (m *Machine) applyOffset(key Key, value []byte) error {
 		}
 		return nil
 	}
-	c, err := parseCommitted(key, value)
+	c, err := m.parseCommitted(key, value)
 	if err != nil {
 		return err
 	}
@@ -175,12 +177,15 @@ func (m *Machine) applyOffset(key Key, value []byte) error {
 }
 
 // parseCommitted returns the offset of a record.
-func parseCommitted(key Key, value []byte) (Committed, error) {
+func (m *Machine) parseCommitted(key Key, value []byte) (Committed, error) {
 	c, err := ParseOffset(value)
 	if err != nil {
 		return c, fmt.Errorf("group %q, partition %s-%d: %w", key.Group, key.Topic, key.Partition, err)
 	}
 	c.TopicPartition = TopicPartition{key.Topic, key.Partition}
+	if m.o.ImportedID != nil && c.NeedsImportedID() {
+		c.TopicID = m.o.ImportedID(key.Topic)
+	}
 	return c, nil
 }
 

@@ -35,7 +35,7 @@ func (m *Machine) EndTransaction(marker *coordinator.Transaction, done coordinat
 
 // applyPending applies an offset record of a transaction.
 func (m *Machine) applyPending(key Key, r coordinator.Record) error {
-	c, err := parseCommitted(key, r.Value)
+	c, err := m.parseCommitted(key, r.Value)
 	if err != nil {
 		return err
 	}

@@ -142,6 +142,12 @@ type Committed struct {
 	Replaced *Replaced
 }
 
+// NeedsImportedID reports whether Kafka has stored the offset without a topic ID. Chronik omits the ID only beside an
+// expiry time, which an undo of a cutover can replace with a mirror's tag.
+func (c *Committed) NeedsImportedID() bool {
+	return c.TopicID == [16]byte{} && c.ExpireMillis < 0 && c.Replaced == nil
+}
+
 // FetchRequest asks for committed offsets.
 type FetchRequest struct {
 	Group      string

@@ -100,6 +100,9 @@ func (n *Node) checkDeletedTopics(r *report, g group.Stored, image *kraft.Image)
 		return
 	}
 	for _, c := range g.Offsets {
+		if c.NeedsImportedID() {
+			c.TopicID = n.Metadata.Image.ImportedID(c.Topic)
+		}
 		if _, exists := image.Topics[c.TopicID]; !exists && c.TopicID != (kraft.UUID{}) {
 			r.block("group "+g.ID, "it has offsets of the deleted topic "+c.Topic+", so in Kafka it would skip records of a new topic with that name",
 				"start Chronik with -o offsets.retention.check.interval.ms=1000, and let it run for a minute after 'chronik-server cluster status' is healthy")

@@ -104,6 +104,24 @@ func TestAnOffsetOfADeletedTopicBlocks(t *testing.T) {
 	}
 }
 
+func TestKafkasOffsetOfADeletedTopicBlocks(t *testing.T) {
+	for _, c := range []struct {
+		importEpochs []int32
+		want         bool
+	}{{[]int32{1}, false}, {nil, true}} {
+		committed := group.Committed{TopicPartition: group.TopicPartition{Topic: "t"}, Offset: 7, ExpireMillis: -1}
+		n, image := leaderOf(t, metadata.OffsetsTopic, group.OffsetRecord("g", committed))
+		own, _ := metadata.Empty().Apply(1, []*metadata.Record{
+			metadata.TopicRecord(metadata.ID{1}, metadata.OffsetsTopic, 1), metadata.TopicRecord(metadata.ID{2}, "t", c.importEpochs...),
+		})
+		n.Metadata = &Metadata{Image: own}
+		addLog(t, n, image, storage.ClosedLog{ID: storage.LogID{Topic: "t", TopicID: kraft.UUID{2}}}, 1, "0.log", "")
+		if err := Blocked(n.CheckGroups(&Snapshot{Image: image}, time.Hour)); strings.Contains(fmt.Sprint(err), "deleted topic t") != c.want {
+			t.Errorf("with the import epochs %v: %v", c.importEpochs, err)
+		}
+	}
+}
+
 func TestTransactionsThatKafkaMayLeaveOpenAreReported(t *testing.T) {
 	for _, c := range []struct {
 		state  txn.State
