@@ -36,5 +36,10 @@ func Hosts(log *kraft.Log, cfg *config.Config) map[int32][]string {
 		add(peer.ID, peer.Host)
 	}
 	add(cfg.NodeID, cfg.RaftAdvertisedHost)
+	for id := range hosts {
+		if slices.ContainsFunc(hosts[id], config.IsLoopback) {
+			add(id, "localhost") // which a node advertises for a listener on a loopback address
+		}
+	}
 	return hosts
 }
