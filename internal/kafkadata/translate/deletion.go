@@ -55,3 +55,19 @@ func (r *report) dormantSettings(cfg *config.Config, image *metadata.Image) {
 			"Kafka leaves that to the disabled cleaner; to keep the records, set cleanup.policy=compact", uncleaned)
 	}
 }
+
+// activeSegments reports the topics whose newest records become cleanable. Kafka does not compact an active segment, but the
+// import seals it.
+func (r *report) activeSegments(cfg *config.Config, image *metadata.Image) {
+	compacted := 0
+	for topic := range image.Topics() {
+		settings := cfg.Topic(topic.Configs)
+		if _, internal := metadata.ReservedBy(topic.Name); !internal && settings.Compacted() {
+			compacted++
+		}
+	}
+	if compacted > 0 && cfg.CleanerEnable && cfg.HasRole(config.RoleBroker) {
+		r.add(kafkadata.Changed, "compaction", "the import rolls the active segments, so the cleaner can immediately compact their records in "+
+			"%d topics; if consumers need every update, let them catch up first, or set min.compaction.lag.ms", compacted)
+	}
+}

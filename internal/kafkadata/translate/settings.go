@@ -36,6 +36,7 @@ func Settings(cfg *config.Config, image *metadata.Image) kafkadata.Findings {
 	r.controllerSettings(effective)
 	r.brokerSettings(cfg)
 	r.dormantSettings(effective, image)
+	r.activeSegments(effective, image)
 	if n := image.ACLs().Len(); n > 0 && cfg.Rights() == nil && cfg.HasRole(config.RoleBroker) {
 		r.add(kafkadata.Changed, "authorizer.class.name", "it is not set, so this broker enforces none of the %d ACLs; set it if Kafka "+
 			"has an authorizer on the controllers, or gets one from --override", n)
