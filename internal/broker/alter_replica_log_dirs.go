@@ -68,7 +68,7 @@ func (b *Broker) moveReplica(topic string, index int32, to logdirs.Status) int16
 		return metadata.CodeInvalidReplicaAssignment
 	}
 	if future && validTopicName(topic) {
-		b.opts.Replicas.Directories().Prefer(topic, index, to.Logs)
+		b.opts.Mover.Prefer(topic, index, to.Logs)
 	}
 	switch {
 	case errors.Is(missing, replica.ErrUnknownPartition):

@@ -35,7 +35,12 @@ type placement struct {
 	expected int64 // the expected size of a log
 	loads    map[*Directory]*directoryLoad
 
-	preferred map[LogID][16]byte // the requested directories of future logs, without topic IDs
+	preferred map[LogID]preference // by future log, without its topic ID
+}
+
+type preference struct {
+	directory [16]byte
+	placed    func(LogID)
 }
 
 type directoryLoad struct {
@@ -86,14 +91,15 @@ func (d *Directory) Inodes() (total, free uint64) { return d.reserve.Inodes() }
 func (l *Log) MaxFiles() int { return (l.Segments() + 1) * (len(segmentSuffixes) + 1) }
 
 // Prefer requests a directory for the next log of a partition, whose topic need not exist yet. A restart forgets the request.
-func (s *Directories) Prefer(topic string, partition int32, d *Directory) {
+// If the log gets that directory, Place calls placed, which must not block.
+func (s *Directories) Prefer(topic string, partition int32, d *Directory, placed func(LogID)) {
 	p := &s.placement
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.preferred == nil || len(p.preferred) >= maxPreferences {
-		p.preferred = map[LogID][16]byte{}
+		p.preferred = map[LogID]preference{}
 	}
-	p.preferred[LogID{Topic: topic, Partition: partition}] = d.id
+	p.preferred[LogID{Topic: topic, Partition: partition}] = preference{d.id, placed}
 }
 
 // Place returns the directory for a new log among those that usable accepts: the preferred one if it is healthy and not cordoned,
@@ -131,7 +137,7 @@ func (s *Directories) Place(id LogID, usable func(*Directory) bool) (*Directory,
 			rank[d] = 2
 		case d.Slow():
 			rank[d] = 1
-		case requested && d.id == preferred:
+		case requested && d.id == preferred.directory:
 			rank[d] = -1
 		}
 	}
@@ -144,6 +150,9 @@ func (s *Directories) Place(id LogID, usable func(*Directory) bool) (*Directory,
 		dirs = dirs[1:]
 	}
 	best := dirs[0]
+	if requested && best.id == preferred.directory {
+		preferred.placed(id)
+	}
 	p.loads[best].claim(p.expected)
 	p.loads[best].logs[id.Topic]++
 	return best, nil

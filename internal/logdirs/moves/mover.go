@@ -194,6 +194,11 @@ func (m *Mover) Request(p *replica.Partition, to *storage.Directory) error {
 	return m.begin(p, to, true)
 }
 
+// Prefer is Request for a replica that the node does not have yet. It pins the partition when its log is created there.
+func (m *Mover) Prefer(topic string, partition int32, to *storage.Directory) {
+	m.o.Replicas.Directories().Prefer(topic, partition, to, func(id storage.LogID) { m.pins.set(false, id.MoveID()) })
+}
+
 func (m *Mover) begin(p *replica.Partition, to *storage.Directory, chosen bool) error {
 	m.changing <- struct{}{}
 	defer func() { <-m.changing }()

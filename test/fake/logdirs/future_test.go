@@ -2,6 +2,7 @@ package logdirs
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,6 +24,25 @@ func TestAFutureReplicaCannotChooseAnUnusableDirectory(t *testing.T) {
 			if err := c.move(n, path, 1); !errors.Is(err, want) {
 				t.Errorf("%s: got %v, want %v", path, err, want)
 			}
+		}
+	})
+}
+
+func TestTheChosenDirectoryOfAFutureReplicaPinsItsPartition(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := start(t, testcluster.Options{}, 1)
+		n := c.Nodes[0]
+		if err := c.move(n, disk1, 1); !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			t.Fatalf("got %v", err)
+		}
+		_, err := c.Admin.CreatePartitions(c.Ctx, 2, orders)
+		c.Must(err)
+		c.Await("the partition is pinned", func() bool { return len(c.partitions()) == 3 && c.partitions()[1].Pinned })
+		if !slices.Contains(c.in(n, disk1, false), 1) {
+			t.Error("the replica is not in the chosen directory")
+		}
+		if c.partitions()[2].Pinned {
+			t.Error("a partition without a request is pinned")
 		}
 	})
 }
