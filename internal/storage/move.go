@@ -67,6 +67,7 @@ type Move struct {
 
 	from   *Log                      // the log that copied describes
 	copied map[string]*copiedSegment // by file name
+	idle   *[]*logSegment            // the log's segments at the last Sweep
 	buffer []byte
 	size   atomic.Int64 // of the copy's segments
 }

@@ -99,6 +99,39 @@ func (m *Move) Copy(ctx context.Context, l *Log, pace func(bytes int) error) (in
 	return m.copyFiles(ctx, l, false, pace)
 }
 
+// Sweep removes the copies of the segments that retention, a deletion or compaction has removed from a log. It copies nothing,
+// so it suits a move that waits for its turn.
+func (m *Move) Sweep(l *Log) error {
+	before, segments := m.idle, l.segments.Load()
+	if m.from != l { // a reopened log has other segments
+		before = nil
+	}
+	if segments == before || m.Copied() == 0 || l.Err() != nil || l.dir == m.to {
+		return nil
+	}
+	p := m.newPass(l)
+	staged, err := m.to.fs.ReadDir(p.stagedPath(""))
+	if err != nil {
+		return err
+	}
+	for _, f := range staged {
+		base, isSegment := parseOffsetName(f.Name, logSuffix)
+		if !isSegment {
+			continue
+		}
+		// After a restart, only the last call shows that a segment was replaced.
+		replaced := m.copied[f.Name] == nil && before != nil && (*before)[findSegment(*before, base)] != (*segments)[findSegment(*segments, base)]
+		p.staged[f.Name] = f
+		if replaced || p.outdated(f.Name, base) {
+			if err := p.dropSegment(f.Name); err != nil {
+				return err
+			}
+		}
+	}
+	m.idle = segments
+	return nil
+}
+
 // TrackChanges returns a function that reports how many bytes of the log's segments were written since this call. Unlike the
 // change of Size, that includes compacted segments, and deletions do not offset it. After a truncation, all bytes count.
 func (l *Log) TrackChanges() (changed func() int64) {
@@ -130,13 +163,18 @@ type movePass struct {
 	paused  error // why the pass must end early, although all copied bytes are durable
 }
 
-func (m *Move) copyFiles(ctx context.Context, l *Log, final bool, pace func(int) error) (int64, error) {
+func (m *Move) newPass(l *Log) *movePass {
 	if m.from != l {
 		m.from, m.copied = l, map[string]*copiedSegment{}
 	}
+	return &movePass{Move: m, staged: map[string]vfs.FileInfo{}}
+}
+
+func (m *Move) copyFiles(ctx context.Context, l *Log, final bool, pace func(int) error) (int64, error) {
 	m.buffer = make([]byte, moveChunk)
 	defer func() { m.buffer = nil }() // thousands of moves may be waiting
-	p := &movePass{Move: m, ctx: ctx, final: final, pace: pace, staged: map[string]vfs.FileInfo{}}
+	p := m.newPass(l)
+	p.ctx, p.final, p.pace = ctx, final, pace
 	err := p.run()
 	if err != nil && !errors.Is(err, ErrMoveSource) {
 		m.from = nil // a failed write or sync may have lost bytes that count as copied

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -89,6 +90,41 @@ func TestAMoveDropsSegmentsThatAreDeletedDuringAPass(t *testing.T) {
 	noError(t, err)
 	if moved.End() != 3 || moved.Size() != all/3 {
 		t.Errorf("the moved log ends at %d with %d bytes", moved.End(), moved.Size())
+	}
+}
+
+func TestAWaitingMoveDropsCompactedSegments(t *testing.T) {
+	for _, restarted := range []bool{false, true} {
+		l := newCleanable(t, LogOptions{}, CleanerOptions{})
+		l.put("a=secret", "b=1")
+		to := memDirectory(t, vfstest.NewMem())
+		move, err := to.BeginMove(l.ID())
+		noError(t, err)
+		size, err := move.Copy(t.Context(), l.Log, func(int) error { return nil })
+		noError(t, err)
+		if restarted {
+			moves, err := to.Moves()
+			noError(t, err)
+			move = moves[0]
+		}
+		noError(t, move.Sweep(l.Log))
+		if move.Copied() != size {
+			t.Errorf("restarted=%t: the copy has %d of %d current bytes", restarted, move.Copied(), size)
+		}
+		l.put("a=2")
+		l.clean()
+		noError(t, move.Sweep(l.Log))
+		staged, err := to.fs.ReadDir(filepath.Join(move.path, stagedLogName))
+		noError(t, err)
+		if left := segmentFileBytes(slices.Values(staged)); left != 0 || move.Copied() != 0 {
+			t.Errorf("restarted=%t: the copy has %d outdated bytes, and reports %d", restarted, left, move.Copied())
+		}
+		size = l.Size()
+		moved, err := move.Finish(t.Context(), l.Log)
+		noError(t, err)
+		if moved.Size() != size {
+			t.Errorf("restarted=%t: the moved log has %d bytes, want %d", restarted, moved.Size(), size)
+		}
 	}
 }
 

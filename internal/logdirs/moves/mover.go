@@ -329,18 +329,35 @@ func (m *Mover) gone(id storage.MoveID) bool {
 	return err != nil
 }
 
-// prune ends obsolete moves until ctx ends. Run cannot do that alone, because one pass may take hours.
+// prune ends obsolete moves and sweeps the others until ctx ends. Run cannot do that alone, because one pass may take hours.
 func (m *Mover) prune(ctx context.Context) {
 	for clock.Sleep(ctx, interval) == nil {
 		for _, j := range m.list() {
 			if ctx.Err() == nil && (m.obsolete(j) || m.evict(j)) {
 				m.end(j)
+			} else if ctx.Err() == nil {
+				m.sweep(j)
 			}
 		}
 		m.canceled.forget(m.gone)
 		m.changing <- struct{}{}
 		maps.DeleteFunc(m.requested, func(id storage.MoveID, _ [16]byte) bool { return m.gone(id) })
 		<-m.changing
+	}
+}
+
+// sweep removes deleted records from the copy of a waiting move. A move that is copying does that itself.
+func (m *Mover) sweep(j *job) {
+	select {
+	case j.running <- struct{}{}:
+		defer func() { <-j.running }()
+	default:
+		return
+	}
+	if log := m.original(j); log != nil && j.ctx.Err() == nil {
+		if err := j.move.Sweep(log); err != nil {
+			m.o.Logger.Debug("cannot remove deleted segments from the copy of a move; retrying", "log", log.String(), "error", err)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package logdirs
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
@@ -145,6 +148,28 @@ func TestABurstDuringAShortPassIsCopiedUnderTheThrottle(t *testing.T) {
 			t.Errorf("5 MB were moved in %v at 200 kB/s", took)
 		}
 		c.verify()
+	})
+}
+
+func TestAWaitingMoveDropsDeletedRecords(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := longMove(t)
+		for range 16 {
+			c.Must(c.writeNext(c.Kafka, 1, 500_000))
+		}
+		c.setConfig(n, moveRate, "100000")
+		c.Must(c.move(n, disk3, 1))
+		c.setConfig(n, "drained.log.dirs", disk2)
+		size := func(path string, partition int32) int64 { return c.describe(n)[path].Topics[orders][partition].Size }
+		c.Await("the drain interrupts the move", func() bool { return size(disk3, 1) > 0 })
+		var before kadm.Offsets
+		before.AddOffset(orders, 0, 14, -1)
+		deleted, err := c.Admin.DeleteRecords(c.Ctx, before)
+		c.Must(errors.Join(err, deleted.Error()))
+		c.Await("the copy is empty or the drain has moved its log", func() bool { return size(disk1, 0) == 0 || len(c.in(n, disk3, true)) == 0 })
+		if len(c.in(n, disk3, true)) == 0 {
+			t.Error("the copy has kept the deleted records while it waited")
+		}
 	})
 }
 
