@@ -571,6 +571,11 @@ func (s *slot) advice() string {
 		return "upgrade all nodes, then run 'chronik-server cluster upgrade'"
 	case errors.Is(cause, errForeign), errors.Is(cause, errOlderMetadata):
 		return "mount the right disk"
+	case errors.Is(cause, errOpenTwice):
+		return "one is a copy of the other or a link to it, so mount the right disk, or remove one of the two paths from log.dirs; " +
+			"the node cannot restart with both"
+	case errors.Is(cause, vfs.ErrLocked):
+		return "if that is this node, another path of log.dirs leads to the same directory, so remove one of them"
 	case errors.Is(cause, errCovered):
 		return fmt.Sprintf("stop the node, unmount that disk, move the files onto it, and mount it again; if they are lost, run "+
 			"'chronik-server node replace-disk %d %s'", s.m.node, text.ShellWord(datadir.Absolute(s.path)))

@@ -215,3 +215,15 @@ func TestTheRemedyForACorruptIdentityOfTheMetadataDirectory(t *testing.T) {
 		c.awaitExit(n, "start the node with an empty directory there and --replace-disk")
 	})
 }
+
+func TestTheRemedyForADirectoryAtTwoPaths(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c, n := onDisk1(t)
+		n.Drive(disk2).Unmount()
+		c.awaitOffline(n, disk2, true)
+		n.Drive(disk1).Snapshot().Mount(disk2)
+		c.Await("the node advises removing one path", func() bool {
+			return strings.Contains(c.problems(n, problem.Logs), "remove one of the two paths from log.dirs")
+		})
+	})
+}
