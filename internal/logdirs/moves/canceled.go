@@ -43,6 +43,17 @@ func (m *Mover) recordFailure(log *storage.Log, to *storage.Directory, err error
 	})
 }
 
+// recordCancellation logs and reports that the node has ended a waiting move, unless its replica is gone.
+func (m *Mover) recordCancellation(move *storage.Move, reason string) {
+	p, err := m.o.Replicas.ByID(move.ID.TopicID, move.ID.Partition)
+	if err != nil {
+		return
+	}
+	name, to := storage.LogID{Topic: p.Topic, Partition: p.Index}.String(), move.Destination()
+	m.o.Logger.Warn("canceled waiting move of log", "log", name, "to", to.Path(), "reason", reason)
+	m.canceled.add(to, cancellation{id: move.ID, message: fmt.Sprintf("node %d canceled the move of %s to %s: %s", m.o.NodeID, name, to.Path(), reason)})
+}
+
 // recheck finds the logs that have become readable, until ctx ends. Their retries would otherwise wait for all other moves,
 // even on a full disk.
 func (m *Mover) recheck(ctx context.Context) {

@@ -243,8 +243,8 @@ func (m *Mover) Resume(dir *storage.Directory) {
 		to, requested := m.requested[move.ID]
 		switch j := m.find(move.ID); {
 		case j == nil && !requested && m.o.WasOffline(dir):
-			m.o.Logger.Warn("canceled move of log: destination was offline before the restart",
-				"topic_id", metadata.FormatID(move.ID.TopicID), "partition", move.ID.Partition, "to", dir.Path())
+			m.recordCancellation(move, "the destination was offline before the restart, or its state is outdated or corrupt; "+
+				"repeat the request if you still need the move")
 			err = errors.Join(err, move.End())
 		case j == nil && (!requested || to == dir.ID()):
 			m.requested[move.ID] = dir.ID()

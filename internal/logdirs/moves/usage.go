@@ -1,7 +1,6 @@
 package moves
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -87,14 +86,7 @@ func (m *Mover) evict(j *job) bool {
 	if len(j.running) > 0 || j.move.Copied() == 0 || checkRoom(to, 0, 0) == nil && !to.Full() {
 		return false
 	}
-	p, err := m.o.Replicas.ByID(j.move.ID.TopicID, j.move.ID.Partition)
-	if err != nil {
-		return false
-	}
 	j.cancel()
-	name := storage.LogID{Topic: p.Topic, Partition: p.Index}.String()
-	m.o.Logger.Warn("canceled waiting move of log: destination is nearly full", "log", name, "to", to.Path())
-	message := fmt.Sprintf("node %d canceled the move of %s to %s: the destination is nearly full", m.o.NodeID, name, to.Path())
-	m.canceled.add(to, cancellation{id: j.move.ID, message: message})
+	m.recordCancellation(j.move, "the destination is nearly full")
 	return true
 }

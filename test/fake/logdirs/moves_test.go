@@ -536,6 +536,9 @@ func TestARestartDoesNotReviveAReplacedMove(t *testing.T) {
 				drive.Mount(disk1)
 				c.StartAll()
 				c.awaitMoved(n, disk1)
+				c.Await("the cancellation is reported", func() bool {
+					return strings.Contains(c.problems(n, problem.Reassignments), "canceled the move of orders-0 to "+disk1)
+				})
 			})
 		})
 	}
