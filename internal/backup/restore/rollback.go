@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
@@ -17,7 +18,7 @@ const (
 	rollbackTime  = 5 * time.Second
 )
 
-// rollbackWarnings reports the last point before s that has records which the topic then lost, with a disk or in an unclean
+// rollbackWarnings reports the points before s that have records which the topic then lost, with a disk or in an unclean
 // election. Backups continue after such a loss, so the newest point lacks the records that the operator wants to recover.
 func rollbackWarnings(ctx context.Context, s *source, points []metadata.BackupPoint, topic string) []string {
 	ctx, cancel := context.WithTimeout(ctx, rollbackTime)
@@ -48,7 +49,7 @@ func (r *rollbackSearch) logs(ctx context.Context, s *source) []*point.Log {
 	return c.logs(r.topic)
 }
 
-// search returns a warning about the last rollback within points. newer and older are the logs of the first and the last one.
+// search returns a warning for each rollback within points. newer and older are the logs of the first and the last one.
 func (r *rollbackSearch) search(ctx context.Context, points []metadata.BackupPoint, newer, older []*point.Log) []string {
 	sameEpoch := func(a, b *point.Log) bool { return a.LastEpoch == b.LastEpoch }
 	if slices.EqualFunc(newer, older, sameEpoch) || r.loads > rollbackLoads || ctx.Err() != nil {
@@ -57,18 +58,20 @@ func (r *rollbackSearch) search(ctx context.Context, points []metadata.BackupPoi
 	if len(points) > 2 {
 		i := len(points) / 2
 		middle := r.logs(ctx, newSource(r.archive, points[i]))
-		if warnings := r.search(ctx, points[:i+1], newer, middle); warnings != nil {
-			return warnings
-		}
-		return r.search(ctx, points[i:], middle, older)
+		later := r.search(ctx, points[:i+1], newer, middle) // first, because the search may end early
+		return append(later, r.search(ctx, points[i:], middle, older)...)
 	}
+	var partitions []string
 	for i := range min(len(newer), len(older)) {
 		if !sameEpoch(newer[i], older[i]) && r.rolledBack(ctx, newer[i], older[i]) {
-			return []string{fmt.Sprintf("%s-%d lost records after %s, with a disk or in an unclean election, and this restore lacks them; "+
-				"to recover them, use --point %d", r.topic, i, point.FormatTime(points[1]), points[1].ID)}
+			partitions = append(partitions, fmt.Sprintf("%s-%d", r.topic, i))
 		}
 	}
-	return nil
+	if len(partitions) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s lost records after %s, with a disk or in an unclean election, and this restore lacks them; "+
+		"to recover them, use --point %d", strings.Join(partitions, ", "), point.FormatTime(points[1]), points[1].ID)}
 }
 
 // rolledBack reports whether a log is known to have lost or replaced the last records of its older state.

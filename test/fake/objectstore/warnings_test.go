@@ -3,6 +3,7 @@ package objectstore
 import (
 	"fmt"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -79,6 +80,45 @@ func TestARestoreWarnsAboutRecordsThatTheTopicHasLost(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestARestoreWarnsAboutEveryLossOfItsTopic(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		c := start(t, setup{store: newStore("backups"), Options: testcluster.Options{Nodes: 3}})
+		c.CreateTopic("t", 2, 2, "min.insync.replicas=1", "unclean.leader.election.enable=true")
+		var moves kadm.AlterPartitionAssignmentsReq
+		for p := range int32(2) {
+			moves.Assign("t", p, []int32{1, 2})
+		}
+		_, err := c.Admin.AlterPartitionAssignments(c.Ctx, moves)
+		c.Must(err)
+		loseRecords := func(partitions ...int32) (point int64) {
+			c.AwaitImage("replicas on nodes 1 and 2", func(img *metadata.Image) bool {
+				return !slices.ContainsFunc(img.TopicByName("t").Partitions, func(p *metadata.Partition) bool {
+					return len(p.ISR) != 2 || slices.Contains(p.Replicas, 3)
+				})
+			})
+			c.Must(c.Node(2).Stop())
+			for _, p := range partitions {
+				c.Produce("t", p, "a", "b")
+			}
+			point = c.backUp().GetId()
+			c.Node(1).Kill()
+			c.Node(2).Start()
+			for p := range int32(2) {
+				c.Produce("t", p, "x")
+			}
+			c.Node(1).Start()
+			c.backUp()
+			return point
+		}
+		first, second := loseRecords(0, 1), loseRecords(1)
+		got := c.startRestore(&restoreRequest{Topic: "t", NewName: "after"}).GetWarnings()
+		want := []string{fmt.Sprintf("^t-1 lost .* --point %d$", second), fmt.Sprintf("^t-0, t-1 lost .* --point %d$", first)}
+		if !slices.EqualFunc(got, want, func(got, want string) bool { return regexp.MustCompile(want).MatchString(got) }) {
+			t.Errorf("got the warnings %q, want %q", got, want)
+		}
+	})
 }
 
 func TestAnUncleanElectionDuringARestoreIsNoLoss(t *testing.T) {
