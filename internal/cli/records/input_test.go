@@ -3,7 +3,9 @@ package records
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"io"
+	"math"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -148,16 +150,17 @@ func TestProduceLeavesBytesAsTheyAre(t *testing.T) {
 
 func TestErrorsInJSONNameTheLine(t *testing.T) {
 	for in, want := range map[string]string{
-		`{"key":"k","payload":"v"}`:   `unknown field "payload": use value for kcat's payload; the fields of a record are timestamp, key, keyBase64, value, valueBase64 and headers`,
-		`{"key":7}`:                   "key is a JSON number, but must be a string",
-		`{"headers":[{"key":false}]}`: "headers.key is a JSON bool, but must be a string",
-		`null`:                        `got a JSON null; expected an object, such as {"key":"k","value":"v"}`,
-		`["a"]`:                       `got a JSON array; expected an object, such as {"key":"k","value":"v"}`,
-		`{"key":"k",}`:                "invalid character '}' looking for beginning of object key string",
-		`{"timestamp":"yesterday"}`:   `invalid timestamp "yesterday"; expected "2026-01-02T03:04:05Z" or milliseconds`,
-		`{"valueBase64":"?"}`:         "a value is not valid base64",
-		"{\"value\":\"\xc4pfel\"}":    "the input is not valid UTF-8; convert it, or use valueBase64 for binary data",
-		`{"key":`:                     "the input ends in the middle of a record",
+		`{"key":"k","payload":"v"}`:      `unknown field "payload": use value for kcat's payload; the fields of a record are timestamp, key, keyBase64, value, valueBase64 and headers`,
+		`{"key":7}`:                      "key is a JSON number, but must be a string",
+		`{"headers":[{"key":false}]}`:    "headers.key is a JSON bool, but must be a string",
+		`null`:                           `got a JSON null; expected an object, such as {"key":"k","value":"v"}`,
+		`["a"]`:                          `got a JSON array; expected an object, such as {"key":"k","value":"v"}`,
+		`{"key":"k",}`:                   "invalid character '}' looking for beginning of object key string",
+		`{"timestamp":1798972727140000}`: `timestamp 1798972727140000 ms is outside the years 1678 to 2261; convert it to milliseconds, or remove it to use the current time`,
+		`{"timestamp":"yesterday"}`:      `invalid timestamp "yesterday"; expected "2026-01-02T03:04:05Z" or milliseconds`,
+		`{"valueBase64":"?"}`:            "a value is not valid base64",
+		"{\"value\":\"\xc4pfel\"}":       "the input is not valid UTF-8; convert it, or use valueBase64 for binary data",
+		`{"key":`:                        "the input ends in the middle of a record",
 	} {
 		records, err := readAll(t, recordInput{json: true}, "{\"value\":\n\"first\"}\n\n"+in+"\n")
 		if err == nil || err.Error() != "line 4: "+want {
@@ -169,7 +172,7 @@ func TestErrorsInJSONNameTheLine(t *testing.T) {
 	}
 }
 
-// What consume prints as JSON, produce takes, with any time a record may have.
+// Produce reads the JSON that consume prints. If it cannot send a timestamp, its error has the exact value.
 func TestJSONGoesBothWays(t *testing.T) {
 	for _, millis := range []int64{-1, 0, 1767323045123, 1767323045123456, 1 << 62} {
 		var b strings.Builder
@@ -179,6 +182,12 @@ func TestJSONGoesBothWays(t *testing.T) {
 			continue
 		}
 		got, err := messages.NewJSONReader(strings.NewReader(b.String())).Next()
+		if millis > math.MaxInt64/int64(time.Millisecond) {
+			if want := fmt.Sprintf("timestamp %d ms is outside", millis); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("got the error %v, want %q", err, want)
+			}
+			continue
+		}
 		if err != nil || got.Timestamp.UnixMilli() != millis || string(got.Value) != "\xff" {
 			t.Errorf("%d: %+v, %v from %s", millis, got, err, &b)
 		}

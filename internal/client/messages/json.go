@@ -37,7 +37,7 @@ type headerJSON struct {
 	ValueRaw []byte  `json:"valueBase64,omitempty"`
 }
 
-// JSON returns the form of a record that a JSONReader reads back unchanged.
+// JSON returns the form of a record that a JSONReader reads back unchanged, unless its timestamp is out of range.
 func JSON(r *kgo.Record) RecordJSON {
 	j := RecordJSON{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: timestamp(r.Timestamp)}
 	j.Key, j.KeyBytes = client.TextOrBytes(r.Key)
@@ -80,6 +80,15 @@ func (t *timestamp) UnmarshalJSON(b []byte) error {
 	return fmt.Errorf("invalid timestamp %s; expected \"2026-01-02T03:04:05Z\" or milliseconds", b)
 }
 
+// checkRange rejects a time that the client library would replace with another, because it converts times to nanoseconds.
+func (t timestamp) checkRange() error {
+	at := time.Time(t)
+	if at.IsZero() || time.Unix(0, at.UnixNano()).Equal(at) {
+		return nil
+	}
+	return fmt.Errorf("timestamp %d ms is outside the years 1678 to 2261; convert it to milliseconds, or remove it to use the current time", at.UnixMilli())
+}
+
 // JSONReader reads records as consume --format json writes them, one after the other.
 type JSONReader struct {
 	text textBehind
@@ -107,6 +116,9 @@ func (r *JSONReader) Next() (*kgo.Record, error) {
 	}
 	if err == nil && !utf8.Valid(r.text.until(r.d.InputOffset())) {
 		err = errors.New("the input is not valid UTF-8; convert it, or use valueBase64 for binary data")
+	}
+	if err == nil {
+		err = j.Timestamp.checkRange()
 	}
 	if err != nil {
 		var syntax *json.SyntaxError
