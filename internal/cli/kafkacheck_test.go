@@ -95,7 +95,7 @@ func TestKafkaSecureReplacesSASLBetweenNodes(t *testing.T) {
 	controller, broker := newKafkaNode(t, 1), newKafkaNode(t, 2)
 	controller.want(1, check, "kafka secure --dir")
 	dir := filepath.Join(controller.dir, "tls")
-	controller.config += controller.want(0, []string{"secure", "--dir", dir}, "node 1 for 127.0.0.1;", "node 2 for 127.0.0.2;")
+	controller.config += controller.want(0, []string{"secure", "--dir", dir}, "node 1 for 127.0.0.1, localhost;", "node 2 for 127.0.0.2, localhost;")
 	controller.want(0, check, "can be imported")
 
 	for _, name := range []string{"ca.pem", "node-2.pem"} {
@@ -141,7 +141,7 @@ func TestKafkaSecurePrintsVariables(t *testing.T) {
 func TestKafkaCheckKeepsTheRaftPortOfASoleVoterWithBrokers(t *testing.T) {
 	voter := newKafkaNode(t, 1, "process.roles=broker,controller", "listeners=IN://127.0.0.1:9092,CTL://127.0.0.1:9093")
 	voter.want(1, []string{"check"}, "broker 2 has replicas and could not join", "kafka secure --dir")
-	voter.config += voter.want(0, []string{"secure", "--dir", voter.dir}, "node 1 for 127.0.0.1;")
+	voter.config += voter.want(0, []string{"secure", "--dir", voter.dir}, "node 1 for 127.0.0.1, localhost;")
 	voter.want(0, []string{"check"}, "can be imported")
 }
 
