@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client/messages"
 )
 
 // consumer is kafka-console-consumer with its options. Unlike "chronik-server consume", it starts at the end, waits for
@@ -175,6 +176,9 @@ func (t *consumer) consume(ctx context.Context, opts []kgo.Opt) error {
 		fetches := client.PollFetches(poll)
 		cancel()
 		idle := time.Since(last)
+		if err := messages.CorrectPolledTimestamps(context.WithoutCancel(ctx), client, fetches); err != nil {
+			return err
+		}
 		err := t.print(fetches)
 		if errors.Is(err, syscall.EPIPE) {
 			return t.commit(ctx, client)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/messages"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
@@ -372,6 +373,9 @@ func (c *connection) poll(ctx context.Context, s *consuming) error {
 		if err := c.readErrors(s, fetches); err != nil {
 			return err
 		}
+		if err := c.correctTimestamps(ctx, fetches); err != nil {
+			return err
+		}
 		shown, err := s.showAll(ctx, fetches)
 		if err = errors.Join(err, s.out.Flush()); err != nil {
 			return err
@@ -429,6 +433,13 @@ func (c *connection) readErrors(s *consuming, fetches kgo.Fetches) error {
 		}
 	}
 	return nil
+}
+
+// correctTimestamps also completes after an interrupt, because the records of the last poll are still printed.
+func (c *connection) correctTimestamps(ctx context.Context, fetches kgo.Fetches) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.Timeout)
+	defer cancel()
+	return messages.CorrectPolledTimestamps(ctx, c.Kafka, fetches)
 }
 
 // rejoins reports whether the client library joins the group again by itself after an error, as it does when the coordinator restarts.

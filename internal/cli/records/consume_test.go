@@ -2,14 +2,21 @@ package records
 
 import (
 	"bytes"
+	"fmt"
+	"math"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/chroniktest"
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/record"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
 
 // A partition in which the leader cannot look up a time is not read, and the exit code tells.
@@ -54,5 +61,43 @@ func TestConsumeWhereATimeIsNotFound(t *testing.T) {
 		if code != command.ExitFailed || out.String() != tt.want || !strings.Contains(log.String(), "1 partition not read; orders-1: its leader, node 0, has not") {
 			t.Errorf("%s: exit code %d: %s%s", tt.flag, code, &out, &log)
 		}
+	}
+}
+
+func TestConsumePrintsTimestampsAfter2262(t *testing.T) {
+	node := chroniktest.Start(t, chroniktest.WithProperty("log.message.timestamp.after.max.ms", "9223372036854775807"))
+	at := node.Addrs()[0]
+	cl, err := kgo.NewClient(kgo.SeedBrokers(at))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	topic, err := kadm.NewClient(cl).CreateTopic(t.Context(), 1, 1, nil, "t")
+	if err != nil {
+		t.Fatal(err)
+	}
+	builder, want := record.NewBuilder(), ""
+	for _, millis := range []int64{1767323045123, 1767323045123456, 1767323045123456789, math.MaxInt64} {
+		builder.Add(millis, nil, nil)
+		want += fmt.Sprintln(millis)
+	}
+	batch, err := builder.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	req := kmsg.NewPtrProduceRequest()
+	req.Topics = []kmsg.ProduceRequestTopic{{Topic: "t", TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}
+	wait.For(t, "the batch to be accepted", func() error {
+		resp, err := req.RequestWith(t.Context(), cl)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	})
+	var out bytes.Buffer
+	env := command.Env{In: strings.NewReader(""), Out: &out, Err: new(bytes.Buffer)}
+	_, code := env.Execute(t.Context(), ConsumeCommand(&command.Globals{Env: &env}), []string{"t", "--layout", `%T\n`, "-b", at})
+	if code != command.ExitOK || out.String() != want {
+		t.Errorf("exit code %d: %s\ngot:\n%swant:\n%s", code, env.Err, &out, want)
 	}
 }

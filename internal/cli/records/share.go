@@ -143,6 +143,9 @@ func (c *connection) pollShared(ctx context.Context, s *consuming) (int, error) 
 	defer cancel()
 	fetches := c.Kafka.PollRecords(wait, int(min(s.remaining, shareBatch)))
 	err := c.readErrors(s, fetches)
+	if err == nil {
+		err = c.correctTimestamps(ctx, fetches)
+	}
 	records, n := fetches.Records(), 0
 	for ; err == nil && n < len(records); n++ {
 		if _, interrupted := s.selection.accept(ctx, records[n]); interrupted { // there is no filter

@@ -222,6 +222,9 @@ func (r *Reader) fetchIsolated(ctx context.Context, partition int32, at int64, s
 	if fetched.Err == nil && len(resp.AbortedTransactions) > 0 && !r.committed {
 		fetched, _ = parse(kgo.ReadUncommitted())
 	}
+	if err := CorrectTimestamps(resp.RecordBatches, fetched.Records); err != nil {
+		return nil, 0, err
+	}
 	records := make([]Record, len(fetched.Records))
 	for i, record := range fetched.Records {
 		records[i].Record = record

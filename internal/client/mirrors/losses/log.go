@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"math"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/client/messages"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/record"
 )
@@ -87,19 +86,5 @@ func decode(b record.Batch, from int64, decompressor kgo.Decompressor) ([]*kgo.R
 	if fetched.Err != nil {
 		return nil, fmt.Errorf("at offset %d: %w", b.BaseOffset(), fetched.Err)
 	}
-	return fetched.Records, correctTimestamps(b, fetched.Records)
-}
-
-// correctTimestamps repairs the times after the year 2262, which overflow the library's nanoseconds. A producer that sends
-// microseconds in place of milliseconds writes them.
-func correctTimestamps(b record.Batch, decoded []*kgo.Record) error {
-	if b.MaxTimestamp() <= math.MaxInt64/int64(time.Millisecond) {
-		return nil
-	}
-	return b.Walk(math.MaxInt32, func(r record.Record) error {
-		if len(decoded) > 0 && decoded[0].Offset == b.BaseOffset()+int64(r.OffsetDelta) {
-			decoded[0].Timestamp, decoded = time.UnixMilli(b.Timestamp(r)), decoded[1:]
-		}
-		return nil
-	})
+	return fetched.Records, messages.CorrectTimestamps(b, fetched.Records)
 }
