@@ -23,7 +23,7 @@ const (
 	// fetchWaitMillis gives a broker time to download tiered records.
 	fetchWaitMillis = 500
 	retryPause      = 100 * time.Millisecond
-	// maxReconnects bounds the retries of Reconnecting, because a wrong security protocol also closes connections.
+	// maxReconnects bounds the retries of reconnecting, because a wrong security protocol also closes connections.
 	maxReconnects = 8
 	// metadataAge lets the partitions of a topic share a Metadata response, which lists all of them.
 	metadataAge = 5 * time.Second
@@ -65,7 +65,7 @@ type topicMetadata struct {
 func (f *Fetcher) Fetch(ctx context.Context, cl Brokers, l Log, offset int64, readCommitted bool) (*adminv1.ReadSourceResponse, error) {
 	var previous error
 	for age := metadataAge; ; age = retryPause {
-		result, err := Reconnecting(ctx, func() (*adminv1.ReadSourceResponse, error) {
+		result, err := reconnecting(ctx, func() (*adminv1.ReadSourceResponse, error) {
 			return f.fetchOnce(ctx, cl, l, age, offset, readCommitted)
 		})
 		if errors.Is(err, context.DeadlineExceeded) {
@@ -78,9 +78,9 @@ func (f *Fetcher) Fetch(ctx context.Context, cl Brokers, l Log, offset int64, re
 	}
 }
 
-// Reconnecting repeats a read a few times if a new connection closes at its first request. The library takes that for missing
+// reconnecting repeats a read a few times if a new connection closes at its first request. The library takes that for missing
 // SASL, and does not retry. A gateway causes it too, and one error ends a comparison of thousands of reads.
-func Reconnecting[T any](ctx context.Context, read func() (T, error)) (T, error) {
+func reconnecting[T any](ctx context.Context, read func() (T, error)) (T, error) {
 	for retries := 0; ; retries++ {
 		result, err := read()
 		if _, closed := errors.AsType[*kgo.ErrFirstReadEOF](err); !closed || retries == maxReconnects || clock.Sleep(ctx, retryPause) != nil {

@@ -86,7 +86,7 @@ func probeCoordinators(ctx context.Context, client *source.Client, t *sourceTopi
 
 // checkLoaded returns an error unless a broker acts as the coordinator of some groups, which need not exist.
 func checkLoaded(ctx context.Context, client *source.Client, broker int32, ids []string) error {
-	resp, err := call[*kmsg.DescribeGroupsResponse](ctx, client.Broker(int(broker)), &kmsg.DescribeGroupsRequest{Groups: ids})
+	resp, err := call[*kmsg.DescribeGroupsResponse](ctx, client.Retrying(broker), &kmsg.DescribeGroupsRequest{Groups: ids})
 	if err != nil {
 		return err
 	}

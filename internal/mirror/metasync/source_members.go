@@ -56,7 +56,7 @@ func (p *pass) readSubscriptions(ctx context.Context, active []*sourceGroup) (su
 			describe = known.describeStreams
 		}
 		for batch := range slices.Chunk(ids, batchSize) {
-			if err := describe(ctx, p.client.Broker(int(r.broker)), batch); err != nil {
+			if err := describe(ctx, p.client.Retrying(r.broker), batch); err != nil {
 				return nil, fmt.Errorf("cannot describe the groups of the source's broker %d: %w", r.broker, p.client.Attribute(err))
 			}
 		}

@@ -50,20 +50,15 @@ func (s *Service) Inspect(ctx context.Context, req *adminv1.InspectSourceRequest
 	if err != nil {
 		return nil, err
 	}
-	result, err := mirrors.Reconnecting(ctx, func() (*adminv1.InspectSourceResponse, error) {
-		if len(req.GetTopics()) == 0 && len(groups) == 0 {
-			return listSource(ctx, client, m, selection, img.ClusterID())
-		}
-		topics, err := inspectTopics(ctx, client, req.GetTopics())
-		if err != nil {
-			return nil, err
-		}
-		offsets, err := inspectGroups(ctx, client, groups, func(topic string) bool {
+	result := &adminv1.InspectSourceResponse{}
+	if len(req.GetTopics()) == 0 && len(groups) == 0 {
+		result, err = listSource(ctx, client, m, selection, img.ClusterID())
+	} else if result.Topics, err = inspectTopics(ctx, client, req.GetTopics()); err == nil {
+		result.Groups, err = inspectGroups(ctx, client, groups, func(topic string) bool {
 			_, err := findTopic(img, m, topic)
 			return err == nil
 		})
-		return &adminv1.InspectSourceResponse{Topics: topics, Groups: offsets}, err
-	})
+	}
 	if err != nil {
 		return nil, sourceError(m.GetName(), err)
 	}

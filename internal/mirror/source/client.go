@@ -75,6 +75,7 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 		kgo.WithHooks(hooks{c.observer}, c.kerberos),
 		kgo.BrokerMaxReadBytes(maxResponse),
 		kgo.RetryTimeout(retryTimeout),
+		kgo.AlwaysRetryEOF(), // a gateway can close a new connection, which the library otherwise takes for missing TLS or SASL
 		kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.MetadataMaxAge(time.Hour), // callers request metadata themselves, and an unused client must fall idle
 		kgo.DisableClientMetrics(),
@@ -90,6 +91,15 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 func (c *Client) Close() {
 	c.Client.Close()
 	c.isolation.close()
+}
+
+// Retrying returns a broker whose requests are repeated after a connection has failed.
+func (c *Client) Retrying(broker int32) kmsg.Requestor { return retrying{c.Broker(int(broker))} }
+
+type retrying struct{ broker *kgo.Broker }
+
+func (r retrying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return r.broker.RetriableRequest(ctx, req)
 }
 
 // Dedicated returns a client with the same settings and separate connections, whose fetches do not wait behind the long

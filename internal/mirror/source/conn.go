@@ -10,9 +10,16 @@ import (
 )
 
 var (
-	errClosedEarly = errors.New("the connection closed before the first response")
+	errClosedEarly = closedEarly{}
 	errTLSRequired = errors.New("the listener requires TLS")
 )
+
+type closedEarly struct{}
+
+func (closedEarly) Error() string { return "the connection closed before the first response" }
+
+// Temporary has the library repeat the request also if no other broker can serve it.
+func (closedEarly) Temporary() bool { return true }
 
 // tlsAlert is the first byte of a TLS alert record.
 const tlsAlert = 21

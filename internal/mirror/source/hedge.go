@@ -59,10 +59,10 @@ func (c *Client) RequestSharded(ctx context.Context, req kmsg.Request) []kgo.Res
 	return shards
 }
 
-// mustSkip reports whether only one broker may have outdated credentials, or be down behind a proxy. The library tries the
-// next one only after a net.OpError, and not if its order has changed so that the next broker is the same.
+// mustSkip reports whether only one broker may have outdated credentials. The library tries the next one only after a
+// net.OpError, and not if its order has changed so that the next broker is the same.
 func (c *Client) mustSkip(err error) bool {
-	return c.worked.Load() && (NotAuthenticated(err) || errors.Is(err, errClosedEarly))
+	return c.worked.Load() && NotAuthenticated(err)
 }
 
 // hedged sends a request. Any broker can serve Metadata, so a hung one delays it only by hedgeDelay.

@@ -2,10 +2,15 @@ package source
 
 import (
 	"context"
+	"errors"
+	"io"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -35,4 +40,55 @@ func TestRequestsSkipAProxyWhoseBrokerIsDown(t *testing.T) {
 			t.Errorf("the broker behind the proxy fails with %v", Explain(err))
 		}
 	})
+}
+
+// droppingConn loses its connection in place of one request.
+type droppingConn struct {
+	net.Conn
+	remaining *atomic.Int32 // the requests until then, on all connections
+	dropped   atomic.Bool
+}
+
+func (c *droppingConn) Write(p []byte) (int, error) {
+	if c.remaining.Add(-1) == 0 {
+		c.dropped.Store(true)
+		return len(p), c.Close()
+	}
+	return c.Conn.Write(p)
+}
+
+func (c *droppingConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if c.dropped.Load() {
+		return 0, io.EOF
+	}
+	return n, err
+}
+
+func (c *droppingConn) SetReadDeadline(t time.Time) error {
+	if c.dropped.Load() {
+		return nil
+	}
+	return c.Conn.SetReadDeadline(t)
+}
+
+func TestRequestsOutlastTheLossOfAnyConnection(t *testing.T) {
+	var remaining atomic.Int32
+	for at := int32(1); remaining.Load() <= 0; at++ {
+		onRedirected(t, "source", func(t *testing.T, r *redirected) {
+			remaining.Store(at)
+			dial := r.o.Dial
+			r.o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+				conn, err := dial(ctx, network, address)
+				return &droppingConn{Conn: conn, remaining: &remaining}, err
+			}
+			c := r.client()
+			_, identifyErr := c.ClusterID(t.Context())
+			_, pinnedErr := c.Retrying(0).Request(t.Context(), kmsg.NewPtrDescribeClusterRequest())
+			_, shardedErr := kadm.NewClient(c.Client).ListGroups(t.Context())
+			if err := errors.Join(identifyErr, pinnedErr, shardedErr); err != nil {
+				t.Errorf("without request %d: %v", at, err)
+			}
+		})
+	}
 }

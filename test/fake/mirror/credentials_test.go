@@ -20,6 +20,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
@@ -156,6 +157,8 @@ func TestSourceMistakesAreExplained(t *testing.T) {
 		stranger := certstest.New(t, "other").Client("mirror")
 		s.dst.writeFile("/tls/stranger.pem", stranger.Key, stranger.Cert)
 		s.dst.writeFile("/tls/other-ca.pem", certstest.New(t, "other").PEM)
+		s.dst.Kafka = s.dst.Client("patient", kgo.RequestTimeoutOverhead(10*time.Second)) // like a command; closed connections are retried
+		defer s.dst.Kafka.Close()
 		wrong := secretWord + "-wrong"
 		for _, tt := range []struct{ properties, want string }{
 			{"security.protocol=SSL", "does not set bootstrap.servers"},
