@@ -57,7 +57,7 @@ func findWrites(partitions []loss, logEnds kadm.ListedOffsets) (u unread) {
 }
 
 func (r *reverser) findReplaced(ctx context.Context, result *reversal) (replaced []string, err error) {
-	plan, err := r.send(ctx, result.Topics, false)
+	plan, err := r.send(ctx, r.Kafka, result.Topics, false)
 	if err != nil {
 		return nil, err
 	}

@@ -9,10 +9,12 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
@@ -22,8 +24,14 @@ import (
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
-// maxRereads bounds the attempts to read one partition ahead of its retention.
-const maxRereads = 5
+const (
+	// maxRereads bounds the attempts to read one partition ahead of its retention.
+	maxRereads = 5
+	// partitionsPerTimeout is how many partitions the cluster must reverse within --timeout.
+	partitionsPerTimeout = 100
+	// maxResponseWait is the client library's limit.
+	maxResponseWait = 15 * time.Minute
+)
 
 // reversal is the result of 'mirror reverse' and 'mirror undo'. Both truncate writable topics, and make them copies
 // of another cluster's.
@@ -75,7 +83,7 @@ type reverser struct {
 	saveDir                  string
 	keepGroups, revertGroups []string
 	// send plans the reversal of some topics, or of all, and starts it with accept.
-	send func(ctx context.Context, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error)
+	send func(ctx context.Context, to kmsg.Requestor, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error)
 
 	output sync.Mutex // for the messages of concurrent reads
 }
@@ -139,7 +147,7 @@ func (r *reverser) execute(cmd *cobra.Command, name string, topics []string) err
 func (r *reverser) preview(ctx context.Context, name string, topics []string) (*reversal, error) {
 	var plan *adminv1.ReverseMirrorResponse
 	err := r.request(ctx, func(ctx context.Context) (err error) {
-		plan, err = r.send(ctx, topics, false)
+		plan, err = r.send(ctx, r.Kafka, topics, false)
 		return err
 	})
 	if err != nil {
@@ -243,7 +251,7 @@ func (r *reverser) discards(ctx context.Context, topics []*adminv1.ReverseMirror
 
 // refreshStarts updates the other cluster's log start offsets in the plan of a request for some topics.
 func (r *reverser) refreshStarts(ctx context.Context, plan *adminv1.ReverseMirrorResponse, requested []string) error {
-	current, err := r.send(ctx, requested, false)
+	current, err := r.send(ctx, r.Kafka, requested, false)
 	if err != nil {
 		return err
 	}
@@ -391,13 +399,28 @@ func (r *reverser) apply(ctx context.Context, result *reversal) error {
 	if err := r.recheck(ctx, result); err != nil {
 		return err
 	}
-	err := r.request(ctx, func(ctx context.Context) error {
-		_, err := r.send(ctx, result.Topics, true)
-		return err
+	timeout := acceptTimeout(r.Timeout, len(result.Partitions))
+	patient, err := r.NewKafkaClient([]kgo.Opt{
+		kgo.RequestTimeoutOverhead(min(max(timeout, time.Second), maxResponseWait)),
+		kgo.AlwaysRetryEOF(), // the preview has shown that the security settings are right
 	})
+	if err != nil {
+		return err
+	}
+	defer patient.Close()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	_, err = r.send(ctx, patient, result.Topics, true)
 	if err != nil && !errors.Is(err, kerr.OperationNotAttempted) {
 		r.Notef("chronik-server: some topics may already be truncated; repeat the command to continue")
 	}
 	result.Accepted = err == nil
 	return err
+}
+
+// acceptTimeout grows with the number of partitions. The first truncations load the cluster while it still reverses the
+// other topics, and a timeout would leave those writable.
+func acceptTimeout(timeout time.Duration, partitions int) time.Duration {
+	scaled := min(timeout, maxResponseWait) * time.Duration(1+partitions/partitionsPerTimeout)
+	return max(timeout, min(scaled, maxResponseWait))
 }

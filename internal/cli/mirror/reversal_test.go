@@ -6,17 +6,20 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 // planning returns a reverser whose plans have one topic.
 func planning(topic func() *adminv1.ReverseMirrorResponse_Topic) *reverser {
-	return &reverser{send: func(_ context.Context, _ []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
+	return &reverser{connection: &connection{&command.Client{}}, send: func(_ context.Context, _ kmsg.Requestor, _ []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
 		if accept {
 			return nil, errors.New("the reversal has started")
 		}
@@ -30,7 +33,7 @@ func TestAPreviewFollowsTheRetentionOfTheOtherCluster(t *testing.T) {
 		r := planning(func() *adminv1.ReverseMirrorResponse_Topic {
 			return &adminv1.ReverseMirrorResponse_Topic{Name: "t", SourceStarts: []int64{start}}
 		})
-		plan, err := r.send(t.Context(), nil, false)
+		plan, err := r.send(t.Context(), nil, nil, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,5 +104,22 @@ func TestANewLeaderWithAFormerlyCompactedLogIsFound(t *testing.T) {
 	}})
 	if err != nil || fmt.Sprint(replaced) != "[t-1]" {
 		t.Errorf("got %v, %v, want [t-1]", replaced, err)
+	}
+}
+
+func TestALargeReversalGetsMoreTime(t *testing.T) {
+	for _, tt := range []struct {
+		timeout    time.Duration
+		partitions int
+		want       time.Duration
+	}{
+		{10 * time.Second, 99, 10 * time.Second},
+		{10 * time.Second, 1100, 2 * time.Minute},
+		{10 * time.Second, 100_000, maxResponseWait},
+		{time.Hour, 1100, time.Hour},
+	} {
+		if got := acceptTimeout(tt.timeout, tt.partitions); got != tt.want {
+			t.Errorf("%+v: got %v", tt, got)
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
@@ -15,8 +16,9 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-const saveHelp = "--save writes the lost records to DIR/TOPIC/lost-PARTITION.jsonl, and those that the other cluster has deleted or lost to\n" +
-	"deleted-PARTITION.jsonl and removed-PARTITION.jsonl. With it, --accept discards nothing if a topic receives records meanwhile."
+const reversalHelp = "--save writes the lost records to DIR/TOPIC/lost-PARTITION.jsonl, and those that the other cluster has deleted or lost to\n" +
+	"deleted-PARTITION.jsonl and removed-PARTITION.jsonl. With it, --accept discards nothing if a topic receives records meanwhile.\n\n" +
+	"--timeout applies to each request. The request that starts the truncation gets it once more for every 100 partitions."
 
 func (c *connection) reverse() *cobra.Command {
 	cmd := &cobra.Command{
@@ -27,7 +29,7 @@ func (c *connection) reverse() *cobra.Command {
 			"cutover point, and mirrors from there. Without topics, it reverses the selected ones that were cut over.\n\n" +
 			"Without --accept, it only shows the records that would be lost or revived, also those of topics that it skips.\n" +
 			"With it, the command waits until every replica has truncated its log. It can be repeated after an interruption.\n\n" +
-			saveHelp + "\n\n" +
+			reversalHelp + "\n\n" +
 			"A new mirror selects the same topics and groups as the other cluster's, unless flags select others. An existing\n" +
 			"mirror keeps its settings. The exit code is 3 if a topic cannot be reversed.",
 		Example: "  chronik-server mirror reverse standby\n  chronik-server mirror reverse standby --save lost --accept",
@@ -42,8 +44,8 @@ func (c *connection) reverse() *cobra.Command {
 			return err
 		}
 		planned := false // the first plan has the settings of an existing mirror
-		r.send = func(ctx context.Context, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
-			plan, err := mirrors.Reverse(ctx, c.Kafka, &adminv1.ReverseMirrorRequest{Mirror: m, Topics: topics, Accept: accept})
+		r.send = func(ctx context.Context, to kmsg.Requestor, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
+			plan, err := mirrors.Reverse(ctx, to, &adminv1.ReverseMirrorRequest{Mirror: m, Topics: topics, Accept: accept})
 			if ignored := settings.ignored(mirrors.SettingsOf(plan.GetMirror()), m); plan.GetMirror() != nil && !planned && len(ignored) > 0 {
 				c.Warn(fmt.Sprintf("mirror %s already exists, and keeps its settings; apply %s with 'chronik-server mirror alter'",
 					args[0], strings.Join(ignored, " and ")))

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/groups"
@@ -38,7 +39,7 @@ func (c *connection) undo() *cobra.Command {
 			"here before, you must name it in --keep-groups or --revert-groups.\n\n" +
 			"Without --accept, it only shows the records that would be lost or revived. With it, the command waits until every\n" +
 			"replica has truncated its log, and the copies have reached the kept offsets. It can be repeated after an interruption.\n\n" +
-			saveHelp + "\n\n" +
+			reversalHelp + "\n\n" +
 			"The exit code is 3 if a topic cannot become a copy, for example because the source has lost records that it has.",
 		Example: "  chronik-server mirror undo primary\n  chronik-server mirror undo primary --keep-groups reports,audit --save drill --accept",
 		Args:    nameTopicsArgs,
@@ -48,8 +49,8 @@ func (c *connection) undo() *cobra.Command {
 	cmd.Flags().StringSliceVar(&r.keepGroups, "keep-groups", nil, "consumer `groups` that run in this cluster, and keep their progress")
 	cmd.Flags().StringSliceVar(&r.revertGroups, "revert-groups", nil, "consumer `groups` that lose their commits here, also those before the drill")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		r.send = func(ctx context.Context, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
-			return mirrors.Undo(ctx, c.Kafka, &adminv1.UndoCutoverRequest{
+		r.send = func(ctx context.Context, to kmsg.Requestor, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
+			return mirrors.Undo(ctx, to, &adminv1.UndoCutoverRequest{
 				Mirror: args[0], Topics: topics, Accept: accept, KeepGroups: groupIDs(r.keepGroups), RevertGroups: groupIDs(r.revertGroups),
 			})
 		}
@@ -73,7 +74,7 @@ func (r *reverser) awaitGroups(ctx context.Context, cmd *cobra.Command, topics [
 	for began, noted := time.Now(), false; ; noted = true {
 		var active, undecided []string
 		err := r.request(ctx, func(ctx context.Context) error {
-			plan, err := r.send(ctx, topics, false)
+			plan, err := r.send(ctx, r.Kafka, topics, false)
 			active, undecided = mirrors.Texts(plan.GetActiveGroups()), mirrors.Texts(plan.GetUndecidedGroups())
 			return err
 		})

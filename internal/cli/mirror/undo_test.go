@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
@@ -29,7 +30,7 @@ func TestAnUndoWaitsForSessionsToExpire(t *testing.T) {
 				var stderr strings.Builder
 				client := &command.Client{Globals: &command.Globals{Env: &command.Env{Err: &stderr}}, Timeout: time.Second}
 				r, expiry := &reverser{connection: &connection{client}}, time.Now().Add(c.session)
-				r.send = func(_ context.Context, _ []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
+				r.send = func(_ context.Context, _ kmsg.Requestor, _ []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
 					if accept {
 						t.Error("the wait has started the undo")
 					}
