@@ -566,3 +566,17 @@ func TestManyWorkersLeaveMemoryToTheLocalClients(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyALastingChangeOfTheLeaderIsAnError(t *testing.T) {
+	mirroring(t, func(t *testing.T, b *broker) {
+		b.source.change(func(s *sourceState) {
+			s.tamper = func(p *kmsg.FetchResponseTopicPartition) { p.ErrorCode = kerr.NotLeaderForPartition.Code }
+		})
+		pass(errorPatience / 2)
+		if s := b.status(0); s.GetError() != "" || mirror.Verified(s) {
+			t.Errorf("got the status %v, want neither an error nor a verified log", s)
+		}
+		pass(errorPatience)
+		b.wantError("NOT_LEADER")
+	})
+}

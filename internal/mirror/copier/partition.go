@@ -3,9 +3,12 @@ package copier
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
@@ -13,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
@@ -28,7 +32,7 @@ const (
 	// lossPatience is how long a loss must persist before it stops the topic. A broker that has just started, or has
 	// stale metadata, also reports missing topics.
 	lossPatience = 10 * time.Second
-	// errorPatience keeps the errors of an ordinary election out of the log.
+	// errorPatience keeps the errors of an ordinary election out of the log and the status.
 	errorPatience = 10 * time.Second
 	shortestRetry = 50 * time.Millisecond
 	longestRetry  = 5 * time.Second
@@ -247,6 +251,8 @@ func (p *partition) status() *mirrorv1.PartitionStatus {
 		SourceEnd:  p.progress.SourceEnd, SyncedMs: p.progress.Proven().Millis, FetchedMs: p.fetched, Unaudited: p.progress.Unaudited > 0,
 	}
 	switch {
+	case changesLeader(p.trouble.err) && time.Since(p.trouble.since) < errorPatience:
+		s.FetchedMs = 0 // it is no failure yet, but the logs must be compared again
 	case p.trouble.err != nil:
 		s.Error = metadata.Clip(p.trouble.err.Error())
 	case !p.replica.InSync():
@@ -257,6 +263,15 @@ func (p *partition) status() *mirrorv1.PartitionStatus {
 	}
 	s.Unreadable = metadata.Clip(p.unreadableLocked())
 	return s
+}
+
+// changesLeader reports whether an error is expected when a leader epoch ends in either cluster, as in an election or a move
+// between disks.
+func changesLeader(err error) bool {
+	return slices.ContainsFunc([]error{
+		kerr.NotLeaderForPartition, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch, errMoved,
+		replica.ErrNotLeader, replica.ErrFencedLeaderEpoch, replica.ErrUnknownLeaderEpoch, storage.ErrClosed, storage.ErrFencedEpoch,
+	}, func(expected error) bool { return errors.Is(err, expected) })
 }
 
 // unreadableLocked describes the copied records that are known to be corrupt or lost, or returns "".

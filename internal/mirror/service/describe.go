@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
@@ -17,19 +18,44 @@ import (
 const (
 	// gatherTimeout is below the time that "cluster status" waits for a response.
 	gatherTimeout = 1500 * time.Millisecond
-	unknown       = -1
+	// openingWait is how long a description waits for leaders that open their logs, after an election or a move between disks.
+	openingWait  = 500 * time.Millisecond
+	openingPause = 100 * time.Millisecond
+	unknown      = -1
 )
 
 // Describe returns one mirror, or all for "".
 func (s *Service) Describe(ctx context.Context, name string) ([]*adminv1.MirrorDescription, error) {
 	_ = s.o.Cluster.Sync(ctx) // without a quorum, the last known state is still useful
+	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
+	defer cancel()
+	for began := time.Now(); ; {
+		list, err := s.describeOnce(ctx, name)
+		if !slices.ContainsFunc(list, lacksStatus) || time.Since(began) >= openingWait || clock.Sleep(ctx, openingPause) != nil {
+			return list, err
+		}
+	}
+}
+
+// lacksStatus reports whether a leader has responded without the status of a running copy.
+func lacksStatus(d *adminv1.MirrorDescription) bool {
+	for _, t := range d.GetTopics() {
+		for _, p := range t.GetPartitions() {
+			running := p.GetState().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_COPYING && p.GetState().GetProgress() != nil
+			if running && p.GetStatus() == nil && p.GetLeader() != metadata.NoLeader && !slices.Contains(d.GetUnreachableNodes(), p.GetLeader()) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (s *Service) describeOnce(ctx context.Context, name string) ([]*adminv1.MirrorDescription, error) {
 	img := s.o.Cluster.Image()
 	mirrors, err := selectMirrors(img, name)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, gatherTimeout)
-	defer cancel()
 	list := make([]*adminv1.MirrorDescription, len(mirrors))
 	var all sync.WaitGroup
 	for i, m := range mirrors {

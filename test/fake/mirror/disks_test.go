@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -216,6 +217,35 @@ func TestAFrozenDiskDelaysNoOtherLog(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAMoveBetweenDisksIsNoFailureOfACopy(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		options := withDisks()
+		options.Flush = 20 * time.Millisecond
+		src, dst := startPair(t, options, options)
+		src.CreateTopic("t", 1, -1)
+		src.Produce("t", 0, "a")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "t")
+		for _, c := range []*cluster{dst, src} {
+			n := c.Nodes[0]
+			from := n.Node().Replicas().Directories().Log("t", 0).Directory()
+			results, err := c.Admin.AlterBrokerConfigs(c.Ctx, []kadm.AlterConfig{{Name: "drained.log.dirs", Value: new(from.Path())}}, n.ID)
+			c.Must(err)
+			c.Must(results[0].Err)
+			for rounds := 0; rounds < 100; time.Sleep(10 * time.Millisecond) {
+				if failures := mirrors.Errors(mirrors.Of(dst.describe()).Topics); len(failures) > 0 {
+					t.Fatal(failures)
+				}
+				if from.Log("t", 0) == nil {
+					rounds++
+				}
+			}
+			src.Produce("t", 0, "b")
+			awaitCopied(src, dst, "t")
+		}
+	})
 }
 
 func TestAnUndoWaitsForTheEndOfAMove(t *testing.T) {
