@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/acl"
@@ -93,12 +95,19 @@ func (d *decision) adoptMirrorEntries(c *clusterv1.AdoptMirrorEntries) (*cluster
 	if err != nil {
 		return nil, err
 	}
+	adopted := false
 	for _, message := range c.GetEntries() {
 		e := metadata.MirrorEntryOf(message)
 		_, exists := d.img.Entry(e)
 		if exists && d.img.EntryOwner(e) != m.GetName() && !d.img.FollowsOtherMirror(e, m.GetName()) {
 			d.emitAndApply(metadata.MirrorOwnerRecord(m.GetName(), e))
+			adopted = true
 		}
+	}
+	if adopted && !m.GetAdoptedEntries() {
+		m = proto.CloneOf(m)
+		m.AdoptedEntries = true
+		d.emit(metadata.MirrorRecord(m))
 	}
 	return d.ok(), nil
 }

@@ -72,3 +72,24 @@ func TestAMirrorChangesOnlyItsOwnEntries(t *testing.T) {
 	put("a", false)
 	sync("a", rule, -1, 0, "")
 }
+
+func TestAMirrorRemembersThatItHasAdoptedEntries(t *testing.T) {
+	e := metadata.MirrorEntry{ACL: acl.Binding{
+		Resource: acl.Topic, Pattern: acl.Literal, Name: "t", Principal: "User:u", Host: "*", Operation: acl.Read, Permission: acl.Allow,
+	}}
+	m := &clusterv1.Mirror{Name: "m"}
+	img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.FeatureRecord(metadata.MirrorVersion, metadata.LevelStandby), metadata.MirrorRecord(m), metadata.ACLRecord(e.ACL),
+	})
+	adopt := &clusterv1.AdoptMirrorEntries{Mirror: "m", Entries: []*clusterv1.MirrorEntry{e.Message()}}
+	for _, cmd := range []*clusterv1.Command{
+		{Kind: &clusterv1.Command_AdoptMirrorEntries{AdoptMirrorEntries: adopt}},
+		{Kind: &clusterv1.Command_PutMirror{PutMirror: &clusterv1.PutMirror{Mirror: m}}},
+	} {
+		records, answer := Decide(img, cmd, Env{})
+		img, _ = img.Apply(img.Index()+1, records)
+		if answer.GetCode() != 0 || !img.Mirror("m").GetAdoptedEntries() {
+			t.Errorf("after %v, the mirror is %v; answer: %v", cmd, img.Mirror("m"), answer)
+		}
+	}
+}

@@ -53,7 +53,7 @@ func CompareACLs(img *metadata.Image, mirror string, s Selection, source Entries
 			wanted[e] = Value{}
 		}
 	}
-	released, reversed := releasedTopics(img, mirror), Reversed(img, mirror)
+	released, adopted := releasedTopics(img, mirror), img.Mirror(mirror).GetAdoptedEntries()
 	c := compare(img, mirror, wanted, func(e metadata.MirrorEntry) bool {
 		// After a cutover, operators revoke the topic's permissions on the source.
 		if !e.IsACL() || released.hasACL(e) {
@@ -61,9 +61,9 @@ func CompareACLs(img *metadata.Image, mirror string, s Selection, source Entries
 		}
 		// The copy of an ACL leaves with its topic's selection, but a failback has adopted originals.
 		_, atSource := source[e]
-		return s.Entry(img, mirror, e) || img.EntryOwner(e) == mirror && (!reversed || !atSource)
+		return s.Entry(img, mirror, e) || img.EntryOwner(e) == mirror && (!adopted || !atSource)
 	})
-	if reversed {
+	if adopted {
 		for e := range source {
 			if _, exists := img.Entry(e); exists && img.EntryOwner(e) == mirror && !s.Entry(img, mirror, e) && !released.hasACL(e) {
 				c.Unselected = append(c.Unselected, e)

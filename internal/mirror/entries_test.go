@@ -37,7 +37,7 @@ func TestACLChanges(t *testing.T) {
 	}
 }
 
-func TestAnACLThatOutlastsTheSelectionOfItsTopicIsReported(t *testing.T) {
+func TestOnlyAnAdoptedACLOutlastsTheSelectionOfItsTopic(t *testing.T) {
 	e := metadata.MirrorEntry{ACL: acl.Binding{
 		Resource: acl.Topic, Pattern: acl.Literal, Name: "abandoned", Principal: "User:u", Host: "*", Operation: acl.Read, Permission: acl.Allow,
 	}}
@@ -50,6 +50,11 @@ func TestAnACLThatOutlastsTheSelectionOfItsTopicIsReported(t *testing.T) {
 		metadata.MirrorPartitionRecord(id, 0, &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_COPYING, TruncatedEpoch: 1}),
 		metadata.ACLRecord(e.ACL), metadata.MirrorOwnerRecord("m", e),
 	})
+	s, _ := NewSelection(&clusterv1.Mirror{Topics: []string{".*"}, ExcludeTopics: []string{"abandoned"}})
+	if c := CompareACLs(img, "m", s, Entries{e: {}}); !slices.Equal(c.Changes, []EntryChange{{Entry: e, Remove: true}}) || len(c.Unselected) > 0 {
+		t.Errorf("after an undo, got %+v, want the removal of the ACL", c)
+	}
+	img, _ = img.Apply(2, []*metadata.Record{metadata.MirrorRecord(&clusterv1.Mirror{Name: "m", AdoptedEntries: true})})
 	for excluded, want := range map[string][]metadata.MirrorEntry{"abandoned": {e}, "other": nil} {
 		s, _ := NewSelection(&clusterv1.Mirror{Topics: []string{".*"}, ExcludeTopics: []string{excluded}})
 		if c := CompareACLs(img, "m", s, Entries{e: {}}); len(c.Changes) > 0 || !slices.Equal(c.Unselected, want) {

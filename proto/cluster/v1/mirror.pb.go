@@ -357,9 +357,11 @@ type Mirror struct {
 	// Nothing is read from the source.
 	Paused bool `protobuf:"varint,10,opt,name=paused,proto3" json:"paused,omitempty"`
 	// A cutover of all topics was requested, so no new topics are mirrored.
-	Closed        bool `protobuf:"varint,11,opt,name=closed,proto3" json:"closed,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Closed bool `protobuf:"varint,11,opt,name=closed,proto3" json:"closed,omitempty"`
+	// A failback has made the mirror the owner of entries that it has not copied. From chronik.mirror.version 2 on.
+	AdoptedEntries bool `protobuf:"varint,12,opt,name=adopted_entries,json=adoptedEntries,proto3" json:"adopted_entries,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Mirror) Reset() {
@@ -465,6 +467,13 @@ func (x *Mirror) GetPaused() bool {
 func (x *Mirror) GetClosed() bool {
 	if x != nil {
 		return x.Closed
+	}
+	return false
+}
+
+func (x *Mirror) GetAdoptedEntries() bool {
+	if x != nil {
+		return x.AdoptedEntries
 	}
 	return false
 }
@@ -2105,7 +2114,7 @@ var File_chronik_cluster_v1_mirror_proto protoreflect.FileDescriptor
 
 const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\n" +
-	"\x1fchronik/cluster/v1/mirror.proto\x12\x12chronik.cluster.v1\"\xd3\x02\n" +
+	"\x1fchronik/cluster/v1/mirror.proto\x12\x12chronik.cluster.v1\"\xfc\x02\n" +
 	"\x06Mirror\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12*\n" +
 	"\x11source_cluster_id\x18\x02 \x01(\tR\x0fsourceClusterId\x12\x16\n" +
@@ -2118,7 +2127,8 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x14max_bytes_per_second\x18\t \x01(\x03R\x11maxBytesPerSecond\x12\x16\n" +
 	"\x06paused\x18\n" +
 	" \x01(\bR\x06paused\x12\x16\n" +
-	"\x06closed\x18\v \x01(\bR\x06closed\"\xd5\x02\n" +
+	"\x06closed\x18\v \x01(\bR\x06closed\x12'\n" +
+	"\x0fadopted_entries\x18\f \x01(\bR\x0eadoptedEntries\"\xd5\x02\n" +
 	"\vMirrorTopic\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12*\n" +
 	"\x11source_cluster_id\x18\x02 \x01(\tR\x0fsourceClusterId\x12&\n" +
