@@ -74,7 +74,7 @@ func (p *Properties) inheritedCredentials(ask func(user string) (string, error))
 	switch {
 	case err != nil:
 	case a.mechanisms[0] == ByToken:
-		access.Token, err = p.tokenSource(a)
+		access.Token, err = p.tokenSource(a, &issuedToken{})
 	case a.mechanisms[0] == ByKerberos:
 		err = p.wrong(registrySource, "cannot pass Kerberos credentials to a registry", "use USER_INFO with "+registryUser)
 	case a.user == "":

@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl"
@@ -26,6 +28,8 @@ const (
 	tokenTimeout = 10 * time.Second
 	// unknownLifetime is assumed for a token whose provider does not reveal its expiry.
 	unknownLifetime = time.Minute
+	// rejectionPatience is how long a token is used although no broker accepts it. Providers limit the rate of requests.
+	rejectionPatience = 30 * time.Second
 )
 
 // ProviderError is a failure to get a token from an identity provider. Its message includes the remedy.
@@ -40,16 +44,71 @@ func (p *Properties) token(a *credentials) (sasl.Mechanism, error) {
 			a.extensions[name] = text
 		}
 	}
-	next, err := p.tokenSource(a)
-	return oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
+	issued := &issuedToken{}
+	next, err := p.tokenSource(a, issued)
+	return tokenLogin{issued: issued, Mechanism: oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
 		token, err := next(ctx)
 		return oauth.Auth{Token: token, Extensions: a.extensions}, err
-	}), err
+	})}, err
+}
+
+// tokenLogin records that a broker has accepted a token. The client library does not pass a rejection to the mechanism.
+type tokenLogin struct {
+	sasl.Mechanism
+	issued *issuedToken
+}
+
+func (m tokenLogin) Authenticate(ctx context.Context, address string) (sasl.Session, []byte, error) {
+	session, token, err := m.Mechanism.Authenticate(ctx, address)
+	if err != nil {
+		return nil, nil, err
+	}
+	m.issued.presentedAt.CompareAndSwap(nil, new(time.Now()))
+	return tokenSession{session, m.issued}, token, nil
+}
+
+type tokenSession struct {
+	sasl.Session
+	issued *issuedToken
+}
+
+func (s tokenSession) Challenge(challenge []byte) (bool, []byte, error) {
+	done, response, err := s.Session.Challenge(challenge)
+	if done && err == nil {
+		s.issued.presentedAt.Store(nil)
+	}
+	return done, response, err
+}
+
+// issuedToken is the latest token of an identity provider. It is replaced when it expires, or when the brokers no longer
+// accept it, as after the provider has replaced its signing key.
+type issuedToken struct {
+	presentedAt atomic.Pointer[time.Time] // the first SASL attempt since a broker last accepted a token, or nil
+
+	mu    sync.Mutex // held during a request, so that concurrent connections share it
+	token *oauth2.Token
+}
+
+func (i *issuedToken) get(provider oauth2.TokenSource) (string, error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	at := i.presentedAt.Load()
+	if !i.token.Valid() || at != nil && time.Since(*at) >= rejectionPatience {
+		token, err := provider.Token()
+		switch {
+		case err == nil:
+			i.token = token
+		case !i.token.Valid(): // otherwise it may still work, because the last attempt may only have lost its connection
+			return "", err
+		}
+		i.presentedAt.Store(nil)
+	}
+	return i.token.AccessToken, nil
 }
 
 // tokenSource returns the function that supplies a token: the password, the content of a file, or a token that an identity
 // provider issues for the ID and the secret of this client.
-func (p *Properties) tokenSource(a *credentials) (func(context.Context) (string, error), error) {
+func (p *Properties) tokenSource(a *credentials, issued *issuedToken) (func(context.Context) (string, error), error) {
 	const endpoint = "sasl.oauthbearer.token.endpoint.url"
 	at, err := url.Parse(p.get(endpoint))
 	switch {
@@ -81,13 +140,13 @@ func (p *Properties) tokenSource(a *credentials) (func(context.Context) (string,
 		return nil, p.wrong("sasl.jaas.config", "option "+err.Error(), "")
 	}
 	ctx := context.WithValue(context.Background(), oauth2.HTTPClient, &http.Client{Timeout: tokenTimeout, Transport: transport})
-	source := oauth2.ReuseTokenSource(nil, expiring(func() (*oauth2.Token, error) { return c.Token(ctx) }))
+	provider := expiring(func() (*oauth2.Token, error) { return c.Token(ctx) })
 	return func(context.Context) (string, error) {
-		t, err := source.Token()
+		token, err := issued.get(provider)
 		if err != nil {
 			return "", ProviderError{p.refused(at, err)}
 		}
-		return t.AccessToken, nil
+		return token, nil
 	}, nil
 }
 

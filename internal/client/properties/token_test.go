@@ -1,7 +1,9 @@
 package properties
 
 import (
+	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -10,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"golang.org/x/oauth2"
 )
 
@@ -35,7 +38,7 @@ func TestATokenIsReplacedAfterItsClaimedExpiry(t *testing.T) {
 		if err := p.Options("-X", []string{"sasl.oauthbearer.token.endpoint.url=" + provider.URL}); err != nil {
 			t.Fatal(err)
 		}
-		next, err := p.tokenSource(&credentials{user: "id", password: "secret"})
+		next, err := p.tokenSource(&credentials{user: "id", password: "secret"}, &issuedToken{})
 		for i := 0; i < 2 && err == nil; i++ {
 			_, err = next(t.Context())
 		}
@@ -51,5 +54,39 @@ func TestAnOpaqueTokenIsNotReusedForever(t *testing.T) {
 		if err != nil || time.Until(token.Expiry) != unknownLifetime {
 			t.Errorf("got %+v, %v", token, err)
 		}
+	})
+}
+
+func TestATokenThatNoBrokerAcceptsIsReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		issued, requests, outage := &issuedToken{}, 0, error(nil)
+		provider := expiring(func() (*oauth2.Token, error) {
+			requests++
+			return &oauth2.Token{AccessToken: fmt.Sprint(requests), Expiry: time.Now().Add(time.Hour)}, outage
+		})
+		login := tokenLogin{issued: issued, Mechanism: oauth.Oauth(func(context.Context) (oauth.Auth, error) {
+			token, err := issued.get(provider)
+			return oauth.Auth{Token: token}, err
+		})}
+		const accepted, rejected = "", `{"status":"invalid_token"}`
+		authenticate := func(after time.Duration, challenge, wantToken string) {
+			t.Helper()
+			time.Sleep(after)
+			session, _, err := login.Authenticate(t.Context(), "b:1")
+			if err == nil {
+				_, _, err = session.Challenge([]byte(challenge))
+			}
+			if err != nil || issued.token.AccessToken != wantToken {
+				t.Fatalf("got token %s, %v; want %s", issued.token.AccessToken, err, wantToken)
+			}
+		}
+		authenticate(0, accepted, "1")
+		authenticate(rejectionPatience, rejected, "1")
+		authenticate(rejectionPatience/2, rejected, "1")
+		authenticate(rejectionPatience/2, rejected, "2")
+		outage = errors.New("the provider is down")
+		authenticate(rejectionPatience, accepted, "2")
+		outage = nil
+		authenticate(rejectionPatience, accepted, "2")
 	})
 }
