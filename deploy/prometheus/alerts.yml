@@ -139,6 +139,11 @@ groups:
         expr: max by (job, namespace, cluster, mirror) (chronik_mirror_notes{kind="late-writes"}) > 0
         labels: {severity: page}
         annotations: {summary: "The source of mirror {{ $labels.mirror }} has records after the promotion or failover; those records are not copied"}
+      - alert: ChronikMirrorUnwatched
+        expr: max by (job, namespace, cluster, mirror) (chronik_mirror_notes{kind="unwatched"}) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations: {summary: "Mirror {{ $labels.mirror }} cannot detect writes to its source after the cutover; see chronik-server mirror describe"}
       - alert: ChronikSlowFlushes
         expr: |
           (rate(chronik_log_fsync_seconds_sum[5m]) + rate(chronik_log_volume_sync_seconds_sum[5m]))

@@ -187,6 +187,7 @@ tests:
       - {series: 'chronik_mirror_failing_partitions{job="chronik", instance="a1", mirror="fine"}', values: 0x16 1x14}
       - {series: 'chronik_mirror_notes{job="chronik", instance="a1", mirror="moved", kind="late-writes"}', values: 1x30}
       - {series: 'chronik_mirror_notes{job="chronik", instance="a1", mirror="clash", kind="conflict"}', values: 1x30}
+      - {series: 'chronik_mirror_notes{job="chronik", instance="a1", mirror="denied", kind="unwatched"}', values: 1x30}
       - {series: 'chronik_mirror_notes{job="chronik", instance="a1", mirror="fine", kind="missing-user"}', values: 3x30}
     promql_expr_test:
       - expr: count by (alertname, mirror) (ALERTS{alertstate="firing", alertname=~"ChronikMirror.*"})
@@ -197,6 +198,7 @@ tests:
           - {labels: '{alertname="ChronikMirrorFailing", mirror="cut"}', value: 1}
           - {labels: '{alertname="ChronikMirrorLateWrites", mirror="moved"}', value: 1}
           - {labels: '{alertname="ChronikMirrorIncomplete", mirror="clash"}', value: 1}
+          - {labels: '{alertname="ChronikMirrorUnwatched", mirror="denied"}', value: 1}
 
   - name: queues alert only on lasting problems
     interval: 1m

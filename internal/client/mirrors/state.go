@@ -380,9 +380,6 @@ func (m Mirror) Deleted(topic string) bool {
 	return slices.ContainsFunc(m.Notes, func(n Note) bool { return n.Topic == topic && n.Is(mirrorv1.SyncStatus_Note_KIND_DELETED) })
 }
 
-// Unwatched starts the note about a running source that the mirror cannot check for late writes.
-const Unwatched = "writes to the source after the cutover cannot be detected"
-
 // Serious reports whether records or metadata are missing from the copy because of the note's cause.
 func (n Note) Serious() bool {
 	return n.Is(mirrorv1.SyncStatus_Note_KIND_CONFLICT) || n.Is(mirrorv1.SyncStatus_Note_KIND_LATE_WRITES) ||

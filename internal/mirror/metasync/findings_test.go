@@ -209,7 +209,7 @@ func TestAConflictOutlastsADrill(t *testing.T) {
 		r.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
 		a := r.image().TopicByName("a").ID
 		r.apply(metadata.MirrorPartitionRecord(a, 0, &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_OPEN}))
-		r.want(r.pass(), "")
+		r.wantNoNote(r.pass(), "taken")
 		r.command(&clusterv1.Command{Kind: &clusterv1.Command_ReverseMirrorTopic{ReverseMirrorTopic: &clusterv1.ReverseMirrorTopic{Mirror: "m", TopicId: a[:]}}})
 		r.wantNote(r.pass(), "CONFLICT taken")
 	}, kfake.SeedTopics(1, "a", "taken"))

@@ -12,14 +12,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/client"
-	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-const stateFailedOver = clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER
+const (
+	stateFailedOver = clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER
+
+	unwatched = "writes to the source after the cutover cannot be detected"
+)
 
 // lateWrites is what the source has beyond the cutover of a topic.
 type lateWrites struct {
@@ -48,7 +51,14 @@ func (p *pass) watchFormerSource(ctx context.Context) {
 // errors, because a source is expected to disappear after the cutover.
 func (p *pass) noteUnwatched(topic string, err error) {
 	if source.NotAuthenticated(err) || errors.Is(err, kerr.TopicAuthorizationFailed) {
-		p.notes.add(note{kind: kindNotCopied, topic: topic, message: fmt.Sprintf("%s: %v", mirrors.Unwatched, err)})
+		p.notes.add(note{kind: kindUnwatched, topic: topic, message: fmt.Sprintf("%s: %v", unwatched, err)})
+	}
+}
+
+// notePause reports that a pause hides late writes. No lag reveals that pause once all topics are cut over.
+func (p *pass) notePause() {
+	if len(p.topics(statePromoted, stateFailedOver)) > 0 {
+		p.notes.add(note{kind: kindUnwatched, message: unwatched + ": the mirror is paused; resume it, or delete it if you no longer need it"})
 	}
 }
 

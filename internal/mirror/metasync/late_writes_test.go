@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	"github.com/chronik-stream/chronik/internal/wire"
@@ -117,7 +116,7 @@ func TestASourceThatHidesLateWritesIsNoted(t *testing.T) {
 		r.must(err)
 		r.produce("a", 2)
 		r.produce("uncopied", 3)
-		r.wantNoNote(r.pass(), mirrors.Unwatched)
+		r.wantNoNote(r.pass(), unwatched)
 		r.wantNote(r.pass(), "does not support a failback") // the source is not Chronik
 
 		cluster, err := kmsg.NewPtrMetadataRequest().RequestWith(r.t.Context(), r.kafka)
@@ -133,19 +132,31 @@ func TestASourceThatHidesLateWritesIsNoted(t *testing.T) {
 			return r.pass()
 		}
 		denied := unlisted(kerr.TopicAuthorizationFailed)
-		r.wantNote(denied, "NOT_COPIED a: "+mirrors.Unwatched)
+		r.wantNote(denied, "UNWATCHED a: "+unwatched)
 		r.wantNote(denied, "LATE_WRITES a: the source has 2 offsets")
 		r.wantNote(denied, "LATE_WRITES uncopied: the source has 3 offsets")
 		deleted := unlisted(kerr.UnknownTopicOrPartition)
-		r.wantNoNote(deleted, mirrors.Unwatched)
+		r.wantNoNote(deleted, unwatched)
 		r.wantNoNote(deleted, "LATE_WRITES")
 
 		failing := func(err error) string {
 			r.w.o.Client = func(string) (*source.Client, error) { return nil, err }
 			return r.pass()
 		}
-		r.wantNote(failing(kerr.SaslAuthenticationFailed), "NOT_COPIED : "+mirrors.Unwatched)
-		r.wantNote(failing(kerr.IllegalSaslState), "NOT_COPIED : "+mirrors.Unwatched)
-		r.wantNoNote(failing(context.DeadlineExceeded), mirrors.Unwatched)
+		r.wantNote(failing(kerr.SaslAuthenticationFailed), "UNWATCHED : "+unwatched)
+		r.wantNote(failing(kerr.IllegalSaslState), "UNWATCHED : "+unwatched)
+		r.wantNoNote(failing(context.DeadlineExceeded), unwatched)
+	}, kfake.SeedTopics(1, "a"))
+}
+
+func TestAPauseThatHidesLateWritesIsNoted(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.pass()
+		r.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		r.wantNoNote(r.pass(), unwatched)
+		r.failOverAt("a", &clusterv1.MirrorPoint{})
+		r.wantNote(r.pass(), "UNWATCHED : "+unwatched)
+		r.change(clusterv1.ChangeMirror_ACTION_RESUME)
+		r.wantNoNote(r.pass(), unwatched)
 	}, kfake.SeedTopics(1, "a"))
 }

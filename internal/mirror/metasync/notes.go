@@ -29,6 +29,7 @@ const (
 	kindDeleted      = mirrorv1.SyncStatus_Note_KIND_DELETED
 	kindOffsetsHeld  = mirrorv1.SyncStatus_Note_KIND_OFFSETS_HELD
 	kindOffsetsAhead = mirrorv1.SyncStatus_Note_KIND_OFFSETS_AHEAD
+	kindUnwatched    = mirrorv1.SyncStatus_Note_KIND_UNWATCHED
 )
 
 type note struct {

@@ -171,6 +171,7 @@ func (p *pass) run(ctx context.Context) {
 	switch {
 	case p.mirror.GetPaused():
 		p.blockPromotions("the mirror is paused; resume it")
+		p.notePause()
 	case p.img.Load().MirrorIsComplete(p.mirror):
 		p.watchFormerSource(ctx)
 	default:

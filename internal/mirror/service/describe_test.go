@@ -4,7 +4,6 @@ import (
 	"context"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -65,10 +64,10 @@ func TestTheStoredNotesAreShownWithoutAController(t *testing.T) {
 }
 
 func TestAnUnwatchedSourceIsAWarning(t *testing.T) {
-	for message, want := range map[string]bool{mirrors.Unwatched + ": denied": true, "a property is not copied": false} {
-		p, found := noteProblem(nil, &mirrorv1.SyncStatus_Note{Kind: mirrorv1.SyncStatus_Note_KIND_NOT_COPIED, Message: []byte(message)}, 0)
+	for kind, want := range map[mirrorv1.SyncStatus_Note_Kind]bool{mirrorv1.SyncStatus_Note_KIND_UNWATCHED: true, mirrorv1.SyncStatus_Note_KIND_NOT_COPIED: false} {
+		p, found := noteProblem(nil, &mirrorv1.SyncStatus_Note{Kind: kind}, 0)
 		if found != want || found && !p.Warning {
-			t.Errorf("%q: got %+v, %t", message, p, found)
+			t.Errorf("%v: got %+v, %t", kind, p, found)
 		}
 	}
 }

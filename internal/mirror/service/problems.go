@@ -2,7 +2,6 @@ package service
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/client"
@@ -117,12 +116,11 @@ func noteProblem(d *adminv1.MirrorDescription, note *mirrorv1.SyncStatus_Note, n
 		if p.Topic == "" { // the number of omitted notes
 			p.Message = fmt.Sprintf("topics of mirror %s with late writes: %s", name, note.GetMessage())
 		}
-	case mirrorv1.SyncStatus_Note_KIND_NOT_COPIED:
+	case mirrorv1.SyncStatus_Note_KIND_UNWATCHED:
 		p.Warning, p.Message = true, fmt.Sprintf("mirror %s: %s", name, note.GetMessage())
 		if p.Topic != "" {
 			p.Message = "of mirror " + name + " not checked for late writes; 'chronik-server mirror describe' shows the remedy"
 		}
-		return p, strings.HasPrefix(string(note.GetMessage()), mirrors.Unwatched)
 	case mirrorv1.SyncStatus_Note_KIND_ERROR:
 		p.Warning = now-d.GetSync().GetFailingSinceMs() < tolerance.Milliseconds()
 		switch {

@@ -108,6 +108,8 @@ const (
 	SyncStatus_Note_KIND_OFFSETS_HELD SyncStatus_Note_Kind = 31
 	// The offsets of groups do not wait for a topic, so they may be ahead of its records.
 	SyncStatus_Note_KIND_OFFSETS_AHEAD SyncStatus_Note_Kind = 32
+	// The mirror cannot check a source that may be running for late writes.
+	SyncStatus_Note_KIND_UNWATCHED SyncStatus_Note_Kind = 33
 )
 
 // Enum value maps for SyncStatus_Note_Kind.
@@ -124,6 +126,7 @@ var (
 		30: "KIND_DELETED",
 		31: "KIND_OFFSETS_HELD",
 		32: "KIND_OFFSETS_AHEAD",
+		33: "KIND_UNWATCHED",
 	}
 	SyncStatus_Note_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":       0,
@@ -137,6 +140,7 @@ var (
 		"KIND_DELETED":           30,
 		"KIND_OFFSETS_HELD":      31,
 		"KIND_OFFSETS_AHEAD":     32,
+		"KIND_UNWATCHED":         33,
 	}
 )
 
@@ -1133,17 +1137,17 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"storeError\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18= \x01(\tR\n" +
-	"unreadable\"\x92\x04\n" +
+	"unreadable\"\xa6\x04\n" +
 	"\n" +
 	"SyncStatus\x12\x1b\n" +
 	"\tsynced_ms\x18\x01 \x01(\x03R\bsyncedMs\x128\n" +
 	"\x05notes\x18\x02 \x03(\v2\".chronik.mirror.v1.SyncStatus.NoteR\x05notes\x12(\n" +
-	"\x10failing_since_ms\x18\x03 \x01(\x03R\x0efailingSinceMs\x1a\x82\x03\n" +
+	"\x10failing_since_ms\x18\x03 \x01(\x03R\x0efailingSinceMs\x1a\x96\x03\n" +
 	"\x04Note\x12;\n" +
 	"\x04kind\x18\x01 \x01(\x0e2'.chronik.mirror.v1.SyncStatus.Note.KindR\x04kind\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x14\n" +
 	"\x05group\x18\x03 \x01(\fR\x05group\x12\x18\n" +
-	"\amessage\x18\x04 \x01(\fR\amessage\"\xf6\x01\n" +
+	"\amessage\x18\x04 \x01(\fR\amessage\"\x8a\x02\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rKIND_CONFLICT\x10\x01\x12\x13\n" +
@@ -1156,7 +1160,8 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"KIND_ERROR\x10\a\x12\x10\n" +
 	"\fKIND_DELETED\x10\x1e\x12\x15\n" +
 	"\x11KIND_OFFSETS_HELD\x10\x1f\x12\x16\n" +
-	"\x12KIND_OFFSETS_AHEAD\x10 2\x87\x03\n" +
+	"\x12KIND_OFFSETS_AHEAD\x10 \x12\x12\n" +
+	"\x0eKIND_UNWATCHED\x10!2\x87\x03\n" +
 	"\aMirrors\x12M\n" +
 	"\x06Status\x12 .chronik.mirror.v1.StatusRequest\x1a!.chronik.mirror.v1.StatusResponse\x12e\n" +
 	"\x0ePreviewSchemas\x12(.chronik.mirror.v1.PreviewSchemasRequest\x1a).chronik.mirror.v1.PreviewSchemasResponse\x12n\n" +
