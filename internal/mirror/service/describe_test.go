@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
@@ -69,5 +70,35 @@ func TestAnUnwatchedSourceIsAWarning(t *testing.T) {
 		if found != want || found && !p.Warning {
 			t.Errorf("%v: got %+v, %t", kind, p, found)
 		}
+	}
+}
+
+func TestADescriptionWaitsBrieflyForALogThatIsBeingOpened(t *testing.T) {
+	id := metadata.ID{1}
+	img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.MirrorRecord(&clusterv1.Mirror{Name: "m"}),
+		metadata.BrokerRecord(&metadata.Broker{ID: 1}),
+		metadata.TopicRecord(id, "t"),
+		metadata.PartitionRecord(id, &metadata.Partition{Replicas: []int32{1}, ISR: []int32{1}, Leader: 1}),
+		metadata.MirrorTopicRecord(id, &clusterv1.MirrorTopic{Mirror: "m", State: clusterv1.MirrorState_MIRROR_STATE_MIRRORING}),
+		metadata.MirrorPartitionRecord(id, 0, &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_COPYING, Progress: &clusterv1.MirrorProgress{}}),
+	})
+	for omissions, found := range map[int]bool{2: true, 1000: false} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &Service{o: Options{
+				Cluster: fixedCluster{img: img}, Clock: clock.Wall{},
+				Gather: func(context.Context, *metadata.Image, string) (*mirrorv1.StatusResponse, []int32) {
+					status := &mirrorv1.StatusResponse{Sync: &mirrorv1.SyncStatus{}}
+					if omissions--; omissions < 0 {
+						status.Partitions = []*mirrorv1.PartitionStatus{{TopicId: id[:]}}
+					}
+					return status, nil
+				},
+			}}
+			list, err := s.Describe(t.Context(), "m")
+			if err != nil || (list[0].GetTopics()[0].GetPartitions()[0].GetStatus() != nil) != found {
+				t.Errorf("got %v, %v; want a status: %t", list, err, found)
+			}
+		})
 	}
 }
