@@ -120,6 +120,7 @@ var commands = map[reflect.Type]Traits{
 		Class: ClassBroker, Forwarded: true,
 		sender: func(c *clusterv1.Command) int32 { return c.GetAnnounceRegistry().GetBrokerId() },
 	},
+	kind[clusterv1.Command_ReserveSchemaIds](): {Class: ClassBroker, Forwarded: true},
 	kind[clusterv1.Command_RenewStoreOwner](): {
 		Class: ClassBroker, Forwarded: true,
 		sender: func(c *clusterv1.Command) int32 { return c.GetRenewStoreOwner().GetBrokerId() },

@@ -221,6 +221,8 @@ func (d *decision) decideOperation(cmd *clusterv1.Command) (*clusterv1.Answer, *
 		return d.commitBackup(k.CommitBackup)
 	case *clusterv1.Command_AnnounceRegistry:
 		return d.announceRegistry(k.AnnounceRegistry)
+	case *clusterv1.Command_ReserveSchemaIds:
+		return d.reserveSchemaIDs(k.ReserveSchemaIds), nil
 	case *clusterv1.Command_RenewStoreOwner:
 		return d.renewStoreOwner(k.RenewStoreOwner)
 	case *clusterv1.Command_AdoptStore:

@@ -392,11 +392,11 @@ func (d *decision) change(t *metadata.Topic, p, n *metadata.Partition) bool {
 }
 
 // changeRecord returns the record with the fields in which n differs from p. For an unclean election in the
-// schema registry's topic, it also raises the leader epoch to metadata.NextRegistryEpoch.
+// schema registry's topic, it also raises the leader epoch to metadata.Image.RegistryEpochAfterLoss.
 func (d *decision) changeRecord(topic metadata.ID, p *metadata.Partition, n metadata.Partition) *metadatav1.Record {
 	unclean := n.Recovering && (!p.Recovering || n.Leader != metadata.NoLeader && !slices.Contains(p.ISR, n.Leader) && !slices.Contains(p.ELR, n.Leader))
 	if unclean && d.img.HasRegistry() && d.img.TopicByID(topic).Name == metadata.SchemaRegistryTopic {
-		n.LeaderEpoch = metadata.NextRegistryEpoch(n.LeaderEpoch)
+		n.LeaderEpoch = d.img.RegistryEpochAfterLoss(n.LeaderEpoch)
 	}
 	c := &metadatav1.PartitionChange{TopicId: topic[:], Index: p.Index, PartitionEpoch: &n.PartitionEpoch}
 	if n.Leader != p.Leader {

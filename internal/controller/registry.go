@@ -26,6 +26,13 @@ func (d *decision) announceRegistry(c *clusterv1.AnnounceRegistry) (*clusterv1.A
 	return d.ok(), nil
 }
 
+func (d *decision) reserveSchemaIDs(c *clusterv1.ReserveSchemaIDs) *clusterv1.Answer {
+	if r := d.img.ReserveSchemaIDs(c.GetId()); r != nil {
+		d.emit(r)
+	}
+	return d.ok()
+}
+
 // skipSchemaIDs moves the registry's partition to its next range of leader epochs, after a replica has lost records.
 // That is part of the replica's registration, so it precedes any copy of the shortened log, whichever node leads.
 func (d *decision) skipSchemaIDs() {

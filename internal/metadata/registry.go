@@ -24,7 +24,8 @@ func (i *Image) ServesRegistry() bool {
 
 // The registry's log may lose the counter of schema IDs, in an unclean election, a cluster restore, a quorum recovery or a
 // repair, while clients and records still have the IDs. These events therefore move the partition's leader epoch to a later
-// range, and each range has separate IDs.
+// range, and each range has separate IDs. Imports and mirrors use IDs beyond the range of the current epoch. The metadata
+// reserves their range first (ReserveSchemaIDs), and each such event moves the epoch beyond that range too.
 const (
 	// RegistryEpochRange is the number of leader epochs in a range.
 	RegistryEpochRange = 100_000
@@ -45,6 +46,21 @@ func NextRegistryEpoch(leaderEpoch int32) int32 {
 	return max(leaderEpoch, min(leaderEpoch/RegistryEpochRange+1, lastRegistryRange)*RegistryEpochRange)
 }
 
+// RegistryEpochAfterLoss returns the first leader epoch whose IDs are above those of an epoch, and above all reserved ones.
+func (i *Image) RegistryEpochAfterLoss(leaderEpoch int32) int32 {
+	return max(NextRegistryEpoch(leaderEpoch), i.FirstRegistryEpoch())
+}
+
+// ReserveSchemaIDs returns the record that makes each later loss skip the range of an ID. It returns nil if a loss already
+// does, if no range follows, or unless RemembersRegistry. The record describes a deleted topic that has used that range.
+func (i *Image) ReserveSchemaIDs(id int32) *Record {
+	t, epoch := i.TopicByName(SchemaRegistryTopic), id/SchemaIDRange*RegistryEpochRange
+	if t == nil || !i.RemembersRegistry() || id >= MaxSchemaIDFloor || epoch < i.RegistryEpochAfterLoss(t.Partitions[0].LeaderEpoch) {
+		return nil
+	}
+	return (&RetiredTopic{ID: lostRegistryID, Name: SchemaRegistryTopic, Partitions: 1, LeaderEpoch: epoch}).Record()
+}
+
 // SkipSchemaIDs returns the record that moves SchemaRegistryTopic to its next range of leader epochs. If the topic does not
 // exist, lost metadata may have had it, so the result is that of RetireRegistry.
 func (i *Image) SkipSchemaIDs() *Record {
@@ -54,7 +70,7 @@ func (i *Image) SkipSchemaIDs() *Record {
 	}
 	p := t.Partitions[0]
 	return &Record{Kind: &metadatav1.Record_PartitionChange{PartitionChange: &metadatav1.PartitionChange{
-		TopicId: t.ID[:], LeaderEpoch: new(NextRegistryEpoch(p.LeaderEpoch)), PartitionEpoch: new(p.PartitionEpoch + 1),
+		TopicId: t.ID[:], LeaderEpoch: new(i.RegistryEpochAfterLoss(p.LeaderEpoch)), PartitionEpoch: new(p.PartitionEpoch + 1),
 	}}}
 }
 

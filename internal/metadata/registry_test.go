@@ -39,3 +39,23 @@ func TestTheRegistrysDeletedTopicOutlastsOtherDeletedTopics(t *testing.T) {
 		t.Error("a forgotten topic remains in the digest")
 	}
 }
+
+func TestALossSkipsTheReservedSchemaIDs(t *testing.T) {
+	id := ID{1}
+	img, _ := Empty().Apply(1, []*Record{TopicRecord(id, SchemaRegistryTopic), PartitionRecord(id, &Partition{
+		Leader: NoLeader, LeaderEpoch: 3, Replicas: []int32{1}, ISR: []int32{1}, Directories: make([]ID, 1),
+	})})
+	if img.ReserveSchemaIDs(5_000_001) != nil {
+		t.Error("release 0.4.0 cannot read the reservation")
+	}
+	img, _ = img.Apply(2, []*Record{FeatureRecord(MirrorVersion, LevelStandby)})
+	img, _ = img.Apply(3, []*Record{img.ReserveSchemaIDs(5_000_001)})
+	if got := SchemaIDFloor(img.RegistryEpochAfterLoss(3)); got != 6_000_000 {
+		t.Errorf("after a loss, IDs start above %d, want 6000000", got)
+	}
+	for id, needed := range map[int32]bool{1: false, 5_999_999: false, 6_000_001: true, MaxSchemaIDFloor + 1: false} {
+		if (img.ReserveSchemaIDs(id) != nil) != needed {
+			t.Errorf("ID %d needs a reservation: want %t", id, needed)
+		}
+	}
+}

@@ -49,6 +49,7 @@ type Schemas struct {
 	published   atomic.Pointer[publishedSchemas] // nil unless this node is the leader
 	idFloor     atomic.Int32
 	unannounced chan struct{} // has a token if the node's registration may lack the registry
+	unreserved  chan struct{} // has a token if the metadata may not have reserved the IDs of the published state
 }
 
 type publishedSchemas struct {
@@ -59,6 +60,7 @@ type publishedSchemas struct {
 // NewSchemas returns a registry without a shard. o.Topic.WriteTimeout also bounds the calls to the leader.
 func NewSchemas(o binding.Options, settings SchemaOptions) *Schemas {
 	s := &Schemas{options: o, settings: settings, empty: state.Empty(settings.Level), unannounced: make(chan struct{}, 1)}
+	s.unreserved = make(chan struct{}, 1)
 	s.updates = semaphore.NewWeighted(math.MaxInt64)
 	s.term.Store(newSchemaTerm(o.NodeID, -1))
 	s.Coordinator = binding.New(o, state.Topic, func(int32) *state.Machine {
@@ -70,8 +72,11 @@ func NewSchemas(o binding.Options, settings SchemaOptions) *Schemas {
 			}
 			own = &publishedSchemas{current, corrupt}
 			s.published.Store(own)
+			chans.Signal(s.unreserved)
 		}
-		return state.New(state.Options{MaxBytes: settings.MaxBytes, IDFloor: s.idFloor.Load(), Level: settings.Level, Publish: publish})
+		return state.New(state.Options{
+			MaxBytes: settings.MaxBytes, IDFloor: s.idFloor.Load(), Level: settings.Level, Reserved: s.checkReserved, Publish: publish,
+		})
 	})
 	s.gauge("subjects", "Subjects in the schema registry, including soft-deleted ones.", func(u state.Usage) int64 { return int64(u.Subjects) })
 	s.gauge("versions", "Versions in the schema registry, including soft-deleted ones.", func(u state.Usage) int64 { return int64(u.Versions) })
@@ -92,11 +97,12 @@ func (s *Schemas) gauge(name, help string, value func(state.Usage) int64) {
 
 // Run runs the coordinator until ctx is done.
 func (s *Schemas) Run(ctx context.Context) error {
-	var announcer sync.WaitGroup
-	defer announcer.Wait()
+	var background sync.WaitGroup
+	defer background.Wait()
 	if s.settings.Listens {
-		announcer.Go(func() { s.announce(ctx) })
+		background.Go(func() { s.announce(ctx) })
 	}
+	background.Go(func() { s.reserveLoaded(ctx) })
 	return s.Coordinator.Run(ctx)
 }
 
@@ -110,6 +116,9 @@ func (s *Schemas) OnImage(img *metadata.Image, d *metadata.Delta) {
 	}
 	s.Coordinator.OnImage(img, d)
 	s.follow(img)
+	if s.published.Load() != nil { // an upgrade may have enabled reservations
+		chans.Signal(s.unreserved)
+	}
 	if b := img.Broker(s.options.NodeID); s.settings.Listens && b != nil && !b.Registry {
 		chans.Signal(s.unannounced)
 	}
@@ -230,9 +239,16 @@ func (s *Schemas) update(ctx context.Context, change state.Change) (wrote bool, 
 	case s.isDiskFull():
 		change = s.rejectRecords(change)
 	}
-	wrote, err := binding.Await(ctx, s.SubmitWrite, "", func(m *state.Machine, now coordinator.Now, done func(bool, error)) coordinator.Result {
+	write := func(m *state.Machine, now coordinator.Now, done func(bool, error)) coordinator.Result {
 		return m.Update(now, change, done)
-	})
+	}
+	wrote, err := binding.Await(ctx, s.SubmitWrite, "", write)
+	if id, unreserved := errors.AsType[unreservedID](err); unreserved {
+		if err := s.reserve(ctx, int32(id)); err != nil {
+			return false, err
+		}
+		wrote, err = binding.Await(ctx, s.SubmitWrite, "", write)
+	}
 	if errors.Is(err, coordinator.ErrTooLarge) {
 		return false, state.Errorf(state.CodeTooLarge, "The change exceeds %d bytes; split it into smaller ones.", s.options.Topic.MaxEventBytes())
 	}

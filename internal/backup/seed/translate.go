@@ -177,9 +177,13 @@ func (t *translator) partition(topic *metadata.Topic, from *metadata.Partition, 
 	if epoch > math.MaxInt32-2*leapLeaderEpochs {
 		return fmt.Errorf("leader epoch %d of partition %d is too high to continue", epoch, from.Index)
 	}
+	epoch += leapLeaderEpochs
+	if topic.Name == metadata.SchemaRegistryTopic {
+		epoch = max(epoch, t.image.FirstRegistryEpoch())
+	}
 	replicas := t.plan.Change(topic.Name, nil, nil, min(len(from.Target()), len(t.brokers)))
 	t.emit(metadata.PartitionRecord(topic.ID, &metadata.Partition{
-		Index: from.Index, Leader: metadata.NoLeader, LeaderEpoch: epoch + leapLeaderEpochs,
+		Index: from.Index, Leader: metadata.NoLeader, LeaderEpoch: epoch,
 		Replicas: replicas, ISR: replicas[:1], Directories: make([]metadata.ID, len(replicas)), Durable: len(replicas) > 1,
 		Restoring: true, Barrier: from.Barrier,
 	}))

@@ -121,3 +121,14 @@ func TestARegistryThatThePointLacksSkipsItsIDs(t *testing.T) {
 		}
 	}
 }
+
+func TestARestoredRegistrySkipsItsReservedIDs(t *testing.T) {
+	seed := seedWith(t, []*metadata.Record{
+		metadata.TopicRecord(topicID, metadata.SchemaRegistryTopic),
+		metadata.PartitionRecord(topicID, &metadata.Partition{Leader: metadata.NoLeader, Replicas: []int32{1}, ISR: []int32{1}}),
+		(&metadata.RetiredTopic{ID: metadata.ID{9}, Name: metadata.SchemaRegistryTopic, LeaderEpoch: 5 * metadata.RegistryEpochRange}).Record(),
+	}, &point.Log{Topic: topicID})
+	if got := metadata.SchemaIDFloor(seed.Partition(topicID, 0).LeaderEpoch); got != 6*metadata.SchemaIDRange {
+		t.Errorf("IDs start above %d, want 6000000", got)
+	}
+}

@@ -8,9 +8,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
-// Each event in which the log may lose records raises Options.IDFloor by one range of IDs. That floor alone would not cover
-// the IDs that an import, a mirror or the topic of another registry has pushed beyond it. The next new ID therefore skips one
-// range for each event, starting from the highest ID that is known. The log records which floor has had its skip.
+// Each event in which the log may lose records raises Options.IDFloor above all IDs that the metadata has reserved (see Reach).
+// The next new ID follows that floor. If the remaining log or the topic of another registry has higher IDs, it skips their range
+// too. The log records which floor has had its skip.
 
 // lossRoom is how far a lost ID can be above the highest known one: the first ID beside a mirror or the topic of another
 // registry can be two cycles above the previous one.
@@ -36,9 +36,14 @@ func (s *State) afterLosses(highest int32) int32 {
 	if s.idFloor <= s.skippedFloor {
 		return highest
 	}
-	rangeStart := (int64(highest) + lossRoom) / metadata.SchemaIDRange * metadata.SchemaIDRange
-	skipped := min(rangeStart+int64(s.idFloor-s.skippedFloor), metadata.MaxSchemaIDFloor)
-	return max(highest, int32(skipped))
+	nextRange := ((int64(highest)+lossRoom)/metadata.SchemaIDRange + 1) * metadata.SchemaIDRange
+	return max(highest, s.idFloor, int32(min(nextRange, metadata.MaxSchemaIDFloor)))
+}
+
+// Reach returns the ID up to which this registry and its sources may assign IDs next. The metadata must have reserved it before
+// the state is written, because only the log knows it otherwise.
+func (s *State) Reach() int32 {
+	return min(s.Floor(0), metadata.MaxSchemaIDFloor) + lossRoom
 }
 
 // FloorAfterRestore is the floor of a restored cluster. Nothing in a backup shows which ranges its source, or an earlier restore

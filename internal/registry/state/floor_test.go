@@ -15,7 +15,8 @@ func TestLostIDsAreSkipped(t *testing.T) {
 		{5, 1, 1_000_001},
 		{999_999, 1, 2_000_001},
 		{5_000_005, 1, 6_000_001},
-		{5_000_005, 2, 7_000_001}, // the second loss may include the first skip
+		{5_000_005, 6, 6_000_001}, // the metadata has reserved the range
+		{5_000_005, 7, 7_000_001}, // the second loss may include the first skip
 		{math.MaxInt32 - 10, 1, math.MaxInt32 - 9},
 	} {
 		log := []coordinator.Record{Key{Kind: KindCounter}.record(counterValue{LastID: c.lastID})}

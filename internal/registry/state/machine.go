@@ -23,6 +23,8 @@ type Options struct {
 	IDFloor int32
 	// Level is the compatibility level that applies unless one is set. Empty means BACKWARD.
 	Level schema.Level
+	// Reserved, unless it is nil, returns an error if the metadata has not reserved the State.Reach of a write. It must not block.
+	Reserved func(id int32) error
 	// Publish receives each committed state, or why it is unusable, and nil when the machine is dropped. It must not block.
 	Publish func(s *State, corrupt error)
 }
@@ -85,6 +87,11 @@ func (m *Machine) decide(now coordinator.Now, change Change) ([]coordinator.Reco
 	}
 	if next.bytes > max(m.o.MaxBytes, m.newest.bytes) { // schema copy recognizes the start of this message
 		return nil, Errorf(CodeNotPermitted, "The registry has reached registry.max.bytes=%d; raise it, or delete subjects permanently.", m.o.MaxBytes)
+	}
+	if len(records) > 0 && m.o.Reserved != nil {
+		if err := m.o.Reserved(next.Reach()); err != nil {
+			return nil, err
+		}
 	}
 	return slices.Concat(records, m.reused.repeat(records, next)), nil
 }

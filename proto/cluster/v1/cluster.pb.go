@@ -465,7 +465,7 @@ func (x AlterPartitionReassignments_Origin) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AlterPartitionReassignments_Origin.Descriptor instead.
 func (AlterPartitionReassignments_Origin) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{62, 0}
 }
 
 type IdentifyRequest struct {
@@ -2150,6 +2150,52 @@ func (x *AnnounceRegistry) GetBrokerEpoch() int64 {
 	return 0
 }
 
+// ReserveSchemaIDs makes the schema registry continue above an ID after any later loss. It is sent from
+// chronik.mirror.version 2 on.
+type ReserveSchemaIDs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            int32                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReserveSchemaIDs) Reset() {
+	*x = ReserveSchemaIDs{}
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReserveSchemaIDs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReserveSchemaIDs) ProtoMessage() {}
+
+func (x *ReserveSchemaIDs) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReserveSchemaIDs.ProtoReflect.Descriptor instead.
+func (*ReserveSchemaIDs) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ReserveSchemaIDs) GetId() int32 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
 type RegisterResponse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	BrokerEpoch int64                  `protobuf:"varint,1,opt,name=broker_epoch,json=brokerEpoch,proto3" json:"broker_epoch,omitempty"`
@@ -2165,7 +2211,7 @@ type RegisterResponse struct {
 
 func (x *RegisterResponse) Reset() {
 	*x = RegisterResponse{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[23]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2177,7 +2223,7 @@ func (x *RegisterResponse) String() string {
 func (*RegisterResponse) ProtoMessage() {}
 
 func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[23]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2190,7 +2236,7 @@ func (x *RegisterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterResponse.ProtoReflect.Descriptor instead.
 func (*RegisterResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{23}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RegisterResponse) GetBrokerEpoch() int64 {
@@ -2250,7 +2296,7 @@ type Beat struct {
 
 func (x *Beat) Reset() {
 	*x = Beat{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[24]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2262,7 +2308,7 @@ func (x *Beat) String() string {
 func (*Beat) ProtoMessage() {}
 
 func (x *Beat) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[24]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2275,7 +2321,7 @@ func (x *Beat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Beat.ProtoReflect.Descriptor instead.
 func (*Beat) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{24}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Beat) GetBrokerId() int32 {
@@ -2371,7 +2417,7 @@ type BeatReply struct {
 
 func (x *BeatReply) Reset() {
 	*x = BeatReply{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[25]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2383,7 +2429,7 @@ func (x *BeatReply) String() string {
 func (*BeatReply) ProtoMessage() {}
 
 func (x *BeatReply) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[25]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2396,7 +2442,7 @@ func (x *BeatReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeatReply.ProtoReflect.Descriptor instead.
 func (*BeatReply) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{25}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *BeatReply) GetTerm() uint64 {
@@ -2479,7 +2525,7 @@ type PeerAddress struct {
 
 func (x *PeerAddress) Reset() {
 	*x = PeerAddress{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[26]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +2537,7 @@ func (x *PeerAddress) String() string {
 func (*PeerAddress) ProtoMessage() {}
 
 func (x *PeerAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[26]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +2550,7 @@ func (x *PeerAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAddress.ProtoReflect.Descriptor instead.
 func (*PeerAddress) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{26}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PeerAddress) GetNodeId() int32 {
@@ -2533,7 +2579,7 @@ type RequestId struct {
 
 func (x *RequestId) Reset() {
 	*x = RequestId{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[27]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2545,7 +2591,7 @@ func (x *RequestId) String() string {
 func (*RequestId) ProtoMessage() {}
 
 func (x *RequestId) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[27]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2558,7 +2604,7 @@ func (x *RequestId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestId.ProtoReflect.Descriptor instead.
 func (*RequestId) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{27}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RequestId) GetNode() int32 {
@@ -2594,7 +2640,7 @@ type Client struct {
 
 func (x *Client) Reset() {
 	*x = Client{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2606,7 +2652,7 @@ func (x *Client) String() string {
 func (*Client) ProtoMessage() {}
 
 func (x *Client) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[28]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2619,7 +2665,7 @@ func (x *Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Client.ProtoReflect.Descriptor instead.
 func (*Client) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{28}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Client) GetUser() string {
@@ -2684,6 +2730,7 @@ type Command struct {
 	//	*Command_RenewStoreOwner
 	//	*Command_CommitBackup
 	//	*Command_AnnounceRegistry
+	//	*Command_ReserveSchemaIds
 	//	*Command_SyncMirrorTopic
 	//	*Command_FinishPromotion
 	//	*Command_ReportMirror
@@ -2702,7 +2749,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2714,7 +2761,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[29]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2727,7 +2774,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{29}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Command) GetRequestId() *RequestId {
@@ -3100,6 +3147,15 @@ func (x *Command) GetAnnounceRegistry() *AnnounceRegistry {
 	return nil
 }
 
+func (x *Command) GetReserveSchemaIds() *ReserveSchemaIDs {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ReserveSchemaIds); ok {
+			return x.ReserveSchemaIds
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetSyncMirrorTopic() *SyncMirrorTopic {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_SyncMirrorTopic); ok {
@@ -3357,6 +3413,10 @@ type Command_AnnounceRegistry struct {
 	AnnounceRegistry *AnnounceRegistry `protobuf:"bytes,80,opt,name=announce_registry,json=announceRegistry,proto3,oneof"`
 }
 
+type Command_ReserveSchemaIds struct {
+	ReserveSchemaIds *ReserveSchemaIDs `protobuf:"bytes,81,opt,name=reserve_schema_ids,json=reserveSchemaIds,proto3,oneof"`
+}
+
 type Command_SyncMirrorTopic struct {
 	SyncMirrorTopic *SyncMirrorTopic `protobuf:"bytes,94,opt,name=sync_mirror_topic,json=syncMirrorTopic,proto3,oneof"`
 }
@@ -3478,6 +3538,8 @@ func (*Command_CommitBackup) isCommand_Kind() {}
 
 func (*Command_AnnounceRegistry) isCommand_Kind() {}
 
+func (*Command_ReserveSchemaIds) isCommand_Kind() {}
+
 func (*Command_SyncMirrorTopic) isCommand_Kind() {}
 
 func (*Command_FinishPromotion) isCommand_Kind() {}
@@ -3540,7 +3602,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3552,7 +3614,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[30]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3565,7 +3627,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{30}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Answer) GetCode() int32 {
@@ -3871,7 +3933,7 @@ type ConfigEntry struct {
 
 func (x *ConfigEntry) Reset() {
 	*x = ConfigEntry{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3883,7 +3945,7 @@ func (x *ConfigEntry) String() string {
 func (*ConfigEntry) ProtoMessage() {}
 
 func (x *ConfigEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[31]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3896,7 +3958,7 @@ func (x *ConfigEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigEntry.ProtoReflect.Descriptor instead.
 func (*ConfigEntry) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{31}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ConfigEntry) GetName() string {
@@ -3924,7 +3986,7 @@ type ReplicaAssignment struct {
 
 func (x *ReplicaAssignment) Reset() {
 	*x = ReplicaAssignment{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[32]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3936,7 +3998,7 @@ func (x *ReplicaAssignment) String() string {
 func (*ReplicaAssignment) ProtoMessage() {}
 
 func (x *ReplicaAssignment) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[32]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3949,7 +4011,7 @@ func (x *ReplicaAssignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaAssignment.ProtoReflect.Descriptor instead.
 func (*ReplicaAssignment) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{32}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReplicaAssignment) GetPartition() int32 {
@@ -3976,7 +4038,7 @@ type CreateTopics struct {
 
 func (x *CreateTopics) Reset() {
 	*x = CreateTopics{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[33]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3988,7 +4050,7 @@ func (x *CreateTopics) String() string {
 func (*CreateTopics) ProtoMessage() {}
 
 func (x *CreateTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[33]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4001,7 +4063,7 @@ func (x *CreateTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopics.ProtoReflect.Descriptor instead.
 func (*CreateTopics) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{33}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CreateTopics) GetTopics() []*CreateTopics_Topic {
@@ -4027,7 +4089,7 @@ type CreateTopicsAnswer struct {
 
 func (x *CreateTopicsAnswer) Reset() {
 	*x = CreateTopicsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[34]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4039,7 +4101,7 @@ func (x *CreateTopicsAnswer) String() string {
 func (*CreateTopicsAnswer) ProtoMessage() {}
 
 func (x *CreateTopicsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[34]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4052,7 +4114,7 @@ func (x *CreateTopicsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopicsAnswer.ProtoReflect.Descriptor instead.
 func (*CreateTopicsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{34}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CreateTopicsAnswer) GetTopics() []*CreateTopicsAnswer_Topic {
@@ -4071,7 +4133,7 @@ type DeleteTopics struct {
 
 func (x *DeleteTopics) Reset() {
 	*x = DeleteTopics{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[35]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4083,7 +4145,7 @@ func (x *DeleteTopics) String() string {
 func (*DeleteTopics) ProtoMessage() {}
 
 func (x *DeleteTopics) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[35]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4096,7 +4158,7 @@ func (x *DeleteTopics) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopics.ProtoReflect.Descriptor instead.
 func (*DeleteTopics) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{35}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DeleteTopics) GetTopics() []*DeleteTopics_Topic {
@@ -4115,7 +4177,7 @@ type DeleteTopicsAnswer struct {
 
 func (x *DeleteTopicsAnswer) Reset() {
 	*x = DeleteTopicsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[36]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4127,7 +4189,7 @@ func (x *DeleteTopicsAnswer) String() string {
 func (*DeleteTopicsAnswer) ProtoMessage() {}
 
 func (x *DeleteTopicsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[36]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4140,7 +4202,7 @@ func (x *DeleteTopicsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopicsAnswer.ProtoReflect.Descriptor instead.
 func (*DeleteTopicsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{36}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DeleteTopicsAnswer) GetTopics() []*DeleteTopicsAnswer_Topic {
@@ -4160,7 +4222,7 @@ type CreatePartitions struct {
 
 func (x *CreatePartitions) Reset() {
 	*x = CreatePartitions{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[37]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4172,7 +4234,7 @@ func (x *CreatePartitions) String() string {
 func (*CreatePartitions) ProtoMessage() {}
 
 func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[37]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4185,7 +4247,7 @@ func (x *CreatePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitions.ProtoReflect.Descriptor instead.
 func (*CreatePartitions) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{37}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CreatePartitions) GetTopics() []*CreatePartitions_Topic {
@@ -4211,7 +4273,7 @@ type CreatePartitionsAnswer struct {
 
 func (x *CreatePartitionsAnswer) Reset() {
 	*x = CreatePartitionsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[38]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4223,7 +4285,7 @@ func (x *CreatePartitionsAnswer) String() string {
 func (*CreatePartitionsAnswer) ProtoMessage() {}
 
 func (x *CreatePartitionsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[38]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4236,7 +4298,7 @@ func (x *CreatePartitionsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitionsAnswer.ProtoReflect.Descriptor instead.
 func (*CreatePartitionsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{38}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CreatePartitionsAnswer) GetTopics() []*CreatePartitionsAnswer_Topic {
@@ -4256,7 +4318,7 @@ type AllocateProducerIds struct {
 
 func (x *AllocateProducerIds) Reset() {
 	*x = AllocateProducerIds{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[39]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4268,7 +4330,7 @@ func (x *AllocateProducerIds) String() string {
 func (*AllocateProducerIds) ProtoMessage() {}
 
 func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[39]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4281,7 +4343,7 @@ func (x *AllocateProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIds.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIds) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{39}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AllocateProducerIds) GetBrokerId() int32 {
@@ -4308,7 +4370,7 @@ type AllocateProducerIdsAnswer struct {
 
 func (x *AllocateProducerIdsAnswer) Reset() {
 	*x = AllocateProducerIdsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[40]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4320,7 +4382,7 @@ func (x *AllocateProducerIdsAnswer) String() string {
 func (*AllocateProducerIdsAnswer) ProtoMessage() {}
 
 func (x *AllocateProducerIdsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[40]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4333,7 +4395,7 @@ func (x *AllocateProducerIdsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateProducerIdsAnswer.ProtoReflect.Descriptor instead.
 func (*AllocateProducerIdsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{40}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AllocateProducerIdsAnswer) GetFirst() int64 {
@@ -4361,7 +4423,7 @@ type AlterConfigs struct {
 
 func (x *AlterConfigs) Reset() {
 	*x = AlterConfigs{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[41]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4373,7 +4435,7 @@ func (x *AlterConfigs) String() string {
 func (*AlterConfigs) ProtoMessage() {}
 
 func (x *AlterConfigs) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[41]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4386,7 +4448,7 @@ func (x *AlterConfigs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigs.ProtoReflect.Descriptor instead.
 func (*AlterConfigs) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{41}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *AlterConfigs) GetResources() []*AlterConfigs_Resource {
@@ -4413,7 +4475,7 @@ type AlterConfigsAnswer struct {
 
 func (x *AlterConfigsAnswer) Reset() {
 	*x = AlterConfigsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[42]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4425,7 +4487,7 @@ func (x *AlterConfigsAnswer) String() string {
 func (*AlterConfigsAnswer) ProtoMessage() {}
 
 func (x *AlterConfigsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[42]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4438,7 +4500,7 @@ func (x *AlterConfigsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigsAnswer.ProtoReflect.Descriptor instead.
 func (*AlterConfigsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{42}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *AlterConfigsAnswer) GetResources() []*AlterConfigsAnswer_Resource {
@@ -4462,7 +4524,7 @@ type QuotaEntity struct {
 
 func (x *QuotaEntity) Reset() {
 	*x = QuotaEntity{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[43]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4474,7 +4536,7 @@ func (x *QuotaEntity) String() string {
 func (*QuotaEntity) ProtoMessage() {}
 
 func (x *QuotaEntity) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[43]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4487,7 +4549,7 @@ func (x *QuotaEntity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaEntity.ProtoReflect.Descriptor instead.
 func (*QuotaEntity) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{43}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *QuotaEntity) GetUser() string {
@@ -4522,7 +4584,7 @@ type QuotaValue struct {
 
 func (x *QuotaValue) Reset() {
 	*x = QuotaValue{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[44]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4534,7 +4596,7 @@ func (x *QuotaValue) String() string {
 func (*QuotaValue) ProtoMessage() {}
 
 func (x *QuotaValue) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[44]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4547,7 +4609,7 @@ func (x *QuotaValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaValue.ProtoReflect.Descriptor instead.
 func (*QuotaValue) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{44}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *QuotaValue) GetKey() string {
@@ -4575,7 +4637,7 @@ type AlterClientQuotas struct {
 
 func (x *AlterClientQuotas) Reset() {
 	*x = AlterClientQuotas{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[45]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4587,7 +4649,7 @@ func (x *AlterClientQuotas) String() string {
 func (*AlterClientQuotas) ProtoMessage() {}
 
 func (x *AlterClientQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[45]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4600,7 +4662,7 @@ func (x *AlterClientQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterClientQuotas.ProtoReflect.Descriptor instead.
 func (*AlterClientQuotas) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{45}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AlterClientQuotas) GetEntries() []*AlterClientQuotas_Entry {
@@ -4627,7 +4689,7 @@ type AlterClientQuotasAnswer struct {
 
 func (x *AlterClientQuotasAnswer) Reset() {
 	*x = AlterClientQuotasAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[46]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4639,7 +4701,7 @@ func (x *AlterClientQuotasAnswer) String() string {
 func (*AlterClientQuotasAnswer) ProtoMessage() {}
 
 func (x *AlterClientQuotasAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[46]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4652,7 +4714,7 @@ func (x *AlterClientQuotasAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterClientQuotasAnswer.ProtoReflect.Descriptor instead.
 func (*AlterClientQuotasAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{46}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AlterClientQuotasAnswer) GetResults() []*AlterClientQuotasAnswer_Result {
@@ -4673,7 +4735,7 @@ type AlterScramCredentials struct {
 
 func (x *AlterScramCredentials) Reset() {
 	*x = AlterScramCredentials{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[47]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4685,7 +4747,7 @@ func (x *AlterScramCredentials) String() string {
 func (*AlterScramCredentials) ProtoMessage() {}
 
 func (x *AlterScramCredentials) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[47]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4698,7 +4760,7 @@ func (x *AlterScramCredentials) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterScramCredentials.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentials) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{47}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *AlterScramCredentials) GetRemovals() []*AlterScramCredentials_Removal {
@@ -4725,7 +4787,7 @@ type AlterScramCredentialsAnswer struct {
 
 func (x *AlterScramCredentialsAnswer) Reset() {
 	*x = AlterScramCredentialsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[48]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4737,7 +4799,7 @@ func (x *AlterScramCredentialsAnswer) String() string {
 func (*AlterScramCredentialsAnswer) ProtoMessage() {}
 
 func (x *AlterScramCredentialsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[48]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4750,7 +4812,7 @@ func (x *AlterScramCredentialsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterScramCredentialsAnswer.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentialsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{48}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *AlterScramCredentialsAnswer) GetResults() []*AlterScramCredentialsAnswer_Result {
@@ -4776,7 +4838,7 @@ type Acl struct {
 
 func (x *Acl) Reset() {
 	*x = Acl{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[49]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4788,7 +4850,7 @@ func (x *Acl) String() string {
 func (*Acl) ProtoMessage() {}
 
 func (x *Acl) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[49]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4801,7 +4863,7 @@ func (x *Acl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acl.ProtoReflect.Descriptor instead.
 func (*Acl) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{49}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Acl) GetResourceType() int32 {
@@ -4871,7 +4933,7 @@ type MirrorEntry struct {
 
 func (x *MirrorEntry) Reset() {
 	*x = MirrorEntry{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[50]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4883,7 +4945,7 @@ func (x *MirrorEntry) String() string {
 func (*MirrorEntry) ProtoMessage() {}
 
 func (x *MirrorEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[50]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4896,7 +4958,7 @@ func (x *MirrorEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorEntry.ProtoReflect.Descriptor instead.
 func (*MirrorEntry) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{50}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *MirrorEntry) GetAcl() *Acl {
@@ -4959,7 +5021,7 @@ type AdoptMirrorEntries struct {
 
 func (x *AdoptMirrorEntries) Reset() {
 	*x = AdoptMirrorEntries{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[51]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4971,7 +5033,7 @@ func (x *AdoptMirrorEntries) String() string {
 func (*AdoptMirrorEntries) ProtoMessage() {}
 
 func (x *AdoptMirrorEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[51]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4984,7 +5046,7 @@ func (x *AdoptMirrorEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptMirrorEntries.ProtoReflect.Descriptor instead.
 func (*AdoptMirrorEntries) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{51}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AdoptMirrorEntries) GetMirror() string {
@@ -5013,7 +5075,7 @@ type SyncMirrorEntries struct {
 
 func (x *SyncMirrorEntries) Reset() {
 	*x = SyncMirrorEntries{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[52]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5025,7 +5087,7 @@ func (x *SyncMirrorEntries) String() string {
 func (*SyncMirrorEntries) ProtoMessage() {}
 
 func (x *SyncMirrorEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[52]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5038,7 +5100,7 @@ func (x *SyncMirrorEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncMirrorEntries.ProtoReflect.Descriptor instead.
 func (*SyncMirrorEntries) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{52}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SyncMirrorEntries) GetMirror() string {
@@ -5065,7 +5127,7 @@ type SyncMirrorEntriesAnswer struct {
 
 func (x *SyncMirrorEntriesAnswer) Reset() {
 	*x = SyncMirrorEntriesAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[53]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5077,7 +5139,7 @@ func (x *SyncMirrorEntriesAnswer) String() string {
 func (*SyncMirrorEntriesAnswer) ProtoMessage() {}
 
 func (x *SyncMirrorEntriesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[53]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5090,7 +5152,7 @@ func (x *SyncMirrorEntriesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncMirrorEntriesAnswer.ProtoReflect.Descriptor instead.
 func (*SyncMirrorEntriesAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{53}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SyncMirrorEntriesAnswer) GetRejections() []string {
@@ -5110,7 +5172,7 @@ type CreateAcls struct {
 
 func (x *CreateAcls) Reset() {
 	*x = CreateAcls{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[54]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5122,7 +5184,7 @@ func (x *CreateAcls) String() string {
 func (*CreateAcls) ProtoMessage() {}
 
 func (x *CreateAcls) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[54]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5135,7 +5197,7 @@ func (x *CreateAcls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAcls.ProtoReflect.Descriptor instead.
 func (*CreateAcls) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{54}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CreateAcls) GetAcls() []*Acl {
@@ -5155,7 +5217,7 @@ type CreateAclsAnswer struct {
 
 func (x *CreateAclsAnswer) Reset() {
 	*x = CreateAclsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[55]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5167,7 +5229,7 @@ func (x *CreateAclsAnswer) String() string {
 func (*CreateAclsAnswer) ProtoMessage() {}
 
 func (x *CreateAclsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[55]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5180,7 +5242,7 @@ func (x *CreateAclsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsAnswer.ProtoReflect.Descriptor instead.
 func (*CreateAclsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{55}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CreateAclsAnswer) GetResults() []*CreateAclsAnswer_Result {
@@ -5200,7 +5262,7 @@ type DeleteAcls struct {
 
 func (x *DeleteAcls) Reset() {
 	*x = DeleteAcls{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[56]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5212,7 +5274,7 @@ func (x *DeleteAcls) String() string {
 func (*DeleteAcls) ProtoMessage() {}
 
 func (x *DeleteAcls) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[56]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5225,7 +5287,7 @@ func (x *DeleteAcls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAcls.ProtoReflect.Descriptor instead.
 func (*DeleteAcls) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *DeleteAcls) GetFilters() []*DeleteAcls_Filter {
@@ -5245,7 +5307,7 @@ type DeleteAclsAnswer struct {
 
 func (x *DeleteAclsAnswer) Reset() {
 	*x = DeleteAclsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[57]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5257,7 +5319,7 @@ func (x *DeleteAclsAnswer) String() string {
 func (*DeleteAclsAnswer) ProtoMessage() {}
 
 func (x *DeleteAclsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[57]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5270,7 +5332,7 @@ func (x *DeleteAclsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsAnswer.ProtoReflect.Descriptor instead.
 func (*DeleteAclsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{57}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *DeleteAclsAnswer) GetResults() []*DeleteAclsAnswer_Result {
@@ -5291,7 +5353,7 @@ type UpdateFeatures struct {
 
 func (x *UpdateFeatures) Reset() {
 	*x = UpdateFeatures{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[58]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5303,7 +5365,7 @@ func (x *UpdateFeatures) String() string {
 func (*UpdateFeatures) ProtoMessage() {}
 
 func (x *UpdateFeatures) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[58]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5316,7 +5378,7 @@ func (x *UpdateFeatures) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeatures.ProtoReflect.Descriptor instead.
 func (*UpdateFeatures) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{58}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *UpdateFeatures) GetUpdates() []*UpdateFeatures_Update {
@@ -5346,7 +5408,7 @@ type ElectLeaders struct {
 
 func (x *ElectLeaders) Reset() {
 	*x = ElectLeaders{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[59]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5358,7 +5420,7 @@ func (x *ElectLeaders) String() string {
 func (*ElectLeaders) ProtoMessage() {}
 
 func (x *ElectLeaders) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[59]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5371,7 +5433,7 @@ func (x *ElectLeaders) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaders.ProtoReflect.Descriptor instead.
 func (*ElectLeaders) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{59}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ElectLeaders) GetUnclean() bool {
@@ -5405,7 +5467,7 @@ type ElectLeadersAnswer struct {
 
 func (x *ElectLeadersAnswer) Reset() {
 	*x = ElectLeadersAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[60]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5417,7 +5479,7 @@ func (x *ElectLeadersAnswer) String() string {
 func (*ElectLeadersAnswer) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[60]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5430,7 +5492,7 @@ func (x *ElectLeadersAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersAnswer.ProtoReflect.Descriptor instead.
 func (*ElectLeadersAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{60}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ElectLeadersAnswer) GetTopics() []*ElectLeadersAnswer_Topic {
@@ -5454,7 +5516,7 @@ type AlterPartitionReassignments struct {
 
 func (x *AlterPartitionReassignments) Reset() {
 	*x = AlterPartitionReassignments{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[61]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5466,7 +5528,7 @@ func (x *AlterPartitionReassignments) String() string {
 func (*AlterPartitionReassignments) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[61]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5479,7 +5541,7 @@ func (x *AlterPartitionReassignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionReassignments.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignments) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AlterPartitionReassignments) GetTopics() []*AlterPartitionReassignments_Topic {
@@ -5513,7 +5575,7 @@ type AlterPartitionReassignmentsAnswer struct {
 
 func (x *AlterPartitionReassignmentsAnswer) Reset() {
 	*x = AlterPartitionReassignmentsAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[62]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5525,7 +5587,7 @@ func (x *AlterPartitionReassignmentsAnswer) String() string {
 func (*AlterPartitionReassignmentsAnswer) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[62]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5538,7 +5600,7 @@ func (x *AlterPartitionReassignmentsAnswer) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use AlterPartitionReassignmentsAnswer.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{62}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *AlterPartitionReassignmentsAnswer) GetTopics() []*AlterPartitionReassignmentsAnswer_Topic {
@@ -5560,7 +5622,7 @@ type RegisterBroker struct {
 
 func (x *RegisterBroker) Reset() {
 	*x = RegisterBroker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[63]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5572,7 +5634,7 @@ func (x *RegisterBroker) String() string {
 func (*RegisterBroker) ProtoMessage() {}
 
 func (x *RegisterBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[63]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5585,7 +5647,7 @@ func (x *RegisterBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterBroker.ProtoReflect.Descriptor instead.
 func (*RegisterBroker) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{63}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RegisterBroker) GetRequest() *RegisterRequest {
@@ -5618,7 +5680,7 @@ type RegisterBrokerAnswer struct {
 
 func (x *RegisterBrokerAnswer) Reset() {
 	*x = RegisterBrokerAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[64]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5630,7 +5692,7 @@ func (x *RegisterBrokerAnswer) String() string {
 func (*RegisterBrokerAnswer) ProtoMessage() {}
 
 func (x *RegisterBrokerAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[64]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5643,7 +5705,7 @@ func (x *RegisterBrokerAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterBrokerAnswer.ProtoReflect.Descriptor instead.
 func (*RegisterBrokerAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{64}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RegisterBrokerAnswer) GetBrokerEpoch() int64 {
@@ -5685,7 +5747,7 @@ type FenceBroker struct {
 
 func (x *FenceBroker) Reset() {
 	*x = FenceBroker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[65]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5697,7 +5759,7 @@ func (x *FenceBroker) String() string {
 func (*FenceBroker) ProtoMessage() {}
 
 func (x *FenceBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[65]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5710,7 +5772,7 @@ func (x *FenceBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceBroker.ProtoReflect.Descriptor instead.
 func (*FenceBroker) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{65}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *FenceBroker) GetBrokerId() int32 {
@@ -5744,7 +5806,7 @@ type UnfenceBroker struct {
 
 func (x *UnfenceBroker) Reset() {
 	*x = UnfenceBroker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[66]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5756,7 +5818,7 @@ func (x *UnfenceBroker) String() string {
 func (*UnfenceBroker) ProtoMessage() {}
 
 func (x *UnfenceBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[66]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5769,7 +5831,7 @@ func (x *UnfenceBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfenceBroker.ProtoReflect.Descriptor instead.
 func (*UnfenceBroker) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{66}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *UnfenceBroker) GetBrokerId() int32 {
@@ -5797,7 +5859,7 @@ type ShutdownBroker struct {
 
 func (x *ShutdownBroker) Reset() {
 	*x = ShutdownBroker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[67]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5809,7 +5871,7 @@ func (x *ShutdownBroker) String() string {
 func (*ShutdownBroker) ProtoMessage() {}
 
 func (x *ShutdownBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[67]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5822,7 +5884,7 @@ func (x *ShutdownBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownBroker.ProtoReflect.Descriptor instead.
 func (*ShutdownBroker) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{67}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ShutdownBroker) GetBrokerId() int32 {
@@ -5851,7 +5913,7 @@ type AssignDirectories struct {
 
 func (x *AssignDirectories) Reset() {
 	*x = AssignDirectories{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[68]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5863,7 +5925,7 @@ func (x *AssignDirectories) String() string {
 func (*AssignDirectories) ProtoMessage() {}
 
 func (x *AssignDirectories) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[68]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5876,7 +5938,7 @@ func (x *AssignDirectories) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectories.ProtoReflect.Descriptor instead.
 func (*AssignDirectories) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{68}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *AssignDirectories) GetBrokerId() int32 {
@@ -5912,7 +5974,7 @@ type DirectoryState struct {
 
 func (x *DirectoryState) Reset() {
 	*x = DirectoryState{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5924,7 +5986,7 @@ func (x *DirectoryState) String() string {
 func (*DirectoryState) ProtoMessage() {}
 
 func (x *DirectoryState) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[69]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5937,7 +5999,7 @@ func (x *DirectoryState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DirectoryState.ProtoReflect.Descriptor instead.
 func (*DirectoryState) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{69}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *DirectoryState) GetId() []byte {
@@ -5969,7 +6031,7 @@ type SetDirectories struct {
 
 func (x *SetDirectories) Reset() {
 	*x = SetDirectories{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5981,7 +6043,7 @@ func (x *SetDirectories) String() string {
 func (*SetDirectories) ProtoMessage() {}
 
 func (x *SetDirectories) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[70]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5994,7 +6056,7 @@ func (x *SetDirectories) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDirectories.ProtoReflect.Descriptor instead.
 func (*SetDirectories) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{70}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SetDirectories) GetBrokerId() int32 {
@@ -6035,7 +6097,7 @@ type AssignDirectoriesAnswer struct {
 
 func (x *AssignDirectoriesAnswer) Reset() {
 	*x = AssignDirectoriesAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6047,7 +6109,7 @@ func (x *AssignDirectoriesAnswer) String() string {
 func (*AssignDirectoriesAnswer) ProtoMessage() {}
 
 func (x *AssignDirectoriesAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[71]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6060,7 +6122,7 @@ func (x *AssignDirectoriesAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectoriesAnswer.ProtoReflect.Descriptor instead.
 func (*AssignDirectoriesAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{71}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *AssignDirectoriesAnswer) GetRefused() []*AssignDirectoriesAnswer_Refused {
@@ -6083,7 +6145,7 @@ type AlterPartition struct {
 
 func (x *AlterPartition) Reset() {
 	*x = AlterPartition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6095,7 +6157,7 @@ func (x *AlterPartition) String() string {
 func (*AlterPartition) ProtoMessage() {}
 
 func (x *AlterPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[72]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6108,7 +6170,7 @@ func (x *AlterPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition.ProtoReflect.Descriptor instead.
 func (*AlterPartition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{72}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *AlterPartition) GetBrokerId() int32 {
@@ -6142,7 +6204,7 @@ type AlterPartitionAnswer struct {
 
 func (x *AlterPartitionAnswer) Reset() {
 	*x = AlterPartitionAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6154,7 +6216,7 @@ func (x *AlterPartitionAnswer) String() string {
 func (*AlterPartitionAnswer) ProtoMessage() {}
 
 func (x *AlterPartitionAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[73]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6167,7 +6229,7 @@ func (x *AlterPartitionAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionAnswer.ProtoReflect.Descriptor instead.
 func (*AlterPartitionAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{73}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *AlterPartitionAnswer) GetPartitions() []*AlterPartitionAnswer_Partition {
@@ -6191,7 +6253,7 @@ type FailReplicas struct {
 
 func (x *FailReplicas) Reset() {
 	*x = FailReplicas{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6203,7 +6265,7 @@ func (x *FailReplicas) String() string {
 func (*FailReplicas) ProtoMessage() {}
 
 func (x *FailReplicas) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[74]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6216,7 +6278,7 @@ func (x *FailReplicas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicas.ProtoReflect.Descriptor instead.
 func (*FailReplicas) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{74}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *FailReplicas) GetBrokerId() int32 {
@@ -6251,7 +6313,7 @@ type FailReplicasAnswer struct {
 
 func (x *FailReplicasAnswer) Reset() {
 	*x = FailReplicasAnswer{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6263,7 +6325,7 @@ func (x *FailReplicasAnswer) String() string {
 func (*FailReplicasAnswer) ProtoMessage() {}
 
 func (x *FailReplicasAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[75]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6276,7 +6338,7 @@ func (x *FailReplicasAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicasAnswer.ProtoReflect.Descriptor instead.
 func (*FailReplicasAnswer) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{75}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *FailReplicasAnswer) GetCodes() []int32 {
@@ -6300,7 +6362,7 @@ type SetStorage struct {
 
 func (x *SetStorage) Reset() {
 	*x = SetStorage{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6312,7 +6374,7 @@ func (x *SetStorage) String() string {
 func (*SetStorage) ProtoMessage() {}
 
 func (x *SetStorage) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[76]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6325,7 +6387,7 @@ func (x *SetStorage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStorage.ProtoReflect.Descriptor instead.
 func (*SetStorage) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{76}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SetStorage) GetBrokerId() int32 {
@@ -6363,7 +6425,7 @@ type FormCluster struct {
 
 func (x *FormCluster) Reset() {
 	*x = FormCluster{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6375,7 +6437,7 @@ func (x *FormCluster) String() string {
 func (*FormCluster) ProtoMessage() {}
 
 func (x *FormCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[77]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6388,7 +6450,7 @@ func (x *FormCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormCluster.ProtoReflect.Descriptor instead.
 func (*FormCluster) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{77}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *FormCluster) GetClusterId() string {
@@ -6430,7 +6492,7 @@ type ActivateController struct {
 
 func (x *ActivateController) Reset() {
 	*x = ActivateController{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6442,7 +6504,7 @@ func (x *ActivateController) String() string {
 func (*ActivateController) ProtoMessage() {}
 
 func (x *ActivateController) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[78]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6455,7 +6517,7 @@ func (x *ActivateController) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivateController.ProtoReflect.Descriptor instead.
 func (*ActivateController) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{78}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ActivateController) GetNode() int32 {
@@ -6484,7 +6546,7 @@ type RepairPartitions struct {
 
 func (x *RepairPartitions) Reset() {
 	*x = RepairPartitions{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6496,7 +6558,7 @@ func (x *RepairPartitions) String() string {
 func (*RepairPartitions) ProtoMessage() {}
 
 func (x *RepairPartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[79]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6509,7 +6571,7 @@ func (x *RepairPartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairPartitions.ProtoReflect.Descriptor instead.
 func (*RepairPartitions) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{79}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 // UnregisterBroker removes the registration of a dead broker without replicas.
@@ -6525,7 +6587,7 @@ type UnregisterBroker struct {
 
 func (x *UnregisterBroker) Reset() {
 	*x = UnregisterBroker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6537,7 +6599,7 @@ func (x *UnregisterBroker) String() string {
 func (*UnregisterBroker) ProtoMessage() {}
 
 func (x *UnregisterBroker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[80]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6550,7 +6612,7 @@ func (x *UnregisterBroker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterBroker.ProtoReflect.Descriptor instead.
 func (*UnregisterBroker) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{80}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *UnregisterBroker) GetBrokerId() int32 {
@@ -6586,7 +6648,7 @@ type AdmitNode struct {
 
 func (x *AdmitNode) Reset() {
 	*x = AdmitNode{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6598,7 +6660,7 @@ func (x *AdmitNode) String() string {
 func (*AdmitNode) ProtoMessage() {}
 
 func (x *AdmitNode) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[81]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6611,7 +6673,7 @@ func (x *AdmitNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdmitNode.ProtoReflect.Descriptor instead.
 func (*AdmitNode) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{81}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *AdmitNode) GetRequest() *JoinRequest {
@@ -6638,7 +6700,7 @@ type LogEndsRequest_Partition struct {
 
 func (x *LogEndsRequest_Partition) Reset() {
 	*x = LogEndsRequest_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6650,7 +6712,7 @@ func (x *LogEndsRequest_Partition) String() string {
 func (*LogEndsRequest_Partition) ProtoMessage() {}
 
 func (x *LogEndsRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[82]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6697,7 +6759,7 @@ type LogEndsResponse_LogEnd struct {
 
 func (x *LogEndsResponse_LogEnd) Reset() {
 	*x = LogEndsResponse_LogEnd{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6709,7 +6771,7 @@ func (x *LogEndsResponse_LogEnd) String() string {
 func (*LogEndsResponse_LogEnd) ProtoMessage() {}
 
 func (x *LogEndsResponse_LogEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[83]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6770,7 +6832,7 @@ type HighWatermarksRequest_Partition struct {
 
 func (x *HighWatermarksRequest_Partition) Reset() {
 	*x = HighWatermarksRequest_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6782,7 +6844,7 @@ func (x *HighWatermarksRequest_Partition) String() string {
 func (*HighWatermarksRequest_Partition) ProtoMessage() {}
 
 func (x *HighWatermarksRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[84]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6824,7 +6886,7 @@ type BacklogsRequest_Position struct {
 
 func (x *BacklogsRequest_Position) Reset() {
 	*x = BacklogsRequest_Position{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6836,7 +6898,7 @@ func (x *BacklogsRequest_Position) String() string {
 func (*BacklogsRequest_Position) ProtoMessage() {}
 
 func (x *BacklogsRequest_Position) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[85]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6885,7 +6947,7 @@ type BacklogsResponse_Backlog struct {
 
 func (x *BacklogsResponse_Backlog) Reset() {
 	*x = BacklogsResponse_Backlog{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6897,7 +6959,7 @@ func (x *BacklogsResponse_Backlog) String() string {
 func (*BacklogsResponse_Backlog) ProtoMessage() {}
 
 func (x *BacklogsResponse_Backlog) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[86]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6940,7 +7002,7 @@ type RestoreOffer_Broker struct {
 
 func (x *RestoreOffer_Broker) Reset() {
 	*x = RestoreOffer_Broker{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6952,7 +7014,7 @@ func (x *RestoreOffer_Broker) String() string {
 func (*RestoreOffer_Broker) ProtoMessage() {}
 
 func (x *RestoreOffer_Broker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[87]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7007,7 +7069,7 @@ type CreateTopics_Topic struct {
 
 func (x *CreateTopics_Topic) Reset() {
 	*x = CreateTopics_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7019,7 +7081,7 @@ func (x *CreateTopics_Topic) String() string {
 func (*CreateTopics_Topic) ProtoMessage() {}
 
 func (x *CreateTopics_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[88]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7032,7 +7094,7 @@ func (x *CreateTopics_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopics_Topic.ProtoReflect.Descriptor instead.
 func (*CreateTopics_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{33, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{34, 0}
 }
 
 func (x *CreateTopics_Topic) GetName() string {
@@ -7091,7 +7153,7 @@ type CreateTopicsAnswer_Topic struct {
 
 func (x *CreateTopicsAnswer_Topic) Reset() {
 	*x = CreateTopicsAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7103,7 +7165,7 @@ func (x *CreateTopicsAnswer_Topic) String() string {
 func (*CreateTopicsAnswer_Topic) ProtoMessage() {}
 
 func (x *CreateTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[89]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7116,7 +7178,7 @@ func (x *CreateTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopicsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*CreateTopicsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{34, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{35, 0}
 }
 
 func (x *CreateTopicsAnswer_Topic) GetName() string {
@@ -7172,7 +7234,7 @@ type DeleteTopics_Topic struct {
 
 func (x *DeleteTopics_Topic) Reset() {
 	*x = DeleteTopics_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7184,7 +7246,7 @@ func (x *DeleteTopics_Topic) String() string {
 func (*DeleteTopics_Topic) ProtoMessage() {}
 
 func (x *DeleteTopics_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[90]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7197,7 +7259,7 @@ func (x *DeleteTopics_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopics_Topic.ProtoReflect.Descriptor instead.
 func (*DeleteTopics_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{35, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{36, 0}
 }
 
 func (x *DeleteTopics_Topic) GetName() string {
@@ -7226,7 +7288,7 @@ type DeleteTopicsAnswer_Topic struct {
 
 func (x *DeleteTopicsAnswer_Topic) Reset() {
 	*x = DeleteTopicsAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7238,7 +7300,7 @@ func (x *DeleteTopicsAnswer_Topic) String() string {
 func (*DeleteTopicsAnswer_Topic) ProtoMessage() {}
 
 func (x *DeleteTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[91]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7251,7 +7313,7 @@ func (x *DeleteTopicsAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopicsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*DeleteTopicsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{36, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{37, 0}
 }
 
 func (x *DeleteTopicsAnswer_Topic) GetName() string {
@@ -7296,7 +7358,7 @@ type CreatePartitions_Topic struct {
 
 func (x *CreatePartitions_Topic) Reset() {
 	*x = CreatePartitions_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7308,7 +7370,7 @@ func (x *CreatePartitions_Topic) String() string {
 func (*CreatePartitions_Topic) ProtoMessage() {}
 
 func (x *CreatePartitions_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[92]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7321,7 +7383,7 @@ func (x *CreatePartitions_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitions_Topic.ProtoReflect.Descriptor instead.
 func (*CreatePartitions_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{37, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{38, 0}
 }
 
 func (x *CreatePartitions_Topic) GetName() string {
@@ -7356,7 +7418,7 @@ type CreatePartitionsAnswer_Topic struct {
 
 func (x *CreatePartitionsAnswer_Topic) Reset() {
 	*x = CreatePartitionsAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7368,7 +7430,7 @@ func (x *CreatePartitionsAnswer_Topic) String() string {
 func (*CreatePartitionsAnswer_Topic) ProtoMessage() {}
 
 func (x *CreatePartitionsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[93]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7381,7 +7443,7 @@ func (x *CreatePartitionsAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreatePartitionsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*CreatePartitionsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{38, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{39, 0}
 }
 
 func (x *CreatePartitionsAnswer_Topic) GetName() string {
@@ -7417,7 +7479,7 @@ type AlterConfigs_Change struct {
 
 func (x *AlterConfigs_Change) Reset() {
 	*x = AlterConfigs_Change{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7429,7 +7491,7 @@ func (x *AlterConfigs_Change) String() string {
 func (*AlterConfigs_Change) ProtoMessage() {}
 
 func (x *AlterConfigs_Change) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[94]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7442,7 +7504,7 @@ func (x *AlterConfigs_Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigs_Change.ProtoReflect.Descriptor instead.
 func (*AlterConfigs_Change) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{41, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{42, 0}
 }
 
 func (x *AlterConfigs_Change) GetName() string {
@@ -7480,7 +7542,7 @@ type AlterConfigs_Resource struct {
 
 func (x *AlterConfigs_Resource) Reset() {
 	*x = AlterConfigs_Resource{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7492,7 +7554,7 @@ func (x *AlterConfigs_Resource) String() string {
 func (*AlterConfigs_Resource) ProtoMessage() {}
 
 func (x *AlterConfigs_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[95]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7505,7 +7567,7 @@ func (x *AlterConfigs_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigs_Resource.ProtoReflect.Descriptor instead.
 func (*AlterConfigs_Resource) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{41, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{42, 1}
 }
 
 func (x *AlterConfigs_Resource) GetType() int32 {
@@ -7548,7 +7610,7 @@ type AlterConfigsAnswer_Resource struct {
 
 func (x *AlterConfigsAnswer_Resource) Reset() {
 	*x = AlterConfigsAnswer_Resource{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7560,7 +7622,7 @@ func (x *AlterConfigsAnswer_Resource) String() string {
 func (*AlterConfigsAnswer_Resource) ProtoMessage() {}
 
 func (x *AlterConfigsAnswer_Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[96]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7573,7 +7635,7 @@ func (x *AlterConfigsAnswer_Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterConfigsAnswer_Resource.ProtoReflect.Descriptor instead.
 func (*AlterConfigsAnswer_Resource) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{42, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{43, 0}
 }
 
 func (x *AlterConfigsAnswer_Resource) GetType() int32 {
@@ -7614,7 +7676,7 @@ type AlterClientQuotas_Entry struct {
 
 func (x *AlterClientQuotas_Entry) Reset() {
 	*x = AlterClientQuotas_Entry{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7626,7 +7688,7 @@ func (x *AlterClientQuotas_Entry) String() string {
 func (*AlterClientQuotas_Entry) ProtoMessage() {}
 
 func (x *AlterClientQuotas_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[97]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7639,7 +7701,7 @@ func (x *AlterClientQuotas_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterClientQuotas_Entry.ProtoReflect.Descriptor instead.
 func (*AlterClientQuotas_Entry) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{45, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{46, 0}
 }
 
 func (x *AlterClientQuotas_Entry) GetEntity() *QuotaEntity {
@@ -7666,7 +7728,7 @@ type AlterClientQuotasAnswer_Result struct {
 
 func (x *AlterClientQuotasAnswer_Result) Reset() {
 	*x = AlterClientQuotasAnswer_Result{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7678,7 +7740,7 @@ func (x *AlterClientQuotasAnswer_Result) String() string {
 func (*AlterClientQuotasAnswer_Result) ProtoMessage() {}
 
 func (x *AlterClientQuotasAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[98]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7691,7 +7753,7 @@ func (x *AlterClientQuotasAnswer_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterClientQuotasAnswer_Result.ProtoReflect.Descriptor instead.
 func (*AlterClientQuotasAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{46, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{47, 0}
 }
 
 func (x *AlterClientQuotasAnswer_Result) GetCode() int32 {
@@ -7718,7 +7780,7 @@ type AlterScramCredentials_Removal struct {
 
 func (x *AlterScramCredentials_Removal) Reset() {
 	*x = AlterScramCredentials_Removal{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7730,7 +7792,7 @@ func (x *AlterScramCredentials_Removal) String() string {
 func (*AlterScramCredentials_Removal) ProtoMessage() {}
 
 func (x *AlterScramCredentials_Removal) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[99]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7743,7 +7805,7 @@ func (x *AlterScramCredentials_Removal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterScramCredentials_Removal.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentials_Removal) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{47, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{48, 0}
 }
 
 func (x *AlterScramCredentials_Removal) GetUser() string {
@@ -7774,7 +7836,7 @@ type AlterScramCredentials_Credential struct {
 
 func (x *AlterScramCredentials_Credential) Reset() {
 	*x = AlterScramCredentials_Credential{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7786,7 +7848,7 @@ func (x *AlterScramCredentials_Credential) String() string {
 func (*AlterScramCredentials_Credential) ProtoMessage() {}
 
 func (x *AlterScramCredentials_Credential) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[100]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7799,7 +7861,7 @@ func (x *AlterScramCredentials_Credential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterScramCredentials_Credential.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentials_Credential) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{47, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{48, 1}
 }
 
 func (x *AlterScramCredentials_Credential) GetUser() string {
@@ -7855,7 +7917,7 @@ type AlterScramCredentialsAnswer_Result struct {
 
 func (x *AlterScramCredentialsAnswer_Result) Reset() {
 	*x = AlterScramCredentialsAnswer_Result{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7867,7 +7929,7 @@ func (x *AlterScramCredentialsAnswer_Result) String() string {
 func (*AlterScramCredentialsAnswer_Result) ProtoMessage() {}
 
 func (x *AlterScramCredentialsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[101]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7880,7 +7942,7 @@ func (x *AlterScramCredentialsAnswer_Result) ProtoReflect() protoreflect.Message
 
 // Deprecated: Use AlterScramCredentialsAnswer_Result.ProtoReflect.Descriptor instead.
 func (*AlterScramCredentialsAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{48, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{49, 0}
 }
 
 func (x *AlterScramCredentialsAnswer_Result) GetUser() string {
@@ -7918,7 +7980,7 @@ type SyncMirrorEntries_Change struct {
 
 func (x *SyncMirrorEntries_Change) Reset() {
 	*x = SyncMirrorEntries_Change{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7930,7 +7992,7 @@ func (x *SyncMirrorEntries_Change) String() string {
 func (*SyncMirrorEntries_Change) ProtoMessage() {}
 
 func (x *SyncMirrorEntries_Change) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[102]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7943,7 +8005,7 @@ func (x *SyncMirrorEntries_Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncMirrorEntries_Change.ProtoReflect.Descriptor instead.
 func (*SyncMirrorEntries_Change) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{52, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{53, 0}
 }
 
 func (x *SyncMirrorEntries_Change) GetEntry() *MirrorEntry {
@@ -7984,7 +8046,7 @@ type CreateAclsAnswer_Result struct {
 
 func (x *CreateAclsAnswer_Result) Reset() {
 	*x = CreateAclsAnswer_Result{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7996,7 +8058,7 @@ func (x *CreateAclsAnswer_Result) String() string {
 func (*CreateAclsAnswer_Result) ProtoMessage() {}
 
 func (x *CreateAclsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[103]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8009,7 +8071,7 @@ func (x *CreateAclsAnswer_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAclsAnswer_Result.ProtoReflect.Descriptor instead.
 func (*CreateAclsAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{55, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56, 0}
 }
 
 func (x *CreateAclsAnswer_Result) GetCode() int32 {
@@ -8042,7 +8104,7 @@ type DeleteAcls_Filter struct {
 
 func (x *DeleteAcls_Filter) Reset() {
 	*x = DeleteAcls_Filter{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8054,7 +8116,7 @@ func (x *DeleteAcls_Filter) String() string {
 func (*DeleteAcls_Filter) ProtoMessage() {}
 
 func (x *DeleteAcls_Filter) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[104]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8067,7 +8129,7 @@ func (x *DeleteAcls_Filter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAcls_Filter.ProtoReflect.Descriptor instead.
 func (*DeleteAcls_Filter) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{56, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{57, 0}
 }
 
 func (x *DeleteAcls_Filter) GetResourceType() int32 {
@@ -8131,7 +8193,7 @@ type DeleteAclsAnswer_Result struct {
 
 func (x *DeleteAclsAnswer_Result) Reset() {
 	*x = DeleteAclsAnswer_Result{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8143,7 +8205,7 @@ func (x *DeleteAclsAnswer_Result) String() string {
 func (*DeleteAclsAnswer_Result) ProtoMessage() {}
 
 func (x *DeleteAclsAnswer_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[105]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8156,7 +8218,7 @@ func (x *DeleteAclsAnswer_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAclsAnswer_Result.ProtoReflect.Descriptor instead.
 func (*DeleteAclsAnswer_Result) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{57, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{58, 0}
 }
 
 func (x *DeleteAclsAnswer_Result) GetCode() int32 {
@@ -8191,7 +8253,7 @@ type UpdateFeatures_Update struct {
 
 func (x *UpdateFeatures_Update) Reset() {
 	*x = UpdateFeatures_Update{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8203,7 +8265,7 @@ func (x *UpdateFeatures_Update) String() string {
 func (*UpdateFeatures_Update) ProtoMessage() {}
 
 func (x *UpdateFeatures_Update) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[106]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8216,7 +8278,7 @@ func (x *UpdateFeatures_Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFeatures_Update.ProtoReflect.Descriptor instead.
 func (*UpdateFeatures_Update) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{58, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{59, 0}
 }
 
 func (x *UpdateFeatures_Update) GetName() string {
@@ -8250,7 +8312,7 @@ type ElectLeaders_Topic struct {
 
 func (x *ElectLeaders_Topic) Reset() {
 	*x = ElectLeaders_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8262,7 +8324,7 @@ func (x *ElectLeaders_Topic) String() string {
 func (*ElectLeaders_Topic) ProtoMessage() {}
 
 func (x *ElectLeaders_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[107]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8275,7 +8337,7 @@ func (x *ElectLeaders_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeaders_Topic.ProtoReflect.Descriptor instead.
 func (*ElectLeaders_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{59, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{60, 0}
 }
 
 func (x *ElectLeaders_Topic) GetName() string {
@@ -8302,7 +8364,7 @@ type ElectLeadersAnswer_Partition struct {
 
 func (x *ElectLeadersAnswer_Partition) Reset() {
 	*x = ElectLeadersAnswer_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8314,7 +8376,7 @@ func (x *ElectLeadersAnswer_Partition) String() string {
 func (*ElectLeadersAnswer_Partition) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[108]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8327,7 +8389,7 @@ func (x *ElectLeadersAnswer_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersAnswer_Partition.ProtoReflect.Descriptor instead.
 func (*ElectLeadersAnswer_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{60, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61, 0}
 }
 
 func (x *ElectLeadersAnswer_Partition) GetIndex() int32 {
@@ -8354,7 +8416,7 @@ type ElectLeadersAnswer_Topic struct {
 
 func (x *ElectLeadersAnswer_Topic) Reset() {
 	*x = ElectLeadersAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8366,7 +8428,7 @@ func (x *ElectLeadersAnswer_Topic) String() string {
 func (*ElectLeadersAnswer_Topic) ProtoMessage() {}
 
 func (x *ElectLeadersAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[109]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8379,7 +8441,7 @@ func (x *ElectLeadersAnswer_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectLeadersAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*ElectLeadersAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{60, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61, 1}
 }
 
 func (x *ElectLeadersAnswer_Topic) GetName() string {
@@ -8411,7 +8473,7 @@ type AlterPartitionReassignments_Partition struct {
 
 func (x *AlterPartitionReassignments_Partition) Reset() {
 	*x = AlterPartitionReassignments_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[110]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8423,7 +8485,7 @@ func (x *AlterPartitionReassignments_Partition) String() string {
 func (*AlterPartitionReassignments_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[110]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8436,7 +8498,7 @@ func (x *AlterPartitionReassignments_Partition) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use AlterPartitionReassignments_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignments_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{62, 0}
 }
 
 func (x *AlterPartitionReassignments_Partition) GetIndex() int32 {
@@ -8477,7 +8539,7 @@ type AlterPartitionReassignments_Topic struct {
 
 func (x *AlterPartitionReassignments_Topic) Reset() {
 	*x = AlterPartitionReassignments_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[111]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8489,7 +8551,7 @@ func (x *AlterPartitionReassignments_Topic) String() string {
 func (*AlterPartitionReassignments_Topic) ProtoMessage() {}
 
 func (x *AlterPartitionReassignments_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[111]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8502,7 +8564,7 @@ func (x *AlterPartitionReassignments_Topic) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use AlterPartitionReassignments_Topic.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignments_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{61, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{62, 1}
 }
 
 func (x *AlterPartitionReassignments_Topic) GetName() string {
@@ -8530,7 +8592,7 @@ type AlterPartitionReassignmentsAnswer_Partition struct {
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) Reset() {
 	*x = AlterPartitionReassignmentsAnswer_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[112]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8542,7 +8604,7 @@ func (x *AlterPartitionReassignmentsAnswer_Partition) String() string {
 func (*AlterPartitionReassignmentsAnswer_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[112]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8555,7 +8617,7 @@ func (x *AlterPartitionReassignmentsAnswer_Partition) ProtoReflect() protoreflec
 
 // Deprecated: Use AlterPartitionReassignmentsAnswer_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsAnswer_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{62, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{63, 0}
 }
 
 func (x *AlterPartitionReassignmentsAnswer_Partition) GetIndex() int32 {
@@ -8589,7 +8651,7 @@ type AlterPartitionReassignmentsAnswer_Topic struct {
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) Reset() {
 	*x = AlterPartitionReassignmentsAnswer_Topic{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[113]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8601,7 +8663,7 @@ func (x *AlterPartitionReassignmentsAnswer_Topic) String() string {
 func (*AlterPartitionReassignmentsAnswer_Topic) ProtoMessage() {}
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[113]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8614,7 +8676,7 @@ func (x *AlterPartitionReassignmentsAnswer_Topic) ProtoReflect() protoreflect.Me
 
 // Deprecated: Use AlterPartitionReassignmentsAnswer_Topic.ProtoReflect.Descriptor instead.
 func (*AlterPartitionReassignmentsAnswer_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{62, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{63, 1}
 }
 
 func (x *AlterPartitionReassignmentsAnswer_Topic) GetName() string {
@@ -8649,7 +8711,7 @@ type AssignDirectories_Assignment struct {
 
 func (x *AssignDirectories_Assignment) Reset() {
 	*x = AssignDirectories_Assignment{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[114]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8661,7 +8723,7 @@ func (x *AssignDirectories_Assignment) String() string {
 func (*AssignDirectories_Assignment) ProtoMessage() {}
 
 func (x *AssignDirectories_Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[114]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8674,7 +8736,7 @@ func (x *AssignDirectories_Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectories_Assignment.ProtoReflect.Descriptor instead.
 func (*AssignDirectories_Assignment) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{68, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{69, 0}
 }
 
 func (x *AssignDirectories_Assignment) GetTopicId() []byte {
@@ -8731,7 +8793,7 @@ type AssignDirectoriesAnswer_Refused struct {
 
 func (x *AssignDirectoriesAnswer_Refused) Reset() {
 	*x = AssignDirectoriesAnswer_Refused{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[115]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8743,7 +8805,7 @@ func (x *AssignDirectoriesAnswer_Refused) String() string {
 func (*AssignDirectoriesAnswer_Refused) ProtoMessage() {}
 
 func (x *AssignDirectoriesAnswer_Refused) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[115]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8756,7 +8818,7 @@ func (x *AssignDirectoriesAnswer_Refused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignDirectoriesAnswer_Refused.ProtoReflect.Descriptor instead.
 func (*AssignDirectoriesAnswer_Refused) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{71, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{72, 0}
 }
 
 func (x *AssignDirectoriesAnswer_Refused) GetTopicId() []byte {
@@ -8799,7 +8861,7 @@ type AlterPartition_Member struct {
 
 func (x *AlterPartition_Member) Reset() {
 	*x = AlterPartition_Member{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[116]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8811,7 +8873,7 @@ func (x *AlterPartition_Member) String() string {
 func (*AlterPartition_Member) ProtoMessage() {}
 
 func (x *AlterPartition_Member) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[116]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8824,7 +8886,7 @@ func (x *AlterPartition_Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition_Member.ProtoReflect.Descriptor instead.
 func (*AlterPartition_Member) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{72, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{73, 0}
 }
 
 func (x *AlterPartition_Member) GetBrokerId() int32 {
@@ -8864,7 +8926,7 @@ type AlterPartition_Partition struct {
 
 func (x *AlterPartition_Partition) Reset() {
 	*x = AlterPartition_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[117]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8876,7 +8938,7 @@ func (x *AlterPartition_Partition) String() string {
 func (*AlterPartition_Partition) ProtoMessage() {}
 
 func (x *AlterPartition_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[117]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8889,7 +8951,7 @@ func (x *AlterPartition_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartition_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartition_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{72, 1}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{73, 1}
 }
 
 func (x *AlterPartition_Partition) GetTopicId() []byte {
@@ -8964,7 +9026,7 @@ type AlterPartitionAnswer_Partition struct {
 
 func (x *AlterPartitionAnswer_Partition) Reset() {
 	*x = AlterPartitionAnswer_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[118]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8976,7 +9038,7 @@ func (x *AlterPartitionAnswer_Partition) String() string {
 func (*AlterPartitionAnswer_Partition) ProtoMessage() {}
 
 func (x *AlterPartitionAnswer_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[118]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8989,7 +9051,7 @@ func (x *AlterPartitionAnswer_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlterPartitionAnswer_Partition.ProtoReflect.Descriptor instead.
 func (*AlterPartitionAnswer_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{73, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{74, 0}
 }
 
 func (x *AlterPartitionAnswer_Partition) GetTopicId() []byte {
@@ -9041,7 +9103,7 @@ type FailReplicas_Partition struct {
 
 func (x *FailReplicas_Partition) Reset() {
 	*x = FailReplicas_Partition{}
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[119]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9053,7 +9115,7 @@ func (x *FailReplicas_Partition) String() string {
 func (*FailReplicas_Partition) ProtoMessage() {}
 
 func (x *FailReplicas_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[119]
+	mi := &file_chronik_cluster_v1_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9066,7 +9128,7 @@ func (x *FailReplicas_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReplicas_Partition.ProtoReflect.Descriptor instead.
 func (*FailReplicas_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{74, 0}
+	return file_chronik_cluster_v1_cluster_proto_rawDescGZIP(), []int{75, 0}
 }
 
 func (x *FailReplicas_Partition) GetTopicId() []byte {
@@ -9270,7 +9332,9 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\fschemas_lost\x18Q \x01(\bR\vschemasLost\"R\n" +
 	"\x10AnnounceRegistry\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
-	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\"\x9a\x01\n" +
+	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\"\"\n" +
+	"\x10ReserveSchemaIDs\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x05R\x02id\"\x9a\x01\n" +
 	"\x10RegisterResponse\x12!\n" +
 	"\fbroker_epoch\x18\x01 \x01(\x03R\vbrokerEpoch\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
@@ -9316,7 +9380,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\"9\n" +
 	"\x06Client\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1b\n" +
-	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\xc8\x1f\n" +
+	"\tclient_id\x18\x02 \x01(\tR\bclientId\"\x9e \n" +
 	"\aCommand\x12<\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\v2\x1d.chronik.cluster.v1.RequestIdR\trequestId\x122\n" +
@@ -9366,7 +9430,8 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x0eregister_store\x18* \x01(\v2!.chronik.cluster.v1.RegisterStoreH\x00R\rregisterStore\x12Q\n" +
 	"\x11renew_store_owner\x18+ \x01(\v2#.chronik.cluster.v1.RenewStoreOwnerH\x00R\x0frenewStoreOwner\x12G\n" +
 	"\rcommit_backup\x18F \x01(\v2 .chronik.cluster.v1.CommitBackupH\x00R\fcommitBackup\x12S\n" +
-	"\x11announce_registry\x18P \x01(\v2$.chronik.cluster.v1.AnnounceRegistryH\x00R\x10announceRegistry\x12Q\n" +
+	"\x11announce_registry\x18P \x01(\v2$.chronik.cluster.v1.AnnounceRegistryH\x00R\x10announceRegistry\x12T\n" +
+	"\x12reserve_schema_ids\x18Q \x01(\v2$.chronik.cluster.v1.ReserveSchemaIDsH\x00R\x10reserveSchemaIds\x12Q\n" +
 	"\x11sync_mirror_topic\x18^ \x01(\v2#.chronik.cluster.v1.SyncMirrorTopicH\x00R\x0fsyncMirrorTopic\x12P\n" +
 	"\x10finish_promotion\x18_ \x01(\v2#.chronik.cluster.v1.FinishPromotionH\x00R\x0ffinishPromotion\x12G\n" +
 	"\rreport_mirror\x18` \x01(\v2 .chronik.cluster.v1.ReportMirrorH\x00R\freportMirror\x12Q\n" +
@@ -9834,7 +9899,7 @@ func file_chronik_cluster_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_cluster_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_chronik_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 120)
+var file_chronik_cluster_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 121)
 var file_chronik_cluster_v1_cluster_proto_goTypes = []any{
 	(NodeState)(0),                                      // 0: chronik.cluster.v1.NodeState
 	(Roles)(0),                                          // 1: chronik.cluster.v1.Roles
@@ -9867,303 +9932,305 @@ var file_chronik_cluster_v1_cluster_proto_goTypes = []any{
 	(*FeatureRange)(nil),                                // 28: chronik.cluster.v1.FeatureRange
 	(*RegisterRequest)(nil),                             // 29: chronik.cluster.v1.RegisterRequest
 	(*AnnounceRegistry)(nil),                            // 30: chronik.cluster.v1.AnnounceRegistry
-	(*RegisterResponse)(nil),                            // 31: chronik.cluster.v1.RegisterResponse
-	(*Beat)(nil),                                        // 32: chronik.cluster.v1.Beat
-	(*BeatReply)(nil),                                   // 33: chronik.cluster.v1.BeatReply
-	(*PeerAddress)(nil),                                 // 34: chronik.cluster.v1.PeerAddress
-	(*RequestId)(nil),                                   // 35: chronik.cluster.v1.RequestId
-	(*Client)(nil),                                      // 36: chronik.cluster.v1.Client
-	(*Command)(nil),                                     // 37: chronik.cluster.v1.Command
-	(*Answer)(nil),                                      // 38: chronik.cluster.v1.Answer
-	(*ConfigEntry)(nil),                                 // 39: chronik.cluster.v1.ConfigEntry
-	(*ReplicaAssignment)(nil),                           // 40: chronik.cluster.v1.ReplicaAssignment
-	(*CreateTopics)(nil),                                // 41: chronik.cluster.v1.CreateTopics
-	(*CreateTopicsAnswer)(nil),                          // 42: chronik.cluster.v1.CreateTopicsAnswer
-	(*DeleteTopics)(nil),                                // 43: chronik.cluster.v1.DeleteTopics
-	(*DeleteTopicsAnswer)(nil),                          // 44: chronik.cluster.v1.DeleteTopicsAnswer
-	(*CreatePartitions)(nil),                            // 45: chronik.cluster.v1.CreatePartitions
-	(*CreatePartitionsAnswer)(nil),                      // 46: chronik.cluster.v1.CreatePartitionsAnswer
-	(*AllocateProducerIds)(nil),                         // 47: chronik.cluster.v1.AllocateProducerIds
-	(*AllocateProducerIdsAnswer)(nil),                   // 48: chronik.cluster.v1.AllocateProducerIdsAnswer
-	(*AlterConfigs)(nil),                                // 49: chronik.cluster.v1.AlterConfigs
-	(*AlterConfigsAnswer)(nil),                          // 50: chronik.cluster.v1.AlterConfigsAnswer
-	(*QuotaEntity)(nil),                                 // 51: chronik.cluster.v1.QuotaEntity
-	(*QuotaValue)(nil),                                  // 52: chronik.cluster.v1.QuotaValue
-	(*AlterClientQuotas)(nil),                           // 53: chronik.cluster.v1.AlterClientQuotas
-	(*AlterClientQuotasAnswer)(nil),                     // 54: chronik.cluster.v1.AlterClientQuotasAnswer
-	(*AlterScramCredentials)(nil),                       // 55: chronik.cluster.v1.AlterScramCredentials
-	(*AlterScramCredentialsAnswer)(nil),                 // 56: chronik.cluster.v1.AlterScramCredentialsAnswer
-	(*Acl)(nil),                                         // 57: chronik.cluster.v1.Acl
-	(*MirrorEntry)(nil),                                 // 58: chronik.cluster.v1.MirrorEntry
-	(*AdoptMirrorEntries)(nil),                          // 59: chronik.cluster.v1.AdoptMirrorEntries
-	(*SyncMirrorEntries)(nil),                           // 60: chronik.cluster.v1.SyncMirrorEntries
-	(*SyncMirrorEntriesAnswer)(nil),                     // 61: chronik.cluster.v1.SyncMirrorEntriesAnswer
-	(*CreateAcls)(nil),                                  // 62: chronik.cluster.v1.CreateAcls
-	(*CreateAclsAnswer)(nil),                            // 63: chronik.cluster.v1.CreateAclsAnswer
-	(*DeleteAcls)(nil),                                  // 64: chronik.cluster.v1.DeleteAcls
-	(*DeleteAclsAnswer)(nil),                            // 65: chronik.cluster.v1.DeleteAclsAnswer
-	(*UpdateFeatures)(nil),                              // 66: chronik.cluster.v1.UpdateFeatures
-	(*ElectLeaders)(nil),                                // 67: chronik.cluster.v1.ElectLeaders
-	(*ElectLeadersAnswer)(nil),                          // 68: chronik.cluster.v1.ElectLeadersAnswer
-	(*AlterPartitionReassignments)(nil),                 // 69: chronik.cluster.v1.AlterPartitionReassignments
-	(*AlterPartitionReassignmentsAnswer)(nil),           // 70: chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	(*RegisterBroker)(nil),                              // 71: chronik.cluster.v1.RegisterBroker
-	(*RegisterBrokerAnswer)(nil),                        // 72: chronik.cluster.v1.RegisterBrokerAnswer
-	(*FenceBroker)(nil),                                 // 73: chronik.cluster.v1.FenceBroker
-	(*UnfenceBroker)(nil),                               // 74: chronik.cluster.v1.UnfenceBroker
-	(*ShutdownBroker)(nil),                              // 75: chronik.cluster.v1.ShutdownBroker
-	(*AssignDirectories)(nil),                           // 76: chronik.cluster.v1.AssignDirectories
-	(*DirectoryState)(nil),                              // 77: chronik.cluster.v1.DirectoryState
-	(*SetDirectories)(nil),                              // 78: chronik.cluster.v1.SetDirectories
-	(*AssignDirectoriesAnswer)(nil),                     // 79: chronik.cluster.v1.AssignDirectoriesAnswer
-	(*AlterPartition)(nil),                              // 80: chronik.cluster.v1.AlterPartition
-	(*AlterPartitionAnswer)(nil),                        // 81: chronik.cluster.v1.AlterPartitionAnswer
-	(*FailReplicas)(nil),                                // 82: chronik.cluster.v1.FailReplicas
-	(*FailReplicasAnswer)(nil),                          // 83: chronik.cluster.v1.FailReplicasAnswer
-	(*SetStorage)(nil),                                  // 84: chronik.cluster.v1.SetStorage
-	(*FormCluster)(nil),                                 // 85: chronik.cluster.v1.FormCluster
-	(*ActivateController)(nil),                          // 86: chronik.cluster.v1.ActivateController
-	(*RepairPartitions)(nil),                            // 87: chronik.cluster.v1.RepairPartitions
-	(*UnregisterBroker)(nil),                            // 88: chronik.cluster.v1.UnregisterBroker
-	(*AdmitNode)(nil),                                   // 89: chronik.cluster.v1.AdmitNode
-	(*LogEndsRequest_Partition)(nil),                    // 90: chronik.cluster.v1.LogEndsRequest.Partition
-	(*LogEndsResponse_LogEnd)(nil),                      // 91: chronik.cluster.v1.LogEndsResponse.LogEnd
-	(*HighWatermarksRequest_Partition)(nil),             // 92: chronik.cluster.v1.HighWatermarksRequest.Partition
-	(*BacklogsRequest_Position)(nil),                    // 93: chronik.cluster.v1.BacklogsRequest.Position
-	(*BacklogsResponse_Backlog)(nil),                    // 94: chronik.cluster.v1.BacklogsResponse.Backlog
-	(*RestoreOffer_Broker)(nil),                         // 95: chronik.cluster.v1.RestoreOffer.Broker
-	(*CreateTopics_Topic)(nil),                          // 96: chronik.cluster.v1.CreateTopics.Topic
-	(*CreateTopicsAnswer_Topic)(nil),                    // 97: chronik.cluster.v1.CreateTopicsAnswer.Topic
-	(*DeleteTopics_Topic)(nil),                          // 98: chronik.cluster.v1.DeleteTopics.Topic
-	(*DeleteTopicsAnswer_Topic)(nil),                    // 99: chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	(*CreatePartitions_Topic)(nil),                      // 100: chronik.cluster.v1.CreatePartitions.Topic
-	(*CreatePartitionsAnswer_Topic)(nil),                // 101: chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	(*AlterConfigs_Change)(nil),                         // 102: chronik.cluster.v1.AlterConfigs.Change
-	(*AlterConfigs_Resource)(nil),                       // 103: chronik.cluster.v1.AlterConfigs.Resource
-	(*AlterConfigsAnswer_Resource)(nil),                 // 104: chronik.cluster.v1.AlterConfigsAnswer.Resource
-	(*AlterClientQuotas_Entry)(nil),                     // 105: chronik.cluster.v1.AlterClientQuotas.Entry
-	(*AlterClientQuotasAnswer_Result)(nil),              // 106: chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	(*AlterScramCredentials_Removal)(nil),               // 107: chronik.cluster.v1.AlterScramCredentials.Removal
-	(*AlterScramCredentials_Credential)(nil),            // 108: chronik.cluster.v1.AlterScramCredentials.Credential
-	(*AlterScramCredentialsAnswer_Result)(nil),          // 109: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	(*SyncMirrorEntries_Change)(nil),                    // 110: chronik.cluster.v1.SyncMirrorEntries.Change
-	(*CreateAclsAnswer_Result)(nil),                     // 111: chronik.cluster.v1.CreateAclsAnswer.Result
-	(*DeleteAcls_Filter)(nil),                           // 112: chronik.cluster.v1.DeleteAcls.Filter
-	(*DeleteAclsAnswer_Result)(nil),                     // 113: chronik.cluster.v1.DeleteAclsAnswer.Result
-	(*UpdateFeatures_Update)(nil),                       // 114: chronik.cluster.v1.UpdateFeatures.Update
-	(*ElectLeaders_Topic)(nil),                          // 115: chronik.cluster.v1.ElectLeaders.Topic
-	(*ElectLeadersAnswer_Partition)(nil),                // 116: chronik.cluster.v1.ElectLeadersAnswer.Partition
-	(*ElectLeadersAnswer_Topic)(nil),                    // 117: chronik.cluster.v1.ElectLeadersAnswer.Topic
-	(*AlterPartitionReassignments_Partition)(nil),       // 118: chronik.cluster.v1.AlterPartitionReassignments.Partition
-	(*AlterPartitionReassignments_Topic)(nil),           // 119: chronik.cluster.v1.AlterPartitionReassignments.Topic
-	(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 120: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 121: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	(*AssignDirectories_Assignment)(nil),                // 122: chronik.cluster.v1.AssignDirectories.Assignment
-	(*AssignDirectoriesAnswer_Refused)(nil),             // 123: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	(*AlterPartition_Member)(nil),                       // 124: chronik.cluster.v1.AlterPartition.Member
-	(*AlterPartition_Partition)(nil),                    // 125: chronik.cluster.v1.AlterPartition.Partition
-	(*AlterPartitionAnswer_Partition)(nil),              // 126: chronik.cluster.v1.AlterPartitionAnswer.Partition
-	(*FailReplicas_Partition)(nil),                      // 127: chronik.cluster.v1.FailReplicas.Partition
-	(*KafkaData)(nil),                                   // 128: chronik.cluster.v1.KafkaData
-	(*SetNodeStates)(nil),                               // 129: chronik.cluster.v1.SetNodeStates
-	(*SetRebalancing)(nil),                              // 130: chronik.cluster.v1.SetRebalancing
-	(*FinishImport)(nil),                                // 131: chronik.cluster.v1.FinishImport
-	(*AdoptStore)(nil),                                  // 132: chronik.cluster.v1.AdoptStore
-	(*RestoreTopic)(nil),                                // 133: chronik.cluster.v1.RestoreTopic
-	(*PutMirror)(nil),                                   // 134: chronik.cluster.v1.PutMirror
-	(*DeleteMirror)(nil),                                // 135: chronik.cluster.v1.DeleteMirror
-	(*ChangeMirror)(nil),                                // 136: chronik.cluster.v1.ChangeMirror
-	(*ReverseMirrorTopic)(nil),                          // 137: chronik.cluster.v1.ReverseMirrorTopic
-	(*CompleteRestore)(nil),                             // 138: chronik.cluster.v1.CompleteRestore
-	(*CommitTier)(nil),                                  // 139: chronik.cluster.v1.CommitTier
-	(*TrimTier)(nil),                                    // 140: chronik.cluster.v1.TrimTier
-	(*RegisterStore)(nil),                               // 141: chronik.cluster.v1.RegisterStore
-	(*RenewStoreOwner)(nil),                             // 142: chronik.cluster.v1.RenewStoreOwner
-	(*CommitBackup)(nil),                                // 143: chronik.cluster.v1.CommitBackup
-	(*SyncMirrorTopic)(nil),                             // 144: chronik.cluster.v1.SyncMirrorTopic
-	(*FinishPromotion)(nil),                             // 145: chronik.cluster.v1.FinishPromotion
-	(*ReportMirror)(nil),                                // 146: chronik.cluster.v1.ReportMirror
-	(*SetOffsetsAhead)(nil),                             // 147: chronik.cluster.v1.SetOffsetsAhead
-	(*SetMirrorFindings)(nil),                           // 148: chronik.cluster.v1.SetMirrorFindings
+	(*ReserveSchemaIDs)(nil),                            // 31: chronik.cluster.v1.ReserveSchemaIDs
+	(*RegisterResponse)(nil),                            // 32: chronik.cluster.v1.RegisterResponse
+	(*Beat)(nil),                                        // 33: chronik.cluster.v1.Beat
+	(*BeatReply)(nil),                                   // 34: chronik.cluster.v1.BeatReply
+	(*PeerAddress)(nil),                                 // 35: chronik.cluster.v1.PeerAddress
+	(*RequestId)(nil),                                   // 36: chronik.cluster.v1.RequestId
+	(*Client)(nil),                                      // 37: chronik.cluster.v1.Client
+	(*Command)(nil),                                     // 38: chronik.cluster.v1.Command
+	(*Answer)(nil),                                      // 39: chronik.cluster.v1.Answer
+	(*ConfigEntry)(nil),                                 // 40: chronik.cluster.v1.ConfigEntry
+	(*ReplicaAssignment)(nil),                           // 41: chronik.cluster.v1.ReplicaAssignment
+	(*CreateTopics)(nil),                                // 42: chronik.cluster.v1.CreateTopics
+	(*CreateTopicsAnswer)(nil),                          // 43: chronik.cluster.v1.CreateTopicsAnswer
+	(*DeleteTopics)(nil),                                // 44: chronik.cluster.v1.DeleteTopics
+	(*DeleteTopicsAnswer)(nil),                          // 45: chronik.cluster.v1.DeleteTopicsAnswer
+	(*CreatePartitions)(nil),                            // 46: chronik.cluster.v1.CreatePartitions
+	(*CreatePartitionsAnswer)(nil),                      // 47: chronik.cluster.v1.CreatePartitionsAnswer
+	(*AllocateProducerIds)(nil),                         // 48: chronik.cluster.v1.AllocateProducerIds
+	(*AllocateProducerIdsAnswer)(nil),                   // 49: chronik.cluster.v1.AllocateProducerIdsAnswer
+	(*AlterConfigs)(nil),                                // 50: chronik.cluster.v1.AlterConfigs
+	(*AlterConfigsAnswer)(nil),                          // 51: chronik.cluster.v1.AlterConfigsAnswer
+	(*QuotaEntity)(nil),                                 // 52: chronik.cluster.v1.QuotaEntity
+	(*QuotaValue)(nil),                                  // 53: chronik.cluster.v1.QuotaValue
+	(*AlterClientQuotas)(nil),                           // 54: chronik.cluster.v1.AlterClientQuotas
+	(*AlterClientQuotasAnswer)(nil),                     // 55: chronik.cluster.v1.AlterClientQuotasAnswer
+	(*AlterScramCredentials)(nil),                       // 56: chronik.cluster.v1.AlterScramCredentials
+	(*AlterScramCredentialsAnswer)(nil),                 // 57: chronik.cluster.v1.AlterScramCredentialsAnswer
+	(*Acl)(nil),                                         // 58: chronik.cluster.v1.Acl
+	(*MirrorEntry)(nil),                                 // 59: chronik.cluster.v1.MirrorEntry
+	(*AdoptMirrorEntries)(nil),                          // 60: chronik.cluster.v1.AdoptMirrorEntries
+	(*SyncMirrorEntries)(nil),                           // 61: chronik.cluster.v1.SyncMirrorEntries
+	(*SyncMirrorEntriesAnswer)(nil),                     // 62: chronik.cluster.v1.SyncMirrorEntriesAnswer
+	(*CreateAcls)(nil),                                  // 63: chronik.cluster.v1.CreateAcls
+	(*CreateAclsAnswer)(nil),                            // 64: chronik.cluster.v1.CreateAclsAnswer
+	(*DeleteAcls)(nil),                                  // 65: chronik.cluster.v1.DeleteAcls
+	(*DeleteAclsAnswer)(nil),                            // 66: chronik.cluster.v1.DeleteAclsAnswer
+	(*UpdateFeatures)(nil),                              // 67: chronik.cluster.v1.UpdateFeatures
+	(*ElectLeaders)(nil),                                // 68: chronik.cluster.v1.ElectLeaders
+	(*ElectLeadersAnswer)(nil),                          // 69: chronik.cluster.v1.ElectLeadersAnswer
+	(*AlterPartitionReassignments)(nil),                 // 70: chronik.cluster.v1.AlterPartitionReassignments
+	(*AlterPartitionReassignmentsAnswer)(nil),           // 71: chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	(*RegisterBroker)(nil),                              // 72: chronik.cluster.v1.RegisterBroker
+	(*RegisterBrokerAnswer)(nil),                        // 73: chronik.cluster.v1.RegisterBrokerAnswer
+	(*FenceBroker)(nil),                                 // 74: chronik.cluster.v1.FenceBroker
+	(*UnfenceBroker)(nil),                               // 75: chronik.cluster.v1.UnfenceBroker
+	(*ShutdownBroker)(nil),                              // 76: chronik.cluster.v1.ShutdownBroker
+	(*AssignDirectories)(nil),                           // 77: chronik.cluster.v1.AssignDirectories
+	(*DirectoryState)(nil),                              // 78: chronik.cluster.v1.DirectoryState
+	(*SetDirectories)(nil),                              // 79: chronik.cluster.v1.SetDirectories
+	(*AssignDirectoriesAnswer)(nil),                     // 80: chronik.cluster.v1.AssignDirectoriesAnswer
+	(*AlterPartition)(nil),                              // 81: chronik.cluster.v1.AlterPartition
+	(*AlterPartitionAnswer)(nil),                        // 82: chronik.cluster.v1.AlterPartitionAnswer
+	(*FailReplicas)(nil),                                // 83: chronik.cluster.v1.FailReplicas
+	(*FailReplicasAnswer)(nil),                          // 84: chronik.cluster.v1.FailReplicasAnswer
+	(*SetStorage)(nil),                                  // 85: chronik.cluster.v1.SetStorage
+	(*FormCluster)(nil),                                 // 86: chronik.cluster.v1.FormCluster
+	(*ActivateController)(nil),                          // 87: chronik.cluster.v1.ActivateController
+	(*RepairPartitions)(nil),                            // 88: chronik.cluster.v1.RepairPartitions
+	(*UnregisterBroker)(nil),                            // 89: chronik.cluster.v1.UnregisterBroker
+	(*AdmitNode)(nil),                                   // 90: chronik.cluster.v1.AdmitNode
+	(*LogEndsRequest_Partition)(nil),                    // 91: chronik.cluster.v1.LogEndsRequest.Partition
+	(*LogEndsResponse_LogEnd)(nil),                      // 92: chronik.cluster.v1.LogEndsResponse.LogEnd
+	(*HighWatermarksRequest_Partition)(nil),             // 93: chronik.cluster.v1.HighWatermarksRequest.Partition
+	(*BacklogsRequest_Position)(nil),                    // 94: chronik.cluster.v1.BacklogsRequest.Position
+	(*BacklogsResponse_Backlog)(nil),                    // 95: chronik.cluster.v1.BacklogsResponse.Backlog
+	(*RestoreOffer_Broker)(nil),                         // 96: chronik.cluster.v1.RestoreOffer.Broker
+	(*CreateTopics_Topic)(nil),                          // 97: chronik.cluster.v1.CreateTopics.Topic
+	(*CreateTopicsAnswer_Topic)(nil),                    // 98: chronik.cluster.v1.CreateTopicsAnswer.Topic
+	(*DeleteTopics_Topic)(nil),                          // 99: chronik.cluster.v1.DeleteTopics.Topic
+	(*DeleteTopicsAnswer_Topic)(nil),                    // 100: chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	(*CreatePartitions_Topic)(nil),                      // 101: chronik.cluster.v1.CreatePartitions.Topic
+	(*CreatePartitionsAnswer_Topic)(nil),                // 102: chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	(*AlterConfigs_Change)(nil),                         // 103: chronik.cluster.v1.AlterConfigs.Change
+	(*AlterConfigs_Resource)(nil),                       // 104: chronik.cluster.v1.AlterConfigs.Resource
+	(*AlterConfigsAnswer_Resource)(nil),                 // 105: chronik.cluster.v1.AlterConfigsAnswer.Resource
+	(*AlterClientQuotas_Entry)(nil),                     // 106: chronik.cluster.v1.AlterClientQuotas.Entry
+	(*AlterClientQuotasAnswer_Result)(nil),              // 107: chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	(*AlterScramCredentials_Removal)(nil),               // 108: chronik.cluster.v1.AlterScramCredentials.Removal
+	(*AlterScramCredentials_Credential)(nil),            // 109: chronik.cluster.v1.AlterScramCredentials.Credential
+	(*AlterScramCredentialsAnswer_Result)(nil),          // 110: chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	(*SyncMirrorEntries_Change)(nil),                    // 111: chronik.cluster.v1.SyncMirrorEntries.Change
+	(*CreateAclsAnswer_Result)(nil),                     // 112: chronik.cluster.v1.CreateAclsAnswer.Result
+	(*DeleteAcls_Filter)(nil),                           // 113: chronik.cluster.v1.DeleteAcls.Filter
+	(*DeleteAclsAnswer_Result)(nil),                     // 114: chronik.cluster.v1.DeleteAclsAnswer.Result
+	(*UpdateFeatures_Update)(nil),                       // 115: chronik.cluster.v1.UpdateFeatures.Update
+	(*ElectLeaders_Topic)(nil),                          // 116: chronik.cluster.v1.ElectLeaders.Topic
+	(*ElectLeadersAnswer_Partition)(nil),                // 117: chronik.cluster.v1.ElectLeadersAnswer.Partition
+	(*ElectLeadersAnswer_Topic)(nil),                    // 118: chronik.cluster.v1.ElectLeadersAnswer.Topic
+	(*AlterPartitionReassignments_Partition)(nil),       // 119: chronik.cluster.v1.AlterPartitionReassignments.Partition
+	(*AlterPartitionReassignments_Topic)(nil),           // 120: chronik.cluster.v1.AlterPartitionReassignments.Topic
+	(*AlterPartitionReassignmentsAnswer_Partition)(nil), // 121: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	(*AlterPartitionReassignmentsAnswer_Topic)(nil),     // 122: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	(*AssignDirectories_Assignment)(nil),                // 123: chronik.cluster.v1.AssignDirectories.Assignment
+	(*AssignDirectoriesAnswer_Refused)(nil),             // 124: chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	(*AlterPartition_Member)(nil),                       // 125: chronik.cluster.v1.AlterPartition.Member
+	(*AlterPartition_Partition)(nil),                    // 126: chronik.cluster.v1.AlterPartition.Partition
+	(*AlterPartitionAnswer_Partition)(nil),              // 127: chronik.cluster.v1.AlterPartitionAnswer.Partition
+	(*FailReplicas_Partition)(nil),                      // 128: chronik.cluster.v1.FailReplicas.Partition
+	(*KafkaData)(nil),                                   // 129: chronik.cluster.v1.KafkaData
+	(*SetNodeStates)(nil),                               // 130: chronik.cluster.v1.SetNodeStates
+	(*SetRebalancing)(nil),                              // 131: chronik.cluster.v1.SetRebalancing
+	(*FinishImport)(nil),                                // 132: chronik.cluster.v1.FinishImport
+	(*AdoptStore)(nil),                                  // 133: chronik.cluster.v1.AdoptStore
+	(*RestoreTopic)(nil),                                // 134: chronik.cluster.v1.RestoreTopic
+	(*PutMirror)(nil),                                   // 135: chronik.cluster.v1.PutMirror
+	(*DeleteMirror)(nil),                                // 136: chronik.cluster.v1.DeleteMirror
+	(*ChangeMirror)(nil),                                // 137: chronik.cluster.v1.ChangeMirror
+	(*ReverseMirrorTopic)(nil),                          // 138: chronik.cluster.v1.ReverseMirrorTopic
+	(*CompleteRestore)(nil),                             // 139: chronik.cluster.v1.CompleteRestore
+	(*CommitTier)(nil),                                  // 140: chronik.cluster.v1.CommitTier
+	(*TrimTier)(nil),                                    // 141: chronik.cluster.v1.TrimTier
+	(*RegisterStore)(nil),                               // 142: chronik.cluster.v1.RegisterStore
+	(*RenewStoreOwner)(nil),                             // 143: chronik.cluster.v1.RenewStoreOwner
+	(*CommitBackup)(nil),                                // 144: chronik.cluster.v1.CommitBackup
+	(*SyncMirrorTopic)(nil),                             // 145: chronik.cluster.v1.SyncMirrorTopic
+	(*FinishPromotion)(nil),                             // 146: chronik.cluster.v1.FinishPromotion
+	(*ReportMirror)(nil),                                // 147: chronik.cluster.v1.ReportMirror
+	(*SetOffsetsAhead)(nil),                             // 148: chronik.cluster.v1.SetOffsetsAhead
+	(*SetMirrorFindings)(nil),                           // 149: chronik.cluster.v1.SetMirrorFindings
 }
 var file_chronik_cluster_v1_cluster_proto_depIdxs = []int32{
-	90,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
-	91,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd
-	92,  // 2: chronik.cluster.v1.HighWatermarksRequest.partitions:type_name -> chronik.cluster.v1.HighWatermarksRequest.Partition
-	93,  // 3: chronik.cluster.v1.BacklogsRequest.positions:type_name -> chronik.cluster.v1.BacklogsRequest.Position
-	94,  // 4: chronik.cluster.v1.BacklogsResponse.backlogs:type_name -> chronik.cluster.v1.BacklogsResponse.Backlog
+	91,  // 0: chronik.cluster.v1.LogEndsRequest.partitions:type_name -> chronik.cluster.v1.LogEndsRequest.Partition
+	92,  // 1: chronik.cluster.v1.LogEndsResponse.ends:type_name -> chronik.cluster.v1.LogEndsResponse.LogEnd
+	93,  // 2: chronik.cluster.v1.HighWatermarksRequest.partitions:type_name -> chronik.cluster.v1.HighWatermarksRequest.Partition
+	94,  // 3: chronik.cluster.v1.BacklogsRequest.positions:type_name -> chronik.cluster.v1.BacklogsRequest.Position
+	95,  // 4: chronik.cluster.v1.BacklogsResponse.backlogs:type_name -> chronik.cluster.v1.BacklogsResponse.Backlog
 	0,   // 5: chronik.cluster.v1.Hello.state:type_name -> chronik.cluster.v1.NodeState
 	18,  // 6: chronik.cluster.v1.Hello.founding_set:type_name -> chronik.cluster.v1.Founder
-	34,  // 7: chronik.cluster.v1.Hello.members:type_name -> chronik.cluster.v1.PeerAddress
+	35,  // 7: chronik.cluster.v1.Hello.members:type_name -> chronik.cluster.v1.PeerAddress
 	1,   // 8: chronik.cluster.v1.Hello.roles:type_name -> chronik.cluster.v1.Roles
-	128, // 9: chronik.cluster.v1.Hello.kafka:type_name -> chronik.cluster.v1.KafkaData
+	129, // 9: chronik.cluster.v1.Hello.kafka:type_name -> chronik.cluster.v1.KafkaData
 	20,  // 10: chronik.cluster.v1.Hello.restore:type_name -> chronik.cluster.v1.RestoreOffer
-	95,  // 11: chronik.cluster.v1.RestoreOffer.brokers:type_name -> chronik.cluster.v1.RestoreOffer.Broker
+	96,  // 11: chronik.cluster.v1.RestoreOffer.brokers:type_name -> chronik.cluster.v1.RestoreOffer.Broker
 	19,  // 12: chronik.cluster.v1.Ping.hello:type_name -> chronik.cluster.v1.Hello
 	28,  // 13: chronik.cluster.v1.JoinRequest.features:type_name -> chronik.cluster.v1.FeatureRange
 	1,   // 14: chronik.cluster.v1.JoinRequest.roles:type_name -> chronik.cluster.v1.Roles
-	128, // 15: chronik.cluster.v1.JoinRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
+	129, // 15: chronik.cluster.v1.JoinRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
 	18,  // 16: chronik.cluster.v1.JoinResponse.founders:type_name -> chronik.cluster.v1.Founder
-	34,  // 17: chronik.cluster.v1.JoinResponse.members:type_name -> chronik.cluster.v1.PeerAddress
+	35,  // 17: chronik.cluster.v1.JoinResponse.members:type_name -> chronik.cluster.v1.PeerAddress
 	27,  // 18: chronik.cluster.v1.RegisterRequest.listeners:type_name -> chronik.cluster.v1.Listener
 	28,  // 19: chronik.cluster.v1.RegisterRequest.features:type_name -> chronik.cluster.v1.FeatureRange
-	108, // 20: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	109, // 20: chronik.cluster.v1.RegisterRequest.initial_users:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
 	1,   // 21: chronik.cluster.v1.RegisterRequest.roles:type_name -> chronik.cluster.v1.Roles
-	128, // 22: chronik.cluster.v1.RegisterRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
+	129, // 22: chronik.cluster.v1.RegisterRequest.kafka:type_name -> chronik.cluster.v1.KafkaData
 	2,   // 23: chronik.cluster.v1.Beat.want:type_name -> chronik.cluster.v1.Want
 	3,   // 24: chronik.cluster.v1.Beat.storage:type_name -> chronik.cluster.v1.Storage
-	34,  // 25: chronik.cluster.v1.BeatReply.peers:type_name -> chronik.cluster.v1.PeerAddress
-	35,  // 26: chronik.cluster.v1.Command.request_id:type_name -> chronik.cluster.v1.RequestId
-	36,  // 27: chronik.cluster.v1.Command.client:type_name -> chronik.cluster.v1.Client
-	41,  // 28: chronik.cluster.v1.Command.create_topics:type_name -> chronik.cluster.v1.CreateTopics
-	43,  // 29: chronik.cluster.v1.Command.delete_topics:type_name -> chronik.cluster.v1.DeleteTopics
-	45,  // 30: chronik.cluster.v1.Command.create_partitions:type_name -> chronik.cluster.v1.CreatePartitions
-	47,  // 31: chronik.cluster.v1.Command.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIds
-	49,  // 32: chronik.cluster.v1.Command.alter_configs:type_name -> chronik.cluster.v1.AlterConfigs
-	53,  // 33: chronik.cluster.v1.Command.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotas
-	66,  // 34: chronik.cluster.v1.Command.update_features:type_name -> chronik.cluster.v1.UpdateFeatures
-	67,  // 35: chronik.cluster.v1.Command.elect_leaders:type_name -> chronik.cluster.v1.ElectLeaders
-	69,  // 36: chronik.cluster.v1.Command.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignments
-	55,  // 37: chronik.cluster.v1.Command.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentials
-	62,  // 38: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
-	64,  // 39: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
-	129, // 40: chronik.cluster.v1.Command.set_node_states:type_name -> chronik.cluster.v1.SetNodeStates
-	130, // 41: chronik.cluster.v1.Command.set_rebalancing:type_name -> chronik.cluster.v1.SetRebalancing
-	131, // 42: chronik.cluster.v1.Command.finish_import:type_name -> chronik.cluster.v1.FinishImport
-	132, // 43: chronik.cluster.v1.Command.adopt_store:type_name -> chronik.cluster.v1.AdoptStore
-	133, // 44: chronik.cluster.v1.Command.restore_topic:type_name -> chronik.cluster.v1.RestoreTopic
-	134, // 45: chronik.cluster.v1.Command.put_mirror:type_name -> chronik.cluster.v1.PutMirror
-	135, // 46: chronik.cluster.v1.Command.delete_mirror:type_name -> chronik.cluster.v1.DeleteMirror
-	136, // 47: chronik.cluster.v1.Command.change_mirror:type_name -> chronik.cluster.v1.ChangeMirror
-	137, // 48: chronik.cluster.v1.Command.reverse_mirror_topic:type_name -> chronik.cluster.v1.ReverseMirrorTopic
-	59,  // 49: chronik.cluster.v1.Command.adopt_mirror_entries:type_name -> chronik.cluster.v1.AdoptMirrorEntries
-	71,  // 50: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
-	73,  // 51: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
-	74,  // 52: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
-	75,  // 53: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
-	76,  // 54: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
-	80,  // 55: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
-	82,  // 56: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
-	84,  // 57: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
-	78,  // 58: chronik.cluster.v1.Command.set_directories:type_name -> chronik.cluster.v1.SetDirectories
-	138, // 59: chronik.cluster.v1.Command.complete_restore:type_name -> chronik.cluster.v1.CompleteRestore
-	139, // 60: chronik.cluster.v1.Command.commit_tier:type_name -> chronik.cluster.v1.CommitTier
-	140, // 61: chronik.cluster.v1.Command.trim_tier:type_name -> chronik.cluster.v1.TrimTier
-	141, // 62: chronik.cluster.v1.Command.register_store:type_name -> chronik.cluster.v1.RegisterStore
-	142, // 63: chronik.cluster.v1.Command.renew_store_owner:type_name -> chronik.cluster.v1.RenewStoreOwner
-	143, // 64: chronik.cluster.v1.Command.commit_backup:type_name -> chronik.cluster.v1.CommitBackup
+	35,  // 25: chronik.cluster.v1.BeatReply.peers:type_name -> chronik.cluster.v1.PeerAddress
+	36,  // 26: chronik.cluster.v1.Command.request_id:type_name -> chronik.cluster.v1.RequestId
+	37,  // 27: chronik.cluster.v1.Command.client:type_name -> chronik.cluster.v1.Client
+	42,  // 28: chronik.cluster.v1.Command.create_topics:type_name -> chronik.cluster.v1.CreateTopics
+	44,  // 29: chronik.cluster.v1.Command.delete_topics:type_name -> chronik.cluster.v1.DeleteTopics
+	46,  // 30: chronik.cluster.v1.Command.create_partitions:type_name -> chronik.cluster.v1.CreatePartitions
+	48,  // 31: chronik.cluster.v1.Command.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIds
+	50,  // 32: chronik.cluster.v1.Command.alter_configs:type_name -> chronik.cluster.v1.AlterConfigs
+	54,  // 33: chronik.cluster.v1.Command.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotas
+	67,  // 34: chronik.cluster.v1.Command.update_features:type_name -> chronik.cluster.v1.UpdateFeatures
+	68,  // 35: chronik.cluster.v1.Command.elect_leaders:type_name -> chronik.cluster.v1.ElectLeaders
+	70,  // 36: chronik.cluster.v1.Command.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignments
+	56,  // 37: chronik.cluster.v1.Command.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentials
+	63,  // 38: chronik.cluster.v1.Command.create_acls:type_name -> chronik.cluster.v1.CreateAcls
+	65,  // 39: chronik.cluster.v1.Command.delete_acls:type_name -> chronik.cluster.v1.DeleteAcls
+	130, // 40: chronik.cluster.v1.Command.set_node_states:type_name -> chronik.cluster.v1.SetNodeStates
+	131, // 41: chronik.cluster.v1.Command.set_rebalancing:type_name -> chronik.cluster.v1.SetRebalancing
+	132, // 42: chronik.cluster.v1.Command.finish_import:type_name -> chronik.cluster.v1.FinishImport
+	133, // 43: chronik.cluster.v1.Command.adopt_store:type_name -> chronik.cluster.v1.AdoptStore
+	134, // 44: chronik.cluster.v1.Command.restore_topic:type_name -> chronik.cluster.v1.RestoreTopic
+	135, // 45: chronik.cluster.v1.Command.put_mirror:type_name -> chronik.cluster.v1.PutMirror
+	136, // 46: chronik.cluster.v1.Command.delete_mirror:type_name -> chronik.cluster.v1.DeleteMirror
+	137, // 47: chronik.cluster.v1.Command.change_mirror:type_name -> chronik.cluster.v1.ChangeMirror
+	138, // 48: chronik.cluster.v1.Command.reverse_mirror_topic:type_name -> chronik.cluster.v1.ReverseMirrorTopic
+	60,  // 49: chronik.cluster.v1.Command.adopt_mirror_entries:type_name -> chronik.cluster.v1.AdoptMirrorEntries
+	72,  // 50: chronik.cluster.v1.Command.register_broker:type_name -> chronik.cluster.v1.RegisterBroker
+	74,  // 51: chronik.cluster.v1.Command.fence_broker:type_name -> chronik.cluster.v1.FenceBroker
+	75,  // 52: chronik.cluster.v1.Command.unfence_broker:type_name -> chronik.cluster.v1.UnfenceBroker
+	76,  // 53: chronik.cluster.v1.Command.shutdown_broker:type_name -> chronik.cluster.v1.ShutdownBroker
+	77,  // 54: chronik.cluster.v1.Command.assign_directories:type_name -> chronik.cluster.v1.AssignDirectories
+	81,  // 55: chronik.cluster.v1.Command.alter_partition:type_name -> chronik.cluster.v1.AlterPartition
+	83,  // 56: chronik.cluster.v1.Command.fail_replicas:type_name -> chronik.cluster.v1.FailReplicas
+	85,  // 57: chronik.cluster.v1.Command.set_storage:type_name -> chronik.cluster.v1.SetStorage
+	79,  // 58: chronik.cluster.v1.Command.set_directories:type_name -> chronik.cluster.v1.SetDirectories
+	139, // 59: chronik.cluster.v1.Command.complete_restore:type_name -> chronik.cluster.v1.CompleteRestore
+	140, // 60: chronik.cluster.v1.Command.commit_tier:type_name -> chronik.cluster.v1.CommitTier
+	141, // 61: chronik.cluster.v1.Command.trim_tier:type_name -> chronik.cluster.v1.TrimTier
+	142, // 62: chronik.cluster.v1.Command.register_store:type_name -> chronik.cluster.v1.RegisterStore
+	143, // 63: chronik.cluster.v1.Command.renew_store_owner:type_name -> chronik.cluster.v1.RenewStoreOwner
+	144, // 64: chronik.cluster.v1.Command.commit_backup:type_name -> chronik.cluster.v1.CommitBackup
 	30,  // 65: chronik.cluster.v1.Command.announce_registry:type_name -> chronik.cluster.v1.AnnounceRegistry
-	144, // 66: chronik.cluster.v1.Command.sync_mirror_topic:type_name -> chronik.cluster.v1.SyncMirrorTopic
-	145, // 67: chronik.cluster.v1.Command.finish_promotion:type_name -> chronik.cluster.v1.FinishPromotion
-	146, // 68: chronik.cluster.v1.Command.report_mirror:type_name -> chronik.cluster.v1.ReportMirror
-	147, // 69: chronik.cluster.v1.Command.set_offsets_ahead:type_name -> chronik.cluster.v1.SetOffsetsAhead
-	148, // 70: chronik.cluster.v1.Command.set_mirror_findings:type_name -> chronik.cluster.v1.SetMirrorFindings
-	85,  // 71: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
-	86,  // 72: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
-	87,  // 73: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
-	89,  // 74: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
-	88,  // 75: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
-	60,  // 76: chronik.cluster.v1.Command.sync_mirror_entries:type_name -> chronik.cluster.v1.SyncMirrorEntries
-	42,  // 77: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
-	44,  // 78: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
-	46,  // 79: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
-	48,  // 80: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
-	50,  // 81: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
-	54,  // 82: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
-	68,  // 83: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
-	70,  // 84: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
-	61,  // 85: chronik.cluster.v1.Answer.sync_mirror_entries:type_name -> chronik.cluster.v1.SyncMirrorEntriesAnswer
-	56,  // 86: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
-	63,  // 87: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
-	65,  // 88: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
-	72,  // 89: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
-	79,  // 90: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
-	81,  // 91: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
-	83,  // 92: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
-	96,  // 93: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
-	97,  // 94: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
-	98,  // 95: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
-	99,  // 96: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
-	100, // 97: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
-	101, // 98: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
-	103, // 99: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
-	104, // 100: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
-	105, // 101: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
-	106, // 102: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
-	107, // 103: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
-	108, // 104: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
-	109, // 105: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
-	57,  // 106: chronik.cluster.v1.MirrorEntry.acl:type_name -> chronik.cluster.v1.Acl
-	51,  // 107: chronik.cluster.v1.MirrorEntry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	58,  // 108: chronik.cluster.v1.AdoptMirrorEntries.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	110, // 109: chronik.cluster.v1.SyncMirrorEntries.changes:type_name -> chronik.cluster.v1.SyncMirrorEntries.Change
-	57,  // 110: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
-	111, // 111: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
-	112, // 112: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
-	113, // 113: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
-	114, // 114: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
-	115, // 115: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
-	117, // 116: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
-	119, // 117: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
-	7,   // 118: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
-	121, // 119: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
-	29,  // 120: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
-	6,   // 121: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
-	122, // 122: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
-	3,   // 123: chronik.cluster.v1.DirectoryState.storage:type_name -> chronik.cluster.v1.Storage
-	77,  // 124: chronik.cluster.v1.SetDirectories.directories:type_name -> chronik.cluster.v1.DirectoryState
-	123, // 125: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
-	125, // 126: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
-	126, // 127: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
-	127, // 128: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
-	3,   // 129: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
-	18,  // 130: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
-	22,  // 131: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
-	40,  // 132: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	39,  // 133: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
-	40,  // 134: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
-	4,   // 135: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
-	102, // 136: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
-	51,  // 137: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	52,  // 138: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
-	58,  // 139: chronik.cluster.v1.SyncMirrorEntries.Change.entry:type_name -> chronik.cluster.v1.MirrorEntry
-	57,  // 140: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
-	5,   // 141: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
-	116, // 142: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
-	118, // 143: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
-	120, // 144: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
-	124, // 145: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
-	19,  // 146: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
-	8,   // 147: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
-	21,  // 148: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
-	25,  // 149: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
-	29,  // 150: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
-	32,  // 151: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
-	37,  // 152: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
-	10,  // 153: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
-	12,  // 154: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
-	14,  // 155: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
-	16,  // 156: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
-	22,  // 157: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
-	24,  // 158: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
-	19,  // 159: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
-	9,   // 160: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
-	21,  // 161: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
-	26,  // 162: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
-	31,  // 163: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
-	33,  // 164: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
-	38,  // 165: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
-	11,  // 166: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
-	13,  // 167: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
-	15,  // 168: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
-	17,  // 169: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
-	23,  // 170: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
-	38,  // 171: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
-	159, // [159:172] is the sub-list for method output_type
-	146, // [146:159] is the sub-list for method input_type
-	146, // [146:146] is the sub-list for extension type_name
-	146, // [146:146] is the sub-list for extension extendee
-	0,   // [0:146] is the sub-list for field type_name
+	31,  // 66: chronik.cluster.v1.Command.reserve_schema_ids:type_name -> chronik.cluster.v1.ReserveSchemaIDs
+	145, // 67: chronik.cluster.v1.Command.sync_mirror_topic:type_name -> chronik.cluster.v1.SyncMirrorTopic
+	146, // 68: chronik.cluster.v1.Command.finish_promotion:type_name -> chronik.cluster.v1.FinishPromotion
+	147, // 69: chronik.cluster.v1.Command.report_mirror:type_name -> chronik.cluster.v1.ReportMirror
+	148, // 70: chronik.cluster.v1.Command.set_offsets_ahead:type_name -> chronik.cluster.v1.SetOffsetsAhead
+	149, // 71: chronik.cluster.v1.Command.set_mirror_findings:type_name -> chronik.cluster.v1.SetMirrorFindings
+	86,  // 72: chronik.cluster.v1.Command.form_cluster:type_name -> chronik.cluster.v1.FormCluster
+	87,  // 73: chronik.cluster.v1.Command.activate_controller:type_name -> chronik.cluster.v1.ActivateController
+	88,  // 74: chronik.cluster.v1.Command.repair_partitions:type_name -> chronik.cluster.v1.RepairPartitions
+	90,  // 75: chronik.cluster.v1.Command.admit_node:type_name -> chronik.cluster.v1.AdmitNode
+	89,  // 76: chronik.cluster.v1.Command.unregister_broker:type_name -> chronik.cluster.v1.UnregisterBroker
+	61,  // 77: chronik.cluster.v1.Command.sync_mirror_entries:type_name -> chronik.cluster.v1.SyncMirrorEntries
+	43,  // 78: chronik.cluster.v1.Answer.create_topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer
+	45,  // 79: chronik.cluster.v1.Answer.delete_topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer
+	47,  // 80: chronik.cluster.v1.Answer.create_partitions:type_name -> chronik.cluster.v1.CreatePartitionsAnswer
+	49,  // 81: chronik.cluster.v1.Answer.allocate_producer_ids:type_name -> chronik.cluster.v1.AllocateProducerIdsAnswer
+	51,  // 82: chronik.cluster.v1.Answer.alter_configs:type_name -> chronik.cluster.v1.AlterConfigsAnswer
+	55,  // 83: chronik.cluster.v1.Answer.alter_client_quotas:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer
+	69,  // 84: chronik.cluster.v1.Answer.elect_leaders:type_name -> chronik.cluster.v1.ElectLeadersAnswer
+	71,  // 85: chronik.cluster.v1.Answer.alter_partition_reassignments:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer
+	62,  // 86: chronik.cluster.v1.Answer.sync_mirror_entries:type_name -> chronik.cluster.v1.SyncMirrorEntriesAnswer
+	57,  // 87: chronik.cluster.v1.Answer.alter_scram_credentials:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer
+	64,  // 88: chronik.cluster.v1.Answer.create_acls:type_name -> chronik.cluster.v1.CreateAclsAnswer
+	66,  // 89: chronik.cluster.v1.Answer.delete_acls:type_name -> chronik.cluster.v1.DeleteAclsAnswer
+	73,  // 90: chronik.cluster.v1.Answer.register_broker:type_name -> chronik.cluster.v1.RegisterBrokerAnswer
+	80,  // 91: chronik.cluster.v1.Answer.assign_directories:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer
+	82,  // 92: chronik.cluster.v1.Answer.alter_partition:type_name -> chronik.cluster.v1.AlterPartitionAnswer
+	84,  // 93: chronik.cluster.v1.Answer.fail_replicas:type_name -> chronik.cluster.v1.FailReplicasAnswer
+	97,  // 94: chronik.cluster.v1.CreateTopics.topics:type_name -> chronik.cluster.v1.CreateTopics.Topic
+	98,  // 95: chronik.cluster.v1.CreateTopicsAnswer.topics:type_name -> chronik.cluster.v1.CreateTopicsAnswer.Topic
+	99,  // 96: chronik.cluster.v1.DeleteTopics.topics:type_name -> chronik.cluster.v1.DeleteTopics.Topic
+	100, // 97: chronik.cluster.v1.DeleteTopicsAnswer.topics:type_name -> chronik.cluster.v1.DeleteTopicsAnswer.Topic
+	101, // 98: chronik.cluster.v1.CreatePartitions.topics:type_name -> chronik.cluster.v1.CreatePartitions.Topic
+	102, // 99: chronik.cluster.v1.CreatePartitionsAnswer.topics:type_name -> chronik.cluster.v1.CreatePartitionsAnswer.Topic
+	104, // 100: chronik.cluster.v1.AlterConfigs.resources:type_name -> chronik.cluster.v1.AlterConfigs.Resource
+	105, // 101: chronik.cluster.v1.AlterConfigsAnswer.resources:type_name -> chronik.cluster.v1.AlterConfigsAnswer.Resource
+	106, // 102: chronik.cluster.v1.AlterClientQuotas.entries:type_name -> chronik.cluster.v1.AlterClientQuotas.Entry
+	107, // 103: chronik.cluster.v1.AlterClientQuotasAnswer.results:type_name -> chronik.cluster.v1.AlterClientQuotasAnswer.Result
+	108, // 104: chronik.cluster.v1.AlterScramCredentials.removals:type_name -> chronik.cluster.v1.AlterScramCredentials.Removal
+	109, // 105: chronik.cluster.v1.AlterScramCredentials.credentials:type_name -> chronik.cluster.v1.AlterScramCredentials.Credential
+	110, // 106: chronik.cluster.v1.AlterScramCredentialsAnswer.results:type_name -> chronik.cluster.v1.AlterScramCredentialsAnswer.Result
+	58,  // 107: chronik.cluster.v1.MirrorEntry.acl:type_name -> chronik.cluster.v1.Acl
+	52,  // 108: chronik.cluster.v1.MirrorEntry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	59,  // 109: chronik.cluster.v1.AdoptMirrorEntries.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	111, // 110: chronik.cluster.v1.SyncMirrorEntries.changes:type_name -> chronik.cluster.v1.SyncMirrorEntries.Change
+	58,  // 111: chronik.cluster.v1.CreateAcls.acls:type_name -> chronik.cluster.v1.Acl
+	112, // 112: chronik.cluster.v1.CreateAclsAnswer.results:type_name -> chronik.cluster.v1.CreateAclsAnswer.Result
+	113, // 113: chronik.cluster.v1.DeleteAcls.filters:type_name -> chronik.cluster.v1.DeleteAcls.Filter
+	114, // 114: chronik.cluster.v1.DeleteAclsAnswer.results:type_name -> chronik.cluster.v1.DeleteAclsAnswer.Result
+	115, // 115: chronik.cluster.v1.UpdateFeatures.updates:type_name -> chronik.cluster.v1.UpdateFeatures.Update
+	116, // 116: chronik.cluster.v1.ElectLeaders.topics:type_name -> chronik.cluster.v1.ElectLeaders.Topic
+	118, // 117: chronik.cluster.v1.ElectLeadersAnswer.topics:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Topic
+	120, // 118: chronik.cluster.v1.AlterPartitionReassignments.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Topic
+	7,   // 119: chronik.cluster.v1.AlterPartitionReassignments.origin:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Origin
+	122, // 120: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.topics:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic
+	29,  // 121: chronik.cluster.v1.RegisterBroker.request:type_name -> chronik.cluster.v1.RegisterRequest
+	6,   // 122: chronik.cluster.v1.FenceBroker.cause:type_name -> chronik.cluster.v1.FenceCause
+	123, // 123: chronik.cluster.v1.AssignDirectories.assignments:type_name -> chronik.cluster.v1.AssignDirectories.Assignment
+	3,   // 124: chronik.cluster.v1.DirectoryState.storage:type_name -> chronik.cluster.v1.Storage
+	78,  // 125: chronik.cluster.v1.SetDirectories.directories:type_name -> chronik.cluster.v1.DirectoryState
+	124, // 126: chronik.cluster.v1.AssignDirectoriesAnswer.refused:type_name -> chronik.cluster.v1.AssignDirectoriesAnswer.Refused
+	126, // 127: chronik.cluster.v1.AlterPartition.partitions:type_name -> chronik.cluster.v1.AlterPartition.Partition
+	127, // 128: chronik.cluster.v1.AlterPartitionAnswer.partitions:type_name -> chronik.cluster.v1.AlterPartitionAnswer.Partition
+	128, // 129: chronik.cluster.v1.FailReplicas.partitions:type_name -> chronik.cluster.v1.FailReplicas.Partition
+	3,   // 130: chronik.cluster.v1.SetStorage.storage:type_name -> chronik.cluster.v1.Storage
+	18,  // 131: chronik.cluster.v1.FormCluster.founders:type_name -> chronik.cluster.v1.Founder
+	22,  // 132: chronik.cluster.v1.AdmitNode.request:type_name -> chronik.cluster.v1.JoinRequest
+	41,  // 133: chronik.cluster.v1.CreateTopics.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	40,  // 134: chronik.cluster.v1.CreateTopics.Topic.configs:type_name -> chronik.cluster.v1.ConfigEntry
+	41,  // 135: chronik.cluster.v1.CreatePartitions.Topic.assignments:type_name -> chronik.cluster.v1.ReplicaAssignment
+	4,   // 136: chronik.cluster.v1.AlterConfigs.Change.op:type_name -> chronik.cluster.v1.ConfigOp
+	103, // 137: chronik.cluster.v1.AlterConfigs.Resource.changes:type_name -> chronik.cluster.v1.AlterConfigs.Change
+	52,  // 138: chronik.cluster.v1.AlterClientQuotas.Entry.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	53,  // 139: chronik.cluster.v1.AlterClientQuotas.Entry.changes:type_name -> chronik.cluster.v1.QuotaValue
+	59,  // 140: chronik.cluster.v1.SyncMirrorEntries.Change.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	58,  // 141: chronik.cluster.v1.DeleteAclsAnswer.Result.acls:type_name -> chronik.cluster.v1.Acl
+	5,   // 142: chronik.cluster.v1.UpdateFeatures.Update.type:type_name -> chronik.cluster.v1.UpgradeType
+	117, // 143: chronik.cluster.v1.ElectLeadersAnswer.Topic.partitions:type_name -> chronik.cluster.v1.ElectLeadersAnswer.Partition
+	119, // 144: chronik.cluster.v1.AlterPartitionReassignments.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignments.Partition
+	121, // 145: chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Topic.partitions:type_name -> chronik.cluster.v1.AlterPartitionReassignmentsAnswer.Partition
+	125, // 146: chronik.cluster.v1.AlterPartition.Partition.isr:type_name -> chronik.cluster.v1.AlterPartition.Member
+	19,  // 147: chronik.cluster.v1.Cluster.Handshake:input_type -> chronik.cluster.v1.Hello
+	8,   // 148: chronik.cluster.v1.Cluster.Identify:input_type -> chronik.cluster.v1.IdentifyRequest
+	21,  // 149: chronik.cluster.v1.Cluster.Watch:input_type -> chronik.cluster.v1.Ping
+	25,  // 150: chronik.cluster.v1.Cluster.CurrentIndex:input_type -> chronik.cluster.v1.CurrentIndexRequest
+	29,  // 151: chronik.cluster.v1.Cluster.Register:input_type -> chronik.cluster.v1.RegisterRequest
+	33,  // 152: chronik.cluster.v1.Cluster.Session:input_type -> chronik.cluster.v1.Beat
+	38,  // 153: chronik.cluster.v1.Cluster.Submit:input_type -> chronik.cluster.v1.Command
+	10,  // 154: chronik.cluster.v1.Cluster.Probe:input_type -> chronik.cluster.v1.ProbeRequest
+	12,  // 155: chronik.cluster.v1.Cluster.LogEnds:input_type -> chronik.cluster.v1.LogEndsRequest
+	14,  // 156: chronik.cluster.v1.Cluster.HighWatermarks:input_type -> chronik.cluster.v1.HighWatermarksRequest
+	16,  // 157: chronik.cluster.v1.Cluster.Backlogs:input_type -> chronik.cluster.v1.BacklogsRequest
+	22,  // 158: chronik.cluster.v1.Cluster.Join:input_type -> chronik.cluster.v1.JoinRequest
+	24,  // 159: chronik.cluster.v1.Cluster.Leave:input_type -> chronik.cluster.v1.LeaveRequest
+	19,  // 160: chronik.cluster.v1.Cluster.Handshake:output_type -> chronik.cluster.v1.Hello
+	9,   // 161: chronik.cluster.v1.Cluster.Identify:output_type -> chronik.cluster.v1.IdentifyResponse
+	21,  // 162: chronik.cluster.v1.Cluster.Watch:output_type -> chronik.cluster.v1.Ping
+	26,  // 163: chronik.cluster.v1.Cluster.CurrentIndex:output_type -> chronik.cluster.v1.CurrentIndexResponse
+	32,  // 164: chronik.cluster.v1.Cluster.Register:output_type -> chronik.cluster.v1.RegisterResponse
+	34,  // 165: chronik.cluster.v1.Cluster.Session:output_type -> chronik.cluster.v1.BeatReply
+	39,  // 166: chronik.cluster.v1.Cluster.Submit:output_type -> chronik.cluster.v1.Answer
+	11,  // 167: chronik.cluster.v1.Cluster.Probe:output_type -> chronik.cluster.v1.ProbeResponse
+	13,  // 168: chronik.cluster.v1.Cluster.LogEnds:output_type -> chronik.cluster.v1.LogEndsResponse
+	15,  // 169: chronik.cluster.v1.Cluster.HighWatermarks:output_type -> chronik.cluster.v1.HighWatermarksResponse
+	17,  // 170: chronik.cluster.v1.Cluster.Backlogs:output_type -> chronik.cluster.v1.BacklogsResponse
+	23,  // 171: chronik.cluster.v1.Cluster.Join:output_type -> chronik.cluster.v1.JoinResponse
+	39,  // 172: chronik.cluster.v1.Cluster.Leave:output_type -> chronik.cluster.v1.Answer
+	160, // [160:173] is the sub-list for method output_type
+	147, // [147:160] is the sub-list for method input_type
+	147, // [147:147] is the sub-list for extension type_name
+	147, // [147:147] is the sub-list for extension extendee
+	0,   // [0:147] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_cluster_proto_init() }
@@ -10178,7 +10245,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 	file_chronik_cluster_v1_restore_proto_init()
 	file_chronik_cluster_v1_tier_proto_init()
 	file_chronik_cluster_v1_cluster_proto_msgTypes[11].OneofWrappers = []any{}
-	file_chronik_cluster_v1_cluster_proto_msgTypes[29].OneofWrappers = []any{
+	file_chronik_cluster_v1_cluster_proto_msgTypes[30].OneofWrappers = []any{
 		(*Command_CreateTopics)(nil),
 		(*Command_DeleteTopics)(nil),
 		(*Command_CreatePartitions)(nil),
@@ -10217,6 +10284,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		(*Command_RenewStoreOwner)(nil),
 		(*Command_CommitBackup)(nil),
 		(*Command_AnnounceRegistry)(nil),
+		(*Command_ReserveSchemaIds)(nil),
 		(*Command_SyncMirrorTopic)(nil),
 		(*Command_FinishPromotion)(nil),
 		(*Command_ReportMirror)(nil),
@@ -10229,7 +10297,7 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		(*Command_UnregisterBroker)(nil),
 		(*Command_SyncMirrorEntries)(nil),
 	}
-	file_chronik_cluster_v1_cluster_proto_msgTypes[30].OneofWrappers = []any{
+	file_chronik_cluster_v1_cluster_proto_msgTypes[31].OneofWrappers = []any{
 		(*Answer_CreateTopics)(nil),
 		(*Answer_DeleteTopics)(nil),
 		(*Answer_CreatePartitions)(nil),
@@ -10247,17 +10315,17 @@ func file_chronik_cluster_v1_cluster_proto_init() {
 		(*Answer_AlterPartition)(nil),
 		(*Answer_FailReplicas)(nil),
 	}
-	file_chronik_cluster_v1_cluster_proto_msgTypes[43].OneofWrappers = []any{}
 	file_chronik_cluster_v1_cluster_proto_msgTypes[44].OneofWrappers = []any{}
-	file_chronik_cluster_v1_cluster_proto_msgTypes[104].OneofWrappers = []any{}
-	file_chronik_cluster_v1_cluster_proto_msgTypes[110].OneofWrappers = []any{}
+	file_chronik_cluster_v1_cluster_proto_msgTypes[45].OneofWrappers = []any{}
+	file_chronik_cluster_v1_cluster_proto_msgTypes[105].OneofWrappers = []any{}
+	file_chronik_cluster_v1_cluster_proto_msgTypes[111].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_cluster_proto_rawDesc), len(file_chronik_cluster_v1_cluster_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   120,
+			NumMessages:   121,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
