@@ -1,8 +1,10 @@
 package offline
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -59,17 +61,50 @@ func lostOffsets(x *storage.CorruptLog) string {
 	return strings.Join(list, ",")
 }
 
-// prepareLoss must precede the removal of a topic's records. For the schema registry it warns, and with accept it keeps the
-// registry from assigning the lost IDs again.
+// prepareLoss must precede the removal of a topic's records. For the topic of any schema registry it warns, and with accept it
+// keeps the built-in registry from assigning the lost IDs again.
 func prepareLoss(fsys vfs.FS, dir, identity, topic string, accept bool, warn func(...string)) error {
-	if topic != metadata.SchemaRegistryTopic {
+	const effect = "consumers cannot decode the records of lost schemas; "
+	builtIn := topic == metadata.SchemaRegistryTopic
+	switch {
+	case builtIn:
+		warn(effect + `follow "Recover lost schemas" in docs/applications/schemas.md`)
+	case isExternalRegistry(fsys, dir, topic):
+		warn(effect + `follow "Repaired topic" in docs/operations/schema-recovery.md`)
+	default:
 		return nil
 	}
-	warn(`consumers cannot decode the records of lost schemas; follow "Recover lost schemas" in docs/applications/schemas.md`)
-	if !accept {
+	switch {
+	case !accept:
 		return nil
+	case !builtIn && identity == "": // the cluster may never use the built-in registry; the node moves the marker when it starts
+		return loss.Mark(fsys, dir)
 	}
 	return markLoss(fsys, dir, identity)
+}
+
+// isExternalRegistry reports whether a topic belongs to Confluent Schema Registry or Karapace. This command does not know
+// registry.external.topic, so it recognizes another name than the default by the keys at the start of the log.
+func isExternalRegistry(fsys vfs.FS, dir, topic string) bool {
+	if topic == "_schemas" {
+		return true
+	}
+	path := filepath.Join(dir, topic+"-0")
+	files, _ := fsys.ReadDir(path) // the repair reports a log that it cannot read
+	for _, info := range files {
+		if !strings.HasSuffix(info.Name, ".log") || info.Size == 0 {
+			continue
+		}
+		f, err := fsys.Open(filepath.Join(path, info.Name))
+		if err != nil {
+			return false
+		}
+		start := make([]byte, 64<<10)
+		n, _ := f.ReadAt(start, 0)
+		_ = f.Close()
+		return bytes.Contains(start[:n], []byte(`"keytype":"`))
+	}
+	return false
 }
 
 // markLoss records a loss of schemas in the metadata directory, where the node looks for it. identity is that

@@ -103,7 +103,10 @@ func TestRepairLog(t *testing.T) {
 }
 
 func TestRepairLogRecordsTheLossOfSchemas(t *testing.T) {
-	for topic, lost := range map[string]bool{"orders": false, "__schema_registry": true} {
+	for topic, advice := range map[string]string{
+		"orders": "", "__schema_registry": "Recover lost schemas", "_schemas": "Repaired topic", "renamed": "Repaired topic",
+	} {
+		lost := advice != ""
 		name := topic + "-0"
 		t.Chdir(t.TempDir())
 		if err := datadir.SaveMeta(vfs.OS{}, ".", &datadir.Meta{NodeID: 1}); err != nil {
@@ -116,11 +119,14 @@ func TestRepairLogRecordsTheLossOfSchemas(t *testing.T) {
 			t.Fatal(err)
 		}
 		p[len(p)/2] ^= 1
+		if topic == "renamed" {
+			copy(p[len(p)/2:], `{"keytype":"SCHEMA"`)
+		}
 		write(t, path, p)
 		for _, accept := range []string{"", "--accept"} {
 			code, out, log := run(strings.Fields("repair-log . " + name + " " + accept)...)
 			marked := loss.Marked(vfs.OS{}, ".")
-			if code != 0 || strings.Contains(log, "Recover lost schemas") != lost || marked != (lost && accept != "") {
+			if code != 0 || strings.Contains(log, `follow "`+advice) != lost || marked != (lost && accept != "") {
 				t.Errorf("%s %s: exit code %d, marked %t, %s%s", name, accept, code, marked, out, log)
 			}
 		}

@@ -138,6 +138,7 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 		from.spellOutInheritance()
 		from.warnOfUnnormalized()
 	}
+	from.warnOfHoles(to)
 	from.pinReferences(to)
 	from.adaptKarapace(byKarapace)
 	if to.retired != nil && from.retired == nil {

@@ -54,6 +54,7 @@ type snapshot struct {
 	skipped  []string         // subjects of named contexts, which have separate IDs
 	foreign  []subjects.Entry // the versions of those subjects
 	warnings []string
+	holes    []int32 // see schemalog.Log.Holes
 	// retiredRecords has what a Chronik source has kept of its permanently deleted IDs.
 	retiredRecords map[int]json.RawMessage
 	// endsInReservation means that a copy has reserved maxID, and that the registry has assigned no ID since.

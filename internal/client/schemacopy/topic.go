@@ -21,7 +21,11 @@ import (
 // registry and the guard of the built-in one, it includes open and aborted transactions, which an exactly-once mirror leaves.
 func ReadTopic(ctx context.Context, cl *kgo.Client, topic string) (*schemalog.Log, error) {
 	log := schemalog.New()
+	var ids []int32
+	log.OnRemove = func(s *schemalog.Schema, _ schemalog.Removal) { ids = append(ids, s.ID) }
+	var records, offsets int64
 	err := ReadRecords(ctx, cl, topic, &log.Trimmed, func(r messages.Record) error {
+		records, offsets = records+1, max(offsets, r.Offset+1)
 		log.Apply(schemalog.Record{Offset: r.Offset, Millis: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value})
 		return nil
 	})
@@ -31,7 +35,45 @@ func ReadTopic(ctx context.Context, cl *kgo.Client, topic string) (*schemalog.Lo
 	if warnings := log.Warnings(); log.MaxID == 0 && len(warnings) > 0 {
 		return nil, fmt.Errorf("topic %s has no schemas (%s); name the registry's topic, which is usually _schemas", topic, warnings[0])
 	}
+	for _, v := range log.Versions() {
+		ids = append(ids, v.ID)
+	}
+	log.OnRemove, log.Holes = nil, holes(ids, offsets-records-log.Trimmed)
 	return log, nil
+}
+
+// holes returns the IDs that are missing below the highest one. Compaction and a repair leave the same trace: offsets without
+// a record. Each can have had one ID, so a longer run of missing IDs was skipped, as by an import.
+func holes(ids []int32, missingOffsets int64) (missing []int32) {
+	const maxHoles = 1 << 20
+	var previous int32
+	for _, id := range slices.Sorted(slices.Values(ids)) {
+		if run := int64(id - previous - 1); run <= min(missingOffsets, int64(maxHoles-len(missing))) {
+			for hole := id - int32(run); hole < id; hole++ {
+				missing = append(missing, hole)
+			}
+		}
+		previous = id
+	}
+	return missing
+}
+
+// warnOfHoles omits the IDs that the destination has, or has deleted.
+func (s *snapshot) warnOfHoles(to *snapshot) {
+	known := map[int]bool{}
+	for _, v := range to.versions {
+		known[v.ID] = true
+	}
+	var ids []string
+	for _, id := range s.holes {
+		if _, retired := to.retired[int(id)]; !retired && !known[int(id)] {
+			ids = append(ids, fmt.Sprint(id))
+		}
+	}
+	if len(ids) > 0 {
+		s.warnf("the topic has gaps, and lacks the schema IDs %s; unless they were deleted permanently or never assigned, "+
+			`follow "Repaired topic" in docs/operations/schema-recovery.md`, client.Some(ids))
+	}
 }
 
 // ReadRecords visits the records of a registry's topic. It adds the number of offsets that were removed from the start to trimmed.
@@ -65,7 +107,7 @@ func ReadRecords(ctx context.Context, cl *kgo.Client, topic string, trimmed *int
 // only the subjects that have conflicts. guid returns a schema's GUID, or "" if the destination derives it.
 func PrepareFromLog(ctx context.Context, log *schemalog.Log, guid func(*schemalog.Schema) string, destination *subjects.Client) (*Plan, error) {
 	from := newSnapshot()
-	from.fromTopic = true
+	from.fromTopic, from.holes = true, log.Holes
 	from.maxID, from.skipped, from.warnings = int(log.HighestID()), slices.Sorted(maps.Keys(log.Foreign)), log.Warnings()
 	if log.Trimmed > 0 {
 		from.omitted = append(from.omitted, errors.New("any schemas that retention or a deletion has removed: the topic does not "+

@@ -2,6 +2,8 @@ package schemacopy
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -36,5 +38,20 @@ func TestATopicIsReadRegardlessOfTransactions(t *testing.T) {
 	check(err)
 	if got := len(log.Versions()); got != 3 || len(log.Warnings()) > 0 {
 		t.Errorf("got %d versions and the warnings %q; want the 3 that a registry serves from this topic", got, log.Warnings())
+	}
+
+	// The markers are offsets without a record, like those that a repair leaves.
+	check(cl.EndTransaction(t.Context(), kgo.TryCommit))
+	for _, id := range []int{7, 100_001} {
+		write(id)
+		check(cl.EndTransaction(t.Context(), kgo.TryCommit))
+	}
+	log, err = ReadTopic(t.Context(), cl, "_schemas")
+	check(err)
+	from, to := newSnapshot(), newSnapshot()
+	from.holes, to.retired = log.Holes, map[int]string{5: ""}
+	from.warnOfHoles(to)
+	if !slices.Equal(log.Holes, []int32{4, 5, 6}) || len(from.warnings) != 1 || !strings.Contains(from.warnings[0], "IDs 4, 6;") {
+		t.Errorf("got the holes %v and the warnings %q; want 4 to 6, and a warning that omits the deleted ID 5", log.Holes, from.warnings)
 	}
 }

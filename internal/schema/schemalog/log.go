@@ -57,6 +57,8 @@ type Log struct {
 	MaxID int32
 	// Trimmed is the number of offsets that retention or a deletion has removed from the start of the topic. The reader sets it.
 	Trimmed int64
+	// Holes has the IDs below MaxID whose records may have been at offsets that the topic lacks. Only a copy's reader sets it.
+	Holes []int32
 	// OnRemove, unless it is nil, receives each schema that loses its last version.
 	OnRemove func(*Schema, Removal)
 	// OnPurge, unless it is nil, receives each version that is deleted permanently, and the timestamp of the deletion.
