@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/schema"
@@ -50,7 +51,8 @@ type Merge struct {
 	// Conflicts describe the source's IDs that cannot be read here, and Notes the other differences.
 	Conflicts, Notes []string
 	// Changes describes the local versions that Records take out of their subjects, the deleted ones that they revive, and
-	// the settings that they replace. It also has the versions that only a reference keeps in place.
+	// the settings that they replace. It also has the versions that only a reference keeps in place, and the subjects that a
+	// failback keeps.
 	Changes []string
 }
 
@@ -95,6 +97,7 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 	m.addRetired()
 	m.noteDisplaced()
 	m.noteDeleted()
+	m.noteLocal()
 	m.noteRetired()
 	return &m.Merge, m.err
 }
@@ -364,10 +367,50 @@ func (m *merger) noteRetired() {
 // noteDeleted notes the subjects that the source has copied from here, and deleted after its cutover. They are kept,
 // because the records that a failback has saved may need them.
 func (m *merger) noteDeleted() {
-	deleted := func(v *Version) bool { return sameSchema(m.local.SchemaOf(v), m.from.Assigned(v.ID)) }
 	for mark := range m.from.copies.under("") {
-		if mark.Source == m.Cluster && !mark.Local && !m.from.has(mark.subject) && slices.ContainsFunc(m.local.Versions(mark.subject, All), deleted) {
+		if m.isDeletedAfterCutover(mark.subject) {
 			m.Notes = append(m.Notes, fmt.Sprintf("the source has deleted subject %q after its cutover; delete it here too, or it returns", mark.subject))
 		}
 	}
+}
+
+func (m *merger) isDeletedAfterCutover(subject string) bool {
+	deleted := func(v *Version) bool { return sameSchema(m.local.SchemaOf(v), m.from.Assigned(v.ID)) }
+	mark := m.from.copies.get(subject)
+	return mark != nil && mark.Source == m.Cluster && !mark.Local && !m.from.has(subject) &&
+		slices.ContainsFunc(m.local.Versions(subject, All), deleted)
+}
+
+// noteLocal names the subjects that only this cluster has after a failback. Nothing shows whether they remain from a drill or from
+// the time before the failover, or belong to applications that stay here, so the operator decides.
+func (m *merger) noteLocal() {
+	if !m.Failback || m.More {
+		return
+	}
+	names := sortedSet(slices.AppendSeq(m.local.ConfiguredSubjects(), m.local.Subjects("", All)))
+	names = slices.DeleteFunc(names, func(subject string) bool {
+		return m.from.has(subject) || !m.Claim(subject).Follows() || m.local.CopiedFrom(subject) != "" ||
+			Undisplaced(subject) != subject || isPlaceholder(subject)
+	})
+	m.Changes = append(m.Changes, describeLocal(names)...)
+	hasNote := func(subject string) bool { return m.isMissing(subject) || m.isDeletedAfterCutover(subject) }
+	m.Notes = append(m.Notes, describeLocal(slices.DeleteFunc(names, hasNote))...)
+}
+
+// describeLocal returns at most one line, so that a cluster with many separate subjects still shows its other notes.
+func describeLocal(subjects []string) []string {
+	const maxNames, advice = 5, "; register in the other cluster what its applications need, and delete here what remains of a drill"
+	var names []string
+	for _, subject := range subjects[:min(len(subjects), maxNames)] {
+		names = append(names, fmt.Sprintf("%.100q", subject))
+	}
+	switch n := len(subjects); {
+	case n == 0:
+		return nil
+	case n == 1:
+		return []string{"subject " + names[0] + " exists only here, and is kept" + advice}
+	case n > maxNames:
+		names = append(names, "...")
+	}
+	return []string{fmt.Sprintf("%d subjects exist only here, and are kept: %s%s", len(subjects), strings.Join(names, ", "), advice)}
 }

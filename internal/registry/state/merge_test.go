@@ -200,10 +200,10 @@ func TestAFailbackNotesASubjectThatTheOtherClusterHasDeleted(t *testing.T) {
 	b.mirror(a, Unclaimed, false)
 	b.remove("s", 1, false, true)
 	a.register("late", "y")
-	wantFindings(t, a.mirror(b, Unclaimed, true).Notes, `the source has deleted subject "s"`)
+	wantFindings(t, a.mirror(b, Unclaimed, true).Notes, `the source has deleted subject "s"`, `subject "late" exists only here`)
 	a.want("late/1=2 s/1=1")
 	a.remove("s", 1, false, true)
-	wantFindings(t, a.mirror(b, Unclaimed, true).Notes)
+	wantFindings(t, a.mirror(b, Unclaimed, true).Notes, `subject "late" exists only here`)
 }
 
 func TestALossAtTheSourceKeepsTheCopy(t *testing.T) {

@@ -97,7 +97,7 @@ func (m *merger) removeVersion(v *Version) {
 		m.write(m.deletion(v)...)
 		m.noteChange(v, "is deleted, as in the other cluster")
 	case m.awaitsImport(v):
-	case deleted || m.from.has(v.Subject): // records and producers may still have its ID
+	case deleted || m.from.has(v.Subject) || m.Failback && !m.hasLost(v.Subject): // records and producers may still have its ID
 		if moved := m.displace(v); moved != nil {
 			m.write(moved.record(), v.recordKey().tombstone())
 			m.noteChange(v, fmt.Sprintf("moves to subject %q, because the other cluster lacks it", moved.Subject))
@@ -111,6 +111,11 @@ func (m *merger) isDeleted(v *Version) bool {
 	theirs := m.from.schemas.get(number(v.ID)) // Assigned would omit a reservation
 	renumbered := first(m.from.uses.under(number(v.ID)+name(v.Subject))) != nil
 	return sameSchema(m.local.SchemaOf(v), theirs) && (renumbered || m.from.hasPurged(v) || m.from.hasRetired(v) && m.wasShared(v))
+}
+
+// hasLost reports whether the source, which lacks a subject, has had a version of it that it has not deleted.
+func (m *merger) hasLost(subject string) bool {
+	return slices.ContainsFunc(m.local.Versions(subject, All), func(v *Version) bool { return m.wasShared(v) && !m.isDeleted(v) })
 }
 
 // wasShared reports whether a mirror has copied the number of a version, in either direction.

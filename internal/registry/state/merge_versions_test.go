@@ -345,3 +345,40 @@ func TestADeletedIDReturnsOnceBesideLocalVersions(t *testing.T) {
 	b.want("s/1=60001")
 	wantFindings(t, notes, `"old" differs`, `"s" differs`, "ID 1 was deleted permanently here")
 }
+
+func TestAnUndoDisplacesTheNewVersionOfADeletedSubject(t *testing.T) {
+	a, b := newSites(t)
+	a.register("s", "x")
+	b.mirror(a, SourceClaim, false)
+	b.register("s", "drill")
+	a.remove("s", 1, false, true)
+	b.mirror(a, SourceClaim, true)
+	b.want("s.displaced-60001/1=60001")
+}
+
+func TestAFailbackNamesTheSubjectsThatOnlyThisClusterHas(t *testing.T) {
+	a, b := newSites(t)
+	a.register("s", "x")
+	b.mirror(a, Unclaimed, false)
+	b.register("new", "drill")
+	b.configure("configured", schema.None)
+	wantFindings(t, b.mirror(a, Unclaimed, false).Notes)
+	wantFindings(t, b.mirror(a, LocalClaim, true).Notes)
+	merge := b.mirror(a, Unclaimed, true)
+	b.want("new/1=60001 *s/1=1")
+	wantFindings(t, merge.Notes, `2 subjects exist only here, and are kept: "configured", "new"`)
+	wantFindings(t, merge.Changes, "2 subjects exist only here")
+}
+
+func TestAnUndoKeepsASubjectThatTheSourceHasLost(t *testing.T) {
+	a, b := newSites(t)
+	empty := a.State
+	a.register("s", "x")
+	b.mirror(a, SourceClaim, false)
+	b.register("s", "drill")
+	a.State = empty
+	merge := b.mirror(a, SourceClaim, true)
+	b.want("s/1=1 s/2=60001")
+	wantFindings(t, merge.Notes, `the source no longer has subject "s"`)
+	wantFindings(t, merge.Changes, `subject "s" exists only here`)
+}
