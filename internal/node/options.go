@@ -266,7 +266,7 @@ func (n *Node) brokerOptions(clientMetrics *telemetry.Receiver) broker.Options {
 
 		Envelope: envelope.Server{
 			NodeID: c.NodeID, Image: n.cluster.Image, Clock: n.env.Clock,
-			Problems: n.problems, ProblemsOf: n.cluster.ProblemsOf,
+			Problems: n.problems, ProblemsOf: n.cluster.ProblemsOf, UniformSettings: n.registrySettings,
 			Tier: n.stores.tier, Restores: n.brokerRestores(), Backups: n.stores.backup, Mirrors: n.mirrors.service,
 			ReplaceDisk: n.dirs.Replace, NeededLogs: n.dirs.NeededLogs, HasMetadata: n.dirs.HasMetadata, ListedPaths: n.dirs.ListedPaths,
 			AwaitedElsewhere:  n.dirs.AwaitedElsewhere,

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -170,6 +171,21 @@ func (n *Node) lostSchemaIDs() int32 {
 		return metadata.SchemaIDRange
 	}
 	return 0
+}
+
+// registrySettings returns the properties that the registry's leader applies, if this node can become the leader.
+func (n *Node) registrySettings() map[string]string {
+	img := n.cluster.Image()
+	isBroker := func(b *metadata.Broker) bool { return b.ID == n.cfg.NodeID }
+	if !img.ServesRegistry() || !slices.ContainsFunc(img.DataBrokers(), isBroker) {
+		return nil
+	}
+	level, _ := schema.ParseLevel(n.cfg.RegistryCompatibility) // the configuration has checked it
+	return map[string]string{
+		"registry.compatibility.level": string(level),
+		"registry.external.topic":      n.cfg.RegistryExternalTopic,
+		"registry.max.bytes":           strconv.FormatInt(n.cfg.RegistryMaxBytes, 10),
+	}
 }
 
 // requireRegistryLevel implements registry.APIOptions.RequireLevel.

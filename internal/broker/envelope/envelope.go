@@ -66,6 +66,8 @@ type Server struct {
 	ListedPaths func() map[string]string
 	// Problems returns the health problems that this node detects.
 	Problems func() []problem.Problem
+	// UniformSettings, unless it is nil, returns this node's startup properties that must be equal on all brokers.
+	UniformSettings func() map[string]string
 	// ProblemsOf returns the health problems that any node detects.
 	ProblemsOf func(ctx context.Context, node int32) ([]problem.Problem, error)
 }

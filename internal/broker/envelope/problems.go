@@ -20,6 +20,9 @@ func (s *Server) listProblems(c *call, req *adminv1.Request) (*adminv1.Response,
 		return name != "" && !c.Allowed(acl.Describe, on, name)
 	}
 	list := &adminv1.ListProblemsResponse{}
+	if req.GetListProblems().NodeId == nil && s.UniformSettings != nil {
+		list.UniformSettings = s.UniformSettings()
+	}
 	for _, p := range problems {
 		if hidden(acl.Topic, p.Topic) || hidden(acl.Group, p.Group) {
 			p = problem.Problem{Kind: p.Kind, Warning: p.Warning, Message: "the health check \"" + string(p.Kind) +

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,6 +28,7 @@ type report struct {
 	lostPeers []int32
 	unclean   []string
 	problems  []problem.Problem         // Kafka, and Chronik up to 0.3.0, send none
+	settings  map[string]string         // those that must be equal on all brokers
 	logs      *kmsg.ListOffsetsResponse // nil if the node leads nothing
 }
 
@@ -61,6 +64,34 @@ func (s *Status) collectReports(ctx context.Context, cl *kgo.Client, source *kgo
 		lost[i], s.reported = reports[i].lostPeers, append(s.reported, reports[i].problems...)
 	}
 	s.BrokenLinks = brokenLinks(s.Nodes, lost)
+	s.compareSettings(reports)
+}
+
+// compareSettings only warns, because a rolling restart that changes a setting must be able to continue.
+func (s *Status) compareSettings(reports []report) {
+	nodes := map[string]map[string][]string{} // by setting and value
+	for i, r := range reports {
+		for name, value := range r.settings {
+			if nodes[name] == nil {
+				nodes[name] = map[string][]string{}
+			}
+			nodes[name][value] = append(nodes[name][value], fmt.Sprint(s.Nodes[i].ID))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(nodes)) {
+		var values []string
+		for _, value := range slices.Sorted(maps.Keys(nodes[name])) {
+			ids, noun := nodes[name][value], "node"
+			if len(ids) > 1 {
+				noun = "nodes"
+			}
+			values = append(values, fmt.Sprintf("%q on %s %s", value, noun, client.Some(ids)))
+		}
+		if len(values) > 1 {
+			s.reported = append(s.reported, problem.Problem{Kind: problem.Registry, Warning: true, Message: fmt.Sprintf(
+				"%s is %s, so its effect depends on the leader; set the same value on all brokers", name, strings.Join(values, " and "))})
+		}
+	}
 }
 
 func (n Node) reachable() bool { return n.Addr != "-" && n.Unreached == "" }
@@ -122,7 +153,7 @@ func decodeReport(resp *kmsg.DescribeClusterResponse) (report, error) {
 		return report{}, err
 	}
 	ids, _ := wire.Tag(&resp.UnknownTags, wire.TagBrokenLinks)
-	r := report{lostPeers: wire.NodeIDs(ids), unclean: decodeUnclean(resp)}
+	r := report{lostPeers: wire.NodeIDs(ids), unclean: decodeUnclean(resp), settings: envelope.GetListProblems().GetUniformSettings()}
 	for _, p := range envelope.GetListProblems().GetProblems() {
 		r.problems = append(r.problems, wire.DecodeProblem(p))
 	}

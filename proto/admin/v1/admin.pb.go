@@ -996,10 +996,12 @@ func (x *ListProblemsRequest) GetNodeId() int32 {
 }
 
 type ListProblemsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Problems      []*Problem             `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Problems []*Problem             `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
+	// The node's startup properties that must be equal on all brokers. A relayed response has none, nor has one of release 0.4.0.
+	UniformSettings map[string]string `protobuf:"bytes,2,rep,name=uniform_settings,json=uniformSettings,proto3" json:"uniform_settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ListProblemsResponse) Reset() {
@@ -1035,6 +1037,13 @@ func (*ListProblemsResponse) Descriptor() ([]byte, []int) {
 func (x *ListProblemsResponse) GetProblems() []*Problem {
 	if x != nil {
 		return x.Problems
+	}
+	return nil
+}
+
+func (x *ListProblemsResponse) GetUniformSettings() map[string]string {
+	if x != nil {
+		return x.UniformSettings
 	}
 	return nil
 }
@@ -1929,7 +1938,7 @@ type ListNeededLogsResponse_Replica struct {
 
 func (x *ListNeededLogsResponse_Replica) Reset() {
 	*x = ListNeededLogsResponse_Replica{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1941,7 +1950,7 @@ func (x *ListNeededLogsResponse_Replica) String() string {
 func (*ListNeededLogsResponse_Replica) ProtoMessage() {}
 
 func (x *ListNeededLogsResponse_Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2012,7 @@ type ReplaceDiskResponse_Disk struct {
 
 func (x *ReplaceDiskResponse_Disk) Reset() {
 	*x = ReplaceDiskResponse_Disk{}
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2015,7 +2024,7 @@ func (x *ReplaceDiskResponse_Disk) String() string {
 func (*ReplaceDiskResponse_Disk) ProtoMessage() {}
 
 func (x *ReplaceDiskResponse_Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_chronik_admin_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2119,9 +2128,13 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x13ListProblemsRequest\x12\x1c\n" +
 	"\anode_id\x18\x01 \x01(\x05H\x00R\x06nodeId\x88\x01\x01B\n" +
 	"\n" +
-	"\b_node_id\"M\n" +
+	"\b_node_id\"\xf9\x01\n" +
 	"\x14ListProblemsResponse\x125\n" +
-	"\bproblems\x18\x01 \x03(\v2\x19.chronik.admin.v1.ProblemR\bproblems\"/\n" +
+	"\bproblems\x18\x01 \x03(\v2\x19.chronik.admin.v1.ProblemR\bproblems\x12f\n" +
+	"\x10uniform_settings\x18\x02 \x03(\v2;.chronik.admin.v1.ListProblemsResponse.UniformSettingsEntryR\x0funiformSettings\x1aB\n" +
+	"\x14UniformSettingsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"/\n" +
 	"\x15DescribeHiddenRequest\x12\x16\n" +
 	"\x06groups\x18\x01 \x03(\fR\x06groups\"H\n" +
 	"\x16DescribeHiddenResponse\x12\x16\n" +
@@ -2229,7 +2242,7 @@ func file_chronik_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_chronik_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(SetDirectoryStateRequest_State)(0),    // 0: chronik.admin.v1.SetDirectoryStateRequest.State
 	(*Request)(nil),                        // 1: chronik.admin.v1.Request
@@ -2250,43 +2263,44 @@ var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(*SetDirectoryStateRequest)(nil),       // 16: chronik.admin.v1.SetDirectoryStateRequest
 	(*ReplaceDiskRequest)(nil),             // 17: chronik.admin.v1.ReplaceDiskRequest
 	(*ReplaceDiskResponse)(nil),            // 18: chronik.admin.v1.ReplaceDiskResponse
-	(*ListNeededLogsResponse_Replica)(nil), // 19: chronik.admin.v1.ListNeededLogsResponse.Replica
-	nil,                                    // 20: chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
-	nil,                                    // 21: chronik.admin.v1.ListNeededLogsResponse.DevicesEntry
-	(*ReplaceDiskResponse_Disk)(nil),       // 22: chronik.admin.v1.ReplaceDiskResponse.Disk
-	(*BackupStatusRequest)(nil),            // 23: chronik.admin.v1.BackupStatusRequest
-	(*CreateBackupRequest)(nil),            // 24: chronik.admin.v1.CreateBackupRequest
-	(*ListBackupsRequest)(nil),             // 25: chronik.admin.v1.ListBackupsRequest
-	(*DeleteBackupRequest)(nil),            // 26: chronik.admin.v1.DeleteBackupRequest
-	(*RestoreTopicRequest)(nil),            // 27: chronik.admin.v1.RestoreTopicRequest
-	(*DescribeRestoresRequest)(nil),        // 28: chronik.admin.v1.DescribeRestoresRequest
-	(*SkipLostRequest)(nil),                // 29: chronik.admin.v1.SkipLostRequest
-	(*KeepBackupRequest)(nil),              // 30: chronik.admin.v1.KeepBackupRequest
-	(*ReleaseBackupRequest)(nil),           // 31: chronik.admin.v1.ReleaseBackupRequest
-	(*DeleteClusterBackupsRequest)(nil),    // 32: chronik.admin.v1.DeleteClusterBackupsRequest
-	(*CreateMirrorRequest)(nil),            // 33: chronik.admin.v1.CreateMirrorRequest
-	(*AlterMirrorRequest)(nil),             // 34: chronik.admin.v1.AlterMirrorRequest
-	(*DeleteMirrorRequest)(nil),            // 35: chronik.admin.v1.DeleteMirrorRequest
-	(*ChangeMirrorRequest)(nil),            // 36: chronik.admin.v1.ChangeMirrorRequest
-	(*DescribeMirrorsRequest)(nil),         // 37: chronik.admin.v1.DescribeMirrorsRequest
-	(*DescribeCutoversRequest)(nil),        // 38: chronik.admin.v1.DescribeCutoversRequest
-	(*ReverseMirrorRequest)(nil),           // 39: chronik.admin.v1.ReverseMirrorRequest
-	(*ResyncMirrorRequest)(nil),            // 40: chronik.admin.v1.ResyncMirrorRequest
-	(*InspectSourceRequest)(nil),           // 41: chronik.admin.v1.InspectSourceRequest
-	(*ReadSourceRequest)(nil),              // 42: chronik.admin.v1.ReadSourceRequest
-	(*UndoCutoverRequest)(nil),             // 43: chronik.admin.v1.UndoCutoverRequest
-	(*RestoreTopicResponse)(nil),           // 44: chronik.admin.v1.RestoreTopicResponse
-	(*DescribeRestoresResponse)(nil),       // 45: chronik.admin.v1.DescribeRestoresResponse
-	(*BackupStatusResponse)(nil),           // 46: chronik.admin.v1.BackupStatusResponse
-	(*CreateBackupResponse)(nil),           // 47: chronik.admin.v1.CreateBackupResponse
-	(*ListBackupsResponse)(nil),            // 48: chronik.admin.v1.ListBackupsResponse
-	(*DeleteClusterBackupsResponse)(nil),   // 49: chronik.admin.v1.DeleteClusterBackupsResponse
-	(*CreateMirrorResponse)(nil),           // 50: chronik.admin.v1.CreateMirrorResponse
-	(*DescribeMirrorsResponse)(nil),        // 51: chronik.admin.v1.DescribeMirrorsResponse
-	(*DescribeCutoversResponse)(nil),       // 52: chronik.admin.v1.DescribeCutoversResponse
-	(*ReverseMirrorResponse)(nil),          // 53: chronik.admin.v1.ReverseMirrorResponse
-	(*InspectSourceResponse)(nil),          // 54: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceResponse)(nil),             // 55: chronik.admin.v1.ReadSourceResponse
+	nil,                                    // 19: chronik.admin.v1.ListProblemsResponse.UniformSettingsEntry
+	(*ListNeededLogsResponse_Replica)(nil), // 20: chronik.admin.v1.ListNeededLogsResponse.Replica
+	nil,                                    // 21: chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
+	nil,                                    // 22: chronik.admin.v1.ListNeededLogsResponse.DevicesEntry
+	(*ReplaceDiskResponse_Disk)(nil),       // 23: chronik.admin.v1.ReplaceDiskResponse.Disk
+	(*BackupStatusRequest)(nil),            // 24: chronik.admin.v1.BackupStatusRequest
+	(*CreateBackupRequest)(nil),            // 25: chronik.admin.v1.CreateBackupRequest
+	(*ListBackupsRequest)(nil),             // 26: chronik.admin.v1.ListBackupsRequest
+	(*DeleteBackupRequest)(nil),            // 27: chronik.admin.v1.DeleteBackupRequest
+	(*RestoreTopicRequest)(nil),            // 28: chronik.admin.v1.RestoreTopicRequest
+	(*DescribeRestoresRequest)(nil),        // 29: chronik.admin.v1.DescribeRestoresRequest
+	(*SkipLostRequest)(nil),                // 30: chronik.admin.v1.SkipLostRequest
+	(*KeepBackupRequest)(nil),              // 31: chronik.admin.v1.KeepBackupRequest
+	(*ReleaseBackupRequest)(nil),           // 32: chronik.admin.v1.ReleaseBackupRequest
+	(*DeleteClusterBackupsRequest)(nil),    // 33: chronik.admin.v1.DeleteClusterBackupsRequest
+	(*CreateMirrorRequest)(nil),            // 34: chronik.admin.v1.CreateMirrorRequest
+	(*AlterMirrorRequest)(nil),             // 35: chronik.admin.v1.AlterMirrorRequest
+	(*DeleteMirrorRequest)(nil),            // 36: chronik.admin.v1.DeleteMirrorRequest
+	(*ChangeMirrorRequest)(nil),            // 37: chronik.admin.v1.ChangeMirrorRequest
+	(*DescribeMirrorsRequest)(nil),         // 38: chronik.admin.v1.DescribeMirrorsRequest
+	(*DescribeCutoversRequest)(nil),        // 39: chronik.admin.v1.DescribeCutoversRequest
+	(*ReverseMirrorRequest)(nil),           // 40: chronik.admin.v1.ReverseMirrorRequest
+	(*ResyncMirrorRequest)(nil),            // 41: chronik.admin.v1.ResyncMirrorRequest
+	(*InspectSourceRequest)(nil),           // 42: chronik.admin.v1.InspectSourceRequest
+	(*ReadSourceRequest)(nil),              // 43: chronik.admin.v1.ReadSourceRequest
+	(*UndoCutoverRequest)(nil),             // 44: chronik.admin.v1.UndoCutoverRequest
+	(*RestoreTopicResponse)(nil),           // 45: chronik.admin.v1.RestoreTopicResponse
+	(*DescribeRestoresResponse)(nil),       // 46: chronik.admin.v1.DescribeRestoresResponse
+	(*BackupStatusResponse)(nil),           // 47: chronik.admin.v1.BackupStatusResponse
+	(*CreateBackupResponse)(nil),           // 48: chronik.admin.v1.CreateBackupResponse
+	(*ListBackupsResponse)(nil),            // 49: chronik.admin.v1.ListBackupsResponse
+	(*DeleteClusterBackupsResponse)(nil),   // 50: chronik.admin.v1.DeleteClusterBackupsResponse
+	(*CreateMirrorResponse)(nil),           // 51: chronik.admin.v1.CreateMirrorResponse
+	(*DescribeMirrorsResponse)(nil),        // 52: chronik.admin.v1.DescribeMirrorsResponse
+	(*DescribeCutoversResponse)(nil),       // 53: chronik.admin.v1.DescribeCutoversResponse
+	(*ReverseMirrorResponse)(nil),          // 54: chronik.admin.v1.ReverseMirrorResponse
+	(*InspectSourceResponse)(nil),          // 55: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceResponse)(nil),             // 56: chronik.admin.v1.ReadSourceResponse
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	3,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
@@ -2297,59 +2311,60 @@ var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	14, // 5: chronik.admin.v1.Request.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsRequest
 	16, // 6: chronik.admin.v1.Request.set_directory_state:type_name -> chronik.admin.v1.SetDirectoryStateRequest
 	5,  // 7: chronik.admin.v1.Request.describe_hidden:type_name -> chronik.admin.v1.DescribeHiddenRequest
-	23, // 8: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
-	24, // 9: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
-	25, // 10: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
-	26, // 11: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
-	27, // 12: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
-	28, // 13: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
-	29, // 14: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
-	30, // 15: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
-	31, // 16: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
-	32, // 17: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
-	33, // 18: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
-	34, // 19: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
-	35, // 20: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
-	36, // 21: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
-	37, // 22: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
-	38, // 23: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
-	39, // 24: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
-	40, // 25: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
-	41, // 26: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
-	42, // 27: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
-	43, // 28: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
+	24, // 8: chronik.admin.v1.Request.backup_status:type_name -> chronik.admin.v1.BackupStatusRequest
+	25, // 9: chronik.admin.v1.Request.create_backup:type_name -> chronik.admin.v1.CreateBackupRequest
+	26, // 10: chronik.admin.v1.Request.list_backups:type_name -> chronik.admin.v1.ListBackupsRequest
+	27, // 11: chronik.admin.v1.Request.delete_backup:type_name -> chronik.admin.v1.DeleteBackupRequest
+	28, // 12: chronik.admin.v1.Request.restore_topic:type_name -> chronik.admin.v1.RestoreTopicRequest
+	29, // 13: chronik.admin.v1.Request.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresRequest
+	30, // 14: chronik.admin.v1.Request.skip_lost:type_name -> chronik.admin.v1.SkipLostRequest
+	31, // 15: chronik.admin.v1.Request.keep_backup:type_name -> chronik.admin.v1.KeepBackupRequest
+	32, // 16: chronik.admin.v1.Request.release_backup:type_name -> chronik.admin.v1.ReleaseBackupRequest
+	33, // 17: chronik.admin.v1.Request.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsRequest
+	34, // 18: chronik.admin.v1.Request.create_mirror:type_name -> chronik.admin.v1.CreateMirrorRequest
+	35, // 19: chronik.admin.v1.Request.alter_mirror:type_name -> chronik.admin.v1.AlterMirrorRequest
+	36, // 20: chronik.admin.v1.Request.delete_mirror:type_name -> chronik.admin.v1.DeleteMirrorRequest
+	37, // 21: chronik.admin.v1.Request.change_mirror:type_name -> chronik.admin.v1.ChangeMirrorRequest
+	38, // 22: chronik.admin.v1.Request.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsRequest
+	39, // 23: chronik.admin.v1.Request.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversRequest
+	40, // 24: chronik.admin.v1.Request.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorRequest
+	41, // 25: chronik.admin.v1.Request.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorRequest
+	42, // 26: chronik.admin.v1.Request.inspect_source:type_name -> chronik.admin.v1.InspectSourceRequest
+	43, // 27: chronik.admin.v1.Request.read_source:type_name -> chronik.admin.v1.ReadSourceRequest
+	44, // 28: chronik.admin.v1.Request.undo_cutover:type_name -> chronik.admin.v1.UndoCutoverRequest
 	4,  // 29: chronik.admin.v1.Response.list_problems:type_name -> chronik.admin.v1.ListProblemsResponse
 	10, // 30: chronik.admin.v1.Response.describe_tier:type_name -> chronik.admin.v1.DescribeTierResponse
-	44, // 31: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
-	45, // 32: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
+	45, // 31: chronik.admin.v1.Response.restore_topic:type_name -> chronik.admin.v1.RestoreTopicResponse
+	46, // 32: chronik.admin.v1.Response.describe_restores:type_name -> chronik.admin.v1.DescribeRestoresResponse
 	13, // 33: chronik.admin.v1.Response.adopt_store:type_name -> chronik.admin.v1.AdoptStoreResponse
 	18, // 34: chronik.admin.v1.Response.replace_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse
 	15, // 35: chronik.admin.v1.Response.list_needed_logs:type_name -> chronik.admin.v1.ListNeededLogsResponse
 	6,  // 36: chronik.admin.v1.Response.describe_hidden:type_name -> chronik.admin.v1.DescribeHiddenResponse
-	46, // 37: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
-	47, // 38: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
-	48, // 39: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
-	49, // 40: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
-	50, // 41: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
-	51, // 42: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
-	52, // 43: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
-	53, // 44: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
-	54, // 45: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
-	55, // 46: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
+	47, // 37: chronik.admin.v1.Response.backup_status:type_name -> chronik.admin.v1.BackupStatusResponse
+	48, // 38: chronik.admin.v1.Response.create_backup:type_name -> chronik.admin.v1.CreateBackupResponse
+	49, // 39: chronik.admin.v1.Response.list_backups:type_name -> chronik.admin.v1.ListBackupsResponse
+	50, // 40: chronik.admin.v1.Response.delete_cluster_backups:type_name -> chronik.admin.v1.DeleteClusterBackupsResponse
+	51, // 41: chronik.admin.v1.Response.create_mirror:type_name -> chronik.admin.v1.CreateMirrorResponse
+	52, // 42: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
+	53, // 43: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
+	54, // 44: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
+	55, // 45: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
+	56, // 46: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
 	8,  // 47: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
-	11, // 48: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
-	19, // 49: chronik.admin.v1.ListNeededLogsResponse.replicas:type_name -> chronik.admin.v1.ListNeededLogsResponse.Replica
-	20, // 50: chronik.admin.v1.ListNeededLogsResponse.listed_paths:type_name -> chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
-	21, // 51: chronik.admin.v1.ListNeededLogsResponse.devices:type_name -> chronik.admin.v1.ListNeededLogsResponse.DevicesEntry
-	0,  // 52: chronik.admin.v1.SetDirectoryStateRequest.state:type_name -> chronik.admin.v1.SetDirectoryStateRequest.State
-	22, // 53: chronik.admin.v1.ReplaceDiskResponse.new_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse.Disk
-	3,  // 54: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	4,  // 55: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	55, // [55:56] is the sub-list for method output_type
-	54, // [54:55] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	19, // 48: chronik.admin.v1.ListProblemsResponse.uniform_settings:type_name -> chronik.admin.v1.ListProblemsResponse.UniformSettingsEntry
+	11, // 49: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
+	20, // 50: chronik.admin.v1.ListNeededLogsResponse.replicas:type_name -> chronik.admin.v1.ListNeededLogsResponse.Replica
+	21, // 51: chronik.admin.v1.ListNeededLogsResponse.listed_paths:type_name -> chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
+	22, // 52: chronik.admin.v1.ListNeededLogsResponse.devices:type_name -> chronik.admin.v1.ListNeededLogsResponse.DevicesEntry
+	0,  // 53: chronik.admin.v1.SetDirectoryStateRequest.state:type_name -> chronik.admin.v1.SetDirectoryStateRequest.State
+	23, // 54: chronik.admin.v1.ReplaceDiskResponse.new_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse.Disk
+	3,  // 55: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	4,  // 56: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	56, // [56:57] is the sub-list for method output_type
+	55, // [55:56] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -2418,7 +2433,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_admin_proto_rawDesc), len(file_chronik_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -347,6 +347,11 @@ func TestADeletedRegistryTopicReusesNoSchemaID(t *testing.T) {
 		r.want(r.Nodes[0], registerFixed("a", "2"), `"id":1000001,`)
 		r.deleteTopic()
 		r.want(r.Nodes[0], registerFixed("a", "3"), `"id":2000001,`)
+
+		r.want(r.Nodes[0], `PUT /mode/b {"mode":"IMPORT"}`, "200 ")
+		r.want(r.Nodes[0], `POST /subjects/b/versions {"id":3000001,"schema":"\"int\""}`, "200 ")
+		r.deleteTopic() // the only log that has the imported ID
+		r.want(r.Nodes[0], registerFixed("a", "4"), `"id":4000001,`)
 	})
 }
 
@@ -399,6 +404,24 @@ func TestALeaderWithoutRegistryListeners(t *testing.T) {
 		leader, _ := r.roles()
 		r.want(leader, "GET /subjects", "refused")
 		r.want(front, registerFixed("a", "2"), `"id":2,`)
+
+		front.Kill()
+		front.Properties["registry.external.topic"] = "schemas"
+		front.Properties["registry.compatibility.level"] = "backward" // the default
+		r.recover()
+		k := r.Client(clientHost)
+		defer k.Close()
+		wait.For(r.t, "the warning", func() error {
+			const want = `registry.external.topic is "_schemas" on nodes 2, 3 and "schemas" on node 1,`
+			status, err := (&jobQueue{r.t, r.t.Context(), r.Cluster, k}).status()
+			if err != nil {
+				return err
+			}
+			if got := strings.Join(status.Warnings, "\n"); !strings.Contains(got, want) || strings.Contains(got, "compatibility") {
+				return fmt.Errorf("the warnings are %q, want %q", got, want)
+			}
+			return nil
+		})
 	})
 }
 
