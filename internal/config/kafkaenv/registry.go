@@ -63,8 +63,12 @@ func (r *reader) readRegistry(environ []string) {
 		r.Note(config.Note{Name: variable, Origin: origin(variable), Outcome: config.Ignored, Detail: why, Caution: caution})
 	}
 
+	protects := func(variable string) bool {
+		return registrySecurity.MatchString(variable) && !isTurnedOff(variable, values)
+	}
+
 	if listeners := values[registryListeners]; listeners != "" {
-		if i := slices.IndexFunc(names, registrySecurity.MatchString); i >= 0 {
+		if i := slices.IndexFunc(names, protects); i >= 0 {
 			ignore(registryListeners, "The registry would start without the protection of "+names[i]+
 				"; secure it with listener.name.registry.*, and set CHRONIK_REGISTRY_LISTENERS", !r.Has("registry.listeners"))
 		} else {
@@ -85,11 +89,20 @@ func (r *reader) readRegistry(environ []string) {
 		case registryPlumbing.MatchString(variable):
 			ignore(variable, "The built-in registry runs in the broker, and does not need it", false)
 		case registrySecurity.MatchString(variable):
-			ignore(variable, "The registry uses the broker's TLS, users and ACLs, which listener.name.registry.* overrides", true)
+			ignore(variable, "The registry uses the broker's TLS, users and ACLs, which listener.name.registry.* overrides", protects(variable))
 		default:
 			ignore(variable, "The built-in registry has no such startup setting; see the registry.* properties and 'schema config'", true)
 		}
 	}
+}
+
+// isTurnedOff reports whether a variable belongs to an authentication that the environment disables.
+func isTurnedOff(variable string, values map[string]string) bool {
+	if strings.HasSuffix(variable, "_SSL_CLIENT_AUTH") || strings.HasSuffix(variable, "_SSL_CLIENT_AUTHENTICATION") {
+		return strings.EqualFold(values[variable], "false") || strings.EqualFold(values[variable], "none")
+	}
+	scope, _, found := strings.Cut(variable, "_AUTHENTICATION_")
+	return found && strings.EqualFold(values[scope+"_AUTHENTICATION_METHOD"], "none")
 }
 
 // bindable returns the listeners of the former container as the broker can bind them. A listener on all interfaces replaces

@@ -12,23 +12,29 @@ func TestRegistryVariables(t *testing.T) {
 		SCHEMA_REGISTRY_AVRO_COMPATIBILITY_LEVEL=full SCHEMA_REGISTRY_SCHEMA_COMPATIBILITY_LEVEL=none
 		SCHEMA_REGISTRY_ACCESS_CONTROL_ALLOW_ORIGIN='*' SCHEMA_REGISTRY_KAFKASTORE_TOPIC=schemas`
 	const mutability, basic = "SCHEMA_REGISTRY_MODE_MUTABILITY", "SCHEMA_REGISTRY_AUTHENTICATION_METHOD"
+	const realm = " SCHEMA_REGISTRY_AUTHENTICATION_REALM=r "
 	const mutualTLS = "SCHEMA_REGISTRY_LISTENER_NAME_HTTPS_SSL_CLIENT_AUTH"
 	for environ, want := range map[string]struct {
 		listeners string
 		cautions  []string
 	}{
 		"": {},
-		"CHRONIK_REGISTRY_LISTENERS=http://:8081":                          {"http://:8081", []string{mutability}},
-		"SCHEMA_REGISTRY_LISTENERS=http://0.0.0.0:8081":                    {"http://0.0.0.0:8081", []string{mutability}},
-		"SCHEMA_REGISTRY_LISTENERS=http://schema-registry:8085":            {"http://:8085", []string{mutability}},
-		"SCHEMA_REGISTRY_LISTENERS=http://sr:1,http://localhost:1/":        {"http://:1", []string{mutability}},
-		"SCHEMA_REGISTRY_LISTENERS=http://sr:1,http://[::1]:1":             {"http://:1", []string{mutability}},
-		"SCHEMA_REGISTRY_LISTENERS=http://[::1]:1":                         {"http://[::1]:1", []string{mutability}},
-		"SCHEMA_REGISTRY_LISTENERS=http://sr:1,http://localhost:2":         {"http://:1,http://localhost:2", []string{mutability}},
-		"SCHEMA_REGISTRY_LISTENERS=http://:8081 " + basic + "=BASIC":       {"", []string{registryListeners}},
-		"SCHEMA_REGISTRY_LISTENERS=https://:1 " + mutualTLS + "=true":      {"", []string{registryListeners}},
-		"CHRONIK_REGISTRY_LISTENERS=http://:8081 " + basic + "=BASIC":      {"http://:8081", []string{basic, mutability}},
-		"CHRONIK_REGISTRY_LISTENERS=http://:1 SCHEMA_REGISTRY_LISTENERS=x": {"http://:1", []string{mutability}},
+		"CHRONIK_REGISTRY_LISTENERS=http://:8081":                                        {"http://:8081", []string{mutability}},
+		"SCHEMA_REGISTRY_LISTENERS=http://0.0.0.0:8081":                                  {"http://0.0.0.0:8081", []string{mutability}},
+		"SCHEMA_REGISTRY_LISTENERS=http://schema-registry:8085":                          {"http://:8085", []string{mutability}},
+		"SCHEMA_REGISTRY_LISTENERS=http://sr:1,http://localhost:1/":                      {"http://:1", []string{mutability}},
+		"SCHEMA_REGISTRY_LISTENERS=http://sr:1,http://[::1]:1":                           {"http://:1", []string{mutability}},
+		"SCHEMA_REGISTRY_LISTENERS=http://[::1]:1":                                       {"http://[::1]:1", []string{mutability}},
+		"SCHEMA_REGISTRY_LISTENERS=http://sr:1,http://localhost:2":                       {"http://:1,http://localhost:2", []string{mutability}},
+		"SCHEMA_REGISTRY_LISTENERS=http://:8081 " + basic + "=BASIC":                     {"", []string{registryListeners}},
+		"SCHEMA_REGISTRY_LISTENERS=http://:1" + realm + basic + "=NONE":                  {"http://:1", []string{mutability}},
+		"SCHEMA_REGISTRY_LISTENERS=http://:1" + realm + basic + "=BASIC":                 {"", []string{registryListeners}},
+		"SCHEMA_REGISTRY_LISTENERS=http://:1 " + mutualTLS + "=false":                    {"http://:1", []string{mutability}},
+		"SCHEMA_REGISTRY_LISTENERS=http://:1 " + mutualTLS + "ENTICATION=none":           {"http://:1", []string{mutability}},
+		"SCHEMA_REGISTRY_LISTENERS=https://:1 " + mutualTLS + "=true " + basic + "=NONE": {"", []string{registryListeners}},
+		"SCHEMA_REGISTRY_LISTENERS=https://:1 " + mutualTLS + "=true":                    {"", []string{registryListeners}},
+		"CHRONIK_REGISTRY_LISTENERS=http://:8081 " + basic + "=BASIC":                    {"http://:8081", []string{basic, mutability}},
+		"CHRONIK_REGISTRY_LISTENERS=http://:1 SCHEMA_REGISTRY_LISTENERS=x":               {"http://:1", []string{mutability}},
 	} {
 		cfg, err := load(t, strings.Fields(environ+common))
 		if err != nil {
