@@ -28,6 +28,7 @@ func (u *configUpdate) setters(c *state.Config) map[string]func() {
 		"normalize":           func() { c.Normalize = u.Normalize },
 		"validateFields":      func() { c.ValidateFields = u.ValidateFields },
 		"validateNames":       func() { c.ValidateNames = u.ValidateNames },
+		"validateNewSchemas":  func() { c.ValidateNew = u.ValidateNew },
 		"validateRules":       func() { c.ValidateRules = u.ValidateRules },
 		"compatibility":       setLevel,
 		"compatibilityLevel":  setLevel,
@@ -62,6 +63,8 @@ func (c *call) checkUpdate(subject string, u *configUpdate, named map[string]jso
 		return unsupportedSetting("alias", " globally; set it for a subject")
 	case u.ValidateNames != nil:
 		return c.o.RequireLevel("changes of validateNames")
+	case u.ValidateNew != nil:
+		return c.o.RequireLevel("changes of validateNewSchemas")
 	case u.Policy != "":
 		return c.o.RequireLevel("changes of compatibilityPolicy")
 	}

@@ -34,8 +34,8 @@ func TestNoSettingIsIgnored(t *testing.T) {
 	r := newRig(t)
 	r.mixed = true
 	for name, value := range map[string]string{
-		"validateRules": "true", "alias": `"a"`, "compatability": `"NONE"`, "validateNewSchemas": `true,"normalize":true`,
-		"validateNames": "true", "compatibilityPolicy": `"LENIENT"`, // release 0.4.0 would ignore them
+		"validateRules": "true", "alias": `"a"`, "compatability": `"NONE"`, "aliasForDeks": `"a","normalize":true`,
+		"validateNames": "true", "validateNewSchemas": "true", "compatibilityPolicy": `"LENIENT"`, // release 0.4.0 would ignore them
 	} {
 		w := r.send(`PUT /config {"` + name + `":` + value + `}`)
 		if w.Code != http.StatusUnprocessableEntity || !strings.Contains(w.Body.String(), name) || len(r.store.records) > 0 {
@@ -300,4 +300,35 @@ func TestANewVersionRequiresALeaderWithTheStartupSettingsOfItsNode(t *testing.T)
 
 	r.server.o.Level = "BACKWARD"
 	r.want("POST /subjects/new/versions"+body, `{"id":1}`)
+}
+
+func TestValidateNewSchemas(t *testing.T) {
+	field := func(typ, value string) string {
+		return `{"type":"record","name":"R","fields":[{"name":"a","type":` + typ + `,"default":` + value + `}]}`
+	}
+	steps := []any{
+		`PUT /config {"validateNewSchemas":"true","compatibility":"NONE"}`, `{"validateNewSchemas":true}`,
+		"GET /config", `{"validateNewSchemas":true}`,
+		register("a", record("größe")), 42201,
+	}
+	const inner = `{"type":"record","name":"I","fields":[{"name":"x","type":"int"},{"name":"y","type":"int","default":0}]}`
+	for _, c := range [][3]string{ // a type, a valid default and an invalid one
+		{`"int"`, "1", "2147483648"},
+		{`"long"`, "2147483648", "1.0"},
+		{`"double"`, `"NaN"`, `"x"`},
+		{`"string"`, `""`, "null"},
+		{`["null","boolean"]`, "true", "0"},
+		{`{"type":"array","items":"float"}`, "[1]", `["1"]`},
+		{`{"type":"map","values":"bytes"}`, `{"k":""}`, `{"k":1}`},
+		{inner, `{"x":1}`, `{"y":1}`},
+		{`["null","R"]`, `{"a":null}`, `{}`},
+	} {
+		steps = append(steps, register("a", field(c[0], c[1])), `{}`, register("a", field(c[0], c[2])), 42201)
+	}
+	script(t, append(steps,
+		`PUT /config {"validateNames":true}`, `{}`,
+		`PUT /config/a {"validateNewSchemas":false}`, `{}`,
+		register("a", record("größe")), `{}`,
+		register("a", field(`"string"`, "null")), `{}`,
+	)...)
 }

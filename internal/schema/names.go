@@ -41,22 +41,10 @@ var avroName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
 // InvalidAvroName returns a name, or a part of a namespace, that Avro's specification does not allow.
 func (s *Schema) InvalidAvroName() (name string, found bool) {
-	p, isAvro := s.parsed.(*avro.Schema)
-	if !isAvro {
-		return "", false
-	}
-	seen := map[*avro.Type]bool{}
-	for pending := []*avro.Type{p.Root()}; len(pending) > 0; pending = pending[1:] {
-		t := pending[0]
-		if t == nil || seen[t] {
-			continue
-		}
-		seen[t] = true
+	for _, t := range s.avroTypes() {
 		names := slices.Concat(strings.Split(t.FullName(), "."), t.Symbols)
-		pending = append(append(pending, t.Element), t.Branches...)
 		for _, field := range t.Fields {
 			names = append(names, field.Name)
-			pending = append(pending, field.Type)
 		}
 		for _, name := range names {
 			if !avroName.MatchString(name) {
@@ -65,4 +53,38 @@ func (s *Schema) InvalidAvroName() (name string, found bool) {
 		}
 	}
 	return "", false
+}
+
+// InvalidAvroDefault returns the name of a field whose default Java's parser rejects if it validates defaults.
+func (s *Schema) InvalidAvroDefault() (field string, found bool) {
+	var check avro.DefaultCheck
+	for _, t := range s.avroTypes() {
+		for _, field := range t.Fields {
+			if !check.Valid(field) {
+				return t.Name + "." + field.Name, true
+			}
+		}
+	}
+	return "", false
+}
+
+// avroTypes returns each type that an Avro schema uses, and nothing for another format.
+func (s *Schema) avroTypes() (types []*avro.Type) {
+	p, isAvro := s.parsed.(*avro.Schema)
+	if !isAvro {
+		return nil
+	}
+	seen := map[*avro.Type]bool{}
+	for pending := []*avro.Type{p.Root()}; len(pending) > 0; pending = pending[1:] {
+		t := pending[0]
+		if t == nil || seen[t] {
+			continue
+		}
+		seen[t], types = true, append(types, t)
+		pending = append(append(pending, t.Element), t.Branches...)
+		for _, field := range t.Fields {
+			pending = append(pending, field.Type)
+		}
+	}
+	return types
 }

@@ -18,6 +18,8 @@ type Config struct {
 	ValidateRules  *bool        `json:"validateRules,omitempty"`
 	Policy         Policy       `json:"compatibilityPolicy,omitempty"`
 	Level          schema.Level `json:"compatibilityLevel,omitempty"`
+	// ValidateNew has replaced ValidateNames in Confluent's registry. It takes precedence, and also covers defaults.
+	ValidateNew *bool `json:"validateNewSchemas,omitempty"`
 	// Group names a metadata property. A schema is compared only with versions that have the same value for it.
 	Group            string    `json:"compatibilityGroup,omitempty"`
 	DefaultMetadata  *Metadata `json:"defaultMetadata,omitempty"`
@@ -78,6 +80,7 @@ func (s *State) Config(subject string) Config {
 		Normalize:        cmp.Or(own.Normalize, global.Normalize),
 		ValidateFields:   cmp.Or(own.ValidateFields, global.ValidateFields),
 		ValidateNames:    cmp.Or(own.ValidateNames, global.ValidateNames),
+		ValidateNew:      cmp.Or(own.ValidateNew, global.ValidateNew),
 		Policy:           cmp.Or(own.Policy, global.Policy),
 		ValidateRules:    cmp.Or(own.ValidateRules, global.ValidateRules),
 		Level:            cmp.Or(own.Level, global.Level, s.StartupLevel()),

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,12 +14,19 @@ const reservedProperty = "confluent:reserved"
 
 func enabled(setting *bool) bool { return setting != nil && *setting }
 
-// checkNames applies validateNames and validateFields to the names in a new version.
+// checkNames applies validateNames, validateNewSchemas and validateFields to the names and defaults in a new version.
 func (c *candidate) checkNames(config Config) error {
-	if enabled(config.ValidateNames) {
+	setting := "validateNames"
+	if enabled(config.ValidateNew) {
+		setting = "validateNewSchemas"
+		if field, found := c.parsed.InvalidAvroDefault(); found {
+			return invalidSchema("%s rejects the default of the field %.200q, because it does not have the field's type.", setting, field)
+		}
+	}
+	if enabled(cmp.Or(config.ValidateNew, config.ValidateNames)) {
 		if name, found := c.parsed.InvalidAvroName(); found {
-			return invalidSchema("validateNames rejects the name %.200q; use ASCII letters, digits and underscores, "+
-				"and do not start with a digit.", name)
+			return invalidSchema("%s rejects the name %.200q; use ASCII letters, digits and underscores, "+
+				"and do not start with a digit.", setting, name)
 		}
 	}
 	if enabled(config.ValidateFields) && c.Type == schema.JSON {
