@@ -150,6 +150,7 @@ func plan(disks []disk, balance bool) (choice, bool) {
 			preferred = append(preferred, i)
 		}
 	}
+	spread(disks, preferred)
 	targets := slices.Concat(preferred, avoided)
 	booked, readable := slices.Clone(disks), withRetries(disks, false)
 	for i := range booked {
@@ -172,6 +173,17 @@ func plan(disks []disk, balance bool) (choice, bool) {
 		return c, true
 	}
 	return drainAny(all, order, targets)
+}
+
+// spread reorders the leading disks that are nearly as empty as the first by their number of logs. Small logs hardly change the
+// use of a disk, so one disk would otherwise get all of them, and all their later writes.
+func spread(disks []disk, byUse []int) {
+	use := func(at int) float64 { return disks[byUse[at]].use(disks[byUse[at]].incoming) }
+	n := 0
+	for n < len(byUse) && use(n)-use(0) <= minGain {
+		n++
+	}
+	slices.SortStableFunc(byUse[:n], func(a, b int) int { return cmp.Compare(disks[a].count, disks[b].count) })
 }
 
 // step returns a move for one purpose. It gets the indexes of all disks by use, and those of the destinations by preference.

@@ -118,6 +118,29 @@ func TestPlan(t *testing.T) {
 	}
 }
 
+func TestSmallLogsSpreadOverDisksOfSimilarUse(t *testing.T) {
+	for name, c := range map[string]struct {
+		source    disk
+		otherUsed int64
+		want      [2]int
+	}{
+		"drain":              {disk{free: 900_000, drained: true}, 1000, [2]int{50, 50}},
+		"relief":             {disk{}, 1000, [2]int{50, 50}},
+		"a much fuller disk": {disk{free: 900_000, drained: true}, 100_000, [2]int{100, 0}},
+	} {
+		c.source.total, c.source.logs = 1e6, slices.Repeat([]int64{1}, 100)
+		disks := []disk{c.source, {total: 1e6, free: 1e6, accepts: true}, {total: 1e6, free: 1e6 - c.otherUsed, accepts: true}}
+		for move, found := plan(disks, false); found; move, found = plan(disks, false) {
+			disks[0].logs = disks[0].logs[1:]
+			disks[move.to].free--
+			disks[move.to].count++
+		}
+		if got := [2]int{disks[1].count, disks[2].count}; got != c.want {
+			t.Errorf("%s: the destinations have %v logs, want %v", name, got, c.want)
+		}
+	}
+}
+
 func TestPlansEnd(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 500 {
