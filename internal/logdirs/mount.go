@@ -83,6 +83,14 @@ func unmounted(missing datadir.Member, now string) bool {
 	return strings.HasPrefix(missing.Path, entry) && (len(entryNow) < len(entry) || entryNow == entry && len(now) > len(missing.MountPoint))
 }
 
+// describeUnmounted explains a result of unmounted. A link to a subdirectory of a new disk also looks unmounted until that exists.
+func describeUnmounted(mountPoint string) string {
+	if link := trimUps(mountPoint); link != mountPoint {
+		return "the target of the symbolic link " + link + " is not on a mounted disk, or has not been created there"
+	}
+	return "nothing is mounted at " + mountPoint
+}
+
 // covered reports whether the path of a missing directory now has a mount point below the one of its disk.
 func covered(missing datadir.Member, now string) bool {
 	entry := trimUps(missing.MountPoint)

@@ -30,6 +30,17 @@ func (m mountedFS) Stat(name string) (vfs.FileInfo, error) {
 	return info, err
 }
 
+func TestAMissingMountIsNotNamedThroughALink(t *testing.T) {
+	for mountPoint, want := range map[string]string{
+		"/mnt/disk1":       "nothing is mounted at /mnt/disk1",
+		"/data/link/../..": "the target of the symbolic link /data/link is not on a mounted disk, or has not been created there",
+	} {
+		if got := describeUnmounted(mountPoint); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestAnUnmountedDiskIsRecognizedThroughALink(t *testing.T) {
 	root := t.TempDir()
 	err := errors.Join(os.MkdirAll(root+"/outer/inner", 0o700), os.Symlink(root+"/outer/inner", root+"/link"))

@@ -360,8 +360,8 @@ func (s *slot) checkUncovered(d *disk) error {
 			outdated = own.Sequence > 0 && own.Sequence < recorded.Peer
 		}
 		if outdated {
-			return fmt.Errorf("nothing is mounted at %s, and the files on the mount point are outdated; to use them anyway, move them "+
-				"to another path of log.dirs", missing.MountPoint)
+			return fmt.Errorf("%s, and the files on the mount point are outdated; to use them anyway, move them "+
+				"to another path of log.dirs", describeUnmounted(missing.MountPoint))
 		}
 	}
 	return nil
@@ -450,7 +450,7 @@ func (s *slot) checkMounted(d *disk) error {
 	}
 	for _, missing := range before {
 		if unmounted(missing, now) {
-			return fmt.Errorf("%w: nothing is mounted at %s", errEmpty, missing.MountPoint)
+			return fmt.Errorf("%w: %s", errEmpty, describeUnmounted(missing.MountPoint))
 		}
 	}
 	return nil
