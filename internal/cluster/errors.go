@@ -66,9 +66,12 @@ func (e *FatalError) Error() string { return e.Err.Error() }
 // Unwrap returns the cause, for errors.Is and errors.As.
 func (e *FatalError) Unwrap() error { return e.Err }
 
-// Mistake reports whether the reason is ReasonUnwanted: an operator's mistake, which a restart with the same
-// settings cannot fix.
-func (e *FatalError) Mistake() bool { return e.Reason == ReasonUnwanted }
+// Mistake reports whether the reason is ReasonUnwanted, or the cause is another mistake of an operator. A restart with the same
+// settings cannot fix either.
+func (e *FatalError) Mistake() bool {
+	var cause interface{ Mistake() bool }
+	return e.Reason == ReasonUnwanted || errors.As(e.Err, &cause) && cause.Mistake()
+}
 
 func fatalf(r Reason, format string, args ...any) error {
 	return &FatalError{Reason: r, Err: fmt.Errorf(format, args...)}

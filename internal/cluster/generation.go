@@ -23,5 +23,6 @@ func (c *Cluster) checkGeneration(h *clusterv1.Hello) {
 		return
 	}
 	c.fail(fatalf(ReasonUnwanted, "cluster %s was recovered without this node: node %d is at generation %d, but this data directory is at "+
-		"the obsolete generation %d; move it away and start the node with --replace-disk", id.ClusterID, h.GetNodeId(), h.GetGeneration(), id.Generation))
+		"the obsolete generation %d; move away the files of all the node's data directories, and start it with --replace-disk",
+		id.ClusterID, h.GetNodeId(), h.GetGeneration(), id.Generation))
 }

@@ -232,5 +232,5 @@ func (c *Cluster) errRemoved(cluster string, replacedBy []byte) error {
 			"directory, %s, is obsolete; delete it, and do not start the node here again", c.opts.NodeID, c.ClusterID(), rpc.FormatUUID([16]byte(replacedBy)), rpc.FormatUUID(c.opts.DirectoryID))
 	}
 	return fatalf(ReasonUnwanted, "node %d was removed from cluster %s, so its data directory is obsolete; "+
-		"to add the node again, delete the directory and start the node with --join %s; otherwise do not start it", c.opts.NodeID, c.ClusterID(), cluster)
+		"to add the node again, empty all its data directories and start it with --join %s; otherwise do not start it", c.opts.NodeID, c.ClusterID(), cluster)
 }

@@ -39,6 +39,9 @@ var (
 	errOlderMetadata = errors.New("the metadata directory is an older copy")
 )
 
+// ErrBeforeRecovery means that a secondary directory was left out of a recovery from quorum loss, so it can never be used again.
+var ErrBeforeRecovery = errors.New("its logs predate a recovery of the cluster from quorum loss")
+
 // slot is a path in log.dirs other than that of the metadata directory. After Start, only its keep goroutine opens
 // and closes directories.
 type slot struct {
@@ -107,13 +110,17 @@ func (s *slot) start(ctx context.Context) {
 // awaitUnknownDisk lists a path as missing if the node has just replaced its metadata directory, and has lost the list of its
 // directories with it. An empty path without a dedicated disk may be a mount point. An unusable path becomes an empty mount point
 // when the operator removes its disk. The metadata directory need not be fresh: an earlier start may have stopped after the join.
+// If it is fresh, it can only list the directories of a failed start, and those must not keep an empty disk offline.
 func (s *slot) awaitUnknownDisk(ctx context.Context, empty bool) error {
 	m := s.m
-	if c := m.o.Config(); !c.ReplaceDisk || c.ReplaceDiskAuto || m.Missing(s.path) || !m.o.Image().HasDirectories() {
+	if c := m.o.Config(); !c.ReplaceDisk || c.ReplaceDiskAuto || m.Missing(s.path) && !m.o.Primary.Fresh || !m.o.Image().HasDirectories() {
 		return nil
 	}
 	top := s.ownMountPoint(ctx)
-	if empty && top != "" {
+	switch {
+	case empty && top != "":
+		return m.members.giveUp(s.path)
+	case m.Missing(s.path):
 		return nil
 	}
 	var placeholder metadata.ID // giveUpObsolete removes it once the path has a directory
@@ -569,6 +576,9 @@ func (s *slot) advice() string {
 	switch cause := s.cause(); {
 	case errors.Is(cause, errNoLevel):
 		return "upgrade all nodes, then run 'chronik-server cluster upgrade'"
+	case errors.Is(cause, ErrBeforeRecovery):
+		return fmt.Sprintf("mount the disk that the node has used since the recovery; if there is none, move the directory's files away, "+
+			"and run 'chronik-server node replace-disk %d %s'", s.m.node, text.ShellWord(datadir.Absolute(s.path)))
 	case errors.Is(cause, errForeign), errors.Is(cause, errOlderMetadata):
 		return "mount the right disk"
 	case errors.Is(cause, errOpenTwice):

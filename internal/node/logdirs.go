@@ -38,10 +38,19 @@ func (n *Node) claimDirectories() (err error) {
 	}
 	for _, path := range secondaries {
 		if err := n.ownsDirectory(path, n.layout.Found[path]); err != nil {
-			return mistake{fmt.Errorf("cannot use the data directory %s: %w; mount the right disk, or remove the path from log.dirs", path, err)}
+			return unusableDirectory(path, err, "mount the right disk, or remove the path from log.dirs")
 		}
 	}
 	return nil
+}
+
+// unusableDirectory returns the error for a secondary directory that does not belong to the node. After a recovery from quorum
+// loss, the usual advice would lead back to the old disks.
+func unusableDirectory(path string, cause error, advice string) error {
+	if errors.Is(cause, logdirs.ErrBeforeRecovery) {
+		advice = "move away the files of all directories that the node last used before the recovery, or mount the disks that have replaced them"
+	}
+	return mistake{fmt.Errorf("cannot use the data directory %s: %w; %s", path, cause, advice)}
 }
 
 // checkOverriddenMetadata keeps an intact metadata directory from counting as lost. If log.dirs is set outside a properties
@@ -127,7 +136,7 @@ func (n *Node) sameCluster(path string, meta *datadir.Meta, own cluster.Identity
 	case generation > 0:
 		return errors.New("it was used after a recovery from quorum loss, in which this node's metadata directory had no part")
 	case generation < 0 && meta.Owner != n.dir.id: // a recovered cluster may have reused the leader epochs of its logs
-		return errors.New("its logs predate a recovery of the cluster from quorum loss")
+		return logdirs.ErrBeforeRecovery
 	case meta.ClusterID != own.ClusterID:
 		return datadir.CheckForked(n.env.FS, n.dir.path, path, meta)
 	}
@@ -140,7 +149,7 @@ func (n *Node) saveIdentity(id cluster.Identity) error {
 	for _, path := range n.layout.Secondaries() {
 		if meta := n.layout.Found[path]; meta.Owner != n.dir.id {
 			if err := n.sameCluster(path, meta, id); err != nil {
-				return fmt.Errorf("cannot use the data directory %s: %w; mount the node's metadata directory, or empty this one", path, err)
+				return unusableDirectory(path, err, "mount the node's metadata directory, or empty this one")
 			}
 		}
 	}

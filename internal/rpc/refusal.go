@@ -45,7 +45,7 @@ func (e *RejectedError) text() string {
 			"if two processes use the same --node-id, stop one; if the disk was replaced, let the node rejoin as a new node", e.Want, e.Got)
 	case raftv1.Refusal_REASON_OLD_GENERATION:
 		return fmt.Sprintf("the cluster was recovered (generation %s) without the caller (generation %s); "+
-			"move the caller's data directory away and start it with --replace-disk", e.Want, e.Got)
+			"move away the files of all the caller's data directories, and start it with --replace-disk", e.Want, e.Got)
 	case raftv1.Refusal_REASON_OWN_NODE_ID:
 		return fmt.Sprintf("the caller has this node's own id (%s); if the address leads back to the caller, correct --peers or "+
 			"--advertised-addr; otherwise two processes use the same --node-id, so stop one of them", e.Got)

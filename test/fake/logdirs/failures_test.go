@@ -1,6 +1,7 @@
 package logdirs
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	quorum "github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
@@ -521,7 +523,17 @@ func TestLogsFromBeforeAQuorumRecoveryAreRejected(t *testing.T) {
 		c.StartNodes(survivor)
 		left.LoseDisk()
 		left.Start()
-		c.awaitExit(left, "predate a recovery")
+		<-left.Ended()
+		if m, ok := errors.AsType[*quorum.FatalError](left.Err()); !ok || !m.Mistake() {
+			t.Error("a service manager would restart the node")
+		}
+		c.awaitExit(left, ": its logs predate a recovery of the cluster from quorum loss; move away the files")
+		for _, path := range []string{disk1, disk2} {
+			left.Drive(path).Unmount()
+			left.NewDrive().Mount(path)
+		}
+		c.StartNodes(left)
+		c.Await("the new disks get replicas", func() bool { return len(c.in(left, disk1, false)) > 0 && len(c.in(left, disk2, false)) > 0 })
 	})
 }
 
