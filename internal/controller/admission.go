@@ -78,7 +78,7 @@ func (d *decision) lostLastCopies(old *metadata.Broker, lost []string, kept func
 			someOf(elsewhere))
 	}
 	return metadata.Errorf(metadata.CodeInvalidRegistration,
-		"the lost disk of node %d had the last complete copy of %s; restore the disk, or %s", broker, someOf(lost), remedy)
+		"the lost disk of node %d had the last complete copy of %s; restore the disk, or %s%s", broker, someOf(lost), remedy, d.img.OldDisksCaveat())
 }
 
 // checkNewNode runs the checks of a join request that apply to both new and returning node ids. It returns the

@@ -216,7 +216,7 @@ func partialLosses(img *metadata.Image, self int32) (problems []problem.Problem)
 		switch awaited := awaitedDirectories(img, b); {
 		case awaited > 0 && b.Fenced:
 			format = "node %d has several data directories; if only some of its disks are lost, replace them and start it with " +
-				"--replace-disk before you abandon any records, because its other disks may have them"
+				"--replace-disk before you abandon any records, because its other disks may have them" + img.OldDisksCaveat()
 		case awaited > 1:
 			format = "partitions wait for several data directories of node %d; mount those that still work before you abandon any records"
 		default:

@@ -93,3 +93,12 @@ func (p *Partition) SoleReplica(img *Image, broker int32) bool {
 		return b != nil && b.Online(dir) && (!b.Fenced || slices.Contains(p.ELR, id))
 	})
 }
+
+// OldDisksCaveat returns a sentence to append to the advice to bring back a node's disks, or "" if the cluster was never recovered
+// from quorum loss. The metadata does not show whether a node has rejoined since.
+func (i *Image) OldDisksCaveat() string {
+	if i.Generation() <= 1 {
+		return ""
+	}
+	return ". A disk that was left out of the cluster's recovery from quorum loss cannot be used again"
+}

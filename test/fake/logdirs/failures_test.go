@@ -537,6 +537,33 @@ func TestLogsFromBeforeAQuorumRecoveryAreRejected(t *testing.T) {
 	})
 }
 
+func TestAQuorumRecoveryLimitsTheAdviceToKeepOtherDisks(t *testing.T) {
+	testcluster.SkipShort(t)
+	testcluster.Run(t, func(t *testing.T) {
+		c := &cluster{written: make([]int, 3), Fixture: testcluster.StartFixture(t, testcluster.Options{Nodes: 3, Drives: 1})}
+		c.CreateTopic(orders, 3, 1)
+		c.awaitHealthy()
+		c.Kill()
+		survivor := c.Nodes[0]
+		survivor.RecoverCluster()
+		c.StartNodes(survivor)
+		var advice string
+		c.Await("the other disks are mentioned", func() bool {
+			advice = c.problems(survivor, problem.Logs)
+			return strings.Contains(advice, "node 3 has several data directories")
+		})
+		const caveat = "left out of the cluster's recovery from quorum loss cannot be used again"
+		if !strings.Contains(advice, caveat) {
+			t.Errorf("the advice is %q", advice)
+		}
+		left := c.Nodes[2]
+		left.LoseDisk()
+		left.Drive(disk1).Unmount()
+		left.Start()
+		c.awaitExit(left, caveat)
+	})
+}
+
 func TestASeparateMetadataDirectory(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		c := start(t, testcluster.Options{Properties: map[string]string{"log.dirs": disk1 + "," + disk2, "metadata.log.dir": disk0}}, 4)
