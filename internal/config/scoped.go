@@ -22,7 +22,7 @@ var mechanisms = []string{"gssapi", "plain", "scram-sha-256", "scram-sha-512", "
 // perListener reports whether a broker property can be set for a single listener.
 func perListener(name string) bool {
 	return strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.") || name == reauth || name == "principal.builder.class" ||
-		name == "max.connections" || name == "max.connection.creation.rate"
+		name == "max.connections" || name == "max.connection.creation.rate" || name == "num.network.threads"
 }
 
 // scoped returns the property that a name stands for if it is for one listener, one SASL mechanism, both, or one mirror; else nil.

@@ -61,6 +61,7 @@ func TestTranslations(t *testing.T) {
 		{"timestamp difference", "log.message.timestamp.difference.max.ms=5", "", "log.message.timestamp.before.max.ms=5 log.message.timestamp.after.max.ms=5"},
 		{"values of Kafka 3", "log.segment.bytes=14\nlog.retention.bytes=-2", "", "log.segment.bytes=1048576 log.retention.bytes=-1"},
 		{"negative retention", "log.retention.hours=-5\nlog.retention.minutes=-2", "", "log.retention.hours=-1 log.retention.minutes=-1"},
+		{"threads of a listener", oneVoter + "listener.name.in.num.network.threads=4", "", "listener.name.in.num.network.threads=4"},
 		{"metadata directory", "log.dirs=/d\nmetadata.log.dir=/m", "", "data.dir=/d kafka.metadata.dir=/m"},
 		{"slow heartbeat", "broker.heartbeat.interval.ms=2000", "", "broker.session.timeout.ms=9000"},
 		{"named provider", "broker.id=${e:ID}\nconfig.providers.e.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider", "ID=5", "node.id=5"},
