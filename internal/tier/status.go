@@ -39,18 +39,22 @@ func (f *failure) record(err error) bool {
 	}
 	f.err = err
 	before := f.reported
-	f.reported = time.Since(f.since) >= failureGrace
+	f.reported = f.persists()
 	return f.reported && !before
 }
 
-// problem returns the error of an operation that has been failing for a while.
+// problem returns the error of an operation that has been failing for a while, or that no retry can resolve.
 func (f *failure) problem() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if time.Since(f.since) < failureGrace {
+	if !f.persists() {
 		return nil
 	}
 	return f.err
+}
+
+func (f *failure) persists() bool {
+	return time.Since(f.since) >= failureGrace || errors.Is(f.err, errOtherImport)
 }
 
 func (f *failure) backoff(s config.Tiering) time.Duration {
