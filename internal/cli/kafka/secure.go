@@ -65,7 +65,7 @@ func secure(g *command.Globals, loaded *kafkaconf.Salvaged, dir string) error {
 		if err != nil {
 			return fmt.Errorf("read the nodes from Kafka's metadata log: %w; run 'chronik-server kafka check'", err)
 		}
-		if err := cert.CreateForCluster(g.Err, dir, translate.Hosts(log, cfg)); err != nil {
+		if err := cert.CreateForCluster(g.Err, dir, translate.CertificateHosts(log, cfg)); err != nil {
 			return err
 		}
 		fmt.Fprintln(g.Err, "copy ca.pem and node-N.pem to each other node N, and repeat this command there; move ca.key off the nodes")

@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -36,10 +37,23 @@ func Hosts(log *kraft.Log, cfg *config.Config) map[int32][]string {
 		add(peer.ID, peer.Host)
 	}
 	add(cfg.NodeID, cfg.RaftAdvertisedHost)
-	for id := range hosts {
-		if slices.ContainsFunc(hosts[id], config.IsLoopback) {
-			add(id, "localhost") // which a node advertises for a listener on a loopback address
+	return hosts
+}
+
+// CertificateHosts is Hosts with the names that a node advertises instead if advertised.listeners is unset: localhost for a
+// loopback address, and the machine's host name, which usually lacks the domain that Kafka adds.
+func CertificateHosts(log *kraft.Log, cfg *config.Config) map[int32][]string {
+	hosts := Hosts(log, cfg)
+	for id, names := range hosts {
+		for _, host := range hosts[id] {
+			if config.IsLoopback(host) {
+				names = append(names, "localhost")
+			} else if _, err := netip.ParseAddr(host); err != nil {
+				names = append(names, shortName(host))
+			}
 		}
+		slices.Sort(names)
+		hosts[id] = slices.Compact(names)
 	}
 	return hosts
 }
