@@ -68,7 +68,8 @@ func (c *Cluster) join(ctx context.Context, found ...string) error {
 			failures[m.address] = errorText(err)
 			c.log.Debug("cannot join cluster yet", "error", err)
 			if c.opts.importedAgain(m.hello) { // without this voter, there may be no controller to reject it
-				advice = []any{"advice", "this voter has imported Kafka's files again, as after an undo; if too few other voters remain, " + undoAdvice}
+				advice = []any{"advice", "this voter has imported Kafka's files again, as after an undo; if all voters have, stop the nodes that " +
+					"were added after the earlier import, and restart the voters; otherwise, if too few other voters remain, " + undoAdvice}
 			}
 		case <-progress.C:
 			causes := cmp.Or(strings.Join(slices.Compact(slices.Sorted(maps.Values(failures))), "; "), "no member has responded yet")

@@ -77,6 +77,14 @@ func (d *decision) adoptMinISR(data *clusterv1.KafkaData) {
 	}
 }
 
+// skipUndoneSchemaIDs keeps the schema registry from assigning the IDs of an earlier import again.
+func (d *decision) skipUndoneSchemaIDs(data *clusterv1.KafkaData) {
+	missing := metadata.SchemaIDFloor(data.GetRegistryEpoch()) - metadata.SchemaIDFloor(d.img.RegistryEpoch())
+	for range missing / metadata.SchemaIDRange {
+		d.skipSchemaIDs()
+	}
+}
+
 // finishImport records that the import from Kafka is final. Each node then removes its original Kafka files.
 func (d *decision) finishImport() (*clusterv1.Answer, *metadata.Error) {
 	origin := d.img.KafkaOrigin()

@@ -36,6 +36,8 @@ type ClusterLoss struct {
 	// OtherBrokers have run since the import, so they may have new records. An export of those records needs all
 	// nodes, so the first undo on any node abandons them.
 	OtherBrokers []int32
+	// RegistryEpoch is the first leader epoch of the schema registry's topic whose schema IDs are unused, or 0 if all are.
+	RegistryEpoch int32
 	// RemovedBrokers have left the cluster since the import. Kafka still expects their replicas on them, so an undo
 	// discards the copies that have moved to the remaining nodes.
 	RemovedBrokers []int32
@@ -84,8 +86,8 @@ func Undo(fsys vfs.FS, d Dirs, o UndoOptions) (lost Loss, err error) {
 		return lost, fmt.Errorf("%s is not the node's metadata directory; pass that directory, or the node's configuration", d.Data)
 	}
 	if !restored && (phase == datadir.NoImport || phase == datadir.Finishing) {
-		return lost, fmt.Errorf("%s has no import to undo: it was not imported from Kafka, its disk was replaced, or 'kafka finish' has "+
-			"removed the originals; check --data-dir, or use 'chronik-server kafka export'", d.Data)
+		return lost, fmt.Errorf("%s has no import to undo: it was not imported from Kafka, its node or disk was added later, or "+
+			"'kafka finish' has removed the originals; check --data-dir, or use 'chronik-server kafka export'", d.Data)
 	}
 	// Without Kafka's meta.properties, the originals are needed. With it, they exist only if an operator copied that file.
 	kept, err := vfs.Exists(fsys, originals(d.Data))
@@ -168,6 +170,9 @@ func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
 		return lost, fmt.Errorf("%w, and it cannot be listed: %w", ErrNotAccepted, lost.Unlisted)
 	case lost.NeedsAccept():
 		return lost, ErrNotAccepted
+	}
+	if err := recordRegistryEpoch(j.fs, j.dir, lost.RegistryEpoch); err != nil {
+		return lost, err
 	}
 	if j.allMoved() {
 		if err := j.enter(datadir.Discarding); err != nil {

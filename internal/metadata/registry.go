@@ -86,10 +86,7 @@ func (i *Image) RetireRegistry() *Record {
 	if !i.RemembersRegistry() {
 		return nil
 	}
-	lost := RetiredTopic{ID: lostRegistryID, Name: SchemaRegistryTopic, Partitions: 1, LeaderEpoch: i.FirstRegistryEpoch()}
-	if t := i.TopicByName(SchemaRegistryTopic); t != nil {
-		lost.LeaderEpoch = t.Partitions[0].LeaderEpoch
-	}
+	lost := RetiredTopic{ID: lostRegistryID, Name: SchemaRegistryTopic, Partitions: 1, LeaderEpoch: i.RegistryEpoch()}
 	return lost.Record()
 }
 
@@ -106,4 +103,12 @@ func (i *Image) FirstRegistryEpoch() int32 {
 		}
 	}
 	return epoch
+}
+
+// RegistryEpoch returns the leader epoch of SchemaRegistryTopic, or FirstRegistryEpoch if the topic does not exist.
+func (i *Image) RegistryEpoch() int32 {
+	if t := i.TopicByName(SchemaRegistryTopic); t != nil {
+		return t.Partitions[0].LeaderEpoch
+	}
+	return i.FirstRegistryEpoch()
 }

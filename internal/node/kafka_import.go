@@ -117,7 +117,8 @@ func (n *Node) proposeKafkaMetadata(o *cluster.Options) (*clusterv1.KafkaData, e
 	}
 	data := translate.Data(origin, log)
 	data.MinInsyncReplicas = n.cfg.MinInsyncReplicas
-	return data, nil
+	data.RegistryEpoch, err = kafkadata.UndoneRegistryEpoch(n.dir.fs, n.dir.path)
+	return data, err
 }
 
 // expectedNodes returns the voters and brokers in this node's copy of Kafka's metadata. The voters must hear from the

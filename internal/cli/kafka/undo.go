@@ -145,7 +145,8 @@ func describeLoss(lost kafkadata.Loss, restored bool) command.Result {
 			t.Line("changes that Kafka made after it stopped on this node are listed too, but are not lost; the controller that stopped last omits them")
 		}
 		for _, id := range lost.OtherBrokers {
-			t.Line("broker %d has run since the import, and may have new records; 'kafka undo --dry-run' lists them there", id)
+			t.Line("broker %d has run since the import, and may have new records; 'kafka undo --dry-run' lists them there, "+
+				"unless it was added after the import", id)
 		}
 		for _, id := range lost.RemovedBrokers {
 			t.Line("broker %d was removed since the import, but Kafka needs its directories, which may have the only originals of some "+

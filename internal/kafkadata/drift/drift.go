@@ -23,6 +23,10 @@ func Since(imported, current *metadata.Image, node int32, static kafkadata.Defau
 			loss.OtherBrokers = append(loss.OtherBrokers, b.ID)
 		}
 	}
+	loss.RegistryEpoch = current.RegistryEpoch()
+	if current.TopicByName(metadata.SchemaRegistryTopic) != nil {
+		loss.RegistryEpoch = current.RegistryEpochAfterLoss(loss.RegistryEpoch)
+	}
 	for _, b := range imported.Brokers() {
 		if b.ID != node && current.Broker(b.ID) == nil && imported.BrokerPartitionCount(b.ID, metadata.RoleReplica) > 0 {
 			loss.RemovedBrokers = append(loss.RemovedBrokers, b.ID)

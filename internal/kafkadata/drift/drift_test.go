@@ -142,3 +142,20 @@ func TestARemovedBrokerWithReplicasIsListed(t *testing.T) {
 		t.Errorf("got %v, want only the broker that had a replica", got)
 	}
 }
+
+func TestTheUsedSchemaIDsAreRecorded(t *testing.T) {
+	imported, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.FeatureRecord(metadata.MirrorVersion, metadata.LevelStandby), metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{}),
+	})
+	p := &metadata.Partition{Leader: metadata.NoLeader, LeaderEpoch: 100_002, Replicas: []int32{1}, ISR: []int32{1}, Directories: make([]metadata.ID, 1)}
+	used, _ := imported.Apply(2, []*metadata.Record{
+		metadata.TopicRecord(metadata.ID{1}, metadata.SchemaRegistryTopic), metadata.PartitionRecord(metadata.ID{1}, p),
+	})
+	deleted, _ := imported.Apply(2, []*metadata.Record{imported.RetireRegistry()})
+	reserved, _ := used.Apply(3, []*metadata.Record{used.ReserveSchemaIDs(5_000_001)})
+	for want, current := range map[int32]*metadata.Image{0: imported, 100_000: deleted, 200_000: used, 600_000: reserved} {
+		if got := Since(imported, current, 1, static).RegistryEpoch; got != want {
+			t.Errorf("got epoch %d, want %d", got, want)
+		}
+	}
+}

@@ -166,8 +166,10 @@ type KafkaData struct {
 	BrokerEpoch *int64 `protobuf:"varint,3,opt,name=broker_epoch,json=brokerEpoch,proto3,oneof" json:"broker_epoch,omitempty"`
 	// The broker's static min.insync.replicas, or 0.
 	MinInsyncReplicas int32 `protobuf:"varint,4,opt,name=min_insync_replicas,json=minInsyncReplicas,proto3" json:"min_insync_replicas,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Imports that were undone have used the schema IDs of all lower leader epochs of the schema registry's topic.
+	RegistryEpoch int32 `protobuf:"varint,5,opt,name=registry_epoch,json=registryEpoch,proto3" json:"registry_epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KafkaData) Reset() {
@@ -228,6 +230,13 @@ func (x *KafkaData) GetMinInsyncReplicas() int32 {
 	return 0
 }
 
+func (x *KafkaData) GetRegistryEpoch() int32 {
+	if x != nil {
+		return x.RegistryEpoch
+	}
+	return 0
+}
+
 // FinishImport makes every node remove Kafka's original files.
 type FinishImport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -275,12 +284,13 @@ const file_chronik_cluster_v1_import_proto_rawDesc = "" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"=\n" +
 	"\rKafkaPosition\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x05R\x05epoch\x12\x16\n" +
-	"\x06offset\x18\x02 \x01(\x03R\x06offset\"\xd0\x01\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\"\xf7\x01\n" +
 	"\tKafkaData\x12D\n" +
 	"\fmetadata_end\x18\x01 \x01(\v2!.chronik.cluster.v1.KafkaPositionR\vmetadataEnd\x12\x14\n" +
 	"\x05clean\x18\x02 \x01(\bR\x05clean\x12&\n" +
 	"\fbroker_epoch\x18\x03 \x01(\x03H\x00R\vbrokerEpoch\x88\x01\x01\x12.\n" +
-	"\x13min_insync_replicas\x18\x04 \x01(\x05R\x11minInsyncReplicasB\x0f\n" +
+	"\x13min_insync_replicas\x18\x04 \x01(\x05R\x11minInsyncReplicas\x12%\n" +
+	"\x0eregistry_epoch\x18\x05 \x01(\x05R\rregistryEpochB\x0f\n" +
 	"\r_broker_epoch\"\x0e\n" +
 	"\fFinishImport2R\n" +
 	"\x05Seeds\x12I\n" +

@@ -58,14 +58,37 @@ func TestUndoneControllersNameTheUndo(t *testing.T) {
 			r.Node(r.a).Start()
 			r.Node(1).Start()
 			r.Await("the advice", func() bool { return strings.Contains(r.RecentLogs(), advice) })
+			r.Await("the advice for added nodes", func() bool { return strings.Contains(r.RecentLogs(), "stop the nodes that were added") })
 		})
 	})
 }
 
-func (r *rig) undo(n *testcluster.Node) {
+func TestALaterImportSkipsTheSchemaIDsOfAnUndoneOne(t *testing.T) {
+	run(t, combined, func(r *rig) {
+		r.healthy()
+		r.Start()
+		r.start()
+		// A lower epoch, as from a node with outdated metadata, changes nothing.
+		for _, c := range []struct{ used, want int32 }{{200_000, 200_000}, {100_000, 200_000}} {
+			r.Must(r.Stop())
+			for _, n := range r.Nodes {
+				r.undoWith(n, kafkadata.ClusterLoss{RegistryEpoch: c.used})
+			}
+			r.start(1, 2, 3)
+			r.awaitStatus("has not arrived", 0)
+			if got := r.Image().RegistryEpoch(); got != c.want {
+				r.T.Errorf("after an undo at epoch %d, the registry starts at epoch %d, want %d", c.used, got, c.want)
+			}
+		}
+	})
+}
+
+func (r *rig) undo(n *testcluster.Node) { r.undoWith(n, kafkadata.ClusterLoss{}) }
+
+func (r *rig) undoWith(n *testcluster.Node, loss kafkadata.ClusterLoss) {
 	_, err := kafkadata.Undo(n.Files(), kafkadata.Dirs{Data: testcluster.DataDir}, kafkadata.UndoOptions{
 		Accept:          true,
-		ReadClusterLoss: func(kafkadata.Dirs) (kafkadata.ClusterLoss, error) { return kafkadata.ClusterLoss{}, nil },
+		ReadClusterLoss: func(kafkadata.Dirs) (kafkadata.ClusterLoss, error) { return loss, nil },
 	})
 	r.Must(err)
 	n.LoseRaftStore() // the undo deletes raft.db, which the test cluster keeps in memory
