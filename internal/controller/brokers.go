@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strconv"
 	"unicode/utf8"
 
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -352,8 +353,19 @@ func (d *decision) unregisterBroker(c *clusterv1.UnregisterBroker) (*clusterv1.A
 		if d.img.HasMembership() {
 			d.emit(metadata.NodeStateRecord(id, metadata.NodeRemoved))
 		}
+		d.endDirectoryDrains(id)
 	}
 	return d.ok(), nil
+}
+
+// endDirectoryDrains keeps the drains of a removed node from applying to the next node with its ID.
+func (d *decision) endDirectoryDrains(broker int32) {
+	name := strconv.Itoa(int(broker))
+	if _, set := d.img.Config(metadata.ResourceBroker, name)[metadata.DrainedLogDirs]; set {
+		d.emit(&metadatav1.Record{Kind: &metadatav1.Record_Config{Config: &metadatav1.Config{
+			Type: metadatav1.ConfigType(metadata.ResourceBroker), Name: name, Entries: []*metadatav1.Config_Entry{{Name: metadata.DrainedLogDirs}},
+		}}})
+	}
 }
 
 // electAll runs elections for the partitions in which broker has one of roles, until the entry is full.

@@ -14,8 +14,6 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-const drainedLogDirs = "drained.log.dirs"
-
 // SetState cordons, drains or uncordons a directory. The node edits its lists one request at a time, because Kafka's APPEND and
 // SUBTRACT ignore static values and wildcards, and clients that replace a list would overwrite each other's entries.
 func (m *Manager) SetState(ctx context.Context, req *adminv1.SetDirectoryStateRequest,
@@ -51,7 +49,7 @@ func (m *Manager) stateChanges(req *adminv1.SetDirectoryStateRequest) ([]*cluste
 		dirs = append(dirs, d.Path)
 	}
 	path := req.GetPath()
-	cordoned, drained := m.pathList(metadata.CordonedLogDirs), m.pathList(drainedLogDirs)
+	cordoned, drained := m.pathList(metadata.CordonedLogDirs), m.pathList(metadata.DrainedLogDirs)
 	all := slices.Contains(cordoned.paths, "*")
 	switch state := req.GetState(); {
 	case state == adminv1.SetDirectoryStateRequest_STATE_ACTIVE:

@@ -37,6 +37,9 @@ func (s NodeState) AcceptsReplicas() bool { return s == NodeActive || s == NodeE
 // with one directory. A node with several compares the paths itself, and reports the result.
 const CordonedLogDirs = "cordoned.log.dirs"
 
+// DrainedLogDirs is the broker property that lists the directories from which a node moves its replicas away.
+const DrainedLogDirs = "drained.log.dirs"
+
 // NodeState returns the state of a node id, which is NodeActive for an unknown one.
 func (i *Image) NodeState(id int32) NodeState {
 	state := i.nodeStates[id]

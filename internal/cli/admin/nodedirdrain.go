@@ -152,7 +152,7 @@ func (c *connection) emptiedMetadataDir(ctx context.Context, d nodeDir, dirs kad
 	if _, listed := dirs[d.Path]; listed {
 		return false, nil
 	}
-	drained, err := c.dirList(ctx, d.Node, drainedLogDirs)
+	drained, err := c.dirList(ctx, d.Node, metadata.DrainedLogDirs)
 	if err != nil || !drained.has(d) {
 		return false, err
 	}
@@ -165,7 +165,7 @@ func (c *connection) targetDirs(ctx context.Context, d nodeDir, dirs kadm.Descri
 	targets := slices.DeleteFunc(dirs.Sorted(), func(o kadm.DescribedLogDir) bool {
 		return !acceptsReplicas(devices, o.Dir) || o.Err != nil || o.Dir == d.Path
 	})
-	for _, name := range []string{drainedLogDirs, metadata.CordonedLogDirs} {
+	for _, name := range []string{metadata.DrainedLogDirs, metadata.CordonedLogDirs} {
 		list, err := c.dirList(ctx, d.Node, name)
 		if err != nil {
 			return nil, err
@@ -341,7 +341,7 @@ func dirWork(d nodeDir, dirs kadm.DescribedLogDirs, replicas []*adminv1.ListNeed
 }
 
 // errUndrained means that a node does not list a directory in drained.log.dirs.
-var errUndrained = errors.New("the node has not applied " + drainedLogDirs)
+var errUndrained = errors.New("the node has not applied " + metadata.DrainedLogDirs)
 
 // pollDirDrain returns the remaining work. It sets wasOffline if the directory is offline.
 func (c *connection) pollDirDrain(ctx context.Context, d nodeDir, wasOffline *bool) (*clusterv1.BalanceStatus_Work, error) {
@@ -351,7 +351,7 @@ func (c *connection) pollDirDrain(ctx context.Context, d nodeDir, wasOffline *bo
 	if err != nil {
 		return nil, err
 	}
-	if list, err := c.dirList(ctx, d.Node, drainedLogDirs); err != nil {
+	if list, err := c.dirList(ctx, d.Node, metadata.DrainedLogDirs); err != nil {
 		return nil, err
 	} else if !list.has(d) {
 		return nil, errUndrained

@@ -23,8 +23,6 @@ import (
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
-const drainedLogDirs = "drained.log.dirs"
-
 // nodeDir is a data directory of a node.
 type nodeDir struct {
 	Node int32  `json:"node"`
@@ -199,7 +197,7 @@ func (c *connection) uncordonDir(cmd *cobra.Command, d nodeDir) error {
 			return err
 		}
 		_, known := dirs[d.Path]
-		for _, name := range []string{drainedLogDirs, metadata.CordonedLogDirs} {
+		for _, name := range []string{metadata.DrainedLogDirs, metadata.CordonedLogDirs} {
 			list, err := c.dirList(ctx, d.Node, name)
 			if err != nil {
 				return err

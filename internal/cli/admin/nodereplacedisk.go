@@ -173,7 +173,7 @@ func (c *connection) replaceDisk(ctx context.Context, d nodeDir, acceptLoss, dry
 
 // closedState returns "drained" or "cordoned" if new replicas avoid a directory, and otherwise "".
 func (c *connection) closedState(ctx context.Context, d nodeDir) (string, error) {
-	for _, name := range []string{drainedLogDirs, metadata.CordonedLogDirs} {
+	for _, name := range []string{metadata.DrainedLogDirs, metadata.CordonedLogDirs} {
 		list, err := c.dirList(ctx, d.Node, name)
 		if err != nil {
 			return "", err
