@@ -49,6 +49,10 @@ func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, erro
 	if q.Via != nil && !slices.Contains(p.tails, q.Via) {
 		return l, errOtherStream
 	}
+	if at, found := p.lead.foreignTail(q, p.hw.Load()); found {
+		l.Diverges, l.Epoch, l.EpochEnd = true, q.LastEpoch, at
+		return l, nil
+	}
 	m := p.momentLocked(v)
 	switch missed, err := p.lead.missedPurge(q, v.log.PurgeOffset(), &m); {
 	case err != nil:

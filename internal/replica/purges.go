@@ -94,11 +94,19 @@ func (c *Copy) ExpectPurges(below int64) {
 func (l *leadership) expectPurges(purged, below int64, img *metadata.Image) {
 	for i := range l.followers {
 		f := &l.followers[i]
-		if f.copier == 0 && img.Live(f.id, f.directory) && (f.end >= max(purged, l.sourcePurges) || l.exempt(f)) {
+		if f.copier == 0 && f.end >= 0 && img.Live(f.id, f.directory) && (f.end >= max(purged, l.sourcePurges) || l.exempt(f)) {
 			f.copier = f.brokerEpoch
 		}
 	}
 	l.sourcePurges = below
+}
+
+// foreignTail returns the offset to which a member of the ISR or ELR must truncate, if it has copied further under an earlier
+// leader, and may lack the tombstones of those records. The member keeps its committed records. hw is the high watermark.
+func (l *leadership) foreignTail(q *FollowerFetch, hw int64) (offset int64, found bool) {
+	f := l.find(q.Broker)
+	offset = max(l.epochStart, hw)
+	return offset, f != nil && f.end < 0 && q.LastEpoch >= 0 && l.exempt(f) && offset < q.End && q.End < l.sourcePurges
 }
 
 // exempt reports whether a follower may read below the purge offset. That applies to a follower that copies the

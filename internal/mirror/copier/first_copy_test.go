@@ -217,3 +217,43 @@ func TestACompactedCopyIsAuditedAfterAnUncleanElection(t *testing.T) {
 		})
 	}
 }
+
+func TestAnElectableReplicaDiscardsTheRecordsWhoseTombstonesItMayLack(t *testing.T) {
+	for name, place := range map[string]func(*metadata.Partition){
+		"ISR": func(p *metadata.Partition) { p.ISR = []int32{1, 2} },
+		"ELR": func(p *metadata.Partition) { p.ELR = []int32{2} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBroker(t, func(t *testing.T, b *broker) {
+				b.mirrorTopic("cleanup.policy=compact", "min.insync.replicas=2")
+				pass(progressInterval)
+				b.elect(2, 2)
+				former := &replica.FollowerFetch{Broker: 2, BrokerEpoch: 1, End: 3, Flushed: 3} // none of its records is committed
+				b.source.change(func(s *sourceState) {
+					former.LastEpoch = s.epoch
+					s.write("a k b -k c")
+					s.compact(1, 3)
+				})
+				p := *b.state()
+				p.Leader, p.ISR, p.LeaderEpoch, p.PartitionEpoch = 1, []int32{1}, p.LeaderEpoch+1, p.PartitionEpoch+1
+				place(&p)
+				b.publish(metadata.PartitionRecord(topicID, &p), metadata.MirrorPartitionRecord(topicID, 0, p.Mirror()))
+				pass(2 * time.Second)
+				b.wantEnd(5)
+
+				former.LeaderEpoch = p.LeaderEpoch
+				committed := b.status(0).GetHighWatermark()
+				leader, err := b.partition(0).Fetched(former, new(replica.Notifications))
+				if committed != 0 || !leader.Diverges || leader.Epoch != former.LastEpoch || leader.EpochEnd != 0 || err != nil {
+					t.Fatalf("with %d committed offsets, the former leader gets %+v, %v; want a truncation to offset 0", committed, leader, err)
+				}
+				for _, end := range []int64{0, 3} {
+					former.End, former.Flushed = end, end
+					if leader, err := b.partition(0).Fetched(former, new(replica.Notifications)); leader.Diverges || err != nil {
+						t.Errorf("after the truncation, its fetch at offset %d gets %+v, %v", end, leader, err)
+					}
+				}
+			})
+		})
+	}
+}
