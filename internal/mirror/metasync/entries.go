@@ -13,7 +13,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
-	"github.com/chronik-stream/chronik/internal/security/acl"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -61,35 +60,24 @@ func listingError(code int16, permission string) error {
 }
 
 func (p *pass) syncACLs(ctx context.Context) error {
-	resp, err := call[*kmsg.DescribeACLsResponse](ctx, p.client, &kmsg.DescribeACLsRequest{
-		ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
-		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
-	})
-	if err != nil {
-		return err
-	}
-	if resp.ErrorCode == kerr.SecurityDisabled.Code {
+	bindings, err := listACLs(ctx, p.client)
+	if errors.Is(err, kerr.SecurityDisabled) {
 		p.notCopied("ACLs are not copied, because the source has no authorizer")
 		return nil
 	}
-	if err := listingError(resp.ErrorCode, "DESCRIBE"); err != nil {
+	if err != nil {
 		return err
 	}
 	listed := mirror.Entries{}
-	for _, r := range resp.Resources {
-		for _, a := range r.ACLs {
-			e := metadata.MirrorEntry{ACL: acl.Binding{
-				Resource: acl.ResourceType(r.ResourceType), Pattern: acl.PatternType(r.ResourcePatternType), Name: r.ResourceName,
-				Principal: a.Principal, Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.PermissionType),
-			}}
-			if err := e.ACL.Check(); err != nil {
-				p.notCopied(fmt.Sprintf("the %v is not copied: %v", e, err))
-			} else if p.validNames(e, r.ResourceName, a.Principal, a.Host) {
-				listed[e] = mirror.Value{}
-			}
-			if mirror.GrantsInternalTopic(e.ACL) && !p.img.Load().ACLs().Has(e.ACL) {
-				p.notCopied(fmt.Sprintf("the %v is not copied, because the topic is internal; create it here if the user needs it", e))
-			}
+	for _, b := range p.confirmACLs(ctx, bindings) {
+		e := metadata.MirrorEntry{ACL: b}
+		if err := b.Check(); err != nil {
+			p.notCopied(fmt.Sprintf("the %v is not copied: %v", e, err))
+		} else if p.validNames(e, b.Name, b.Principal, b.Host) {
+			listed[e] = mirror.Value{}
+		}
+		if mirror.GrantsInternalTopic(b) && !p.img.Load().ACLs().Has(b) {
+			p.notCopied(fmt.Sprintf("the %v is not copied, because the topic is internal; create it here if the user needs it", e))
 		}
 	}
 	if len(listed) > 0 && !p.o.EnforcesACLs {

@@ -62,6 +62,9 @@ type worker struct {
 	restored    map[metadata.MirrorEntry]time.Time
 	lastError   string
 
+	// confirmedACLs is the last listing on which the source's brokers have agreed, or nil.
+	confirmedACLs aclSet
+
 	unreplicated map[string]*unreplicated // by topic, from the last pass
 	doubted      map[metadata.ID]int64    // see awaitsComparison
 	localOffsets map[groupTopic]bool      // the copied offsets that the coordinators have listed
