@@ -83,8 +83,14 @@ func (f findings) checks() []check {
 	return slices.SortedFunc(maps.Keys(f), func(a, b check) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.topic, b.topic)) })
 }
 
-func (f findings) message(mirror string) *clusterv1.MirrorFindings {
+func (f findings) message(mirror string, late []*clusterv1.MirrorFindings_LateWrites) *clusterv1.MirrorFindings {
 	m, size := &clusterv1.MirrorFindings{Mirror: mirror}, 0
+	for _, l := range late {
+		if size+proto.Size(l) > maxFindingsBytes/2 {
+			break
+		}
+		m.LateWrites, size = append(m.LateWrites, l), size+proto.Size(l)
+	}
 	for _, c := range f.checks() {
 		for _, n := range f[c] {
 			stored := &clusterv1.MirrorFindings_Note{
@@ -224,7 +230,7 @@ func (p *pass) storeFindings(ctx context.Context) {
 	if img.FeatureLevel(metadata.MirrorVersion) < metadata.LevelStandby {
 		return
 	}
-	stored, current := cmp.Or(img.MirrorFindings(p.name), &clusterv1.MirrorFindings{Mirror: p.name}), p.findings.message(p.name)
+	stored, current := cmp.Or(img.MirrorFindings(p.name), &clusterv1.MirrorFindings{Mirror: p.name}), p.findings.message(p.name, p.storedLateWrites())
 	if proto.Equal(stored, current) || time.Since(p.storedAt) < rewordInterval && maps.Equal(subjects(stored), subjects(current)) {
 		return
 	}
@@ -240,6 +246,11 @@ func (p *pass) storeFindings(ctx context.Context) {
 // subjects returns the notes without the parts that can change in every pass.
 func subjects(f *clusterv1.MirrorFindings) map[note]bool {
 	set := map[note]bool{}
+	for _, l := range f.GetLateWrites() {
+		l = proto.CloneOf(l)
+		l.Offsets = 0
+		set[note{kind: kindLateWrites, message: l.String()}] = true
+	}
 	for c, notes := range findingsOf(f) {
 		for _, n := range notes {
 			switch c.kind {

@@ -36,28 +36,38 @@ type lateWrites struct {
 
 // watchFormerSource is the pass of a mirror that has nothing left to copy.
 func (p *pass) watchFormerSource(ctx context.Context) {
-	if len(p.topics(statePromoted, stateFailedOver)) == 0 {
-		p.lateWrites, p.lateTopics = nil, nil
+	if len(p.watchedTopics()) == 0 {
 		return
 	}
 	if err := p.connect(ctx); err != nil {
-		p.noteUnwatched("", err)
+		if !source.Down(err) { // a source is expected to disappear after the cutover
+			p.noteUnwatched("", err)
+		}
 		return
 	}
 	p.findLateWrites(ctx)
 }
 
-// noteUnwatched reports an error that hides the late writes of a running source, in one topic or in all. It ignores other
-// errors, because a source is expected to disappear after the cutover.
+// watchedTopics returns the topics whose late writes are reported.
+func (p *pass) watchedTopics() []*metadata.Topic {
+	selection, err := mirror.NewSelection(p.mirror)
+	return slices.DeleteFunc(p.topics(statePromoted, stateFailedOver), func(t *metadata.Topic) bool {
+		// The points of a read-only topic are not known yet. An exclusion ends the alert for a topic that was failed
+		// over to keep the copy, and whose name the source still uses.
+		return t.ReadOnly() || t.Mirror.GetState() == stateFailedOver && err == nil && selection.Excludes(t.Name)
+	})
+}
+
+// noteUnwatched reports an error that hides the late writes of a source that may be running, in one topic or in all.
 func (p *pass) noteUnwatched(topic string, err error) {
-	if source.NotAuthenticated(err) || errors.Is(err, kerr.TopicAuthorizationFailed) {
+	if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		p.notes.add(note{kind: kindUnwatched, topic: topic, message: fmt.Sprintf("%s: %v", unwatched, err)})
 	}
 }
 
 // notePause reports that a pause hides late writes. No lag reveals that pause once all topics are cut over.
 func (p *pass) notePause() {
-	if len(p.topics(statePromoted, stateFailedOver)) > 0 {
+	if len(p.watchedTopics()) > 0 {
 		p.notes.add(note{kind: kindUnwatched, message: unwatched + ": the mirror is paused; resume it, or delete it if you no longer need it"})
 	}
 }
@@ -85,13 +95,8 @@ func (p *pass) findHiddenTopics(ctx context.Context, watched []string, listed ma
 // findLateWrites compares the topics that are cut over with the source. A topic keeps its last result while the source
 // does not respond, or denies it.
 func (p *pass) findLateWrites(ctx context.Context) {
-	topics := slices.DeleteFunc(p.topics(statePromoted, stateFailedOver), func(t *metadata.Topic) bool {
-		// The points of a read-only topic are not known yet. An exclusion ends the alert for a topic that was failed
-		// over to keep the copy, and whose name the source still uses.
-		return t.ReadOnly() || t.Mirror.GetState() == stateFailedOver && p.selection.Excludes(t.Name)
-	})
+	topics := p.watchedTopics()
 	if len(topics) == 0 {
-		p.lateWrites, p.lateTopics = nil, nil
 		return
 	}
 	listed, err := p.listTopics(ctx)
@@ -184,15 +189,60 @@ func (p *pass) findLateTopics(ctx context.Context, listed map[string]*sourceTopi
 	p.lateTopics = late
 }
 
-func (p *pass) noteLateWrites() {
-	for _, name := range slices.Sorted(maps.Keys(p.lateTopics)) {
-		if n := p.lateTopics[name]; n > 0 && p.mirror.GetClosed() {
-			p.notes.add(note{kind: kindLateWrites, topic: name, message: fmt.Sprintf("the source has %s in this topic, which had no copy in the failover; "+
-				"a failback does not copy it, so move its records and delete it there, end a drill with 'mirror undo', or exclude the topic",
-				client.Plural(n, "offset"))})
+// dropEndedLateWrites forgets the late writes that changes in this cluster have ended. It needs no source.
+func (p *pass) dropEndedLateWrites(watched []*metadata.Topic) {
+	late := map[metadata.ID]lateWrites{}
+	for _, t := range watched {
+		late[t.ID] = p.lateWrites[t.ID]
+	}
+	p.lateWrites = late
+	selection, err := mirror.NewSelection(p.mirror)
+	maps.DeleteFunc(p.lateTopics, func(name string, offsets int64) bool {
+		return offsets == 0 || len(watched) == 0 || !p.mirror.GetClosed() || err == nil && !selection.Topic(name)
+	})
+}
+
+// storedLateWrites returns the late writes for the metadata, in a stable order.
+func (w *worker) storedLateWrites() (list []*clusterv1.MirrorFindings_LateWrites) {
+	for _, name := range slices.Sorted(maps.Keys(w.lateTopics)) {
+		list = append(list, &clusterv1.MirrorFindings_LateWrites{
+			Topic: &clusterv1.MirrorFindings_LateWrites_Uncopied{Uncopied: name}, Offsets: w.lateTopics[name],
+		})
+	}
+	for _, t := range w.topics(statePromoted, stateFailedOver) {
+		if l := w.lateWrites[t.ID]; l.offsets > 0 {
+			list = append(list, &clusterv1.MirrorFindings_LateWrites{
+				Topic:   &clusterv1.MirrorFindings_LateWrites_TopicId{TopicId: t.ID[:]},
+				Offsets: l.offsets, Recreated: l.recreated, Shortened: l.shortened, Irreversible: l.irreversible,
+			})
 		}
 	}
-	for _, t := range p.topics(statePromoted, stateFailedOver) {
+	return list
+}
+
+// restoreLateWrites continues with the results of an earlier controller, because the source may no longer respond.
+func (w *worker) restoreLateWrites(stored []*clusterv1.MirrorFindings_LateWrites) {
+	w.lateWrites, w.lateTopics = map[metadata.ID]lateWrites{}, map[string]int64{}
+	for _, l := range stored {
+		if name := l.GetUncopied(); name != "" {
+			w.lateTopics[name] = l.GetOffsets()
+			continue
+		}
+		var id metadata.ID
+		copy(id[:], l.GetTopicId())
+		w.lateWrites[id] = lateWrites{offsets: l.GetOffsets(), recreated: l.GetRecreated(), shortened: l.GetShortened(), irreversible: l.GetIrreversible()}
+	}
+}
+
+func (p *pass) noteLateWrites() {
+	watched := p.watchedTopics()
+	p.dropEndedLateWrites(watched)
+	for _, name := range slices.Sorted(maps.Keys(p.lateTopics)) {
+		p.notes.add(note{kind: kindLateWrites, topic: name, message: fmt.Sprintf("the source has %s in this topic, which had no copy in the failover; "+
+			"a failback does not copy it, so move its records and delete it there, end a drill with 'mirror undo', or exclude the topic",
+			client.Plural(p.lateTopics[name], "offset"))})
+	}
+	for _, t := range watched {
 		n := p.lateWrites[t.ID].offsets
 		if n == 0 {
 			continue

@@ -2,7 +2,11 @@ package metasync
 
 import (
 	"context"
+	"io"
+	"io/fs"
+	"net"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -159,4 +163,76 @@ func TestAPauseThatHidesLateWritesIsNoted(t *testing.T) {
 		r.change(clusterv1.ChangeMirror_ACTION_RESUME)
 		r.wantNoNote(r.pass(), unwatched)
 	}, kfake.SeedTopics(1, "a"))
+}
+
+// onLateWrites starts with late writes in the failed-over topic "a", and in the topic "uncopied".
+func onLateWrites(t *testing.T, test func(*rig)) {
+	t.Helper()
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.pass()
+		r.failOverAt("a", &clusterv1.MirrorPoint{})
+		_, err := r.admin.CreateTopic(r.t.Context(), 1, 1, nil, "uncopied")
+		r.must(err)
+		r.produce("a", 2)
+		r.produce("uncopied", 3)
+		r.pass()
+		test(r)
+	}, kfake.SeedTopics(1, "a"))
+}
+
+func (r *rig) loseSource() {
+	r.w.o.Client = func(string) (*source.Client, error) { return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED} }
+}
+
+func TestANewControllerKnowsTheLateWritesOfALostSource(t *testing.T) {
+	onLateWrites(t, func(r *rig) {
+		index := r.image().Index()
+		r.produce("a", 1)
+		r.pass()
+		r.want(r.image().Index()-index, "0") // a drill changes the numbers in every pass
+
+		r.loseSource()
+		r.electController()
+		notes := r.pass()
+		r.wantNote(notes, "LATE_WRITES a: the source has 2 offsets that this cluster lacks since the failover, and does not support a failback")
+		r.wantNote(notes, "LATE_WRITES uncopied: the source has 3 offsets")
+		r.wantNoNote(notes, unwatched)
+	})
+}
+
+func TestAnExclusionEndsTheLateWritesOfALostSource(t *testing.T) {
+	onLateWrites(t, func(r *rig) {
+		r.loseSource()
+		r.selectTopics(".*", "uncopied")
+		r.wantNoNote(r.pass(), "LATE_WRITES uncopied")
+		r.wantNote(r.pass(), "LATE_WRITES a")
+		r.selectTopics(".*", "a|uncopied")
+		r.wantNoNote(r.pass(), "LATE_WRITES")
+		r.want(len(r.image().MirrorFindings("m").GetLateWrites()), "0")
+	})
+}
+
+func TestOnlyALostSourceHidesLateWritesWithoutANote(t *testing.T) {
+	for name, event := range map[string]func(*rig){
+		"no properties file": func(r *rig) {
+			r.w.o.Client = func(string) (*source.Client, error) { return nil, fs.ErrNotExist }
+		},
+		"SASL is required": func(r *rig) {
+			r.source.ControlKey(kmsg.Metadata.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+				r.source.KeepControl()
+				return nil, io.EOF, true
+			})
+		},
+		"another cluster": func(r *rig) { r.w.clusterID = "other" },
+		"no end offsets": func(r *rig) {
+			on(r, func(req *kmsg.ListOffsetsRequest) kmsg.Response { return req.ResponseKind() })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onLateWrites(t, func(r *rig) {
+				event(r)
+				r.wantNote(r.passes(), unwatched)
+			})
+		})
+	}
 }

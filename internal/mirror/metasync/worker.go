@@ -75,11 +75,13 @@ type worker struct {
 }
 
 func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelFunc) *worker {
+	stored := s.img.Load().MirrorFindings(m.GetName())
 	w := &worker{
 		Syncer: s, name: m.GetName(), clusterID: m.GetSourceClusterId(), term: term, log: s.o.Logger.With("mirror", m.GetName()),
 		stop: stop, wake: make(chan struct{}, 1), restored: map[metadata.MirrorEntry]time.Time{},
-		unstored: map[metadata.ID]ahead{}, doubted: map[metadata.ID]int64{}, findings: findingsOf(s.img.Load().MirrorFindings(m.GetName())),
+		unstored: map[metadata.ID]ahead{}, doubted: map[metadata.ID]int64{}, findings: findingsOf(stored),
 	}
+	w.restoreLateWrites(stored.GetLateWrites())
 	initial := &pass{worker: w, mirror: m}
 	initial.noteStored()
 	w.setStatus(&mirrorv1.SyncStatus{Notes: initial.notes.list()})
@@ -189,7 +191,6 @@ func (p *pass) run(ctx context.Context) {
 
 // noteLocal adds the notes that need no source.
 func (p *pass) noteLocal(ctx context.Context) {
-	p.noteLateWrites()
 	p.noteSkipped(ctx)
 	p.noteDeadLetters()
 	p.noteDeletedCopies()
@@ -200,6 +201,7 @@ func (p *pass) noteLocal(ctx context.Context) {
 
 // noteStored adds the notes that need no other node.
 func (p *pass) noteStored() {
+	p.noteLateWrites()
 	p.noteDeletedTopics()
 	p.noteAhead()
 	p.noteGroupLimits()

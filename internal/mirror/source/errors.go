@@ -100,6 +100,11 @@ func Unreachable(err error) bool {
 	return found && e.remedy == checkNetwork
 }
 
+// Down reports whether an error is expected while the source is not running, also behind a proxy.
+func Down(err error) bool {
+	return !NotAuthenticated(err) && (is[*net.OpError](err) || is[*handshakeError](err) || errors.Is(err, errNoBrokers) || Unreachable(err))
+}
+
 func remedy(err error) string {
 	const file = " in the mirror's properties file"
 	op, _ := errors.AsType[*net.OpError](err)

@@ -1427,9 +1427,10 @@ func (x *SetOffsetsAhead) GetTopics() []*SetOffsetsAhead_Topic {
 // MirrorFindings is what a cutover would lack, as far as only the source can show that. A new controller repeats it
 // while the source is unavailable. From chronik.mirror.version 2 on.
 type MirrorFindings struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Mirror        string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
-	Notes         []*MirrorFindings_Note `protobuf:"bytes,2,rep,name=notes,proto3" json:"notes,omitempty"`
+	state         protoimpl.MessageState       `protogen:"open.v1"`
+	Mirror        string                       `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	Notes         []*MirrorFindings_Note       `protobuf:"bytes,2,rep,name=notes,proto3" json:"notes,omitempty"`
+	LateWrites    []*MirrorFindings_LateWrites `protobuf:"bytes,3,rep,name=late_writes,json=lateWrites,proto3" json:"late_writes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1474,6 +1475,13 @@ func (x *MirrorFindings) GetMirror() string {
 func (x *MirrorFindings) GetNotes() []*MirrorFindings_Note {
 	if x != nil {
 		return x.Notes
+	}
+	return nil
+}
+
+func (x *MirrorFindings) GetLateWrites() []*MirrorFindings_LateWrites {
+	if x != nil {
+		return x.LateWrites
 	}
 	return nil
 }
@@ -1881,6 +1889,124 @@ func (x *MirrorFindings_Note) GetMessage() string {
 	return ""
 }
 
+// LateWrites is what the source has beyond the cutover of a topic.
+type MirrorFindings_LateWrites struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Types that are valid to be assigned to Topic:
+	//
+	//	*MirrorFindings_LateWrites_TopicId
+	//	*MirrorFindings_LateWrites_Uncopied
+	Topic     isMirrorFindings_LateWrites_Topic `protobuf_oneof:"topic"`
+	Offsets   int64                             `protobuf:"varint,3,opt,name=offsets,proto3" json:"offsets,omitempty"`
+	Recreated bool                              `protobuf:"varint,4,opt,name=recreated,proto3" json:"recreated,omitempty"`
+	// The source has lost records below a failover point.
+	Shortened bool `protobuf:"varint,5,opt,name=shortened,proto3" json:"shortened,omitempty"`
+	// The source does not support a failback.
+	Irreversible  bool `protobuf:"varint,6,opt,name=irreversible,proto3" json:"irreversible,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorFindings_LateWrites) Reset() {
+	*x = MirrorFindings_LateWrites{}
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorFindings_LateWrites) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorFindings_LateWrites) ProtoMessage() {}
+
+func (x *MirrorFindings_LateWrites) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorFindings_LateWrites.ProtoReflect.Descriptor instead.
+func (*MirrorFindings_LateWrites) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14, 1}
+}
+
+func (x *MirrorFindings_LateWrites) GetTopic() isMirrorFindings_LateWrites_Topic {
+	if x != nil {
+		return x.Topic
+	}
+	return nil
+}
+
+func (x *MirrorFindings_LateWrites) GetTopicId() []byte {
+	if x != nil {
+		if x, ok := x.Topic.(*MirrorFindings_LateWrites_TopicId); ok {
+			return x.TopicId
+		}
+	}
+	return nil
+}
+
+func (x *MirrorFindings_LateWrites) GetUncopied() string {
+	if x != nil {
+		if x, ok := x.Topic.(*MirrorFindings_LateWrites_Uncopied); ok {
+			return x.Uncopied
+		}
+	}
+	return ""
+}
+
+func (x *MirrorFindings_LateWrites) GetOffsets() int64 {
+	if x != nil {
+		return x.Offsets
+	}
+	return 0
+}
+
+func (x *MirrorFindings_LateWrites) GetRecreated() bool {
+	if x != nil {
+		return x.Recreated
+	}
+	return false
+}
+
+func (x *MirrorFindings_LateWrites) GetShortened() bool {
+	if x != nil {
+		return x.Shortened
+	}
+	return false
+}
+
+func (x *MirrorFindings_LateWrites) GetIrreversible() bool {
+	if x != nil {
+		return x.Irreversible
+	}
+	return false
+}
+
+type isMirrorFindings_LateWrites_Topic interface {
+	isMirrorFindings_LateWrites_Topic()
+}
+
+type MirrorFindings_LateWrites_TopicId struct {
+	TopicId []byte `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3,oneof"`
+}
+
+type MirrorFindings_LateWrites_Uncopied struct {
+	// The name of a topic that had no copy in the failover.
+	Uncopied string `protobuf:"bytes,2,opt,name=uncopied,proto3,oneof"`
+}
+
+func (*MirrorFindings_LateWrites_TopicId) isMirrorFindings_LateWrites_Topic() {}
+
+func (*MirrorFindings_LateWrites_Uncopied) isMirrorFindings_LateWrites_Topic() {}
+
 type ReportMirror_Partition struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	TopicId     []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
@@ -1904,7 +2030,7 @@ type ReportMirror_Partition struct {
 
 func (x *ReportMirror_Partition) Reset() {
 	*x = ReportMirror_Partition{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1916,7 +2042,7 @@ func (x *ReportMirror_Partition) String() string {
 func (*ReportMirror_Partition) ProtoMessage() {}
 
 func (x *ReportMirror_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2068,7 +2194,7 @@ type ReportMirror_Aborting struct {
 
 func (x *ReportMirror_Aborting) Reset() {
 	*x = ReportMirror_Aborting{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2080,7 +2206,7 @@ func (x *ReportMirror_Aborting) String() string {
 func (*ReportMirror_Aborting) ProtoMessage() {}
 
 func (x *ReportMirror_Aborting) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2220,16 +2346,27 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x05Topic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12K\n" +
-	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\x8a\x04\n" +
+	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\xa7\x06\n" +
 	"\x0eMirrorFindings\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12=\n" +
-	"\x05notes\x18\x02 \x03(\v2'.chronik.cluster.v1.MirrorFindings.NoteR\x05notes\x1a\xa0\x01\n" +
+	"\x05notes\x18\x02 \x03(\v2'.chronik.cluster.v1.MirrorFindings.NoteR\x05notes\x12N\n" +
+	"\vlate_writes\x18\x03 \x03(\v2-.chronik.cluster.v1.MirrorFindings.LateWritesR\n" +
+	"lateWrites\x1a\xa0\x01\n" +
 	"\x04Note\x12>\n" +
 	"\x05check\x18\x01 \x01(\x0e2(.chronik.cluster.v1.MirrorFindings.CheckR\x05check\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\x05R\x04kind\x12\x14\n" +
 	"\x05topic\x18\x03 \x01(\tR\x05topic\x12\x14\n" +
 	"\x05group\x18\x04 \x01(\tR\x05group\x12\x18\n" +
-	"\amessage\x18\x05 \x01(\tR\amessage\"\xfd\x01\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\x1a\xca\x01\n" +
+	"\n" +
+	"LateWrites\x12\x1b\n" +
+	"\btopic_id\x18\x01 \x01(\fH\x00R\atopicId\x12\x1c\n" +
+	"\buncopied\x18\x02 \x01(\tH\x00R\buncopied\x12\x18\n" +
+	"\aoffsets\x18\x03 \x01(\x03R\aoffsets\x12\x1c\n" +
+	"\trecreated\x18\x04 \x01(\bR\trecreated\x12\x1c\n" +
+	"\tshortened\x18\x05 \x01(\bR\tshortened\x12\"\n" +
+	"\firreversible\x18\x06 \x01(\bR\firreversibleB\a\n" +
+	"\x05topic\"\xfd\x01\n" +
 	"\x05Check\x12\x15\n" +
 	"\x11CHECK_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rCHECK_SCHEMAS\x10\x01\x12\x11\n" +
@@ -2306,7 +2443,7 @@ func file_chronik_cluster_v1_mirror_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_cluster_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_chronik_cluster_v1_mirror_proto_goTypes = []any{
 	(MirrorState)(0),                  // 0: chronik.cluster.v1.MirrorState
 	(MirrorPhase)(0),                  // 1: chronik.cluster.v1.MirrorPhase
@@ -2334,8 +2471,9 @@ var file_chronik_cluster_v1_mirror_proto_goTypes = []any{
 	(*MirrorSourceTopic_Config)(nil),  // 23: chronik.cluster.v1.MirrorSourceTopic.Config
 	(*SetOffsetsAhead_Topic)(nil),     // 24: chronik.cluster.v1.SetOffsetsAhead.Topic
 	(*MirrorFindings_Note)(nil),       // 25: chronik.cluster.v1.MirrorFindings.Note
-	(*ReportMirror_Partition)(nil),    // 26: chronik.cluster.v1.ReportMirror.Partition
-	(*ReportMirror_Aborting)(nil),     // 27: chronik.cluster.v1.ReportMirror.Aborting
+	(*MirrorFindings_LateWrites)(nil), // 26: chronik.cluster.v1.MirrorFindings.LateWrites
+	(*ReportMirror_Partition)(nil),    // 27: chronik.cluster.v1.ReportMirror.Partition
+	(*ReportMirror_Aborting)(nil),     // 28: chronik.cluster.v1.ReportMirror.Aborting
 }
 var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	0,  // 0: chronik.cluster.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorState
@@ -2352,20 +2490,21 @@ var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	8,  // 11: chronik.cluster.v1.FinishPromotion.source_ends:type_name -> chronik.cluster.v1.MirrorPoint
 	24, // 12: chronik.cluster.v1.SetOffsetsAhead.topics:type_name -> chronik.cluster.v1.SetOffsetsAhead.Topic
 	25, // 13: chronik.cluster.v1.MirrorFindings.notes:type_name -> chronik.cluster.v1.MirrorFindings.Note
-	19, // 14: chronik.cluster.v1.SetMirrorFindings.findings:type_name -> chronik.cluster.v1.MirrorFindings
-	8,  // 15: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	26, // 16: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
-	7,  // 17: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
-	4,  // 18: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
-	9,  // 19: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
-	27, // 20: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
-	8,  // 21: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
-	10, // 22: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	26, // 14: chronik.cluster.v1.MirrorFindings.late_writes:type_name -> chronik.cluster.v1.MirrorFindings.LateWrites
+	19, // 15: chronik.cluster.v1.SetMirrorFindings.findings:type_name -> chronik.cluster.v1.MirrorFindings
+	8,  // 16: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	27, // 17: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
+	7,  // 18: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
+	4,  // 19: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
+	9,  // 20: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	28, // 21: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
+	8,  // 22: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
+	10, // 23: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_mirror_proto_init() }
@@ -2376,6 +2515,10 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 	file_chronik_cluster_v1_mirror_proto_msgTypes[6].OneofWrappers = []any{}
 	file_chronik_cluster_v1_mirror_proto_msgTypes[18].OneofWrappers = []any{}
 	file_chronik_cluster_v1_mirror_proto_msgTypes[21].OneofWrappers = []any{
+		(*MirrorFindings_LateWrites_TopicId)(nil),
+		(*MirrorFindings_LateWrites_Uncopied)(nil),
+	}
+	file_chronik_cluster_v1_mirror_proto_msgTypes[22].OneofWrappers = []any{
 		(*ReportMirror_Partition_RaiseEpoch)(nil),
 		(*ReportMirror_Partition_Stop)(nil),
 		(*ReportMirror_Partition_Aborting)(nil),
@@ -2388,7 +2531,7 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_mirror_proto_rawDesc), len(file_chronik_cluster_v1_mirror_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
