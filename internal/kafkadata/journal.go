@@ -47,6 +47,8 @@ type journal struct {
 	// Sizes has the files that Kafka needs after an undo, by their directory in each kafka.original. It is in the order of Dirs.All.
 	// Release 0.4.0 omits it.
 	Sizes []map[string]fileSizes `json:"fileSizes,omitempty"`
+	// Checksums has the CRC-32C of some of those files, by their path in each kafka.original; see hasChecksum. Release 0.4.0 omits it.
+	Checksums []map[string]uint32 `json:"fileChecksums,omitempty"`
 
 	fs      vfs.FS
 	dir     string

@@ -50,7 +50,8 @@ type Loss struct {
 	ClusterLoss
 	// Unlisted is why the other fields are incomplete, or nil.
 	Unlisted error
-	// Incomplete lists the original files that were deleted or truncated. It is empty without AcceptIncomplete, because Undo then fails.
+	// Incomplete lists the original files that were corrupted, deleted or truncated. It is empty without AcceptIncomplete,
+	// because Undo then fails.
 	Incomplete []string
 
 	Restored []string // Kafka's directories
@@ -66,7 +67,7 @@ func (l Loss) NeedsAccept() bool {
 type UndoOptions struct {
 	// Accept permits a Loss.
 	Accept bool
-	// AcceptIncomplete permits an undo although files were deleted from Kafka's original logs.
+	// AcceptIncomplete permits an undo although some of Kafka's original files are missing or corrupt.
 	AcceptIncomplete bool
 	// DryRun only checks the originals and returns the Loss. It still replays the write-ahead log of a crashed node.
 	DryRun bool

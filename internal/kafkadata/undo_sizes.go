@@ -2,17 +2,21 @@ package kafkadata
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"hash/crc32"
+	"io"
 	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 )
 
 // A cleanup job or an operator with a full disk may delete files in kafka.original. The node does not notice, because its logs have
-// their own links, but an undo would remove those too.
+// their own links, but an undo would remove those too. Nor does it notice corruption in the files that it does not share.
 
 // fileSizes has the sizes of the files in a directory, by name.
 type fileSizes map[string]int64
@@ -28,6 +32,26 @@ func isNeeded(name string, size int64) bool {
 		return false
 	}
 	return name == logStartsName || name == leaderEpochsName || slices.Contains(neededSuffixes, filepath.Ext(name))
+}
+
+// hasChecksum selects the needed files that Chronik does not share. After an undo, Kafka would trust their content, or fail on it.
+func hasChecksum(logName, name string) bool {
+	ext := filepath.Ext(name)
+	if logName == metadataLogName && (ext == logSuffix || ext == ".checkpoint") {
+		return true
+	}
+	return name == logStartsName || name == leaderEpochsName || ext == ".metadata" || ext == txnIndexSuffix
+}
+
+func fileChecksum(fsys vfs.FS, path string, size int64) (uint32, error) {
+	f, err := fsys.Open(path)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	sum := crc32.New(castagnoli)
+	_, err = io.Copy(sum, io.NewSectionReader(f, 0, size))
+	return sum.Sum32(), err
 }
 
 // readSizes lists a directory, which may be missing.
@@ -51,14 +75,15 @@ func (s fileSizes) lacks(name string, imported int64) bool {
 	return !exists || size < imported
 }
 
-// recordSizes saves the sizes of the originals that Kafka needs after an undo.
+// recordSizes saves the sizes and checksums of the originals that Kafka needs after an undo.
 func (j *journal) recordSizes() error {
+	j.Sizes, j.Checksums = nil, nil // an interrupted import may have saved them
 	names, homes := map[string][]string{}, j.dirs().Chronik()
 	for name, l := range j.Logs {
 		names[homes[l.Dir]] = append(names[homes[l.Dir]], cmp.Or(l.Future, name))
 	}
 	for _, dir := range j.dirs().All() {
-		sizes := map[string]fileSizes{}
+		sizes, sums := map[string]fileSizes{}, map[string]uint32{}
 		for _, sub := range append(names[dir], metadataLogName, ".") {
 			files, err := readSizes(j.fs, filepath.Join(originals(dir), sub))
 			if err != nil {
@@ -66,15 +91,24 @@ func (j *journal) recordSizes() error {
 			}
 			maps.DeleteFunc(files, func(name string, size int64) bool { return !isNeeded(name, size) })
 			sizes[sub] = files
+			for _, name := range slices.Sorted(maps.Keys(files)) {
+				if !hasChecksum(sub, name) {
+					continue
+				}
+				// The check has not read all of these files, so an unreadable one must not stop the import.
+				if sum, err := fileChecksum(j.fs, filepath.Join(originals(dir), sub, name), files[name]); err == nil {
+					sums[filepath.Join(sub, name)] = sum
+				}
+			}
 		}
-		j.Sizes = append(j.Sizes, sizes)
+		j.Sizes, j.Checksums = append(j.Sizes, sizes), append(j.Checksums, sums)
 	}
 	return j.save()
 }
 
-// checkSizes returns the originals that have lost files since the import. They are an error unless they are accepted.
+// checkSizes returns the originals that were lost or corrupted since the import. They are an error unless they are accepted.
 func (j *journal) checkSizes(accepted bool) ([]string, error) {
-	find := j.shrunkOriginals
+	find := j.changedOriginals
 	if len(j.Sizes) != len(j.dirs().All()) {
 		find = j.inconsistentOriginals
 	}
@@ -83,12 +117,12 @@ func (j *journal) checkSizes(accepted bool) ([]string, error) {
 	if err != nil || len(incomplete) == 0 || accepted {
 		return incomplete, err
 	}
-	return nil, fmt.Errorf("some of Kafka's original files were deleted or truncated since the import (%s), so Kafka could lose records "+
-		"on all replicas, or serve aborted or deleted ones; restore the files, or use 'chronik-server kafka export' on all nodes; "+
+	return nil, fmt.Errorf("some of Kafka's original files were corrupted, deleted or truncated since the import (%s), so Kafka could lose "+
+		"records on all replicas, or serve aborted or deleted ones; restore the files, or use 'chronik-server kafka export' on all nodes; "+
 		"to undo the import without them, add --accept-incomplete", examples(incomplete))
 }
 
-func (j *journal) shrunkOriginals() (paths []string, _ error) {
+func (j *journal) changedOriginals() (paths []string, _ error) {
 	for i, dir := range j.dirs().All() {
 		for sub, imported := range j.Sizes[i] {
 			path := filepath.Join(originals(dir), sub)
@@ -97,7 +131,7 @@ func (j *journal) shrunkOriginals() (paths []string, _ error) {
 				return nil, err
 			}
 			for name, size := range imported {
-				if files.lacks(name, size) {
+				if files.lacks(name, size) || j.isCorrupt(i, filepath.Join(sub, name), files[name]) {
 					paths = append(paths, filepath.Join(path, name))
 				}
 			}
@@ -106,8 +140,24 @@ func (j *journal) shrunkOriginals() (paths []string, _ error) {
 	return paths, nil
 }
 
+// isCorrupt reports whether an original is unreadable or differs from its checksum. dir is an index into Dirs.All.
+func (j *journal) isCorrupt(dir int, name string, size int64) bool {
+	if dir >= len(j.Checksums) {
+		return false
+	}
+	want, recorded := j.Checksums[dir][name]
+	if !recorded {
+		return false
+	}
+	got, err := fileChecksum(j.fs, filepath.Join(originals(j.dirs().All()[dir]), name), size)
+	return err != nil || got != want
+}
+
 // inconsistentOriginals is for a journal without sizes. Kafka keeps a segment even if a log is empty.
 func (j *journal) inconsistentOriginals() (paths []string, _ error) {
+	if _, err := ReadMetadata(j.fs, j.dirs()); errors.Is(err, kraft.ErrIncomplete) || errors.Is(err, kraft.ErrInconsistent) {
+		paths = append(paths, filepath.Join(originals(cmp.Or(j.MetadataDir, j.dir)), metadataLogName))
+	}
 	homes := j.dirs().Chronik()
 	for name, l := range j.Logs {
 		if l.Offset == 0 {

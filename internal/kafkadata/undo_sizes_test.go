@@ -2,8 +2,10 @@ package kafkadata
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -94,4 +96,40 @@ func TestUndoWithoutSizesInfersLostFiles(t *testing.T) {
 		_, err := Undo(f.fs, f.dirs, accepted)
 		f.wantError(err, lost)
 	}
+}
+
+func TestUndoRejectsCorruptOriginals(t *testing.T) {
+	const data, metadataLog = "/data/kafka.original/", "/metadata/kafka.original/" + metadataLogName + "/"
+	for _, path := range []string{
+		data + "orders-0/partition.metadata", data + "orders-0/" + leaderEpochsName, data + ordersFile(0, txnIndexSuffix), data + logStartsName,
+		metadataLog + offsetName(0, logSuffix),
+	} {
+		t.Run(path, func(t *testing.T) {
+			f := newFixtureOn(t, vfstest.NewMem(), Dirs{Data: "/data", Metadata: "/metadata"})
+			f.segment(0, batch(0, inTransaction(7)), abortMarker(2, 7))
+			f.checkpoint(logStartsName, 1)
+			f.mustImport()
+			f.corrupt(path, int64(len(f.read(path))-2))
+			before := f.tree()
+			_, err := Undo(f.fs, f.dirs, accepted)
+			f.wantError(err, path)
+			f.wantTree(before)
+			if lost := must(Undo(f.fs, f.dirs, UndoOptions{Accept: true, AcceptIncomplete: true})); !slices.Equal(lost.Incomplete, []string{path}) {
+				t.Errorf("the undo reports %v", lost.Incomplete)
+			}
+		})
+	}
+}
+
+func TestUndoWithoutChecksumsReadsTheMetadataLog(t *testing.T) {
+	f := newFixture(t)
+	f.metadataSegment(2, kraft.ProducerIDs{NextProducerID: 1000})
+	f.segment(0, batch(0))
+	f.mustImport()
+	j := must(loadJournal(f.fs, f.dirs.Data, datadir.Imported))
+	j.Sizes, j.Checksums = nil, nil
+	f.ok(j.save())
+	f.corrupt("kafka.original/"+metadataLogName+"/"+offsetName(0, logSuffix), 70)
+	_, err := Undo(f.fs, f.dirs, accepted)
+	f.wantError(err, metadataLogName)
 }

@@ -50,7 +50,7 @@ func undoCommand(g *command.Globals) *cobra.Command {
 	}
 	command.FormatVar(cmd.Flags(), &format)
 	cmd.Flags().BoolVar(&options.Accept, "accept", false, "accept the loss of everything written since the import")
-	cmd.Flags().BoolVar(&options.AcceptIncomplete, "accept-incomplete", false, "restore Kafka's logs even if some of their files were deleted from kafka.original")
+	cmd.Flags().BoolVar(&options.AcceptIncomplete, "accept-incomplete", false, "restore Kafka's logs even if some of their files in kafka.original are missing or corrupt")
 	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "check Kafka's files and list the loss, but do not restore the directory")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 1 && args[0] == "" {
