@@ -172,7 +172,7 @@ func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
 	case lost.NeedsAccept():
 		return lost, ErrNotAccepted
 	}
-	if err := recordRegistryEpoch(j.fs, j.dir, lost.RegistryEpoch); err != nil {
+	if err := j.keepRegistryEpoch(lost.RegistryEpoch); err != nil {
 		return lost, err
 	}
 	if j.allMoved() {
@@ -261,6 +261,9 @@ func (j *journal) loss(o UndoOptions) (lost Loss) {
 	hasRun, err := vfs.Exists(j.fs, filepath.Join(j.dir, raftLogName))
 	if hasRun {
 		lost.ClusterLoss, err = o.ReadClusterLoss(j.dirs())
+	}
+	if err != nil {
+		lost.RegistryEpoch = j.loggedRegistryEpoch()
 	}
 	lost.Unlisted = cmp.Or(j.checkAges(), logsErr, err)
 	return lost
