@@ -62,8 +62,8 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 	if old.Awaited() {
 		d.createInitialUsers(b.ID, req.GetInitialUsers())
 		d.adoptMinISR(req.GetKafka())
-		d.skipUndoneSchemaIDs(req.GetKafka())
 	}
+	d.skipUndoneSchemaIDs(req.GetKafka())
 	if req.GetSchemasLost() {
 		d.skipSchemaIDs()
 	}

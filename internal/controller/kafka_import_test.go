@@ -65,3 +65,21 @@ func TestAnExportedMemberIsNotAdvisedToUndoTheCluster(t *testing.T) {
 		}
 	}
 }
+
+// A broker that was down during the earlier import has no record of its schema IDs, and may arrive before the others.
+func TestADedicatedControllerReportsTheSchemaIDsOfAnUndoneImport(t *testing.T) {
+	const epoch = 2 * metadata.RegistryEpochRange
+	c := formedBy(t, metadata.SupportedFeatures())
+	c.release = metadata.SupportedFeatures()
+	c.apply(metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{MetadataEnd: &clusterv1.KafkaPosition{}}))
+	incarnation := c.newID()
+	req := &clusterv1.RegisterRequest{
+		NodeId: 3, ClusterId: "c", Generation: c.img.Generation(), Incarnation: incarnation[:], Directories: [][]byte{{3, 15: 100}},
+		RaftAddress: "h:3", Roles: clusterv1.Roles(metadata.ControllerOnly), Features: metadata.AnnouncedFeatures(),
+		Kafka: &clusterv1.KafkaData{MetadataEnd: &clusterv1.KafkaPosition{}, RegistryEpoch: epoch},
+	}
+	c.expect(c.do(&clusterv1.Command{Kind: &clusterv1.Command_RegisterBroker{RegisterBroker: &clusterv1.RegisterBroker{Request: req}}}), "")
+	if got := c.img.RegistryEpoch(); got != epoch {
+		t.Errorf("the registry starts at epoch %d, want %d", got, epoch)
+	}
+}
