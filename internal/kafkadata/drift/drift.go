@@ -13,6 +13,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
+// The controller creates these entries of describe from the static settings of one node.
+const (
+	minISRDefault          = "setting min.insync.replicas of broker defaults"
+	uncleanElectionDefault = "setting unclean.leader.election.enable of broker defaults"
+)
+
 // Since compares the current image of a node with the image that the import has created.
 func Since(imported, current *metadata.Image, node int32, static kafkadata.Defaults) (loss kafkadata.ClusterLoss) {
 	if current.KafkaOrigin() == nil || current.Seeding().Remaining > 0 {
@@ -42,10 +48,15 @@ func Since(imported, current *metadata.Image, node int32, static kafkadata.Defau
 			loss.Changes = append(loss.Changes, "changed "+name)
 		}
 	}
+	otherNodes := slices.ContainsFunc(current.Brokers(), func(b *metadata.Broker) bool { return b.ID != node })
 	for _, name := range slices.Sorted(maps.Keys(after)) {
-		if _, found := before[name]; !found && !automatic(current, static, name, after[name]) {
-			loss.Changes = append(loss.Changes, "created "+name)
+		if _, found := before[name]; found || automatic(current, static, name, after[name]) {
+			continue
 		}
+		if otherNodes && (name == minISRDefault || name == uncleanElectionDefault) {
+			name += ", unless the import has copied it from another node's configuration"
+		}
+		loss.Changes = append(loss.Changes, "created "+name)
 	}
 	return loss
 }
@@ -60,9 +71,9 @@ func recreated(imported, current *metadata.Image, name string) bool {
 // records an undo lists. The controller creates two defaults from static settings, which Kafka still has.
 func automatic(img *metadata.Image, static kafkadata.Defaults, name, state string) bool {
 	switch name {
-	case "setting min.insync.replicas of broker defaults":
+	case minISRDefault:
 		return state == fmt.Sprint(static.MinISR)
-	case "setting unclean.leader.election.enable of broker defaults":
+	case uncleanElectionDefault:
 		return state == fmt.Sprint(static.UncleanElection)
 	}
 	topic, isTopic := strings.CutPrefix(name, "topic ")

@@ -159,3 +159,18 @@ func TestTheUsedSchemaIDsAreRecorded(t *testing.T) {
 		}
 	}
 }
+
+func TestADefaultMayComeFromAnotherNode(t *testing.T) {
+	imported, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.FeatureRecord(metadata.MetadataVersion, metadata.LevelUsers), metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{}),
+	})
+	defaults := metadata.Resource{Type: metadata.ResourceBroker, Configs: map[string]string{"min.insync.replicas": "2", "log.retention.ms": "1"}}
+	current, _ := imported.Apply(2, []*metadata.Record{defaults.Record(), metadata.BrokerRecord(&metadata.Broker{ID: 3, Fenced: true})})
+	want := []string{
+		"created setting log.retention.ms of broker defaults",
+		"created setting min.insync.replicas of broker defaults, unless the import has copied it from another node's configuration",
+	}
+	if got := Since(imported, current, 1, static).Changes; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
