@@ -31,6 +31,7 @@ type SchemaEncoder func(records []coordinator.Record, leaderEpoch int32) ([]byte
 type SchemaDifferences struct {
 	Unnormalized, Placeholders, EmptyMetadata []string
 	Respelled                                 []int32 // schema IDs
+	Unprotected                               []string
 }
 
 // registryPartition returns the zero value, whose ISR is empty, if the registry was never used.
@@ -115,6 +116,11 @@ func (n *Node) checkSchemas(r *report, image *kraft.Image) {
 	for _, name := range differences.EmptyMetadata {
 		r.add(kafkadata.Changed, "subject "+name, "Confluent distinguishes empty metadata from none, so producers can get another ID there",
 			"if producers have auto.register.schemas=false, register their schemas again after the load")
+	}
+	for _, name := range differences.Unprotected {
+		r.add(kafkadata.Changed, "subject "+name, "Confluent overlooks a reference to it, because the referencing schema has a GUID that "+
+			"Confluent would not derive, so clients can soft-delete the referenced version",
+			"before you delete one of its versions, check the references in "+schemasName)
 	}
 	for _, name := range differences.Unnormalized {
 		r.add(kafkadata.Changed, "subject "+name, "it has normalize=true, so Confluent's lookups miss any of its versions that is not normalized",

@@ -82,7 +82,7 @@ func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level)
 	}
 	return out.Bytes(), Differences{
 		Unnormalized: unnormalizedSubjects(s), Placeholders: subjectsWithPlaceholders(s), EmptyMetadata: affected,
-		Respelled: slices.Sorted(maps.Keys(respelled)),
+		Respelled: slices.Sorted(maps.Keys(respelled)), Unprotected: unprotectedSubjects(s),
 	}, nil
 }
 

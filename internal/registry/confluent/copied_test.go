@@ -123,3 +123,16 @@ func TestARestoredTextIsReportedIfItsSubjectNormalizes(t *testing.T) {
 		t.Errorf("got %v", differences)
 	}
 }
+
+func TestAReferenceFromASchemaWithAnotherGUIDIsReported(t *testing.T) {
+	base := state.Submission{Subject: "base", Content: state.Content{Text: `{"type":"fixed","name":"B","size":1}`}}
+	user := state.Submission{Subject: "user", Content: state.Content{
+		Text: `["B"]`, References: []state.Reference{{Name: "B", Subject: "base", Version: 1}},
+	}}
+	for id, want := range map[int32][]string{1: nil, 1_000_001: {"base"}} {
+		base.ID = id
+		if _, differences := exportAfter(t, base, user); !slices.Equal(differences.Unprotected, want) {
+			t.Errorf("after ID %d, got %v, want %v", id, differences.Unprotected, want)
+		}
+	}
+}

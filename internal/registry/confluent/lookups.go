@@ -17,6 +17,26 @@ type Differences struct {
 	EmptyMetadata []string // its lookups can miss a version or find another, because they distinguish empty metadata from none
 	// Respelled has the IDs whose GUID derives from another form of the schema. Confluent rejects that form in a further subject.
 	Respelled []int32
+	// Unprotected has the referenced subjects whose versions Confluent lets clients soft-delete.
+	Unprotected []string
+}
+
+// unprotectedSubjects returns the subjects that are referenced by a schema whose GUID does not follow from its content. Confluent
+// finds the versions of an ID by the hash of that content, so it takes such a reference for deleted.
+func unprotectedSubjects(s *state.State) (subjects []string) {
+	for subject := range s.Subjects("", state.Live) {
+		for _, v := range s.Versions(subject, state.Live) {
+			stored := s.SchemaOf(v)
+			if _, derived := stored.AsCopied(); derived {
+				continue
+			}
+			for _, r := range stored.References {
+				subjects = append(subjects, r.Subject)
+			}
+		}
+	}
+	slices.Sort(subjects)
+	return slices.Compact(subjects)
 }
 
 func subjectsWithPlaceholders(s *state.State) (subjects []string) {
