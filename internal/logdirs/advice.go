@@ -15,6 +15,8 @@ const permissionAdvice = "make the directory and its files writable for the node
 // advice returns the remedy for a path without a usable directory.
 func (s *slot) advice() string {
 	switch cause := s.cause(); {
+	case s.m.controllerOnly(): // the commands for disks apply only to brokers
+		return "a dedicated controller does not need this directory, so repair or mount its disk, or remove the path from log.dirs"
 	case errors.Is(cause, errNoLevel):
 		return "upgrade all nodes, then run 'chronik-server cluster upgrade'"
 	case errors.Is(cause, ErrBeforeRecovery):

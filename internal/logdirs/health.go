@@ -36,6 +36,9 @@ func (m *Manager) Slow() bool {
 // Health returns the state and the flush latency of the node's best disk. The others are reported individually.
 func (m *Manager) Health() (state clusterv1.Storage, flush time.Duration) {
 	disks := m.logDisks()
+	if m.controllerOnly() {
+		disks = []*disk{m.primary}
+	}
 	if len(disks) == 0 {
 		return clusterv1.Storage_STORAGE_FAILED, 0
 	}
@@ -170,7 +173,7 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 		case d.space.noLogs() && d == m.primary:
 			add(problem.DiskSpace, false, "on node %d, the disk of the metadata directory %s is full or nearly full; %s", m.node, d.path, emptyRelief)
 		case d.space.noLogs():
-			add(problem.DiskSpace, false, "on node %d, the disk of %s is full or nearly full; %s", m.node, d.path, emptyRelief)
+			add(problem.DiskSpace, m.controllerOnly(), "on node %d, the disk of %s is full or nearly full; %s", m.node, d.path, emptyRelief)
 		default:
 			add(problem.DiskSpace, false, "on node %d, %v", m.node, err)
 		}
@@ -180,7 +183,7 @@ func (m *Manager) Problems() (problems []problem.Problem) {
 	}
 	for _, s := range m.slots {
 		if cause := s.cause(); cause != nil && !errors.Is(cause, errNotOpened) {
-			harmless := errors.Is(cause, errNoLevel) || m.Drained(s.path)
+			harmless := errors.Is(cause, errNoLevel) || m.Drained(s.path) || m.controllerOnly()
 			add(problem.Logs, harmless, "data directory %s of node %d is offline (%v); %s", s.path, m.node, cause, s.advice())
 		}
 	}

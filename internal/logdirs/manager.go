@@ -300,9 +300,13 @@ func (m *Manager) Start(ctx context.Context, epoch int64) {
 // OnImage implements metadata.Subscriber.
 func (m *Manager) OnImage(*metadata.Image, *metadata.Delta) { chans.Signal(m.changed) }
 
-// checkAnyOnline returns an error if none of log.dirs is online.
+// controllerOnly reports whether the node has no replicas, and so needs only its metadata directory. It still opens the others,
+// because an import, an export or a change of its roles uses them.
+func (m *Manager) controllerOnly() bool { return !m.o.Config().HasRole(config.RoleBroker) }
+
+// checkAnyOnline returns an error if none of a broker's log.dirs is online.
 func (m *Manager) checkAnyOnline() error {
-	if len(m.logDisks()) > 0 {
+	if len(m.logDisks()) > 0 || m.controllerOnly() {
 		return nil
 	}
 	errs := []error{errors.New("all data directories have failed")}
