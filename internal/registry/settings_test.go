@@ -310,12 +310,15 @@ func TestValidateNewSchemas(t *testing.T) {
 		`PUT /config {"validateNewSchemas":"true","compatibility":"NONE"}`, `{"validateNewSchemas":true}`,
 		"GET /config", `{"validateNewSchemas":true}`,
 		register("a", record("größe")), 42201,
+		register("a", `{"type":"fixed","name":"F","size":1,"aliases":["a-b"]}`), 42201,
+		register("a", `{"type":"fixed","name":"F","size":1,"aliases":["a-b.c"]}`), `{}`,
 	}
 	const inner = `{"type":"record","name":"I","fields":[{"name":"x","type":"int"},{"name":"y","type":"int","default":0}]}`
 	for _, c := range [][3]string{ // a type, a valid default and an invalid one
 		{`"int"`, "1", "2147483648"},
 		{`"long"`, "2147483648", "1.0"},
 		{`"double"`, `"NaN"`, `"x"`},
+		{`"float"`, `" 1.5f"`, `"inf"`},
 		{`"string"`, `""`, "null"},
 		{`["null","boolean"]`, "true", "0"},
 		{`{"type":"array","items":"float"}`, "[1]", `["1"]`},
@@ -330,5 +333,7 @@ func TestValidateNewSchemas(t *testing.T) {
 		`PUT /config/a {"validateNewSchemas":false}`, `{}`,
 		register("a", record("größe")), `{}`,
 		register("a", field(`"string"`, "null")), `{}`,
+		register("a", field(`"double"`, `"-Infinity"`)), `{}`,
+		register("a", field(`"double"`, `""`)), 42201, // Java's parser always fails
 	)...)
 }

@@ -43,6 +43,9 @@ var avroName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 func (s *Schema) InvalidAvroName() (name string, found bool) {
 	for _, t := range s.avroTypes() {
 		names := slices.Concat(strings.Split(t.FullName(), "."), t.Symbols)
+		for _, alias := range t.Aliases() { // Java does not check their namespaces, or the aliases of fields
+			names = append(names, alias[strings.LastIndexByte(alias, '.')+1:])
+		}
 		for _, field := range t.Fields {
 			names = append(names, field.Name)
 		}
@@ -55,12 +58,12 @@ func (s *Schema) InvalidAvroName() (name string, found bool) {
 	return "", false
 }
 
-// InvalidAvroDefault returns the name of a field whose default Java's parser rejects if it validates defaults.
-func (s *Schema) InvalidAvroDefault() (field string, found bool) {
+// InvalidAvroDefault returns the name of a field whose default Java's parser rejects, with or without its validation of defaults.
+func (s *Schema) InvalidAvroDefault(validate bool) (field string, found bool) {
 	var check avro.DefaultCheck
 	for _, t := range s.avroTypes() {
 		for _, field := range t.Fields {
-			if !check.Valid(field) {
+			if !field.ParsesInJava() || validate && !check.Valid(field) {
 				return t.Name + "." + field.Name, true
 			}
 		}

@@ -16,10 +16,14 @@ func enabled(setting *bool) bool { return setting != nil && *setting }
 
 // checkNames applies validateNames, validateNewSchemas and validateFields to the names and defaults in a new version.
 func (c *candidate) checkNames(config Config) error {
+	if field, found := c.parsed.InvalidAvroDefault(false); found {
+		return invalidSchema("the default of the field %.200q is not a number, so Java clients cannot parse the schema; "+
+			`use a number, "NaN" or "Infinity".`, field)
+	}
 	setting := "validateNames"
 	if enabled(config.ValidateNew) {
 		setting = "validateNewSchemas"
-		if field, found := c.parsed.InvalidAvroDefault(); found {
+		if field, found := c.parsed.InvalidAvroDefault(true); found {
 			return invalidSchema("%s rejects the default of the field %.200q, because it does not have the field's type.", setting, field)
 		}
 	}

@@ -105,6 +105,9 @@ func (s *Schema) Root() *Type { return s.root }
 // Text returns the schema as Java's Schema.toString writes it. The types of dependencies appear by name.
 func (s *Schema) Text() string { return s.text }
 
+// Aliases returns the other full names of a named type.
+func (t *Type) Aliases() []string { return t.aliases }
+
 // Normalized returns Text with properties and aliases sorted.
 func (s *Schema) Normalized() string { return string(format(s.root, style{sorted: true})) }
 

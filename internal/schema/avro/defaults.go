@@ -2,7 +2,7 @@ package avro
 
 import (
 	"cmp"
-	"errors"
+	"regexp"
 	"slices"
 	"strconv"
 
@@ -16,6 +16,20 @@ const (
 	maxDefaultSteps = 4 << 20
 )
 
+// javaDouble matches the texts that Java's Double.valueOf accepts.
+var javaDouble = regexp.MustCompile(`^[\x00- ]*[+-]?(NaN|Infinity|((\d+\.?\d*|\.\d+)([eE][+-]?\d+)?|` +
+	`0[xX]([[:xdigit:]]+\.?[[:xdigit:]]*|\.[[:xdigit:]]+)[pP][+-]?\d+)[fFdD]?)[\x00- ]*$`)
+
+func (f Field) hasQuotedNumber() bool {
+	return f.Default.Kind() == input.String && f.Type.Kind.floating()
+}
+
+// ParsesInJava reports whether Java's parser accepts a field if it does not validate defaults. It still converts the text default of
+// a float or a double.
+func (f Field) ParsesInJava() bool {
+	return !f.hasQuotedNumber() || javaDouble.MatchString(f.Default.Text())
+}
+
 // DefaultCheck validates the defaults of one schema as Java's parser does, which checks only the JSON type of a symbol or of a
 // fixed value. The zero value is ready for use.
 type DefaultCheck struct{ steps int }
@@ -27,9 +41,8 @@ func (c *DefaultCheck) Valid(f Field) bool {
 
 // fitsField checks the value of a field, or its default if the value is nil.
 func (c *DefaultCheck) fitsField(f Field, v *input.Value, depth int) bool {
-	if v == nil && f.Default != nil && f.Default.Kind() == input.String && f.Type.Kind.floating() {
-		_, err := strconv.ParseFloat(f.Default.Text(), 64)
-		return !errors.Is(err, strconv.ErrSyntax)
+	if v == nil && f.hasQuotedNumber() {
+		return f.ParsesInJava()
 	}
 	return c.fits(f.Type, cmp.Or(v, f.Default), depth)
 }
