@@ -39,6 +39,15 @@ func registryPartition(image *kraft.Image) kraft.Partition {
 	return image.Topics[image.TopicIDs[metadata.SchemaRegistryTopic]].Partitions[0]
 }
 
+// leaderEpoch returns the epoch with which Kafka continues a partition. Kafka's metadata has no reserved schema IDs, so the
+// registry's partition moves to their last range, which a later import then skips.
+func (t *translation) leaderEpoch(topic *metadata.Topic, p *metadata.Partition) int32 {
+	if topic.Name == metadata.SchemaRegistryTopic {
+		return max(p.LeaderEpoch+1, t.from.FirstRegistryEpoch()-metadata.RegistryEpochRange)
+	}
+	return p.LeaderEpoch + 1
+}
+
 // lostRegistry replaces a registry's topic that was deleted or lost by an empty one. Kafka's metadata has no deleted topics, so
 // only the leader epoch of that topic can keep the used IDs from a later import, and from Confluent's registry.
 func (t *translation) lostRegistry() {

@@ -84,6 +84,23 @@ func TestALostRegistryKeepsItsRangeOfSchemaIDs(t *testing.T) {
 	}
 }
 
+func TestTheRegistryKeepsItsReservedSchemaIDs(t *testing.T) {
+	id, p := metadata.ID{1}, &metadata.Partition{Leader: 1, Replicas: []int32{1}, ISR: []int32{1}, Directories: make([]metadata.ID, 1)}
+	image, _ := threeBrokers().Apply(2, []*metadata.Record{
+		metadata.FeatureRecord(metadata.RegistryVersion, 1), metadata.FeatureRecord(metadata.MirrorVersion, metadata.LevelStandby),
+		metadata.TopicRecord(id, metadata.SchemaRegistryTopic), metadata.PartitionRecord(id, p),
+	})
+	reserved, _ := image.Apply(3, []*metadata.Record{image.ReserveSchemaIDs(5_000_001)})
+	for image, want := range map[*metadata.Image]int32{image: 1_000_000, reserved: 6_000_000} {
+		s, err := export.Translate(&export.Metadata{Image: image}, "")
+		check(t, err)
+		imported := metadata.NextRegistryEpoch(s.Image.Topics[id].Partitions[0].LeaderEpoch)
+		if got := metadata.SchemaIDFloor(imported); got != want {
+			t.Errorf("after a later import, IDs start above %d, want %d", got, want)
+		}
+	}
+}
+
 func TestALargeSnapshotSurvivesItsFile(t *testing.T) {
 	records := []*metadata.Record{metadata.TopicRecord(metadata.ID{1}, "t")}
 	for i := range int32(20_000) { // more than one batch

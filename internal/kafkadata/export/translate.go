@@ -186,7 +186,7 @@ func (t *translation) topic(topic *metadata.Topic) {
 		t.apply(kraft.Partition{
 			PartitionID: p.Index, TopicID: topic.ID, Replicas: p.Replicas, Directories: uuids(p.Directories), ISR: isr,
 			AddingReplicas: p.Adding, RemovingReplicas: p.Removing,
-			Leader: metadata.NoLeader, LeaderEpoch: p.LeaderEpoch + 1, PartitionEpoch: p.PartitionEpoch + 1,
+			Leader: metadata.NoLeader, LeaderEpoch: t.leaderEpoch(topic, p), PartitionEpoch: p.PartitionEpoch + 1,
 		})
 	}
 }
