@@ -52,13 +52,25 @@ func (i *Image) RegistryEpochAfterLoss(leaderEpoch int32) int32 {
 }
 
 // ReserveSchemaIDs returns the record that makes each later loss skip the range of an ID. It returns nil if a loss already
-// does, if no range follows, or unless RemembersRegistry. The record describes a deleted topic that has used that range.
+// does, or if no range follows. The record describes a deleted topic that has used that range. Release 0.4.0 cannot read that, so
+// until the cluster upgrade the partition itself moves to the range. A controller of that release cannot reserve IDs at all.
 func (i *Image) ReserveSchemaIDs(id int32) *Record {
 	t, epoch := i.TopicByName(SchemaRegistryTopic), id/SchemaIDRange*RegistryEpochRange
-	if t == nil || !i.RemembersRegistry() || id >= MaxSchemaIDFloor || epoch < i.RegistryEpochAfterLoss(t.Partitions[0].LeaderEpoch) {
+	if t == nil || id >= MaxSchemaIDFloor || epoch < i.RegistryEpochAfterLoss(t.Partitions[0].LeaderEpoch) {
 		return nil
 	}
-	return (&RetiredTopic{ID: lostRegistryID, Name: SchemaRegistryTopic, Partitions: 1, LeaderEpoch: epoch}).Record()
+	switch {
+	case i.RemembersRegistry():
+		return (&RetiredTopic{ID: lostRegistryID, Name: SchemaRegistryTopic, Partitions: 1, LeaderEpoch: epoch}).Record()
+	case i.HasEarlierRegistry():
+		return nil
+	}
+	return registryEpochRecord(t, epoch)
+}
+
+// HasEarlierRegistry reports whether a registered node runs release 0.4.0 or an earlier one.
+func (i *Image) HasEarlierRegistry() bool {
+	return slices.ContainsFunc(i.Brokers(), func(b *Broker) bool { return !b.Supports(RegistryVersion, LevelUnparsedSchemas) })
 }
 
 // SkipSchemaIDs returns the record that moves SchemaRegistryTopic to its next range of leader epochs. If the topic does not
@@ -68,9 +80,12 @@ func (i *Image) SkipSchemaIDs() *Record {
 	if t == nil || !i.HasRegistry() {
 		return i.RetireRegistry()
 	}
-	p := t.Partitions[0]
+	return registryEpochRecord(t, i.RegistryEpochAfterLoss(t.Partitions[0].LeaderEpoch))
+}
+
+func registryEpochRecord(t *Topic, leaderEpoch int32) *Record {
 	return &Record{Kind: &metadatav1.Record_PartitionChange{PartitionChange: &metadatav1.PartitionChange{
-		TopicId: t.ID[:], LeaderEpoch: new(i.RegistryEpochAfterLoss(p.LeaderEpoch)), PartitionEpoch: new(p.PartitionEpoch + 1),
+		TopicId: t.ID[:], LeaderEpoch: &leaderEpoch, PartitionEpoch: new(t.Partitions[0].PartitionEpoch + 1),
 	}}}
 }
 

@@ -45,8 +45,11 @@ func TestALossSkipsTheReservedSchemaIDs(t *testing.T) {
 	img, _ := Empty().Apply(1, []*Record{TopicRecord(id, SchemaRegistryTopic), PartitionRecord(id, &Partition{
 		Leader: NoLeader, LeaderEpoch: 3, Replicas: []int32{1}, ISR: []int32{1}, Directories: make([]ID, 1),
 	})})
-	if img.ReserveSchemaIDs(5_000_001) != nil {
-		t.Error("release 0.4.0 cannot read the reservation")
+	if mixed, _ := img.Apply(2, []*Record{BrokerRecord(&Broker{ID: 1})}); mixed.ReserveSchemaIDs(5_000_001) != nil {
+		t.Error("a controller of release 0.4.0 does not know the command")
+	}
+	if got := img.ReserveSchemaIDs(5_000_001).GetPartitionChange().GetLeaderEpoch(); got != 5*RegistryEpochRange {
+		t.Errorf("before the cluster upgrade, the reservation sets the leader epoch %d, want 500000", got)
 	}
 	img, _ = img.Apply(2, []*Record{FeatureRecord(MirrorVersion, LevelStandby)})
 	img, _ = img.Apply(3, []*Record{img.ReserveSchemaIDs(5_000_001)})

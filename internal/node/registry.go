@@ -151,10 +151,7 @@ func (n *Node) clearSchemaLoss() {
 	if img := n.cluster.Image(); img.TopicByName(state.Topic) == nil && !img.RemembersRegistry() {
 		return
 	}
-	isEarlier := func(b *metadata.Broker) bool {
-		return !b.Supports(metadata.RegistryVersion, metadata.LevelUnparsedSchemas)
-	}
-	if slices.ContainsFunc(n.cluster.Image().Brokers(), isEarlier) {
+	if n.cluster.Image().HasEarlierRegistry() {
 		n.log.Warn("schema registry may assign the IDs of lost schemas again", "reason", "some nodes run an earlier release",
 			"advice", "register no schemas until you have upgraded all nodes, and restarted this one")
 		return

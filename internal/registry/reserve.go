@@ -42,7 +42,7 @@ func (s *Schemas) reserve(ctx context.Context, id int32) error {
 	return nil
 }
 
-// reserveLoaded reserves the IDs that the log had before a cluster upgrade or an import from Kafka, until ctx is done.
+// reserveLoaded reserves the IDs that the log had before an upgrade or an import from Kafka, until ctx is done.
 func (s *Schemas) reserveLoaded(ctx context.Context) {
 	var retry <-chan time.Time
 	for {

@@ -2150,8 +2150,8 @@ func (x *AnnounceRegistry) GetBrokerEpoch() int64 {
 	return 0
 }
 
-// ReserveSchemaIDs makes the schema registry continue above an ID after any later loss. It is sent from
-// chronik.mirror.version 2 on.
+// ReserveSchemaIDs makes the schema registry continue above an ID after any later loss. It is sent once
+// no node runs release 0.4.0.
 type ReserveSchemaIDs struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            int32                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`

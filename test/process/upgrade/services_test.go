@@ -52,6 +52,8 @@ func TestEarlierServices(t *testing.T) {
 				"topics restore":    (*services).restoreTopics,
 				"backups continue":  (*services).continueBackups,
 				"schemas evolve":    (*services).continueRegistry,
+				"lost IDs skip":     (*services).loseSchemasTwice,
+				"old IDs reserved":  (*services).deleteRegistry,
 				"mirror continues":  (*services).continueMirror,
 				"mirror fails over": (*services).failOver,
 			} {
@@ -132,17 +134,26 @@ func serviceProperties() map[string]string {
 // of the mirror is down.
 func (s *services) open() fakeNode {
 	s.t.Helper()
+	n := s.load()
+	n.start()
+	compare(s.t, "the opened fixture", s.atClose, n.view())
+	return n
+}
+
+// load returns a stopped node with the cluster's directory.
+func (s *services) load() fakeNode {
+	s.t.Helper()
 	// A node with another address would count as a copy of the cluster, which must not write to the store.
 	properties := serviceProperties()
 	maps.Copy(properties, map[string]string{
 		"kafka.port": "", "bind.addr": "", "advertised.addr": "", "listeners": "PLAINTEXT://:9092",
 		"advertised.listeners": "PLAINTEXT://" + string(readFile(s.t, s.dir, addressFile)),
 	})
+	delete(properties, "registry.listeners")
 	n := newFakeNode(s.t, testcluster.Options{Properties: properties, Store: s.store})
+	n.Nodes[0].Properties = map[string]string{"registry.listeners": testcluster.RegistryListener} // so that a case can remove it
 	must(s.t, n.Nodes[0].Load(filepath.Join(s.dir, clusterDir, "node-1")))
 	n.Nodes[0].WriteFile("/etc/chronik/mirrors/"+mirrored+".properties", []byte("bootstrap.servers=source1:9092"))
-	n.start()
-	compare(s.t, "the opened fixture", s.atClose, n.view())
 	return n
 }
 
