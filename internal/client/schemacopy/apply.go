@@ -325,7 +325,7 @@ func (p *Plan) importReservation(ctx context.Context, destination *subjects.Clie
 	return destination.Import(ctx, subjects.Entry{Version: v})
 }
 
-// readLosses reads the destination after the writes, and reports the GUIDs and rules that it has not stored.
+// readLosses reads the destination after the writes, and reports the GUIDs, rules and settings that it has not stored.
 func (p *Plan) readLosses(ctx context.Context, destination *subjects.Client) (*snapshot, error) {
 	to, err := readDestination(ctx, destination, p.from)
 	if err != nil {
@@ -333,7 +333,7 @@ func (p *Plan) readLosses(ctx context.Context, destination *subjects.Client) (*s
 	}
 	p.warnOfDerivedGUIDs(to)
 	p.Omitted = append(p.Omitted, p.from.omitDroppedRules(to)...)
-	p.omitDroppedRuleSettings(to)
+	p.omitDroppedSettings(to)
 	return to, nil
 }
 

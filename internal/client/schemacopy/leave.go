@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/subjects"
@@ -97,16 +98,24 @@ func (s *snapshot) omitDroppedRules(to *snapshot) []error {
 		someIDs(dropped), errDroppedRules)}
 }
 
-// omitDroppedRuleSettings removes the rules from the plan that the destination has accepted as settings, but has not stored.
-func (p *Plan) omitDroppedRuleSettings(to *snapshot) {
+var errDroppedSetting = errors.New("the destination has accepted it, but has not stored it; if its release does not have that setting, " +
+	"remove it in the source, and repeat the copy")
+
+// omitDroppedSettings removes the settings from the plan that the destination has accepted, but has not stored.
+func (p *Plan) omitDroppedSettings(to *snapshot) {
 	for _, s := range p.Settings {
-		for _, setting := range []string{"defaultRuleSet", "overrideRuleSet"} {
-			if s.Config[setting] != nil && to.subjects[s.Subject].config[setting] == nil {
-				if !sameValue(s.Config[setting], nil) {
-					p.Omitted = append(p.Omitted, fmt.Errorf("the rules in %s of %s: %w", setting, describe(s.Subject), errDroppedRules))
-				}
-				p.dropSetting(s.Subject, setting)
+		for _, setting := range slices.Sorted(maps.Keys(s.Config)) {
+			if p.from.subjects[s.Subject].config[setting] == nil || to.subjects[s.Subject].config[setting] != nil {
+				continue
 			}
+			switch {
+			case sameValue(s.Config[setting], nil):
+			case strings.HasSuffix(setting, "RuleSet"):
+				p.Omitted = append(p.Omitted, fmt.Errorf("the rules in %s of %s: %w", setting, describe(s.Subject), errDroppedRules))
+			default:
+				p.Omitted = append(p.Omitted, fmt.Errorf("the setting %s of %s: %w", setting, describe(s.Subject), errDroppedSetting))
+			}
+			p.dropSetting(s.Subject, setting)
 		}
 	}
 }

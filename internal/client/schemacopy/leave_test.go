@@ -105,7 +105,8 @@ func TestAWarningNamesASharedIDOnce(t *testing.T) {
 func TestAnIncompleteCopyReportsWhatTheDestinationHasDropped(t *testing.T) {
 	sent, stored := avroVersion("a", 1, `"int"`), avroVersion("a", 1, `"int"`)
 	sent.GUID, stored.GUID, sent.RuleSet = "sent", "derived", []byte(`{"domainRules":[{"name":"r"}]}`)
-	source := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}, "/config": subjects.Config{"defaultRuleSet": sent.RuleSet}}, sent)
+	config := subjects.Config{"defaultRuleSet": sent.RuleSet, "validateNames": true}
+	source := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}, "/config": config}, sent)
 	destination := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}, "/config": subjects.Config{}}, stored)
 	plan, err := Prepare(t.Context(), source, destination)
 	if err != nil {
@@ -116,7 +117,9 @@ func TestAnIncompleteCopyReportsWhatTheDestinationHasDropped(t *testing.T) {
 	if !errors.Is(err, ErrIncomplete) {
 		t.Fatalf("got %v", err)
 	}
-	for _, want := range []string{"other GUIDs for the schema IDs 1;", "the rules of the schema IDs 1:", "the rules in defaultRuleSet", "get these IDs"} {
+	for _, want := range []string{
+		"other GUIDs for the schema IDs 1;", "the rules of the schema IDs 1:", "the rules in defaultRuleSet", "the setting validateNames", "get these IDs",
+	} {
 		if got := fmt.Sprint(plan.Warnings, plan.Omitted); strings.Count(got, want) != 1 {
 			t.Errorf("want %q once in %s", want, got)
 		}
