@@ -58,14 +58,15 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 	if len(d.rolledBack) > 0 {
 		clean = false
 	}
+	// These precede the registration, which is fenced, because b may still lead the registry's partition.
+	d.skipUndoneSchemaIDs(req.GetKafka())
+	if req.GetSchemasLost() {
+		d.skipSchemaIDs()
+	}
 	d.emitAndApply(metadata.BrokerRecord(b))
 	if old.Awaited() {
 		d.createInitialUsers(b.ID, req.GetInitialUsers())
 		d.adoptMinISR(req.GetKafka())
-	}
-	d.skipUndoneSchemaIDs(req.GetKafka())
-	if req.GetSchemasLost() {
-		d.skipSchemaIDs()
 	}
 	lost, done := d.electReplicas(b)
 	if !done {
@@ -131,9 +132,10 @@ func (d *decision) electReplicas(b *metadata.Broker) (lost int32, done bool) {
 // fit, and drops the registration record. If the old process is not fenced yet, it adds a record that fences
 // it.
 func (d *decision) registerInParts(old *metadata.Broker) (*clusterv1.Answer, *metadata.Error) {
-	d.records = d.records[1:]
+	at := slices.IndexFunc(d.records, func(r *metadata.Record) bool { return r.GetBroker() != nil })
+	d.records = slices.Delete(d.records, at, at+1)
 	if old != nil && !old.Fenced {
-		d.records = slices.Insert(d.records, 0, fenceRecord(old.ID, true))
+		d.records = slices.Insert(d.records, at, fenceRecord(old.ID, true))
 	}
 	return d.ok(), nil
 }
