@@ -133,3 +133,21 @@ func TestUndoWithoutChecksumsReadsTheMetadataLog(t *testing.T) {
 	_, err := Undo(f.fs, f.dirs, accepted)
 	f.wantError(err, metadataLogName)
 }
+
+func TestUndoRejectsAnOriginalThatTheNodeHasRepaired(t *testing.T) {
+	segment, original := ordersFile(0, logSuffix), "kafka.original/"+ordersFile(0, logSuffix)
+	for field, pos := range map[string]int64{"base offset": 1, "records": 65} {
+		t.Run(field, func(t *testing.T) {
+			f := newFixture(t)
+			f.segment(0, batch(0), batch(2))
+			f.mustImport()
+			intact := f.read(segment)
+			f.corrupt(segment, pos)
+			f.write(segment, intact) // a repair replaces the file
+			_, err := Undo(f.fs, f.dirs, accepted)
+			f.wantError(err, original)
+			f.write(original, intact)
+			must(Undo(f.fs, f.dirs, UndoOptions{}))
+		})
+	}
+}

@@ -161,7 +161,7 @@ func TestRepairsDoNotWriteTheOriginals(t *testing.T) {
 			before := f.tree()
 			f.mustImport()
 			repair(f)
-			must(Undo(f.fs, f.dirs, accepted))
+			must(Undo(f.fs, f.dirs, UndoOptions{Accept: true, AcceptIncomplete: true})) // the original is still corrupt
 			f.wantTree(before)
 		})
 	}
