@@ -385,8 +385,8 @@ func (r *reverser) checkReplicas(ctx context.Context, topics []string) error {
 	if err != nil || len(nodes) == 0 {
 		return err
 	}
-	problem := fmt.Sprintf("node %s has offline replicas, and the truncated topics copy nothing without them; start it, or move the replicas",
-		client.IDs(nodes))
+	problem := fmt.Sprintf("node %s has offline replicas, and the truncated topics copy nothing without them; "+
+		"start it, repair or replace its offline disks, or move the replicas", client.IDs(nodes))
 	if r.undo && r.accept {
 		return errors.New("nothing was changed: " + problem)
 	}
