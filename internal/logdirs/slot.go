@@ -27,15 +27,23 @@ const (
 
 // Reasons for which a path has no open directory.
 var (
-	errForeign   = errors.New("the directory does not belong to this node")
+	errForeign   = wrongDisk("the directory does not belong to this node")
 	errEmpty     = errors.New("the directory is empty, so its disk is not mounted or was replaced")
 	errCovered   = errors.New("they may be hidden by the disk that is now mounted")
 	errNoLevel   = errors.New("the directory is new, and the cluster does not support several directories yet")
 	errNotOpened = errors.New("the directory has not been opened yet")
 	errStalled   = errors.New("the disk has still not completed an earlier call")
 
-	errOlderMetadata = errors.New("the metadata directory is an older copy")
+	errOlderMetadata = wrongDisk("the metadata directory is an older copy")
 )
+
+// wrongDisk is an error that a restart cannot fix.
+type wrongDisk string
+
+func (e wrongDisk) Error() string { return string(e) }
+
+// Mistake marks the error for the exit status.
+func (wrongDisk) Mistake() bool { return true }
 
 // ErrBeforeRecovery means that a secondary directory was left out of a recovery from quorum loss, so it can never be used again.
 var ErrBeforeRecovery = errors.New("its logs predate a recovery of the cluster from quorum loss")

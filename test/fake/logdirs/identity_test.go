@@ -1,6 +1,7 @@
 package logdirs
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -150,6 +151,11 @@ func TestTheMetadataDirectoryReturnsAfterAnOlderCopyWasRejected(t *testing.T) {
 		current := n.Backup()
 		older()
 		n.Start()
+		<-n.Ended()
+		var m interface{ Mistake() bool }
+		if !errors.As(n.Err(), &m) || !m.Mistake() {
+			t.Errorf("systemd would restart the node after %v", n.Err())
+		}
 		c.awaitExit(n, "older copy")
 		current()
 		c.StartAll()
