@@ -1,19 +1,15 @@
 package offline
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
-	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
-	"github.com/chronik-stream/chronik/internal/registry/loss"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
@@ -59,80 +55,6 @@ func lostOffsets(x *storage.CorruptLog) string {
 		list = append(list, fmt.Sprintf("%d-?", x.Lost))
 	}
 	return strings.Join(list, ",")
-}
-
-// prepareLoss must precede the removal of a topic's records. For the topic of any schema registry it warns, and with accept it
-// keeps the built-in registry from assigning the lost IDs again.
-func prepareLoss(fsys vfs.FS, dir, identity, topic string, accept bool, warn func(...string)) error {
-	const effect = "consumers cannot decode the records of lost schemas; "
-	builtIn := topic == metadata.SchemaRegistryTopic
-	switch {
-	case builtIn:
-		warn(effect + `follow "Recover lost schemas" in docs/applications/schemas.md`)
-	case isExternalRegistry(fsys, dir, topic):
-		warn(effect + `follow "Repaired topic" in docs/operations/schema-recovery.md`)
-	default:
-		return nil
-	}
-	switch {
-	case !accept:
-		return nil
-	case !builtIn && identity == "": // the cluster may never use the built-in registry; the node moves the marker when it starts
-		return loss.Mark(fsys, dir)
-	}
-	return markLoss(fsys, dir, identity)
-}
-
-// isExternalRegistry reports whether a topic belongs to Confluent Schema Registry or Karapace. This command does not know
-// registry.external.topic, so it recognizes another name than the default by the keys at the start of the log.
-func isExternalRegistry(fsys vfs.FS, dir, topic string) bool {
-	if topic == "_schemas" {
-		return true
-	}
-	path := filepath.Join(dir, topic+"-0")
-	files, _ := fsys.ReadDir(path) // the repair reports a log that it cannot read
-	for _, info := range files {
-		if !strings.HasSuffix(info.Name, ".log") || info.Size == 0 {
-			continue
-		}
-		f, err := fsys.Open(filepath.Join(path, info.Name))
-		if err != nil {
-			return false
-		}
-		start := make([]byte, 64<<10)
-		n, _ := f.ReadAt(start, 0)
-		_ = f.Close()
-		return bytes.Contains(start[:n], []byte(`"keytype":"`))
-	}
-	return false
-}
-
-// markLoss records a loss of schemas in the metadata directory, where the node looks for it. identity is that
-// directory if dir is a secondary one.
-func markLoss(fsys vfs.FS, dir, identity string) (err error) {
-	meta, err := datadir.LoadMeta(fsys, dir)
-	switch {
-	case err != nil:
-		return err
-	case !meta.Secondary():
-		return loss.Mark(fsys, dir)
-	case identity == "":
-		return command.Usagef("the loss of schemas must be recorded in the metadata directory of node %d, which contains %s; specify it with --metadata-dir",
-			meta.NodeID, metadataDir)
-	}
-	lock, err := claimMetadata(fsys, identity)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, lock.Close()) }()
-	owner, err := datadir.LoadMeta(fsys, identity)
-	if err != nil {
-		return err
-	}
-	if owner.DirectoryID != meta.Owner {
-		return fmt.Errorf("%s is not the metadata directory that %s belongs to; check --metadata-dir", identity, dir)
-	}
-	return loss.Mark(fsys, identity)
 }
 
 // hasOtherDirectories reports whether a data directory is known to be one of several.
