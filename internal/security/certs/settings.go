@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -166,18 +167,26 @@ func content(property, name string, file func(string) ([]byte, error)) ([]byte, 
 
 // read reads the keys of this side, from a key store or the properties.
 func (s *Settings) read(store []byte) ([]tls.Certificate, error) {
+	if err := s.checkKeySource(); err != nil {
+		return nil, err
+	}
+	if s.KeyStore != "" {
+		return readKeys(store, s)
+	}
+	return readPEMKeys(inLines(s.Chain+"\n"+s.Key), "ssl.keystore.key", s.KeyPassword)
+}
+
+// checkKeySource requires either a key store, or a key with its certificate.
+func (s *Settings) checkKeySource() error {
 	switch {
 	case s.KeyStore != "" && (s.Key != "" || s.Chain != ""):
-		return nil, &Error{"ssl.keystore.key", "ssl.keystore.location is also set", "remove one of them"}
-	case s.KeyStore != "":
-		return readKeys(store, s)
-	case s.Key != "" && s.Chain != "":
-		return readPEMKeys(inLines(s.Chain+"\n"+s.Key), "ssl.keystore.key", s.KeyPassword)
-	case s.Key != "":
-		return nil, &Error{"ssl.keystore.certificate.chain", "is required with ssl.keystore.key", "set it to the certificate and its intermediate certificates in PEM format"}
-	default:
-		return nil, &Error{"ssl.keystore.location", "is missing: a TLS listener requires a private key and certificate", "set it to a PEM, PKCS12 or JKS file"}
+		return &Error{"ssl.keystore.key", "ssl.keystore.location is also set", "remove one of them"}
+	case s.KeyStore == "" && s.Key == "":
+		return &Error{"ssl.keystore.location", "is missing: a TLS listener requires a private key and certificate", "set it to a PEM, PKCS12 or JKS file"}
+	case s.KeyStore == "" && s.Chain == "":
+		return &Error{"ssl.keystore.certificate.chain", "is required with ssl.keystore.key", "set it to the certificate and its intermediate certificates in PEM format"}
 	}
+	return nil
 }
 
 // pairs reads the keys of a server.
@@ -269,7 +278,7 @@ func (s *Settings) Check() error {
 	if err == nil {
 		_, err = s.suites(&low, &high)
 	}
-	return err
+	return cmp.Or(err, s.checkKeySource())
 }
 
 // suites returns the cipher suites for TLS 1.2 that the settings name, and narrows the versions to those that have a suite. Those of TLS 1.3
