@@ -62,7 +62,7 @@ func (r *report) activeSegments(cfg *config.Config, image *metadata.Image) {
 	compacted := 0
 	for topic := range image.Topics() {
 		settings := cfg.Topic(topic.Configs)
-		if _, internal := metadata.ReservedBy(topic.Name); !internal && settings.Compacted() {
+		if _, internal := metadata.ReservedBy(topic.Name); !internal && settings.Compacted() && settings.MinCompactionLagMillis == 0 {
 			compacted++
 		}
 	}

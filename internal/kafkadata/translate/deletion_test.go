@@ -87,6 +87,8 @@ func TestWhatStartsOrStopsToApplyIsReported(t *testing.T) {
 		{"rolls the active segments", "", []any{both}, true},
 		{"rolls the active segments", "log.cleanup.policy=compact", nil, true},
 		{"rolls the active segments", "log.cleaner.enable=false", []any{both}, false},
+		{"rolls the active segments", "log.cleaner.min.compaction.lag.ms=60000", []any{both}, false},
+		{"rolls the active segments", "", []any{both, setting(config.KindTopic, "orders", "min.compaction.lag.ms=60000")}, false},
 		{"rolls the active segments", "", nil, false},
 		{"with a network", "", []any{network}, true},
 		{"with a network", "", []any{level(32), network}, false},
