@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -49,7 +50,7 @@ func (t *translator) settings(subject string, of kraft.Resource) map[string]stri
 	from, settings := t.from.Configs[of], map[string]string{}
 	for _, name := range sortedKeys(from) {
 		targets := []string{name}
-		if unset := slices.DeleteFunc(slices.Clone(t.successorsOf(name)), func(s string) bool { return from[s] != "" }); len(unset) > 0 {
+		if unset := unsetIn(from, t.successorsOf(name)); len(unset) > 0 {
 			targets = unset
 		}
 		for _, target := range targets {
@@ -64,6 +65,40 @@ func (t *translator) settings(subject string, of kraft.Resource) map[string]stri
 		}
 	}
 	return settings
+}
+
+// unsetIn returns the successors that take the value of their predecessor. Kafka treats an unlimited timestamp limit as unset.
+func unsetIn(settings map[string]string, successors []string) []string {
+	return slices.DeleteFunc(slices.Clone(successors), func(s string) bool { return settings[s] != "" && !isUnlimited(settings[s]) })
+}
+
+func isUnlimited(value string) bool {
+	return strings.TrimSpace(value) == fmt.Sprint(int64(math.MaxInt64))
+}
+
+// TimestampLimits reports the topics whose message.timestamp.difference.max.ms takes effect only with the import. From 3.6 on,
+// Kafka prefers the successors, even if a topic only inherits them from its broker. The translation cannot drop the setting,
+// because it does not know the brokers' configurations.
+func TimestampLimits(cfg *config.Config, log *kraft.Log, image *metadata.Image) kafkadata.Findings {
+	const name = "message.timestamp.difference.max.ms"
+	if !ranKafka3(image) || ranBelow(image, level36) || !cfg.HasRole(config.RoleBroker) {
+		return nil
+	}
+	var r report
+	effective, _ := withDynamic(cfg, image) // Settings reports the error
+	for _, topic := range sortedKeys(log.Image.TopicIDs) {
+		settings := log.Image.Configs[kraft.Resource{Type: int8(config.KindTopic), Name: topic}]
+		for _, limit := range successors[name] {
+			if settings[name] == "" || settings[limit] != "" || !effective.Given("log."+limit) {
+				continue
+			}
+			if inherited, _ := effective.Lookup("log." + limit); !isUnlimited(inherited.Text) && inherited.Text != settings[name] {
+				r.add(kafkadata.Changed, "topic "+topic, "%s=%s takes effect, whereas Kafka applies this broker's limit; to keep "+
+					"Kafka's behavior, set %s=%s on the topic", name, settings[name], limit, inherited.Text)
+			}
+		}
+	}
+	return r.findings
 }
 
 // accepts reports whether a setting can be stored. Otherwise it adds a finding, which blocks the import if losing

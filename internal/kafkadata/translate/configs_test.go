@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
@@ -109,6 +110,35 @@ func TestAdviceKeepsTheSettingsOfAListenerThatKafkaHasAddedDynamically(t *testin
 		findings = append(findings, Admission(cfg, log)...)
 		if !has(findings, kafkadata.Blocking, "has applied it if") || has(findings, kafkadata.Blocking, "has not applied it") {
 			t.Errorf("%s: %v", given, findings)
+		}
+	}
+}
+
+func TestTimestampDifferenceOfKafka3(t *testing.T) {
+	const before, unlimited = "message.timestamp.before.max.ms", "=9223372036854775807"
+	for name, c := range map[string]struct {
+		level    int16
+		file     string
+		records  []any
+		want     string
+		reported bool
+	}{
+		"no other limit":        {level: level39, want: "5"},
+		"static limit":          {level: level39, file: "log." + before + "=9", want: "5", reported: true},
+		"static difference":     {level: level36, file: "log.message.timestamp.difference.max.ms=9", want: "5", reported: true},
+		"dynamic limit":         {level: level39, records: []any{setting(config.KindBroker, "", "log."+before+"=9")}, want: "5", reported: true},
+		"unlimited broker":      {level: level39, file: "log." + before + unlimited, want: "5"},
+		"before Kafka 3.6":      {level: level36 - 1, file: "log.message.timestamp.difference.max.ms=9", want: "5"},
+		"Kafka 4":               {level: level40, file: "log." + before + "=9"},
+		"after the remedy":      {level: level39, file: "log." + before + "=9", records: []any{setting(config.KindTopic, "orders", before+"=9")}, want: "9"},
+		"unlimited topic limit": {level: level39, records: []any{setting(config.KindTopic, "orders", before+unlimited)}, want: "5"},
+	} {
+		log := replayed(t, append(c.records, kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: c.level},
+			setting(config.KindTopic, "orders", "message.timestamp.difference.max.ms=5"))...)
+		image, _ := Metadata(log, nil)
+		findings := TimestampLimits(loadProperties(t, c.file), log, image)
+		if got := image.TopicByName("orders").Configs[before]; got != c.want || has(findings, kafkadata.Changed, "set "+before+"=9") != c.reported {
+			t.Errorf("%s: the limit is %q, want %q; findings %v", name, got, c.want, findings)
 		}
 	}
 }

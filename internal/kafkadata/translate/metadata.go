@@ -16,6 +16,7 @@ import (
 
 // Levels of Kafka's metadata.version.
 const (
+	level36     = 12 // 3.6-IV0
 	level37     = 15 // 3.7-IV0
 	level39     = 21 // 3.9-IV0
 	level40     = 22 // 4.0-IV0
