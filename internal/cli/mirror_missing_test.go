@@ -226,3 +226,18 @@ func TestResyncCopiesTheTopicsThatAClosedMirrorLacks(t *testing.T) {
 	b.await(0, "^one\n$", "consume orders")
 	expectNewTopicsToFollow(a, b)
 }
+
+func TestACutoverAfterAFailbackNamesTheGroupsThatTheStandbyLacks(t *testing.T) {
+	t.Parallel()
+	for _, cutover := range []string{"mirror promote dr", "mirror failover dr --yes"} {
+		t.Run(cutover, func(t *testing.T) {
+			t.Parallel()
+			a, b := startStandby(t)
+			b.expect(0, "", "mirror failover dr --yes")
+			a.expect(0, "^one\n$", "consume orders -g billing")
+			a.expect(0, "", "mirror reverse dr --accept")
+			a.await(0, "deleted: group billing", "mirror describe dr")
+			a.expect(0, "warning: these groups keep offsets here that the source lacks: billing;", cutover)
+		})
+	}
+}

@@ -110,7 +110,7 @@ func lagTable(t *command.Table, m, all mirrors.Mirror) {
 	for _, note := range slices.Concat(m.Unmirrored(), m.DeletedTopics(), m.Omissions(), all.OffsetsAhead()) {
 		t.Line("%s", note.String())
 	}
-	for _, line := range slices.Concat(neverComplete(m.Topics), alreadyFailedOver(m), failoverRisks(m, all)) {
+	for _, line := range slices.Concat(neverComplete(m.Topics), alreadyFailedOver(m), leftoverOffsets(m, map[string]bool{}), failoverRisks(m, all)) {
 		t.Line("%s", line)
 	}
 	if m.Schemas.Exist() {
@@ -202,6 +202,20 @@ func failoverRisks(selected, all mirrors.Mirror) []string {
 		streamsState(copies(selected)), expiringCopies(selected), unaudited(selected.Topics), mirrors.Unreadable(selected.Topics))
 }
 
+// leftoverOffsets returns a line about the groups whose offsets the mirror cannot replace, except those in warned, and adds them
+// to it. A failback discards the results of a former source, but keeps its offsets if the standby has never copied them.
+func leftoverOffsets(m mirrors.Mirror, warned map[string]bool) []string {
+	groups := slices.DeleteFunc(m.LeftoverGroups(), func(group string) bool { return warned[group] })
+	if len(groups) == 0 {
+		return nil
+	}
+	for _, group := range groups {
+		warned[group] = true
+	}
+	return []string{text.Printable(fmt.Sprintf("these groups keep offsets here that the source lacks: %s; if a failback has discarded their results, "+
+		"they skip that input, so replay the saved records, or run 'chronik-server group reset'", client.Some(groups)))}
+}
+
 // alreadyFailedOver returns a line about the topics that a cutover leaves as they are. Its report would otherwise
 // present the lag of a forgotten drill as the current one.
 func alreadyFailedOver(m mirrors.Mirror) []string {
@@ -246,7 +260,8 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		if err != nil {
 			return err
 		}
-		for _, line := range alreadyFailedOver(before) {
+		warnedGroups := map[string]bool{}
+		for _, line := range slices.Concat(alreadyFailedOver(before), leftoverOffsets(before, warnedGroups)) {
 			c.Warn(line)
 		}
 		for _, note := range before.DeletedTopics() {
@@ -269,6 +284,9 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		m, err := c.await(ctx, name, topics, func(m mirrors.Mirror) {
 			if slices.ContainsFunc(m.Topics, func(t mirrors.Topic) bool { return t.State == mirrors.Promoting }) {
 				c.warnOfOmissions(m, warned)
+				for _, line := range leftoverOffsets(m, warnedGroups) {
+					c.Warn(line)
+				}
 				omitted, moved = m.Unmirrored(), slices.DeleteFunc(m.MovedGroups(), m.AwaitsGroup) // these notes end with the last promotion
 			}
 		}, transient...)

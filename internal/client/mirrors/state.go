@@ -370,6 +370,17 @@ func (m Mirror) MovedGroups() (notes []Note) {
 	return slices.Compact(notes)
 }
 
+// LeftoverGroups returns the groups with offsets here that the source lacks.
+func (m Mirror) LeftoverGroups() (groups []string) {
+	for _, n := range m.Notes {
+		if n.Is(mirrorv1.SyncStatus_Note_KIND_DELETED) && strings.HasPrefix(n.Message, "the source has no offsets of the group") {
+			groups = append(groups, n.Group)
+		}
+	}
+	slices.Sort(groups)
+	return slices.Compact(groups)
+}
+
 // AwaitsGroup reports whether a promotion waits until it has copied the offsets of a note's group.
 func (m Mirror) AwaitsGroup(of Note) bool {
 	return slices.ContainsFunc(m.Notes, func(n Note) bool { return n.Group == of.Group && n.Is(mirrorv1.SyncStatus_Note_KIND_PROMOTION_BLOCKED) })
