@@ -228,7 +228,9 @@ func (o *origins) obstacle(img *metadata.Image, t *metadata.Topic) string {
 		case err != nil:
 			return fmt.Sprintf("the source does not report the end of partition %d: %v; try again", p.Index, err)
 		case kept != nil:
-			return fmt.Sprintf("the source has lost records of partition %d below offset %d, which only this cluster has", p.Index, point.GetOffset())
+			return fmt.Sprintf("the source has lost records of partition %d below offset %d, which only this cluster has; "+
+				"to copy the topic again, save them with 'chronik-server consume --read-committed --format json', delete the topic here, "+
+				"and run 'chronik-server mirror resync'", p.Index, point.GetOffset())
 		}
 	}
 	return ""

@@ -540,7 +540,7 @@ func TestUndoNeedsAnIntactSource(t *testing.T) {
 		testcluster.Must(t, err)
 		for topic, reason := range map[string]string{
 			"deleted": "has deleted it, or", "grown": "2 partitions here, but 1", "recreated": "created it again; .* delete this one",
-			"replaced": "lost records of partition 0 below offset 2", "truncated": "lost records of partition 0 below offset 2",
+			"replaced": "lost records of partition 0 below offset 2", "truncated": "below offset 2, which only this cluster has; to copy the topic again",
 		} {
 			wantText(t, plan.GetSkipped()[topic], reason)
 			if dst.Image().TopicByName(topic).ReadOnly() {
