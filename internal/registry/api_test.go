@@ -213,6 +213,8 @@ func TestDeletion(t *testing.T) {
 		register("a", record("x")), `{"id":1}`,
 		register("a", record("x", "y?")), `{"id":2}`,
 		`PUT /config/a {"compatibility":"FULL"}`, `{}`,
+		"GET /subjects/a/versions?deletedOnly=true", `[]`,
+		"GET /subjects/b/versions?deletedOnly=true", 40401,
 		"DELETE /subjects/a/versions/2?permanent=true", 40407,
 		"DELETE /subjects/a?permanent=true", 40405,
 		"DELETE /subjects/a/versions/latest", `2`,

@@ -26,7 +26,11 @@ func (c *call) listVersions() (any, error) {
 			numbers = append(numbers, v.Number)
 		}
 	}
-	if err := c.state.CheckSubject(subject, c.listFilter()); err != nil && len(numbers) == 0 {
+	exists := c.filter()
+	if c.flag("deletedOnly") { // a subject without soft-deleted versions has an empty list
+		exists = state.All
+	}
+	if err := c.state.CheckSubject(subject, exists); err != nil {
 		return nil, err
 	}
 	return page(c, slices.Values(numbers), unlimited)
