@@ -82,12 +82,13 @@ func (r *Registry) schema(ctx context.Context, id schema.Key, from origin) (*Sch
 	// The result is shared, so one caller's cancellation must not be remembered as a failure.
 	s, err := r.fetchWithin(context.WithoutCancel(ctx), key, lookupTimeout)
 	cost := time.Since(start)
-	if r.patience > 0 && subjects.IsTemporary(err) && !r.hasWaitedFor(key) {
+	lacksRoute := r.patience > 0 && subjects.MayLackRoute(err)
+	if r.patience > 0 && (subjects.IsTemporary(err) || lacksRoute) && !r.hasWaitedFor(key) {
 		r.client.RetryFor(r.patience)
 		s, err = r.fetchWithin(ctx, key, r.patience+lookupTimeout)
 		r.client.RetryFor(0)
 	}
-	r.failing = subjects.IsTemporary(err)
+	r.failing = subjects.IsTemporary(err) || lacksRoute && err != nil && !subjects.IsNotFound(err)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -130,25 +130,35 @@ func TestFailedLookupsAreBoundedAndHideThePassword(t *testing.T) {
 }
 
 func TestAReaderWaitsOncePerOutage(t *testing.T) {
+	t.Run("registry", func(t *testing.T) {
+		waitOncePerOutage(t, http.StatusServiceUnavailable, `{"error_code":50003,"message":"no leader"}`, "no leader")
+	})
+	t.Run("gateway", func(t *testing.T) { waitOncePerOutage(t, http.StatusNotFound, "no route", "HTTP 404") })
+}
+
+func waitOncePerOutage(t *testing.T, status int, rejection, failure string) {
 	var rejections atomic.Int32 // the number of requests that will still fail
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		body := `{"schema":"\"int\""}`
 		if rejections.Add(-1) >= 0 {
-			w.WriteHeader(http.StatusServiceUnavailable)
-			body = `{"error_code":50003,"message":"no leader"}`
+			w.WriteHeader(status)
+			body = rejection
 		}
 		_, _ = w.Write([]byte(body))
 	}))
 	defer server.Close()
 	d := withRegistry(t, server.URL)
+	if status == http.StatusNotFound { // until the registry has responded, that status means a wrong URL
+		expect(t, d, framed(100, "\x53"), "-42")
+	}
 	for i, step := range []struct {
 		patience   time.Duration
 		rejections int32
 		want       string
 	}{
 		{time.Hour, 2, "-42"},
-		{time.Millisecond, 1000, "no leader"},
-		{time.Hour, 1, "no leader"}, // the same outage
+		{time.Millisecond, 1000, failure},
+		{time.Hour, 1, failure}, // the same outage
 		{time.Hour, 0, "-42"},
 		{time.Hour, 2, "-42"},
 	} {

@@ -21,7 +21,7 @@ const (
 	shortestPause, longestPause = 50 * time.Millisecond, 2 * time.Second
 	// codeCorruptStore has status 500, but lasts until an operator recovers the schemas.
 	codeCorruptStore = 50001
-	// routeChecks is how often doOptional repeats a request.
+	// routeChecks is how often a request is repeated after a status 404 that may be from a gateway.
 	routeChecks = 2
 )
 
@@ -57,19 +57,34 @@ func (c *Client) RetryFor(patience time.Duration) { c.patience = patience }
 
 // do sends a request. The query holds names and values in turns.
 func (c *Client) do(ctx context.Context, method, path string, body, result any, query ...string) error {
+	send := func() error { return c.tryNodes(ctx, method, path, body, result, query) }
+	err := c.retry(ctx, IsTemporary, send)
+	if !c.responded.Load() { // a wrong URL fails immediately
+		return err
+	}
+	return c.confirmMissingPath(ctx, path, err, send)
+}
+
+// doOptional is do for a path that a registry may lack. Its status 404 is a result, so even that of the first request is confirmed.
+func (c *Client) doOptional(ctx context.Context, method, path string, body, result any, query ...string) error {
+	send := func() error { return c.tryNodes(ctx, method, path, body, result, query) }
+	return c.confirmMissingPath(ctx, path, c.retry(ctx, IsTemporary, send), send)
+}
+
+// retry repeats a request after temporary errors, if the registry has ever responded.
+func (c *Client) retry(ctx context.Context, isTemporary func(error) bool, send func() error) error {
 	var failedAt time.Time // not the start of the request, because a timeout would exhaust the patience
 	for {
-		err := c.tryNodes(ctx, method, path, body, result, query)
-		if !IsTemporary(err) {
+		err := send()
+		if isFromRegistry(err) || !IsTemporary(err) && !MayLackRoute(err) {
 			c.responded.Store(true)
-			return err
 		}
-		if isFromRegistry(err) {
-			c.responded.Store(true)
+		if !isTemporary(err) {
+			return err
 		}
 		failedAt = cmp.Or(failedAt, time.Now())
 		failingFor := time.Since(failedAt)
-		if !c.responded.Load() || failingFor >= c.patience { // a wrong URL fails immediately
+		if !c.responded.Load() || failingFor >= c.patience {
 			return err
 		}
 		if clock.Sleep(ctx, clock.Backoff(failingFor, shortestPause, longestPause)) != nil {
@@ -78,23 +93,25 @@ func (c *Client) do(ctx context.Context, method, path string, body, result any, 
 	}
 }
 
-// doOptional is do for a path that a registry may lack. A gateway without a route also responds with status 404, but only for some
-// time or for some requests. After RetryFor, the client accepts that status only if it recurs while a common path works.
-func (c *Client) doOptional(ctx context.Context, method, path string, body, result any, query ...string) error {
-	for repeated := 0; ; repeated++ {
-		err := c.do(ctx, method, path, body, result, query...)
-		if c.patience == 0 || !mayLackRoute(err) || repeated == routeChecks {
-			return err
+// confirmMissingPath returns the final result of a request that has returned err. A gateway without a route responds with status 404,
+// but only for some time or for some requests. After RetryFor, the client accepts that status only if it recurs while a common path works.
+func (c *Client) confirmMissingPath(ctx context.Context, path string, err error, send func() error) error {
+	mayPass := func(err error) bool { return IsTemporary(err) || MayLackRoute(err) }
+	for range routeChecks {
+		if c.patience == 0 || !MayLackRoute(err) {
+			break
 		}
-		err = c.do(ctx, http.MethodGet, "/config", nil, nil)
+		err = c.retry(ctx, mayPass, func() error { return c.tryNodes(ctx, http.MethodGet, "/config", nil, nil, nil) })
 		if err != nil { // without its status, which would mean that the path is unsupported
 			return fmt.Errorf("cannot check whether the registry has the path %s: %v", path, err)
 		}
+		err = c.retry(ctx, IsTemporary, send)
 	}
+	return err
 }
 
-// mayLackRoute reports status 404 without a registry's error code.
-func mayLackRoute(err error) bool {
+// MayLackRoute reports status 404 without a registry's error code.
+func MayLackRoute(err error) bool {
 	rejection, ok := errors.AsType[*Error](err)
 	return ok && rejection.Status == http.StatusNotFound && rejection.Code == 0
 }

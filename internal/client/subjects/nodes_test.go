@@ -83,7 +83,7 @@ func TestFailover(t *testing.T) {
 }
 
 func TestRetries(t *testing.T) {
-	ok := status(http.StatusOK)
+	ok, noRoute := status(http.StatusOK), http.NotFound
 	drop := func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 	corrupt := func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusInternalServerError)
@@ -103,6 +103,9 @@ func TestRetries(t *testing.T) {
 		"early limit":   {time.Hour, []http.HandlerFunc{status(http.StatusTooManyRequests), ok, ok}, true},
 		"early outage":  {time.Hour, []http.HandlerFunc{leaderless, ok, ok}, true},
 		"lasting error": {time.Hour, []http.HandlerFunc{ok, corrupt}, false},
+		"lost route":    {time.Hour, []http.HandlerFunc{ok, noRoute, noRoute, ok, ok}, true},
+		"missing path":  {time.Hour, []http.HandlerFunc{ok, noRoute, ok, noRoute, ok, noRoute}, false},
+		"wrong URL":     {time.Hour, []http.HandlerFunc{noRoute}, false},
 		"no patience":   {0, []http.HandlerFunc{ok, status(http.StatusBadGateway)}, false},
 	} {
 		var requests atomic.Int32
