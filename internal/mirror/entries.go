@@ -44,6 +44,14 @@ type Comparison struct {
 	Restored []metadata.MirrorEntry
 }
 
+// Omit removes some entries from the comparison, so that they stay as they are.
+func (c *Comparison) Omit(omitted func(metadata.MirrorEntry) bool) {
+	c.Changes = slices.DeleteFunc(c.Changes, func(change EntryChange) bool { return omitted(change.Entry) })
+	c.Overrides = slices.DeleteFunc(c.Overrides, func(o Override) bool { return omitted(o.Entry) })
+	c.Leftovers, c.Unselected = slices.DeleteFunc(c.Leftovers, omitted), slices.DeleteFunc(c.Unselected, omitted)
+	c.Restored = slices.DeleteFunc(c.Restored, omitted)
+}
+
 // CompareACLs returns the changes that give this cluster the source's ACLs. Their order never allows more than either
 // the old or the new ACLs do.
 func CompareACLs(img *metadata.Image, mirror string, s Selection, source Entries) Comparison {

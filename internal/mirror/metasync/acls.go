@@ -4,8 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -13,11 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
-// confirmTimeout bounds the delay that a hung broker of the source adds to a change of ACLs.
-const confirmTimeout = 3 * time.Second
-
 // aclSet is one broker's listing of all ACLs.
-type aclSet map[acl.Binding]bool
+type aclSet = map[acl.Binding]bool
 
 func listACLs(ctx context.Context, from kmsg.Requestor) (aclSet, error) {
 	resp, err := call[*kmsg.DescribeACLsResponse](ctx, from, &kmsg.DescribeACLsRequest{
@@ -39,48 +34,17 @@ func listACLs(ctx context.Context, from kmsg.Requestor) (aclSet, error) {
 	return listed, listingError(resp.ErrorCode, "DESCRIBE")
 }
 
-// confirmACLs returns the sorted ACLs to copy. It compares a changed listing with those of all brokers that respond, because a
-// Kafka broker that has lost its controller still lists its old ACLs. No response shows which listing is the latest, so the
-// result allows only what all of them allow.
+// confirmACLs returns the sorted ACLs to copy. They allow only what all brokers of the source allow.
 func (p *pass) confirmACLs(ctx context.Context, listed aclSet) []acl.Binding {
-	if p.confirmedACLs == nil || !maps.Equal(listed, p.confirmedACLs) {
-		p.confirmedACLs = listed
-		if differ := p.restrictACLs(ctx, listed); differ {
-			const why = "the source's brokers list different ACLs, so only what all of them allow is copied; " +
-				"if this persists, restart the broker that has lost its controller"
-			p.confirmedACLs, p.entryFailures = nil, append(p.entryFailures, why)
-			p.notCopied(why)
+	l := listing[acl.Binding, bool]{values: listed, read: listACLs, equal: func(a, b bool) bool { return a == b }}
+	for b := range confirmEntries(ctx, p, &p.agreed.acls, l, "different ACLs, so only what all of them allow is copied") {
+		if b.Permission == acl.Deny {
+			listed[b] = true
+		} else {
+			delete(listed, b)
 		}
 	}
 	return slices.SortedFunc(maps.Keys(listed), func(a, b acl.Binding) int {
 		return metadata.MirrorEntry{ACL: a}.Compare(metadata.MirrorEntry{ACL: b})
 	})
-}
-
-// restrictACLs removes the ALLOW ACLs that a broker lacks from a listing, and adds the DENY ACLs that a broker has.
-func (p *pass) restrictACLs(ctx context.Context, listed aclSet) (differ bool) {
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
-	defer cancel()
-	var mu sync.Mutex
-	var calls sync.WaitGroup
-	for _, broker := range p.client.DiscoveredBrokers() {
-		calls.Go(func() {
-			other, err := listACLs(ctx, broker)
-			if err != nil {
-				p.log.Debug("cannot confirm the source's ACLs at a broker", "error", err)
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			differ = differ || !maps.Equal(listed, other)
-			maps.DeleteFunc(listed, func(b acl.Binding, _ bool) bool { return b.Permission != acl.Deny && !other[b] })
-			for b := range other {
-				if b.Permission == acl.Deny {
-					listed[b] = true
-				}
-			}
-		})
-	}
-	calls.Wait()
-	return differ
 }

@@ -1,12 +1,18 @@
 package metasync
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
+	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -25,11 +31,68 @@ func (p *pass) noteDeletedTopics() {
 		if t := img.TopicByName(e.Topic); t != nil && t.Mirror.GetMirror() == p.name {
 			continue // the source has recreated it
 		}
-		s := p.listed[e.Topic]
-		if p.listed == nil || s.mayBe(e.SourceTopicID) {
+		if p.listed != nil {
+			p.deletedOnBoth[e] = !p.listed[e.Topic].mayBe(e.SourceTopicID)
+		}
+		if !p.deletedOnBoth[e] {
 			p.notes.add(note{kind: kindDeleted, topic: e.Topic, message: "it was deleted here after its cutover, so the source's topic " +
 				"is not copied again; delete it at the source, or copy it with 'chronik-server mirror resync'"})
 		}
+	}
+}
+
+// uncopiedTopics returns the topics of which a complete mirror notes that only the source has them.
+func (p *pass) uncopiedTopics() (names []string) {
+	img := p.img.Load()
+	for _, n := range p.findings[check{kind: checkTopics}] {
+		if n.leavesOut() && img.TopicByName(n.topic) == nil {
+			names = append(names, n.topic)
+		}
+	}
+	for _, e := range mirror.DeletedTopics(img, p.name) {
+		if !p.deletedOnBoth[e] {
+			names = append(names, e.Topic)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// forgetDeletedAtSource ends the notes of the uncopied topics that the source no longer has. A complete mirror would not find
+// them again, so all brokers must agree. It requests the topics by name, because a listing omits denied topics like deleted ones.
+func (p *pass) forgetDeletedAtSource(ctx context.Context, names []string) {
+	if len(names) == 0 {
+		return
+	}
+	read := func(ctx context.Context, from kmsg.Requestor) (map[string]*sourceTopic, error) {
+		topics, id, err := listTopics(ctx, from, names...)
+		return topics, cmp.Or(err, p.checkClusterID(id))
+	}
+	// mayExist is true for any topic of the name if the ID is zero.
+	mayExist := func(views []map[string]*sourceTopic, name string, id metadata.ID) bool {
+		return slices.ContainsFunc(views, func(topics map[string]*sourceTopic) bool {
+			t := topics[name]
+			return t == nil || !errors.Is(t.err, kerr.UnknownTopicOrPartition) && t.mayBe(id)
+		})
+	}
+	first, err := read(ctx, p.client)
+	if err != nil {
+		return // the notes stay
+	}
+	views := []map[string]*sourceTopic{first}
+	confirm := sync.OnceFunc(func() {
+		readAtBrokers(ctx, p, read, func(topics map[string]*sourceTopic) { views = append(views, topics) })
+	})
+	gone := func(name string, id metadata.ID) bool {
+		if !mayExist(views, name, id) {
+			confirm()
+		}
+		return !mayExist(views, name, id)
+	}
+	c := check{kind: checkTopics}
+	p.findings[c] = slices.DeleteFunc(p.findings[c], func(n note) bool { return n.leavesOut() && gone(n.topic, metadata.ID{}) })
+	for _, e := range mirror.DeletedTopics(p.img.Load(), p.name) {
+		p.deletedOnBoth[e] = p.deletedOnBoth[e] || gone(e.Topic, e.SourceTopicID)
 	}
 }
 

@@ -1,6 +1,7 @@
 package metasync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -123,7 +124,30 @@ func (p *pass) syncQuotas(ctx context.Context) error {
 			}
 		}
 	}
-	return p.storeEntries(ctx, "quotas", mirror.CompareQuotas(p.img.Load(), p.name, listed))
+	disputed := confirmEntries(ctx, p, &p.agreed.quotas, listing[metadata.MirrorEntry, mirror.Value]{
+		values: quotaValues(quotas),
+		read: func(ctx context.Context, from kmsg.Requestor) (map[metadata.MirrorEntry]mirror.Value, error) {
+			quotas, err := listQuotas(ctx, from)
+			return quotaValues(quotas), err
+		},
+		equal: func(a, b mirror.Value) bool { return cmp.Compare(a.Quota, b.Quota) == 0 }, // also for NaN
+	}, "different quotas, so those quotas are not updated")
+	compared := mirror.CompareQuotas(p.img.Load(), p.name, listed)
+	compared.Omit(disputed.has)
+	return p.storeEntries(ctx, "quotas", compared)
+}
+
+// quotaValues omits the entities that this cluster cannot have.
+func quotaValues(quotas []kmsg.DescribeClientQuotasResponseEntry) mirror.Entries {
+	values := mirror.Entries{}
+	for _, re := range quotas {
+		if entity, err := quotaEntity(re.Entity); err == nil {
+			for _, v := range re.Values {
+				values[metadata.MirrorEntry{Entity: entity, Quota: v.Key}] = mirror.Value{Quota: v.Value}
+			}
+		}
+	}
+	return values
 }
 
 func quotaEntity(parts []kmsg.DescribeClientQuotasResponseEntryEntity) (e metadata.QuotaEntity, _ error) {

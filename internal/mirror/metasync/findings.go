@@ -51,6 +51,9 @@ const (
 	leftOut      = "the topic is not mirrored, because the cutover of all topics has begun" + closedRemedy
 )
 
+// leavesOut reports whether a finding is about a topic that a closed mirror does not create.
+func (n note) leavesOut() bool { return n.message == leftOut || n.message == copyDeleted }
+
 // check is one comparison with the source.
 type check struct {
 	kind  clusterv1.MirrorFindings_Check

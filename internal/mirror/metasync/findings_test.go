@@ -370,3 +370,42 @@ func TestAReversalStaysNotedUntilTheOffsetsInAllItsTopicsAreReplaced(t *testing.
 		r.wantNoNote(r.passes(), "OFFSETS_AHEAD")
 	}, kfake.SeedTopics(1, "in", "out", "other"))
 }
+
+func TestAClosedMirrorDropsTheNotesOfTopicsThatTheSourceHasDeleted(t *testing.T) {
+	for _, watched := range []bool{true, false} {
+		onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+			r.pass()
+			r.deleteTopic("uncopied")
+			r.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+			for _, name := range []string{"a", "deleted"} {
+				r.apply(metadata.MirrorPartitionRecord(r.image().TopicByName(name).ID, 0, &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_OPEN}))
+			}
+			r.deleteTopic("deleted")
+			if !watched {
+				r.deleteTopic("a")
+			}
+			on(r, func(req *kmsg.MetadataRequest) kmsg.Response {
+				if len(req.Topics) == 0 {
+					return nil
+				}
+				resp := &kmsg.MetadataResponse{Version: req.Version, ClusterID: new("source"), Brokers: []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: 9092}}}
+				for _, rt := range req.Topics {
+					resp.Topics = append(resp.Topics, kmsg.MetadataResponseTopic{Topic: rt.Topic, ErrorCode: kerr.TopicAuthorizationFailed.Code})
+				}
+				return resp
+			})
+			r.pass()
+			r.wantNote(r.pass(), "DELETED deleted: it was deleted here")
+			on[kmsg.Request](r, nil)
+			r.wantNote(r.pass(), "NOT_COPIED uncopied: "+copyDeleted)
+
+			_, err := r.admin.DeleteTopics(r.t.Context(), "uncopied", "deleted")
+			r.must(err)
+			r.wantNoNote(r.pass(), "uncopied")
+			r.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+			r.wantNoNote(r.pass(), "DELETED deleted")
+			r.electController()
+			r.wantNoNote(r.pass(), "uncopied")
+		}, kfake.SeedTopics(1, "a", "uncopied", "deleted"))
+	}
+}

@@ -58,6 +58,10 @@ func (p *pass) syncGroupConfigs(ctx context.Context, groups *sourceGroups) error
 	if err != nil {
 		return err
 	}
+	p.agreed.groups.forget(func(name string) bool {
+		_, found := slices.BinarySearch(names, name)
+		return !found
+	})
 	listed, read, err := p.readGroupConfigs(ctx, names)
 	if err != nil {
 		return err
@@ -184,7 +188,11 @@ func (p *pass) readGroupConfigs(ctx context.Context, names []string) (listed mir
 		if err != nil {
 			return nil, nil, err
 		}
+		disputed := p.confirmGroupConfigs(ctx, batch, resp)
 		for _, r := range resp.Resources {
+			if disputed.has(r.ResourceName) {
+				continue
+			}
 			switch err := addGroupConfig(listed, r); {
 			case errors.Is(err, kerr.GroupAuthorizationFailed):
 				p.denials.groups[r.ResourceName] = true
@@ -203,6 +211,30 @@ func (p *pass) readGroupConfigs(ctx context.Context, names []string) (listed mir
 		}
 	}
 	return listed, read, nil
+}
+
+func (p *pass) confirmGroupConfigs(ctx context.Context, names []string, resp *kmsg.DescribeConfigsResponse) disputes[string] {
+	return confirmEntries(ctx, p, &p.agreed.groups, listing[string, mirror.Entries]{
+		values: configsByGroup(resp), equal: maps.Equal[mirror.Entries, mirror.Entries], partial: true,
+		read: func(ctx context.Context, from kmsg.Requestor) (map[string]mirror.Entries, error) {
+			resp, err := describeGroupConfigs(ctx, from, names)
+			if err != nil {
+				return nil, err
+			}
+			return configsByGroup(resp), nil
+		},
+	}, "different configurations for some groups, so those configurations are not updated")
+}
+
+// configsByGroup omits the groups with an error.
+func configsByGroup(resp *kmsg.DescribeConfigsResponse) map[string]mirror.Entries {
+	byGroup := map[string]mirror.Entries{}
+	for _, r := range resp.Resources {
+		if entries := (mirror.Entries{}); addGroupConfig(entries, r) == nil {
+			byGroup[r.ResourceName] = entries
+		}
+	}
+	return byGroup
 }
 
 func describeGroupConfigs(ctx context.Context, client kmsg.Requestor, names []string) (*kmsg.DescribeConfigsResponse, error) {

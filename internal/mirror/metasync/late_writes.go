@@ -36,16 +36,18 @@ type lateWrites struct {
 
 // watchFormerSource is the pass of a mirror that has nothing left to copy.
 func (p *pass) watchFormerSource(ctx context.Context) {
-	if len(p.watchedTopics()) == 0 {
+	watches, uncopied := len(p.watchedTopics()) > 0, p.uncopiedTopics()
+	if !watches && len(uncopied) == 0 {
 		return
 	}
 	if err := p.connect(ctx); err != nil {
-		if !source.Down(err) { // a source is expected to disappear after the cutover
+		if watches && !source.Down(err) { // a source is expected to disappear after the cutover
 			p.noteUnwatched("", err)
 		}
 		return
 	}
 	p.findLateWrites(ctx)
+	p.forgetDeletedAtSource(ctx, uncopied)
 }
 
 // watchedTopics returns the topics whose late writes are reported.

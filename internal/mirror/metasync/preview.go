@@ -39,15 +39,7 @@ func ReadValues(ctx context.Context, client *source.Client, entries []metadata.M
 		if err != nil {
 			return nil, err
 		}
-		for _, re := range quotas {
-			entity, err := quotaEntity(re.Entity)
-			if err != nil {
-				continue // this cluster cannot have its quotas
-			}
-			for _, v := range re.Values {
-				values[metadata.MirrorEntry{Entity: entity, Quota: v.Key}] = mirror.Value{Quota: v.Value}
-			}
-		}
+		values = quotaValues(quotas)
 	}
 	var groups []string
 	for _, e := range entries {

@@ -54,7 +54,7 @@ func (p *pass) promote(ctx context.Context, r *reading) error {
 	}
 
 	// The final copy. The second observation follows it, and proves that it was made from idle and fully copied logs.
-	configs, err := readConfigs(ctx, p.client, names(topics))
+	configs, err := p.readConfirmedConfigs(ctx, names(topics), true)
 	if err != nil {
 		return err
 	}

@@ -132,6 +132,7 @@ type sourceConfig struct {
 	err    error
 	// settings are the untranslated properties.
 	settings map[string]mirror.Setting
+	dynamic  dynamicSettings
 }
 
 // readConfigs returns an entry for each name.
@@ -162,6 +163,7 @@ func translateConfig(r kmsg.DescribeConfigsResponseResource) (c sourceConfig) {
 		return c
 	}
 	settings := map[string]mirror.Setting{}
+	c.dynamic = dynamicSettingsOf(r)
 	for _, e := range r.Configs {
 		origin := mirror.OriginBroker
 		if e.Source == kmsg.ConfigSourceDynamicTopicConfig {

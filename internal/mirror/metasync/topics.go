@@ -21,7 +21,7 @@ import (
 // syncTopics creates the selected topics, and copies new partitions and changed properties.
 func (p *pass) syncTopics(ctx context.Context) error {
 	existing := p.topics(stateMirroring, statePromoting)
-	configs, err := readConfigs(ctx, p.client, names(p.dueConfigs(existing)))
+	configs, err := p.readConfirmedConfigs(ctx, names(p.dueConfigs(existing)), false)
 	if err != nil {
 		return err
 	}
@@ -30,6 +30,7 @@ func (p *pass) syncTopics(ctx context.Context) error {
 		return err
 	}
 	p.listed = listed
+	p.agreed.topics.forget(func(name string) bool { return listed[name] == nil })
 	failed := p.updateTopics(ctx, existing, listed, configs)
 	p.failed = failed
 	unmirrored, err := p.dropCopiedTopics(ctx, p.unmirroredTopics(listed))
@@ -37,7 +38,7 @@ func (p *pass) syncTopics(ctx context.Context) error {
 		return err
 	}
 	missing := p.missingTopics(listed, unmirrored)
-	if configs, err = readConfigs(ctx, p.client, missing); err != nil {
+	if configs, err = p.readConfirmedConfigs(ctx, missing, false); err != nil {
 		return err
 	}
 	var topics []*clusterv1.MirrorSourceTopic
@@ -48,7 +49,8 @@ func (p *pass) syncTopics(ctx context.Context) error {
 	}
 	p.storeTopics(ctx, topics, failed)
 	for _, name := range slices.Sorted(maps.Keys(failed)) {
-		if err := failed[name]; !errors.Is(err, kerr.UnknownTopicOrPartition) { // just created or deleted on the source
+		// An unknown topic was just created or deleted on the source.
+		if err := failed[name]; !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, errChanging) {
 			p.notes.add(note{kind: kindError, topic: name, message: err.Error()})
 		}
 	}
@@ -212,6 +214,10 @@ func (p *pass) awaitsComparison(t *metadata.Topic, local []*mirrorv1.PartitionSt
 
 // accept reports whether a configuration was read, and records its notes or its error.
 func (p *pass) accept(topic string, c sourceConfig, failed map[string]error) bool {
+	if errors.Is(c.err, errDisputed) { // a failover needs the note, because an outage of the source replaces the error
+		key, n := check{checkTopicConfig, topic}, note{kind: kindNotCopied, topic: topic, message: "its configuration may be outdated: " + c.err.Error()}
+		p.found(key, append(slices.DeleteFunc(p.findings[key], func(other note) bool { return other == n }), n)...)
+	}
 	if c.err != nil {
 		failed[topic] = fmt.Errorf("cannot read the topic's configuration: %w", c.err)
 		return false

@@ -9,12 +9,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
@@ -62,8 +64,14 @@ type worker struct {
 	restored    map[metadata.MirrorEntry]time.Time
 	lastError   string
 
-	// confirmedACLs is the last listing on which the source's brokers have agreed, or nil.
-	confirmedACLs aclSet
+	agreed struct {
+		acls   agreement[acl.Binding, bool]
+		quotas agreement[metadata.MirrorEntry, mirror.Value]
+		groups agreement[string, mirror.Entries]
+		topics agreement[string, dynamicSettings]
+	}
+	// deletedOnBoth has the topics that were deleted here after their cutover, and that the source lacked in the last contact.
+	deletedOnBoth map[metadata.MirrorEntry]bool
 
 	unreplicated map[string]*unreplicated // by topic, from the last pass
 	doubted      map[metadata.ID]int64    // see awaitsComparison
@@ -80,6 +88,7 @@ func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelF
 		Syncer: s, name: m.GetName(), clusterID: m.GetSourceClusterId(), term: term, log: s.o.Logger.With("mirror", m.GetName()),
 		stop: stop, wake: make(chan struct{}, 1), restored: map[metadata.MirrorEntry]time.Time{},
 		unstored: map[metadata.ID]ahead{}, doubted: map[metadata.ID]int64{}, findings: findingsOf(stored),
+		deletedOnBoth: map[metadata.MirrorEntry]bool{},
 	}
 	w.restoreLateWrites(stored.GetLateWrites())
 	initial := &pass{worker: w, mirror: m}
@@ -165,6 +174,7 @@ type pass struct {
 	compared  bool                    // the offsets of all groups were compared with the source's
 	omitted   []string                // the topics that this comparison has omitted
 	tracked   bool                    // localOffsets was compared with the coordinators
+	hung      []kgo.Broker            // see readAtBrokers
 	notes     notes
 
 	entryFailures []string       // why ACLs, quotas or group configurations are outdated
