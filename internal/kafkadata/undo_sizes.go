@@ -13,7 +13,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
-	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 // A cleanup job or an operator with a full disk may delete files in kafka.original. The node does not notice, because its logs have
@@ -114,7 +113,9 @@ func (j *journal) checkSizes(accepted bool) ([]string, error) {
 		find = j.inconsistentOriginals
 	}
 	incomplete, err := find()
+	incomplete = append(incomplete, j.corruptSegments()...)
 	slices.Sort(incomplete)
+	incomplete = slices.Compact(incomplete)
 	if err != nil || len(incomplete) == 0 || accepted {
 		return incomplete, err
 	}
@@ -132,8 +133,7 @@ func (j *journal) changedOriginals() (paths []string, _ error) {
 				return nil, err
 			}
 			for name, size := range imported {
-				file := filepath.Join(sub, name)
-				if files.lacks(name, size) || j.isCorrupt(i, file, files[name]) || wasRepaired(j.fs, dir, file) {
+				if files.lacks(name, size) || j.isCorrupt(i, filepath.Join(sub, name), files[name]) {
 					paths = append(paths, filepath.Join(path, name))
 				}
 			}
@@ -153,37 +153,6 @@ func (j *journal) isCorrupt(dir int, name string, size int64) bool {
 	}
 	got, err := fileChecksum(j.fs, filepath.Join(originals(j.dirs().All()[dir]), name), size)
 	return err != nil || got != want
-}
-
-// wasRepaired reports whether an original segment is corrupt, and the log has replaced it by a file of the same size, as a repair does.
-// Reading all segments would take too long, and a shared one is no worse than the log's.
-func wasRepaired(fsys vfs.FS, dir, name string) bool {
-	if filepath.Ext(name) != logSuffix {
-		return false
-	}
-	path := filepath.Join(originals(dir), name)
-	original, originalErr := fsys.Stat(path)
-	current, err := fsys.Stat(filepath.Join(dir, name))
-	if originalErr != nil || err != nil || original.Shared || original.Size != current.Size {
-		return false
-	}
-	f, err := fsys.Open(path)
-	if err != nil {
-		return true
-	}
-	defer f.Close()
-	s := segment.NewScanner(f, 0, original.Size, segment.Checksums)
-	defer s.Close()
-	for next := int64(0); ; {
-		b, err := s.Next()
-		if err != nil {
-			return !errors.Is(err, io.EOF)
-		}
-		if b.Header.BaseOffset() < next { // the CRC does not cover it
-			return true
-		}
-		next = b.NextOffset()
-	}
 }
 
 // inconsistentOriginals is for a journal without sizes. Kafka keeps a segment even if a log is empty.

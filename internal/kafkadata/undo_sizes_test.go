@@ -2,6 +2,7 @@ package kafkadata
 
 import (
 	"errors"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -150,4 +151,29 @@ func TestUndoRejectsAnOriginalThatTheNodeHasRepaired(t *testing.T) {
 			must(Undo(f.fs, f.dirs, UndoOptions{}))
 		})
 	}
+}
+
+func TestUndoRejectsACorruptOriginalOfAMovedLog(t *testing.T) {
+	f := movingFixture(t)
+	f.mustImport()
+	f.addDirectory("/added")
+	f.remove(filepath.Join(secondDir, "orders-1")) // as the node does after a move
+	original := filepath.Join(originals(secondDir), "orders-1", offsetName(0, logSuffix))
+	intact := f.read(original)
+	f.corrupt(original, 65)
+	_, err := Undo(f.fs, f.dirs, accepted)
+	f.wantError(err, original)
+	f.write(original, intact)
+	must(Undo(f.fs, f.dirs, accepted))
+}
+
+func TestUndoAcceptsAnOriginalThatKafkaLeftTorn(t *testing.T) {
+	f := newFixture(t)
+	f.segment(0, batch(0), batch(2))
+	f.write(ordersFile(0, logSuffix), f.read(ordersFile(0, logSuffix))+string(batch(4)[:70]))
+	f.killed(0)
+	before := f.tree()
+	f.mustImport()
+	must(Undo(f.fs, f.dirs, UndoOptions{}))
+	f.wantTree(before)
 }
