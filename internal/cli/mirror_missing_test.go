@@ -241,3 +241,27 @@ func TestACutoverAfterAFailbackNamesTheGroupsThatTheStandbyLacks(t *testing.T) {
 		})
 	}
 }
+
+func TestThePreviewOfAFailbackNamesTheGroupsThatKeepTheirOffsets(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t)
+	a.expect(0, "", "topic create payments")
+	a.expect(0, "", "produce payments paid")
+	a.expect(0, "", "consume orders -g copied")
+	a.expect(0, "", "consume orders -g partly-copied")
+	a.expect(0, "", "group reset copied-workers --share --topic orders --to-latest --execute")
+	b.await(0, "^paid\n$", "consume payments")
+	for _, group := range []string{"copied", "partly-copied", "copied-workers"} {
+		b.await(0, `orders +0 +1 +1 `, "group describe "+group)
+	}
+	b.expect(0, "", "mirror failover dr --yes")
+	a.expect(0, "", "consume orders -g billing")
+	a.expect(0, "", "consume payments -g partly-copied")
+	a.expect(0, "", "group reset workers --share --topic orders --to-latest --execute")
+	a.expect(0, "", "group reset idle-workers --share --topic orders --to-earliest --execute")
+	a.expect(0, `payments-0 .*\nNothing was changed`, "mirror reverse dr") // no result is lost
+
+	a.expect(0, "", "produce payments late")
+	a.expect(0, "results are discarded: billing, partly-copied, workers;", "mirror reverse dr")
+	a.expect(0, "results are discarded: billing, copied, partly-copied, workers;", "mirror reverse dr --exclude-groups copied")
+}

@@ -74,7 +74,7 @@ func (n *Node) buildMirrorSync() {
 		Schemas:     n.registry.follower.Status,
 		CopyOffsets: n.groups.CopyOffsets, RewindOffsets: n.groups.RewindOffsets, ListGroups: n.groups.ListCopied,
 		RevertOffsets: n.groups.RevertOffsets, PreviewSchemas: n.registry.follower.Preview, FormerlyCompacted: n.formerlyCompacted,
-		EpochEnd: n.epochEnd,
+		EpochEnd: n.epochEnd, Progress: n.groups.Progress,
 	})
 	n.mirrors.metadata = metasync.New(metasync.Options{
 		NodeID: n.cfg.NodeID, Client: n.mirrors.sources.Client, Nodes: n.mirrors.nodes, Submit: n.cluster.Submit,
@@ -120,7 +120,8 @@ func (n *Node) buildMirrorService() {
 		},
 		Gather: n.mirrors.nodes.Status, RevertOffsets: n.mirrors.nodes.RevertOffsets, PreviewSchemas: n.mirrors.nodes.PreviewSchemas,
 		FormerlyCompacted: n.mirrors.nodes.FormerlyCompacted, StoredStatus: n.mirrors.metadata.StoredStatus, KeptTierEnd: n.keptTierEnd,
-		EpochEnds: n.mirrors.nodes.EpochEnds, Followers: n.mirrors.records, Clock: n.env.Clock, Registerer: n.env.Registry,
+		EpochEnds: n.mirrors.nodes.EpochEnds, Progress: n.mirrors.nodes.Progress, Followers: n.mirrors.records,
+		Clock: n.env.Clock, Registerer: n.env.Registry,
 	})
 	adminv1.RegisterMirrorSourcesServer(n.cluster, n.mirrors.service.Server())
 }

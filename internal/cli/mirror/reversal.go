@@ -59,6 +59,8 @@ type reversal struct {
 	ActiveGroups   []string `json:"activeGroups"`
 	// UndecidedGroups must be named in --keep-groups or --revert-groups.
 	UndecidedGroups []string `json:"undecidedGroups"`
+	// LeftoverGroups have offsets that the mirror of a failback cannot replace. It is nil if they are unknown.
+	LeftoverGroups []string `json:"leftoverGroups"`
 
 	undo         bool
 	revertGroups []string // as the operator has named them
@@ -160,6 +162,12 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		SchemaChanges: mirrors.Texts(plan.GetSchemaChanges()), RevertedGroups: mirrors.Texts(plan.GetRevertedGroups()),
 		KeptGroups: mirrors.Texts(plan.GetKeptGroups()), ActiveGroups: mirrors.Texts(plan.GetActiveGroups()), ConfigChanges: []string{},
 		UndecidedGroups: mirrors.Texts(plan.GetUndecidedGroups()), revertGroups: r.revertGroups,
+	}
+	if reason := plan.GetLeftoverGroupsError(); len(reason) > 0 {
+		r.Warn(text.Printable(fmt.Sprintf("cannot compare the offsets of the groups: %s; a group that the other cluster lacks "+
+			"does not repeat the work whose results are discarded", reason)))
+	} else {
+		result.LeftoverGroups = mirrors.Texts(plan.GetLeftoverGroups())
 	}
 	if plan.GetMirror().GetPaused() {
 		r.Warn(fmt.Sprintf("mirror %s is paused, and copies nothing until 'chronik-server mirror resume'", name))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
@@ -72,6 +73,13 @@ func (r *reversal) shortened() (topics []string) {
 	return slices.Compact(topics)
 }
 
+// losesRecords reports whether any result of an application may be discarded, now or with a skipped topic.
+func (r *reversal) losesRecords() bool {
+	return len(r.LocalOnly) > 0 || slices.ContainsFunc(slices.Concat(r.Partitions, r.SkippedPartitions), func(l loss) bool {
+		return l.End > l.Cut || len(l.lossLines()) > 0
+	})
+}
+
 // kept omits the groups that keep some offsets despite --revert-groups.
 func (r *reversal) kept() []string {
 	return slices.DeleteFunc(slices.Clone(r.KeptGroups), func(group string) bool { return slices.Contains(r.revertGroups, group) })
@@ -92,6 +100,10 @@ func (r *reversal) groupLines(t *command.Table) {
 	if len(kept) > 0 {
 		t.Line("such a group does not repeat the work whose results are discarded; if only a drill has used it here, " +
 			"run 'chronik-server group delete' here once the mirror copies offsets again")
+	}
+	if len(r.LeftoverGroups) > 0 && r.losesRecords() {
+		t.Line("these groups keep offsets that the mirror cannot replace, and do not repeat the work whose results are discarded: %s; "+
+			"replay their saved results, or run 'chronik-server group reset' here before you start them", strings.Join(r.LeftoverGroups, ", "))
 	}
 	for _, group := range r.UndecidedGroups {
 		t.Line("group %s may not belong to the drill", group)

@@ -320,6 +320,33 @@ func (m *Machine) ListCopied(topics map[string]bool, answer func([]CopiedGroup, 
 	return coordinator.Result{Reads: true, Replies: []coordinator.Reply{func(err error) { answer(groups, err) }}}
 }
 
+// GroupProgress has the offsets of a consumer group, or the partitions of a share group.
+type GroupProgress struct {
+	ID      string
+	Offsets []Offset
+	Shared  consumer.Set
+}
+
+// ListProgress returns the groups that have offsets in some topics, and all share groups.
+func (m *Machine) ListProgress(topics map[string]bool, answer func([]GroupProgress, error)) coordinator.Result {
+	var groups []GroupProgress
+	for id, g := range m.groups {
+		progress := GroupProgress{ID: id}
+		if s := m.shareGroup(id); s != nil {
+			progress.Shared = s.ledger.Initialized()
+		}
+		for tp, c := range g.offsets {
+			if topics[tp.Topic] {
+				progress.Offsets = append(progress.Offsets, Offset{Topic: tp.Topic, Partition: tp.Partition, Offset: c.Offset})
+			}
+		}
+		if len(progress.Offsets)+len(progress.Shared) > 0 {
+			groups = append(groups, progress)
+		}
+	}
+	return coordinator.Result{Reads: true, Replies: []coordinator.Reply{func(err error) { answer(groups, err) }}}
+}
+
 // copyReply returns the reply to a copy of offsets that differ from those of g, which may be nil. used has the topics in
 // which the group has made progress here.
 func copyReply(g *group, offsets []CopiedOffset, used map[string]bool, kept bool, answer func(CopyAnswer)) coordinator.Reply {

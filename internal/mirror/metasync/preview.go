@@ -1,12 +1,18 @@
 package metasync
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
 // TopicConfig is the configuration of a source topic.
@@ -28,6 +34,53 @@ func ReadConfigs(ctx context.Context, client *source.Client, img *metadata.Image
 		configs[name] = TopicConfig{Settings: c.settings, Values: c.values, Notes: notes, Err: c.err}
 	}
 	return configs, err
+}
+
+// ReadLeftovers returns the sorted IDs of the local groups that have an offset which m would not replace: m does not select
+// the group, or the source has no offset of it in that partition, or hides it.
+func ReadLeftovers(ctx context.Context, client *source.Client, img *metadata.Image, m *clusterv1.Mirror, local []*mirrorv1.Group) (ids [][]byte, _ error) {
+	selection, err := mirror.NewSelection(m)
+	if err != nil {
+		return nil, err
+	}
+	s := &sourceGroups{byID: map[string]*sourceGroup{}, topics: map[string]*metadata.Topic{}, topicErrs: map[string]error{}}
+	for t := range img.Topics() {
+		s.topics[t.Name] = t
+	}
+	for _, l := range local {
+		if g := (&sourceGroup{id: string(l.GetId()), offsets: map[string][]sourceOffset{}}); selection.Group(g.id) {
+			s.byID[g.id] = g
+			if l.GetShare() {
+				g.typ = typeShare
+			}
+		}
+	}
+	s.readOffsets(ctx, client, nil, false)
+	if i := slices.IndexFunc(s.errs, func(err error) bool { return !errors.Is(err, kerr.GroupAuthorizationFailed) }); i >= 0 {
+		return nil, s.errs[i]
+	}
+	for _, l := range local {
+		if !s.byID[string(l.GetId())].covers(img, l.GetOffsets()) {
+			ids = append(ids, l.GetId())
+		}
+	}
+	slices.SortFunc(ids, bytes.Compare)
+	return ids, nil
+}
+
+// covers reports whether a group has an offset in the partition of each local one. g may be nil.
+func (g *sourceGroup) covers(img *metadata.Image, local []*mirrorv1.Offset) bool {
+	if g == nil {
+		return false
+	}
+	committed := map[string]map[int32]bool{}
+	for name, offsets := range g.offsets {
+		committed[name] = partitionsOf(offsets)
+	}
+	return !slices.ContainsFunc(local, func(o *mirrorv1.Offset) bool {
+		t := img.TopicByID(metadata.ID(o.GetTopicId()))
+		return t != nil && !committed[t.Name][o.GetPartition()]
+	})
 }
 
 // ReadValues returns the source's values of some quotas and group properties, and possibly of others. It omits the groups

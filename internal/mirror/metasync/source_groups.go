@@ -79,9 +79,14 @@ func (p *pass) readGroups(ctx context.Context, topics []*metadata.Topic, stable 
 		s.suspended[t.Name] = true
 	}
 	p.listGroups(ctx, s)
-	if len(topics) == 0 {
-		return s
+	if len(topics) > 0 {
+		s.readOffsets(ctx, p.client, p.listed, stable)
 	}
+	return s
+}
+
+// readOffsets reads the offsets of all groups. listed has the source's topics, as far as they are known.
+func (s *sourceGroups) readOffsets(ctx context.Context, client kmsg.Requestor, listed map[string]*sourceTopic, stable bool) {
 	var consumers, shares []*sourceGroup
 	for _, g := range s.sorted() {
 		if g.typ == typeShare {
@@ -90,19 +95,18 @@ func (p *pass) readGroups(ctx context.Context, topics []*metadata.Topic, stable 
 			consumers = append(consumers, g)
 		}
 	}
-	names := make(map[metadata.ID]string, len(p.listed))
-	for name, t := range p.listed {
+	names := make(map[metadata.ID]string, len(listed))
+	for name, t := range listed {
 		names[t.id] = name
 	}
 	delete(names, metadata.ID{})
 	for batch := range slices.Chunk(consumers, batchSize) {
-		s.checkRead(batch, s.readCommitted(ctx, p.client, batch, names, stable))
+		s.checkRead(batch, s.readCommitted(ctx, client, batch, names, stable))
 	}
-	state := p.listed[metadata.ShareGroupStateTopic]
+	state := listed[metadata.ShareGroupStateTopic]
 	for batch := range slices.Chunk(shares, batchSize) {
-		s.checkRead(batch, s.readStarts(ctx, p.client, batch, state != nil && state.offline))
+		s.checkRead(batch, s.readStarts(ctx, client, batch, state != nil && state.offline))
 	}
-	return s
 }
 
 func (p *pass) listGroups(ctx context.Context, s *sourceGroups) {

@@ -45,6 +45,8 @@ type Local struct {
 	RevertOffsets func(context.Context, *mirrorv1.RevertRequest) (*mirrorv1.RevertResponse, error)
 	// ListGroups returns the groups with copied offsets, in partitions of __consumer_offsets that the node leads.
 	ListGroups func(context.Context, *mirrorv1.ListRequest) (*mirrorv1.ListResponse, error)
+	// Progress returns the offsets in some topics, in partitions of __consumer_offsets that the node leads.
+	Progress func(context.Context, *mirrorv1.ProgressRequest) (*mirrorv1.ProgressResponse, error)
 }
 
 // Network connects the nodes. cluster.Cluster implements it.
@@ -203,6 +205,26 @@ func (g *Gatherer) revertOn(ctx context.Context, node int32, req *mirrorv1.Rever
 	return mirrorv1.NewOffsetsClient(g.network.Conn(node)).Revert(ctx, req)
 }
 
+// Progress returns the groups that have consumed some topics, with their offsets there.
+func (g *Gatherer) Progress(ctx context.Context, img *metadata.Image, topics []string) (groups []*mirrorv1.Group, _ error) {
+	var mu sync.Mutex
+	err := eachCoordinator(img, func(node int32, partitions []int32) error {
+		resp, err := g.progressOn(ctx, node, &mirrorv1.ProgressRequest{Topics: topics, Partitions: partitions})
+		mu.Lock()
+		defer mu.Unlock()
+		groups = append(groups, resp.GetGroups()...)
+		return err
+	})
+	return groups, err
+}
+
+func (g *Gatherer) progressOn(ctx context.Context, node int32, req *mirrorv1.ProgressRequest) (*mirrorv1.ProgressResponse, error) {
+	if node == g.self {
+		return g.local.Progress(ctx, req)
+	}
+	return mirrorv1.NewOffsetsClient(g.network.Conn(node)).Progress(ctx, req)
+}
+
 // eachCoordinator calls f concurrently for the leaders of __consumer_offsets. It fails if a partition has none.
 func eachCoordinator(img *metadata.Image, f func(node int32, partitions []int32) error) error {
 	t := img.TopicByName(metadata.OffsetsTopic)
@@ -322,4 +344,9 @@ func (s *server) Revert(ctx context.Context, req *mirrorv1.RevertRequest) (*mirr
 // List implements mirrorv1.OffsetsServer.
 func (s *server) List(ctx context.Context, req *mirrorv1.ListRequest) (*mirrorv1.ListResponse, error) {
 	return s.local.ListGroups(ctx, req)
+}
+
+// Progress implements mirrorv1.OffsetsServer.
+func (s *server) Progress(ctx context.Context, req *mirrorv1.ProgressRequest) (*mirrorv1.ProgressResponse, error) {
+	return s.local.Progress(ctx, req)
 }

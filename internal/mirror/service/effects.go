@@ -55,6 +55,24 @@ func (s *Service) addGroups(ctx context.Context, img *metadata.Image, req *admin
 	return checkDecisions(req, groups)
 }
 
+// addLeftoverGroups adds the groups that a failback leaves with their offsets, although it may discard their results. An
+// unavailable coordinator in either cluster must not prevent the preview of the records.
+func (s *Service) addLeftoverGroups(ctx context.Context, client *source.Client, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) {
+	if len(plan.GetTopics()) == 0 {
+		return
+	}
+	deadline, _ := ctx.Deadline()
+	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
+	defer cancel()
+	local, err := s.o.Progress(ctx, img, topicNames(plan.GetTopics()))
+	if err == nil {
+		plan.LeftoverGroups, err = metasync.ReadLeftovers(ctx, client, img, plan.GetMirror(), local)
+	}
+	if err != nil {
+		plan.LeftoverGroupsError = []byte(status.Convert(err).Message())
+	}
+}
+
 // checkDecisions rejects a request that names a group in vain. A group to revert need not exist, because an interrupted undo
 // may have deleted its offsets.
 func checkDecisions(req *adminv1.UndoCutoverRequest, groups *mirrorv1.RevertResponse) error {

@@ -102,6 +102,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err := addEntryChanges(ctx, client, img, other, result); err != nil {
 		return nil, nil, err
 	}
+	s.addLeftoverGroups(ctx, client, img, result)
 	return commands, result, s.addPreview(ctx, client, img, result)
 }
 

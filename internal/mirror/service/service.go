@@ -54,6 +54,8 @@ type Options struct {
 	// RevertOffsets calls all group coordinators, and PreviewSchemas the node that copies the schemas.
 	RevertOffsets  func(context.Context, *metadata.Image, *mirrorv1.RevertRequest) (*mirrorv1.RevertResponse, error)
 	PreviewSchemas func(context.Context, *metadata.Image, *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error)
+	// Progress returns the groups that have consumed some topics.
+	Progress func(ctx context.Context, img *metadata.Image, topics []string) ([]*mirrorv1.Group, error)
 	// FormerlyCompacted returns the logs of a node that a failback empties because of an earlier compaction.
 	FormerlyCompacted func(ctx context.Context, node int32) ([]*mirrorv1.FormerlyCompactedResponse_Log, error)
 	// EpochEnds calls the leader of some partitions.

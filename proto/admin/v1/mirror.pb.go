@@ -1228,6 +1228,9 @@ type ReverseMirrorResponse struct {
 	KeptGroups [][]byte `protobuf:"bytes,48,rep,name=kept_groups,json=keptGroups,proto3" json:"kept_groups,omitempty"`
 	// The consumer groups that prevent an undo until the request names them.
 	UndecidedGroups [][]byte `protobuf:"bytes,49,rep,name=undecided_groups,json=undecidedGroups,proto3" json:"undecided_groups,omitempty"`
+	// The groups with offsets that the mirror of a failback cannot replace, or why they are unknown. Only without accept.
+	LeftoverGroups      [][]byte `protobuf:"bytes,50,rep,name=leftover_groups,json=leftoverGroups,proto3" json:"leftover_groups,omitempty"`
+	LeftoverGroupsError []byte   `protobuf:"bytes,51,opt,name=leftover_groups_error,json=leftoverGroupsError,proto3" json:"leftover_groups_error,omitempty"`
 	// The quotas and group properties whose values the other cluster's replace. Only without accept.
 	EntryChanges  []*ReverseMirrorResponse_EntryChange `protobuf:"bytes,46,rep,name=entry_changes,json=entryChanges,proto3" json:"entry_changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1351,6 +1354,20 @@ func (x *ReverseMirrorResponse) GetKeptGroups() [][]byte {
 func (x *ReverseMirrorResponse) GetUndecidedGroups() [][]byte {
 	if x != nil {
 		return x.UndecidedGroups
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse) GetLeftoverGroups() [][]byte {
+	if x != nil {
+		return x.LeftoverGroups
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse) GetLeftoverGroupsError() []byte {
+	if x != nil {
+		return x.LeftoverGroupsError
 	}
 	return nil
 }
@@ -2415,7 +2432,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\x9f\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xfc\n" +
 	"\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
@@ -2432,7 +2449,9 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\ractive_groups\x18- \x03(\fR\factiveGroups\x12\x1f\n" +
 	"\vkept_groups\x180 \x03(\fR\n" +
 	"keptGroups\x12)\n" +
-	"\x10undecided_groups\x181 \x03(\fR\x0fundecidedGroups\x12X\n" +
+	"\x10undecided_groups\x181 \x03(\fR\x0fundecidedGroups\x12'\n" +
+	"\x0fleftover_groups\x182 \x03(\fR\x0eleftoverGroups\x122\n" +
+	"\x15leftover_groups_error\x183 \x01(\fR\x13leftoverGroupsError\x12X\n" +
 	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\xf0\x02\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +

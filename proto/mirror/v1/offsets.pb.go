@@ -21,6 +21,104 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ProgressRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Topics []string               `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	// Partitions of __consumer_offsets that the receiving node leads.
+	Partitions    []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProgressRequest) Reset() {
+	*x = ProgressRequest{}
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProgressRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProgressRequest) ProtoMessage() {}
+
+func (x *ProgressRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProgressRequest.ProtoReflect.Descriptor instead.
+func (*ProgressRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ProgressRequest) GetTopics() []string {
+	if x != nil {
+		return x.Topics
+	}
+	return nil
+}
+
+func (x *ProgressRequest) GetPartitions() []int32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+type ProgressResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only with the partitions of which they have consumed records, and without leader epochs and metadata.
+	Groups        []*Group `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProgressResponse) Reset() {
+	*x = ProgressResponse{}
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProgressResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProgressResponse) ProtoMessage() {}
+
+func (x *ProgressResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProgressResponse.ProtoReflect.Descriptor instead.
+func (*ProgressResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ProgressResponse) GetGroups() []*Group {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
 type ListRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Mirror string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
@@ -34,7 +132,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[0]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -46,7 +144,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[0]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -59,7 +157,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{0}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ListRequest) GetMirror() string {
@@ -92,7 +190,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[1]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -104,7 +202,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[1]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -117,7 +215,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{1}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListResponse) GetGroups() []*ListResponse_Group {
@@ -137,7 +235,7 @@ type RewindRequest struct {
 
 func (x *RewindRequest) Reset() {
 	*x = RewindRequest{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -149,7 +247,7 @@ func (x *RewindRequest) String() string {
 func (*RewindRequest) ProtoMessage() {}
 
 func (x *RewindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -162,7 +260,7 @@ func (x *RewindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RewindRequest.ProtoReflect.Descriptor instead.
 func (*RewindRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{2}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RewindRequest) GetPartitions() []int32 {
@@ -180,7 +278,7 @@ type RewindResponse struct {
 
 func (x *RewindResponse) Reset() {
 	*x = RewindResponse{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -192,7 +290,7 @@ func (x *RewindResponse) String() string {
 func (*RewindResponse) ProtoMessage() {}
 
 func (x *RewindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -205,7 +303,7 @@ func (x *RewindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RewindResponse.ProtoReflect.Descriptor instead.
 func (*RewindResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{3}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{5}
 }
 
 type RevertRequest struct {
@@ -225,7 +323,7 @@ type RevertRequest struct {
 
 func (x *RevertRequest) Reset() {
 	*x = RevertRequest{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -237,7 +335,7 @@ func (x *RevertRequest) String() string {
 func (*RevertRequest) ProtoMessage() {}
 
 func (x *RevertRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -250,7 +348,7 @@ func (x *RevertRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertRequest.ProtoReflect.Descriptor instead.
 func (*RevertRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{4}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RevertRequest) GetMirror() string {
@@ -311,7 +409,7 @@ type RevertResponse struct {
 
 func (x *RevertResponse) Reset() {
 	*x = RevertResponse{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[5]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -323,7 +421,7 @@ func (x *RevertResponse) String() string {
 func (*RevertResponse) ProtoMessage() {}
 
 func (x *RevertResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[5]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -336,7 +434,7 @@ func (x *RevertResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertResponse.ProtoReflect.Descriptor instead.
 func (*RevertResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{5}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RevertResponse) GetReverted() [][]byte {
@@ -381,7 +479,7 @@ type CopyRequest struct {
 
 func (x *CopyRequest) Reset() {
 	*x = CopyRequest{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[6]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -393,7 +491,7 @@ func (x *CopyRequest) String() string {
 func (*CopyRequest) ProtoMessage() {}
 
 func (x *CopyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[6]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -406,7 +504,7 @@ func (x *CopyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRequest.ProtoReflect.Descriptor instead.
 func (*CopyRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{6}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CopyRequest) GetMirror() string {
@@ -451,7 +549,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[7]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -463,7 +561,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[7]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -476,7 +574,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{7}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Group) GetId() []byte {
@@ -521,7 +619,7 @@ type Offset struct {
 
 func (x *Offset) Reset() {
 	*x = Offset{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[8]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -533,7 +631,7 @@ func (x *Offset) String() string {
 func (*Offset) ProtoMessage() {}
 
 func (x *Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[8]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -546,7 +644,7 @@ func (x *Offset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offset.ProtoReflect.Descriptor instead.
 func (*Offset) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{8}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Offset) GetTopicId() []byte {
@@ -595,7 +693,7 @@ type CopyResponse struct {
 
 func (x *CopyResponse) Reset() {
 	*x = CopyResponse{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[9]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -607,7 +705,7 @@ func (x *CopyResponse) String() string {
 func (*CopyResponse) ProtoMessage() {}
 
 func (x *CopyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[9]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -620,7 +718,7 @@ func (x *CopyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyResponse.ProtoReflect.Descriptor instead.
 func (*CopyResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{9}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CopyResponse) GetFailures() []*CopyResponse_Failure {
@@ -652,7 +750,7 @@ type ListResponse_Group struct {
 
 func (x *ListResponse_Group) Reset() {
 	*x = ListResponse_Group{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[10]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -664,7 +762,7 @@ func (x *ListResponse_Group) String() string {
 func (*ListResponse_Group) ProtoMessage() {}
 
 func (x *ListResponse_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[10]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -677,7 +775,7 @@ func (x *ListResponse_Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse_Group.ProtoReflect.Descriptor instead.
 func (*ListResponse_Group) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{1, 0}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{3, 0}
 }
 
 func (x *ListResponse_Group) GetId() []byte {
@@ -723,7 +821,7 @@ type CopyResponse_Failure struct {
 
 func (x *CopyResponse_Failure) Reset() {
 	*x = CopyResponse_Failure{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[11]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -735,7 +833,7 @@ func (x *CopyResponse_Failure) String() string {
 func (*CopyResponse_Failure) ProtoMessage() {}
 
 func (x *CopyResponse_Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[11]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -748,7 +846,7 @@ func (x *CopyResponse_Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyResponse_Failure.ProtoReflect.Descriptor instead.
 func (*CopyResponse_Failure) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{9, 0}
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{11, 0}
 }
 
 func (x *CopyResponse_Failure) GetIndex() int32 {
@@ -783,7 +881,14 @@ var File_chronik_mirror_v1_offsets_proto protoreflect.FileDescriptor
 
 const file_chronik_mirror_v1_offsets_proto_rawDesc = "" +
 	"\n" +
-	"\x1fchronik/mirror/v1/offsets.proto\x12\x11chronik.mirror.v1\"\x7f\n" +
+	"\x1fchronik/mirror/v1/offsets.proto\x12\x11chronik.mirror.v1\"I\n" +
+	"\x0fProgressRequest\x12\x16\n" +
+	"\x06topics\x18\x01 \x03(\tR\x06topics\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x02 \x03(\x05R\n" +
+	"partitions\"D\n" +
+	"\x10ProgressResponse\x120\n" +
+	"\x06groups\x18\x01 \x03(\v2\x18.chronik.mirror.v1.GroupR\x06groups\"\x7f\n" +
 	"\vListRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x1e\n" +
 	"\n" +
@@ -841,12 +946,13 @@ const file_chronik_mirror_v1_offsets_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x05R\x05index\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12\x18\n" +
 	"\askipped\x18\x03 \x01(\bR\askipped\x12\x1b\n" +
-	"\ttopic_ids\x18\x04 \x03(\fR\btopicIds2\xb9\x02\n" +
+	"\ttopic_ids\x18\x04 \x03(\fR\btopicIds2\x8e\x03\n" +
 	"\aOffsets\x12G\n" +
 	"\x04Copy\x12\x1e.chronik.mirror.v1.CopyRequest\x1a\x1f.chronik.mirror.v1.CopyResponse\x12M\n" +
 	"\x06Rewind\x12 .chronik.mirror.v1.RewindRequest\x1a!.chronik.mirror.v1.RewindResponse\x12M\n" +
 	"\x06Revert\x12 .chronik.mirror.v1.RevertRequest\x1a!.chronik.mirror.v1.RevertResponse\x12G\n" +
-	"\x04List\x12\x1e.chronik.mirror.v1.ListRequest\x1a\x1f.chronik.mirror.v1.ListResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
+	"\x04List\x12\x1e.chronik.mirror.v1.ListRequest\x1a\x1f.chronik.mirror.v1.ListResponse\x12S\n" +
+	"\bProgress\x12\".chronik.mirror.v1.ProgressRequest\x1a#.chronik.mirror.v1.ProgressResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
 
 var (
 	file_chronik_mirror_v1_offsets_proto_rawDescOnce sync.Once
@@ -860,41 +966,46 @@ func file_chronik_mirror_v1_offsets_proto_rawDescGZIP() []byte {
 	return file_chronik_mirror_v1_offsets_proto_rawDescData
 }
 
-var file_chronik_mirror_v1_offsets_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_chronik_mirror_v1_offsets_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_chronik_mirror_v1_offsets_proto_goTypes = []any{
-	(*ListRequest)(nil),          // 0: chronik.mirror.v1.ListRequest
-	(*ListResponse)(nil),         // 1: chronik.mirror.v1.ListResponse
-	(*RewindRequest)(nil),        // 2: chronik.mirror.v1.RewindRequest
-	(*RewindResponse)(nil),       // 3: chronik.mirror.v1.RewindResponse
-	(*RevertRequest)(nil),        // 4: chronik.mirror.v1.RevertRequest
-	(*RevertResponse)(nil),       // 5: chronik.mirror.v1.RevertResponse
-	(*CopyRequest)(nil),          // 6: chronik.mirror.v1.CopyRequest
-	(*Group)(nil),                // 7: chronik.mirror.v1.Group
-	(*Offset)(nil),               // 8: chronik.mirror.v1.Offset
-	(*CopyResponse)(nil),         // 9: chronik.mirror.v1.CopyResponse
-	(*ListResponse_Group)(nil),   // 10: chronik.mirror.v1.ListResponse.Group
-	(*CopyResponse_Failure)(nil), // 11: chronik.mirror.v1.CopyResponse.Failure
+	(*ProgressRequest)(nil),      // 0: chronik.mirror.v1.ProgressRequest
+	(*ProgressResponse)(nil),     // 1: chronik.mirror.v1.ProgressResponse
+	(*ListRequest)(nil),          // 2: chronik.mirror.v1.ListRequest
+	(*ListResponse)(nil),         // 3: chronik.mirror.v1.ListResponse
+	(*RewindRequest)(nil),        // 4: chronik.mirror.v1.RewindRequest
+	(*RewindResponse)(nil),       // 5: chronik.mirror.v1.RewindResponse
+	(*RevertRequest)(nil),        // 6: chronik.mirror.v1.RevertRequest
+	(*RevertResponse)(nil),       // 7: chronik.mirror.v1.RevertResponse
+	(*CopyRequest)(nil),          // 8: chronik.mirror.v1.CopyRequest
+	(*Group)(nil),                // 9: chronik.mirror.v1.Group
+	(*Offset)(nil),               // 10: chronik.mirror.v1.Offset
+	(*CopyResponse)(nil),         // 11: chronik.mirror.v1.CopyResponse
+	(*ListResponse_Group)(nil),   // 12: chronik.mirror.v1.ListResponse.Group
+	(*CopyResponse_Failure)(nil), // 13: chronik.mirror.v1.CopyResponse.Failure
 }
 var file_chronik_mirror_v1_offsets_proto_depIdxs = []int32{
-	8,  // 0: chronik.mirror.v1.ListRequest.log_starts:type_name -> chronik.mirror.v1.Offset
-	10, // 1: chronik.mirror.v1.ListResponse.groups:type_name -> chronik.mirror.v1.ListResponse.Group
-	7,  // 2: chronik.mirror.v1.CopyRequest.groups:type_name -> chronik.mirror.v1.Group
-	8,  // 3: chronik.mirror.v1.Group.offsets:type_name -> chronik.mirror.v1.Offset
-	11, // 4: chronik.mirror.v1.CopyResponse.failures:type_name -> chronik.mirror.v1.CopyResponse.Failure
-	8,  // 5: chronik.mirror.v1.ListResponse.Group.expired:type_name -> chronik.mirror.v1.Offset
-	6,  // 6: chronik.mirror.v1.Offsets.Copy:input_type -> chronik.mirror.v1.CopyRequest
-	2,  // 7: chronik.mirror.v1.Offsets.Rewind:input_type -> chronik.mirror.v1.RewindRequest
-	4,  // 8: chronik.mirror.v1.Offsets.Revert:input_type -> chronik.mirror.v1.RevertRequest
-	0,  // 9: chronik.mirror.v1.Offsets.List:input_type -> chronik.mirror.v1.ListRequest
-	9,  // 10: chronik.mirror.v1.Offsets.Copy:output_type -> chronik.mirror.v1.CopyResponse
-	3,  // 11: chronik.mirror.v1.Offsets.Rewind:output_type -> chronik.mirror.v1.RewindResponse
-	5,  // 12: chronik.mirror.v1.Offsets.Revert:output_type -> chronik.mirror.v1.RevertResponse
-	1,  // 13: chronik.mirror.v1.Offsets.List:output_type -> chronik.mirror.v1.ListResponse
-	10, // [10:14] is the sub-list for method output_type
-	6,  // [6:10] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	9,  // 0: chronik.mirror.v1.ProgressResponse.groups:type_name -> chronik.mirror.v1.Group
+	10, // 1: chronik.mirror.v1.ListRequest.log_starts:type_name -> chronik.mirror.v1.Offset
+	12, // 2: chronik.mirror.v1.ListResponse.groups:type_name -> chronik.mirror.v1.ListResponse.Group
+	9,  // 3: chronik.mirror.v1.CopyRequest.groups:type_name -> chronik.mirror.v1.Group
+	10, // 4: chronik.mirror.v1.Group.offsets:type_name -> chronik.mirror.v1.Offset
+	13, // 5: chronik.mirror.v1.CopyResponse.failures:type_name -> chronik.mirror.v1.CopyResponse.Failure
+	10, // 6: chronik.mirror.v1.ListResponse.Group.expired:type_name -> chronik.mirror.v1.Offset
+	8,  // 7: chronik.mirror.v1.Offsets.Copy:input_type -> chronik.mirror.v1.CopyRequest
+	4,  // 8: chronik.mirror.v1.Offsets.Rewind:input_type -> chronik.mirror.v1.RewindRequest
+	6,  // 9: chronik.mirror.v1.Offsets.Revert:input_type -> chronik.mirror.v1.RevertRequest
+	2,  // 10: chronik.mirror.v1.Offsets.List:input_type -> chronik.mirror.v1.ListRequest
+	0,  // 11: chronik.mirror.v1.Offsets.Progress:input_type -> chronik.mirror.v1.ProgressRequest
+	11, // 12: chronik.mirror.v1.Offsets.Copy:output_type -> chronik.mirror.v1.CopyResponse
+	5,  // 13: chronik.mirror.v1.Offsets.Rewind:output_type -> chronik.mirror.v1.RewindResponse
+	7,  // 14: chronik.mirror.v1.Offsets.Revert:output_type -> chronik.mirror.v1.RevertResponse
+	3,  // 15: chronik.mirror.v1.Offsets.List:output_type -> chronik.mirror.v1.ListResponse
+	1,  // 16: chronik.mirror.v1.Offsets.Progress:output_type -> chronik.mirror.v1.ProgressResponse
+	12, // [12:17] is the sub-list for method output_type
+	7,  // [7:12] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_chronik_mirror_v1_offsets_proto_init() }
@@ -908,7 +1019,7 @@ func file_chronik_mirror_v1_offsets_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_mirror_v1_offsets_proto_rawDesc), len(file_chronik_mirror_v1_offsets_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

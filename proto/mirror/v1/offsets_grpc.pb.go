@@ -19,10 +19,11 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Offsets_Copy_FullMethodName   = "/chronik.mirror.v1.Offsets/Copy"
-	Offsets_Rewind_FullMethodName = "/chronik.mirror.v1.Offsets/Rewind"
-	Offsets_Revert_FullMethodName = "/chronik.mirror.v1.Offsets/Revert"
-	Offsets_List_FullMethodName   = "/chronik.mirror.v1.Offsets/List"
+	Offsets_Copy_FullMethodName     = "/chronik.mirror.v1.Offsets/Copy"
+	Offsets_Rewind_FullMethodName   = "/chronik.mirror.v1.Offsets/Rewind"
+	Offsets_Revert_FullMethodName   = "/chronik.mirror.v1.Offsets/Revert"
+	Offsets_List_FullMethodName     = "/chronik.mirror.v1.Offsets/List"
+	Offsets_Progress_FullMethodName = "/chronik.mirror.v1.Offsets/Progress"
 )
 
 // OffsetsClient is the client API for Offsets service.
@@ -39,6 +40,8 @@ type OffsetsClient interface {
 	Revert(ctx context.Context, in *RevertRequest, opts ...grpc.CallOption) (*RevertResponse, error)
 	// List returns the groups that have offsets in the topics which a mirror is copying.
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error)
+	// Progress returns where the groups have consumed some topics, wherever their offsets came from.
+	Progress(ctx context.Context, in *ProgressRequest, opts ...grpc.CallOption) (*ProgressResponse, error)
 }
 
 type offsetsClient struct {
@@ -89,6 +92,16 @@ func (c *offsetsClient) List(ctx context.Context, in *ListRequest, opts ...grpc.
 	return out, nil
 }
 
+func (c *offsetsClient) Progress(ctx context.Context, in *ProgressRequest, opts ...grpc.CallOption) (*ProgressResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ProgressResponse)
+	err := c.cc.Invoke(ctx, Offsets_Progress_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // OffsetsServer is the server API for Offsets service.
 // All implementations must embed UnimplementedOffsetsServer
 // for forward compatibility.
@@ -103,6 +116,8 @@ type OffsetsServer interface {
 	Revert(context.Context, *RevertRequest) (*RevertResponse, error)
 	// List returns the groups that have offsets in the topics which a mirror is copying.
 	List(context.Context, *ListRequest) (*ListResponse, error)
+	// Progress returns where the groups have consumed some topics, wherever their offsets came from.
+	Progress(context.Context, *ProgressRequest) (*ProgressResponse, error)
 	mustEmbedUnimplementedOffsetsServer()
 }
 
@@ -124,6 +139,9 @@ func (UnimplementedOffsetsServer) Revert(context.Context, *RevertRequest) (*Reve
 }
 func (UnimplementedOffsetsServer) List(context.Context, *ListRequest) (*ListResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method List not implemented")
+}
+func (UnimplementedOffsetsServer) Progress(context.Context, *ProgressRequest) (*ProgressResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Progress not implemented")
 }
 func (UnimplementedOffsetsServer) mustEmbedUnimplementedOffsetsServer() {}
 func (UnimplementedOffsetsServer) testEmbeddedByValue()                 {}
@@ -218,6 +236,24 @@ func _Offsets_List_Handler(srv interface{}, ctx context.Context, dec func(interf
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Offsets_Progress_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ProgressRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OffsetsServer).Progress(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Offsets_Progress_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OffsetsServer).Progress(ctx, req.(*ProgressRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Offsets_ServiceDesc is the grpc.ServiceDesc for Offsets service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -240,6 +276,10 @@ var Offsets_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "List",
 			Handler:    _Offsets_List_Handler,
+		},
+		{
+			MethodName: "Progress",
+			Handler:    _Offsets_Progress_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
