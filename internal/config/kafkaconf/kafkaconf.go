@@ -9,9 +9,11 @@ package kafkaconf
 
 import (
 	"cmp"
+	"math"
 	"net"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -138,8 +140,12 @@ func (s *Set) translateRenamed() {
 		s.replace("authorizer.class.name", config.StandardAuthorizer)
 	}
 	if in, ok := s.take("log.message.timestamp.difference.max.ms"); ok {
-		s.Fill("log.message.timestamp.before.max.ms", in.Text, in.Origin)
-		s.Fill("log.message.timestamp.after.max.ms", in.Text, in.Origin)
+		for _, limit := range []string{"log.message.timestamp.before.max.ms", "log.message.timestamp.after.max.ms"} {
+			if !s.isOwn(s.inputs[limit]) && s.Text(limit) == strconv.FormatInt(math.MaxInt64, 10) {
+				s.Ignore(limit, "Kafka applies log.message.timestamp.difference.max.ms in place of an unlimited value")
+			}
+			s.Fill(limit, in.Text, in.Origin)
+		}
 	}
 	const session = "broker.session.timeout.ms"
 	if in, ok := s.inputs["broker.heartbeat.interval.ms"]; ok && !s.isOwn(in) {

@@ -59,6 +59,11 @@ func TestTranslations(t *testing.T) {
 		{"host and port", "port=9000\nhost.name=10.0.0.1\nadvertised.host.name=h", "", "listeners=PLAINTEXT://10.0.0.1:9000 advertised.listeners=PLAINTEXT://h:9000"},
 		{"old authorizer", "authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "", "authorizer.class.name=" + config.StandardAuthorizer},
 		{"timestamp difference", "log.message.timestamp.difference.max.ms=5", "", "log.message.timestamp.before.max.ms=5 log.message.timestamp.after.max.ms=5"},
+		{
+			"timestamp difference beside its successors",
+			"log.message.timestamp.difference.max.ms=5\nlog.message.timestamp.before.max.ms=9223372036854775807\nlog.message.timestamp.after.max.ms=7",
+			"", "log.message.timestamp.before.max.ms=5 log.message.timestamp.after.max.ms=7",
+		},
 		{"values of Kafka 3", "log.segment.bytes=14\nlog.retention.bytes=-2", "", "log.segment.bytes=1048576 log.retention.bytes=-1"},
 		{"negative retention", "log.retention.hours=-5\nlog.retention.minutes=-2", "", "log.retention.hours=-1 log.retention.minutes=-1"},
 		{"threads of a listener", oneVoter + "listener.name.in.num.network.threads=4", "", "listener.name.in.num.network.threads=4"},
