@@ -55,12 +55,12 @@ func isProperty(name string) bool {
 	ofClients := []string{
 		"batch.size", "check.crcs", "fetch.min.bytes", "group.instance.id", "group.protocol", "group.remote.assignor", "heartbeat.interval.ms", "max.poll.interval.ms",
 		"linger.ms", "metadata.recovery.strategy", "partition.assignment.strategy", "retry.backoff.ms", "session.timeout.ms", "transaction.timeout.ms",
-		"auto.offset.reset", "auto.register.schemas", "normalize.schemas", "use.latest.version", "use.schema.id", "kafkastore.topic", "kafkastore.max.request.size",
+		"auto.offset.reset", "auto.register.schemas", "normalize.schemas", "use.latest.version", "use.schema.id", "json.fail.invalid.schema", "kafkastore.topic", "kafkastore.max.request.size",
 		"buffer.memory", "client.rack", "max.request.size", "partitioner.rack.aware",
 	}
 	isFeature := slices.ContainsFunc(metadata.SupportedFeatures(), func(f metadata.FeatureRange) bool { return f.Name == name })
-	const onlyInKafka3 = "message.format.version"
-	return isFeature || name == onlyInKafka3 || name == metadata.ELRVersion || slices.Contains(properties.Names(), name) || slices.Contains(ofClients, name)
+	onlyInKafka3 := []string{"message.format.version", "message.timestamp.difference.max.ms"}
+	return isFeature || name == metadata.ELRVersion || slices.Contains(properties.Names(), name) || slices.Contains(slices.Concat(ofClients, onlyInKafka3), name)
 }
 
 // isFile reports whether a dotted name is a file, or a field of meta.properties.
