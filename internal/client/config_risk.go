@@ -25,7 +25,7 @@ var configRisks = map[string]configRisk{
 	"cleanup.policy":                 {addsPolicy, "the added policy will delete records that are kept now"},
 	"min.insync.replicas":            {lowersLimit, "fewer replicas will have to store a write with acks=all"},
 	"unclean.leader.election.enable": {enables, "an election may lose acknowledged records"},
-	"remote.storage.enable":          {disables, "the records that are only in the object store will be deleted"},
+	"remote.storage.enable":          {disables, "uploaded records will be deleted unless every replica has them on its disk"},
 	"write.caching":                  {enables, "a power failure may lose acknowledged records"},
 }
 
