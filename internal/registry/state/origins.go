@@ -10,6 +10,8 @@ import (
 type sourceValue struct {
 	// IDFloor is the ID above which new schemas get theirs.
 	IDFloor int32 `json:"idFloor"`
+	// Unused is the start of the source's own range, until an ID of that range is seen.
+	Unused int32 `json:"unused,omitempty"`
 
 	cluster string
 }

@@ -61,11 +61,34 @@ func (s *State) sourceFloor() (floor int32) {
 	return floor
 }
 
+// unusedRange returns the floor at which the registry will start a range, or 0.
+func (s *State) unusedRange() int32 {
+	if floor := s.sourceFloor(); floor >= s.lastID {
+		return floor
+	}
+	return 0
+}
+
+// unusedByOthers returns the highest range that a source outside a pair may have started unseen.
+func (s *State) unusedByOthers(p Pair) (floor int32) {
+	for third := range s.sources.under("") {
+		if third.cluster != p.Cluster && third.cluster != p.Source {
+			floor = max(floor, third.Unused)
+		}
+	}
+	return floor
+}
+
 // floorFor returns the floor that leaves room for the IDs of a source in the state from.
 func (s *State) floorFor(p Pair, from *State) int32 {
 	floor := cmp.Or(s.sources.get(p.Source), &sourceValue{}).IDFloor
 	// A source that mirrors this cluster has the IDs that were assigned here. Avoiding those would use a range for each.
 	returned := floor > 0 && p.inRange(from.lastID) && sameSchema(s.Assigned(from.lastID), from.Assigned(from.lastID))
+	// Producers may still use the last IDs of a lost cluster that this pair replaces. Only a new pair avoids them, or three
+	// running clusters could raise each other's floors without end.
+	if floor == 0 {
+		floor = p.rangeAbove(max(s.unusedByOthers(p), from.unusedByOthers(p)))
+	}
 	if !returned {
 		floor = max(floor, p.rangeAbove(from.lastID))
 	}
