@@ -405,3 +405,16 @@ func TestACopyOfARunningRegistryToItselfCausesAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyContinuesIfTheNewestSchemaIsDeletedMeanwhile(t *testing.T) {
+	responses := map[string]any{
+		"/subjects":                      []string{"newest", "oldest"},
+		"/schemas/ids/1?fetchMaxId=true": map[string]any{"schema": `"int"`, "maxId": 7},
+	}
+	source := fixedRegistry(t, responses, avroVersion("oldest", 1, `"int"`), avroVersion("newest", 2, `"long"`))
+	delete(responses, "/schemas/ids/2")
+	s, err := read(t.Context(), source)
+	if err != nil || s.maxID != 7 {
+		t.Fatalf("got %+v, %v; want the highest ID 7", s, err)
+	}
+}

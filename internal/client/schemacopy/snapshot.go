@@ -171,6 +171,9 @@ func (s *snapshot) load(ctx context.Context, c *subjects.Client) error {
 	}
 	if s.maxID > 0 {
 		assigned, err := c.MaxID(ctx, s.maxID)
+		if subjects.IsNotFound(err) { // it was deleted since it was read
+			assigned, err = c.MaxID(ctx, slices.Min(slices.Collect(maps.Keys(s.spelled))))
+		}
 		if err != nil {
 			return err
 		}
