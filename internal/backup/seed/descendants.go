@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/backup/lineage"
 	"github.com/chronik-stream/chronik/internal/backup/point"
@@ -32,18 +33,32 @@ func checkDescendants(ctx context.Context, o Options, selected metadata.BackupPo
 				"restore.point; to restore its point %s, add %s to %s", o.Point, c, o.Point, c.ID, config.RestoreIgnoreClusters)
 		}
 	}
-	for _, c := range lineage.Descendants(clusters, selected.Cluster) {
-		// The times do not matter: a source that has kept running has newer points, which lack the descendant's records.
-		if !ignored(c) {
-			return fmt.Errorf("point %d of cluster %s (%s) lacks the records in the backup of cluster %s; to restore that backup, "+
-				"set restore.from=%s and restore.cluster.id=%s, and remove restore.point; to restore this point anyway, "+
-				"as in a drill, add %s to %s", selected.ID, selected.Cluster, point.FormatTime(selected), c,
-				locations[c.ID], c.ID, c.ID, config.RestoreIgnoreClusters)
-		}
+	// The times do not matter: a source that has kept running has newer points, which lack the descendant's records.
+	descendants := lineage.Descendants(clusters, selected.Cluster)
+	if others := slices.DeleteFunc(slices.Clone(descendants), ignored); len(others) > 0 {
+		return descendantsError(selected, others, locations)
+	}
+	for _, c := range descendants {
 		o.Logger.Warn("not restoring the points of a cluster that was restored from the same source", "store", locations[c.ID],
 			"cluster_id", c.ID, "newest_point", c.Newest.ID, "time", point.FormatTime(c.Newest))
 	}
 	return nil
+}
+
+// descendantsError advises no cluster among several, because the one with the newest point may be a drill.
+func descendantsError(selected metadata.BackupPoint, descendants []lineage.Cluster, locations map[string]string) error {
+	var choices, ids []string
+	for _, c := range descendants {
+		choices = append(choices, fmt.Sprintf("restore.from=%s and restore.cluster.id=%s", locations[c.ID], c.ID))
+		ids = append(ids, c.ID)
+	}
+	which, backup := "backup of cluster", "that backup"
+	if len(descendants) > 1 {
+		which, backup = "backups of the clusters", "the one that has served your applications"
+	}
+	return fmt.Errorf("point %d of cluster %s (%s) lacks the records in the %s %s; to restore %s, set %s, and remove restore.point; "+
+		"to restore this point anyway, as in a drill, add %s to %s", selected.ID, selected.Cluster, point.FormatTime(selected),
+		which, lineage.Join(descendants), backup, strings.Join(choices, ", or "), strings.Join(ids, ","), config.RestoreIgnoreClusters)
 }
 
 // relatives returns the clusters in the source and in the node's own store, and the location of each. A cluster that is in

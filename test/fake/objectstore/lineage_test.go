@@ -92,6 +92,24 @@ func TestASecondLossDoesNotReturnToTheFirstPoint(t *testing.T) {
 	}
 }
 
+func TestASecondLossNamesEveryDescendant(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		shared := newStore("shared")
+		first := start(t, withProperties(setup{store: shared}, "cluster.id", "first"))
+		first.backUp()
+		first.Kill()
+		for _, ids := range [][2]string{{"production", "first"}, {"drill", "production"}} {
+			c := start(t, withProperties(setup{store: shared, from: shared}, "cluster.id", ids[0], "restore.cluster.id", ids[1]))
+			c.awaitRestored()
+			c.backUp()
+			c.Kill()
+		}
+		c := newCluster(t, withProperties(setup{store: shared, from: shared}, "restore.cluster.id", "first"))
+		c.rejects(nil, "restore.cluster.id=drill, or restore.from="+shared.url+" and restore.cluster.id=production")
+		c.rejects(nil, "add drill,production to restore.ignore.clusters")
+	})
+}
+
 func TestARestoredClusterContinuesStaticallyEnabledBackups(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		w := startWriter(t, 1)
