@@ -24,7 +24,9 @@ func ReadTopic(ctx context.Context, cl *kgo.Client, topic string) (*schemalog.Lo
 	var ids []int32
 	log.OnRemove = func(s *schemalog.Schema, _ schemalog.Removal) { ids = append(ids, s.ID) }
 	var records, offsets int64
+	partitions := map[int32]bool{}
 	err := ReadRecords(ctx, cl, topic, &log.Trimmed, func(r messages.Record) error {
+		partitions[r.Partition] = true
 		records, offsets = records+1, max(offsets, r.Offset+1)
 		log.Apply(schemalog.Record{Offset: r.Offset, Millis: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value})
 		return nil
@@ -38,6 +40,7 @@ func ReadTopic(ctx context.Context, cl *kgo.Client, topic string) (*schemalog.Lo
 	for _, v := range log.Versions() {
 		ids = append(ids, v.ID)
 	}
+	log.Unordered = len(partitions) > 1
 	log.OnRemove, log.Holes = nil, holes(ids, offsets-records-log.Trimmed)
 	return log, nil
 }
@@ -112,6 +115,10 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, guid func(*schemalo
 	if log.Trimmed > 0 {
 		from.omitted = append(from.omitted, errors.New("any schemas that retention or a deletion has removed: the topic does not "+
 			`start at offset 0; keep the old registry running, and follow "Trimmed topic" in docs/migration/schemas.md`))
+	}
+	if log.Unordered {
+		from.omitted = append(from.omitted, errors.New("the order of the deletions, because several partitions of the topic have records; "+
+			"copy from the original topic or from the running registry, or else check which subjects and versions are deleted"))
 	}
 	if log.Misplaced() > 0 {
 		from.omitted = append(from.omitted, errors.New("some writes of Redpanda's registry, which Redpanda ignores at these offsets; "+

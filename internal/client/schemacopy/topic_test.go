@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
 func TestATopicIsReadRegardlessOfTransactions(t *testing.T) {
@@ -53,5 +55,37 @@ func TestATopicIsReadRegardlessOfTransactions(t *testing.T) {
 	from.warnOfHoles(to)
 	if !slices.Equal(log.Holes, []int32{4, 5, 6}) || len(from.warnings) != 1 || !strings.Contains(from.warnings[0], "IDs 4, 6;") {
 		t.Errorf("got the holes %v and the warnings %q; want 4 to 6, and a warning that omits the deleted ID 5", log.Holes, from.warnings)
+	}
+}
+
+func TestRecordsInSeveralPartitionsMakeACopyIncomplete(t *testing.T) {
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "_schemas"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	for partition, want := range []bool{false, true} {
+		r := kgo.KeyStringRecord(fmt.Sprintf(`{"keytype":"SCHEMA","subject":"a","version":%d}`, partition+1), `{"id":1,"schema":"\"int\""}`)
+		r.Topic, r.Partition = "_schemas", int32(partition)
+		if err := cl.ProduceSync(t.Context(), r).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		log, err := ReadTopic(t.Context(), cl, "_schemas")
+		if err != nil {
+			t.Fatal(err)
+		}
+		noGUID := func(*schemalog.Schema) string { return "" }
+		plan, err := PrepareFromLog(t.Context(), log, noGUID, fixedRegistry(t, map[string]any{"/subjects": []string{}}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Contains(fmt.Sprint(plan.Omitted), "several partitions"); got != want {
+			t.Errorf("with records up to partition %d, the copy omits %v", partition, plan.Omitted)
+		}
 	}
 }

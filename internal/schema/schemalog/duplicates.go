@@ -29,6 +29,24 @@ func (l *Log) removeDuplicate(subject string, number int32) {
 	}
 }
 
+// removeUnserved frees the ID of a new version from an invalid schema. Karapace can write a schema that it cannot read back. It
+// never serves that one, and assigns its ID again after a restart.
+func (l *Log) removeUnserved(next *Version) {
+	known := l.schemas[next.ID]
+	if known == nil || !known.byKarapace || known.Type != schema.Protobuf || l.same(known, next.Schema) {
+		return
+	}
+	if _, err := l.parse(known); err == nil {
+		return
+	}
+	for _, v := range l.Versions() {
+		if v.Schema == known {
+			l.warnf("skipped version %d of %q, because it is invalid, and Karapace has assigned its ID %d again", v.Number, v.Subject, v.ID)
+			l.remove(v.Subject, v.Number, Overwritten)
+		}
+	}
+}
+
 // admitDuplicates gives an ID its next meaning once no version has the first, as both registries do after a compaction.
 func (l *Log) admitDuplicates(id int32) {
 	for _, v := range slices.Clone(l.duplicates) {

@@ -5,6 +5,7 @@
 package schemalog
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -57,6 +58,8 @@ type Log struct {
 	MaxID int32
 	// Trimmed is the number of offsets that retention or a deletion has removed from the start of the topic. The reader sets it.
 	Trimmed int64
+	// Unordered means that several partitions have records, whose order is therefore unknown. Only a copy's reader sets it.
+	Unordered bool
 	// Holes has the IDs below MaxID whose records may have been at offsets that the topic lacks. Only a copy's reader sets it.
 	Holes []int32
 	// OnRemove, unless it is nil, receives each schema that loses its last version.
@@ -186,6 +189,9 @@ type recordKey struct {
 // Apply replays the next record. It retains neither the key nor the value.
 func (l *Log) Apply(r Record) {
 	l.millis = r.Millis
+	if string(bytes.TrimSpace(r.Value)) == "null" { // as kafka-console-consumer prints a tombstone, and as the registries read it
+		r.Value = nil
+	}
 	if err := l.apply(r); err != nil {
 		l.warnf("skipped the record at offset %d: %v", r.Offset, err)
 	}
@@ -289,6 +295,7 @@ func (l *Log) applySchema(key recordKey, r Record) error {
 // put adds or replaces a version. The first meaning of an ID stays, as in Confluent.
 func (l *Log) put(v *Version) {
 	l.removeDuplicate(v.Subject, v.Number)
+	l.removeUnserved(v)
 	switch known := l.schemas[v.ID]; {
 	case known == nil:
 		if v.dropEncrypted() {

@@ -50,6 +50,15 @@ func TestReplay(t *testing.T) {
 		"a permanent deletion keeps the highest ID": {
 			[]string{version("a", 1, 1, "x"), version("a", 2, 2, "y"), tombstone("a", 2), tombstone("b", 9)}, "a/1=1:x", 2, 0,
 		},
+		"the value null is a tombstone": {
+			[]string{
+				version("a", 1, 1, "x"), tombstone("a", 1) + " null", version("b", 1, 1, "y"),
+				`{"keytype":"DELETE_SUBJECT","subject":"b","magic":0} null`,
+			}, "b/1=1:y", 1, 0,
+		},
+		"Karapace assigns the ID of an invalid schema again": {
+			[]string{version("a", 1, 1, "message", protobuf), version("b", 1, 1, "y")}, "b/1=1:y", 1, 1,
+		},
 		"Karapace still serves a permanently deleted ID": {
 			[]string{version("a", 1, 1, sorted), tombstone("a", 1)}, "", 1, 1,
 		},
