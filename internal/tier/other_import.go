@@ -23,16 +23,27 @@ func lineage(img *metadata.Image) (ids []string) {
 	return ids
 }
 
-// checkSameImport returns errOtherImport if this cluster was imported, and the newest owner object has another lineage.
+// checkSameImport returns errOtherImport if this cluster was imported, and has not used the store. A cluster that another import has
+// displaced treats it like any copy, so that its dispute protects its objects.
 func (m *Manager) checkSameImport(ctx context.Context, img *metadata.Image, keys []string) error {
 	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return ownerSequence(img, key) == 0 })
 	own := lineage(img)
 	if img.KafkaOrigin() == nil || len(keys) == 0 || len(own) == 0 {
 		return nil
 	}
-	stored, err := load(ctx, m, slices.Max(keys), decodeOwner)
-	if err != nil || len(stored.Lineage) == 0 || slices.ContainsFunc(own, func(id string) bool { return slices.Contains(stored.Lineage, id) }) {
-		return err
+	newest, last := slices.Max(keys), img.StoreOwner().Sequence
+	for _, key := range slices.Backward(slices.Sorted(slices.Values(keys))) {
+		// The object of this cluster's last token may be unwritten.
+		if sequence := ownerSequence(img, key); key != newest && sequence != last && sequence != last-1 {
+			continue
+		}
+		stored, err := load(ctx, m, key, decodeOwner)
+		if key != newest && errors.Is(err, ErrCorruptOwner) {
+			continue
+		}
+		if err != nil || len(stored.Lineage) == 0 && key == newest || slices.ContainsFunc(own, func(id string) bool { return slices.Contains(stored.Lineage, id) }) {
+			return err
+		}
 	}
 	return fmt.Errorf("%w; if that cluster was exported or undone, run 'chronik-server cluster adopt-store' while no topic is tiered; "+
 		"if it has lost its disks, restore its backup with restore.from; otherwise use another remote.storage.url", errOtherImport)

@@ -65,6 +65,52 @@ func TestOnlyTheSameImportResumesTieredTopics(t *testing.T) {
 	})
 }
 
+func TestAnImportDisputesTheAdoptionOfItsStore(t *testing.T) {
+	run(t, combined, func(r *rig) {
+		ctx, cancel := context.WithTimeout(r.T.Context(), time.Hour)
+		defer cancel()
+		r.writeMetadata(1, r.log, r.Nodes...)
+		for _, n := range r.Nodes {
+			n.Properties["remote.storage.url"] = "file:///store"
+		}
+		// switchTo returns the function that restores the present directories.
+		switchTo := func(restore func()) func() {
+			var reverts []func()
+			for _, n := range r.Nodes {
+				reverts = append(reverts, n.Backup())
+			}
+			restore()
+			return func() {
+				for _, revert := range reverts {
+					revert()
+				}
+			}
+		}
+		adopt := func() {
+			wait.For(r.T, "the adoption of the store", func() error {
+				k := r.client()
+				defer k.Close()
+				_, err := health.AdoptStore(ctx, k, health.Adoption{})
+				return err
+			})
+			r.Must(r.Stop())
+		}
+		kafka := switchTo(func() {})
+		r.start(1, 2, 3)
+		adopt()
+		production := switchTo(kafka)
+		r.start(1, 2, 3)
+		adopt()
+		rehearsal := switchTo(production)
+		r.start(1, 2, 3)
+		r.awaitStatus("another copy of this cluster owns it", atLeastOnce)
+		r.Must(r.Stop())
+		rehearsal()
+		r.start(1, 2, 3)
+		r.awaitStatus("has disputed it", atLeastOnce)
+	})
+}
+
 func TestASecondImportContinuesTheRestorePoints(t *testing.T) {
 	run(t, combined, func(r *rig) {
 		ctx, cancel := context.WithTimeout(r.T.Context(), time.Hour)
