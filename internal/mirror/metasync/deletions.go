@@ -31,8 +31,9 @@ func (p *pass) noteDeletedTopics() {
 		if t := img.TopicByName(e.Topic); t != nil && t.Mirror.GetMirror() == p.name {
 			continue // the source has recreated it
 		}
-		if p.listed != nil {
-			p.deletedOnBoth[e] = !p.listed[e.Topic].mayBe(e.SourceTopicID)
+		if s := p.listed[e.Topic]; p.listed != nil {
+			// A closed mirror does not copy a new topic of that name either.
+			p.deletedOnBoth[e] = s == nil || !p.mirror.GetClosed() && !s.mayBe(e.SourceTopicID)
 		}
 		if !p.deletedOnBoth[e] {
 			p.notes.add(note{kind: kindDeleted, topic: e.Topic, message: "it was deleted here after its cutover, so the source's topic " +
@@ -68,11 +69,10 @@ func (p *pass) forgetDeletedAtSource(ctx context.Context, names []string) {
 		topics, id, err := listTopics(ctx, from, names...)
 		return topics, cmp.Or(err, p.checkClusterID(id))
 	}
-	// mayExist is true for any topic of the name if the ID is zero.
-	mayExist := func(views []map[string]*sourceTopic, name string, id metadata.ID) bool {
+	mayExist := func(views []map[string]*sourceTopic, name string) bool {
 		return slices.ContainsFunc(views, func(topics map[string]*sourceTopic) bool {
 			t := topics[name]
-			return t == nil || !errors.Is(t.err, kerr.UnknownTopicOrPartition) && t.mayBe(id)
+			return t == nil || !errors.Is(t.err, kerr.UnknownTopicOrPartition)
 		})
 	}
 	first, err := read(ctx, p.client)
@@ -83,16 +83,16 @@ func (p *pass) forgetDeletedAtSource(ctx context.Context, names []string) {
 	confirm := sync.OnceFunc(func() {
 		readAtBrokers(ctx, p, read, func(topics map[string]*sourceTopic) { views = append(views, topics) })
 	})
-	gone := func(name string, id metadata.ID) bool {
-		if !mayExist(views, name, id) {
+	gone := func(name string) bool {
+		if !mayExist(views, name) {
 			confirm()
 		}
-		return !mayExist(views, name, id)
+		return !mayExist(views, name)
 	}
 	c := check{kind: checkTopics}
-	p.findings[c] = slices.DeleteFunc(p.findings[c], func(n note) bool { return n.leavesOut() && gone(n.topic, metadata.ID{}) })
+	p.findings[c] = slices.DeleteFunc(p.findings[c], func(n note) bool { return n.leavesOut() && gone(n.topic) })
 	for _, e := range mirror.DeletedTopics(p.img.Load(), p.name) {
-		p.deletedOnBoth[e] = p.deletedOnBoth[e] || gone(e.Topic, e.SourceTopicID)
+		p.deletedOnBoth[e] = p.deletedOnBoth[e] || gone(e.Topic)
 	}
 }
 
