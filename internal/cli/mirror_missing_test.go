@@ -265,3 +265,18 @@ func TestThePreviewOfAFailbackNamesTheGroupsThatKeepTheirOffsets(t *testing.T) {
 	a.expect(0, "results are discarded: billing, partly-copied, workers;", "mirror reverse dr")
 	a.expect(0, "results are discarded: billing, copied, partly-copied, workers;", "mirror reverse dr --exclude-groups copied")
 }
+
+func TestASourceWithoutItsTopicsDeletesNoQuotas(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t)
+	a.expect(0, "", "quota set --user alice producer_byte_rate=1000")
+	b.expect(0, "", "mirror alter dr --quotas")
+	b.await(0, "alice", "quota list")
+	a.expect(0, "", "topic delete orders --yes")
+	a.expect(0, "", "quota delete --user alice producer_byte_rate")
+	b.await(3, "are not copied while the source has none", "mirror describe dr")
+	b.expect(0, "alice", "quota list")
+
+	b.expect(0, "", "topic delete orders --yes")
+	b.await(0, `\A\[\]`, "quota list --format json")
+}

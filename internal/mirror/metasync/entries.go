@@ -165,9 +165,34 @@ func quotaEntity(parts []kmsg.DescribeClientQuotasResponseEntryEntity) (e metada
 	return e, nil
 }
 
+// keepAfterLoss drops the removals of a comparison if the source has none of the mirrored topics. It has then probably restarted on
+// empty disks with its old cluster ID, and a failover needs the entries.
+func (p *pass) keepAfterLoss(ctx context.Context, compared *mirror.Comparison) error {
+	removes := func(c mirror.EntryChange) bool { return c.Remove }
+	if len(p.copies()) == 0 || !slices.ContainsFunc(compared.Changes, removes) {
+		return nil
+	}
+	listed, err := p.listTopics(ctx) // the source may have restarted during this pass
+	if err != nil {
+		return err
+	}
+	for t := range p.img.Load().MirrorTopics(p.name) {
+		if s := listed[t.Name]; s != nil && !s.recreated(t) {
+			return nil
+		}
+	}
+	compared.Changes = slices.DeleteFunc(compared.Changes, removes)
+	p.notCopied("deletions of ACLs, quotas and group properties are not copied while the source has none of the mirrored topics, " +
+		"because it may have lost its disks; fail over, or delete or resync those topics")
+	return nil
+}
+
 // storeEntries notes the findings of a comparison. It submits the changes in their order, and stops at the first failure.
 func (p *pass) storeEntries(ctx context.Context, kind string, compared mirror.Comparison) error {
 	if err := p.dropCopiedEntries(ctx, &compared); err != nil {
+		return err
+	}
+	if err := p.keepAfterLoss(ctx, &compared); err != nil {
 		return err
 	}
 	for _, o := range compared.Overrides {
