@@ -168,7 +168,13 @@ func (m *merger) shouldFollow(subject string) bool {
 	case origin != "":
 		return origin == m.Source
 	}
-	return m.hasReappeared(subject) || m.isEarlierCopy(subject)
+	return m.hasReappeared(subject) || m.isEarlierCopy(subject) || m.Failback && m.wasRepeated(subject)
+}
+
+// wasRepeated reports whether both clusters have created a subject with the same versions and settings, but with separate IDs.
+func (m *merger) wasRepeated(subject string) bool {
+	ours := m.local.Versions(subject, All)
+	return len(ours) > 0 && m.sameConfig(subject) && !slices.ContainsFunc(ours, func(v *Version) bool { return m.twin(v) == nil })
 }
 
 // isMissing reports whether an earlier merge has kept a copy that the source no longer had.
@@ -290,7 +296,11 @@ func (m *merger) review(subject string) {
 	case subject == Global && !m.sameConfig(Global):
 		m.Notes = append(m.Notes, "the global settings differ from the source's, and are kept")
 	case !equal || !m.sameConfig(subject):
-		m.Notes = append(m.Notes, fmt.Sprintf("subject %q differs from the source's, and keeps its local versions and settings", subject))
+		text := fmt.Sprintf("subject %q differs from the source's, and keeps its local versions and settings", subject)
+		m.Notes = append(m.Notes, text)
+		if m.Failback && !m.More && !m.follows[subject] && m.Claim(subject).Follows() {
+			m.Changes = append(m.Changes, text+"; schemas that reference the other cluster's versions cannot be copied")
+		}
 	case m.follows[subject] && len(ours) > 0:
 		m.Subjects++
 		m.Versions += len(ours)

@@ -37,3 +37,28 @@ func TestAReferenceGetsItsAliasAfterAPartialCutover(t *testing.T) {
 	b.configure("base", schema.Full)
 	wantFindings(t, b.mirror(a.site, SharedClaim, false).Conflicts, `ID 2 do not decode: it references version 1 of subject "base"`)
 }
+
+func TestAFailbackReplacesAReferencedVersionThatWasRegisteredAgain(t *testing.T) {
+	a, b := newSites(t)
+	b.mirror(a, Unclaimed, false)
+	for _, s := range []*site{a, b} {
+		s.register("base", "x")
+		s.submit("middle", Content{
+			Text:       `{"type":"record","name":"M","fields":[{"name":"r","type":"R"}]}`,
+			References: []Reference{{Name: "R", Subject: "base", Version: 1}},
+		})
+		s.submit("user", Content{Text: `["null","M"]`, References: []Reference{{Name: "M", Subject: "middle", Version: 1}}})
+	}
+	b.register("base", "y")
+	wantFindings(t, a.mirror(b, Unclaimed, true).Conflicts)
+	a.want("*base/1=60001 *base/2=60004 base.displaced-1/1=1 *middle/1=60002 middle.displaced-2/1=2 *user/1=60003 user.displaced-3/1=3")
+}
+
+func TestAFailbackNamesASubjectThatBothClustersHaveCreatedWithOtherSchemas(t *testing.T) {
+	a, b := newSites(t)
+	b.mirror(a, Unclaimed, false)
+	a.register("s", "x")
+	b.register("s", "y")
+	wantFindings(t, a.mirror(b, Unclaimed, true).Changes, `subject "s" differs from the source's`)
+	a.want("s/1=1 s.displaced-60001/1=60001")
+}

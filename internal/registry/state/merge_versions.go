@@ -57,6 +57,7 @@ func (m *merger) removeVersions() []*Version {
 		return !m.follows[v.Subject] || m.isShared(v)
 	})
 	slices.SortStableFunc(extra, byID)
+	extra = slices.DeleteFunc(extra, m.replaceWithTwin)
 	slices.Reverse(extra)
 	for len(extra) > 0 { // a referrer can have a lower ID than the version that it keeps in place
 		var referenced []*Version
@@ -73,6 +74,30 @@ func (m *merger) removeVersions() []*Version {
 		extra = referenced
 	}
 	return extra
+}
+
+// twin returns the source's version with the number and the meaning of a local one, or nil. Their IDs differ if a failover has
+// lost the version, and its producer has registered it again.
+func (m *merger) twin(v *Version) *Version {
+	theirs := m.from.versions.get(v.key())
+	if theirs == nil || m.hasTwoMeanings(theirs) || !m.sameMeaning(m.local.SchemaOf(v), m.from.SchemaOf(theirs), map[[2]int32]bool{}) {
+		return nil
+	}
+	return theirs
+}
+
+// replaceWithTwin displaces a referenced version if its twin can take its place in the same batch, so that the referrers keep
+// their meaning. It reports whether it has done that.
+func (m *merger) replaceWithTwin(v *Version) bool {
+	if !m.local.isReferenced(v.Subject, v.Number) {
+		return false
+	}
+	theirs, moved := m.twin(v), m.displace(v)
+	if theirs == nil || moved == nil || m.insert(theirs, moved.record()) != "" {
+		return false
+	}
+	m.noteChange(v, fmt.Sprintf("moves to subject %q, because the other cluster has it as ID %d", moved.Subject, theirs.ID))
+	return true
 }
 
 // noteReferenced reports versions before they cause a conflict, which happens once the source assigns their numbers.
