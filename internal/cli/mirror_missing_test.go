@@ -280,3 +280,15 @@ func TestASourceWithoutItsTopicsDeletesNoQuotas(t *testing.T) {
 	b.expect(0, "", "topic delete orders --yes")
 	b.await(0, `\A\[\]`, "quota list --format json")
 }
+
+func TestAFailbackWithoutTheStandbysMirrorWarnsOfNewTopics(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t)
+	b.expect(0, "", "mirror failover dr --yes")
+	b.expect(0, "", "mirror delete dr")
+	b.expect(0, "", "topic create fresh")
+	b.expect(0, "", "produce fresh new")
+	a.expect(0, "warning: mirror dr copies none of the other cluster's new topics", "mirror reverse dr --accept")
+	a.expect(0, "", "mirror alter dr --topics .*")
+	a.await(0, "^new\n$", "consume fresh")
+}

@@ -169,6 +169,10 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 	} else {
 		result.LeftoverGroups = mirrors.Texts(plan.GetLeftoverGroups())
 	}
+	if plan.GetSelectsOnlyCopies() {
+		r.Warn(fmt.Sprintf("mirror %s copies none of the other cluster's new topics, because that cluster has no single mirror whose "+
+			"patterns it could take; select them with --topics, or afterward with 'chronik-server mirror alter %[1]s --topics'", name))
+	}
 	if plan.GetMirror().GetPaused() {
 		r.Warn(fmt.Sprintf("mirror %s is paused, and copies nothing until 'chronik-server mirror resume'", name))
 	}

@@ -232,7 +232,7 @@ func (s *Service) planReverse(img *metadata.Image, req *adminv1.ReverseMirrorReq
 	if result.Mirror = img.Mirror(name); result.Mirror != nil || len(reversals) == 0 {
 		return reversals, result, nil
 	}
-	result.Mirror = requested
+	result.Mirror, result.SelectsOnlyCopies = requested, len(req.GetMirror().GetTopics()) == 0 && len(other.GetMirrors()) != 1
 	return append([]*clusterv1.Command{createCommand(result.Mirror)}, reversals...), result, nil
 }
 

@@ -1231,6 +1231,8 @@ type ReverseMirrorResponse struct {
 	// The groups with offsets that the mirror of a failback cannot replace, or why they are unknown. Only without accept.
 	LeftoverGroups      [][]byte `protobuf:"bytes,50,rep,name=leftover_groups,json=leftoverGroups,proto3" json:"leftover_groups,omitempty"`
 	LeftoverGroupsError []byte   `protobuf:"bytes,51,opt,name=leftover_groups_error,json=leftoverGroupsError,proto3" json:"leftover_groups_error,omitempty"`
+	// The new mirror selects only the former copies, because the other cluster has no single mirror to take patterns from.
+	SelectsOnlyCopies bool `protobuf:"varint,52,opt,name=selects_only_copies,json=selectsOnlyCopies,proto3" json:"selects_only_copies,omitempty"`
 	// The quotas and group properties whose values the other cluster's replace. Only without accept.
 	EntryChanges  []*ReverseMirrorResponse_EntryChange `protobuf:"bytes,46,rep,name=entry_changes,json=entryChanges,proto3" json:"entry_changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1370,6 +1372,13 @@ func (x *ReverseMirrorResponse) GetLeftoverGroupsError() []byte {
 		return x.LeftoverGroupsError
 	}
 	return nil
+}
+
+func (x *ReverseMirrorResponse) GetSelectsOnlyCopies() bool {
+	if x != nil {
+		return x.SelectsOnlyCopies
+	}
+	return false
 }
 
 func (x *ReverseMirrorResponse) GetEntryChanges() []*ReverseMirrorResponse_EntryChange {
@@ -2432,8 +2441,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xfc\n" +
-	"\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xac\v\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
@@ -2451,7 +2459,8 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"keptGroups\x12)\n" +
 	"\x10undecided_groups\x181 \x03(\fR\x0fundecidedGroups\x12'\n" +
 	"\x0fleftover_groups\x182 \x03(\fR\x0eleftoverGroups\x122\n" +
-	"\x15leftover_groups_error\x183 \x01(\fR\x13leftoverGroupsError\x12X\n" +
+	"\x15leftover_groups_error\x183 \x01(\fR\x13leftoverGroupsError\x12.\n" +
+	"\x13selects_only_copies\x184 \x01(\bR\x11selectsOnlyCopies\x12X\n" +
 	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\xf0\x02\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
