@@ -534,3 +534,33 @@ func TestGosSerializerCanSendInfiniteDefaults(t *testing.T) {
 		register("a", `message M { optional float a = 1 [default = -Inf]; optional double b = 2 [default = +Inf]; }`, typeProtobuf), `{"id":1}`,
 	)
 }
+
+// Confluent stores an import once for each language, and a copy gives those versions the same canonical text.
+func TestAProducerKeepsItsIDIfAnImportHasSeveralVersions(t *testing.T) {
+	const (
+		plain     = `syntax = "proto3"; message A { int32 i = 1; }`
+		annotated = `syntax = "proto3"; import "confluent/meta.proto"; message A { int32 i = 1 [(confluent.field_meta).doc = "d"]; }`
+		lazy      = `syntax = "proto3"; message A { A a = 1 [lazy = true]; }`
+		eager     = `syntax = "proto3"; message A { A a = 1; }`
+		user      = `syntax = "proto3"; import "a.proto"; message B { A a = 1; }`
+	)
+	uses := func(version string) string {
+		return typeProtobuf + `,"references":[{"name":"a.proto","subject":"a","version":` + version + `}]`
+	}
+	for name, c := range map[string]struct{ first, second, want string }{
+		"the same text":                  {plain, plain, `{"id":3}`},
+		"an option that Confluent drops": {eager, lazy, `{"id":3}`},
+		"an option that Confluent keeps": {plain, annotated, `{"id":4}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			sent := descriptorOf(t, user, schema.Dependency{Name: "a.proto", Text: c.second})
+			script(t,
+				`PUT /mode/a {"mode":"IMPORT"}`, `{"mode":"IMPORT"}`,
+				register("a", c.first, typeProtobuf+`,"id":1,"version":1`), `{"id":1}`,
+				register("a", c.second, typeProtobuf+`,"id":2,"version":2`), `{"id":2}`,
+				register("b", user, uses("1")), `{"id":3}`,
+				register("b", sent, uses("2")), c.want,
+			)
+		})
+	}
+}

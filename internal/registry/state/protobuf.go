@@ -1,6 +1,7 @@
 package state
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 
@@ -16,6 +17,8 @@ type protobufSearch struct {
 	printed string // the submission's canonical text, which may be ambiguous
 	fits    map[fitKey]protobuf.Fit
 	equal   map[[2]int32]bool // the results of sameDeclarations
+	// duplicates has the results of areDuplicates.
+	duplicates map[[2]int32]bool
 	// normalized means that the request or the subject's settings ask for normalization.
 	normalized bool
 
@@ -44,6 +47,7 @@ const (
 	resolves
 	doubtful
 	encodingHiddenByJava
+	duplicateReferences
 	equivalentReferences
 	convertedByJava
 	reducedByKarapace
@@ -70,7 +74,7 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 			writer.AcceptConfluentsOrder()
 		}
 		c.search = &protobufSearch{state: s, writer: writer, printed: c.Text, fits: map[fitKey]protobuf.Fit{}, equal: map[[2]int32]bool{}}
-		c.search.normalized = c.normalized
+		c.search.normalized, c.search.duplicates = c.normalized, map[[2]int32]bool{}
 		c.search.sentFields, c.search.importFields = parsed.FieldNames(), map[int32]protobuf.FieldNames{}
 		if writer.HidesOrder() {
 			c.search.findOrder(sub.Subject, c.normalized)
@@ -231,6 +235,9 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 	switch {
 	case stored.Type != schema.Protobuf:
 		return false
+	case c.step == duplicateReferences:
+		return p.mayFit(stored) && !slices.Equal(c.References, references) &&
+			p.referencesMatch(c.References, references, p.areDuplicates) && p.fit(stored, c.loose) != protobuf.Unfit
 	case c.step == equivalentReferences:
 		return p.mayFit(stored) && p.sameReferences(c.References, references) && p.fit(stored, c.loose) != protobuf.Unfit
 	case c.step == convertedByJava:
@@ -328,14 +335,41 @@ func (p *protobufSearch) compare(stored *Schema, normalized bool) protobuf.Fit {
 // sameReferences accepts other versions with the same declarations. A serializer finds the newest version of an import,
 // although the importing schema may have been registered with one that has since been superseded, or that Karapace has reduced.
 func (p *protobufSearch) sameReferences(a, b []Reference) bool {
+	return p.referencesMatch(a, b, p.sameDeclarations)
+}
+
+// referencesMatch reports whether two lists differ only in versions whose schemas satisfy same.
+func (p *protobufSearch) referencesMatch(a, b []Reference, same func(a, b *Schema) bool) bool {
 	return slices.EqualFunc(a, b, func(a, b Reference) bool {
 		if a == b || a.Name != b.Name || a.Subject != b.Subject {
 			return a == b
 		}
 		first, errFirst := p.state.referenced(a, All, nil)
 		second, errSecond := p.state.referenced(b, All, nil)
-		return errFirst == nil && errSecond == nil && p.sameDeclarations(p.state.SchemaOf(first), p.state.SchemaOf(second))
+		return errFirst == nil && errSecond == nil && same(p.state.SchemaOf(first), p.state.SchemaOf(second))
 	})
+}
+
+// areDuplicates reports whether the import that the writer references and a stored one are the same file. Confluent stores a
+// version for the spelling of each language, and the writer's lookup may have returned another than it did there.
+func (p *protobufSearch) areDuplicates(sent, stored *Schema) bool {
+	key := [2]int32{sent.ID, stored.ID}
+	same, known := p.duplicates[key]
+	if !known {
+		same = reflect.DeepEqual(sent.Metadata, stored.Metadata) && reflect.DeepEqual(sent.RuleSet, stored.RuleSet) &&
+			(sent.Text == stored.Text || p.lacksOnlyOptions(sent, stored)) &&
+			p.referencesMatch(sent.References, stored.References, p.areDuplicates)
+		p.duplicates[key] = same
+	}
+	return same
+}
+
+func (p *protobufSearch) lacksOnlyOptions(sent, stored *Schema) bool {
+	if !p.writer.MayLoseOptions(sent.Text, stored.Text) {
+		return false
+	}
+	first, second := p.state.parseProtobuf(sent, false), p.state.parseProtobuf(stored, false)
+	return first != nil && second != nil && first.LosesOptionsTo(second)
 }
 
 func (p *protobufSearch) sameDeclarations(a, b *Schema) bool {

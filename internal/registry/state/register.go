@@ -137,7 +137,7 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	if sent.normalized && (hidesOrder || inherited || orInferior) {
 		candidates = withLoose(candidates)
 	}
-	lastStep := encodingHiddenByJava
+	lastStep := duplicateReferences
 	if orInferior {
 		lastStep = reducedByKarapace
 	}

@@ -253,6 +253,17 @@ func (s *Schema) keptByConfluent() *descriptorpb.FileDescriptorProto {
 	return file
 }
 
+// MayLoseOptions is false if Confluent would not have stored the second canonical text for an import of the writer that has the
+// first. It spares parsing them.
+func (w *Writer) MayLoseOptions(sent, stored string) bool {
+	return w.form == descriptorForm && len(stored) < len(sent) && sumOfFields(sent) == sumOfFields(stored)
+}
+
+// LosesOptionsTo reports whether Confluent drops options from the schema's descriptor, and stores the other schema for it.
+func (s *Schema) LosesOptionsTo(stored *Schema) bool {
+	return !s.SameDeclarations(stored) && bytes.Equal(declarations(s.keptByConfluent()), declarations(stored.descriptor()))
+}
+
 // restoreEdition undoes withoutEdition for a file that is not linked yet. Only features show that a file had an edition.
 func restoreEdition(file *descriptorpb.FileDescriptorProto) {
 	hasFeatures := false
