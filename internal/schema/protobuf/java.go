@@ -250,7 +250,42 @@ func (s *Schema) keptByConfluent() *descriptorpb.FileDescriptorProto {
 	file := s.descriptor()
 	dropCustomOptions(file)
 	dropUnprintedOptions(file)
+	eachOptions(file, dropEmptyMeta)
+	dropOptions(file, func(field) bool { return false }) // removes the lists that are now empty
 	return file
+}
+
+func dropEmptyMeta(options protoreflect.Message) {
+	for option, value := range options.Range {
+		if option.IsExtension() && option.ParentFile().Path() == metaFile && proto.Size(value.Message().Interface()) == 0 {
+			options.Clear(option)
+		}
+	}
+}
+
+// restoreBytesDefault interprets the default of a bytes field that Confluent has printed without quotes.
+func restoreBytesDefault(f *descriptorpb.FieldDescriptorProto) {
+	options := f.GetOptions().GetUninterpretedOption()
+	i := slices.IndexFunc(options, func(option *descriptorpb.UninterpretedOption) bool {
+		return optionName(option) == "default" && !option.GetName()[0].GetIsExtension()
+	})
+	if i < 0 || f.GetType() != descriptorpb.FieldDescriptorProto_TYPE_BYTES {
+		return
+	}
+	switch option := options[i]; {
+	case option.IdentifierValue != nil:
+		f.DefaultValue = option.IdentifierValue
+	case option.PositiveIntValue != nil:
+		f.DefaultValue = new(strconv.FormatUint(option.GetPositiveIntValue(), 10))
+	case option.NegativeIntValue != nil:
+		f.DefaultValue = new(strconv.FormatInt(option.GetNegativeIntValue(), 10))
+	default:
+		return
+	}
+	f.Options.UninterpretedOption = slices.Delete(options, i, i+1)
+	if proto.Size(f.Options) == 0 {
+		f.Options = nil
+	}
 }
 
 // MayLoseOptions is false if Confluent would not have stored the second canonical text for an import of the writer that has the

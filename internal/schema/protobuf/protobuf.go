@@ -94,6 +94,9 @@ func (s *Schema) Normalized() string {
 func (s *Schema) Serialized() string {
 	file := s.descriptor()
 	dropImports(file, s.missing)
+	if file.GetSyntax() != "proto3" {
+		eachPart(file, restoreBytesDefault)
+	}
 	eachOptions(file, func(options protoreflect.Message) { options.Clear(uninterpretedField(options)) })
 	if s.file.skipsEntries {
 		eachPart(file, moveEntriesLast)

@@ -228,7 +228,17 @@ func (w *Writer) hasDeclarationsOf(stored *Schema) bool {
 			return true
 		}
 	}
+	if w.form == goText && groupField.MatchString(stored.text) && w.hasGroupsMovedIn(stored) {
+		return true
+	}
 	return w.declares(stored.descriptor()) || w.Java && groupField.MatchString(stored.text) && w.declares(withGroupsLast(stored.descriptor()))
+}
+
+// hasGroupsMovedIn reports whether a stored schema is the writer's as Confluent prints it, with the groups after the other fields,
+// and still has the same message indexes.
+func (w *Writer) hasGroupsMovedIn(stored *Schema) bool {
+	return maps.Equal(w.indexes, stored.numbering(true)) &&
+		bytes.Equal(declarations(withGroupsLast(w.schema.descriptor())), declarations(stored.descriptor()))
 }
 
 func (w *Writer) declares(file *descriptorpb.FileDescriptorProto) bool {
@@ -271,6 +281,7 @@ func (s *Schema) SameDeclarations(other *Schema) bool {
 // declarations encodes a file without what clients and registries change as they print it: the places of map entries, oneofs
 // and public imports, the weak imports, the placeholders, and the sign of a zero default, which release 0.4.0 has dropped.
 func declarations(file *descriptorpb.FileDescriptorProto) []byte {
+	eachPart(file, restoreBytesDefault)
 	var plain, public []string
 	for i, name := range file.Dependency {
 		if slices.Contains(file.PublicDependency, int32(i)) {

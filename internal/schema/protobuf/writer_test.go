@@ -237,3 +237,39 @@ func TestJavaReadsTheStoredLiterals(t *testing.T) {
 		}
 	}
 }
+
+func TestSerializersFindWhatConfluentHasPrinted(t *testing.T) {
+	const (
+		groupFirst = "syntax = \"proto2\";\n\nmessage M {\n  optional group G = 1 {\n  }\n\n  optional int32 b = 2;\n}\n"
+		groupLast  = proto2 + `message M { optional int32 b = 2; optional group G = 1 {} }`
+		meta       = proto3 + `import "confluent/meta.proto"; `
+	)
+	withDefault := func(value string) string {
+		return proto2 + `message M { optional bytes b = 1 [default = ` + value + `]; }`
+	}
+	descriptor := func(text string) string { return mustParse(t, text).Serialized() }
+	for name, c := range map[string]struct {
+		sent, stored string
+		want         Fit
+	}{
+		"a bytes default without quotes": {descriptor(withDefault(`"world"`)), withDefault("world"), Resolves},
+		"a bytes default of digits":      {withDefault(`"123"`), withDefault("123"), Resolves},
+		"another bytes default":          {withDefault(`"hello"`), withDefault("world"), Unfit},
+		"Go's group before a field":      {groupFirst, groupLast, Resolves},
+		"an author's group":              {"// file\n" + groupFirst, groupLast, Unfit},
+		"an empty option of Confluent": {
+			descriptor(meta + `message M { int32 a = 1 [(confluent.field_meta) = {}]; }`), meta + `message M { int32 a = 1; }`, Resolves,
+		},
+		"another option of Confluent": {
+			descriptor(meta + `message M { int32 a = 1 [(confluent.field_meta).doc = "d"]; }`), meta + `message M { int32 a = 1; }`, Unfit,
+		},
+	} {
+		w, stored := NewWriter(mustParse(t, c.sent), c.sent, false), mustParse(t, c.stored)
+		if got := w.Fit(stored); got != c.want || got != Unfit && !w.MayFit(stored.Text()) {
+			t.Errorf("%s: got %d and MayFit %v, want %d", name, got, w.MayFit(stored.Text()), c.want)
+		}
+	}
+	if got, want := descriptor(withDefault("world")), descriptor(withDefault(`"world"`)); got != want {
+		t.Errorf("got the descriptor %s for a default without quotes, want %s", got, want)
+	}
+}
