@@ -63,7 +63,11 @@ func (n *Node) bindRegistry(ctx context.Context) (err error) {
 		if err != nil {
 			return bindError("schema registry", l.Addr(), "registry.listeners", "registry.listeners", err)
 		}
-		bound = (&turns.Limit{Most: registry.MaxConnections}).Listen(accept.Retry(bound, n.log))
+		limit := &turns.Limit{Most: registry.MaxConnections, Rejected: func(from string) {
+			n.log.Warn("schema registry rejects connections from an address", "client", from, "limit", registry.MaxConnections,
+				"advice", "share one registry client within each application, or let its proxy reuse connections")
+		}}
+		bound = limit.Listen(accept.Retry(bound, n.log))
 		if l.Protocol.TLS() {
 			bound = tls.NewListener(bound, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return keeper.Server(), nil }})
 		}

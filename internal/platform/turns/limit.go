@@ -3,11 +3,15 @@ package turns
 import (
 	"net"
 	"sync"
+	"sync/atomic"
+	"time"
 )
 
 // Limit bounds what each address has of something at a time. The zero value takes nothing.
 type Limit struct {
 	Most int
+	// Rejected, unless it is nil, receives the address of a connection that Listen closes, at most once a minute.
+	Rejected func(from string)
 
 	mu   sync.Mutex
 	held map[string]int // by address; none is 0
@@ -40,11 +44,23 @@ func (l *Limit) Leave(from string) {
 }
 
 // Listen returns a listener that closes the connections which an address has beyond the limit.
-func (l *Limit) Listen(under net.Listener) net.Listener { return &limited{under, l} }
+func (l *Limit) Listen(under net.Listener) net.Listener { return &limited{Listener: under, limit: l} }
 
 type limited struct {
 	net.Listener
-	limit *Limit
+	limit    *Limit
+	reported atomic.Pointer[time.Time]
+}
+
+// reportInterval keeps a client that reconnects in a loop from flooding the log.
+const reportInterval = time.Minute
+
+func (l *limited) report(from string) {
+	last := l.reported.Load()
+	isDue := last == nil || time.Since(*last) >= reportInterval
+	if l.limit.Rejected != nil && isDue && l.reported.CompareAndSwap(last, new(time.Now())) {
+		l.limit.Rejected(from)
+	}
 }
 
 // Accept implements net.Listener.
@@ -58,6 +74,7 @@ func (l *limited) Accept() (net.Conn, error) {
 		if l.limit.Enter(from) {
 			return &counted{Conn: c, leave: sync.OnceFunc(func() { l.limit.Leave(from) })}, nil
 		}
+		l.report(from)
 		_ = c.Close()
 	}
 }

@@ -12,7 +12,8 @@ func TestConnectionsOfAnAddress(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	limit := &Limit{Most: 2}
+	rejected := make(chan string, 9)
+	limit := &Limit{Most: 2, Rejected: func(from string) { rejected <- from }}
 	l := limit.Listen(under)
 	defer l.Close()
 	accepted := make(chan net.Conn, 9)
@@ -36,8 +37,13 @@ func TestConnectionsOfAnAddress(t *testing.T) {
 	dial()
 	dial()
 	first, second := <-accepted, <-accepted
-	if _, err := dial().Read(make([]byte, 1)); err == nil {
-		t.Error("a third connection is served")
+	for range 2 {
+		if _, err := dial().Read(make([]byte, 1)); err == nil {
+			t.Error("a third connection is served")
+		}
+	}
+	if n := len(rejected); n != 1 || <-rejected != "127.0.0.1" {
+		t.Errorf("got %d reports of rejected connections, want one with the client's address", n)
 	}
 	first.Close()
 	first.Close() // closing twice gives back one
