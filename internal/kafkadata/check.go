@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
+	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 )
 
@@ -384,9 +385,31 @@ func (p *Plan) requireSpace(d *dirPlan, links bool) error {
 			detail = "the file system has no hard links, so " + detail
 		}
 		p.Findings.block(p.subject(d, "disk space"), detail, remedy)
+	} else if low := storage.LowSpace(total); total > 0 && free < bytes+low && slices.ContainsFunc(logs, p.isReplicated) {
+		p.reportLowSpace(d, fmt.Sprintf("Chronik rejects writes to replicated partitions below %d MiB of free space; the import needs %d MiB more, "+
+			"but %d MiB are free", low>>20, bytes>>20+1, free>>20), remedy)
 	}
 	if total, free, _ := p.fs.Inodes(d.path); total > 0 && free < files {
 		p.Findings.block(p.subject(d, "disk space"), fmt.Sprintf("the import needs %d inodes, but %d are free", files, free), remedy)
+	} else if spare := datadir.SpareInodes(total); total > 0 && free < files+spare {
+		p.reportLowSpace(d, fmt.Sprintf("Chronik rejects writes below %d free inodes; the import needs %d more, but %d are free", spare, files, free), remedy)
 	}
 	return err
+}
+
+// reportLowSpace blocks a check, because Kafka can still free space, whereas deleting imported records frees none. It does
+// not block a starting node, which can at least serve reads and end the outage.
+func (p *Plan) reportLowSpace(d *dirPlan, detail, remedy string) {
+	if p.options.Depth == Quick {
+		p.Findings.note(Changed, p.subject(d, "disk space"), "%s", detail)
+		return
+	}
+	p.Findings.block(p.subject(d, "disk space"), detail, remedy)
+}
+
+func (p *Plan) isReplicated(l *logPlan) bool {
+	if p.Metadata == nil {
+		return false
+	}
+	return len(p.Metadata.Image.Topics[l.ID.TopicID].Partitions[l.ID.Partition].Replicas) > 1
 }

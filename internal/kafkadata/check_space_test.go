@@ -4,6 +4,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage"
@@ -81,4 +82,25 @@ func TestATruncationStartsNoCopyThatCannotFit(t *testing.T) {
 	}
 	faults.SetUsage(1<<30, 1<<20)
 	f.ok(truncate(d, l, 14))
+}
+
+func TestADiskThatWouldRejectWritesBlocksTheCheck(t *testing.T) {
+	const total, rejected = 1 << 40, "rejects writes"
+	f := newFixture(t)
+	f.threeSegments()
+	faults := f.faults()
+	faults.SetUsage(total, 5<<30)
+	f.wantBlocking(f.check(Thorough), rejected)
+	f.wantBlocking(f.check(Quick)) // during the outage, a node that serves reads is better than none
+	faults.SetUsage(total, 6<<30)
+	f.wantBlocking(f.check(Thorough))
+
+	faults.SetUsage(total, 5<<30)
+	f.metadataSegment(2, kraft.Partition{TopicID: ordersID, Replicas: []int32{1}, LeaderEpoch: 4})
+	f.wantBlocking(f.check(Thorough))
+
+	faults.Heal()
+	f.fs = smallVolume{faults, "/data", 1 << 30, 80}
+	f.wantBlocking(f.check(Thorough), "free inodes")
+	f.wantBlocking(f.check(Quick))
 }

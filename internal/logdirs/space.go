@@ -97,7 +97,7 @@ func (d *space) check() {
 		return // not known; reads and writes report errors of the disk
 	}
 	d.checkCopies(int64(total), int64(free))
-	least, forFollowers := min(total/20, 5<<30), min(total/100, 512<<20)
+	least, forFollowers := storage.LowSpace(total), min(total/100, 512<<20)
 	if free < least+least/2 { // copies of remote records are deleted before any client is affected
 		d.reclaim(int64(2 * least))
 	}

@@ -52,3 +52,6 @@ func (l *Log) roomFor(essential, leads bool) error {
 	}
 	return nil
 }
+
+// LowSpace returns the free bytes of a disk below which its replicated partitions reject writes from clients.
+func LowSpace(total uint64) uint64 { return min(total/20, 5<<30) }

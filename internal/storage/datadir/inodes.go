@@ -9,13 +9,16 @@ import (
 // maxSpareInodes is how many inodes a node leaves for its checkpoints. On a small disk it leaves a sixteenth.
 const maxSpareInodes = 1024
 
+// SpareInodes returns the free inodes of a disk below which it counts as full.
+func SpareInodes(total uint64) uint64 { return min(total/16, maxSpareInodes) }
+
 // LacksInodes reports whether the disk counts as full because it is running out of inodes.
 func (r *Reserve) LacksInodes() bool {
 	if r == nil || r.inodesUnknown.Load() {
 		return false
 	}
 	total, free, err := r.fs.Inodes(r.dir)
-	if err != nil || free >= min(total/16, maxSpareInodes) {
+	if err != nil || free >= SpareInodes(total) {
 		return false
 	}
 	if free > 0 {
