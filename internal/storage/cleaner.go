@@ -162,12 +162,27 @@ func (c *cleaner) filthiest(ctx context.Context, skip map[*Log]bool) *cleaningPl
 			continue
 		}
 		most = max(most, p.ratio())
-		if p.due() && (best == nil || p.ratio() > best.ratio()) {
-			best = p
+		if !p.due() || best != nil && p.ratio() <= best.ratio() {
+			continue
 		}
+		if c.postpones(p) {
+			skip[l] = true
+			continue
+		}
+		best = p
 	}
 	c.dir.set.noteDirtyRatio(c.dir, most)
 	return best
+}
+
+// postpones reports whether a pass must wait for space, and logs that once for each log.
+func (c *cleaner) postpones(p *cleaningPlan) bool {
+	waits := p.lacksRoomBesideOriginals()
+	if logged := p.log.cleaning.postponed.Swap(waits); waits && !logged {
+		c.dir.logger.Warn("compaction postponed because the disk has no room beside Kafka's original files", "log", p.log.id.String(),
+			"advice", "add space, or run 'chronik-server kafka finish'")
+	}
+	return waits
 }
 
 // failed logs why a pass has ended early. A full disk, too many open files, a shutdown, a concurrent change of

@@ -109,6 +109,26 @@ func (d *Directory) KeepsOriginals() bool {
 	return found || err != nil
 }
 
+// lacksRoomBesideOriginals reports whether a pass could bring the disk close to rejecting writes. Replacing a linked segment
+// frees nothing, so the pass may add the size of all of them. Once the other segments are larger, it may free more than it adds.
+func (p *cleaningPlan) lacksRoomBesideOriginals() bool {
+	d := p.log.dir
+	if !p.log.hasImported() || !d.KeepsOriginals() {
+		return false
+	}
+	var linked, separate uint64
+	for _, s := range p.segments {
+		size, _ := s.extent()
+		if s.imported() && s.shared() {
+			linked += uint64(size)
+		} else {
+			separate += uint64(size)
+		}
+	}
+	total, free, err := d.fs.Usage(d.path)
+	return linked > separate && err == nil && total > 0 && free < linked+2*LowSpace(total)
+}
+
 // trustedCleanPoint returns the offset from which a pass must read the keys, given the clean point. Kafka keeps the
 // clean point of a log that was removed, and applies it to the next log with that name. A pass that relied on it would
 // purge tombstones without the values that they delete. Such a point still decides when a pass is due, because a pass

@@ -62,6 +62,7 @@ type Log struct {
 		passed atomic.Int64 // where the last pass of this process ended; see trustedCleanPoint
 
 		deferredUntil atomic.Pointer[<-chan struct{}] // see DeferCompaction
+		postponed     atomic.Bool                     // see cleaner.postpones
 
 		// See purges.go.
 		purged    atomic.Int64 // this log's cleaner has purged nothing at or above it
