@@ -39,13 +39,16 @@ func (n *Node) loadRestorePoint(ctx context.Context) (*seed.Point, error) {
 		NewClusterID: n.cfg.ClusterID, Given: n.cfg.Given, Logger: n.loggers.Logger("cluster"),
 	}
 	options, unavailable := n.cfg.Tiering.Store()
-	if unavailable == nil && options.Location() != n.cfg.Restore.Source.Location() {
+	source := n.cfg.Restore.Source
+	// Two services may have a bucket of the same name.
+	if unavailable == nil && (options.Location() != source.Location() || options.Endpoint != source.Endpoint) {
 		own, release, err := n.openStore(options, n.env.ObjectStore)
 		if err != nil {
 			return nil, err
 		}
 		defer release()
 		o.Own, o.OwnLocation = own, options.Location()
+		o.SeparateEndpoint = source.Endpoint != "" && source.Endpoint != options.Endpoint
 	}
 	return seed.Load(ctx, o)
 }

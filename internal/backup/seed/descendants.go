@@ -36,7 +36,12 @@ func checkDescendants(ctx context.Context, o Options, selected metadata.BackupPo
 	// The times do not matter: a source that has kept running has newer points, which lack the descendant's records.
 	descendants := lineage.Descendants(clusters, selected.Cluster)
 	if others := slices.DeleteFunc(slices.Clone(descendants), ignored); len(others) > 0 {
-		return descendantsError(selected, others, locations)
+		err := descendantsError(selected, others, locations)
+		if o.SeparateEndpoint {
+			return fmt.Errorf("%w; to restore a backup from %s, also remove restore.endpoint.url and the source's other access "+
+				"properties", err, config.StoreURL)
+		}
+		return err
 	}
 	for _, c := range descendants {
 		o.Logger.Warn("not restoring the points of a cluster that was restored from the same source", "store", locations[c.ID],

@@ -25,6 +25,8 @@ type Options struct {
 	// Own is the store at OwnLocation, to which the restored cluster writes. It is nil if that is Store, or if there is none.
 	Own         objectstore.Store
 	OwnLocation string
+	// SeparateEndpoint means that restore.endpoint.url does not lead to Own.
+	SeparateEndpoint bool
 	// Given reports whether the node's static configuration has a property.
 	Given  func(name string) bool
 	Logger *slog.Logger

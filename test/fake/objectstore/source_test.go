@@ -232,3 +232,27 @@ func TestAPointOfAnUnfinishedCopySurvivesTheLossOfItsManifest(t *testing.T) {
 		c.wantKeys("history", 0, keys...)
 	})
 }
+
+// sitesWithOneURL returns a source and a setup that restores it into an equally named bucket at another endpoint.
+func sitesWithOneURL(t *testing.T) (source *cluster, restore setup) {
+	east, west := newStore("east"), newStore("west")
+	east.url, west.url = "s3://backups/kafka", "s3://backups/kafka"
+	return start(t, setup{store: east}), withProperties(setup{store: west, from: east},
+		"remote.storage.endpoint.url", "http://west.invalid", "restore.endpoint.url", "http://east.invalid")
+}
+
+func TestASecondLossFindsADescendantAtAnotherEndpoint(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		source, restore := sitesWithOneURL(t)
+		source.backUp()
+		source.Kill()
+		second := start(t, restore)
+		second.backUp()
+		id := second.Image().ClusterID()
+		second.Kill()
+
+		c := newCluster(t, restore)
+		c.rejects(nil, "restore.cluster.id="+id)
+		c.rejects(nil, "also remove restore.endpoint.url")
+	})
+}
