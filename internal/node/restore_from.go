@@ -57,14 +57,15 @@ func (n *Node) loadRestorePoint(ctx context.Context) (*seed.Point, error) {
 func (n *Node) buildArchive(own objectstore.Store) {
 	o := router.Options{Own: own, Image: n.cluster.Image}
 	if own != nil { // the source may be in the same store
-		o.Source, o.Location = own, n.cfg.Tiering.Options.Location()
+		o.Source, o.Location, o.Assumed = own, n.cfg.Tiering.Options.Location(), true
 	}
 	if from := n.cfg.Restore.Source; from.URL != "" {
 		// A finished restore ignores the setting, so a file that it names may be gone.
 		if store, release, err := n.openStore(from, n.env.RestoreStore); err != nil {
 			n.log.Warn("cannot open the source of the restore", "error", err)
 		} else {
-			o.Source, o.Location, n.stores.releases = store, from.Location(), append(n.stores.releases, release)
+			o.Source, o.Location, o.Assumed = store, from.Location(), false
+			n.stores.releases = append(n.stores.releases, release)
 		}
 	}
 	n.stores.archive = router.New(o)

@@ -5,6 +5,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,7 +34,9 @@ type Options struct {
 	// Source is the store at Location in which the node looks for the source, or nil.
 	Source   Reader
 	Location string
-	Image    func() *metadata.Image
+	// Assumed means that restore.from is unset, and Source is Own. Another service may have the real source at that location.
+	Assumed bool
+	Image   func() *metadata.Image
 }
 
 // Store is a node's own store. While the cluster needs its source, it reads the objects of other clusters from there
@@ -97,6 +100,21 @@ func (s *Store) inSource(key string) (bool, error) {
 	return true, s.Check()
 }
 
+// checkAssumed returns an error if a key belongs to the source, of which the node's own store has no object. The absence of
+// the key then proves no loss.
+func (s *Store) checkAssumed(ctx context.Context, key string) error {
+	origin := s.o.Image().RestoreOrigin()
+	prefix := manifest.ClusterPrefix(origin.GetClusterId())
+	if !strings.HasPrefix(key, prefix) {
+		return nil
+	}
+	for _, err := range s.o.Own.List(ctx, prefix) {
+		return err
+	}
+	return fmt.Errorf("the cluster still needs the source of its restore, and remote.storage.url has none of its objects; "+
+		"restart the node with restore.from=%s and the source's endpoint and credentials", origin.GetStore())
+}
+
 // Get implements objectstore.Store.
 func (s *Store) Get(ctx context.Context, key string, off, length int64) (io.ReadCloser, error) {
 	inSource, err := s.inSource(key)
@@ -109,6 +127,9 @@ func (s *Store) Get(ctx context.Context, key string, off, length int64) (io.Read
 		return s.o.Own.Get(ctx, key, off, length)
 	}
 	body, err := s.o.Source.Get(ctx, key, off, length)
+	if errors.Is(err, objectstore.ErrNotFound) && s.o.Assumed {
+		return nil, cmp.Or(s.checkAssumed(ctx, key), err)
+	}
 	if errors.Is(err, objectstore.ErrNotFound) && s.o.Own != nil { // a topic restore may be reading a third cluster
 		if body, err := s.o.Own.Get(ctx, key, off, length); err == nil {
 			return body, nil

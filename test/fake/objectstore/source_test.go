@@ -256,3 +256,36 @@ func TestASecondLossFindsADescendantAtAnotherEndpoint(t *testing.T) {
 		c.rejects(nil, "also remove restore.endpoint.url")
 	})
 }
+
+func TestTheOwnStoreDoesNotPassForASourceAtAnotherEndpoint(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		source, restore := sitesWithOneURL(t)
+		history := source.createTiered("history", 1)
+		source.backUp()
+		source.Kill()
+
+		copies := restore.store.Inject(storetest.Rule{Ops: storetest.Put, Key: ".data", Mode: storetest.Fail})
+		properties := map[string]string{"restore.from": restore.from.url, "restore.endpoint.url": restore.Properties["restore.endpoint.url"]}
+		for name := range properties { // only the node's own properties can be removed later
+			restore.Properties[name] = ""
+		}
+		c := newCluster(t, restore)
+		c.Node(1).Properties = properties
+		c.StartAll()
+		c.awaitRestored()
+		c.Must(c.Stop())
+		copies()
+		c.Node(1).Properties = nil
+		c.StartAll()
+		wait.For(t, "the problem", func() error {
+			if text := c.problems(1); !strings.Contains(text, "restart the node with restore.from=") || strings.Contains(text, "skip-lost") {
+				return errors.New(text)
+			}
+			return nil
+		})
+		c.Must(c.Stop())
+		c.Node(1).Properties = properties
+		c.StartAll()
+		c.wantKeys("history", 0, history...)
+	})
+}
