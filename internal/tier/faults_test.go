@@ -120,13 +120,15 @@ func TestOnlyCorruptChunksAreLost(t *testing.T) {
 func TestAnEmptyStoreInAnotherPlaceNeedsAnAdoption(t *testing.T) {
 	const unmounted, mounted = "sda / ext4\n", "sda / ext4\nnas /share nfs\n"
 	for name, test := range map[string]struct {
-		location, mounts string
-		emptied, denied  bool
+		location, endpoint, mounts string
+		emptied, denied            bool
 	}{
-		"an emptied store": {"file:///share", mounted, true, false},
-		"a moved store":    {"file:///other", mounted, false, false},
-		"no mount":         {"file:///share", unmounted, true, true},
-		"a wrong URL":      {"file:///share/typo", mounted, true, true},
+		"an emptied store": {"file:///share", "", mounted, true, false},
+		"a moved store":    {"file:///other", "", mounted, false, false},
+		"no mount":         {"file:///share", "", unmounted, true, true},
+		"a wrong URL":      {"file:///share/typo", "", mounted, true, true},
+		"a new address":    {"file:///share", "https://other", mounted, false, false},
+		"a wrong endpoint": {"file:///share", "https://other", mounted, true, true},
 	} {
 		m := newLeader(storetest.NewMem()).m
 		m.o.Location, m.o.Logger = "file:///share", slog.New(slog.DiscardHandler)
@@ -134,7 +136,7 @@ func TestAnEmptyStoreInAnotherPlaceNeedsAnAdoption(t *testing.T) {
 		must(t, vfs.ReplaceFile(m.o.FS, "/proc/self/mounts", []byte(mounted)))
 		must(t, m.claim(t.Context(), 0))
 
-		m.o.Location = test.location
+		m.o.Location, m.o.Endpoint = test.location, test.endpoint
 		must(t, vfs.ReplaceFile(m.o.FS, "/proc/self/mounts", []byte(test.mounts)))
 		if test.emptied {
 			m.o.Store = storetest.NewMem()

@@ -57,6 +57,8 @@ type Options struct {
 	Store  objectstore.Store
 	// Location names the store, without secrets. It is empty if the broker only reads the source of a cluster restore.
 	Location string
+	// Endpoint is remote.storage.endpoint.url, which may be empty.
+	Endpoint string
 	Cluster  Cluster
 	Replicas *replica.Manager
 	// ReadReplica returns some batches of a broker's log from an offset on. Without any, that log has no records before next.

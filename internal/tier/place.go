@@ -15,9 +15,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
 
-// A store without owner objects has been emptied, or is the wrong one: its URL has a typo, or it is a bare mount point.
-// The cluster heals the former, and must not move its records to the latter. So each broker records in its data directory
-// where it has last found the store.
+// A store without owner objects has been emptied, or is the wrong one: its URL or endpoint has a typo, or it is a bare
+// mount point. The cluster heals the former, and must not move its records to the latter. So each broker records in its data
+// directory where it has last found the store.
 //
 // That record may be missing, and it cannot reveal every missing mount: the path may be a symbolic link or a container's
 // volume, and only Linux lists its mounts. In these cases, a broker that starts does not accept an empty store. While it
@@ -32,18 +32,22 @@ var errOtherPlace = errors.New("it lacks this cluster's owner object, and may no
 type place struct {
 	Cluster    string `json:"cluster"`
 	Location   string `json:"location"`
+	Endpoint   string `json:"endpoint,omitempty"`
 	MountPoint string `json:"mount_point,omitempty"`
 }
 
 func (p place) String() string {
-	if p.MountPoint == "" {
-		return p.Location
+	switch {
+	case p.Endpoint != "":
+		return p.Location + " at " + p.Endpoint
+	case p.MountPoint != "":
+		return p.Location + " on the mount point " + p.MountPoint
 	}
-	return p.Location + " on the mount point " + p.MountPoint
+	return p.Location
 }
 
 func (m *Manager) currentPlace() place {
-	return place{m.o.Cluster.Image().ClusterID(), m.o.Location, objectstore.MountPoint(m.o.FS, m.o.Location)}
+	return place{m.o.Cluster.Image().ClusterID(), m.o.Location, m.o.Endpoint, objectstore.MountPoint(m.o.FS, m.o.Location)}
 }
 
 func (m *Manager) recordedPlace() (p place, err error) {
@@ -69,8 +73,8 @@ func (m *Manager) recordPlace() error {
 
 // checkPlace returns errOtherPlace if the operator must confirm the use of a store that has no owner object.
 func (m *Manager) checkPlace(ctx context.Context, img *metadata.Image) error {
-	const advice = "check the mount and remote.storage.url; to continue in this store without the objects of the other, " +
-		"run 'chronik-server cluster adopt-store'"
+	const advice = "check the mount, remote.storage.url and remote.storage.endpoint.url; to continue in this store without the " +
+		"objects of the other, run 'chronik-server cluster adopt-store'"
 	if !hasTieredTopic(img) && img.Backup().Latest.ID == 0 {
 		return nil
 	}
