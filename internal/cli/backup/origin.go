@@ -77,8 +77,12 @@ func (o *origin) table(t *command.Table, s *status) {
 	t.Line("restored from: %s point %d of cluster %s (%s) in %s", state(o.Point), o.Point.ID, o.ClusterID, formatTime(o.Point.Time), o.Store)
 	t.Line("  %s", o.advice(s))
 	for _, topic := range o.Dropped {
-		t.Line("  %s was dropped, because its own restore was unfinished at the point; repeat that with "+
-			"'chronik-server backup restore %s --from %s'", topic, topic, o.ClusterID)
+		// The points do not have the topic under this name if its restore used --as.
+		t.Line("  %s was dropped, because its own restore was unfinished at the point; repeat that 'chronik-server backup restore' "+
+			"with the topic's original name and --from %s", topic, o.ClusterID)
+	}
+	if len(o.Dropped) > 0 && o.Store != s.Store && !o.SourceNeeded {
+		t.Line("  --from reads this cluster's store, so first copy the source's directory of that cluster there")
 	}
 	for _, l := range o.Lowered {
 		t.Line("  the replication factor of %s was lowered from %d to %d", l.Topic, l.SourceReplicationFactor, l.ReplicationFactor)

@@ -25,7 +25,9 @@ func TestStatusClaimsOnlyWhatHolds(t *testing.T) {
 		{func(r *response) { r.RestoredFrom.OnlyBackup = true }, "the only backup", unneeded},
 		{func(r *response) { r.RestoredFrom.OlderPointsNeedSource = true }, "older points need them", unneeded},
 		{func(r *response) { r.RestoredFrom.DroppedTopics = 1 }, "the only copy of 1 topic", unneeded},
-		{func(r *response) { r.RestoredFrom.Dropped = []string{"t"} }, "backup restore t --from east", "delete-cluster"},
+		{func(r *response) { r.RestoredFrom.Dropped = []string{"t"} }, "original name and --from east", "backup restore t"},
+		{func(r *response) { r.RestoredFrom.Dropped = []string{"t"} }, "copy the source's directory", "delete-cluster"},
+		{func(r *response) { r.Store, r.RestoredFrom.Dropped = "s3://old", []string{"t"} }, "--from east", "copy the source's"},
 		{func(r *response) { r.Store = r.GetRestoredFrom().GetStore() }, "backup delete-cluster east", "keep"},
 		{func(r *response) { r.Store, r.RestoredFrom.ClusterId = "s3://old", "-4oC" }, "backup delete-cluster -- -4oC", "keep"},
 	} {
