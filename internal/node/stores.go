@@ -146,6 +146,7 @@ func (n *Node) buildRemoteReads() (err error) {
 		Readers:        func() int { return int(n.live.Config().Tiering.Readers) },
 		BytesPerSecond: func() int64 { return n.live.Config().Tiering.FetchBytesPerSecond },
 		Suspect:        n.stores.tier.Suspect,
+		AwaitsAdoption: n.stores.tier.AwaitsAdoption,
 		Memory:         n.memory, Logger: n.loggers.Logger("tier"), Registerer: n.env.Registry,
 	})
 	if err != nil {

@@ -63,6 +63,14 @@ func (f *failure) backoff(s config.Tiering) time.Duration {
 	return clock.Backoff(time.Since(f.since), s.RetryBackoff, s.RetryBackoffMax)
 }
 
+// AwaitsAdoption reports whether the last owner check has found the store of another copy of the cluster, or another store.
+func (m *Manager) AwaitsAdoption() bool {
+	f := &m.ownerFailure
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return errors.Is(f.err, errForeign) || errors.Is(f.err, errOtherPlace)
+}
+
 // Problems implements problem.Source.
 func (m *Manager) Problems() []problem.Problem {
 	return slices.Concat(m.storeProblems(), m.lossProblems(), m.discardProblems(), m.strayProblems(), dependencies(m.o.Cluster.Image()))

@@ -23,8 +23,9 @@ const reportFor = time.Minute
 // failures tracks the requests whose last attempt failed. Fetch responses have no error message, so the cause
 // reaches the operator only from here.
 type failures struct {
-	logger   *slog.Logger
-	warnings logging.Limiter
+	logger         *slog.Logger
+	warnings       logging.Limiter
+	awaitsAdoption func() bool
 
 	mu      sync.Mutex
 	current map[cache.Range]failure
@@ -40,6 +41,8 @@ type failure struct {
 	id  manifest.Partition
 	err error
 	at  time.Time
+	// unadopted means that the pointer may predate the store, whose newer manifests can still list the records.
+	unadopted bool
 }
 
 // permanent reports whether an error concerns one object rather than the store.
@@ -64,7 +67,8 @@ func (f *failures) record(l *replica.RemoteLog, what cache.Range, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err != nil {
-		f.current[what] = failure{name, manifest.Partition{Topic: l.TopicID, Index: l.Index}, err, time.Now()}
+		unadopted := l.Pointer.Adopting || f.awaitsAdoption()
+		f.current[what] = failure{name, manifest.Partition{Topic: l.TopicID, Index: l.Index}, err, time.Now(), unadopted}
 		return
 	}
 	maps.DeleteFunc(f.current, func(r cache.Range, x failure) bool { return r == what || x.partitionName == name && !permanent(x.err) })
@@ -100,6 +104,9 @@ func (r *Reader) Problems() (problems []problem.Problem) {
 		switch {
 		case errors.Is(x.err, objectstore.ErrArchived):
 			p.Message = "with an archived object in the object store; its records are intact, and consumers wait until you restore it"
+		case permanent(x.err) && x.unadopted:
+			p.Message = "with an object that is missing or corrupt in a store that this cluster has not adopted; its records may be " +
+				"intact, so resolve the store's problem first (this report clears a minute after the last failed read)"
 		case permanent(x.err):
 			p.Message = "with a missing or corrupt object in the object store; unless a replica replaces it, restore the object, or delete " +
 				"the records through its offsets with 'chronik-server topic truncate'; delete a read-only mirrored topic instead, " +

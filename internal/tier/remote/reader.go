@@ -48,10 +48,12 @@ type Options struct {
 	// BytesPerSecond returns the current quota for downloads of blocks.
 	BytesPerSecond func() int64
 	// Suspect is told of each object that is missing or corrupt. It must not block.
-	Suspect    func(id manifest.Partition, key string)
-	Memory     *memory.Account
-	Logger     *slog.Logger
-	Registerer prometheus.Registerer
+	Suspect func(id manifest.Partition, key string)
+	// AwaitsAdoption reports whether the store is not known to be the one that the metadata describes.
+	AwaitsAdoption func() bool
+	Memory         *memory.Account
+	Logger         *slog.Logger
+	Registerer     prometheus.Registerer
 }
 
 // Reader serves the remote records of all partitions of a node.
@@ -83,7 +85,7 @@ func Open(o Options) (*Reader, error) {
 		o: o, blockBytes: min(o.CacheBytes/minBlocks, maxBlockBytes), files: files,
 		values:    cache.NewValues(min(max(o.Memory.Limit()/8, minIndexBytes), maxIndexBytes)),
 		throttle:  quota.NewThrottle(o.BytesPerSecond),
-		failures:  failures{logger: o.Logger, current: map[cache.Range]failure{}},
+		failures:  failures{logger: o.Logger, awaitsAdoption: o.AwaitsAdoption, current: map[cache.Range]failure{}},
 		quotaTurn: make(semaphore, 1), lookups: make(semaphore, maxLookups), opening: make(semaphore, openedAtOnce),
 	}
 	r.metrics = newMetrics(r)

@@ -297,6 +297,20 @@ func TestCommittedReadsListAbortedTransactions(t *testing.T) {
 	})
 }
 
+func TestAnObjectThatIsMissingBeforeAnAdoptionIsNoLoss(t *testing.T) {
+	for _, adopting := range []bool{false, true} {
+		withReader(t, func(o *Options) { o.AwaitsAdoption = func() bool { return !adopting } }, func(r *rig) {
+			l := r.log(1, r.object(0, run(0, 1, 10)))
+			l.Pointer.Adopting = adopting
+			r.store.Inject(storetest.Rule{Ops: storetest.Get, Mode: storetest.Fail, Err: objectstore.ErrNotFound})
+			_, _, err := r.read(l, at(0))
+			if text := fmt.Sprint(r.Problems()); !strings.Contains(text, "may be intact") || strings.Contains(text, "topic truncate") {
+				r.t.Errorf("adopting %t: after the error %v: %s", adopting, err, text)
+			}
+		})
+	}
+}
+
 func TestARepairWithdrawsOnlyTheReportsOfItsObjects(t *testing.T) {
 	for cause, remaining := range map[error]int{objectstore.ErrNotFound: 0, objectstore.ErrArchived: 1, objectstore.ErrDenied: 1} {
 		withReader(t, nil, func(r *rig) {

@@ -38,8 +38,8 @@ func withReader(t *testing.T, change func(*Options), test func(r *rig)) {
 		o := Options{
 			Store: objectstore.WithRetries(r.store, 30*time.Second), FS: vfstest.NewMem(), CacheDir: "/cache", CacheBytes: 32 << 20,
 			Readers: func() int { return 10 }, BytesPerSecond: func() int64 { return math.MaxInt64 },
-			Suspect: func(manifest.Partition, string) {},
-			Memory:  memory.New(64 << 20), Logger: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry(),
+			Suspect: func(manifest.Partition, string) {}, AwaitsAdoption: func() bool { return false },
+			Memory: memory.New(64 << 20), Logger: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry(),
 		}
 		if change != nil {
 			change(&o)
