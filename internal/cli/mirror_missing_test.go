@@ -272,12 +272,16 @@ func TestASourceWithoutItsTopicsDeletesNoQuotas(t *testing.T) {
 	a.expect(0, "", "quota set --user alice producer_byte_rate=1000")
 	b.expect(0, "", "mirror alter dr --quotas")
 	b.await(0, "alice", "quota list")
-	a.expect(0, "", "topic delete orders --yes")
+	a.expect(0, "", "topic create payments")
+	b.await(0, "payments +mirroring", "mirror describe dr")
+	a.expect(0, "", "topic delete orders payments --yes")
+	a.expect(0, "", "topic create fresh")
+	b.await(0, "fresh +mirroring", "mirror describe dr fresh")
 	a.expect(0, "", "quota delete --user alice producer_byte_rate")
-	b.await(3, "are not copied while the source has none", "mirror describe dr")
+	b.await(3, "are not copied while the source lacks most", "mirror describe dr")
 	b.expect(0, "alice", "quota list")
 
-	b.expect(0, "", "topic delete orders --yes")
+	b.expect(0, "", "topic delete orders payments --yes")
 	b.await(0, `\A\[\]`, "quota list --format json")
 }
 

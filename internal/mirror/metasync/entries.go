@@ -165,8 +165,8 @@ func quotaEntity(parts []kmsg.DescribeClientQuotasResponseEntryEntity) (e metada
 	return e, nil
 }
 
-// keepAfterLoss drops the removals of a comparison if the source has none of the mirrored topics. It has then probably restarted on
-// empty disks with its old cluster ID, and a failover needs the entries.
+// keepAfterLoss drops the removals of a comparison if the source lacks most mirrored topics. It has then probably restarted on
+// empty disks with its old cluster ID, and a failover needs the entries. Applications may already have created some topics there.
 func (p *pass) keepAfterLoss(ctx context.Context, compared *mirror.Comparison) error {
 	removes := func(c mirror.EntryChange) bool { return c.Remove }
 	if len(p.copies()) == 0 || !slices.ContainsFunc(compared.Changes, removes) {
@@ -176,13 +176,19 @@ func (p *pass) keepAfterLoss(ctx context.Context, compared *mirror.Comparison) e
 	if err != nil {
 		return err
 	}
+	var present, lost int
 	for t := range p.img.Load().MirrorTopics(p.name) {
 		if s := listed[t.Name]; s != nil && !s.recreated(t) {
-			return nil
+			present++
+		} else if t.Mirroring() {
+			lost++
 		}
 	}
+	if lost <= present {
+		return nil
+	}
 	compared.Changes = slices.DeleteFunc(compared.Changes, removes)
-	p.notCopied("deletions of ACLs, quotas and group properties are not copied while the source has none of the mirrored topics, " +
+	p.notCopied("deletions of ACLs, quotas and group properties are not copied while the source lacks most mirrored topics, " +
 		"because it may have lost its disks; fail over, or delete or resync those topics")
 	return nil
 }
