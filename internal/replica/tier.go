@@ -59,11 +59,24 @@ func (p *Partition) followPointerLocked() {
 	if p.log == nil {
 		return
 	}
+	if topic := p.want.topic; topic == nil || topic.RemoteStorageEnable {
+		p.untieredEnd = 0
+	} else {
+		p.untieredEnd = max(p.untieredEnd, p.log.TieredEnd())
+	}
 	// A follower ignores an image in which nothing was uploaded yet (version 0). That image may be stale: the
 	// leader may already have sent the leader epochs of uploaded records, and an empty range would make the log
 	// discard those epochs.
 	if t := p.want.state.Tier(); t.Version > 0 || p.want.leader == p.manager.opts.NodeID {
 		p.log.SetTiered(t.Start, t.End)
+	}
+}
+
+// matchUntieredStartLocked deletes the formerly uploaded records that an in-sync follower lacks, after tiering was disabled. The
+// leader would otherwise serve them until that follower leads, and they would disappear long after the operator's decision.
+func (p *Partition) matchUntieredStartLocked(q *FollowerFetch) {
+	if start := min(q.Start, p.untieredEnd); start > p.log.DurableStart() && slices.Contains(p.lead.isr, q.Broker) {
+		p.manager.followStart(p, leaderStart{p.want.leader, start})
 	}
 }
 

@@ -89,6 +89,40 @@ func TestPauseDisableEnableAndDelete(t *testing.T) {
 	})
 }
 
+func TestReplicasStartAtOneOffsetAfterTieringIsDisabled(t *testing.T) {
+	withSite(t, 3, func(s *site) {
+		reassign := func(replicas ...int32) {
+			var req kadm.AlterPartitionAssignmentsReq
+			req.Assign(topic, 0, replicas)
+			_, err := s.Admin.AlterPartitionAssignments(s.Ctx, req)
+			s.Must(err)
+			s.Await("the reassignment", func() bool {
+				return len(s.partition().Replicas) == len(replicas) && len(s.partition().ISR) == len(replicas)
+			})
+		}
+		_, err := s.Admin.AlterBrokerConfigs(s.Ctx, []kadm.AlterConfig{{Name: "follower.fetch.last.tiered.offset.enable", Value: new("true")}})
+		s.Must(err)
+		s.configure("local.retention.ms", "-2")
+		leader := s.partition().Leader
+		reassign(leader)
+		s.produce(3)
+		s.Await("the upload", func() bool { return s.pointer().End == 3 })
+		s.configure("remote.log.copy.disable", "true")
+		s.produce(1)
+		reassign(leader, leader%3+1)
+		if start := s.usage().LocalStart; start != 0 {
+			s.T.Fatalf("the leader's disk starts at offset %d", start)
+		}
+
+		s.configure("remote.storage.enable", "false", "remote.log.delete.on.disable", "true")
+		s.Await("the follower's log start offset on the leader", func() bool {
+			starts, _ := s.Admin.ListStartOffsets(s.Ctx, topic)
+			return starts[topic][0].Offset == 3
+		})
+		s.verify(3)
+	})
+}
+
 func TestUploadsWaitForTransactionsAndKeepTheirOutcome(t *testing.T) {
 	withSite(t, 1, func(s *site) {
 		s.offload(1)
