@@ -63,6 +63,7 @@ type merger struct {
 	follows     map[string]bool
 	diverged    map[string]bool   // the subjects that the source's new versions cannot join
 	needed      map[*Version]bool // the source's versions that a copied schema references
+	lossy       bool              // the source has lost a subject, so a setting that it lacks may be lost too
 	bytes       int
 	err         error
 }
@@ -87,6 +88,9 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 	referenced := m.removeVersions()
 	m.addVersions()
 	m.noteReused()
+	m.lossy = slices.ContainsFunc(subjects, func(subject string) bool {
+		return m.isLost(subject) && (m.follows[subject] || m.isMissing(subject))
+	})
 	for _, subject := range subjects {
 		m.mergeSettings(s, subject)
 		m.review(subject)
@@ -222,10 +226,14 @@ func (m *merger) sameConfig(subject string) bool {
 	return len(Key{}.replace(ours, theirs)) == 0
 }
 
+// isLost reports whether the source lacks a subject that has versions here.
+func (m *merger) isLost(subject string) bool {
+	return !m.from.has(subject) && m.local.subjects.get(subject) != nil
+}
+
 // mergeSettings copies the settings of a subject. The global mode stays local, because operators set it to freeze the source.
 func (m *merger) mergeSettings(before *State, subject string) {
-	lost := !m.from.has(subject) && m.local.subjects.get(subject) != nil
-	if lost || !m.follows[subject] {
+	if m.isLost(subject) || !m.follows[subject] {
 		return
 	}
 	// schema copy writes a subject's settings after its versions, and a failover can come in between.
@@ -265,15 +273,21 @@ func (m *merger) adoption(v *Version) (records []coordinator.Record) {
 // replaceSetting writes the result of Key.replace, and describes the change unless the subject is new here.
 func (m *merger) replaceSetting(before *State, k Key, name string, old, wanted any) {
 	records := k.replace(old, wanted)
-	m.write(records...)
-	if len(records) == 0 || m.More || !before.has(k.Subject) {
+	if len(records) == 0 {
 		return
 	}
 	setting := fmt.Sprintf("%s of subject %q", name, k.Subject)
 	if k.Subject == Global {
 		setting = "global " + name
 	}
-	m.Changes = append(m.Changes, fmt.Sprintf("the %s changes from %s to %s", setting, k.settingText(old), k.settingText(wanted)))
+	if m.lossy && records[0].Value == nil {
+		m.Notes = append(m.Notes, fmt.Sprintf("the source no longer has the %s, which is kept here while the source lacks a copied subject", setting))
+		return
+	}
+	m.write(records...)
+	if !m.More && before.has(k.Subject) {
+		m.Changes = append(m.Changes, fmt.Sprintf("the %s changes from %s to %s", setting, k.settingText(old), k.settingText(wanted)))
+	}
 }
 
 func (k Key) settingText(value any) string {
@@ -315,7 +329,9 @@ func (m *merger) release(subject string, remaining []*Version) {
 		return
 	}
 	if len(remaining) == 0 {
-		m.write(key.tombstone())
+		if !m.lossy || !m.local.has(subject) { // otherwise its settings wait for their deletion
+			m.write(key.tombstone())
+		}
 		return
 	}
 	if m.follows[subject] {
