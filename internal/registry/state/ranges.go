@@ -69,12 +69,10 @@ func (s *State) unusedRange() int32 {
 	return 0
 }
 
-// unusedByOthers returns the highest range that a source outside a pair may have started unseen.
-func (s *State) unusedByOthers(p Pair) (floor int32) {
-	for third := range s.sources.under("") {
-		if third.cluster != p.Cluster && third.cluster != p.Source {
-			floor = max(floor, third.Unused)
-		}
+// unusedBySources returns the highest range that a source may have started unseen.
+func (s *State) unusedBySources() (floor int32) {
+	for source := range s.sources.under("") {
+		floor = max(floor, source.Unused)
 	}
 	return floor
 }
@@ -87,7 +85,7 @@ func (s *State) floorFor(p Pair, from *State) int32 {
 	// Producers may still use the last IDs of a lost cluster that this pair replaces. Only a new pair avoids them, or three
 	// running clusters could raise each other's floors without end.
 	if floor == 0 {
-		floor = p.rangeAbove(max(s.unusedByOthers(p), from.unusedByOthers(p)))
+		floor = p.rangeAbove(max(s.unusedBySources(), from.unusedBySources()))
 	}
 	if !returned {
 		floor = max(floor, p.rangeAbove(from.lastID))

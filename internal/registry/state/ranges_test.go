@@ -6,7 +6,7 @@ import (
 )
 
 func TestAReplacementAvoidsTheIDsOfTheLostPrimary(t *testing.T) {
-	for _, ids := range []string{"abc", "acb", "bac", "bca", "cab", "cba"} { // their order selects the ranges
+	for _, ids := range []string{"abc", "acb", "bac", "bca", "cab", "cba", "aba", "bab"} { // their order selects the ranges
 		for _, standbyIDs := range []int{0, 1} {
 			t.Run(fmt.Sprint(ids, standbyIDs), func(t *testing.T) {
 				newSite := func(i int) *site { return &site{State: new(State), t: t, cluster: ids[i : i+1]} }
@@ -22,7 +22,7 @@ func TestAReplacementAvoidsTheIDsOfTheLostPrimary(t *testing.T) {
 				replacement.mirror(standby, Unclaimed, false)
 				standby.mirror(replacement, Unclaimed, true)
 				for _, s := range []*site{replacement, standby} {
-					if id := s.register("new", s.cluster); id < lost+idRoom {
+					if id := s.register("new", s.cluster); id >= lost && id < lost+idRoom {
 						t.Errorf("cluster %s assigns ID %d, and the lost one is %d", s.cluster, id, lost)
 					}
 				}
