@@ -169,7 +169,7 @@ func quotaEntity(parts []kmsg.DescribeClientQuotasResponseEntryEntity) (e metada
 // empty disks with its old cluster ID, and a failover needs the entries. Applications may already have created some topics there.
 func (p *pass) keepAfterLoss(ctx context.Context, compared *mirror.Comparison) error {
 	removes := func(c mirror.EntryChange) bool { return c.Remove }
-	if len(p.copies()) == 0 || !slices.ContainsFunc(compared.Changes, removes) {
+	if !slices.ContainsFunc(compared.Changes, removes) {
 		return nil
 	}
 	listed, err := p.listTopics(ctx) // the source may have restarted during this pass
@@ -180,16 +180,23 @@ func (p *pass) keepAfterLoss(ctx context.Context, compared *mirror.Comparison) e
 	for t := range p.img.Load().MirrorTopics(p.name) {
 		if s := listed[t.Name]; s != nil && !s.recreated(t) {
 			present++
-		} else if t.Mirroring() {
+		} else if t.Mirror.GetState() != clusterv1.MirrorState_MIRROR_STATE_PROMOTED {
 			lost++
 		}
 	}
 	if lost <= present {
 		return nil
 	}
+	for _, c := range compared.Changes {
+		if c.Remove {
+			compared.Leftovers = append(compared.Leftovers, c.Entry)
+		}
+	}
 	compared.Changes = slices.DeleteFunc(compared.Changes, removes)
-	p.notCopied("deletions of ACLs, quotas and group properties are not copied while the source lacks most mirrored topics, " +
-		"because it may have lost its disks; fail over, or delete or resync those topics")
+	const why = "deletions of ACLs, quotas and group properties are not copied while the source lacks most mirrored topics, because " +
+		"it may have lost its disks; fail over without naming topics, or delete those topics or the entries that 'chronik-server mirror describe' names"
+	p.notCopied(why)
+	p.entryFailures = append(p.entryFailures, why) // a promotion would keep a revoked ACL for good
 	return nil
 }
 
