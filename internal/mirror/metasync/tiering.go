@@ -25,9 +25,13 @@ func (c sourceConfig) initialValues(img *metadata.Image) map[string]*string {
 	return values
 }
 
-// tieringNotes returns a note if only the source's topic is tiered.
+// tieringNotes returns a note if only the source uploads the topic's records.
 func (c sourceConfig) tieringNotes(img *metadata.Image, topic string) []string {
 	t := img.TopicByName(topic)
+	const paused = "remote.log.copy.disable"
+	if t != nil && t.Tiered() && strings.EqualFold(t.Configs[paused], "true") && !strings.EqualFold(c.settings[paused].Value, "true") {
+		return []string{"the copy uploads no records, because only it has " + paused + "=true; remove that property"}
+	}
 	if mirror.TieringConfigs(c.settings) == nil || t == nil && CanTier(img) || t != nil && t.Tiered() {
 		return nil
 	}

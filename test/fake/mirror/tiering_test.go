@@ -198,6 +198,11 @@ func TestACopyPausesBeforeTheDiskIsFull(t *testing.T) {
 			n.Files().(*vfstest.Mem).SetCapacity(0, 0) // the cache of remote reads needs more than such a disk has
 		}
 		dst.wantBulk("large", 0, count)
+
+		dst.setTopic("large", "local.retention.ms", "-2")
+		dst.setTopic("large", "local.retention.bytes", "-2")
+		dst.setTopic("large", "remote.log.copy.disable", "true")
+		dst.awaitSyncNote("the copy uploads no records", true)
 	})
 }
 
