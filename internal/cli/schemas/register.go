@@ -116,6 +116,10 @@ func (c connection) register() *cobra.Command {
 		} else if err != nil {
 			return err
 		}
+		if schema.Type == "PROTOBUF" && protobuf.NeedsNormalizingWriters(v.Text) {
+			c.Warn(fmt.Sprintf("with ID %d, a record of a nested message after a map can decode as another type, unless Java serializers "+
+				`with normalize.schemas=true write it; for other producers, follow "Replace an ambiguous version" in docs/applications/protobuf.md`, v.ID))
+		}
 		return c.Print(command.Result{
 			Value: row{v.Subject, v.Number, v.ID, v.GUID, schema.Type, false, v.Unparsed}, Names: []string{strconv.Itoa(v.ID)},
 			Table: func(t *command.Table) { t.Line("%s version %d has ID %d", v.Subject, v.Number, v.ID) },

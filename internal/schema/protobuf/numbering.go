@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
@@ -113,6 +114,28 @@ func (n numbering) add(messages protoreflect.MessageDescriptors, countMapEntries
 
 // Ambiguous reports whether clients disagree on the index of a message in Text.
 func (s *Schema) Ambiguous() bool { return !maps.Equal(s.numbering(true), s.numbering(false)) }
+
+// NeedsNormalizingWriters reports whether a stored text gives a nested message the right index only for Java serializers that
+// normalize. It needs no imports, and returns false for an invalid text.
+func NeedsNormalizingWriters(stored string) (needs bool) {
+	if strings.HasPrefix(stored, skipsEntriesComment) {
+		return true
+	}
+	handler := reporter.NewHandler(nil)
+	tree, err := parser.Parse("stored.proto", strings.NewReader(stored), handler)
+	if err != nil {
+		return false
+	}
+	file, err := parser.ResultFromAST(tree, false, handler)
+	if err != nil {
+		return false
+	}
+	eachPart(file.FileDescriptorProto(), func(m *descriptorpb.DescriptorProto) {
+		_, declared := splitImplicit(m)
+		needs = needs || !slices.Equal(declared, m.NestedType[:len(declared)])
+	})
+	return needs
+}
 
 // moveEntriesLast gives the other nested messages the indexes that they have if entries do not count.
 func moveEntriesLast(m *descriptorpb.DescriptorProto) {
