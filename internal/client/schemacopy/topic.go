@@ -117,8 +117,8 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, guid func(*schemalo
 			`start at offset 0; keep the old registry running, and follow "Trimmed topic" in docs/migration/schemas.md`))
 	}
 	if log.Unordered {
-		from.omitted = append(from.omitted, errors.New("the order of the deletions, because several partitions of the topic have records; "+
-			"copy from the original topic or from the running registry, or else check which subjects and versions are deleted"))
+		from.omitted = append(from.omitted, errors.New("the soft deletions, because several partitions of the topic have records, and "+
+			"their order is lost; copy from the original topic or from the running registry, or else repeat those deletions"))
 	}
 	if log.Misplaced() > 0 {
 		from.omitted = append(from.omitted, errors.New("some writes of Redpanda's registry, which Redpanda ignores at these offsets; "+
@@ -138,6 +138,7 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, guid func(*schemalo
 	for _, v := range log.Versions() {
 		entry := entryOf(v)
 		entry.References, entry.GUID = v.Spelled, guid(v.Schema)
+		entry.Deleted = v.Deleted && !log.Unordered // a later copy would not revert a wrong deletion
 		versions[v.Subject] = append(versions[v.Subject], entry)
 		sorted[entry.ID] = v.Sorted
 	}

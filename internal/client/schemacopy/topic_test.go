@@ -70,7 +70,7 @@ func TestRecordsInSeveralPartitionsMakeACopyIncomplete(t *testing.T) {
 	}
 	defer cl.Close()
 	for partition, want := range []bool{false, true} {
-		r := kgo.KeyStringRecord(fmt.Sprintf(`{"keytype":"SCHEMA","subject":"a","version":%d}`, partition+1), `{"id":1,"schema":"\"int\""}`)
+		r := kgo.KeyStringRecord(fmt.Sprintf(`{"keytype":"SCHEMA","subject":"a","version":%d}`, partition+1), `{"id":1,"schema":"\"int\"","deleted":true}`)
 		r.Topic, r.Partition = "_schemas", int32(partition)
 		if err := cl.ProduceSync(t.Context(), r).FirstErr(); err != nil {
 			t.Fatal(err)
@@ -86,6 +86,9 @@ func TestRecordsInSeveralPartitionsMakeACopyIncomplete(t *testing.T) {
 		}
 		if got := strings.Contains(fmt.Sprint(plan.Omitted), "several partitions"); got != want {
 			t.Errorf("with records up to partition %d, the copy omits %v", partition, plan.Omitted)
+		}
+		if got := plan.Imports[0].Deleted; got == want {
+			t.Errorf("with records up to partition %d, the first version is deleted: %t", partition, got)
 		}
 	}
 }
