@@ -176,8 +176,12 @@ func (m *merger) shouldFollow(subject string) bool {
 }
 
 // wasRepeated reports whether both clusters have created a subject with the same versions and settings, but with separate IDs.
+// One such version suffices if the source references it, because the referrers could not be copied otherwise.
 func (m *merger) wasRepeated(subject string) bool {
 	ours := m.local.Versions(subject, All)
+	if slices.ContainsFunc(ours, func(v *Version) bool { return m.from.isReferenced(subject, v.Number) && m.twin(v) != nil }) {
+		return true
+	}
 	return len(ours) > 0 && m.sameConfig(subject) && !slices.ContainsFunc(ours, func(v *Version) bool { return m.twin(v) == nil })
 }
 

@@ -62,3 +62,16 @@ func TestAFailbackNamesASubjectThatBothClustersHaveCreatedWithOtherSchemas(t *te
 	wantFindings(t, a.mirror(b, Unclaimed, true).Changes, `subject "s" differs from the source's`)
 	a.want("s/1=1 s.displaced-60001/1=60001")
 }
+
+func TestAFailbackFollowsAReferencedSubjectWithOneRepeatedVersion(t *testing.T) {
+	a, b := newSites(t)
+	b.mirror(a, Unclaimed, false)
+	for _, s := range []*site{a, b} {
+		s.register("base", "x")
+	}
+	a.register("base", "y")
+	a.configure("base", schema.Full)
+	b.submit("user", Content{Text: `["null","R"]`, References: []Reference{{Name: "R", Subject: "base", Version: 1}}})
+	wantFindings(t, a.mirror(b, Unclaimed, true).Conflicts)
+	a.want("*base/1=60001 base.displaced-1/1=1 base.displaced-2/1=2 *user/1=60002")
+}
