@@ -255,9 +255,14 @@ func (c liveConfigs) CheckBroker(d config.Dynamic) error {
 	if err := checkLockout(c.Config(), next, c.n.cluster.Image()); err != nil {
 		return err
 	}
-	for _, p := range c.n.net.secured {
+	return c.n.checkTLSChange(c.Config(), next)
+}
+
+// checkTLSChange returns an error if a listener cannot use the TLS settings of next that differ from the current ones.
+func (n *Node) checkTLSChange(current, next *config.Config) error {
+	for _, p := range n.net.secured {
 		s := tlsSettings(next, &p.Listener)
-		if fmt.Sprint(s) == fmt.Sprint(tlsSettings(c.Config(), &p.Listener)) {
+		if fmt.Sprint(s) == fmt.Sprint(tlsSettings(current, &p.Listener)) {
 			continue
 		}
 		if err := p.Fits(s); err != nil {

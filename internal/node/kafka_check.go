@@ -55,13 +55,34 @@ func checkKafka(ctx context.Context, cfg *config.Config, env Env, depth kafkadat
 			plan.Findings = append(plan.Findings, kafkadata.Finding{Outcome: kafkadata.Blocking, Subject: e.Name, Detail: e.Why, Remedy: e.Hint})
 		}
 	}
-	plan.Findings = slices.Concat(plan.Findings, blockers(errs), n.unusableCAs(), strandedBrokers(cfg, img), metadataAboveLimit(cfg, img),
+	plan.Findings = slices.Concat(plan.Findings, blockers(errs), n.unusableCAs(), n.unusableDynamicStores(img), strandedBrokers(cfg, img), metadataAboveLimit(cfg, img),
 		offsetsAboveLimit(cfg, plan.StateBytes[metadata.OffsetsTopic]), stateAboveLimit(cfg, plan.StateBytes),
 		producersAboveLimit(cfg, plan.Producers()), changedHosts(ctx, cfg, *env.Machine, img))
 	if plan.Metadata != nil {
 		plan.Findings = append(plan.Findings, translate.RaftHost(ctx, cfg, *env.Machine, plan.Metadata)...)
 	}
 	return plan, nil
+}
+
+// unusableDynamicStores blocks an import after which a listener would fall back to its static stores, and thus trust a CA that
+// kafka-configs has replaced. img may be nil.
+func (n *Node) unusableDynamicStores(img *metadata.Image) (findings kafkadata.Findings) {
+	if img == nil {
+		return nil
+	}
+	next, err := n.cfg.With(config.Dynamic{
+		ClusterDefault: img.Config(metadata.ResourceBroker, ""), Broker: img.Config(metadata.ResourceBroker, fmt.Sprint(n.cfg.NodeID)),
+	})
+	if err != nil {
+		return nil // translate.Settings reports it
+	}
+	if err := n.checkTLSChange(n.cfg, next); err != nil {
+		findings = append(findings, kafkadata.Finding{
+			Outcome: kafkadata.Blocking, Subject: "dynamic broker configuration", Detail: err.Error(),
+			Remedy: "make those stores readable for this node, and name them in its static configuration too",
+		})
+	}
+	return findings
 }
 
 // changedHosts reports the listeners that would advertise another host than in Kafka. Without advertised.listeners, Kafka
