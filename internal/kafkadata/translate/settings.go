@@ -3,6 +3,8 @@ package translate
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
@@ -20,6 +22,11 @@ func Settings(cfg *config.Config, image *metadata.Image) kafkadata.Findings {
 		switch {
 		case n.Differs != "":
 			r.add(kafkadata.Changed, n.Name, "%s", n.Detail)
+		case n.Lenient != "":
+			r.add(kafkadata.Changed, n.Name, "Kafka has not applied this value, but Chronik does (%s); remove it unless you want it", n.Lenient)
+		case n.Name == "plain.sasl.jaas.config" && n.Outcome != config.Ignored && n.Outcome != config.Overridden:
+			r.add(kafkadata.Changed, n.Name, "Kafka ignores it without a listener's prefix, but in Chronik its users replace those of a JAAS file; "+
+				"remove it unless you want that")
 		case n.Outcome == config.Translated:
 			r.add(kafkadata.Translated, n.Name, "%s", cmp.Or(n.Detail, "replaced by Chronik's properties"))
 		case n.Outcome == config.Ignored:
@@ -37,11 +44,26 @@ func Settings(cfg *config.Config, image *metadata.Image) kafkadata.Findings {
 	r.brokerSettings(cfg)
 	r.dormantSettings(effective, image)
 	r.activeSegments(effective, image)
+	r.plainListeners(effective, image)
 	if n := image.ACLs().Len(); n > 0 && cfg.Rights() == nil && cfg.HasRole(config.RoleBroker) {
 		r.add(kafkadata.Changed, "authorizer.class.name", "it is not set, so this broker enforces none of the %d ACLs; set it if Kafka "+
 			"has an authorizer on the controllers, or gets one from --override", n)
 	}
 	return r.findings
+}
+
+// plainListeners reports the listeners to which SCRAM users gain access. Kafka's PLAIN admits only the users of its login module.
+func (r *report) plainListeners(cfg *config.Config, image *metadata.Image) {
+	if len(image.ScramCredentials()) == 0 || !cfg.HasRole(config.RoleBroker) {
+		return
+	}
+	for _, l := range cfg.Listeners() {
+		mechanisms := strings.ToUpper(cfg.ForListener(l.Name, "sasl.enabled.mechanisms").Text)
+		if l.Protocol.SASL() && slices.Contains(config.Items(mechanisms), "PLAIN") && !strings.Contains(mechanisms, "SCRAM") {
+			r.add(kafkadata.Changed, "listener "+l.Name, "unlike in Kafka, its PLAIN mechanism also accepts the passwords of SCRAM users; "+
+				"restrict them with ACLs, or limit the access to its port")
+		}
+	}
 }
 
 // withDynamic returns cfg itself with an error.

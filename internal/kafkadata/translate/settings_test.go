@@ -1,0 +1,38 @@
+package translate
+
+import (
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
+)
+
+func TestChangesOfAccessAreReported(t *testing.T) {
+	const (
+		sasl  = "listeners=IN://:9092\nlistener.security.protocol.map=IN:SASL_PLAINTEXT\ninter.broker.listener.name=IN\n"
+		users = `plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";` + "\n"
+		plain = sasl + "sasl.enabled.mechanisms=PLAIN\n"
+	)
+	scram := kraft.UserScramCredential{
+		Name: "carol", Mechanism: 1, Salt: []byte("salt"), StoredKey: make([]byte, 32), ServerKey: make([]byte, 32), Iterations: 4096,
+	}
+	for _, c := range []struct {
+		file    string
+		records []any
+		finding string
+		want    bool
+	}{
+		{plain + "listener.name.IN." + users, nil, "Kafka has not applied this value", true},
+		{plain + "listener.name.in." + users, nil, "Kafka has not applied this value", false},
+		{plain + users, nil, "without a listener's prefix", true},
+		{plain + "listener.name.in." + users, nil, "without a listener's prefix", false},
+		{plain + "listener.name.in." + users, []any{scram}, "passwords of SCRAM users", true},
+		{plain + "listener.name.in." + users, nil, "passwords of SCRAM users", false},
+		{sasl + "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256\nlistener.name.in." + users, []any{scram}, "passwords of SCRAM users", false},
+	} {
+		image, _ := Metadata(replayed(t, c.records...), nil)
+		if findings := Settings(loadProperties(t, c.file), image); has(findings, kafkadata.Changed, c.finding) != c.want {
+			t.Errorf("%s: want %q: %t, got %v", c.file, c.finding, c.want, findings)
+		}
+	}
+}
