@@ -171,7 +171,7 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 	}
 	if plan.GetSelectsOnlyCopies() {
 		r.Warn(fmt.Sprintf("mirror %s copies none of the other cluster's new topics, because that cluster has no single mirror whose "+
-			"patterns it could take; select them with --topics, or afterward with 'chronik-server mirror alter %[1]s --topics'", name))
+			"patterns it could take; a mirror that reverses it inherits its patterns, and protects no new topics either; select them with --topics, or afterward with 'chronik-server mirror alter %[1]s --topics'", name))
 	}
 	if plan.GetMirror().GetPaused() {
 		r.Warn(fmt.Sprintf("mirror %s is paused, and copies nothing until 'chronik-server mirror resume'", name))
