@@ -57,11 +57,25 @@ func checkKafka(ctx context.Context, cfg *config.Config, env Env, depth kafkadat
 	}
 	plan.Findings = slices.Concat(plan.Findings, blockers(errs), n.unusableCAs(), n.unusableDynamicStores(img), strandedBrokers(cfg, img), metadataAboveLimit(cfg, img),
 		offsetsAboveLimit(cfg, plan.StateBytes[metadata.OffsetsTopic]), stateAboveLimit(cfg, plan.StateBytes),
-		producersAboveLimit(cfg, plan.Producers()), changedHosts(ctx, cfg, *env.Machine, img))
+		producersAboveLimit(cfg, plan.Producers()), changedHosts(ctx, cfg, *env.Machine, img), n.competingKeys())
 	if plan.Metadata != nil {
 		plan.Findings = append(plan.Findings, translate.RaftHost(ctx, cfg, *env.Machine, plan.Metadata)...)
 	}
 	return plan, nil
+}
+
+// competingKeys reports the key stores from which Java may select another certificate, because it orders them by a hash.
+func (n *Node) competingKeys() (findings kafkadata.Findings) {
+	for _, port := range n.net.secured {
+		if port.HasCompetingKeys() {
+			findings = append(findings, kafkadata.Finding{
+				Outcome: kafkadata.Changed, Subject: "listener " + port.Name,
+				Detail: "its key store has several keys of one type, so it may serve another certificate than Kafka",
+				Remedy: "delete the unused keys with keytool -delete",
+			})
+		}
+	}
+	return findings
 }
 
 // unusableDynamicStores blocks an import after which a listener would fall back to its static stores, and thus trust a CA that

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/kafkadata/translate"
@@ -76,6 +77,7 @@ func Check(ctx context.Context, fsys vfs.FS, cfg *config.Config, depth kafkadata
 		return nil, nil, err
 	}
 	plan.Findings = slices.Concat(plan.Findings, proposal.Findings, translate.Admission(cfg, plan.Metadata),
-		translate.Settings(cfg, proposal.Image), translate.TimestampLimits(cfg, plan.Metadata, proposal.Image))
+		translate.Settings(cfg, proposal.Image), translate.TimestampLimits(cfg, plan.Metadata, proposal.Image),
+		reachedLimits(proposal.Image, controller.DefaultLimits()))
 	return plan, proposal.Image, nil
 }

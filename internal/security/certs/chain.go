@@ -116,6 +116,18 @@ func (k *Keeper) UnusableCAs() (errs []error) {
 	return errs
 }
 
+// HasCompetingKeys reports whether the order of the key store can decide which certificate a client gets.
+func (k *Keeper) HasCompetingKeys() bool {
+	seen := map[x509.PublicKeyAlgorithm]bool{}
+	for _, pair := range k.now.Load().pairs {
+		if seen[pair.Leaf.PublicKeyAlgorithm] {
+			return true
+		}
+		seen[pair.Leaf.PublicKeyAlgorithm] = true
+	}
+	return false
+}
+
 // hasWeakSignature reports whether Go rejects a signature that Java accepts from a private CA.
 func hasWeakSignature(c *x509.Certificate) bool {
 	return (c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1) && !bytes.Equal(c.RawSubject, c.RawIssuer)

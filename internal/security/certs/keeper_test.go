@@ -223,6 +223,18 @@ func TestARemovedAuthorityAdmitsNobody(t *testing.T) {
 }
 
 // A removed authority admits nobody either while the new keys beside the trust store cannot be used. The old ones are served on.
+func TestKeysOfOneTypeCompete(t *testing.T) {
+	for second, want := range map[x509.PublicKeyAlgorithm]bool{x509.RSA: true, x509.ECDSA: false} {
+		var k Keeper
+		k.now.Store(&state{pairs: []tls.Certificate{
+			{Leaf: &x509.Certificate{PublicKeyAlgorithm: x509.RSA}}, {Leaf: &x509.Certificate{PublicKeyAlgorithm: second}},
+		}})
+		if got := k.HasCompetingKeys(); got != want {
+			t.Errorf("RSA and %v: got %t, want %t", second, got, want)
+		}
+	}
+}
+
 func TestARemovedAuthorityBesideUnfitKeys(t *testing.T) {
 	ca, other := certstest.New(t, "ca"), certstest.New(t, "other")
 	all, keys := append(bytes.Clone(ca.PEM), other.PEM...), both(ca.Server("node"))
