@@ -418,3 +418,13 @@ func TestACopyContinuesIfTheNewestSchemaIsDeletedMeanwhile(t *testing.T) {
 		t.Fatalf("got %+v, %v; want the highest ID 7", s, err)
 	}
 }
+
+func TestACopyContinuesIfTheOnlySchemaIsDeletedMeanwhile(t *testing.T) {
+	responses := map[string]any{"/subjects": []string{"only"}}
+	source := fixedRegistry(t, responses, avroVersion("only", 2, `"int"`))
+	delete(responses, "/schemas/ids/2")
+	s, err := read(t.Context(), source)
+	if err != nil || s.maxID != 2 {
+		t.Fatalf("got %+v, %v; want the highest ID 2", s, err)
+	}
+}

@@ -174,7 +174,7 @@ func (s *snapshot) load(ctx context.Context, c *subjects.Client) error {
 		if subjects.IsNotFound(err) { // it was deleted since it was read
 			assigned, err = c.MaxID(ctx, slices.Min(slices.Collect(maps.Keys(s.spelled))))
 		}
-		if err != nil {
+		if err != nil && !subjects.IsNotFound(err) { // the oldest may be the same schema, or deleted too
 			return err
 		}
 		s.maxID = max(s.maxID, assigned)
