@@ -480,6 +480,31 @@ func TestModes(t *testing.T) {
 	)
 }
 
+func TestPropagationOfTagsIsRejectedIfTagsWouldBeLost(t *testing.T) {
+	const propagate = `"propagateSchemaTags":true`
+	for _, format := range []struct{ name, text, tags string }{
+		{"AVRO", `{"type":"record","name":"R","doc":"%s","fields":[{"name":"ssn","type":"string"%s}]}`, `, "confluent:tags": ["PII"]`},
+		{"JSON", `{"title":"%s","properties":{"ssn":{"type":"string"%s}}}`, `, "confluent:tags": ["PII"]`},
+		{
+			"PROTOBUF", `syntax = "proto3"; import "confluent/meta.proto"; option go_package = "%s"; message M { string ssn = 1%s; }`,
+			` [(confluent.field_meta).doc = "a; b", (confluent.field_meta).tags = "PII"]`,
+		},
+	} {
+		t.Run(format.name, func(t *testing.T) {
+			kind := `"schemaType":"` + format.name + `"`
+			text := func(revision, tags string) string { return fmt.Sprintf(format.text, revision, tags) }
+			script(t,
+				register("a", text("first", ""), kind, propagate), `{"version":1}`,
+				register("a", text("first", format.tags), kind, propagate), `{"version":2}`,
+				register("a", text("first", ""), kind, propagate), 42201,
+				register("a", text("second", ""), kind, propagate), 42201,
+				register("a", text("second", format.tags), kind, propagate), `{"version":3}`,
+				register("a", text("second", ""), kind), `{"version":4}`,
+			)
+		})
+	}
+}
+
 func TestMetadataAndRules(t *testing.T) {
 	const (
 		metadata = `"metadata":{"properties":{"owner":"me"},"tags":{"R.x":["PII"]}}`

@@ -31,6 +31,7 @@ func (c *call) submissionTo(subject string) (*state.Submission, error) {
 		EmptyValues  state.EmptyValues `json:"emptyValues"`
 		TagsToAdd    []json.RawMessage `json:"schemaTagsToAdd"`
 		TagsToRemove []json.RawMessage `json:"schemaTagsToRemove"`
+		KeepsTags    bool              `json:"propagateSchemaTags"`
 	}
 	if err := c.decode(&body); err != nil {
 		return nil, err
@@ -46,7 +47,7 @@ func (c *call) submissionTo(subject string) (*state.Submission, error) {
 	}
 	return &state.Submission{
 		Subject: subject, Content: body.Content, Normalize: c.flag("normalize"), Version: body.Version, Guard: c.guard,
-		Java: c.flag(javaParameter), NullProperties: sent.Metadata.nullProperties(),
+		Java: c.flag(javaParameter), NullProperties: sent.Metadata.nullProperties(), PropagateTags: body.KeepsTags,
 		FirstLevel: c.o.RequireLevel("placeholders in Protobuf schemas") != nil,
 		ID:         max(body.ID, 0), GUID: body.GUID, Millis: body.Millis, Deleted: body.Deleted, Copied: body.Copied, EmptyValues: body.EmptyValues,
 	}, nil

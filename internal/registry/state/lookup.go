@@ -28,6 +28,8 @@ type Submission struct {
 	Guard Guard
 	// Java means that the client is written in Java, and so cannot send every Protobuf schema as it is.
 	Java bool
+	// PropagateTags means that the client expects the registry to add the inline tags of the latest version to its schema.
+	PropagateTags bool
 	// FirstLevel means that the cluster may have nodes whose lookups do not know the placeholders of Protobuf texts,
 	// and find a null property only as an empty value.
 	FirstLevel bool

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,6 +54,10 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 		v, err := s.findUnparsed(&sub, Live, err)
 		return &Registration{Existing: v}, err
 	}
+	if sub.PropagateTags && len(live) > 0 && countTagLists(sent.Text) < countTagLists(s.SchemaOf(last(live)).Text) {
+		return nil, invalidSchema("it lacks inline tags of the latest version, and the registry does not support propagateSchemaTags; " +
+			"add the tags to the schema, or set auto.register.schemas=false and use.latest.version=true in the serializer.")
+	}
 	c := s.completed(sent, &sub)
 	if amends { // what the request omits is inherited, so an earlier version without it does not match
 		sent = c
@@ -82,6 +87,11 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 	}
 	return r, err
 }
+
+// tagList matches the start of a field's or a type's tags in a canonical text. Rules, such as an encryption, select fields by them.
+var tagList = regexp.MustCompile(`"confluent:tags":\["|confluent\.(field|message)_meta\).*\btags\b`)
+
+func countTagLists(text string) int { return len(tagList.FindAllStringIndex(text, -1)) }
 
 // isRemoval reports whether a submission has no schema and no number, and has empty metadata or rules. No producer sends that.
 func (sub *Submission) isRemoval() bool {
