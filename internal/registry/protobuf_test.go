@@ -186,6 +186,32 @@ func TestAProducerKeepsAVersionThatCannotBeSuperseded(t *testing.T) {
 	}
 }
 
+func TestAnImporterKeepsItsIDIfItsImportIsSuperseded(t *testing.T) {
+	r := newRigOfRelease040(t)
+	r.want(register("order.proto", orderOfJava, typeProtobuf), `{"id":3,"version":2}`)
+	r.want(register("carts", cartSource, typeProtobuf, orderReference("2")), `{"id":2,"version":1}`)
+
+	r.want(register("order.proto", orderOfJava+" message Other {}", typeProtobuf), `{"version":3}`)
+	r.want(register("carts", cartSource, typeProtobuf, orderReference("3")), `{"version":2}`)
+}
+
+func TestAKeyKeepsItsIDUnlessItMayBeOfANestedMessage(t *testing.T) {
+	const uses = "  .shop.Order.Paid paid = 2;\n  .shop.Order.Refunded refunded = 3;\n"
+	used := strings.Replace(orderOfJava, "labels = 1;", "labels = 1;"+uses, 1)
+	r := newRigOfRelease040(t)
+	r.store.records["schema/3/"] = []byte(body(orderHeader+labelsField+uses+printedEvents+"}\n", typeProtobuf,
+		`"guid":"c962c35a-e92e-7084-60da-506d63d0539c"`))
+	r.store.records["counter/0/"] = []byte(`{"lastId":3}`)
+	r.store.records["version/1/top-key"] = []byte(`{"id":3}`)
+	r.store.records["version/1/top-value"] = []byte(`{"id":3}`)
+	r.store.records["version/1/nested-key"] = []byte(`{"id":1}`)
+	r.store.load(t)
+	r.want(register("top-key", used, typeProtobuf), `{"id":3,"version":1}`)
+	r.want(register("top-value", used, typeProtobuf), `{"id":4,"version":2}`)
+	r.want(register("top-key", used, typeProtobuf), `{"id":3,"version":1}`)
+	r.want(register("nested-key", orderOfJava, typeProtobuf), `{"id":5,"version":2}`)
+}
+
 func TestAnEarlierProtobufVersionIsNotSuperseded(t *testing.T) {
 	r := newRigOfRelease040(t)
 	r.want(register("order.proto", orderOfJava+" message Other {}", typeProtobuf), `{"version":2}`)

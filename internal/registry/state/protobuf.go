@@ -223,6 +223,9 @@ func (s *State) supersedes(c *candidate, v *Version) bool {
 	if c.search == nil || c.parsed.Protobuf().Ambiguous() || c.search.writer.HidesOrder() {
 		return false
 	}
+	if strings.HasSuffix(v.Subject, "-key") && c.search.writer.AmbiguousRecordType() == "" {
+		return false // a new ID would move each key to another partition, and the keys are probably of top-level messages
+	}
 	isLatest := v == last(s.Versions(v.Subject, Live))
 	return isLatest && c.search.fit(s.SchemaOf(v), false) == protobuf.Doubtful
 }
@@ -357,11 +360,20 @@ func (p *protobufSearch) areDuplicates(sent, stored *Schema) bool {
 	same, known := p.duplicates[key]
 	if !known {
 		same = reflect.DeepEqual(sent.Metadata, stored.Metadata) && reflect.DeepEqual(sent.RuleSet, stored.RuleSet) &&
-			(sent.Text == stored.Text || p.lacksOnlyOptions(sent, stored)) &&
+			(sent.Text == stored.Text || p.lacksOnlyOptions(sent, stored) || p.addsOnlyPlaceholders(sent, stored)) &&
 			p.referencesMatch(sent.References, stored.References, p.areDuplicates)
 		p.duplicates[key] = same
 	}
 	return same
+}
+
+// addsOnlyPlaceholders reports whether an import has superseded an ambiguous one. No record has the indexes of an import.
+func (p *protobufSearch) addsOnlyPlaceholders(sent, stored *Schema) bool {
+	if !protobuf.MayHavePlaceholders(sent.Text) || protobuf.MayHavePlaceholders(stored.Text) {
+		return false
+	}
+	first, second := p.state.parseProtobuf(sent, false), p.state.parseProtobuf(stored, false)
+	return first != nil && second != nil && second.Ambiguous() && first.SameDeclarations(second)
 }
 
 func (p *protobufSearch) lacksOnlyOptions(sent, stored *Schema) bool {

@@ -273,6 +273,9 @@ func (w *Writer) MissesImport(stored *Schema) bool {
 	return stored.file.skipsEntries && w.countsEntries && !w.sendsMapFields()
 }
 
+// MayHavePlaceholders is false only if a canonical text has none. It is far cheaper than parsing that text.
+func MayHavePlaceholders(text string) bool { return strings.Contains(text, placeholderPrefix) }
+
 // SameDeclarations reports whether two schemas differ at most in their message indexes and in the order that declarations ignores.
 func (s *Schema) SameDeclarations(other *Schema) bool {
 	return bytes.Equal(declarations(s.descriptor()), declarations(other.descriptor()))
