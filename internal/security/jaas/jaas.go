@@ -176,11 +176,12 @@ func Check(text string) error {
 	return nil
 }
 
-// PlainPasswords returns the passwords of users that a JAAS configuration names as user_<name>.
+// PlainPasswords returns the passwords of users that a JAAS configuration names as user_<name>. As in Kafka, the
+// first module that names a user decides.
 func PlainPasswords(text string) map[string]string {
 	passwords := map[string]string{}
 	modules, _ := serverModules(text)
-	for _, m := range modules {
+	for _, m := range slices.Backward(modules) {
 		for option, value := range m.Options {
 			if user, ok := strings.CutPrefix(option, "user_"); ok && m.Class == Plain {
 				passwords[user] = value

@@ -8,6 +8,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/testutil/alloctest"
 )
 
+func TestFirstModuleDecidesAPassword(t *testing.T) {
+	text := Plain + " required user_a=first; " + Plain + " required user_a=second user_b=only;"
+	if got, want := fmt.Sprint(PlainPasswords(text)), "map[a:first b:only]"; got != want {
+		t.Errorf("passwords are %s, want %s", got, want)
+	}
+}
+
 func TestParse(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "[]",
