@@ -104,6 +104,9 @@ func TestKafkaSecureReplacesSASLBetweenNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 		broker.write(name, content)
+		if name == "ca.pem" {
+			broker.want(1, []string{"secure", "--dir", broker.dir}, "copy ca.pem and this node's node-N.pem")
+		}
 	}
 	broker.config += broker.want(0, []string{"secure", "--dir", broker.dir}, "node-2.pem")
 	broker.want(0, check, "can be imported")

@@ -2,6 +2,7 @@ package cert
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"maps"
@@ -29,6 +30,10 @@ func CreateForCluster(out io.Writer, dir string, hosts map[int32][]string) error
 		if err := m.createCA(); err != nil {
 			return err
 		}
+	}
+	if len(nodes) > 0 && !m.has(caKeyFile) { // a node with a second CA could not join the others
+		return fmt.Errorf("%s has certificates, but not the CA's key; copy %s and this node's node-N.pem from the node that created them, "+
+			"or put %s back to issue the missing certificates", dir, caFile, caKeyFile)
 	}
 	m.days = leafDays
 	for _, id := range nodes {
