@@ -79,7 +79,7 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 		MergeOptions: o, local: s, from: &source,
 		follows: map[string]bool{}, diverged: map[string]bool{}, needed: map[*Version]bool{},
 	}
-	m.write(Key{Kind: KindSource, Subject: o.Source}.replace(s.sources.get(o.Source), &sourceValue{IDFloor: s.floorFor(o.Pair, from), Unused: from.unusedRange()})...)
+	m.write(Key{Kind: KindSource, Subject: o.Source}.replace(s.sources.get(o.Source), &sourceValue{IDFloor: s.floorFor(o.Pair, from), Unused: s.unusedBy(o.Source, from)})...)
 	subjects := m.subjects()
 	for _, subject := range subjects {
 		m.mark(subject, m.shouldFollow(subject))

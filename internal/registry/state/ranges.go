@@ -69,6 +69,15 @@ func (s *State) unusedRange() int32 {
 	return 0
 }
 
+// unusedBy returns the unused range of a source in the state from. A source that restarts on empty disks forgets its range, so the
+// recorded one applies until the source has a higher ID.
+func (s *State) unusedBy(source string, from *State) int32 {
+	if known := s.sources.get(source); known != nil && known.Unused >= from.lastID {
+		return max(known.Unused, from.unusedRange())
+	}
+	return from.unusedRange()
+}
+
 // unusedBySources returns the highest range that a source may have started unseen.
 func (s *State) unusedBySources() (floor int32) {
 	for source := range s.sources.under("") {

@@ -30,3 +30,24 @@ func TestAReplacementAvoidsTheIDsOfTheLostPrimary(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEmptiedPrimaryAvoidsItsLostIDs(t *testing.T) {
+	for _, ids := range []string{"ab", "ba"} { // their order selects the ranges
+		t.Run(ids, func(t *testing.T) {
+			newSite := func(i int) *site { return &site{State: new(State), t: t, cluster: ids[i : i+1]} }
+			primary, standby := newSite(0), newSite(1)
+			primary.register("s", "first")
+			standby.mirror(primary, Unclaimed, false)
+			primary.mirror(standby, Unclaimed, true)
+			standby.mirror(primary, Unclaimed, true)
+			lost := primary.register("lost", "lost")
+			emptied, replacement := newSite(0), newSite(0)
+			emptied.register("s", "first")
+			standby.mirror(emptied, Unclaimed, true)
+			replacement.mirror(standby, Unclaimed, false)
+			if id := replacement.register("new", "new"); id >= lost && id < lost+idRoom {
+				t.Errorf("the replacement assigns ID %d, and the lost one is %d", id, lost)
+			}
+		})
+	}
+}
