@@ -71,7 +71,7 @@ func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, erro
 	if q.Corrupt {
 		v.log.Suspect(q.End)
 	}
-	p.matchUntieredStartLocked(q)
+	p.matchUntieredStartLocked()
 	p.manager.starts.signal()
 	p.advanceLocked(n)
 	p.changeISRLocked(&m, true)

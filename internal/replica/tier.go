@@ -70,12 +70,22 @@ func (p *Partition) followPointerLocked() {
 	if t := p.want.state.Tier(); t.Version > 0 || p.want.leader == p.manager.opts.NodeID {
 		p.log.SetTiered(t.Start, t.End)
 	}
+	p.matchUntieredStartLocked() // an idle follower sends no further fetch
 }
 
 // matchUntieredStartLocked deletes the formerly uploaded records that an in-sync follower lacks, after tiering was disabled. The
 // leader would otherwise serve them until that follower leads, and they would disappear long after the operator's decision.
-func (p *Partition) matchUntieredStartLocked(q *FollowerFetch) {
-	if start := min(q.Start, p.untieredEnd); start > p.log.DurableStart() && slices.Contains(p.lead.isr, q.Broker) {
+func (p *Partition) matchUntieredStartLocked() {
+	if p.untieredEnd == 0 || p.lead == nil || p.want.leader != p.manager.opts.NodeID {
+		return
+	}
+	var start int64
+	for i := range p.lead.followers {
+		if f := &p.lead.followers[i]; slices.Contains(p.want.state.ISR, f.id) {
+			start = max(start, min(f.start, p.untieredEnd))
+		}
+	}
+	if start > p.log.DurableStart() {
 		p.manager.followStart(p, leaderStart{p.want.leader, start})
 	}
 }
