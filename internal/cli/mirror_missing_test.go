@@ -281,7 +281,7 @@ func TestASourceWithoutItsTopicsDeletesNoQuotas(t *testing.T) {
 	b.await(3, "are not copied while the source lacks most", "mirror describe dr")
 	b.expect(3, "alice.*stays here", "mirror describe dr")
 	b.expect(0, "", "mirror failover dr orders payments --yes")
-	b.await(1, "waiting: topic fresh: .*lacks most mirrored topics", "mirror promote dr fresh --timeout 1s")
+	b.await(1, `not finished within 1s \(topic fresh: .*lacks most mirrored topics`, "mirror promote dr fresh --timeout 1s")
 	b.expect(0, "alice", "quota list")
 
 	b.expect(0, "", "topic delete orders payments --yes")
