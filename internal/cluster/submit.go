@@ -59,7 +59,7 @@ func (c *Cluster) Submit(ctx context.Context, cmd *clusterv1.Command) (*clusterv
 				return nil, c.outstanding(ctx, errImageLate)
 			}
 			c.catchUp(ctx, ans.GetIndex())
-			if controller.CreatesPartitions(cmd) {
+			if controller.AwaitsBrokers(cmd) {
 				c.awaitBrokers(ctx, ans.GetIndex())
 			}
 			return ans, nil
@@ -115,8 +115,7 @@ func (c *Cluster) catchUp(ctx context.Context, index uint64) {
 }
 
 // awaitBrokers waits, for at most awaitBrokersTimeout, until all live brokers have applied the entry at index.
-// Otherwise a fast client could reach the leader of a new partition and be told that the partition does not
-// exist.
+// See controller.AwaitsBrokers.
 func (c *Cluster) awaitBrokers(ctx context.Context, index uint64) {
 	ctx, cancel := context.WithTimeout(ctx, awaitBrokersTimeout)
 	defer cancel()

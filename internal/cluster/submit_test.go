@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"slices"
@@ -36,6 +37,38 @@ func TestEveryBrokerShowsWhatWasCreated(t *testing.T) {
 					}
 				}
 			}
+		}
+	})
+}
+
+func TestEveryBrokerHasNodeStatesAndReassignmentsWhenSubmitReturns(t *testing.T) {
+	threeBrokers(t, func(t *testing.T, w *world, leader *node) {
+		if _, err := leader.create("orders"); err != nil {
+			t.Fatal(err)
+		}
+		submit := func(cmd *clusterv1.Command) {
+			t.Helper()
+			answer, err := leader.c.Submit(t.Context(), cmd)
+			if err = cmp.Or(err, metadata.AnswerError(answer)); err != nil {
+				t.Fatal(err)
+			}
+			for _, other := range w.nodes {
+				if have, want := other.c.Image().Index(), answer.GetIndex(); have < want {
+					t.Errorf("%v: node %d is at index %d, want %d", cmd, other.id, have, want)
+				}
+			}
+		}
+		for _, n := range w.nodes {
+			for _, state := range []metadata.NodeState{metadata.NodeCordoned, metadata.NodeActive} {
+				submit(&clusterv1.Command{Kind: &clusterv1.Command_SetNodeStates{
+					SetNodeStates: &clusterv1.SetNodeStates{NodeIds: []int32{n.id}, State: clusterv1.AdminState(state)},
+				}})
+			}
+			submit(&clusterv1.Command{Kind: &clusterv1.Command_AlterPartitionReassignments{
+				AlterPartitionReassignments: &clusterv1.AlterPartitionReassignments{Topics: []*clusterv1.AlterPartitionReassignments_Topic{{
+					Name: "orders", Partitions: []*clusterv1.AlterPartitionReassignments_Partition{{Replicas: []int32{n.id}}},
+				}}},
+			}})
 		}
 	})
 }

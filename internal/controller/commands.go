@@ -36,8 +36,8 @@ type Traits struct {
 	// after its own image has the change.
 	ChangesAccess bool
 
-	sender            func(*clusterv1.Command) int32 // see Sender
-	createsPartitions func(*clusterv1.Command) bool  // see CreatesPartitions
+	sender        func(*clusterv1.Command) int32 // see Sender
+	awaitsBrokers func(*clusterv1.Command) bool  // see AwaitsBrokers
 }
 
 // commands has a row for every kind of command.
@@ -45,15 +45,15 @@ var commands = map[reflect.Type]Traits{
 	// Administrative requests that brokers forward to the controller.
 	kind[clusterv1.Command_CreateTopics](): {
 		Class: ClassClient, Forwarded: true, Once: true,
-		createsPartitions: func(c *clusterv1.Command) bool { return !c.GetCreateTopics().GetValidateOnly() },
+		awaitsBrokers: func(c *clusterv1.Command) bool { return !c.GetCreateTopics().GetValidateOnly() },
 	},
 	kind[clusterv1.Command_RestoreTopic](): {
 		Class: ClassClient, Forwarded: true, Once: true,
-		createsPartitions: func(*clusterv1.Command) bool { return true },
+		awaitsBrokers: always,
 	},
 	kind[clusterv1.Command_CreatePartitions](): {
 		Class: ClassClient, Forwarded: true, Once: true,
-		createsPartitions: func(c *clusterv1.Command) bool { return !c.GetCreatePartitions().GetValidateOnly() },
+		awaitsBrokers: func(c *clusterv1.Command) bool { return !c.GetCreatePartitions().GetValidateOnly() },
 	},
 	kind[clusterv1.Command_DeleteTopics]():                {Class: ClassClient, Forwarded: true, Once: true},
 	kind[clusterv1.Command_AlterConfigs]():                {Class: ClassClient, Forwarded: true, Once: true},
@@ -61,11 +61,11 @@ var commands = map[reflect.Type]Traits{
 	kind[clusterv1.Command_UpdateFeatures]():              {Class: ClassClient, Forwarded: true},
 	kind[clusterv1.Command_FinishImport]():                {Class: ClassClient, Forwarded: true},
 	kind[clusterv1.Command_ElectLeaders]():                {Class: ClassClient, Forwarded: true},
-	kind[clusterv1.Command_AlterPartitionReassignments](): {Class: ClassClient, Forwarded: true, Once: true},
+	kind[clusterv1.Command_AlterPartitionReassignments](): {Class: ClassClient, Forwarded: true, Once: true, awaitsBrokers: always},
 	kind[clusterv1.Command_AlterScramCredentials]():       {Class: ClassClient, Forwarded: true, Once: true, ChangesAccess: true},
 	kind[clusterv1.Command_CreateAcls]():                  {Class: ClassClient, Forwarded: true, Once: true, ChangesAccess: true},
 	kind[clusterv1.Command_DeleteAcls]():                  {Class: ClassClient, Forwarded: true, Once: true, ChangesAccess: true},
-	kind[clusterv1.Command_SetNodeStates]():               {Class: ClassClient, Forwarded: true, Once: true},
+	kind[clusterv1.Command_SetNodeStates]():               {Class: ClassClient, Forwarded: true, Once: true, awaitsBrokers: always},
 	kind[clusterv1.Command_SetRebalancing]():              {Class: ClassClient, Forwarded: true, Once: true},
 	kind[clusterv1.Command_AdoptStore]():                  {Class: ClassClient, Forwarded: true},
 	kind[clusterv1.Command_PutMirror]():                   {Class: ClassClient, Forwarded: true, Once: true},
@@ -162,9 +162,12 @@ func Sender(cmd *clusterv1.Command) (node int32, ok bool) {
 	return cmd.GetRequestId().GetNode(), cmd.GetRequestId() != nil
 }
 
-// CreatesPartitions reports whether cmd creates partitions. The submitting broker then waits for the other
-// brokers to apply the change, because clients will contact them about the new partitions.
-func CreatesPartitions(cmd *clusterv1.Command) bool {
-	creates := TraitsOf(cmd).createsPartitions
-	return creates != nil && creates(cmd)
+// AwaitsBrokers reports whether the submitting broker waits for the other brokers to apply cmd. The client's next
+// request depends on the change and may reach any of them: it writes to a new partition, plans replicas for an
+// uncordoned node, or waits for the end of a reassignment.
+func AwaitsBrokers(cmd *clusterv1.Command) bool {
+	awaits := TraitsOf(cmd).awaitsBrokers
+	return awaits != nil && awaits(cmd)
 }
+
+func always(*clusterv1.Command) bool { return true }
