@@ -84,9 +84,7 @@ func (n *Node) unusableDynamicStores(img *metadata.Image) (findings kafkadata.Fi
 	if img == nil {
 		return nil
 	}
-	next, err := n.cfg.With(config.Dynamic{
-		ClusterDefault: img.Config(metadata.ResourceBroker, ""), Broker: img.Config(metadata.ResourceBroker, fmt.Sprint(n.cfg.NodeID)),
-	})
+	next, err := translate.WithDynamic(n.cfg, img)
 	if err != nil {
 		return nil // translate.Settings reports it
 	}

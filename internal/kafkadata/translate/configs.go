@@ -85,7 +85,7 @@ func TimestampLimits(cfg *config.Config, log *kraft.Log, image *metadata.Image) 
 		return nil
 	}
 	var r report
-	effective, _ := withDynamic(cfg, image) // Settings reports the error
+	effective, _ := WithDynamic(cfg, image) // Settings reports the error
 	for _, topic := range sortedKeys(log.Image.TopicIDs) {
 		settings := log.Image.Configs[kraft.Resource{Type: int8(config.KindTopic), Name: topic}]
 		for _, limit := range successors[name] {

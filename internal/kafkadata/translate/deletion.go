@@ -12,7 +12,7 @@ import (
 // broker, where Kafka may have had another: it ignores all dynamic broker settings if it rejects one. A static value in
 // Chronik's own form is the operator's choice, and also gives -1.
 func InheritedRetention(cfg *config.Config, image *metadata.Image) func(topic string) kafkadata.Retention {
-	effective, _ := withDynamic(cfg, image) // Settings reports the error
+	effective, _ := WithDynamic(cfg, image) // Settings reports the error
 	chosen := func(name string) bool {
 		v, _ := cfg.Lookup(name)
 		return v.Origin.Kind != config.FromDefault && !slices.ContainsFunc(cfg.Notes(), func(n config.Note) bool { return n.Origin == v.Origin })

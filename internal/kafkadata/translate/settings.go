@@ -34,7 +34,7 @@ func Settings(cfg *config.Config, image *metadata.Image) kafkadata.Findings {
 		}
 	}
 	// A running node skips a dynamic value that conflicts, although it may be all that prevents retention.
-	effective, err := withDynamic(cfg, image)
+	effective, err := WithDynamic(cfg, image)
 	if err != nil {
 		r.block("dynamic broker configuration", err.Error(), "correct it in Kafka with kafka-configs --alter")
 	}
@@ -66,8 +66,8 @@ func (r *report) plainListeners(cfg *config.Config, image *metadata.Image) {
 	}
 }
 
-// withDynamic returns cfg itself with an error.
-func withDynamic(cfg *config.Config, image *metadata.Image) (*config.Config, error) {
+// WithDynamic returns cfg with the dynamic broker configuration of an imported image. With an error, it returns cfg itself.
+func WithDynamic(cfg *config.Config, image *metadata.Image) (*config.Config, error) {
 	effective, err := cfg.With(config.Dynamic{
 		ClusterDefault: image.Config(metadata.ResourceBroker, ""), Broker: image.Config(metadata.ResourceBroker, fmt.Sprint(cfg.NodeID)),
 	})
