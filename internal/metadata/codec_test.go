@@ -25,6 +25,14 @@ import (
 // sample is an image in which every field of every kind is set.
 func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 	tb.Helper()
+	_, recs := sampleWithoutDisabledEnd(tb)
+	recs = append(recs, metadata.TierRecord(metadata.ID{3}, 1, metadata.TierPointer{Version: 2, DisabledEnd: 3}))
+	img, _ := metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})
+	return img, recs
+}
+
+func sampleWithoutDisabledEnd(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
+	tb.Helper()
 	_, recs := sampleWithoutImportEpochs(tb)
 	recs[slices.IndexFunc(recs, func(r *metadatav1.Record) bool { return r.GetTopic() != nil })].GetTopic().ImportEpochs = []int32{1}
 	img, _ := metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})
@@ -523,6 +531,8 @@ func TestSizes(t *testing.T) {
 // those with number 4 all disks are well; those with number 5 have no users; those with number 6 have no ACLs; those with number 7 have no node states.
 func TestGolden(t *testing.T) {
 	img, recs := sample(t)
+	testGolden(t, "14", img, recs)
+	img, recs = sampleWithoutDisabledEnd(t)
 	testGolden(t, "13", img, recs)
 	img, recs = sampleWithoutImportEpochs(t)
 	testGolden(t, "12", img, recs)

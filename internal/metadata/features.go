@@ -72,7 +72,7 @@ func SupportedFeatures() []FeatureRange {
 		{Name: MetadataVersion, Min: LevelBase, Max: LevelUsers},
 		{Name: MembershipVersion, Max: 1},
 		{Name: StorageVersion, Max: LevelDirectories},
-		{Name: TieredVersion, Max: 1},
+		{Name: TieredVersion, Max: LevelDisabledEnd},
 		{Name: BackupVersion, Max: LevelKeptPoints},
 		{Name: RegistryVersion, Max: LevelUnparsedSchemas},
 		{Name: MirrorVersion, Max: LevelStandby},

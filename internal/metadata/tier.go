@@ -14,6 +14,9 @@ import (
 // stores of brokers.
 const TieredVersion = "chronik.tiered.version"
 
+// LevelDisabledEnd is the level of TieredVersion that adds TierPointer.DisabledEnd.
+const LevelDisabledEnd int32 = 2
+
 // AdoptionLeap is the gap in leader epochs when a partition adopts records that another cluster uploaded. The
 // new leader epoch is AdoptionLeap above the greater of the partition's leader epoch and the epoch of the last
 // adopted record. The gap skips the epochs that the other cluster may have used after its last upload.
@@ -54,6 +57,9 @@ type TierPointer struct {
 	Adopting bool
 	// BorrowedEnd is the offset after the last record that the manifest takes from the objects of another cluster, or 0.
 	BorrowedEnd int64
+	// DisabledEnd is the greatest End at which tiering was disabled, or 0 after the next upload. Below it, each replica
+	// may have evicted or skipped other records.
+	DisabledEnd int64
 }
 
 // Borrows reports whether a cluster still reads some of the records from the objects of another cluster.
@@ -73,7 +79,7 @@ func (p TierPointer) Exceeds(end int64, lastEpoch int32) bool {
 func (p TierPointer) Cleared(start int64) TierPointer {
 	return TierPointer{
 		Version: p.Version + 1, Start: start, End: start, UploadedEnd: min(p.UploadedEnd, start),
-		Adoption: p.Adoption, Adopting: p.Adopting,
+		Adoption: p.Adoption, Adopting: p.Adopting, DisabledEnd: p.DisabledEnd,
 	}
 }
 
@@ -84,6 +90,7 @@ func (p TierPointer) Message() *clusterv1.TierPointer {
 		Version: p.Version, Start: p.Start, End: p.End, UploadedEnd: p.UploadedEnd, LastEpoch: p.LastEpoch,
 		Bytes: p.Bytes, MaxTimestamp: p.MaxTimestamp, RetainFrom: p.RetainFrom, Adoption: p.Adoption, Adopting: p.Adopting,
 		Manifest: &clusterv1.ObjectName{Cluster: n.Cluster, Version: n.Version, Epoch: n.Epoch, Nonce: n.Nonce}, BorrowedEnd: p.BorrowedEnd,
+		DisabledEnd: p.DisabledEnd,
 	}
 }
 
@@ -93,7 +100,7 @@ func TierPointerOf(m *clusterv1.TierPointer) TierPointer {
 	return TierPointer{
 		Version: m.GetVersion(), Start: m.GetStart(), End: m.GetEnd(), UploadedEnd: m.GetUploadedEnd(), LastEpoch: m.GetLastEpoch(),
 		Bytes: m.GetBytes(), MaxTimestamp: m.GetMaxTimestamp(), RetainFrom: m.GetRetainFrom(),
-		Adoption: m.GetAdoption(), Adopting: m.GetAdopting(), BorrowedEnd: m.GetBorrowedEnd(),
+		Adoption: m.GetAdoption(), Adopting: m.GetAdopting(), BorrowedEnd: m.GetBorrowedEnd(), DisabledEnd: m.GetDisabledEnd(),
 		Manifest: ObjectName{Cluster: n.GetCluster(), Version: n.GetVersion(), Epoch: n.GetEpoch(), Nonce: n.GetNonce()},
 	}
 }
@@ -220,6 +227,9 @@ func (d *Draft) removeTier(topic ID) {
 		for _, p := range t.Partitions {
 			cleared := p.Tier().Cleared(0)
 			cleared.Adopting = false
+			if d.img.FeatureLevel(TieredVersion) >= LevelDisabledEnd {
+				cleared.DisabledEnd = max(cleared.DisabledEnd, p.Tier().End)
+			}
 			d.setTier(topic, p.Index, cleared)
 		}
 	}
@@ -276,6 +286,7 @@ func (c *hashInput) tier(field byte, p *TierPointer) {
 		c.raw(n)
 	}
 	c.flag(field, p.Adopting)
+	c.num(12, p.DisabledEnd)
 	c.num(77, p.BorrowedEnd)
 }
 

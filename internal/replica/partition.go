@@ -45,7 +45,6 @@ type Partition struct {
 	strandedIn       metadata.ID  // the directory that was not online when Run last looked for the log; see directories.go
 	applyingFetch    bool         // a fetch response is changing the log
 	alignment        *alignment   // nil unless a new leader had to align its log with the object store; see tier_align.go
-	untieredEnd      int64        // where the uploaded records ended when tiering was disabled; see matchUntieredStartLocked
 	copyBegun        bool         // BeginCopy has prepared the log for the current leader epoch
 	truncated        Truncation   // for a failback in the current leader epoch
 	copyEpoch        int32        // the leader epoch in which the whole log is being copied from a leader of version 0.2.0

@@ -59,11 +59,6 @@ func (p *Partition) followPointerLocked() {
 	if p.log == nil {
 		return
 	}
-	if topic := p.want.topic; topic == nil || topic.RemoteStorageEnable {
-		p.untieredEnd = 0
-	} else {
-		p.untieredEnd = max(p.untieredEnd, p.log.TieredEnd())
-	}
 	// A follower ignores an image in which nothing was uploaded yet (version 0). That image may be stale: the
 	// leader may already have sent the leader epochs of uploaded records, and an empty range would make the log
 	// discard those epochs.
@@ -76,13 +71,17 @@ func (p *Partition) followPointerLocked() {
 // matchUntieredStartLocked deletes the formerly uploaded records that an in-sync follower lacks, after tiering was disabled. The
 // leader would otherwise serve them until that follower leads, and they would disappear long after the operator's decision.
 func (p *Partition) matchUntieredStartLocked() {
-	if p.untieredEnd == 0 || p.lead == nil || p.want.leader != p.manager.opts.NodeID {
+	if p.lead == nil || p.want.leader != p.manager.opts.NodeID {
+		return
+	}
+	end := p.want.state.Tier().DisabledEnd
+	if end == 0 || p.want.topic == nil || p.want.topic.RemoteStorageEnable {
 		return
 	}
 	var start int64
 	for i := range p.lead.followers {
 		if f := &p.lead.followers[i]; slices.Contains(p.want.state.ISR, f.id) {
-			start = max(start, min(f.start, p.untieredEnd))
+			start = max(start, min(f.start, end))
 		}
 	}
 	if start > p.log.DurableStart() {

@@ -94,19 +94,21 @@ func (x *ObjectName) GetNonce() uint64 {
 
 // TierPointer describes the records of a partition in the object store. See metadata.TierPointer.
 type TierPointer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Version       int64                  `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	Manifest      *ObjectName            `protobuf:"bytes,2,opt,name=manifest,proto3" json:"manifest,omitempty"`
-	Start         int64                  `protobuf:"varint,3,opt,name=start,proto3" json:"start,omitempty"`
-	End           int64                  `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`
-	LastEpoch     int32                  `protobuf:"varint,5,opt,name=last_epoch,json=lastEpoch,proto3" json:"last_epoch,omitempty"`
-	Bytes         int64                  `protobuf:"varint,6,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	MaxTimestamp  int64                  `protobuf:"zigzag64,7,opt,name=max_timestamp,json=maxTimestamp,proto3" json:"max_timestamp,omitempty"`
-	Adoption      int64                  `protobuf:"varint,8,opt,name=adoption,proto3" json:"adoption,omitempty"`
-	RetainFrom    int64                  `protobuf:"zigzag64,9,opt,name=retain_from,json=retainFrom,proto3" json:"retain_from,omitempty"`
-	UploadedEnd   int64                  `protobuf:"varint,10,opt,name=uploaded_end,json=uploadedEnd,proto3" json:"uploaded_end,omitempty"`
-	Adopting      bool                   `protobuf:"varint,11,opt,name=adopting,proto3" json:"adopting,omitempty"`
-	BorrowedEnd   int64                  `protobuf:"varint,77,opt,name=borrowed_end,json=borrowedEnd,proto3" json:"borrowed_end,omitempty"`
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Version      int64                  `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	Manifest     *ObjectName            `protobuf:"bytes,2,opt,name=manifest,proto3" json:"manifest,omitempty"`
+	Start        int64                  `protobuf:"varint,3,opt,name=start,proto3" json:"start,omitempty"`
+	End          int64                  `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`
+	LastEpoch    int32                  `protobuf:"varint,5,opt,name=last_epoch,json=lastEpoch,proto3" json:"last_epoch,omitempty"`
+	Bytes        int64                  `protobuf:"varint,6,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	MaxTimestamp int64                  `protobuf:"zigzag64,7,opt,name=max_timestamp,json=maxTimestamp,proto3" json:"max_timestamp,omitempty"`
+	Adoption     int64                  `protobuf:"varint,8,opt,name=adoption,proto3" json:"adoption,omitempty"`
+	RetainFrom   int64                  `protobuf:"zigzag64,9,opt,name=retain_from,json=retainFrom,proto3" json:"retain_from,omitempty"`
+	UploadedEnd  int64                  `protobuf:"varint,10,opt,name=uploaded_end,json=uploadedEnd,proto3" json:"uploaded_end,omitempty"`
+	Adopting     bool                   `protobuf:"varint,11,opt,name=adopting,proto3" json:"adopting,omitempty"`
+	// Written from chronik.tiered.version 2 on.
+	DisabledEnd   int64 `protobuf:"varint,12,opt,name=disabled_end,json=disabledEnd,proto3" json:"disabled_end,omitempty"`
+	BorrowedEnd   int64 `protobuf:"varint,77,opt,name=borrowed_end,json=borrowedEnd,proto3" json:"borrowed_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -216,6 +218,13 @@ func (x *TierPointer) GetAdopting() bool {
 		return x.Adopting
 	}
 	return false
+}
+
+func (x *TierPointer) GetDisabledEnd() int64 {
+	if x != nil {
+		return x.DisabledEnd
+	}
+	return 0
 }
 
 func (x *TierPointer) GetBorrowedEnd() int64 {
@@ -621,7 +630,7 @@ const file_chronik_cluster_v1_tier_proto_rawDesc = "" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12\x14\n" +
 	"\x05epoch\x18\x03 \x01(\x05R\x05epoch\x12\x14\n" +
-	"\x05nonce\x18\x04 \x01(\x06R\x05nonce\"\x84\x03\n" +
+	"\x05nonce\x18\x04 \x01(\x06R\x05nonce\"\xa7\x03\n" +
 	"\vTierPointer\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x03R\aversion\x12:\n" +
 	"\bmanifest\x18\x02 \x01(\v2\x1e.chronik.cluster.v1.ObjectNameR\bmanifest\x12\x14\n" +
@@ -637,6 +646,7 @@ const file_chronik_cluster_v1_tier_proto_rawDesc = "" +
 	"\fuploaded_end\x18\n" +
 	" \x01(\x03R\vuploadedEnd\x12\x1a\n" +
 	"\badopting\x18\v \x01(\bR\badopting\x12!\n" +
+	"\fdisabled_end\x18\f \x01(\x03R\vdisabledEnd\x12!\n" +
 	"\fborrowed_end\x18M \x01(\x03R\vborrowedEnd\"}\n" +
 	"\n" +
 	"TierLeader\x12\x1b\n" +

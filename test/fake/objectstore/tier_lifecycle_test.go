@@ -91,36 +91,63 @@ func TestPauseDisableEnableAndDelete(t *testing.T) {
 
 func TestReplicasStartAtOneOffsetAfterTieringIsDisabled(t *testing.T) {
 	withSite(t, 3, func(s *site) {
-		reassign := func(replicas ...int32) {
-			var req kadm.AlterPartitionAssignmentsReq
-			req.Assign(topic, 0, replicas)
-			_, err := s.Admin.AlterPartitionAssignments(s.Ctx, req)
-			s.Must(err)
-			s.Await("the reassignment", func() bool {
-				return len(s.partition().Replicas) == len(replicas) && len(s.partition().ISR) == len(replicas)
-			})
-		}
-		_, err := s.Admin.AlterBrokerConfigs(s.Ctx, []kadm.AlterConfig{{Name: "follower.fetch.last.tiered.offset.enable", Value: new("true")}})
-		s.Must(err)
-		s.configure("local.retention.ms", "-2")
-		leader := s.partition().Leader
-		reassign(leader)
-		s.produce(3)
-		s.Await("the upload", func() bool { return s.pointer().End == 3 })
-		s.configure("remote.log.copy.disable", "true")
-		s.produce(1)
-		reassign(leader, leader%3+1)
-		if start := s.usage().LocalStart; start != 0 {
-			s.T.Fatalf("the leader's disk starts at offset %d", start)
-		}
-
+		s.addFollowerThatSkips(3)
 		s.configure("remote.storage.enable", "false", "remote.log.delete.on.disable", "true")
-		s.Await("the follower's log start offset on the leader", func() bool {
-			starts, _ := s.Admin.ListStartOffsets(s.Ctx, topic)
-			return starts[topic][0].Offset == 3
-		})
-		s.verify(3)
+		s.awaitLogStart(3)
 	})
+}
+
+func TestARestartedLeaderMatchesAFollowerThatMissedTheDisabling(t *testing.T) {
+	withSite(t, 3, func(s *site) {
+		leader, follower := s.addFollowerThatSkips(3)
+		s.Must(s.Node(follower).Stop())
+		s.Await("the shrinking of the ISR", func() bool { return len(s.partition().ISR) == 1 })
+		s.configure("remote.storage.enable", "false", "remote.log.delete.on.disable", "true")
+		s.Must(s.Node(leader).Stop())
+		s.Node(leader).Start()
+		s.awaitLogStart(0)
+
+		s.Node(follower).Start()
+		s.awaitLogStart(3)
+	})
+}
+
+// addFollowerThatSkips leaves the partition with two replicas, of which only the leader has the first records on its disk.
+func (s *site) addFollowerThatSkips(records int) (leader, follower int32) {
+	reassign := func(replicas ...int32) {
+		var req kadm.AlterPartitionAssignmentsReq
+		req.Assign(topic, 0, replicas)
+		_, err := s.Admin.AlterPartitionAssignments(s.Ctx, req)
+		s.Must(err)
+		s.Await("the reassignment", func() bool {
+			return len(s.partition().Replicas) == len(replicas) && len(s.partition().ISR) == len(replicas)
+		})
+	}
+	_, err := s.Admin.AlterBrokerConfigs(s.Ctx, []kadm.AlterConfig{{Name: "follower.fetch.last.tiered.offset.enable", Value: new("true")}})
+	s.Must(err)
+	s.configure("local.retention.ms", "-2")
+	leader = s.partition().Leader
+	follower = leader%3 + 1
+	reassign(leader)
+	s.produce(records)
+	s.Await("the upload", func() bool { return s.pointer().End == int64(records) })
+	s.configure("remote.log.copy.disable", "true")
+	s.produce(1)
+	reassign(leader, follower)
+	if start := s.usage().LocalStart; start != 0 {
+		s.T.Fatalf("the leader's disk starts at offset %d", start)
+	}
+	return leader, follower
+}
+
+// awaitLogStart waits until the leader serves exactly the records from an offset on.
+func (s *site) awaitLogStart(offset int) {
+	s.Await("the log start offset", func() bool {
+		starts, err := s.Admin.ListStartOffsets(s.Ctx, topic)
+		start, found := starts.Lookup(topic, 0)
+		return err == nil && found && start.Err == nil && start.Offset == int64(offset)
+	})
+	s.verify(offset)
 }
 
 func TestUploadsWaitForTransactionsAndKeepTheirOutcome(t *testing.T) {
