@@ -26,7 +26,7 @@ import (
 func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 	tb.Helper()
 	_, recs := sampleWithoutDisabledEnd(tb)
-	recs = append(recs, metadata.TierRecord(metadata.ID{3}, 1, metadata.TierPointer{Version: 2, DisabledEnd: 3}))
+	recs[slices.IndexFunc(recs, func(r *metadatav1.Record) bool { return r.GetTier() != nil })].GetTier().Pointer.DisabledEnd = 3
 	img, _ := metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})
 	return img, recs
 }
