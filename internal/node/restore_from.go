@@ -41,14 +41,15 @@ func (n *Node) loadRestorePoint(ctx context.Context) (*seed.Point, error) {
 	options, unavailable := n.cfg.Tiering.Store()
 	source := n.cfg.Restore.Source
 	// Two services may have a bucket of the same name.
-	if unavailable == nil && (options.Location() != source.Location() || options.Endpoint != source.Endpoint) {
+	otherEndpoint := options.EffectiveEndpoint() != source.EffectiveEndpoint()
+	if unavailable == nil && (options.Location() != source.Location() || otherEndpoint) {
 		own, release, err := n.openStore(options, n.env.ObjectStore)
 		if err != nil {
 			return nil, err
 		}
 		defer release()
 		o.Own, o.OwnLocation = own, options.Location()
-		o.SeparateEndpoint = source.Endpoint != "" && source.Endpoint != options.Endpoint
+		o.SeparateEndpoint = source.Endpoint != "" && otherEndpoint
 	}
 	return seed.Load(ctx, o)
 }

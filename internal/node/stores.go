@@ -87,7 +87,7 @@ func (n *Node) buildTier() error {
 		}
 	}
 	n.stores.tier = tier.New(tier.Options{
-		NodeID: n.cfg.NodeID, Store: n.stores.archive, Location: location, Endpoint: options.Endpoint,
+		NodeID: n.cfg.NodeID, Store: n.stores.archive, Location: location, Endpoint: options.EffectiveEndpoint(),
 		Cluster: n.cluster, Replicas: n.replicas,
 		FS: n.env.FS, SpoolDir: filepath.Join(n.dir.path, remote.CacheDir, "copies"), // which starts empty
 		SpoolReserve: n.dirs.Metadata().CopyReserve,

@@ -23,7 +23,7 @@ func locate(scheme string, o objectstore.Options) (endpoint *url.URL, region str
 		return endpoint, cmp.Or(o.Region, "auto"), err
 	}
 	// The client replaces the global endpoint with the region's.
-	endpoint, err = objectstore.ParseEndpoint(cmp.Or(o.Endpoint, endpointVariable("S3"), "https://s3.amazonaws.com"))
+	endpoint, err = objectstore.ParseEndpoint(cmp.Or(o.Endpoint, objectstore.AWSEndpoint("S3"), "https://s3.amazonaws.com"))
 	if err == nil && endpoint.Path != "" {
 		err = errors.New("must not have a path")
 	}
@@ -34,17 +34,9 @@ func locate(scheme string, o objectstore.Options) (endpoint *url.URL, region str
 	return endpoint, region, nil
 }
 
-// endpointVariable returns the endpoint that the environment specifies for an AWS service, or "".
-func endpointVariable(service string) string {
-	if strings.EqualFold(env("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"), "true") {
-		return ""
-	}
-	return strings.TrimRight(cmp.Or(env("AWS_ENDPOINT_URL_"+service), env("AWS_ENDPOINT_URL")), "/")
-}
-
 // stsEndpoint returns the address of the service that issues the credentials of roles.
 func stsEndpoint(region string) string {
-	return cmp.Or(endpointVariable("STS"), "https://sts."+regionDomain(region))
+	return cmp.Or(objectstore.AWSEndpoint("STS"), "https://sts."+regionDomain(region))
 }
 
 // partitions maps the prefixes of regions to their DNS domains, where those are not amazonaws.com.
