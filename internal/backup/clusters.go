@@ -103,6 +103,7 @@ func (m *Manager) describePlan(
 	if cluster != img.RestoreOrigin().GetClusterId() {
 		return resp, nil
 	}
+	resp.DroppedTopics = int32(len(droppedTopics(img)))
 	own, err := m.storedState(ctx, img.Backup())
 	if own.Complete.ID == 0 {
 		resp.Obstacles = append(resp.Obstacles, "this cluster was restored from it, and has no other backup; run 'chronik-server backup create'")

@@ -24,12 +24,8 @@ func (m *Manager) describeOrigin(ctx context.Context, img *metadata.Image, compl
 	for _, l := range origin.GetLowered() {
 		r.Lowered = append(r.Lowered, &adminv1.ClusterRestore_Lowered{Topic: l.GetTopic(), SourceFactor: l.GetSourceFactor(), Factor: l.GetFactor()})
 	}
-	for _, name := range origin.GetDropped() {
-		if t := img.TopicByName(name); t == nil || t.Restore == nil || t.Restore.Active() {
-			r.Dropped = append(r.Dropped, name)
-			r.DroppedTopics++
-		}
-	}
+	r.Dropped = droppedTopics(img)
+	r.DroppedTopics = int32(len(r.Dropped))
 	if origin.GetReleased() {
 		return r
 	}
@@ -73,4 +69,14 @@ func (m *Manager) anyMayBorrow(ctx context.Context, a *archive.Archive, points [
 func mayBorrow(ctx context.Context, a *archive.Archive, p metadata.BackupPoint) bool {
 	root, err := a.Root(ctx, p)
 	return err != nil || root.Borrows
+}
+
+// droppedTopics returns the topics that the cluster's restore has dropped, unless they have been restored since.
+func droppedTopics(img *metadata.Image) (names []string) {
+	for _, name := range img.RestoreOrigin().GetDropped() {
+		if t := img.TopicByName(name); t == nil || t.Restore == nil || t.Restore.Active() {
+			names = append(names, name)
+		}
+	}
+	return names
 }

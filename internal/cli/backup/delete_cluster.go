@@ -31,6 +31,7 @@ type purged struct {
 	TieredBytes   int64          `json:"tieredBytes"`
 	LastWrite     *time.Time     `json:"lastWrite"` // nil if it is unknown
 	Obstacles     []string       `json:"obstacles"`
+	DroppedTopics int32          `json:"droppedTopics"` // by this cluster's restore, so that the objects may be their only copy
 
 	origin string
 }
@@ -65,6 +66,10 @@ func (c *connection) deleteCluster() *cobra.Command {
 		preview, err := c.purge(cmd, req)
 		if err != nil {
 			return err
+		}
+		if preview.DroppedTopics > 0 {
+			c.Warn(fmt.Sprintf("these objects may have the only copy of %s that this cluster's restore dropped; "+
+				"'chronik-server backup status' has the details", client.Plural(int(preview.DroppedTopics), "topic")))
 		}
 		if dryRun || len(preview.Obstacles) > 0 {
 			return c.printPurged(preview)
@@ -104,6 +109,7 @@ func newPurged(req *adminv1.DeleteClusterBackupsRequest, r *adminv1.DeleteCluste
 	p := &purged{
 		ClusterID: req.GetClusterId(), Deleted: !req.GetDryRun(), KeptPoints: r.GetKeptPoints(), Obstacles: client.NonNil(r.GetObstacles()),
 		BackupObjects: r.GetBackupObjects(), BackupBytes: r.GetBackupBytes(), TieredObjects: r.GetTieredObjects(), TieredBytes: r.GetTieredBytes(),
+		DroppedTopics: r.GetDroppedTopics(),
 	}
 	if r.GetCluster() != nil {
 		cluster := lineage.ClusterOf(r.GetCluster())

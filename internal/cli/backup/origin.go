@@ -67,7 +67,7 @@ func (o *origin) advice(s *status) string {
 		if strings.HasPrefix(id, "-") { // a generated ID may look like a flag
 			id = "-- " + id
 		}
-		return "the source is no longer needed; remove the restore.* properties; this cluster uses the same store, so delete the " +
+		return "the source is no longer needed; remove the restore.* properties; this cluster's store has the same URL, so delete the " +
 			"source's objects only with 'chronik-server backup delete-cluster " + id + "'"
 	}
 	return "the source is no longer needed; remove the restore.* properties"

@@ -1016,7 +1016,9 @@ type DeleteClusterBackupsResponse struct {
 	// In milliseconds since the epoch, or 0 if it is unknown.
 	LastWrite int64 `protobuf:"varint,7,opt,name=last_write,json=lastWrite,proto3" json:"last_write,omitempty"`
 	// Why the objects cannot be deleted.
-	Obstacles     []string `protobuf:"bytes,8,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
+	Obstacles []string `protobuf:"bytes,8,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
+	// The topics that the restore of this cluster from that one has dropped, and whose only copy the objects may be.
+	DroppedTopics int32 `protobuf:"varint,9,opt,name=dropped_topics,json=droppedTopics,proto3" json:"dropped_topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1105,6 +1107,13 @@ func (x *DeleteClusterBackupsResponse) GetObstacles() []string {
 		return x.Obstacles
 	}
 	return nil
+}
+
+func (x *DeleteClusterBackupsResponse) GetDroppedTopics() int32 {
+	if x != nil {
+		return x.DroppedTopics
+	}
+	return 0
 }
 
 // Lowered is a topic that got fewer replicas than it had in the source.
@@ -1264,7 +1273,7 @@ const file_chronik_admin_v1_backup_proto_rawDesc = "" +
 	"inactiveMs\x12\x1f\n" +
 	"\vdelete_kept\x18\x05 \x01(\bR\n" +
 	"deleteKept\x12'\n" +
-	"\x0fignored_readers\x18\x06 \x03(\tR\x0eignoredReaders\"\xcb\x02\n" +
+	"\x0fignored_readers\x18\x06 \x03(\tR\x0eignoredReaders\"\xf2\x02\n" +
 	"\x1cDeleteClusterBackupsResponse\x129\n" +
 	"\acluster\x18\x01 \x01(\v2\x1f.chronik.admin.v1.BackupClusterR\acluster\x12\x1f\n" +
 	"\vkept_points\x18\x02 \x01(\x05R\n" +
@@ -1275,7 +1284,8 @@ const file_chronik_admin_v1_backup_proto_rawDesc = "" +
 	"\ftiered_bytes\x18\x06 \x01(\x03R\vtieredBytes\x12\x1d\n" +
 	"\n" +
 	"last_write\x18\a \x01(\x03R\tlastWrite\x12\x1c\n" +
-	"\tobstacles\x18\b \x03(\tR\tobstaclesB:Z8github.com/chronik-stream/chronik/proto/admin/v1;adminv1b\x06proto3"
+	"\tobstacles\x18\b \x03(\tR\tobstacles\x12%\n" +
+	"\x0edropped_topics\x18\t \x01(\x05R\rdroppedTopicsB:Z8github.com/chronik-stream/chronik/proto/admin/v1;adminv1b\x06proto3"
 
 var (
 	file_chronik_admin_v1_backup_proto_rawDescOnce sync.Once

@@ -46,6 +46,10 @@ func TestAClusterRestoreNamesATopicWhoseRestoreWasUnfinished(t *testing.T) {
 		if r := c.restoredFrom(); r.GetDroppedTopics() != 1 || fmt.Sprint(r.GetDropped()) != "[t]" {
 			t.Errorf("the origin is %v", r)
 		}
+		c.Await("a preview of the source's deletion that counts the dropped topic", func() bool {
+			plan, _ := backups.DeleteCluster(c.Ctx, c.Kafka, &adminv1.DeleteClusterBackupsRequest{ClusterId: "source", DryRun: true})
+			return plan.GetDroppedTopics() == 1
+		})
 		c.restoreTopic(&restoreRequest{Topic: "t", Cluster: "source"})
 		c.wantKeys("t", 0, "a")
 		if r := c.restoredFrom(); r.GetDroppedTopics() != 0 || len(r.GetDropped()) != 0 {
