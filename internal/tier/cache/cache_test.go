@@ -91,6 +91,34 @@ func TestDropKeepsTheCacheSmallForAWhile(t *testing.T) {
 	})
 }
 
+func TestAFullDiskDelaysADownloadByOneAttempt(t *testing.T) {
+	withFiles(t, func(t *testing.T, c *Files, get func(string) *File) {
+		c.o.FS.(*vfstest.Mem).SetCapacity(1, 0)
+		twoBytes := func(_ context.Context, w io.Writer) error {
+			_, err := w.Write([]byte{1, 2})
+			return err
+		}
+		for range 2 {
+			_, _ = c.Get(named("a"), twoBytes, nil)
+			time.Sleep(retryAfter + time.Millisecond)
+		}
+		a, got := c.Peek(named("a")), make([]byte, 1)
+		if a == nil {
+			t.Fatal("the second attempt has failed too")
+		}
+		if _, err := a.Data().ReadAt(got, 1); err != nil || got[0] != 2 {
+			t.Fatal(got, err)
+		}
+		if get("b") != nil {
+			t.Fatal("the cache exceeds its capacity in memory")
+		}
+		time.Sleep(abandonedAfter + time.Second)
+		if get("b") == nil || readable(a) {
+			t.Fatal("a stuck client has kept its memory")
+		}
+	})
+}
+
 func TestDiscardedAndOldFilesAreDownloadedAgain(t *testing.T) {
 	withFiles(t, func(t *testing.T, c *Files, get func(string) *File) {
 		first := get("a")

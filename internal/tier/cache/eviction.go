@@ -21,7 +21,7 @@ const (
 	// maxFiles bounds the open files.
 	maxFiles = 1024
 
-	// After Drop, the capacity is at most droppedCapacity for droppedFor.
+	// After Drop, the capacity is at most droppedCapacity for droppedFor, and new files are in memory.
 	droppedCapacity = 16 << 20
 	droppedFor      = time.Minute
 )
@@ -79,7 +79,8 @@ func (c *Files) reserveLocked(f *File, upTo need) (victims []*File, ok bool) {
 		return nil, false
 	}
 	now, capacity := time.Now(), c.o.Capacity
-	if now.Sub(c.droppedAt) < droppedFor {
+	dropped := now.Sub(c.droppedAt) < droppedFor
+	if dropped {
 		capacity = min(capacity, droppedCapacity)
 	}
 	used := c.used
@@ -100,6 +101,7 @@ func (c *Files) reserveLocked(f *File, upTo need) (victims []*File, ok bool) {
 		c.evictLocked(victim)
 	}
 	victims = append(victims, c.trimTrailLocked(now)...)
+	f.inMemory = dropped
 	c.resident[f] = struct{}{}
 	c.used += f.key.Size
 	c.downloads++
@@ -184,7 +186,7 @@ func (c *Files) Expire() {
 	c.evictAll(func(f *File) bool { return f.pins == 0 && c.entries[f.key] != f })
 }
 
-// Drop frees disk space. It deletes the files that are not in use, and keeps the cache small for a minute.
+// Drop frees disk space. It deletes the files that are not in use, and keeps the cache small and in memory for a minute.
 func (c *Files) Drop() {
 	now := time.Now()
 	c.mu.Lock()

@@ -35,7 +35,8 @@ type Options struct {
 }
 
 // Files caches ranges of objects on disk, one file each. It never overwrites a file, because a socket may still
-// refer to pages that sendfile has queued. Nothing is synced, and nothing survives a restart.
+// refer to pages that sendfile has queued. Nothing is synced, and nothing survives a restart. While the disk lacks
+// space, the cache is small and in memory; see Drop.
 type Files struct {
 	*loader
 	o     Options
@@ -56,6 +57,7 @@ type File struct {
 	c          *Files
 	key        Range
 	data       vfs.File
+	inMemory   bool
 	prefetched bool
 	pins       int
 	wanted     bool // a reader has requested it
@@ -158,7 +160,7 @@ func (c *Files) fillInTurn(f *File, download DownloadFunc) error {
 // fill downloads a range into the space that its victims had.
 func (c *Files) fill(f *File, victims []*File, download DownloadFunc) error {
 	c.remove(victims...)
-	data, err := c.create()
+	data, err := c.create(f)
 	if err == nil {
 		f.data = data
 		if err = download(c.ctx, io.NewOffsetWriter(data, 0)); err != nil {
@@ -166,6 +168,9 @@ func (c *Files) fill(f *File, victims []*File, download DownloadFunc) error {
 		}
 	} else {
 		err = cmp.Or(download(c.ctx, failedWriter{err}), err)
+	}
+	if vfs.OutOfSpace(err) {
+		c.Drop() // the next attempt needs no disk
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -182,7 +187,10 @@ type failedWriter struct{ err error }
 
 func (w failedWriter) Write([]byte) (int, error) { return 0, w.err }
 
-func (c *Files) create() (vfs.File, error) {
+func (c *Files) create(f *File) (vfs.File, error) {
+	if f.inMemory {
+		return newMemoryFile(f.key.Size), nil
+	}
 	if err := c.o.FS.MkdirAll(c.o.Dir); err != nil {
 		return nil, err
 	}
@@ -193,7 +201,9 @@ func (c *Files) create() (vfs.File, error) {
 func (c *Files) remove(files ...*File) {
 	for _, f := range files {
 		_ = f.data.Close()
-		_ = c.o.FS.Remove(f.data.Name())
+		if !f.inMemory {
+			_ = c.o.FS.Remove(f.data.Name())
+		}
 	}
 }
 

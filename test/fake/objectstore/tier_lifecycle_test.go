@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
@@ -148,6 +149,14 @@ func (s *site) awaitLogStart(offset int) {
 		return err == nil && found && start.Err == nil && start.Offset == int64(offset)
 	})
 	s.verify(offset)
+}
+
+func TestTieredRecordsAreReadableOnAFullDisk(t *testing.T) {
+	withSite(t, 1, func(s *site) {
+		s.offload(3)
+		s.Node(1).Files().(*vfstest.Mem).SetCapacity(1, 0)
+		s.verify(0)
+	})
 }
 
 func TestUploadsWaitForTransactionsAndKeepTheirOutcome(t *testing.T) {
