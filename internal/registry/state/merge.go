@@ -63,7 +63,6 @@ type merger struct {
 	follows     map[string]bool
 	diverged    map[string]bool   // the subjects that the source's new versions cannot join
 	needed      map[*Version]bool // the source's versions that a copied schema references
-	lossy       bool              // the source has lost a subject, so a setting that it lacks may be lost too
 	bytes       int
 	err         error
 }
@@ -88,9 +87,6 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 	referenced := m.removeVersions()
 	m.addVersions()
 	m.noteReused()
-	m.lossy = slices.ContainsFunc(subjects, func(subject string) bool {
-		return m.isLost(subject) && (m.follows[subject] || m.isMissing(subject))
-	})
 	for _, subject := range subjects {
 		m.mergeSettings(s, subject)
 		m.review(subject)
@@ -211,10 +207,13 @@ func (m *merger) isEarlierCopy(subject string) bool {
 func (m *merger) mark(subject string, follows bool) {
 	m.follows[subject] = follows
 	key, origin := Key{Kind: KindCopy, Subject: subject}, m.local.CopiedFrom(subject)
-	switch {
+	switch settings := m.copiedSettings(subject); {
 	case follows && origin != m.Source:
-		m.write(key.record(copyValue{Source: m.Source}))
-	case !follows && origin == m.Source && m.Claim(subject).Follows():
+		m.write(key.record(copyValue{Source: m.Source, settingMarks: settings}))
+	case follows || origin != m.Source || !m.Claim(subject).Follows():
+	case settings.any():
+		m.write(key.record(copyValue{Source: m.Source, Local: true, settingMarks: settings}))
+	default:
 		m.write(key.tombstone())
 	}
 }
@@ -233,6 +232,28 @@ func (m *merger) sameConfig(subject string) bool {
 // isLost reports whether the source lacks a subject that has versions here.
 func (m *merger) isLost(subject string) bool {
 	return !m.from.has(subject) && m.local.subjects.get(subject) != nil
+}
+
+// copiedSettings returns which settings of a subject are copies whose deletion the mirror has not read. If the source lacks such a
+// setting, it may have lost it with its disks or its topic, in a restore, or in an unclean election.
+func (m *merger) copiedSettings(subject string) settingMarks {
+	var marked settingMarks
+	if mark := m.local.copies.get(subject); mark != nil && mark.Source == m.Source {
+		marked = mark.settingMarks
+	}
+	// If the source has marked a setting as a copy from here, it has deleted that setting since, even if compaction hides that.
+	var returned settingMarks
+	if mark := m.from.copies.get(subject); mark != nil && mark.Source == m.Cluster {
+		returned = mark.settingMarks
+	}
+	isCopy := func(kind Kind) bool {
+		k := Key{Kind: kind, Subject: subject}
+		if m.from.hasSetting(k) {
+			return m.local.hasSetting(k) && (m.follows[subject] || marked.has(kind))
+		}
+		return m.local.hasSetting(k) && marked.has(kind) && !m.from.hasUnset(k) && !returned.has(kind)
+	}
+	return settingMarks{Config: isCopy(KindConfig), Mode: subject != Global && isCopy(KindMode)}
 }
 
 // mergeSettings copies the settings of a subject. The global mode stays local, because operators set it to freeze the source.
@@ -284,8 +305,9 @@ func (m *merger) replaceSetting(before *State, k Key, name string, old, wanted a
 	if k.Subject == Global {
 		setting = "global " + name
 	}
-	if m.lossy && records[0].Value == nil {
-		m.Notes = append(m.Notes, fmt.Sprintf("the source no longer has the %s, which is kept here while the source lacks a copied subject", setting))
+	if records[0].Value == nil && m.copiedSettings(k.Subject).has(k.Kind) {
+		m.Notes = append(m.Notes, fmt.Sprintf("the source no longer has the %s, which is kept here because it may be lost; "+
+			"set it in the source again, and then delete it there if it is not needed", setting))
 		return
 	}
 	m.write(records...)
@@ -333,13 +355,13 @@ func (m *merger) release(subject string, remaining []*Version) {
 		return
 	}
 	if len(remaining) == 0 {
-		if !m.lossy || !m.local.has(subject) { // otherwise its settings wait for their deletion
+		if !m.copiedSettings(subject).any() { // otherwise its settings wait for their deletion
 			m.write(key.tombstone())
 		}
 		return
 	}
 	if m.follows[subject] {
-		m.write(key.record(copyValue{Source: m.Source, Missing: true}))
+		m.write(key.record(copyValue{Source: m.Source, Missing: true, settingMarks: m.copiedSettings(subject)}))
 	}
 	m.Notes = append(m.Notes, fmt.Sprintf("the source no longer has subject %q, which is kept here; if it was deleted on purpose, "+
 		"delete it permanently here too", subject))

@@ -206,36 +206,6 @@ func TestAFailbackNotesASubjectThatTheOtherClusterHasDeleted(t *testing.T) {
 	wantFindings(t, a.mirror(b, Unclaimed, true).Notes, `subject "late" exists only here`)
 }
 
-func TestAnEmptiedSourceDeletesNoSettings(t *testing.T) {
-	a, b := newSites(t)
-	a.register("kept", "x")
-	a.register("lost", "y")
-	configured := []string{Global, "kept", "without-versions"}
-	for _, subject := range configured {
-		a.configure(subject, schema.Full)
-	}
-	b.mirror(a, Unclaimed, false)
-	wantSettings := func(want bool) {
-		t.Helper()
-		for _, subject := range configured {
-			if got := b.configs.get(subject) != nil; got != want {
-				t.Errorf("subject %q has settings: %t, want %t", subject, got, want)
-			}
-		}
-	}
-
-	a.State = new(State)
-	a.register("kept", "x")
-	if notes := b.mirror(a, Unclaimed, false).Notes; !strings.Contains(fmt.Sprint(notes), "no longer has the global configuration") {
-		t.Errorf("the notes are %q", notes)
-	}
-	wantSettings(true)
-
-	b.remove("lost", 1, false, true)
-	b.mirror(a, Unclaimed, false)
-	wantSettings(false)
-}
-
 func TestALossAtTheSourceKeepsTheCopy(t *testing.T) {
 	a, b := newSites(t)
 	a.register("s", "x")

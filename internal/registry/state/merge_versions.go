@@ -307,13 +307,14 @@ func (m *merger) markOf(subject string) *copyValue {
 	return nil
 }
 
-// recordCopied updates the version numbers in a mark. Only the source's deletions lower them.
+// recordCopied updates the settings and the version numbers in a mark. Only the source's deletions lower the numbers.
 func (m *merger) recordCopied(subject string) {
 	mark := m.markOf(subject)
 	if mark == nil {
 		return
 	}
 	next := *mark
+	next.settingMarks = m.copiedSettings(subject)
 	if m.follows[subject] {
 		next.Version, next.Readable = 0, 0
 	}

@@ -27,8 +27,21 @@ type copyValue struct {
 	Missing bool `json:"missing,omitempty"`
 	// Local means that the subject is no copy, because it has other settings or versions here. It only gains the source's versions.
 	Local bool `json:"local,omitempty"`
+	settingMarks
 
 	subject string
+}
+
+// settingMarks shows which settings of a subject were copied. They are deleted only after the source's tombstone is read.
+type settingMarks struct {
+	Config bool `json:"config,omitempty"`
+	Mode   bool `json:"mode,omitempty"`
+}
+
+func (s settingMarks) any() bool { return s.Config || s.Mode }
+
+func (s settingMarks) has(kind Kind) bool {
+	return kind == KindConfig && s.Config || kind == KindMode && s.Mode
 }
 
 // CopiedFrom returns the ID of the cluster from which a mirror has copied a subject, or "".

@@ -33,6 +33,19 @@ func (s *State) purgedAfter(v *Version, wanted purge) bool {
 
 func (v *Version) addedMillis() int64 { return cmp.Or(v.ImportMillis, v.Millis) }
 
+// hasSetting reports whether the configuration or the mode with a key exists.
+func (s *State) hasSetting(k Key) bool {
+	if k.Kind == KindMode {
+		return s.modes.get(k.Subject) != nil
+	}
+	return s.configs.get(k.Subject) != nil
+}
+
+func (s *State) addUnset(k Key) { s.unset.set(string(k.encode()), &k, true) }
+
+// hasUnset reports whether a source has deleted a configuration or a mode.
+func (s *State) hasUnset(k Key) bool { return s.unset.get(string(k.encode())) != nil }
+
 // ApplyMirrored is Apply for the state of a mirror's source. It also records permanent deletions, which Merge requires.
 // millis is the record's timestamp.
 func (s *State) ApplyMirrored(r coordinator.Record, millis int64) (*State, error) {
@@ -48,6 +61,8 @@ func (s *State) ApplyMirrored(r coordinator.Record, millis int64) (*State, error
 		version := versionKey(key.Subject, key.Number)
 		old := cmp.Or(s.versions.get(version), &Version{})
 		next.addPurge(&purge{version: version, id: old.ID, millis: max(millis, old.addedMillis())}) // leaders' clocks differ
+	case (key.Kind == KindConfig || key.Kind == KindMode) && r.Value == nil:
+		next.addUnset(key)
 	case key.Kind == KindSchema && next.Schema(key.Number) == nil && s.Schema(key.Number) == nil:
 		// Compaction has removed the schema's text, and may have removed the tombstones that name its versions.
 		next.addPurge(&purge{id: key.Number, millis: millis})
@@ -63,7 +78,12 @@ func (s *State) TrimPurges(local *State) *State {
 			next.purges.set(p.key(), nil, false)
 		}
 	}
-	if next.purges.len() == s.purges.len() {
+	for k := range s.unset.under("") {
+		if !local.hasSetting(*k) {
+			next.unset.set(string(k.encode()), nil, false)
+		}
+	}
+	if next.purges.len() == s.purges.len() && next.unset.len() == s.unset.len() {
 		return s
 	}
 	return &next

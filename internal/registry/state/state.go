@@ -35,7 +35,9 @@ type State struct {
 
 	bytes int64
 
-	purges tree[*purge] // only in the state of a mirror's source
+	// Only in the state of a mirror's source.
+	purges tree[*purge]
+	unset  tree[*Key] // the settings whose deletion was read, by their encoded key
 }
 
 // Empty returns the empty registry with the compatibility level that applies unless one is set.

@@ -43,6 +43,16 @@ func (t *Translation) NewLog() *schemalog.Log {
 	}
 	log.OnPurge = func(v *schemalog.Version, millis int64) {
 		t.state.addPurge(&purge{version: versionKey(v.Subject, v.Number), id: v.ID, millis: max(millis, v.Millis, 0)})
+		if v.Sorted { // see updateSettings
+			t.state.addUnset(Key{Kind: KindConfig, Subject: v.Subject})
+		}
+	}
+	log.OnUnset = func(subject string, isMode bool) {
+		key := Key{Kind: KindConfig, Subject: subject}
+		if isMode {
+			key.Kind = KindMode
+		}
+		t.state.addUnset(key)
 	}
 	return log
 }

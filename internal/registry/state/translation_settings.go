@@ -41,6 +41,7 @@ func (t *Translation) translateMode(subject string) *modeValue {
 	}
 	if stored != "" && subject != Global {
 		t.notef("the mode of subject %q is not copied: %v", subject, err)
+		t.state.addUnset(Key{Kind: KindMode, Subject: subject}) // it has replaced the copied mode
 	}
 	return nil
 }

@@ -66,6 +66,8 @@ type Log struct {
 	OnRemove func(*Schema, Removal)
 	// OnPurge, unless it is nil, receives each version that is deleted permanently, and the timestamp of the deletion.
 	OnPurge func(v *Version, millis int64)
+	// OnUnset, unless it is nil, receives each deletion of a subject's settings or mode, even if the log lacks them.
+	OnUnset func(subject string, isMode bool)
 
 	subjects        map[string]map[int32]*Version
 	schemas         map[int32]*Schema
@@ -411,6 +413,12 @@ func (l *Log) applySetting(key recordKey, value []byte, apply func(subject strin
 	if len(value) > 0 {
 		l.settingBytes[key] = int64(len(key.Subject) + len(value) + entryBytes)
 		l.bytes += l.settingBytes[key]
+	} else if l.OnUnset != nil {
+		subject := key.Subject
+		if subject == allContexts {
+			subject = Global
+		}
+		l.OnUnset(subject, key.Type == "MODE")
 	}
 	return nil
 }
