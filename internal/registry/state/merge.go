@@ -168,17 +168,20 @@ func (m *merger) shouldFollow(subject string) bool {
 	case origin != "":
 		return origin == m.Source
 	}
-	return m.hasReappeared(subject) || m.isEarlierCopy(subject) || m.Failback && m.wasRepeated(subject)
+	return m.hasReappeared(subject) || m.isEarlierCopy(subject) || m.wasRepeated(subject)
 }
 
 // wasRepeated reports whether both clusters have created a subject with the same versions and settings, but with separate IDs.
-// One such version suffices if the source references it, because the referrers could not be copied otherwise.
+// In a failback, one such version suffices if the source references it. Otherwise no preview has shown the change, and applications
+// here may own the subject, so it follows only without a loss, and only if the source's schemas depend on it.
 func (m *merger) wasRepeated(subject string) bool {
 	ours := m.local.Versions(subject, All)
-	if slices.ContainsFunc(ours, func(v *Version) bool { return m.from.isReferenced(subject, v.Number) && m.twin(v) != nil }) {
+	isReferenced := func(v *Version) bool { return m.from.isReferenced(subject, v.Number) }
+	if m.Failback && slices.ContainsFunc(ours, func(v *Version) bool { return isReferenced(v) && m.twin(v) != nil }) {
 		return true
 	}
-	return len(ours) > 0 && m.sameConfig(subject) && !slices.ContainsFunc(ours, func(v *Version) bool { return m.twin(v) == nil })
+	return len(ours) > 0 && m.sameConfig(subject) && !slices.ContainsFunc(ours, func(v *Version) bool { return m.twin(v) == nil }) &&
+		(m.Failback || slices.ContainsFunc(m.from.Versions(subject, All), isReferenced))
 }
 
 // isMissing reports whether an earlier merge has kept a copy that the source no longer had.

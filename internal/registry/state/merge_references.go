@@ -45,11 +45,11 @@ func (m *merger) resolveUnparsed() {
 }
 
 // leadsElsewhere reports whether a reference leads to another schema here than in the source, now or once its subject has the
-// source's alias.
+// source's alias. The IDs may differ, because a reference names only a version.
 func (m *merger) leadsElsewhere(r Reference) bool {
 	theirs := m.from.Referenced(r)
 	return slices.ContainsFunc([]string{m.local.Target(r.Subject), m.from.Target(r.Subject)}, func(target string) bool {
 		ours := m.local.served(r, target)
-		return ours != nil && (theirs == nil || theirs.ID != ours.ID || m.hasTwoMeanings(theirs))
+		return ours != nil && (theirs == nil || !m.sameMeaning(m.local.SchemaOf(ours), m.from.SchemaOf(theirs), map[[2]int32]bool{}))
 	})
 }

@@ -75,3 +75,43 @@ func TestAFailbackFollowsAReferencedSubjectWithOneRepeatedVersion(t *testing.T) 
 	wantFindings(t, a.mirror(b, Unclaimed, true).Conflicts)
 	a.want("*base/1=60001 base.displaced-1/1=1 base.displaced-2/1=2 *user/1=60002")
 }
+
+func TestAReferencedSchemaThatBothClustersHaveRegisteredIsNoConflict(t *testing.T) {
+	const kept = "base/1=60001 base.displaced-1/1=1 *user/1=2"
+	for name, c := range map[string]struct {
+		claim  Claim
+		change func(a, b *site)
+		want   string
+	}{
+		"before a cutover":        {Unclaimed, func(_, _ *site) {}, "*base/1=1 base.displaced-60001/1=60001 *user/1=2"},
+		"after a partial cutover": {SharedClaim, func(_, _ *site) {}, kept},
+		"with local settings":     {Unclaimed, func(_, b *site) { b.configure("base", schema.Full) }, kept},
+		"with a local version": {
+			Unclaimed, func(_, b *site) { b.register("base", "y") }, "base/1=60001 base/2=60002 base.displaced-1/1=1 *user/1=2",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, b := newSites(t)
+			b.mirror(a, Unclaimed, false)
+			b.register("base", "x")
+			a.register("base", "x")
+			c.change(a, b)
+			a.submit("user", Content{Text: `["null","R"]`, References: []Reference{{Name: "R", Subject: "base", Version: 1}}})
+			wantFindings(t, b.mirror(a, c.claim, false).Conflicts)
+			b.want(c.want)
+		})
+	}
+}
+
+func TestARepeatedSubjectFollowsOnceTheSourceReferencesALaterVersion(t *testing.T) {
+	a, b := newSites(t)
+	b.mirror(a, Unclaimed, false)
+	b.register("base", "x")
+	a.register("base", "x")
+	a.register("base", "y")
+	b.mirror(a, Unclaimed, false)
+	b.want("base/1=60001 base.displaced-1/1=1 base.displaced-2/1=2")
+	a.submit("user", Content{Text: `["null","R"]`, References: []Reference{{Name: "R", Subject: "base", Version: 2}}})
+	wantFindings(t, b.mirror(a, Unclaimed, false).Conflicts)
+	b.want("*base/1=1 *base/2=2 base.displaced-1/1=1 base.displaced-2/1=2 base.displaced-60001/1=60001 *user/1=3")
+}
