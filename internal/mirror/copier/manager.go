@@ -189,7 +189,7 @@ func (m *Manager) updatePartitions(img *metadata.Image) {
 // Problems names the replicas here that are outside the ISR and paused for disk space. Their leaders do not know the cause.
 func (m *Manager) Problems() (problems []problem.Problem) {
 	for t, state := range m.o.Cluster.Image().BrokerPartitions(m.o.NodeID, metadata.RoleReplica) {
-		if t.Mirror == nil || !state.ReadOnly() || slices.Contains(state.ISR, m.o.NodeID) {
+		if t.Mirror == nil || state.Access() != metadata.AccessReadOnly || slices.Contains(state.ISR, m.o.NodeID) {
 			continue
 		}
 		r, err := m.o.Replicas.ByID(t.ID, state.Index)

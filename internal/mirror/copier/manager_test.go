@@ -1,10 +1,13 @@
 package copier
 
 import (
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
 func TestAPauseStopsAllFetches(t *testing.T) {
@@ -72,5 +75,22 @@ func TestOnlyALastingFailureIsLogged(t *testing.T) {
 		b.wantLogged("cannot mirror partitions", 0)
 		pass(20 * time.Second)
 		b.wantLogged("cannot mirror partitions", 1)
+	})
+}
+
+func TestOnlyACopyingReplicaReportsTheReserve(t *testing.T) {
+	mirroring(t, func(t *testing.T, b *broker) {
+		b.elect(2, 2)
+		pass(time.Second)
+		r, err := b.replicas.ByID(topicID, 0)
+		b.must(err)
+		r.LocalLog().Directory().LimitCopies(0, 1<<20, syscall.ENOSPC)
+		if problems := b.manager.Problems(); len(problems) != 1 {
+			t.Errorf("the problems of a copying replica are %v", problems)
+		}
+		b.change(failover)
+		if problems := b.manager.Problems(); b.state().Access() != metadata.AccessSealing || len(problems) > 0 {
+			t.Errorf("with access %v, the problems are %v", b.state().Access(), problems)
+		}
 	})
 }
