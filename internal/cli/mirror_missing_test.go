@@ -266,25 +266,18 @@ func TestThePreviewOfAFailbackNamesTheGroupsThatKeepTheirOffsets(t *testing.T) {
 	a.expect(0, "results are discarded: billing, copied, partly-copied, workers;", "mirror reverse dr --exclude-groups copied")
 }
 
-func TestASourceWithoutItsTopicsDeletesNoQuotas(t *testing.T) {
+func TestASourceThatHasDeletedMostTopicsStillDeletesQuotas(t *testing.T) {
 	t.Parallel()
 	a, b := startStandby(t)
 	a.expect(0, "", "quota set --user alice producer_byte_rate=1000")
 	b.expect(0, "", "mirror alter dr --quotas")
 	b.await(0, "alice", "quota list")
-	a.expect(0, "", "topic create payments")
-	b.await(0, "payments +mirroring", "mirror describe dr")
-	a.expect(0, "", "topic delete orders payments --yes")
-	a.expect(0, "", "topic create fresh")
-	b.await(0, "fresh +mirroring", "mirror describe dr fresh")
+	for _, topic := range []string{"payments", "refunds"} {
+		a.expect(0, "", "topic create "+topic)
+		b.await(0, topic+" +mirroring", "mirror describe dr")
+	}
+	a.expect(0, "", "topic delete payments refunds --yes")
 	a.expect(0, "", "quota delete --user alice producer_byte_rate")
-	b.await(3, "are not copied while the source lacks most", "mirror describe dr")
-	b.expect(3, "alice.*stays here", "mirror describe dr")
-	b.expect(0, "", "mirror failover dr orders payments --yes")
-	b.await(1, `not finished within 1s \(topic fresh: .*lacks most mirrored topics`, "mirror promote dr fresh --timeout 1s")
-	b.expect(0, "alice", "quota list")
-
-	b.expect(0, "", "topic delete orders payments --yes")
 	b.await(0, `\A\[\]`, "quota list --format json")
 }
 

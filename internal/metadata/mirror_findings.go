@@ -24,7 +24,7 @@ func MirrorFindingsRecord(f *clusterv1.MirrorFindings) *Record {
 }
 
 func (d *Draft) setFindings(f *clusterv1.MirrorFindings) {
-	if len(f.GetNotes())+len(f.GetLateWrites()) == 0 || d.img.Mirror(f.GetMirror()) == nil {
+	if len(f.GetNotes())+len(f.GetLateWrites())+len(f.GetIncarnations()) == 0 || d.img.Mirror(f.GetMirror()) == nil {
 		d.removeFindings(f.GetMirror())
 		return
 	}

@@ -84,7 +84,7 @@ func (p *pass) syncACLs(ctx context.Context) error {
 	if len(listed) > 0 && !p.o.EnforcesACLs {
 		p.notCopied("the copied ACLs have no effect, because this cluster has no authorizer; set authorizer.class.name")
 	}
-	return p.storeEntries(ctx, "acls", mirror.CompareACLs(p.img.Load(), p.name, p.selection, listed))
+	return p.storeEntries(ctx, checkACLs, "acls", mirror.CompareACLs(p.img.Load(), p.name, p.selection, listed))
 }
 
 func (p *pass) validNames(e metadata.MirrorEntry, names ...string) bool {
@@ -134,7 +134,7 @@ func (p *pass) syncQuotas(ctx context.Context) error {
 	}, "different quotas, so those quotas are not updated")
 	compared := mirror.CompareQuotas(p.img.Load(), p.name, listed)
 	compared.Omit(disputed.has)
-	return p.storeEntries(ctx, "quotas", compared)
+	return p.storeEntries(ctx, checkQuotas, "quotas", compared)
 }
 
 // quotaValues omits the entities that this cluster cannot have.
@@ -165,47 +165,12 @@ func quotaEntity(parts []kmsg.DescribeClientQuotasResponseEntryEntity) (e metada
 	return e, nil
 }
 
-// keepAfterLoss drops the removals of a comparison if the source lacks most mirrored topics. It has then probably restarted on
-// empty disks with its old cluster ID, and a failover needs the entries. Applications may already have created some topics there.
-func (p *pass) keepAfterLoss(ctx context.Context, compared *mirror.Comparison) error {
-	removes := func(c mirror.EntryChange) bool { return c.Remove }
-	if !slices.ContainsFunc(compared.Changes, removes) {
-		return nil
-	}
-	listed, err := p.listTopics(ctx) // the source may have restarted during this pass
-	if err != nil {
-		return err
-	}
-	var present, lost int
-	for t := range p.img.Load().MirrorTopics(p.name) {
-		if s := listed[t.Name]; s != nil && !s.recreated(t) {
-			present++
-		} else if t.Mirror.GetState() != clusterv1.MirrorState_MIRROR_STATE_PROMOTED {
-			lost++
-		}
-	}
-	if lost <= present {
-		return nil
-	}
-	for _, c := range compared.Changes {
-		if c.Remove {
-			compared.Leftovers = append(compared.Leftovers, c.Entry)
-		}
-	}
-	compared.Changes = slices.DeleteFunc(compared.Changes, removes)
-	const why = "deletions of ACLs, quotas and group properties are not copied while the source lacks most mirrored topics, because " +
-		"it may have lost its disks; fail over without naming topics, or delete those topics or the entries that 'chronik-server mirror describe' names"
-	p.notCopied(why)
-	p.entryFailures = append(p.entryFailures, why) // a promotion would keep a revoked ACL for good
-	return nil
-}
-
 // storeEntries notes the findings of a comparison. It submits the changes in their order, and stops at the first failure.
-func (p *pass) storeEntries(ctx context.Context, kind string, compared mirror.Comparison) error {
+func (p *pass) storeEntries(ctx context.Context, kind clusterv1.MirrorFindings_Check, label string, compared mirror.Comparison) error {
 	if err := p.dropCopiedEntries(ctx, &compared); err != nil {
 		return err
 	}
-	if err := p.keepAfterLoss(ctx, &compared); err != nil {
+	if err := p.keepAfterLoss(ctx, kind, &compared); err != nil {
 		return err
 	}
 	for _, o := range compared.Overrides {
@@ -242,7 +207,7 @@ func (p *pass) storeEntries(ctx context.Context, kind string, compared mirror.Co
 		stored -= len(rejections)
 	}
 	if stored > 0 {
-		p.log.Info("copied changes of the source", "kind", kind, "changes", stored)
+		p.log.Info("copied changes of the source", "kind", label, "changes", stored)
 	}
 	return nil
 }

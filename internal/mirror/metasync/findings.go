@@ -234,6 +234,7 @@ func (p *pass) storeFindings(ctx context.Context) {
 		return
 	}
 	stored, current := cmp.Or(img.MirrorFindings(p.name), &clusterv1.MirrorFindings{Mirror: p.name}), p.findings.message(p.name, p.storedLateWrites())
+	current.Incarnations = p.incarnations.message()
 	if proto.Equal(stored, current) || time.Since(p.storedAt) < rewordInterval && maps.Equal(subjects(stored), subjects(current)) {
 		return
 	}
@@ -253,6 +254,9 @@ func subjects(f *clusterv1.MirrorFindings) map[note]bool {
 		l = proto.CloneOf(l)
 		l.Offsets = 0
 		set[note{kind: kindLateWrites, message: l.String()}] = true
+	}
+	for _, i := range f.GetIncarnations() {
+		set[note{message: i.String()}] = true
 	}
 	for c, notes := range findingsOf(f) {
 		for _, n := range notes {

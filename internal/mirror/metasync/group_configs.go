@@ -68,7 +68,7 @@ func (p *pass) syncGroupConfigs(ctx context.Context, groups *sourceGroups) error
 	}
 	img := p.img.Load()
 	if img.SharesEntries() {
-		return p.storeEntries(ctx, "group configurations", mirror.CompareGroups(img, p.name, read, listed))
+		return p.storeEntries(ctx, checkGroupConfigs, "group configurations", mirror.CompareGroups(img, p.name, read, listed))
 	}
 	for _, e := range slices.SortedFunc(maps.Keys(listed), metadata.MirrorEntry.Compare) {
 		p.groupNotCopied(e.Group, fmt.Sprintf(

@@ -64,6 +64,8 @@ type worker struct {
 	restored    map[metadata.MirrorEntry]time.Time
 	lastError   string
 
+	incarnations incarnations
+
 	agreed struct {
 		acls   agreement[acl.Binding, bool]
 		quotas agreement[metadata.MirrorEntry, mirror.Value]
@@ -88,7 +90,7 @@ func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelF
 		Syncer: s, name: m.GetName(), clusterID: m.GetSourceClusterId(), term: term, log: s.o.Logger.With("mirror", m.GetName()),
 		stop: stop, wake: make(chan struct{}, 1), restored: map[metadata.MirrorEntry]time.Time{},
 		unstored: map[metadata.ID]ahead{}, doubted: map[metadata.ID]int64{}, findings: findingsOf(stored),
-		deletedOnBoth: map[metadata.MirrorEntry]bool{},
+		deletedOnBoth: map[metadata.MirrorEntry]bool{}, incarnations: incarnationsOf(stored),
 	}
 	w.restoreLateWrites(stored.GetLateWrites())
 	initial := &pass{worker: w, mirror: m}

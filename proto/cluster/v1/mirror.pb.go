@@ -1427,10 +1427,11 @@ func (x *SetOffsetsAhead) GetTopics() []*SetOffsetsAhead_Topic {
 // MirrorFindings is what a cutover would lack, as far as only the source can show that. A new controller repeats it
 // while the source is unavailable. From chronik.mirror.version 2 on.
 type MirrorFindings struct {
-	state         protoimpl.MessageState       `protogen:"open.v1"`
-	Mirror        string                       `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
-	Notes         []*MirrorFindings_Note       `protobuf:"bytes,2,rep,name=notes,proto3" json:"notes,omitempty"`
-	LateWrites    []*MirrorFindings_LateWrites `protobuf:"bytes,3,rep,name=late_writes,json=lateWrites,proto3" json:"late_writes,omitempty"`
+	state         protoimpl.MessageState        `protogen:"open.v1"`
+	Mirror        string                        `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	Notes         []*MirrorFindings_Note        `protobuf:"bytes,2,rep,name=notes,proto3" json:"notes,omitempty"`
+	LateWrites    []*MirrorFindings_LateWrites  `protobuf:"bytes,3,rep,name=late_writes,json=lateWrites,proto3" json:"late_writes,omitempty"`
+	Incarnations  []*MirrorFindings_Incarnation `protobuf:"bytes,4,rep,name=incarnations,proto3" json:"incarnations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1482,6 +1483,13 @@ func (x *MirrorFindings) GetNotes() []*MirrorFindings_Note {
 func (x *MirrorFindings) GetLateWrites() []*MirrorFindings_LateWrites {
 	if x != nil {
 		return x.LateWrites
+	}
+	return nil
+}
+
+func (x *MirrorFindings) GetIncarnations() []*MirrorFindings_Incarnation {
+	if x != nil {
+		return x.Incarnations
 	}
 	return nil
 }
@@ -2007,6 +2015,79 @@ func (*MirrorFindings_LateWrites_TopicId) isMirrorFindings_LateWrites_Topic() {}
 
 func (*MirrorFindings_LateWrites_Uncopied) isMirrorFindings_LateWrites_Topic() {}
 
+// Incarnation has some topics that the source had when one kind of entries was last copied. A source without any of
+// them may have restarted on empty disks.
+type MirrorFindings_Incarnation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// CHECK_ACLS, CHECK_QUOTAS or CHECK_GROUP_CONFIGS.
+	Check          MirrorFindings_Check `protobuf:"varint,1,opt,name=check,proto3,enum=chronik.cluster.v1.MirrorFindings_Check" json:"check,omitempty"`
+	SourceTopicIds [][]byte             `protobuf:"bytes,2,rep,name=source_topic_ids,json=sourceTopicIds,proto3" json:"source_topic_ids,omitempty"`
+	// The id of the source's __consumer_offsets, if that topic is visible.
+	OffsetsTopicId []byte `protobuf:"bytes,3,opt,name=offsets_topic_id,json=offsetsTopicId,proto3" json:"offsets_topic_id,omitempty"`
+	// Entries stay here that the source may have lost.
+	Emptied       bool `protobuf:"varint,4,opt,name=emptied,proto3" json:"emptied,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorFindings_Incarnation) Reset() {
+	*x = MirrorFindings_Incarnation{}
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorFindings_Incarnation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorFindings_Incarnation) ProtoMessage() {}
+
+func (x *MirrorFindings_Incarnation) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorFindings_Incarnation.ProtoReflect.Descriptor instead.
+func (*MirrorFindings_Incarnation) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14, 2}
+}
+
+func (x *MirrorFindings_Incarnation) GetCheck() MirrorFindings_Check {
+	if x != nil {
+		return x.Check
+	}
+	return MirrorFindings_CHECK_UNSPECIFIED
+}
+
+func (x *MirrorFindings_Incarnation) GetSourceTopicIds() [][]byte {
+	if x != nil {
+		return x.SourceTopicIds
+	}
+	return nil
+}
+
+func (x *MirrorFindings_Incarnation) GetOffsetsTopicId() []byte {
+	if x != nil {
+		return x.OffsetsTopicId
+	}
+	return nil
+}
+
+func (x *MirrorFindings_Incarnation) GetEmptied() bool {
+	if x != nil {
+		return x.Emptied
+	}
+	return false
+}
+
 type ReportMirror_Partition struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	TopicId     []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
@@ -2030,7 +2111,7 @@ type ReportMirror_Partition struct {
 
 func (x *ReportMirror_Partition) Reset() {
 	*x = ReportMirror_Partition{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2042,7 +2123,7 @@ func (x *ReportMirror_Partition) String() string {
 func (*ReportMirror_Partition) ProtoMessage() {}
 
 func (x *ReportMirror_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2194,7 +2275,7 @@ type ReportMirror_Aborting struct {
 
 func (x *ReportMirror_Aborting) Reset() {
 	*x = ReportMirror_Aborting{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2206,7 +2287,7 @@ func (x *ReportMirror_Aborting) String() string {
 func (*ReportMirror_Aborting) ProtoMessage() {}
 
 func (x *ReportMirror_Aborting) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2346,12 +2427,13 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x05Topic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12K\n" +
-	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\xa7\x06\n" +
+	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\xb9\b\n" +
 	"\x0eMirrorFindings\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12=\n" +
 	"\x05notes\x18\x02 \x03(\v2'.chronik.cluster.v1.MirrorFindings.NoteR\x05notes\x12N\n" +
 	"\vlate_writes\x18\x03 \x03(\v2-.chronik.cluster.v1.MirrorFindings.LateWritesR\n" +
-	"lateWrites\x1a\xa0\x01\n" +
+	"lateWrites\x12R\n" +
+	"\fincarnations\x18\x04 \x03(\v2..chronik.cluster.v1.MirrorFindings.IncarnationR\fincarnations\x1a\xa0\x01\n" +
 	"\x04Note\x12>\n" +
 	"\x05check\x18\x01 \x01(\x0e2(.chronik.cluster.v1.MirrorFindings.CheckR\x05check\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\x05R\x04kind\x12\x14\n" +
@@ -2366,7 +2448,12 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\trecreated\x18\x04 \x01(\bR\trecreated\x12\x1c\n" +
 	"\tshortened\x18\x05 \x01(\bR\tshortened\x12\"\n" +
 	"\firreversible\x18\x06 \x01(\bR\firreversibleB\a\n" +
-	"\x05topic\"\xfd\x01\n" +
+	"\x05topic\x1a\xbb\x01\n" +
+	"\vIncarnation\x12>\n" +
+	"\x05check\x18\x01 \x01(\x0e2(.chronik.cluster.v1.MirrorFindings.CheckR\x05check\x12(\n" +
+	"\x10source_topic_ids\x18\x02 \x03(\fR\x0esourceTopicIds\x12(\n" +
+	"\x10offsets_topic_id\x18\x03 \x01(\fR\x0eoffsetsTopicId\x12\x18\n" +
+	"\aemptied\x18\x04 \x01(\bR\aemptied\"\xfd\x01\n" +
 	"\x05Check\x12\x15\n" +
 	"\x11CHECK_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rCHECK_SCHEMAS\x10\x01\x12\x11\n" +
@@ -2443,37 +2530,38 @@ func file_chronik_cluster_v1_mirror_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_cluster_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_chronik_cluster_v1_mirror_proto_goTypes = []any{
-	(MirrorState)(0),                  // 0: chronik.cluster.v1.MirrorState
-	(MirrorPhase)(0),                  // 1: chronik.cluster.v1.MirrorPhase
-	(MirrorOffsetsAhead_Exemption)(0), // 2: chronik.cluster.v1.MirrorOffsetsAhead.Exemption
-	(ChangeMirror_Action)(0),          // 3: chronik.cluster.v1.ChangeMirror.Action
-	(MirrorFindings_Check)(0),         // 4: chronik.cluster.v1.MirrorFindings.Check
-	(*Mirror)(nil),                    // 5: chronik.cluster.v1.Mirror
-	(*MirrorTopic)(nil),               // 6: chronik.cluster.v1.MirrorTopic
-	(*MirrorOffsetsAhead)(nil),        // 7: chronik.cluster.v1.MirrorOffsetsAhead
-	(*MirrorPoint)(nil),               // 8: chronik.cluster.v1.MirrorPoint
-	(*MirrorProgress)(nil),            // 9: chronik.cluster.v1.MirrorProgress
-	(*MirrorTransaction)(nil),         // 10: chronik.cluster.v1.MirrorTransaction
-	(*MirrorPartition)(nil),           // 11: chronik.cluster.v1.MirrorPartition
-	(*PutMirror)(nil),                 // 12: chronik.cluster.v1.PutMirror
-	(*DeleteMirror)(nil),              // 13: chronik.cluster.v1.DeleteMirror
-	(*MirrorSourceTopic)(nil),         // 14: chronik.cluster.v1.MirrorSourceTopic
-	(*SyncMirrorTopic)(nil),           // 15: chronik.cluster.v1.SyncMirrorTopic
-	(*ChangeMirror)(nil),              // 16: chronik.cluster.v1.ChangeMirror
-	(*FinishPromotion)(nil),           // 17: chronik.cluster.v1.FinishPromotion
-	(*SetOffsetsAhead)(nil),           // 18: chronik.cluster.v1.SetOffsetsAhead
-	(*MirrorFindings)(nil),            // 19: chronik.cluster.v1.MirrorFindings
-	(*SetMirrorFindings)(nil),         // 20: chronik.cluster.v1.SetMirrorFindings
-	(*ReverseMirrorTopic)(nil),        // 21: chronik.cluster.v1.ReverseMirrorTopic
-	(*ReportMirror)(nil),              // 22: chronik.cluster.v1.ReportMirror
-	(*MirrorSourceTopic_Config)(nil),  // 23: chronik.cluster.v1.MirrorSourceTopic.Config
-	(*SetOffsetsAhead_Topic)(nil),     // 24: chronik.cluster.v1.SetOffsetsAhead.Topic
-	(*MirrorFindings_Note)(nil),       // 25: chronik.cluster.v1.MirrorFindings.Note
-	(*MirrorFindings_LateWrites)(nil), // 26: chronik.cluster.v1.MirrorFindings.LateWrites
-	(*ReportMirror_Partition)(nil),    // 27: chronik.cluster.v1.ReportMirror.Partition
-	(*ReportMirror_Aborting)(nil),     // 28: chronik.cluster.v1.ReportMirror.Aborting
+	(MirrorState)(0),                   // 0: chronik.cluster.v1.MirrorState
+	(MirrorPhase)(0),                   // 1: chronik.cluster.v1.MirrorPhase
+	(MirrorOffsetsAhead_Exemption)(0),  // 2: chronik.cluster.v1.MirrorOffsetsAhead.Exemption
+	(ChangeMirror_Action)(0),           // 3: chronik.cluster.v1.ChangeMirror.Action
+	(MirrorFindings_Check)(0),          // 4: chronik.cluster.v1.MirrorFindings.Check
+	(*Mirror)(nil),                     // 5: chronik.cluster.v1.Mirror
+	(*MirrorTopic)(nil),                // 6: chronik.cluster.v1.MirrorTopic
+	(*MirrorOffsetsAhead)(nil),         // 7: chronik.cluster.v1.MirrorOffsetsAhead
+	(*MirrorPoint)(nil),                // 8: chronik.cluster.v1.MirrorPoint
+	(*MirrorProgress)(nil),             // 9: chronik.cluster.v1.MirrorProgress
+	(*MirrorTransaction)(nil),          // 10: chronik.cluster.v1.MirrorTransaction
+	(*MirrorPartition)(nil),            // 11: chronik.cluster.v1.MirrorPartition
+	(*PutMirror)(nil),                  // 12: chronik.cluster.v1.PutMirror
+	(*DeleteMirror)(nil),               // 13: chronik.cluster.v1.DeleteMirror
+	(*MirrorSourceTopic)(nil),          // 14: chronik.cluster.v1.MirrorSourceTopic
+	(*SyncMirrorTopic)(nil),            // 15: chronik.cluster.v1.SyncMirrorTopic
+	(*ChangeMirror)(nil),               // 16: chronik.cluster.v1.ChangeMirror
+	(*FinishPromotion)(nil),            // 17: chronik.cluster.v1.FinishPromotion
+	(*SetOffsetsAhead)(nil),            // 18: chronik.cluster.v1.SetOffsetsAhead
+	(*MirrorFindings)(nil),             // 19: chronik.cluster.v1.MirrorFindings
+	(*SetMirrorFindings)(nil),          // 20: chronik.cluster.v1.SetMirrorFindings
+	(*ReverseMirrorTopic)(nil),         // 21: chronik.cluster.v1.ReverseMirrorTopic
+	(*ReportMirror)(nil),               // 22: chronik.cluster.v1.ReportMirror
+	(*MirrorSourceTopic_Config)(nil),   // 23: chronik.cluster.v1.MirrorSourceTopic.Config
+	(*SetOffsetsAhead_Topic)(nil),      // 24: chronik.cluster.v1.SetOffsetsAhead.Topic
+	(*MirrorFindings_Note)(nil),        // 25: chronik.cluster.v1.MirrorFindings.Note
+	(*MirrorFindings_LateWrites)(nil),  // 26: chronik.cluster.v1.MirrorFindings.LateWrites
+	(*MirrorFindings_Incarnation)(nil), // 27: chronik.cluster.v1.MirrorFindings.Incarnation
+	(*ReportMirror_Partition)(nil),     // 28: chronik.cluster.v1.ReportMirror.Partition
+	(*ReportMirror_Aborting)(nil),      // 29: chronik.cluster.v1.ReportMirror.Aborting
 }
 var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	0,  // 0: chronik.cluster.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorState
@@ -2491,20 +2579,22 @@ var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	24, // 12: chronik.cluster.v1.SetOffsetsAhead.topics:type_name -> chronik.cluster.v1.SetOffsetsAhead.Topic
 	25, // 13: chronik.cluster.v1.MirrorFindings.notes:type_name -> chronik.cluster.v1.MirrorFindings.Note
 	26, // 14: chronik.cluster.v1.MirrorFindings.late_writes:type_name -> chronik.cluster.v1.MirrorFindings.LateWrites
-	19, // 15: chronik.cluster.v1.SetMirrorFindings.findings:type_name -> chronik.cluster.v1.MirrorFindings
-	8,  // 16: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	27, // 17: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
-	7,  // 18: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
-	4,  // 19: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
-	9,  // 20: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
-	28, // 21: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
-	8,  // 22: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
-	10, // 23: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	27, // 15: chronik.cluster.v1.MirrorFindings.incarnations:type_name -> chronik.cluster.v1.MirrorFindings.Incarnation
+	19, // 16: chronik.cluster.v1.SetMirrorFindings.findings:type_name -> chronik.cluster.v1.MirrorFindings
+	8,  // 17: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	28, // 18: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
+	7,  // 19: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
+	4,  // 20: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
+	4,  // 21: chronik.cluster.v1.MirrorFindings.Incarnation.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
+	9,  // 22: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	29, // 23: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
+	8,  // 24: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
+	10, // 25: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_mirror_proto_init() }
@@ -2518,7 +2608,7 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 		(*MirrorFindings_LateWrites_TopicId)(nil),
 		(*MirrorFindings_LateWrites_Uncopied)(nil),
 	}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[22].OneofWrappers = []any{
+	file_chronik_cluster_v1_mirror_proto_msgTypes[23].OneofWrappers = []any{
 		(*ReportMirror_Partition_RaiseEpoch)(nil),
 		(*ReportMirror_Partition_Stop)(nil),
 		(*ReportMirror_Partition_Aborting)(nil),
@@ -2531,7 +2621,7 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_mirror_proto_rawDesc), len(file_chronik_cluster_v1_mirror_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   24,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,135 @@
+package metasync
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// A source that restarts on empty disks can keep its cluster ID, and then seems to have deleted all ACLs, quotas and group
+// properties, which a failover needs. Its topics get new IDs, so this file remembers some of the earlier ones.
+
+// incarnationSize is how many topic IDs are remembered. The source may hide its offsets topic, and can delete any other.
+const incarnationSize = 16
+
+// incarnations has, for each kind of entries, the source from which those entries were copied. Its values are immutable.
+type incarnations map[clusterv1.MirrorFindings_Check]*clusterv1.MirrorFindings_Incarnation
+
+func incarnationsOf(stored *clusterv1.MirrorFindings) incarnations {
+	all := incarnations{}
+	for _, i := range stored.GetIncarnations() {
+		all[i.GetCheck()] = i
+	}
+	return all
+}
+
+func (all incarnations) message() (list []*clusterv1.MirrorFindings_Incarnation) {
+	for _, kind := range slices.Sorted(maps.Keys(all)) {
+		list = append(list, all[kind])
+	}
+	return list
+}
+
+// knownID returns nil if the topic has no ID. s may be nil.
+func (s *sourceTopic) knownID() []byte {
+	if s == nil || s.id == (metadata.ID{}) {
+		return nil
+	}
+	return bytes.Clone(s.id[:])
+}
+
+func (s *sourceTopic) hasID(id []byte) bool { return bytes.Equal(s.id[:], id) }
+
+// surviving returns the remembered IDs that a listing has.
+func (all incarnations) surviving(kind clusterv1.MirrorFindings_Check, listed map[string]*sourceTopic) (ids [][]byte) {
+	for _, id := range all[kind].GetSourceTopicIds() {
+		for _, t := range listed {
+			if t.hasID(id) {
+				ids = append(ids, id)
+				break
+			}
+		}
+	}
+	return ids
+}
+
+// remember replaces only the IDs that a listing lacks, because each change is written to the metadata.
+func (all incarnations) remember(kind clusterv1.MirrorFindings_Check, listed map[string]*sourceTopic) {
+	ids := all.surviving(kind, listed)
+	for _, t := range listed {
+		if len(ids) < incarnationSize && t.knownID() != nil && !slices.ContainsFunc(ids, t.hasID) {
+			ids = append(ids, t.knownID())
+		}
+	}
+	if len(ids) == 0 {
+		delete(all, kind)
+		return
+	}
+	all[kind] = &clusterv1.MirrorFindings_Incarnation{Check: kind, SourceTopicIds: ids, OffsetsTopicId: listed[metadata.OffsetsTopic].knownID()}
+}
+
+// mayBeEmptied reports whether a listing may come from a source that has lost the entries of a kind. If no ID is remembered, as
+// for a source without topic IDs, the source must still have half of the mirrored topics.
+func (p *pass) mayBeEmptied(kind clusterv1.MirrorFindings_Check, listed map[string]*sourceTopic) bool {
+	// A mirror in the other direction can give the source its other topics back, with their IDs.
+	switch known, offsets := p.incarnations[kind], listed[metadata.OffsetsTopic].knownID(); {
+	case known.GetEmptied():
+		return true
+	case len(known.GetOffsetsTopicId()) > 0 && offsets != nil:
+		return !bytes.Equal(known.GetOffsetsTopicId(), offsets)
+	case known != nil:
+		return len(p.incarnations.surviving(kind, listed)) == 0
+	}
+	var present, lost int
+	for t := range p.img.Load().MirrorTopics(p.name) {
+		if s := listed[t.Name]; s != nil && !s.recreated(t) {
+			present++
+		} else if t.Mirror.GetState() != statePromoted {
+			lost++
+		}
+	}
+	return lost > present
+}
+
+// keepAfterLoss drops the removals of a comparison if the source may have lost those entries. Once a complete comparison has no
+// removals, nothing remains to protect, and the source's current topics identify it.
+func (p *pass) keepAfterLoss(ctx context.Context, kind clusterv1.MirrorFindings_Check, compared *mirror.Comparison) error {
+	img := p.img.Load()
+	removes := func(c mirror.EntryChange) bool {
+		_, exists := img.Entry(c.Entry)
+		return c.Remove && exists
+	}
+	// p.listed precedes the listing of the entries, so it is never newer than they are.
+	if !slices.ContainsFunc(compared.Changes, removes) {
+		if len(p.entryFailures)+len(p.unreadGroups) == 0 || !p.mayBeEmptied(kind, p.listed) {
+			p.incarnations.remember(kind, p.listed)
+		}
+		return nil
+	}
+	listed, err := p.listTopics(ctx) // the source may have restarted during this pass
+	if err != nil {
+		return err
+	}
+	if !p.mayBeEmptied(kind, listed) {
+		p.incarnations.remember(kind, listed)
+		return nil
+	}
+	p.incarnations[kind] = &clusterv1.MirrorFindings_Incarnation{Check: kind, Emptied: true}
+	for _, c := range compared.Changes {
+		if removes(c) {
+			compared.Leftovers = append(compared.Leftovers, c.Entry)
+		}
+	}
+	compared.Changes = slices.DeleteFunc(compared.Changes, removes)
+	const why = "deletions of ACLs, quotas and group properties are not copied, because the source lacks its earlier topics and may have " +
+		"lost its disks; fail over without naming topics, or run 'chronik-server mirror describe', and delete the entries that it names " +
+		"here or create them in the source"
+	p.notCopied(why)
+	p.entryFailures = append(p.entryFailures, why) // a promotion would keep a revoked ACL for good
+	return nil
+}

@@ -1,0 +1,135 @@
+package metasync
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+const (
+	rateQuota   = "producer_byte_rate"
+	emptiedNote = "the source lacks its earlier topics"
+)
+
+// setSourceQuota sets or removes the quota of a user in the source.
+func (r *rig) setSourceQuota(user string, exists bool) {
+	r.t.Helper()
+	_, err := r.admin.AlterClientQuotas(r.t.Context(), []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: &user}}, Ops: []kadm.AlterClientQuotaOp{{Key: rateQuota, Value: 1000, Remove: !exists}},
+	}})
+	r.must(err)
+}
+
+// emptySource deletes the source's topic a and the quota of alice, and creates new topics.
+func (r *rig) emptySource(topics ...string) {
+	r.t.Helper()
+	r.must(r.source.DeleteTopic("a"))
+	r.setSourceQuota("alice", false)
+	for _, name := range topics {
+		r.must(r.source.CreateTopic(name, 1, nil))
+	}
+}
+
+func (r *rig) wantQuotas(n int) {
+	r.t.Helper()
+	if got := r.image().ClientQuotas(); len(got) != n {
+		r.t.Errorf("the quotas are %v, want %d", got, n)
+	}
+}
+
+func TestAnEmptiedSourceDeletesNoEntries(t *testing.T) {
+	remedies := map[string]func(*rig){
+		"deleted here": func(r *rig) {
+			alice := metadata.QuotaEntity{User: metadata.QuotaName{Set: true, Name: "alice"}}
+			r.apply(metadata.ClientQuotaRecord(alice, map[string]*float64{rateQuota: nil}))
+		},
+		"created in the source": func(r *rig) { r.setSourceQuota("alice", true) },
+	}
+	for name, remedy := range remedies {
+		t.Run(name, func(t *testing.T) {
+			onRig(t, &clusterv1.Mirror{Quotas: true}, func(r *rig) {
+				r.setSourceQuota("alice", true)
+				r.pass()
+				r.emptySource("a", "b", "c")
+				r.electController()
+				r.wantNote(r.passes(), emptiedNote)
+				r.deleteTopic("a") // all copies are then of the new topics
+				r.change(clusterv1.ChangeMirror_ACTION_PROMOTE, "b")
+				r.electController()
+				r.wantNote(r.passes(), "the source does not have the quota producer_byte_rate of user")
+				r.wantQuotas(1)
+				r.want(r.state("b"), statePromoting.String())
+
+				remedy(r)
+				r.wantNoNote(r.passes(), emptiedNote)
+				r.want(r.state("b"), statePromoted.String())
+				r.setSourceQuota("alice", true)
+				r.pass()
+				r.setSourceQuota("alice", false)
+				r.pass()
+				r.wantQuotas(0)
+			}, kfake.SeedTopics(1, "a"))
+		})
+	}
+}
+
+func TestASourceThatHasReplacedItsTopicsGraduallyDeletesEntries(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{Quotas: true}, func(r *rig) {
+		r.setSourceQuota("alice", true)
+		for i := range incarnationSize + 1 {
+			r.must(r.source.CreateTopic(fmt.Sprint("t", i+1), 1, nil))
+			r.pass()
+			r.must(r.source.DeleteTopic(fmt.Sprint("t", i)))
+		}
+		r.setSourceQuota("alice", false)
+		r.wantNoNote(r.pass(), emptiedNote)
+		r.wantQuotas(0)
+	}, kfake.SeedTopics(1, "t0"))
+}
+
+func TestAMirrorWithoutRememberedIDsComparesItsTopics(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{Quotas: true}, func(r *rig) {
+		r.setSourceQuota("alice", true)
+		r.pass()
+		r.apply(metadata.MirrorFindingsRecord(&clusterv1.MirrorFindings{Mirror: "m"}))
+		r.electController()
+		r.emptySource()
+		r.wantNote(r.passes(), emptiedNote)
+		r.wantQuotas(1)
+	}, kfake.SeedTopics(1, "a"))
+}
+
+func TestAnEmptiedSourceIsRecognizedAfterItRegainsATopicID(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{Quotas: true}, func(r *rig) {
+		listing := func(offsets byte) map[string]*sourceTopic {
+			return map[string]*sourceTopic{"a": {id: metadata.ID{1}}, metadata.OffsetsTopic: {id: metadata.ID{2, offsets}}}
+		}
+		p := &pass{worker: r.w}
+		p.incarnations.remember(checkACLs, listing(1))
+		r.want(p.mayBeEmptied(checkACLs, listing(1)), "false")
+		r.want(p.mayBeEmptied(checkACLs, listing(2)), "true")
+
+		r.setSourceQuota("alice", true)
+		r.pass()
+		r.setSourceQuota("alice", false)
+		on(r, func(req *kmsg.MetadataRequest) kmsg.Response {
+			if req.Topics != nil {
+				return nil
+			}
+			return &kmsg.MetadataResponse{
+				Version: req.Version, ClusterID: new("source"), Brokers: []kmsg.MetadataResponseBroker{{Host: "localhost", Port: 9092}},
+			}
+		})
+		r.wantNote(r.pass(), emptiedNote)
+		on[kmsg.Request](r, nil)
+		r.electController()
+		r.wantNote(r.passes(), emptiedNote)
+		r.wantQuotas(1)
+	}, kfake.SeedTopics(1, "a"))
+}
