@@ -72,7 +72,8 @@ func (f *Follower) Writable(current *state.State, subject string) error {
 func (f *Follower) IDFloor(current *state.State, floor int32) int32 {
 	img := f.image.Load()
 	if source := anySource(img); source != "" {
-		return current.FloorBeside(state.Pair{Cluster: img.ClusterID(), Source: source}, floor)
+		pair := state.Pair{Cluster: img.ClusterID(), Source: source}
+		return pair.Spread(current.FloorBeside(pair, floor))
 	}
 	return floor
 }

@@ -4,7 +4,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -23,5 +25,23 @@ func TestAFailureNamesTheMirrorThatReadsTheSchemas(t *testing.T) {
 		if reason := string(f.Status(name).GetReason()); strings.Contains(reason, "mirror a reads") != want {
 			t.Errorf("mirror %s has the reason %q", name, reason)
 		}
+	}
+}
+
+func TestTwoStandbysOfOneSourceStartAtDifferentIDs(t *testing.T) {
+	starts := map[int32]bool{}
+	for _, cluster := range []string{"a", "b", "c"} {
+		img := metadata.Empty()
+		records, _ := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_FormCluster{
+			FormCluster: &clusterv1.FormCluster{ClusterId: cluster},
+		}}, controller.Env{Intn: func(int) int { return 0 }})
+		img, _ = img.Apply(1, append(records, metadata.MirrorRecord(&clusterv1.Mirror{Name: "m", SourceClusterId: "source"})))
+		f := New(Options{})
+		f.image.Store(img)
+		floor := f.IDFloor(state.Empty(""), 0)
+		if starts[floor] || floor < 30_000 || floor >= 40_000 || f.IDFloor(state.Empty(""), floor+1) != floor+1 {
+			t.Errorf("cluster %s starts at %d, and the others at %v", cluster, floor, starts)
+		}
+		starts[floor] = true
 	}
 }

@@ -23,6 +23,9 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
+// idBesideSource matches the first IDs of a cluster that has a mirror.
+const idBesideSource = `"id":[3467]\d{4},`
+
 func withRegistry() testcluster.Options {
 	return testcluster.Options{Properties: map[string]string{"registry.listeners": testcluster.RegistryListener}}
 }
@@ -105,8 +108,8 @@ func TestSchemasThroughAFailoverAndAFailback(t *testing.T) {
 		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
 		dst.awaitWritable("orders")
 		dst.awaitSchemaSummary("writable since the cutover")
-		wantText(t, dst.registerSchema("orders-value", "kept"), `0001,`)
-		wantText(t, dst.registerSchema("other", "also"), `0002,`)
+		wantText(t, dst.registerSchema("orders-value", "kept"), idBesideSource)
+		wantText(t, dst.registerSchema("other", "also"), idBesideSource)
 		wantText(t, dst.callRegistry(http.MethodGet, "/schemas/ids/3", ""), "not found")
 		if err := dst.Kafka.ProduceSync(dst.Ctx, &kgo.Record{Topic: "orders", Value: []byte("text")}).FirstErr(); !errors.Is(err, kerr.InvalidRecord) {
 			t.Errorf("a record without a schema: %v", err)
@@ -243,7 +246,7 @@ func TestMissingSchemasBlockAPromotion(t *testing.T) {
 		allow(src, kadm.OpDescribeConfigs) // which implies no DESCRIBE
 		dst.mirrorAll()
 		dst.awaitState("orders", clusterv1.MirrorState_MIRROR_STATE_MIRRORING)
-		wantText(t, dst.registerSchema("local", "unseen"), `0001,`)
+		wantText(t, dst.registerSchema("local", "unseen"), idBesideSource)
 		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
 		dst.awaitSyncNote("ERROR : cannot copy the schemas: the source denies access to topic __schema_registry; grant", true)
 
