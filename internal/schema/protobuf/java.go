@@ -214,10 +214,8 @@ func (w *Writer) fitsPrinted(s *Schema) bool {
 
 // hasMessagesForGroups reports whether the writer's schema is a stored one, with a message field in place of each group.
 func (w *Writer) hasMessagesForGroups(stored *Schema) bool {
-	for name, index := range stored.numbering(true) {
-		if w.indexes[name] != index {
-			return false
-		}
+	if !w.ResolvesIn(stored) {
+		return false
 	}
 	file := w.schema.descriptor()
 	stored.eachField(file, func(f *descriptorpb.FieldDescriptorProto, theirs field) {
