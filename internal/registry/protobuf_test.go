@@ -1,8 +1,12 @@
 package registry
 
 import (
+	"encoding/base64"
 	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
 
 	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
@@ -665,5 +669,74 @@ func TestAProducerKeepsItsIDIfAnImportHasSeveralVersions(t *testing.T) {
 				register("b", sent, uses("2")), c.want,
 			)
 		})
+	}
+}
+
+func TestALookupFindsWhatConfluentHasKeptOfADescriptor(t *testing.T) {
+	const (
+		found      = `{"id":1}`
+		goFeatures = `import "google/protobuf/go_features.proto"; `
+		opaque     = `edition = "2023"; ` + goFeatures + `option features.(pb.go).api_level = API_OPAQUE; `
+	)
+	withDefault := func(kind, value string) string {
+		return "message M { optional " + kind + " a = 1 [default = " + value + "]; }"
+	}
+	for _, c := range []struct {
+		sent, stored string
+		want         any
+	}{
+		{opaque + "message M { int32 a = 1; }", goFeatures + "option features = {}; message M { optional int32 a = 1; }", found},
+		{
+			opaque + "option features.field_presence = IMPLICIT; message M { int32 a = 1; }",
+			goFeatures + "option features = { field_presence: IMPLICIT }; message M { optional int32 a = 1; }", found,
+		},
+		{
+			opaque + "option features.field_presence = IMPLICIT; message M { int32 a = 1; }",
+			goFeatures + "option features = {}; message M { optional int32 a = 1; }", 40403,
+		},
+		{"message S { option message_set_wire_format = true; extensions 4 to max; }", "message S { extensions 4 to max; }", found},
+		{withDefault("double", "1e-7"), withDefault("double", "0"), found},
+		{withDefault("double", "1e30"), withDefault("double", "1000000015047466200000000000000"), found},
+		{withDefault("double", "0.30000000000000004"), withDefault("double", "0.3"), found},
+		{withDefault("float", "0.12345"), withDefault("float", "0.123"), found},
+		{withDefault("double", "0.301"), withDefault("double", "0.3"), 40403},
+	} {
+		file, err := schema.Parse(schema.Protobuf, c.sent, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sent, err := proto.Marshal(protodesc.ToFileDescriptorProto(file.Protobuf().File()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		script(t,
+			register("a", c.stored, typeProtobuf), found,
+			lookUpProtobuf("a?normalize=true", base64.StdEncoding.EncodeToString(sent)), c.want,
+		)
+	}
+}
+
+func TestARegistrationAcceptsARoundedDefaultOnlyInACopy(t *testing.T) {
+	script(t,
+		`PUT /mode {"mode":"IMPORT"}`, `{}`,
+		register("a", "message M { optional double a = 1 [default = 0]; }", typeProtobuf, `"id":1`,
+			`"guid":"b962c35a-e92e-7084-60da-506d63d0539c"`), `{"id":1}`,
+		`PUT /mode {"mode":"READWRITE"}`, `{}`,
+		registerNormalized("a", "message M { optional double a = 1 [default = 1e-7]; }"), `{"id":1}`,
+	)
+	script(t,
+		registerNormalized("a", "message M { optional double a = 1 [default = 0]; }"), `{"id":1}`,
+		registerNormalized("a", "message M { optional double a = 1 [default = 1e-7]; }"), `{"id":2}`,
+	)
+}
+
+func TestADescriptorDoesNotImportGosFeatures(t *testing.T) {
+	const imports = `syntax = "proto3"; import "google/protobuf/go_features.proto"; `
+	if got, want := descriptorOf(t, imports+"message M {}"), descriptorOf(t, `syntax = "proto3"; message M {}`); got != want {
+		t.Errorf("got the descriptor %s, want %s", got, want)
+	}
+	used, _ := base64.StdEncoding.DecodeString(descriptorOf(t, imports+"message M { pb.GoFeatures f = 1; }"))
+	if !strings.Contains(string(used), "go_features.proto") {
+		t.Errorf("the descriptor lacks the import of a field's type: %q", used)
 	}
 }

@@ -351,6 +351,8 @@ func (p *protobufSearch) compare(stored *Schema, normalized bool) protobuf.Fit {
 			fit = p.writer.Fit(parsed)
 			if fit == protobuf.Doubtful && !p.normalized && p.writer.MissesImport(parsed) {
 				fit = protobuf.Unfit
+			} else if fit == protobuf.Unfit && !stored.HasDerivedGUID() && p.writer.RoundsTo(parsed) {
+				fit = protobuf.Resolves // the producers of a copied version keep their ID
 			}
 		}
 	}

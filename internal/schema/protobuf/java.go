@@ -11,6 +11,7 @@ import (
 
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/walk"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
@@ -135,9 +136,32 @@ func (s *Schema) withoutEdition(file *descriptorpb.FileDescriptorProto, changes 
 
 // dropUnprintedOptions removes the standard options that Java's client and Confluent's registry omit as they print a descriptor.
 func dropUnprintedOptions(file *descriptorpb.FileDescriptorProto) {
+	eachPart(file, dropMessageSet)
 	dropOptions(file, func(option field) bool {
 		return !option.IsExtension() && strings.HasSuffix(string(option.Name()), "lazy") || option.Name() == legacyJSONOption
 	})
+}
+
+// dropMessageSet turns a message set into a plain message, in which "max" is a lower number.
+func dropMessageSet(m *descriptorpb.DescriptorProto) {
+	if m.Options == nil || m.Options.MessageSetWireFormat == nil {
+		return
+	}
+	m.Options.MessageSetWireFormat = nil
+	for _, r := range m.ExtensionRange {
+		r.End = new(min(r.GetEnd(), int32(protowire.MaxValidNumber)+1))
+	}
+}
+
+// dropLanguageFeatures removes the features that only a code generator reads, such as those of go_features.proto.
+func dropLanguageFeatures(features *descriptorpb.FeatureSet) {
+	m := features.ProtoReflect()
+	m.SetUnknown(nil)
+	for feature := range m.Range {
+		if feature.IsExtension() {
+			m.Clear(feature)
+		}
+	}
 }
 
 const legacyJSONOption = "deprecated_legacy_json_field_conflicts"
@@ -146,6 +170,9 @@ const legacyJSONOption = "deprecated_legacy_json_field_conflicts"
 func (w *Writer) MayBeConverted(stored string) bool {
 	if sumOfFields(stored) != w.fieldSum {
 		return false
+	}
+	if len(w.rounded) > 0 {
+		return true
 	}
 	if w.form == descriptorForm {
 		return groupField.MatchString(w.schema.text)
@@ -174,6 +201,9 @@ func sumOfFields(text string) (sum int) {
 // Converted reports whether the writer's schema and a stored one differ only because Java has printed one of them. Confluent's
 // registry has done so with a descriptor, and Java's client with a text.
 func (w *Writer) Converted(stored *Schema) bool {
+	if w.RoundsTo(stored) {
+		return true
+	}
 	if w.form == descriptorForm {
 		return w.hasGroupsAsMessages(stored)
 	}
@@ -248,6 +278,7 @@ func (s *Schema) keptByConfluent() *descriptorpb.FileDescriptorProto {
 	file := s.descriptor()
 	dropCustomOptions(file)
 	dropUnprintedOptions(file)
+	eachPart(file, dropLanguageFeatures)
 	eachOptions(file, dropEmptyMeta)
 	dropOptions(file, func(field) bool { return false }) // removes the lists that are now empty
 	return file

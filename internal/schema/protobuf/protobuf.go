@@ -5,6 +5,8 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 
 	"github.com/bufbuild/protocompile/linker"
@@ -94,6 +96,7 @@ func (s *Schema) Normalized() string {
 func (s *Schema) Serialized() string {
 	file := s.descriptor()
 	dropImports(file, s.missing)
+	dropGoFeatures(file)
 	if file.GetSyntax() != "proto3" {
 		eachPart(file, restoreBytesDefault)
 	}
@@ -102,6 +105,19 @@ func (s *Schema) Serialized() string {
 		eachPart(file, moveEntriesLast)
 	}
 	return base64.StdEncoding.EncodeToString(marshal(file))
+}
+
+// dropGoFeatures removes an import that Python's serializer does not register, and that its deserializer does not know.
+func dropGoFeatures(file *descriptorpb.FileDescriptorProto) {
+	const path = "google/protobuf/go_features.proto"
+	droppable := slices.Contains(file.Dependency, path)
+	eachPart(file, func(f *descriptorpb.FieldDescriptorProto) {
+		droppable = droppable && !strings.HasPrefix(f.GetTypeName(), ".pb.GoFeatures")
+	})
+	if droppable {
+		dropImports(file, map[string]error{path: errors.ErrUnsupported})
+		eachPart(file, dropLanguageFeatures)
+	}
 }
 
 // descriptor returns a copy that the caller may change.

@@ -91,6 +91,7 @@ type Writer struct {
 	fieldSum      int
 	// The results of declarations. Confluent drops some options and the edition of a descriptor, so there can be several.
 	declarations [][]byte
+	rounded      [][]byte // likewise, if Confluent's normalization changes a default
 }
 
 // NewWriter describes the client that has sent a text. s is the result of parsing it, and of normalizing it if that applies.
@@ -126,6 +127,9 @@ func (w *Writer) AcceptConfluentsOrder() {
 	})
 	sortExtensions(file.Extension)
 	eachPart(file, func(m *descriptorpb.DescriptorProto) { sortExtensions(m.Extension) })
+	if rounded := withRoundedDefaults(file); rounded != nil {
+		w.rounded = [][]byte{declarations(rounded)}
+	}
 	w.declarations = append(w.declarations, declarations(file))
 }
 
