@@ -187,3 +187,24 @@ func TestANormalizingClientFindsWhatConfluentHasSorted(t *testing.T) {
 		)
 	}
 }
+
+// Kafka Connect's converters look up the text that Java prints for a schema that they have fetched.
+func TestJavaFindsTheAvroSchemasThatItsPrinterChanges(t *testing.T) {
+	record := func(value, alias string) string {
+		return `{"type":"record","name":"R","namespace":"n","fields":[{"name":"a","type":"double","default":` + value + `}],` +
+			`"aliases":["` + alias + `"]}`
+	}
+	for _, c := range []struct{ stored, printed string }{
+		{record("-0", "X"), record("0", "X")},
+		{record("1e400", "X"), record(`"Infinity"`, "X")},
+		{record("-1e400", "X"), record(`"-Infinity"`, "X")},
+		{record("1", ".X"), record("1", "X")},
+	} {
+		script(t,
+			register("a", c.stored), `{"id":1}`,
+			"POST /subjects/a?java=true "+body(c.printed), `{"id":1}`,
+			"POST /subjects/a?java=true "+body(record("2", "X")), 40403,
+		)
+	}
+	script(t, register("a", record("1", ".X")), `{"id":1}`, register("a", record("1", "X")), `{"id":2}`)
+}

@@ -115,6 +115,14 @@ func (s *Schema) AvroIdentity(inline bool) string {
 	return ""
 }
 
+// JavaAvroIdentity returns avro.Schema.JavaIdentity, or "" for the other formats.
+func (s *Schema) JavaAvroIdentity(inline bool) string {
+	if p, ok := s.parsed.(*avro.Schema); ok {
+		return p.JavaIdentity(inline)
+	}
+	return ""
+}
+
 // CoercedAvroIdentity returns avro.Schema.CoercedIdentity, or "" for the other formats.
 func (s *Schema) CoercedAvroIdentity() string {
 	if p, ok := s.parsed.(*avro.Schema); ok {

@@ -66,7 +66,7 @@ func sumOfWords(text string) (sum uint64) {
 }
 
 func hashWord(word string) uint64 {
-	if first := word[0]; first == '-' || '0' <= first && first <= '9' {
+	if first := word[0]; first == '-' || '0' <= first && first <= '9' || word == "Infinity" {
 		number, err := strconv.ParseFloat(word, 64)
 		if err == nil || errors.Is(err, strconv.ErrRange) {
 			return maphash.Comparable(wordSeed, number)

@@ -26,7 +26,7 @@ type Submission struct {
 	Version int32
 	// Guard sees the versions that the schema references directly.
 	Guard Guard
-	// Java means that the client is written in Java, and so cannot send every Protobuf schema as it is.
+	// Java means that the client is written in Java, and so cannot send every schema as it is.
 	Java bool
 	// PropagateTags means that the client expects the registry to add the inline tags of the latest version to its schema.
 	PropagateTags bool
@@ -60,6 +60,7 @@ type candidate struct {
 	// equal makes an Avro or JSON candidate match the schemas that Confluent considers equal. For Avro, they have its identity.
 	equal    bool
 	identity string
+	java     bool // see Submission
 	// rewritten means that Text differs from the canonical text, to keep the message indexes of Protobuf.
 	rewritten bool
 	// displaced is a Protobuf message whose index Text cannot keep.
@@ -245,7 +246,7 @@ func (s *State) findByContent(ctx context.Context, versions []*Version, sub *Sub
 	}
 	equal, identity := make([]*candidate, len(candidates)), candidates[0].parsed.AvroIdentity(false)
 	for i, c := range candidates {
-		equal[i] = &candidate{Content: c.Content, equal: true, identity: identity}
+		equal[i] = &candidate{Content: c.Content, equal: true, identity: identity, java: sub.Java}
 	}
 	if candidates[0].normalized {
 		equal = withIdentity(equal, candidates[0].parsed.CoercedAvroIdentity())
@@ -354,7 +355,7 @@ func (s *State) equalAvro(c *candidate, stored *Schema) bool {
 		return false
 	}
 	parsed, err := s.Parse(stored, nil)
-	return err == nil && parsed.AvroIdentity(inline) == c.identity
+	return err == nil && (parsed.AvroIdentity(inline) == c.identity || c.java && parsed.JavaAvroIdentity(inline) == c.identity)
 }
 
 // Check returns the reasons why a submission is not compatible with versions of its subject, which are ordered oldest first.

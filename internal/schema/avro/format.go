@@ -15,6 +15,7 @@ type style struct {
 	outline  bool
 	identity bool // see Schema.Identity
 	coerced  bool // see Schema.CoercedIdentity
+	java     bool // see Schema.JavaIdentity
 }
 
 type printer struct {
@@ -192,6 +193,11 @@ func (p *printer) aliases(aliases []string, namespace string) {
 		return
 	}
 	aliases = slices.Clone(aliases)
+	for i, alias := range aliases {
+		if space, _ := splitName(alias); p.java && space == "" {
+			aliases[i] = qualify(alias, namespace)
+		}
+	}
 	if p.sorted {
 		slices.Sort(aliases)
 	}

@@ -16,6 +16,11 @@ func (s *Schema) Identity(inline bool) string {
 	return string(format(s.root, style{sorted: true, inline: inline, identity: true}))
 }
 
+// JavaIdentity returns the Identity of the text that Java prints. That moves an alias without a namespace into the namespace of its type.
+func (s *Schema) JavaIdentity(inline bool) string {
+	return string(format(s.root, style{sorted: true, inline: inline, identity: true, java: true}))
+}
+
 // identityValue writes a value with sorted members, and with each floating-point number in one spelling.
 func (p *printer) identityValue(v *input.Value) {
 	switch v.Kind() {
@@ -33,7 +38,9 @@ func (p *printer) identityValue(v *input.Value) {
 		}
 		p.raw("}")
 	default:
-		if v.Kind() != input.Number || !strings.ContainsAny(v.Literal(), ".eE") || !p.float(v.Literal(), Double) {
+		if v.Literal() == "-0" { // Java reads an integer
+			p.raw("0")
+		} else if v.Kind() != input.Number || !strings.ContainsAny(v.Literal(), ".eE") || !p.float(v.Literal(), Double) {
 			p.out = v.Append(p.out, false)
 		}
 	}
@@ -57,16 +64,24 @@ func (p *printer) fieldDefault(f Field) {
 }
 
 // float writes a number with an exponent, which tells it from an integer. It reports whether the text is such a number.
+// Like Java, it writes a string for a number that is too large.
 func (p *printer) float(text string, kind Kind) bool {
 	bits := 64
 	if p.coerced && kind == Float {
 		bits = 32
 	}
 	f, err := strconv.ParseFloat(text, bits)
-	if err == nil {
+	switch {
+	case err == nil:
 		p.out = strconv.AppendFloat(p.out, f, 'e', -1, bits)
+	case f > 0:
+		p.string("Infinity")
+	case f < 0:
+		p.string("-Infinity")
+	default:
+		return false
 	}
-	return err == nil
+	return true
 }
 
 // Encoding returns a description that is equal for schemas that decode all data to the same values. It ignores docs, defaults,
