@@ -505,6 +505,32 @@ func TestPropagationOfTagsIsRejectedIfTagsWouldBeLost(t *testing.T) {
 	}
 }
 
+func TestPropagationOfTagsIsRejectedIfATagMovesOrChanges(t *testing.T) {
+	const (
+		propagate = `"propagateSchemaTags":true`
+		jsonTags  = `,"confluent:tags":[%s]`
+		fields    = `message M { string ssn = 1%s; string name = 2%s; }`
+	)
+	for _, format := range []struct{ name, text, tags string }{
+		{"AVRO", `{"type":"record","name":"R","fields":[{"name":"ssn","type":"string"%s},{"name":"name","type":"string"%s}]}`, jsonTags},
+		{"JSON", `{"properties":{"ssn":{"type":"string"%s},"name":{"type":"string"%s}}}`, jsonTags},
+		{"PROTOBUF", `syntax = "proto3"; import "confluent/meta.proto"; ` + fields, ` [(confluent.field_meta) = { tags: [%s] }]`},
+		{"PROTOBUF", `syntax = "proto3"; ` + fields, ` [(confluent.field_meta) = { doc: "tags: \"x\"", tags: [%s] }]`},
+	} {
+		kind := `"schemaType":"` + format.name + `"`
+		tags := func(list string) string { return fmt.Sprintf(format.tags, list) }
+		tagged := func(ssn, name string) string {
+			return register("a", fmt.Sprintf(format.text, ssn, name), kind, propagate)
+		}
+		script(t,
+			tagged(tags(`"PII","B"`), ""), `{"version":1}`,
+			tagged("", tags(`"PII","B"`)), 42201,
+			tagged(tags(`"PII","C"`), ""), 42201,
+			tagged(tags(`"B","C","PII"`), tags(`"PII"`)), `{"version":2}`,
+		)
+	}
+}
+
 func TestMetadataAndRules(t *testing.T) {
 	const (
 		metadata = `"metadata":{"properties":{"owner":"me"},"tags":{"R.x":["PII"]}}`

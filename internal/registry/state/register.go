@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -58,9 +57,10 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 		v, err := s.findUnparsed(&sub, Live, err)
 		return &Registration{Existing: v}, err
 	}
-	if sub.PropagateTags && len(live) > 0 && countTagLists(sent.Text) < countTagLists(s.SchemaOf(last(live)).Text) {
-		return nil, invalidSchema("it lacks inline tags of the latest version, and the registry does not support propagateSchemaTags; " +
-			"add the tags to the schema, or set auto.register.schemas=false and use.latest.version=true in the serializer.")
+	if sub.PropagateTags && len(live) > 0 {
+		if err := s.checkTags(sent, last(live)); err != nil {
+			return nil, err
+		}
 	}
 	c := s.completed(sent, &sub)
 	if amends { // what the request omits is inherited, so an earlier version without it does not match
@@ -105,10 +105,25 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 	return r, err
 }
 
-// tagList matches the start of a field's or a type's tags in a canonical text. Rules, such as an encryption, select fields by them.
-var tagList = regexp.MustCompile(`"confluent:tags":\["|confluent\.(field|message)_meta\).*\btags\b`)
-
-func countTagLists(text string) int { return len(tagList.FindAllStringIndex(text, -1)) }
+// checkTags rejects a candidate that lacks an inline tag of the latest version, which its client expects the registry to add.
+func (s *State) checkTags(c *candidate, latest *Version) error {
+	parsed, err := s.Parse(s.SchemaOf(latest), nil)
+	if err != nil {
+		return invalidSchema("the registry cannot parse the latest version to compare its tags; remove propagateSchemaTags from the request.")
+	}
+	sent := map[schema.Tag]bool{}
+	for _, tag := range c.parsed.Tags() {
+		sent[tag] = true
+	}
+	for _, tag := range parsed.Tags() {
+		if !sent[tag] {
+			return invalidSchema("it lacks the tag %.100q that the latest version has on %.200q, and the registry does not support "+
+				"propagateSchemaTags; add the tag to the schema, or set auto.register.schemas=false and use.latest.version=true "+
+				"in the serializer.", tag.Name, tag.Path)
+		}
+	}
+	return nil
+}
 
 // isRemoval reports whether a submission has no schema and no number, and has empty metadata or rules. No producer sends that.
 func (sub *Submission) isRemoval() bool {
