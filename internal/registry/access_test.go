@@ -118,7 +118,10 @@ func TestPermissions(t *testing.T) {
 			t.Errorf("%s with %v: %d %s", request, needed, w.Code, w.Body)
 		}
 	}
-	open := []string{"/", "/contexts", "/schemas/types", "/v1/metadata/id", "/v1/metadata/version", "/schemas", "/subjects", "/chronik/configured-subjects"}
+	open := []string{
+		"/", "/contexts", "/schemas/types", "/v1/metadata/id", "/v1/metadata/deployment", "/v1/metadata/version",
+		"/schemas", "/subjects", "/chronik/configured-subjects",
+	}
 	for i, r := range routes {
 		if !tested[&routes[i]] && !slices.Contains(open, r.path) {
 			t.Errorf("%s %s has no permission test", r.method, r.path)

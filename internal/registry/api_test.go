@@ -613,3 +613,7 @@ func TestANormalizedLookupFindsTheIntegersThatKarapaceHasRounded(t *testing.T) {
 		"POST /subjects/d?normalize=true "+body(price(`"type":"double","default":-0`)), `{"id":4}`,
 	)
 }
+
+func TestTheDeploymentHasNoAttributes(t *testing.T) {
+	script(t, "GET /v1/metadata/deployment", `{"attributes":[]}`)
+}

@@ -56,6 +56,7 @@ var routes = []route{
 	{"GET", "/", constant(struct{}{})},
 	{"POST", "/", constant(struct{}{})},
 	{"GET", "/contexts", constant([]string{defaultContext})},
+	{"GET", "/v1/metadata/deployment", constant(map[string][]string{"attributes": {}})},
 	{"GET", "/v1/metadata/id", (*call).getClusterID},
 	{"GET", "/v1/metadata/version", (*call).getServerVersion},
 	{"GET", "/chronik/configured-subjects", (*call).listConfiguredSubjects},
