@@ -740,3 +740,13 @@ func TestADescriptorDoesNotImportGosFeatures(t *testing.T) {
 		t.Errorf("the descriptor lacks the import of a field's type: %q", used)
 	}
 }
+
+func TestAnEditionCanFollowConfluentsTextWithARequiredField(t *testing.T) {
+	const required = ` int32 a = 1 [features = { field_presence: LEGACY_REQUIRED }]; `
+	script(t,
+		`PUT /config {"compatibility":"FULL"}`, `{}`,
+		register("a", `message M { optional`+required+`}`, typeProtobuf), `{"id":1}`,
+		register("a", `edition = "2023"; message M { int32 b = 2; }`, typeProtobuf), 409,
+		register("a", `edition = "2023"; message M {`+required+`int32 b = 2; }`, typeProtobuf), `{"id":2}`,
+	)
+}

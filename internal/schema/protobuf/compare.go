@@ -21,7 +21,18 @@ func (s *Schema) Compare(writer *Schema, in *input.Comparison) {
 	if s.file.Package() != writer.file.Package() {
 		c.Conflict("PACKAGE_CHANGED", "has another package than {writer}", fmt.Sprintf("expected: %s, found: %s", writer.file.Package(), s.file.Package()))
 	}
-	c.messages(s.file.Messages(), writer.file.Messages())
+	c.messages(s.comparedWith(writer).Messages(), writer.comparedWith(s).Messages())
+}
+
+// comparedWith returns the file to compare with another schema. Confluent stores an edition as proto2, in which only a feature shows
+// that a field is required. Beside an edition, that feature applies.
+func (s *Schema) comparedWith(other *Schema) *File {
+	if hasEdition(other.text) && !hasEdition(s.text) && strings.Contains(s.text, "LEGACY_REQUIRED") {
+		if file, err := Compile(fileName, s.text, s.read); err == nil {
+			return file
+		}
+	}
+	return s.file
 }
 
 type comparer struct {
