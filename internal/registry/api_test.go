@@ -617,3 +617,16 @@ func TestANormalizedLookupFindsTheIntegersThatKarapaceHasRounded(t *testing.T) {
 func TestTheDeploymentHasNoAttributes(t *testing.T) {
 	script(t, "GET /v1/metadata/deployment", `{"attributes":[]}`)
 }
+
+func TestNormalizationKeepsTheIDOfTheNumbersThatKarapaceHasRespelled(t *testing.T) {
+	const typeJSON = `"schemaType":"JSON"`
+	script(t,
+		`PUT /config {"normalize":true,"compatibility":"NONE"}`, `{}`,
+		register("a", `{"maximum":100.0,"minimum":0.0,"multipleOf":0.1}`, typeJSON), `{"id":1}`,
+		register("a", `{"maximum":1E2,"minimum":0.00,"multipleOf":0.10}`, typeJSON), `{"id":1}`,
+		register("a", `{"maximum":100,"minimum":0.0,"multipleOf":0.1}`, typeJSON), `{"id":2}`,
+		register("a", `{"maximum":1E2,"minimum":0.0,"multipleOf":0.10000000000000000001}`, typeJSON), `{"id":3}`,
+		register("a", `{"default":0,"maximum":100.0}`, typeJSON), `{"id":4}`,
+		register("a", `{"default":-0,"maximum":1E2}`, typeJSON), `{"id":4}`,
+	)
+}

@@ -81,6 +81,27 @@ func EqualJSON(a, b string) bool {
 	return MayBeEqual(a, b) && stringOrNumber.ReplaceAllStringFunc(a, unifyNumber) == stringOrNumber.ReplaceAllStringFunc(b, unifyNumber)
 }
 
+// EqualJSONValues is like EqualJSON, but also ignores the trailing zeros of a fraction, which Karapace does not keep. It tells 1.0 from 1.
+func EqualJSONValues(a, b string) bool {
+	return MayBeEqual(a, b) && stringOrNumber.ReplaceAllStringFunc(a, unifyValue) == stringOrNumber.ReplaceAllStringFunc(b, unifyValue)
+}
+
+func unifyValue(token string) string {
+	if token == "-0" { // an integer, which Karapace stores without the sign
+		return "0"
+	}
+	if token[0] == '"' || !strings.ContainsAny(token, ".eE") {
+		return token
+	}
+	digits, exponent, _ := strings.Cut(unifyNumber(token), "e")
+	significant := strings.TrimRight(digits, "0")
+	if significant == "" {
+		return "0e0"
+	}
+	n, _ := strconv.Atoi(exponent) // unifyNumber has written it
+	return significant + "e" + strconv.Itoa(n+len(digits)-len(significant))
+}
+
 // unifyNumber writes a number as its digits and an exponent. It leaves a string as it is.
 func unifyNumber(token string) string {
 	if token[0] == '"' {

@@ -246,7 +246,7 @@ func (s *State) findByContent(ctx context.Context, versions []*Version, sub *Sub
 	}
 	equal, identity := make([]*candidate, len(candidates)), candidates[0].parsed.AvroIdentity(false)
 	for i, c := range candidates {
-		equal[i] = &candidate{Content: c.Content, equal: true, identity: identity, java: sub.Java}
+		equal[i] = &candidate{Content: c.Content, equal: true, identity: identity, java: sub.Java, normalized: c.normalized}
 	}
 	if candidates[0].normalized {
 		equal = withIdentity(equal, candidates[0].parsed.CoercedAvroIdentity())
@@ -325,7 +325,8 @@ func (s *State) sameSchema(c *candidate, stored *Schema) bool {
 		return c.search.matches(c, stored)
 	}
 	if c.equal && c.Type == schema.JSON {
-		return stored.Type == schema.JSON && slices.Equal(c.References, stored.References) && schema.EqualJSON(c.Text, stored.Text)
+		return stored.Type == schema.JSON && slices.Equal(c.References, stored.References) &&
+			(schema.EqualJSON(c.Text, stored.Text) || c.normalized && schema.EqualJSONValues(c.Text, stored.Text))
 	}
 	if c.equal {
 		return s.equalAvro(c, stored)
