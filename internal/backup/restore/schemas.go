@@ -1,11 +1,13 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/backup/point"
@@ -17,14 +19,22 @@ import (
 )
 
 // Restored records keep their schema IDs, so consumers decode them with the schemas that have those IDs in this cluster.
-// Usually, all of the point's IDs mean the same here. Otherwise, only the records show whether the topic is affected.
+// Usually, all of the point's IDs mean the same here. Otherwise, only the records show whether the topic is affected. They are
+// also the faster way if the topic is small and the registry is large.
 
-// maxSearchBytes bounds the records that a request reads to find their schema IDs.
-const maxSearchBytes = 1 << 30
+const (
+	// maxSearchBytes bounds the records that a request reads to find their schema IDs.
+	maxSearchBytes = 1 << 30
+	// bytesPerLookup is the size of the records that take about as long to read as a schema takes to look up.
+	bytesPerLookup = 16 << 10
+	// concurrentLookups hides the latency of the registry's leader, which confirms its leadership for each lookup.
+	concurrentLookups = 64
+)
 
 var (
 	errOtherSchema   = errors.New("names another schema in this cluster")
 	errUnknownSchema = errors.New("is unknown in this cluster")
+	errLookup        = errors.New("cannot look up schema")
 	errLostSchema    = errors.New("may be among the schemas that the point has lost")
 )
 
@@ -51,7 +61,7 @@ type Schemas func(context.Context, schema.Key) (*Schema, error)
 type Registry interface {
 	// Apply adds a record. It returns the ID whose schema the record stores, or 0.
 	Apply(key, value []byte) (id int32, err error)
-	// LookUp returns nil if the schema is unknown.
+	// LookUp returns nil if the schema is unknown. Calls can be concurrent.
 	LookUp(schema.Key) (*Schema, error)
 }
 
@@ -62,18 +72,27 @@ func (m *Manager) checkSchemas(ctx context.Context, s *source, c *contents, logs
 		return nil, nil
 	}
 	img := m.o.Cluster.Image()
-	check := &schemaCheck{archive: s.archive, ours: m.o.Schemas, same: map[schema.Key]bool{}}
+	check := &schemaCheck{archive: s.archive, ours: m.o.Schemas}
 	check.theirs = pointRegistry{m.o.NewRegistry(), map[int32]bool{}}
 	if ours := img.TopicByName(metadata.SchemaRegistryTopic); ours == nil {
 		check.ours = func(context.Context, schema.Key) (*Schema, error) { return nil, nil }
 	} else {
 		check.own = ours.ID == registry[0].Topic && s.name.Cluster == img.ClusterID()
 	}
-	switch err := check.run(ctx, registry[0], logs); {
+	return check.verdict(ctx, check.run(ctx, registry[0], logs))
+}
+
+// verdict converts the result of run for the client.
+func (c *schemaCheck) verdict(ctx context.Context, err error) (warnings []string, _ error) {
+	switch {
 	case err == nil:
 		return nil, nil
-	case check.own && !errors.Is(err, errOtherSchema): // an outage of the registry must not prevent the restore
+	case ctx.Err() != nil:
+		return nil, clientError(fmt.Errorf("the check of schema IDs has not finished: %w; repeat the command with a longer --timeout", ctx.Err()))
+	case c.own && !errors.Is(err, errOtherSchema): // an outage of the registry must not prevent the restore
 		return []string{fmt.Sprintf("cannot compare the point's schemas with this cluster's: %v", err)}, nil
+	case errors.Is(err, errLookup):
+		return nil, clientError(fmt.Errorf("%w; repeat the command when the schema registry is available", err))
 	default:
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "consumers may be unable to decode the topic, or decode it wrongly: %v; "+
 			"restore the point on a temporary node and run 'chronik-server schema copy' from there, or add --allow-schema-mismatch "+
@@ -90,8 +109,8 @@ type schemaCheck struct {
 	own bool
 
 	theirs     pointRegistry
-	incomplete bool // theirs may lack schemas
-	same       map[schema.Key]bool
+	incomplete bool     // theirs may lack schemas
+	same       sync.Map // has each schema.Key that compare has accepted
 }
 
 func (c *schemaCheck) run(ctx context.Context, registry *point.Log, logs []*point.Log) error {
@@ -100,17 +119,32 @@ func (c *schemaCheck) run(ctx context.Context, registry *point.Log, logs []*poin
 		return fmt.Errorf("cannot read the point's %s: %w", metadata.SchemaRegistryTopic, err)
 	}
 	c.incomplete = !c.own && (registry.Stale || len(r.lost) > 0)
-	difference := c.compareAll(ctx)
-	if difference == nil {
-		return nil
-	}
+	return c.compareLogs(ctx, logs)
+}
+
+func (c *schemaCheck) compareLogs(ctx context.Context, logs []*point.Log) error {
 	var size int64
 	for _, l := range logs {
 		size += l.Bytes()
 	}
-	if size > maxSearchBytes {
+	if size <= min(maxSearchBytes, int64(len(c.theirs.assigned))*bytesPerLookup) {
+		// Records that cannot be searched are no obstacle if the registries are equal.
+		err := c.searchAll(ctx, logs)
+		if err == nil || !errors.Is(err, errLookup) && c.compareAll(ctx) == nil {
+			return nil
+		}
+		return err
+	}
+	switch difference := c.compareAll(ctx); {
+	case difference == nil, size > maxSearchBytes && errors.Is(difference, errLookup):
+		return difference
+	case size > maxSearchBytes:
 		return fmt.Errorf("%w, and the topic is too large to check whether its records use it", difference)
 	}
+	return c.searchAll(ctx, logs)
+}
+
+func (c *schemaCheck) searchAll(ctx context.Context, logs []*point.Log) error {
 	for _, l := range logs {
 		if err := c.search(ctx, l); err != nil {
 			return fmt.Errorf("partition %d: %w", l.Index, err)
@@ -121,8 +155,14 @@ func (c *schemaCheck) run(ctx context.Context, registry *point.Log, logs []*poin
 
 // compareAll returns the first difference between the registries.
 func (c *schemaCheck) compareAll(ctx context.Context) error {
-	for _, id := range slices.Sorted(maps.Keys(c.theirs.assigned)) {
-		if err := c.compare(ctx, schema.Key{ID: id}); err != nil {
+	for ids := range slices.Chunk(slices.Sorted(maps.Keys(c.theirs.assigned)), concurrentLookups) {
+		var lookups sync.WaitGroup
+		differences := make([]error, len(ids))
+		for i, id := range ids {
+			lookups.Go(func() { differences[i] = c.compare(ctx, schema.Key{ID: id}) })
+		}
+		lookups.Wait()
+		if err := cmp.Or(differences...); err != nil {
 			return err
 		}
 	}
@@ -135,7 +175,7 @@ func (c *schemaCheck) compareAll(ctx context.Context) error {
 // compare returns an error if a key has another meaning here. A key that the point's registry has never assigned is just
 // data that resembles a prefix.
 func (c *schemaCheck) compare(ctx context.Context, key schema.Key) error {
-	if c.same[key] {
+	if _, known := c.same.Load(key); known {
 		return nil
 	}
 	theirs, err := c.theirs.LookUp(key)
@@ -151,7 +191,7 @@ func (c *schemaCheck) compare(ctx context.Context, key schema.Key) error {
 	}
 	switch ours, err := c.ours(ctx, key); {
 	case err != nil:
-		return fmt.Errorf("cannot look up schema %s in this cluster: %w", key, err)
+		return fmt.Errorf("%w %s in this cluster: %w", errLookup, key, err)
 	case ours == nil && !c.own && !deleted:
 		return fmt.Errorf("schema %s %w", key, errUnknownSchema)
 	case ours == nil:
@@ -160,7 +200,7 @@ func (c *schemaCheck) compare(ctx context.Context, key schema.Key) error {
 	case !ours.sameAs(theirs):
 		return fmt.Errorf("ID %s %w", key, errOtherSchema)
 	}
-	c.same[key] = true
+	c.same.Store(key, true)
 	return nil
 }
 

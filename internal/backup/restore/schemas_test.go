@@ -3,8 +3,12 @@ package restore
 import (
 	"context"
 	"errors"
+	"strings"
+	"sync"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/backup/point"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
@@ -39,11 +43,61 @@ func TestACopiedSchemaMaySpellALiteralInAnotherWay(t *testing.T) {
 			check := &schemaCheck{
 				ours:   func(context.Context, schema.Key) (*Schema, error) { return shape(file(test.cluster)), nil },
 				theirs: pointRegistry{Registry: oneSchema{schema: shape(file(test.point))}},
-				same:   map[schema.Key]bool{},
 			}
 			if err := check.compare(t.Context(), schema.Key{ID: 1}); !errors.Is(err, test.want) {
 				t.Errorf("%s and %s: %v, want %v", test.point, test.cluster, err, test.want)
 			}
+		}
+	}
+}
+
+// newLargeCheck has a point with many schemas.
+func newLargeCheck(ours Schemas) *schemaCheck {
+	check := &schemaCheck{ours: ours, theirs: pointRegistry{oneSchema{schema: &Schema{}}, map[int32]bool{}}}
+	for id := range int32(10 * concurrentLookups) {
+		check.theirs.assigned[id+1] = true
+	}
+	return check
+}
+
+var largeTopic = []*point.Log{{Tier: metadata.TierPointer{Bytes: maxSearchBytes + 1}}}
+
+func TestASmallTopicNeedsNoLookupOfOtherSchemas(t *testing.T) {
+	check := newLargeCheck(func(_ context.Context, key schema.Key) (*Schema, error) {
+		t.Errorf("no record uses schema %s", key)
+		return &Schema{}, nil
+	})
+	if err := check.compareLogs(t.Context(), nil); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestLookupsForALargeTopicAreConcurrent(t *testing.T) {
+	var started sync.WaitGroup
+	started.Add(concurrentLookups)
+	check := newLargeCheck(func(_ context.Context, key schema.Key) (*Schema, error) {
+		if key.ID <= concurrentLookups {
+			started.Done()
+			started.Wait()
+		}
+		if key.ID >= 300 {
+			return &Schema{Text: "other"}, nil
+		}
+		return &Schema{}, nil
+	})
+	if err := check.compareLogs(t.Context(), largeTopic); !errors.Is(err, errOtherSchema) || !strings.Contains(err.Error(), "ID 300 ") {
+		t.Errorf("got %v, want the first difference", err)
+	}
+}
+
+func TestAnUnfinishedCheckIsNoMismatch(t *testing.T) {
+	expired, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	for advice, ctx := range map[string]context.Context{"a longer --timeout": expired, "when the schema registry is available": t.Context()} {
+		check := newLargeCheck(func(context.Context, schema.Key) (*Schema, error) { return nil, context.DeadlineExceeded })
+		_, err := check.verdict(ctx, check.compareLogs(ctx, largeTopic))
+		if e, ok := errors.AsType[*metadata.Error](err); !ok || e.Code != metadata.CodeRequestTimedOut || !strings.HasSuffix(e.Error(), advice) {
+			t.Errorf("got %v, want a timeout with the advice %q", err, advice)
 		}
 	}
 }
