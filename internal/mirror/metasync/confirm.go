@@ -156,7 +156,7 @@ func confirmEntries[K comparable, V any](ctx context.Context, p *pass, a *agreem
 		p.entryFailures = append(p.entryFailures, why)
 	}
 	if found.lasting() {
-		p.notCopied(why)
+		p.noteOutdatedEntries(why)
 	}
 	return found
 }

@@ -42,6 +42,15 @@ func (p *pass) failEntries(err error, remedy string) {
 	p.entryFailures = append(p.entryFailures, err.Error()+remedy)
 }
 
+// noteOutdatedEntries notes why some entries do not follow the source. Without a read-only topic, a promotion only closes the mirror,
+// and only an error stops that.
+func (p *pass) noteOutdatedEntries(why string) {
+	p.notCopied(why)
+	if len(p.copies()) == 0 {
+		p.notes.fail(errors.New(why))
+	}
+}
+
 func (p *pass) disablingRemedy(flag string) string {
 	return fmt.Sprintf("; to promote without them, run 'chronik-server mirror alter %s %s=false'", p.name, flag)
 }

@@ -129,7 +129,7 @@ func (p *pass) keepAfterLoss(ctx context.Context, kind clusterv1.MirrorFindings_
 	const why = "deletions of ACLs, quotas and group properties are not copied, because the source lacks its earlier topics and may have " +
 		"lost its disks; fail over without naming topics, or run 'chronik-server mirror describe', and delete the entries that it names " +
 		"here or create them in the source"
-	p.notCopied(why)
+	p.noteOutdatedEntries(why)
 	p.entryFailures = append(p.entryFailures, why) // a promotion would keep a revoked ACL for good
 	return nil
 }

@@ -133,3 +133,18 @@ func TestAnEmptiedSourceIsRecognizedAfterItRegainsATopicID(t *testing.T) {
 		r.wantQuotas(1)
 	}, kfake.SeedTopics(1, "a"))
 }
+
+func TestKeptEntriesAreAnErrorOnceAPromotionWouldOnlyCloseTheMirror(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{Quotas: true}, func(r *rig) {
+		const failure = "ERROR : deletions of ACLs"
+		r.setSourceQuota("alice", true)
+		r.pass()
+		r.emptySource()
+		r.wantNoNote(r.pass(), failure)
+		r.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "a")
+		r.wantNote(r.pass(), failure)
+		r.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		r.wantNoNote(r.pass(), failure)
+		r.wantQuotas(1)
+	}, kfake.SeedTopics(1, "a"))
+}
