@@ -76,7 +76,7 @@ func Check(ctx context.Context, fsys vfs.FS, cfg *config.Config, depth kafkadata
 	if err := plan.CheckCoordinators(ctx, cfg.OffsetsRetention, cfg.OffsetsRetentionCheck, cfg.KafkaAcceptLoss); err != nil {
 		return nil, nil, err
 	}
-	plan.Findings = slices.Concat(plan.Findings, proposal.Findings, translate.Admission(cfg, plan.Metadata),
+	plan.Findings = slices.Concat(plan.Findings, proposal.Findings, translate.Admission(cfg, plan.Metadata), translate.RaftStores(cfg, plan.Metadata),
 		translate.Settings(cfg, proposal.Image), translate.TimestampLimits(cfg, plan.Metadata, proposal.Image),
 		reachedLimits(proposal.Image, controller.DefaultLimits()))
 	return plan, proposal.Image, nil
