@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
@@ -45,6 +46,7 @@ func Settings(cfg *config.Config, image *metadata.Image) kafkadata.Findings {
 	r.dormantSettings(effective, image)
 	r.activeSegments(effective, image)
 	r.plainListeners(effective, image)
+	r.unsignedTokens(effective)
 	if n := image.ACLs().Len(); n > 0 && cfg.Rights() == nil && cfg.HasRole(config.RoleBroker) {
 		r.add(kafkadata.Changed, "authorizer.class.name", "it is not set, so this broker enforces none of the %d ACLs; set it if Kafka "+
 			"has an authorizer on the controllers, or gets one from --override", n)
@@ -62,6 +64,19 @@ func (r *report) plainListeners(cfg *config.Config, image *metadata.Image) {
 		if l.Protocol.SASL() && slices.Contains(config.Items(mechanisms), "PLAIN") && !strings.Contains(mechanisms, "SCRAM") {
 			r.add(kafkadata.Changed, "listener "+l.Name, "unlike in Kafka, its PLAIN mechanism also accepts the passwords of SCRAM users; "+
 				"restrict them with ACLs, or limit the access to its port")
+		}
+	}
+}
+
+// unsignedTokens reports the OAUTHBEARER listeners on which Kafka ignores the JWKS URL. It reads the handler only after the prefixes
+// of both the listener and the mechanism.
+func (r *report) unsignedTokens(cfg *config.Config) {
+	for _, l := range cfg.Listeners() {
+		mechanisms := config.Items(strings.ToUpper(cfg.ForListener(l.Name, "sasl.enabled.mechanisms").Text))
+		handler := kafkaconf.Scoped(l.Name, "oauthbearer.sasl.server.callback.handler.class")
+		if l.Protocol.SASL() && slices.Contains(mechanisms, "OAUTHBEARER") && !cfg.Given(handler) {
+			r.add(kafkadata.Changed, "listener "+l.Name, "without %s, Kafka accepts only unsigned OAUTHBEARER tokens, which Chronik rejects; "+
+				"give its clients tokens from the identity provider", handler)
 		}
 	}
 }

@@ -12,6 +12,9 @@ func TestChangesOfAccessAreReported(t *testing.T) {
 		sasl  = "listeners=IN://:9092\nlistener.security.protocol.map=IN:SASL_PLAINTEXT\ninter.broker.listener.name=IN\n"
 		users = `plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";` + "\n"
 		plain = sasl + "sasl.enabled.mechanisms=PLAIN\n"
+		oauth = sasl + "sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=file:///keys\n" +
+			"sasl.oauthbearer.expected.issuer=i\nsasl.oauthbearer.expected.audience=a\n"
+		handler = "sasl.server.callback.handler.class=org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler"
 	)
 	scram := kraft.UserScramCredential{
 		Name: "carol", Mechanism: 1, Salt: []byte("salt"), StoredKey: make([]byte, 32), ServerKey: make([]byte, 32), Iterations: 4096,
@@ -29,6 +32,10 @@ func TestChangesOfAccessAreReported(t *testing.T) {
 		{plain + "listener.name.in." + users, []any{scram}, "passwords of SCRAM users", true},
 		{plain + "listener.name.in." + users, nil, "passwords of SCRAM users", false},
 		{sasl + "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256\nlistener.name.in." + users, []any{scram}, "passwords of SCRAM users", false},
+		{oauth, nil, "unsigned", true},
+		{oauth + "listener.name.in." + handler, nil, "unsigned", true},
+		{oauth + "listener.name.in.oauthbearer." + handler, nil, "unsigned", false},
+		{plain + users, nil, "unsigned", false},
 	} {
 		image, _ := Metadata(replayed(t, c.records...), nil)
 		if findings := Settings(loadProperties(t, c.file), image); has(findings, kafkadata.Changed, c.finding) != c.want {
