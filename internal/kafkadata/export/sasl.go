@@ -19,6 +19,7 @@ const (
 	enabledMechanisms = "sasl.enabled.mechanisms"
 	loginModule       = ".sasl.jaas.config"
 	kerberosService   = "sasl.kerberos.service.name"
+	tokenModule       = "oauthbearer" + loginModule
 	tokenHandler      = "oauthbearer.sasl.server.callback.handler.class"
 	tokenValidator    = "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler"
 )
@@ -80,11 +81,31 @@ func (r *report) saslSettings(c *config.Config, inKafkasForm map[config.Origin]b
 				r.kerberos(c, l.Name, c.Given(prefix+name) && inKafkasForm[module.Origin])
 			case module.Text == "":
 				r.changedDefault("Kafka needs a login module for "+mechanism, prefix+name, loginClasses[strings.ToLower(mechanism)]+" required;")
+			case name == tokenModule:
+				r.tokenOptions(c, l.Name, jaas.Options(module.Text, jaas.OAuthBearer))
 			}
 		}
 		hasHandler := c.Given(prefix+tokenHandler) || c.Given(tokenHandler)
 		if !hasHandler && c.ForTokens(l.Name, "sasl.oauthbearer.jwks.endpoint.url").Text != "" {
 			r.changedDefault("by default, Kafka accepts unsigned OAUTHBEARER tokens for any user", prefix+tokenHandler, tokenValidator)
+		}
+	}
+}
+
+// tokenOptions reports what Kafka needs besides the options of an OAUTHBEARER login module. If the module has any option, Kafka
+// requests a token for itself at startup. By default it creates an unsigned one, which must have a subject.
+func (r *report) tokenOptions(c *config.Config, listener string, options map[string]string) {
+	subject := listenerPrefix(listener) + tokenModule
+	hasClaim := slices.ContainsFunc(slices.Collect(maps.Keys(options)), func(name string) bool { return strings.HasPrefix(name, "unsecuredLogin") })
+	hasHandler := c.Given(listenerPrefix(listener) + "oauthbearer.sasl.login.callback.handler.class")
+	if len(options) > 0 && !hasClaim && !hasHandler {
+		r.add(kafkadata.Changed, subject, "Kafka does not start if this login module has options, but no subject for a token of its own",
+			`add the option unsecuredLoginStringClaim_sub="unused"`)
+	}
+	for _, store := range []string{"ssl.keystore", "ssl.truststore"} {
+		if options[store+".location"] != "" && options[store+".type"] == "" {
+			r.add(kafkadata.Changed, subject, "Kafka does not detect the format of its "+store+".location",
+				fmt.Sprintf(`if that is a PEM file, add the option %s.type="PEM"`, store))
 		}
 	}
 }

@@ -26,6 +26,7 @@ func TestLinesHaveKafkasForm(t *testing.T) {
 		scram    = "sasl.enabled.mechanisms: SCRAM-SHA-256\n"
 		oauth    = "sasl.enabled.mechanisms: OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url: file:///j\n" +
 			"sasl.oauthbearer.expected.issuer: i\noauthbearer.sasl.oauthbearer.expected.audience: a\n"
+		provider   = oauth + "oauthbearer.sasl.jaas.config: " + jaas.OAuthBearer + ` required ssl.truststore.location="/ca"`
 		handler    = "oauthbearer.sasl.server.callback.handler.class"
 		reauth     = "gssapi.connections.max.reauth.ms"
 		moduleLine = add + config.KerberosModule + "=" + jaas.Kerberos + ` required "keyTab"="/k" "principal"="bus/h@R" "storeKey"="true" "useKeyTab"="true";`
@@ -54,6 +55,9 @@ func TestLinesHaveKafkasForm(t *testing.T) {
 		{"yaml", prefix + scram, "GSSAPI", add + "sasl.enabled.mechanisms=SCRAM-SHA-256 ", "blocking"},
 		{"yaml", oauth, "", add + handler + "=org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler ", "Kerberos"},
 		{"yaml", oauth, "", add + "oauthbearer.sasl.oauthbearer.expected.audience=a ", "add oauthbearer."},
+		{"yaml", oauth, "", add + "oauthbearer.sasl.jaas.config=", "unsecuredLogin"},
+		{"yaml", provider + " ssl.truststore.type=PEM;", "", `unsecuredLoginStringClaim_sub="unused"`, "ssl.truststore.type"},
+		{"yaml", provider + " unsecuredLoginStringClaim_sub=a;", "", `ssl.truststore.type="PEM"`, "unsecuredLogin"},
 		{"properties", prefix + complete + "sasl.enabled.mechanisms=GSSAPI,SCRAM-SHA-256", "", add + "sasl.kerberos.service.name=bus ", moduleLine},
 		{"properties", complete, "", moduleLine, "add gssapi."},
 		{"properties", prefix + complete, "", prefix + config.KerberosModule, add},
