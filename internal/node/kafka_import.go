@@ -16,6 +16,9 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
+// errStoppedBeforeImport means that the node was stopped before it changed a file, which counts as a clean shutdown.
+var errStoppedBeforeImport = errors.New("the node was stopped before the import")
+
 // convertKafka checks and converts Kafka's directories, if kafka.import allows it. claimDirectory rejects them otherwise.
 func (n *Node) convertKafka(ctx context.Context) error {
 	if !n.cfg.KafkaImport {
@@ -38,6 +41,9 @@ func (n *Node) convertKafka(ctx context.Context) error {
 	defer lock.Close()
 	n.log.Info("checking Kafka's data directory", "path", dirs.Data)
 	plan, err := checkKafka(ctx, n.cfg, n.env, kafkadata.Quick, n.loggers.Logger("storage"))
+	if errors.Is(err, context.Canceled) {
+		return errStoppedBeforeImport
+	}
 	if err != nil {
 		return err
 	}
@@ -47,7 +53,11 @@ func (n *Node) convertKafka(ctx context.Context) error {
 	for _, f := range plan.Findings {
 		n.log.Info("import finding", "outcome", f.Outcome, "subject", f.Subject, "detail", f.Detail)
 	}
-	if err = n.awaitApproval(ctx, plan); err == nil {
+	err = n.awaitApproval(ctx, plan)
+	if errors.Is(err, context.Canceled) {
+		return errStoppedBeforeImport
+	}
+	if err == nil {
 		err = plan.Import(ctx)
 	}
 	if errors.Is(err, context.Canceled) {

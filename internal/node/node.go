@@ -174,6 +174,10 @@ func run(ctx context.Context, cfg *config.Config, env Env, layout datadir.Layout
 	n.setPhase("the ports are bound")
 	if err := n.bind(ctx); err != nil {
 		n.release()
+		if errors.Is(err, errStoppedBeforeImport) {
+			n.log.Info("stopped before the import", "node", cfg.NodeID)
+			return nil
+		}
 		return err
 	}
 	defer n.closeStore()
