@@ -133,6 +133,10 @@ func (b *Broker) metadataHead(img *metadata.Image, listener string, operations i
 			resp.Brokers = append(resp.Brokers, metadataBroker(br, at))
 		}
 	}
+	// All brokers are fenced while the whole cluster stops. librdkafka would forget them all, and never reconnect.
+	if self := img.Broker(b.opts.NodeID); len(resp.Brokers) == 0 && self != nil && self.Listener(listener) != nil {
+		resp.Brokers = append(resp.Brokers, metadataBroker(self, self.Listener(listener)))
+	}
 	id := img.ClusterID()
 	resp.ClusterID, resp.ControllerID = &id, b.advertisedController(img, listener)
 	resp.AuthorizedOperations = operations

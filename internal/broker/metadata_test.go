@@ -360,6 +360,23 @@ func TestMetadataWithoutAController(t *testing.T) {
 	})
 }
 
+func TestAFencedBrokerListsItselfOnlyAsTheLastOne(t *testing.T) {
+	inBox(t, func(t *testing.T, b *box) {
+		c := b.dial()
+		listed := func() (ids []int32) {
+			for _, br := range do[*kmsg.MetadataResponse](c, kmsg.NewPtrMetadataRequest(), 12).Brokers {
+				ids = append(ids, br.NodeID)
+			}
+			return ids
+		}
+		b.ctl.addBroker(2)
+		b.ctl.fence(1)
+		wantEqual(t, "beside a live broker", listed(), []int32{2})
+		b.ctl.fence(2)
+		wantEqual(t, "without a live broker", listed(), []int32{1})
+	})
+}
+
 func TestDescribeCluster(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		b.ctl.addBroker(2)
