@@ -36,7 +36,8 @@ type volumeSync struct {
 // opened.
 func openVolumeSync(fsys vfs.FS, path string, minLogs int) (volumeSync, error) {
 	volume, err := fsys.Volume(path)
-	if err != nil && !errors.Is(err, vfs.ErrNotSupported) {
+	// The volume needs a temporary file. On a full disk, the directory opens without it and syncs individual files.
+	if err != nil && !errors.Is(err, vfs.ErrNotSupported) && !vfs.OutOfSpace(err) {
 		return volumeSync{}, fmt.Errorf("open the data directory's file system: %w", err)
 	}
 	return volumeSync{volume: volume, minLogs: minLogs, pause: minPause}, nil

@@ -52,6 +52,18 @@ func TestVolumeSync(t *testing.T) {
 }
 
 // When many logs have begun a new leader epoch, the next checkpoint syncs the volume twice, and few files. A crash loses no epoch.
+// fullVolume cannot create the temporary file of a vfs.Volume, like a full XFS.
+type fullVolume struct{ vfs.FS }
+
+func (fullVolume) Volume(string) (vfs.Volume, error) { return nil, syscall.ENOSPC }
+
+func TestADirectoryOpensWithoutSpaceForItsVolume(t *testing.T) {
+	v, err := openVolumeSync(fullVolume{vfstest.NewMem()}, dataDir, 1)
+	if err != nil || v.worthwhile(100, time.Now()) {
+		t.Fatalf("got %+v and %v, want syncs of individual files", v, err)
+	}
+}
+
 func TestEpochsOfManyLogs(t *testing.T) {
 	synctest.Test(t, saveEpochsOfManyLogs) // in real time, a slow sync of the volume would select syncs of single files
 }
