@@ -38,6 +38,7 @@ type CorruptLog struct {
 	layout *Layout
 	edits  map[int64][]edit // by the base offset of their segment
 	epochs []Epoch
+	aborts lostAborts
 	next   int64 // the end of the log after the repair
 }
 
@@ -150,7 +151,9 @@ func (d *CorruptLog) scanSegment(fsys vfs.FS, dir string, s segmentFiles) error 
 	}
 	defer f.Close()
 	r, last := segment.Reader{Base: s.base, File: f, Size: s.size}, s == d.layout.files[len(d.layout.files)-1]
+	d.aborts.startSegment(fsys, dir, s.base)
 	intact := func(h record.Batch) {
+		d.aborts.observe(h)
 		d.next = h.LastOffset() + 1
 		if len(d.edits) == 0 {
 			d.End = d.next
@@ -172,11 +175,20 @@ func (d *CorruptLog) scanSegment(fsys vfs.FS, dir string, s segmentFiles) error 
 		case e.with != nil:
 			defer intact(e.with)
 		case !last || bad.EndPos < s.size: // a range at the very end of the log is cut off instead, and gets no placeholders
-			e.with, d.next = d.placeholders(bad.From, bad.To), bad.To
+			e.with, d.next = d.replacement(bad.From, bad.To), bad.To
 			d.lose(*bad)
 		}
 		d.edits[s.base] = append(d.edits[s.base], e)
 	})
+}
+
+// replacement returns the batches for a lost range: its known abort markers, and placeholders between them.
+func (d *CorruptLog) replacement(from, to int64) (p []byte) {
+	for _, marker := range d.aborts.markers(from, to, d.epochs) {
+		p = append(append(p, d.placeholders(from, marker.BaseOffset())...), marker...)
+		from = marker.BaseOffset() + 1
+	}
+	return append(p, d.placeholders(from, to)...)
 }
 
 // placeholders returns empty batches that occupy a range, one for each leader epoch.
@@ -193,7 +205,7 @@ func (d *CorruptLog) placeholders(from, to int64) (p []byte) {
 // Repair accepts the loss of d.Ranges, and keeps every intact record at its offset. Empty batches replace the
 // lost offsets, with two exceptions: if the first segments are missing, the log starts later, and a range at
 // the end of the log is cut off. A batch whose defect lies outside its CRC is corrected where possible. The
-// corrupt bytes, if readable, are saved in .cut files in the log's directory.
+// corrupt bytes, if readable, are saved in .cut files in the log's directory. See also lostAborts.
 //
 // After a failure, FindCorruptLogs and Repair can be repeated. ReplayWAL must precede both.
 func (d *CorruptLog) Repair(fsys vfs.FS, dir string) error {
