@@ -169,6 +169,15 @@ func (d *Draft) setProducerIDs(r *metadatav1.ProducerIds) {
 	d.delta.ProducerIDs = true
 }
 
+// retireProducerIDs gives the next producer of each transactional id a new producer id. It follows a possible loss of
+// TransactionStateTopic's records, after which a coordinator would assign epochs that the partitions already know.
+func (d *Draft) retireProducerIDs() {
+	if d.img.FeatureLevel(MirrorVersion) >= LevelStandby {
+		d.img.producerFloor = d.img.nextProducerID
+		d.delta.ProducerIDs = true
+	}
+}
+
 func (d *Draft) formCluster(r *metadatav1.ClusterFormed) {
 	if d.img.clusterID != "" && r.GetGeneration() > d.img.generation {
 		d.leap()
@@ -192,6 +201,7 @@ const (
 func (d *Draft) leap() {
 	d.img.nextProducerID += leapProducerIDs
 	d.delta.ProducerIDs = true
+	d.retireProducerIDs()
 	for t := range d.img.Topics() {
 		for _, old := range t.Partitions {
 			p := *old

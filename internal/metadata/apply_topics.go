@@ -116,6 +116,9 @@ func (d *Draft) changePartition(r *metadatav1.PartitionChange) {
 	}
 	if r.Recovery != nil {
 		p.Recovering = r.GetRecovery() == metadatav1.Recovery_RECOVERY_RECOVERING
+		if p.Recovering && d.img.TopicByID(topic).Name == TransactionStateTopic {
+			d.retireProducerIDs()
+		}
 	}
 	if r.Elr != nil {
 		p.ELR = slices.Clone(r.GetElr().GetIds())

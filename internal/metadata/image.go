@@ -217,11 +217,11 @@ func (i *Image) Resources() []*Resource { return i.resources }
 // NextProducerID is the first producer id that is not allocated yet.
 func (i *Image) NextProducerID() int64 { return i.nextProducerID }
 
-// ProducerIDFloor is the target of the latest random jump, or 0. Another cluster may have issued the lower ids too,
-// so a new producer must not get one.
+// ProducerIDFloor is the lowest id for a new producer. Another cluster may have issued the lower ids too, or the transaction
+// coordinators may have lost their latest epochs.
 func (i *Image) ProducerIDFloor() int64 { return i.producerFloor }
 
-// NoOldProducerIDs reports whether the cluster is known to have allocated no producer id below ProducerIDFloor, and to
+// NoOldProducerIDs reports whether the cluster is known to have allocated no producer id before its random jump, and to
 // have inherited none. A jump below LevelStandby does not record that.
 func (i *Image) NoOldProducerIDs() bool { return i.noneBelowFloor }
 

@@ -109,7 +109,7 @@ type Duplicate struct {
 // Check decides whether a leader may append a batch. It returns true, and the earlier batch, if the batch is in
 // the log already.
 //
-// The rules are Kafka's, except for a producer's first batch (checkUnknown). A new epoch starts with sequence 0.
+// The rules are Kafka's, except for checkUnknown and mayRetry. A new epoch starts with sequence 0.
 // Otherwise batches follow one another modulo 2^31, and each of the last five is recognized as a retry.
 func (s *State) Check(b record.Batch, rules Rules) (Duplicate, bool, error) {
 	id, epoch := b.ProducerID(), b.ProducerEpoch()
@@ -126,7 +126,7 @@ func (s *State) Check(b record.Batch, rules Rules) (Duplicate, bool, error) {
 	if p != nil && epoch == p.epoch && !rules.Unsequenced {
 		first, last := b.BaseSequence(), b.LastSequence()
 		for i := range p.batches[:p.n] {
-			if known := &p.batches[i]; known.lastSeq == last && known.firstSeq() == first {
+			if known := &p.batches[i]; known.lastSeq == last && known.firstSeq() == first && p.mayRetry(b, known) {
 				return Duplicate{BaseOffset: known.baseOffset(), Timestamp: known.timestamp}, true, nil
 			}
 		}
@@ -146,6 +146,13 @@ func (s *State) Check(b record.Batch, rules Rules) (Duplicate, bool, error) {
 		}
 	}
 	return Duplicate{}, false, err
+}
+
+// mayRetry reports whether a batch with the sequences of a known one can be its retry. No producer waits for the retry of a batch
+// whose transaction has ended. Such a batch comes from a new producer, to which a coordinator that has lost records has assigned
+// a used epoch. As a duplicate, it would be acknowledged and dropped.
+func (p *producer) mayRetry(b record.Batch, known *batch) bool {
+	return !b.IsTransactional() || p.txnStart >= 0 && known.baseOffset() >= p.txnStart
 }
 
 // checkMarker is Check for a marker whose producer epoch is not outdated. p may be nil.

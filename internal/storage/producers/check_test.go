@@ -86,6 +86,15 @@ func TestTransactionRules(t *testing.T) {
 			l.expect(t, nil, transactional(t, 1, 0, 1), v1)
 			l.expect(t, nil, abort(1, 0, 0), v1)
 			l.expect(t, ErrInvalidTxnState, transactional(t, 1, 0, 2), v1)
+		},
+		"a batch of an ended transaction is no retry": func(t *testing.T, l *log) {
+			l.open(t, 1, 0, 0)
+			l.expect(t, errDuplicate, transactional(t, 1, 0, 0), v1)
+			l.expect(t, nil, commit(1, 0), v1)
+			l.expect(t, ErrOutOfOrderSequence, transactional(t, 1, 0, 0), l.guarded(t, 1, 0, 0))
+			l.open(t, 1, 0, 1)
+			l.expect(t, ErrOutOfOrderSequence, transactional(t, 1, 0, 0), v1)
+			l.restart(t)
 			l.expect(t, errDuplicate, transactional(t, 1, 0, 1), v1)
 		},
 		"a marker voids the guard of its producer": func(t *testing.T, l *log) {
