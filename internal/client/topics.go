@@ -131,11 +131,13 @@ func (c Topics) PlanTruncation(ctx context.Context, topics kadm.TopicDetails, na
 	}
 	var dated kadm.ListedOffsets
 	if spec.Kind == AtTime {
-		dated, _ = c.Admin.ListMaxTimestampOffsets(ctx, names...) // an old broker cannot tell
+		// This finds the first record with a timestamp. A search for the greatest timestamp would find nothing while that
+		// record is above the high watermark.
+		dated, _ = c.Admin.ListOffsetsAfterMilli(ctx, 0, names...)
 	}
 	plan := []Truncation{}
 	for _, o := range list {
-		if known(dated, o.Topic, o.Partition) != nil && dated[o.Topic][o.Partition].Timestamp < 0 { // Kafka returns offset 0 then
+		if known(dated, o.Topic, o.Partition) != nil && dated[o.Topic][o.Partition].Timestamp < 0 {
 			continue // no record has a timestamp, so none is known to be older
 		}
 		if o.Start == nil || o.End == nil || millis >= 0 && o.At == nil {
