@@ -222,11 +222,8 @@ func electedResult(list []election, dryRun bool) command.Result {
 			}
 			t.Row(row...)
 		}
-		if lost {
-			t.Line("consumer groups keep their offsets, and can skip the new records below them; after the election, " +
-				"'chronik-server group describe' shows which ones need a reset")
-			t.Line("it misses offsets without a leader epoch, as from 'group reset' or librdkafka before 2.1; " +
-				"see docs/operations/disks.md#reset-consumer-groups-after-a-loss")
+		for _, line := range lossAdvice(list) {
+			t.Line("%s", line)
 		}
 		if dryRun {
 			t.Line("dry run: nothing was changed")
@@ -236,4 +233,36 @@ func electedResult(list []election, dryRun bool) command.Result {
 		r.Names = append(r.Names, fmt.Sprintf("%s:%d", e.Topic, e.Partition))
 	}
 	return r
+}
+
+// lossAdvice states how the records that the elections may lose affect applications, and what to do afterward.
+func lossAdvice(list []election) (lines []string) {
+	var data, groups, transactions bool
+	for _, e := range list {
+		switch {
+		case len(e.MayLose) == 0, e.Topic == metadata.SchemaRegistryTopic: // the registry has a separate warning
+		case e.Topic == metadata.OffsetsTopic:
+			groups, transactions = true, true
+		case e.Topic == metadata.ShareGroupStateTopic:
+			groups = true
+		case e.Topic == metadata.TransactionStateTopic:
+			transactions = true
+		default:
+			data, transactions = true, true
+		}
+	}
+	if data {
+		lines = append(lines, "consumer groups keep their offsets, and can skip the new records below them; after the election, "+
+			"'chronik-server group describe' shows which ones need a reset",
+			"it misses offsets without a leader epoch, as from 'group reset' or librdkafka before 2.1; "+
+				"see docs/operations/disks.md#reset-consumer-groups-after-a-loss")
+	}
+	if groups {
+		lines = append(lines, "groups can return to earlier positions or lose them, and then repeat or skip records; "+
+			"after the election, check them with 'chronik-server group describe'")
+	}
+	if transactions {
+		lines = append(lines, "transactions can hang and block consumers; after the election, run 'chronik-server txn find-hanging --min-age 0'")
+	}
+	return lines
 }
