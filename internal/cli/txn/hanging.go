@@ -156,9 +156,10 @@ func (c *connection) owners(ctx context.Context, producers []kadm.DescribedProdu
 	return owners, nil
 }
 
-// owns reports whether a coordinator's transaction will write a marker to the producer's partition.
+// owns reports whether a coordinator's transaction will write a marker to the producer's partition. A partition has a
+// higher epoch than the coordinator only if __transaction_state has lost records, and then rejects the marker.
 func owns(t kadm.DescribedTransaction, p kadm.DescribedProducer) bool {
-	return client.IsOpenTransaction(t.State) && t.Topics.Lookup(p.Topic, p.Partition)
+	return client.IsOpenTransaction(t.State) && t.Topics.Lookup(p.Topic, p.Partition) && p.ProducerEpoch <= t.ProducerEpoch
 }
 
 func hangingResult(found []hanging, minAge time.Duration) command.Result {
