@@ -117,7 +117,11 @@ func (c *connection) planHanging(ctx context.Context, target hanging) (abortion,
 	if err != nil {
 		return abortion{}, err
 	}
-	if t := owners[p.ProducerID]; owns(t, p) {
+	t, known := owners[p.ProducerID]
+	if !known && c.mayHideTransactions(ctx) {
+		return abortion{}, fmt.Errorf("cannot check that the transaction at %s is hanging: %s", where, hiddenTransactions)
+	}
+	if owns(t, p) {
 		return abortion{}, fmt.Errorf("the transaction at %s is not hanging: it belongs to transactional id %q in state %s; "+
 			"pass that id to abort it on all partitions", where, t.TxnID, t.State)
 	}

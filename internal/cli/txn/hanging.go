@@ -55,6 +55,9 @@ func (c *connection) findHanging() *cobra.Command {
 				c.WarnOfHiddenTopics(ctx, "the search")
 			}
 			found, err := c.hangingIn(ctx, details.TopicsSet(), minAge)
+			if len(found) > 0 && c.mayHideTransactions(ctx) {
+				c.Warn("these transactions may be healthy, because " + hiddenTransactions)
+			}
 			if err == nil {
 				err = c.Print(hangingResult(found, minAge))
 			}
@@ -154,6 +157,15 @@ func (c *connection) owners(ctx context.Context, producers []kadm.DescribedProdu
 		}
 	}
 	return owners, nil
+}
+
+const hiddenTransactions = "you lack DESCRIBE permission on all transactional ids; get that permission, and repeat the command"
+
+// mayHideTransactions reports whether the user lacks DESCRIBE on all transactional ids. ListTransactions silently omits the
+// ids that the user cannot describe. An ACL that hides only single ids is not detected.
+func (c *connection) mayHideTransactions(ctx context.Context) bool {
+	const all = "*"
+	return errors.Is(c.Admin.FindTxnCoordinators(ctx, all)[all].Err, kerr.TransactionalIDAuthorizationFailed)
 }
 
 // owns reports whether a coordinator's transaction will write a marker to the producer's partition. A partition has a
