@@ -41,6 +41,15 @@ func TestAUserWithOnlyClusterPermissions(t *testing.T) {
 		}
 	}
 
+	run := func(line string) string {
+		_, out, errs := s.run("", nil, append(strings.Fields(line), "-b", s.at["PLAINTEXT"])...)
+		return out + errs
+	}
+	const hint = "you lack DESCRIBE permission on its topics"
+	if got := run("group describe open"); strings.Contains(got, hint) {
+		t.Errorf("a group with visible offsets: %s", got)
+	}
+
 	k, err := kgo.NewClient(kgo.SeedBrokers(s.at["PLAINTEXT"]))
 	if err != nil {
 		t.Fatal(err)
@@ -62,5 +71,10 @@ func TestAUserWithOnlyClusterPermissions(t *testing.T) {
 	}
 	if strings.Contains(string(logged), "msg=refused") {
 		t.Errorf("the audit log has denials:\n%s", logged)
+	}
+
+	run("acl create --allow bob --operation read --topic clicks")
+	if got := run("group describe open"); !strings.Contains(got, hint) {
+		t.Errorf("a group whose offsets are all hidden: %s", got)
 	}
 }

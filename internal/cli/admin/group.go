@@ -173,6 +173,9 @@ func groupTable(t *command.Table, list []groups.Description, members bool) {
 		for _, note := range append(notes, d.Waiting.Notes()...) {
 			t.Line("%s", note)
 		}
+		if len(d.Partitions) == 0 && len(d.Members) == 0 { // the coordinator omits hidden topics without an error
+			t.Line("the group has no offsets, or you lack DESCRIBE permission on its topics")
+		}
 		if members {
 			memberTable(t, d)
 		} else {
