@@ -44,96 +44,22 @@ func TestProtobufIndexesAfterAMap(t *testing.T) {
 		lookUpProtobuf("a", orderOfJava), `{"id":1}`,
 		// Java's serializer would write the index of the placeholder.
 		lookUpProtobuf("a?normalize=true", orderOfJava), 40403,
-		"POST /subjects/a/versions?normalize=true "+body(orderOfJava, typeProtobuf), `{"id":2,"version":1}`,
+		"POST /subjects/a/versions?normalize=true "+body(orderOfJava, typeProtobuf), `{"id":2,"version":2}`,
 		lookUpProtobuf("a?normalize=true", orderOfJava), `{"id":2}`,
 		lookUpProtobuf("a", orderOfJava), `{"id":1}`,
 	)
 }
 
-func registerNormalized(subject, text string, members ...string) string {
-	return "POST /subjects/" + subject + "/versions?normalize=true " + body(text, append(members, typeProtobuf)...)
-}
-
-// twinOrder has the indexes of a Java serializer that normalizes.
-const twinOrder = "// Map entries have no index.\n" + orderHeader + printedEvents + labelsField + "}\n"
-
-// Go's and Python's serializers count maps, and accept the latest version without a lookup.
-func TestNormalizationGivesEachWriterItsOwnID(t *testing.T) {
-	for name, c := range map[string]struct{ sent, response string }{
-		"a file":              {orderSource, `{"id":1,"version":1}`},
-		"Java's serializer":   {orderOfJava, `{"id":2,"version":1,"deleted":false}`},
-		"Python's serializer": {serializedBy040, `{"id":1,"version":1}`},
-	} {
-		t.Run(name, func(t *testing.T) {
-			script(t,
-				registerNormalized("a", c.sent), c.response,
-				registerNormalized("a", c.sent), c.response,
-				"GET /subjects/a/versions?deleted=true&deletedAsNegative=true", `[1,-2]`,
-				"GET /subjects/a/versions/latest", body(resolvedOrder, `"id":1`),
-				"GET /schemas/ids/2", body(twinOrder),
-				lookUpProtobuf("a?normalize=true", orderOfJava), `{"id":2,"version":1,"deleted":false}`,
-				lookUpProtobuf("a", orderOfJava), `{"id":1}`,
-				lookUpProtobuf("a?normalize=true", serializedBy040), `{"id":1}`,
-				lookUpProtobuf("a?normalize=true", printedByGo()), `{"id":1}`,
-				lookUpProtobuf("a?java=true", printedByJava("")), `{"version":1}`,
-				registerNormalized("a", orderSource+" message Other {}"), `{"id":3,"version":3}`,
-				lookUpProtobuf("a?normalize=true", orderOfJava+" message Other {}"), `{"id":4,"version":3}`,
-			)
-		})
-	}
-}
-
-func TestTypesOfFieldsGetNoAmbiguousText(t *testing.T) {
-	withFields := strings.NewReplacer("labels = 1;", "labels = 1; Paid paid = 2; Refunded refunded = 3;").Replace
-	file, ofJava := withFields(orderSource), withFields(orderOfJava)
+func TestNormalizationLeavesNoRecordTypeAmbiguous(t *testing.T) {
 	script(t,
-		`PUT /config/a {"normalize":true}`, `{}`,
-		register("a", file, typeProtobuf), `{"id":1}`,
-		lookUpProtobuf("a", ofJava), `{"id":1}`,
-		lookUpProtobuf("a?normalize=true", ofJava), `{"id":2}`,
-		// A plugin hides the order, but serializers still find its version for their top-level messages.
-		registerNormalized("b", withFields(printedByJava(""))), `{"id":3}`,
-		lookUpProtobuf("b?normalize=true", descriptorOf(t, file)), `{"id":3}`,
-		lookUpProtobuf("b?normalize=true", ofJava), `{"id":2}`,
-		registerNormalized("b", descriptorOf(t, file)), `{"id":1}`,
-		register("c", withFields(printedByJava("")), typeProtobuf), `{"id":3}`,
-		lookUpProtobuf("c?normalize=true", descriptorOf(t, file)), 40403,
-	)
-}
-
-func TestATwinAppliesWhileItsOriginalIsLive(t *testing.T) {
-	r := newRig(t)
-	isLive := func() bool {
-		s, _ := r.store.Read(t.Context())
-		resolved, err := s.Resolve(schema.Key{ID: 2})
-		return err == nil && !resolved.Subjects[0].Deleted
-	}
-	r.want(register("a", orderSource, typeProtobuf), `{"id":1}`)
-	r.want(`PUT /mode/a {"mode":"READONLY"}`, `{}`)
-	r.want(registerNormalized("a", orderSource), `{"id":1}`)
-	r.want(registerNormalized("a", orderOfJava), 42205)
-	r.want(`DELETE /mode/a`, `{}`)
-	r.want(registerNormalized("a", orderSource), `{"id":1,"version":1}`)
-	r.want("DELETE /subjects/a/versions/2?permanent=true", 42206)
-	if !isLive() {
-		t.Error("validation would reject the ID of the twin")
-	}
-	r.want(register("a", orderSource+" message Other {}", typeProtobuf), `{"version":3}`)
-	r.want("DELETE /subjects/a/versions/1", `1`)
-	r.want(lookUpProtobuf("a?normalize=true", orderOfJava), 40403)
-	if isLive() {
-		t.Error("validation would accept the twin of a deleted version")
-	}
-	r.want("DELETE /subjects/a/versions/2?permanent=true", `2`)
-}
-
-func TestNoTwinTakesANumberThatClientsExpect(t *testing.T) {
-	script(t,
-		registerNormalized("order.proto", orderSource), `{"version":1}`,
-		registerNormalized("order.proto", orderSource+" message Other {}"), `{"version":2}`,
-		lookUpProtobuf("order.proto?normalize=true", orderOfJava), `{"version":1}`,
-		registerNormalized("a", orderSource, `"version":1`), body(resolvedOrder),
-		registerNormalized("a", orderSource+" message Other {}", `"version":2`), `{"version":2}`,
+		"POST /subjects/a/versions?normalize=true "+body(orderSource, typeProtobuf), `{"id":1}`,
+		"POST /subjects/a/versions?normalize=true "+body(orderSource, typeProtobuf), `{"id":1,"version":1}`,
+		lookUpProtobuf("a?normalize=true", orderOfJava), `{"id":1}`,
+		lookUpProtobuf("a", orderOfJava), 40403,
+		`PUT /config/b {"normalize":true}`, `{}`,
+		register("b", orderSource, typeProtobuf), body(resolvedOrder, `"id":2`),
+		lookUpProtobuf("b", orderOfJava), `{"id":2}`,
+		lookUpProtobuf("b", printedByGo()), `{"id":2}`,
 	)
 }
 
@@ -489,11 +415,8 @@ func TestJavasPluginsRevealNoOrder(t *testing.T) {
 		register("a", orderSource, typeProtobuf), `{"id":1}`,
 		register("a", printedByJava(""), typeProtobuf), `{"id":1}`,
 		"POST /subjects/b/versions?normalize=true "+body(printedByJava(""), typeProtobuf), `{"id":2}`,
-		lookUpProtobuf("b?normalize=true", orderOfJava), `{"id":3}`,
-		"GET /subjects/b/versions/latest", `{"id":2}`,
+		lookUpProtobuf("b?normalize=true", orderOfJava), `{"id":2}`,
 		lookUpProtobuf("b", printedByGo()), 40403,
-		register("b", printedByGo(), typeProtobuf), 42201,
-		registerNormalized("b", printedByJava("")), `{"id":2,"version":1}`,
 	)
 }
 

@@ -22,10 +22,6 @@ func (s *State) DeleteVersion(subject string, n int32, permanent bool) (int32, [
 		return 0, nil, cmp.Or(s.checkWritable(subject), Errorf(CodeVersionNotSoftDeleted,
 			"Subject '%s' Version %d was not deleted first. Delete it without permanent=true, and retry.", subject, v.Number))
 	}
-	if twin := s.asTwin(v); twin != nil {
-		return 0, nil, Errorf(CodeReferenceExists, "Version %d of subject '%s' has the ID that Java serializers with normalize.schemas=true "+
-			"use for version %d; soft-delete version %[3]d first.", v.Number, subject, twin.Number)
-	}
 	records, err := s.delete(subject, []*Version{v}, permanent)
 	return v.Number, records, err
 }

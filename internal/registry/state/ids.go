@@ -60,7 +60,7 @@ type Resolved struct {
 // Membership states that a subject has a schema.
 type Membership struct {
 	Subject string
-	// Deleted is set if only soft-deleted versions have the schema, and none is the twin of a live one.
+	// Deleted is set if only soft-deleted versions have the schema.
 	Deleted bool
 }
 
@@ -78,7 +78,7 @@ func (s *State) Resolve(key schema.Key) (*Resolved, error) {
 		for v := range s.Uses(one.ID) {
 			for _, subject := range append(s.AliasesOf(v.Subject), v.Subject) {
 				if s.Target(subject) == v.Subject {
-					live[subject] = live[subject] || !v.Deleted || s.asTwin(v) != nil
+					live[subject] = live[subject] || !v.Deleted
 				}
 			}
 		}

@@ -33,8 +33,6 @@ type Submission struct {
 	// FirstLevel means that the cluster may have nodes whose lookups do not know the placeholders of Protobuf texts,
 	// and find a null property only as an empty value.
 	FirstLevel bool
-	// countsEntries makes a Protobuf writer count map entries although it normalizes.
-	countsEntries bool
 
 	// An ID makes the submission an import. The other fields are optional, and apply only to imports.
 	ID      int32
@@ -65,8 +63,6 @@ type candidate struct {
 	rewritten bool
 	// displaced is a Protobuf message whose index Text cannot keep.
 	displaced string
-	// needsTwin means that the writer needs the ID of a twin, and addsTwin that it registers one for other writers.
-	needsTwin, addsTwin bool
 	// search is set for Protobuf, except in an import. step selects its criterion.
 	search *protobufSearch
 	step   searchStep
@@ -198,11 +194,7 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 		uninherited.loose = c.normalized
 		candidates = append(candidates, uninherited)
 	}
-	versions := s.Versions(sub.Subject, f)
-	if c.search != nil {
-		versions = append(s.twins(sub.Subject, versions), versions...)
-	}
-	v, err := s.find(ctx, versions, sub, withSteps(candidates, reducedByKarapace)...)
+	v, err := s.find(ctx, s.Versions(sub.Subject, f), sub, withSteps(candidates, reducedByKarapace)...)
 	if v != nil || err != nil {
 		return v, err
 	}

@@ -13,7 +13,6 @@ import (
 // its message by indexes, which depend on the client and on the stored text.
 type protobufSearch struct {
 	state   *State
-	subject string
 	writer  *protobuf.Writer
 	printed string // the submission's canonical text, which may be ambiguous
 	fits    map[fitKey]protobuf.Fit
@@ -22,8 +21,6 @@ type protobufSearch struct {
 	duplicates map[[2]int32]bool
 	// normalized means that the request or the subject's settings ask for normalization.
 	normalized bool
-	// rejectsGuards means that the writer probably has records that a guarded text cannot decode.
-	rejectsGuards bool
 
 	// These spare a failing lookup from parsing every version of the subject and of its imports.
 	sentFields   protobuf.FieldNames
@@ -53,7 +50,6 @@ const (
 	duplicateReferences
 	equivalentReferences
 	convertedByJava
-	guardedWithTwin
 	reducedByKarapace
 )
 
@@ -72,19 +68,14 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 		}
 		c.Text, err = parsed.ImportedText(sub.Text)
 	} else {
-		writer := protobuf.NewWriter(parsed, sub.Text, sub.Normalize && !sub.countsEntries)
+		writer := protobuf.NewWriter(parsed, sub.Text, sub.Normalize)
 		writer.Java = sub.Java
 		if c.normalized {
 			writer.AcceptConfluentsOrder()
 		}
 		c.search = &protobufSearch{state: s, writer: writer, printed: c.Text, fits: map[fitKey]protobuf.Fit{}, equal: map[[2]int32]bool{}}
-		c.search.subject, c.search.normalized, c.search.duplicates = sub.Subject, c.normalized, map[[2]int32]bool{}
+		c.search.normalized, c.search.duplicates = c.normalized, map[[2]int32]bool{}
 		c.search.sentFields, c.search.importFields = parsed.FieldNames(), map[int32]protobuf.FieldNames{}
-		if parsed.Ambiguous() && !sub.FirstLevel && !isImport(sub.Subject) {
-			c.needsTwin = writer.NeedsTwin()
-			c.addsTwin = c.normalized && !c.needsTwin && !sub.countsEntries
-			c.search.rejectsGuards = writer.HidesOrder() && writer.AmbiguousRecordType() != "" && !(writer.SendsFile() && sub.Normalize)
-		}
 		if writer.HidesOrder() {
 			c.search.findOrder(sub.Subject, c.normalized)
 		}
@@ -92,10 +83,8 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 		case !parsed.Ambiguous() || sub.FirstLevel:
 		case c.search.ordered != nil:
 			c.Text = c.search.ordered.Text()
-		case c.addsTwin && !writer.HidesOrder(): // the two IDs serve all clients of an ambiguous version
-			c.Text, err = writer.Text(nil, false)
 		default:
-			c.Text, err = writer.Text(s.latestProtobuf(sub.Subject), c.normalized && isImport(sub.Subject))
+			c.Text, err = writer.Text(s.latestProtobuf(sub.Subject), c.normalized)
 		}
 	}
 	if err != nil {
@@ -132,7 +121,7 @@ func (p *protobufSearch) findOrder(subject string, normalized bool) {
 // their paths.
 func (c *candidate) checkOrder(subject string) error {
 	switch {
-	case c.search == nil || isImport(subject):
+	case c.search == nil || strings.HasSuffix(subject, ".proto"):
 		return nil
 	case c.displaced != "":
 		return invalidSchema("records of %s would decode as another type, because clients disagree on whether the group in an extend "+
@@ -140,15 +129,17 @@ func (c *candidate) checkOrder(subject string) error {
 	case !c.search.writer.HidesOrder() || c.search.ordered != nil || !c.rewritten:
 		return nil
 	}
-	if !c.search.rejectsGuards || !c.parsed.Protobuf().Guarded() {
+	name := c.search.writer.AmbiguousRecordType()
+	if name == "" || !c.parsed.Protobuf().Guarded() {
 		return nil
 	}
-	remedy := "register the .proto file first, with 'chronik-server schema register'. If this text is the file, add a comment to it."
+	remedy := "register the .proto file first, with 'chronik-server schema register' and without --normalize. " +
+		"If this text is the file, add a comment to it."
 	if c.search.contested {
 		remedy = "the subject has versions that differ only in those places, so soft-delete the outdated ones."
 	}
 	return invalidSchema("records of %s could decode as another type, because their message indexes depend on the places of map fields, "+
-		"which Go's serializer and Java's plugins do not send; %s", c.search.writer.AmbiguousRecordType(), remedy)
+		"which Go's serializer and Java's plugins do not send; %s", name, remedy)
 }
 
 // Served returns the content of a schema as clients receive it.
@@ -266,13 +257,11 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 	case fitsAsSent:
 		return p.fit(stored, c.loose) == protobuf.AsSent || p.isReprint(stored, c.loose)
 	case sameStoredText:
-		return stored.Text == c.Text && !(p.rejectsGuards && c.parsed.Protobuf().Guarded())
+		return stored.Text == c.Text
 	case resolves:
 		return p.fit(stored, c.loose) == protobuf.Resolves
 	case encodingHiddenByJava:
 		return p.hidesEncodingOf(stored, c.loose)
-	case guardedWithTwin:
-		return p.toleratesGuards(stored, c.loose)
 	}
 	return p.fit(stored, c.loose) == protobuf.Doubtful
 }
@@ -283,18 +272,6 @@ func (p *protobufSearch) isReprint(stored *Schema, normalized bool) bool {
 	}
 	parsed := p.state.parseProtobuf(stored, normalized)
 	return parsed != nil && p.writer.Reprints(parsed)
-}
-
-// toleratesGuards reports whether a lookup with normalization accepts a guarded text that was registered with it, as in Confluent.
-func (p *protobufSearch) toleratesGuards(stored *Schema, normalized bool) bool {
-	if !p.normalized || !p.mayFit(stored) || !protobuf.MayHavePlaceholders(stored.Text) {
-		return false
-	}
-	if len(p.state.twins(p.subject, []*Version{{ID: stored.ID}})) == 0 {
-		return false
-	}
-	parsed := p.state.parseProtobuf(stored, normalized)
-	return parsed != nil && !p.writer.NeedsTwin() && p.writer.ToleratesGuards(parsed)
 }
 
 // withoutFeatureFiles drops the imports that Java's serializer registers, and that Python's treats as built in.
@@ -330,7 +307,7 @@ func (p *protobufSearch) isReduction(stored *Schema, normalized bool) bool {
 // fit is the result of compare, except that it accepts a guarded text only if no version has a reliable order.
 func (p *protobufSearch) fit(stored *Schema, normalized bool) protobuf.Fit {
 	switch fit := p.compare(stored, normalized); {
-	case fit == protobuf.Guarded && p.ordered == nil && !p.rejectsGuards:
+	case fit == protobuf.Guarded && p.ordered == nil:
 		return protobuf.Resolves
 	case fit == protobuf.Guarded, fit == protobuf.Resolves && p.contested:
 		return protobuf.Unfit

@@ -29,10 +29,6 @@ type Registration struct {
 	base    *State
 	schema  Schema  // its ID is 0 unless it is imported
 	version Version // likewise
-
-	// twin adds the twin of the version. stored means that the version itself exists, and returnsTwin that the client needs the twin's ID.
-	twin                *Registration
-	stored, returnsTwin bool
 }
 
 // Prepare parses a submission and checks its compatibility. It may take long.
@@ -71,30 +67,17 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 		sub.Version, sub.Text = Latest, ""
 		return s.Prepare(ctx, &sub)
 	}
-	// A twin takes a version number, which a client that numbers its versions would not expect.
-	addsTwin := sent.addsTwin && sub.Version <= 0 && c.Metadata.property(versionProperty) == ""
-	exists := v != nil && (sub.Version > 0 || !s.supersedes(sent, v))
-	if err != nil || exists && !addsTwin {
+	if err != nil || v != nil && (sub.Version > 0 || !s.supersedes(sent, v)) {
 		return &Registration{Existing: v}, err
 	}
-	if reduced := submitted.withoutNulls(); reduced != nil && !exists {
+	if reduced := submitted.withoutNulls(); reduced != nil {
 		return s.Prepare(ctx, reduced)
 	}
 	substitute := func(ctx context.Context) *Version {
 		v, _ := s.findRegistered(ctx, &sub, sent, c, true) // after a timeout, the rejection is still the result
 		return v
 	}
-	r := &Registration{Existing: v}
-	switch {
-	case exists:
-	case sent.needsTwin:
-		r, err = s.prepareForTwin(ctx, &sub, sent)
-	default:
-		r, err = s.prepareVersion(ctx, &sub, c, live)
-	}
-	if err == nil && addsTwin {
-		r, err = s.withTwin(r, false)
-	}
+	r, err := s.prepareVersion(ctx, &sub, c, live)
 	if err == nil {
 		r.Substitute = substitute
 	} else if IsRejection(err) {
@@ -172,9 +155,6 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	case sub.Version > 0:
 		versions = slices.DeleteFunc(versions, func(v *Version) bool { return v.Number != sub.Version })
 	}
-	if sent.search != nil && !sent.search.writer.SendsFile() {
-		versions = append(s.twins(sub.Subject, versions), versions...)
-	}
 	candidates := s.contractsToKeep(sub, sent, completed)
 	own := s.configs.get(sub.Subject)
 	inherited := !sub.Normalize && own != nil && own.Normalize == nil   // Confluent has then stored the text as it was sent
@@ -229,17 +209,10 @@ func (s *State) assignVersion(sub *Submission, c *candidate) (int32, error) {
 // nextVersion returns the number for a new version, whose digest may depend on that number. It skips the numbers that unparsed
 // or retired schemas reference, because another schema there would change their meaning.
 func (s *State) nextVersion(subject string, digest func(n int32) string) (int32, error) {
-	return s.versionAfter(subject, s.lastNumber(subject), digest)
-}
-
-func (s *State) lastNumber(subject string) int32 {
+	var n int32
 	if v := last(s.Versions(subject, All)); v != nil {
-		return v.Number
+		n = v.Number
 	}
-	return 0
-}
-
-func (s *State) versionAfter(subject string, n int32, digest func(n int32) string) (int32, error) {
 	for n < math.MaxInt32 {
 		n++
 		if !s.isReferenced(subject, n) && !s.contradictsPin(subject, n, digest(n)) {
@@ -254,29 +227,7 @@ func (r *Registration) Number() int32 { return r.version.Number }
 
 // Commit returns the new version with its schema and its records. s is the newest state. The error is ErrChanged if
 // anything that Prepare read differs in it.
-func (r *Registration) Commit(s *State, nowMillis int64) (v *Version, stored *Schema, records []coordinator.Record, err error) {
-	v, stored = &r.version, &r.schema
-	if !r.stored {
-		v, stored, records, err = r.add(s, nowMillis)
-	}
-	if err != nil || r.twin == nil {
-		return v, stored, records, err
-	}
-	twin := *r.twin
-	if twin.IDFloor = r.IDFloor; s.Schema(stored.ID) == nil {
-		twin.IDFloor = stored.ID
-	}
-	_, second, more, err := twin.add(s, nowMillis)
-	if err != nil {
-		return nil, nil, nil, err
-	}
-	if r.returnsTwin {
-		v, stored = v.withID(second.ID), second
-	}
-	return v, stored, append(records, more...), nil
-}
-
-func (r *Registration) add(s *State, nowMillis int64) (*Version, *Schema, []coordinator.Record, error) {
+func (r *Registration) Commit(s *State, nowMillis int64) (*Version, *Schema, []coordinator.Record, error) {
 	v := r.version
 	if !r.holdsIn(s) {
 		return nil, nil, nil, ErrChanged

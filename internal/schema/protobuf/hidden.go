@@ -23,11 +23,6 @@ func (w *Writer) HidesOrder() bool {
 	return (w.form == goText || w.form == javaText) && w.countsEntries && w.schema.Ambiguous()
 }
 
-// ToleratesGuards reports whether a guarded text has the declarations of a serializer whose records are probably of top-level messages.
-func (w *Writer) ToleratesGuards(stored *Schema) bool {
-	return !w.sendsMapFields() && stored.Guarded() && w.AmbiguousRecordType() == "" && w.hasDeclarationsOf(stored)
-}
-
 // MarkAsFile returns a text that the registry cannot mistake for the output of Go's serializer or Java's client.
 func MarkAsFile(text string) string {
 	if form := formOf(text); form != goText && form != javaText {

@@ -244,8 +244,10 @@ func (w *Writer) fitsPrinted(s *Schema) bool {
 
 // hasMessagesForGroups reports whether the writer's schema is a stored one, with a message field in place of each group.
 func (w *Writer) hasMessagesForGroups(stored *Schema) bool {
-	if !w.ResolvesIn(stored) {
-		return false
+	for name, index := range stored.numbering(true) {
+		if w.indexes[name] != index {
+			return false
+		}
 	}
 	file := w.schema.descriptor()
 	stored.eachField(file, func(f *descriptorpb.FieldDescriptorProto, theirs field) {

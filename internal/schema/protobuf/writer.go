@@ -144,26 +144,27 @@ func sortExtensions(extensions []*descriptorpb.FieldDescriptorProto) {
 	})
 }
 
-func (w *Writer) sendsMapFields() bool { return w.SendsFile() || w.form == goText }
+func (w *Writer) sendsMapFields() bool { return w.sendsFile() || w.form == goText }
 
-// SendsFile reports whether the client is a tool that registers a file for others, as opposed to a serializer.
-func (w *Writer) SendsFile() bool { return w.form == sourceText || w.form == javaText }
+// sendsFile reports whether the client is a tool that registers a file for others, as opposed to a serializer.
+func (w *Writer) sendsFile() bool { return w.form == sourceText || w.form == javaText }
 
 // Text returns the text to store, in which all clients resolve the writer's indexes. A text with map<> fields does not prove
-// how its writers count. It stays ambiguous if it follows an ambiguous version, whose writers and readers must have agreed. latest is
-// nil for a new subject. A normalized import has no twin, so its text must be one that Java serializers find when they normalize.
-func (w *Writer) Text(latest *Schema, normalizedImport bool) (string, error) {
+// how its writers count. It stays ambiguous if it follows an ambiguous version, whose writers and readers must have agreed, or
+// if Java serializers that normalize are likely to look it up and its records are probably of top-level
+// messages. latest is nil for a new subject.
+func (w *Writer) Text(latest *Schema, normalized bool) (string, error) {
 	s := w.schema
 	switch {
 	case !s.Ambiguous() || s.file.skipsEntries:
 		return s.text, nil
 	case !w.countsEntries:
 		return s.rearranged(s.descriptor(), moveEntriesLast, w.form == declaredText)
-	case latest != nil && latest.Ambiguous() && (w.SendsFile() || w.form == goText && s.SameIndexes(latest)):
+	case latest != nil && latest.Ambiguous() && (w.sendsFile() || w.form == goText && s.SameIndexes(latest)):
 		return format(&File{Result: s.file.Result, skipsEntries: latest.file.skipsEntries}, false)
-	case w.SendsFile() && normalizedImport && w.AmbiguousRecordType() == "":
+	case w.sendsFile() && normalized && w.AmbiguousRecordType() == "":
 		return s.text, nil
-	case w.SendsFile() && normalizedImport && w.normalizes:
+	case w.sendsFile() && w.normalizes:
 		return s.rearranged(s.descriptor(), moveEntriesLast, true)
 	case w.HidesOrder():
 		return s.rearranged(s.descriptor(), addGuards, false)
