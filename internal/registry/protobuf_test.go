@@ -673,3 +673,7 @@ func TestAnEditionCanFollowConfluentsTextWithARequiredField(t *testing.T) {
 		register("a", `edition = "2023"; message M {`+required+`int32 b = 2; }`, typeProtobuf), `{"id":2}`,
 	)
 }
+
+func registerNormalized(subject, text string, members ...string) string {
+	return "POST /subjects/" + subject + "/versions?normalize=true " + body(text, append(members, typeProtobuf)...)
+}
