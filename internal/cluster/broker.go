@@ -28,6 +28,8 @@ type Broker struct {
 	Registry bool
 	// SchemasLost is true if this node's replica of the schema registry's topic has lost records.
 	SchemasLost bool
+	// TransactionsLost is true if one of this node's replicas of __transaction_state has lost records.
+	TransactionsLost bool
 	// PreviousEpoch is the broker epoch at the last clean shutdown. It comes from the clean-shutdown file or,
 	// if a start removed that file but never registered, from the registration file
 	// (datadir.Registration.Stopped). It is -1 if neither file records a clean shutdown.
@@ -100,6 +102,7 @@ func (c *Cluster) registration(b Broker) *clusterv1.RegisterRequest {
 		Rack: b.Rack, Cordoned: b.Cordoned, PreviousBrokerEpoch: b.PreviousEpoch, RaftAddress: c.opts.RaftAddr, BootId: b.BootID,
 		Features: metadata.AnnouncedFeatures(), DirectoryEpochs: b.DirectoryEpochs, Roles: clusterv1.Roles(c.opts.Roles), Kafka: c.hello().GetKafka(),
 		Store: b.Store, StoreError: metadata.Clip(b.StoreError), Registry: b.Registry, SchemasLost: b.SchemasLost,
+		TransactionsLost: b.TransactionsLost,
 	}
 	for i, incarnation := range b.Interrupted {
 		if i == 0 {

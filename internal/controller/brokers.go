@@ -63,6 +63,9 @@ func (d *decision) registerBroker(c *clusterv1.RegisterBroker) (*clusterv1.Answe
 	if req.GetSchemasLost() {
 		d.skipSchemaIDs()
 	}
+	if req.GetTransactionsLost() {
+		d.retireProducerIDs()
+	}
 	d.emitAndApply(metadata.BrokerRecord(b))
 	if old.Awaited() {
 		d.createInitialUsers(b.ID, req.GetInitialUsers())

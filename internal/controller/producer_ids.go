@@ -26,6 +26,15 @@ func (d *decision) allocateProducerIDs(c *clusterv1.AllocateProducerIds) (*clust
 	}}, nil
 }
 
+// retireProducerIDs gives the next producer of each transactional id a new producer id, after a replica of
+// metadata.TransactionStateTopic has lost records. The image does the same by itself for an unclean election.
+func (d *decision) retireProducerIDs() {
+	if next := d.img.NextProducerID(); next != d.img.ProducerIDFloor() && d.img.HasMirroring() { // earlier levels have no floor
+		ids := &metadatav1.ProducerIds{Next: next, Floor: next, NoneBelowFloor: d.img.NoOldProducerIDs()}
+		d.emitAndApply(&metadatav1.Record{Kind: &metadatav1.Record_ProducerIds{ProducerIds: ids}})
+	}
+}
+
 // maxJumpTarget bounds the result of producerIDJump, so that producer ids stay exact in JSON parsers and in
 // clients that represent numbers as 64-bit floats.
 const maxJumpTarget = 1 << 53

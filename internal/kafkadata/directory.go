@@ -36,7 +36,7 @@ var (
 	brokerFile = regexp.MustCompile(`^(.*-offset-checkpoint|\.kafka_cleanshutdown|bootstrap\.checkpoint|remote-log-index-cache|remote-cache|` +
 		`kafka-export\.(json|snapshot)|log-directories\.[0-9a-f]{32}|` +
 		`__(cluster|raft)_metadata-0.*|clean-shutdown|registration|reserve|recovery-point|trimmed-starts|flushed-offsets|` +
-		`object-store\.json|schemas-lost|shared\.wal.*)(\.tmp)?$`)
+		`object-store\.json|schemas-lost|transactions-lost|shared\.wal.*)(\.tmp)?$`)
 	retiredLog = regexp.MustCompile(`-\d+\.[0-9a-f]{32}-(delete|stray|future)$`)
 	futureLog  = regexp.MustCompile(`^(.+-\d+)\.[0-9a-f]{32}-future$`)
 	logFile    = regexp.MustCompile(`^(\d{20}\.|partition\.metadata|(leader-epoch|txnindex)-checkpoint|incomplete$)`)

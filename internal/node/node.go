@@ -345,6 +345,9 @@ func (n *Node) startSteps(ctx context.Context) error {
 	if registration.SchemasLost {
 		n.clearSchemaLoss()
 	}
+	if registration.TransactionsLost {
+		n.clearTransactionLoss()
+	}
 	n.logInitialUsers()
 	n.logRestore()
 	n.warnOfGainedEffects()
@@ -447,6 +450,8 @@ func (n *Node) registration() cluster.Broker {
 		StoreError:    storeError,
 		Registry:      len(n.cfg.RegistryListenerList) > 0,
 		SchemasLost:   loss.Marked(n.dir.fs, n.dir.path),
+
+		TransactionsLost: len(n.directoriesWithLostTransactions()) > 0,
 
 		DirectoryEpochs: append([]int64{n.dir.registered.Epoch}, epochs...),
 		Interrupted:     n.dir.registered.Begun,

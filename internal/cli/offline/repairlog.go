@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
@@ -62,6 +63,19 @@ func hasOtherDirectories(fsys vfs.FS, dir string) bool {
 	meta, err := datadir.LoadMeta(fsys, dir)
 	members, _ := datadir.LoadMembers(fsys, dir) // the node reports a corrupt list at startup
 	return err == nil && meta.Secondary() || len(members) > 1
+}
+
+// prepareLoss must precede the removal of a topic's records. It warns of the effects on internal state, and with accept it
+// records the loss for the node's next start.
+func prepareLoss(fsys vfs.FS, dir, identity, topic string, accept bool, warn func(...string)) error {
+	if topic != metadata.TransactionStateTopic {
+		return prepareSchemaLoss(fsys, dir, identity, topic, accept, warn)
+	}
+	warn("transactions can hang; after the repair, run 'chronik-server txn find-hanging --min-age 0'")
+	if !accept {
+		return nil
+	}
+	return datadir.MarkTransactionsLost(fsys, dir)
 }
 
 // repairLogs shows the damaged logs of a data directory, of those that are named if any are, and repairs them if that is accepted.

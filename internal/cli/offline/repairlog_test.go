@@ -133,6 +133,28 @@ func TestRepairLogRecordsTheLossOfSchemas(t *testing.T) {
 	}
 }
 
+func TestRepairLogRecordsTheLossOfTransactions(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := datadir.SaveMeta(vfs.OS{}, ".", &datadir.Meta{NodeID: 1}); err != nil {
+		t.Fatal(err)
+	}
+	fillLog(t, ".", "__transaction_state", 3)
+	path := filepath.Join("__transaction_state-0", "00000000000000000000.log")
+	p, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p[len(p)-2] ^= 1
+	write(t, path, p)
+	for _, accept := range []string{"", "--accept"} {
+		code, out, log := run(strings.Fields("repair-log . __transaction_state-0 " + accept)...)
+		marked := datadir.TransactionsLost(vfs.OS{}, ".")
+		if code != 0 || !strings.Contains(log, "txn find-hanging") || marked != (accept != "") {
+			t.Errorf("%q: exit code %d, marked %t, %s%s", accept, code, marked, out, log)
+		}
+	}
+}
+
 func TestRepairLogWarnsOfReadErrors(t *testing.T) {
 	dir := t.TempDir()
 	if err := datadir.SaveMeta(vfs.OS{}, dir, &datadir.Meta{NodeID: 1}); err != nil {

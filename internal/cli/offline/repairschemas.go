@@ -17,9 +17,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
-// prepareLoss must precede the removal of a topic's records. For the topic of any schema registry it warns, and with accept it
-// keeps the built-in registry from assigning the lost IDs again.
-func prepareLoss(fsys vfs.FS, dir, identity, topic string, accept bool, warn func(...string)) error {
+// prepareSchemaLoss warns if a topic belongs to any schema registry. With accept, it keeps the built-in registry from assigning
+// the lost IDs again.
+func prepareSchemaLoss(fsys vfs.FS, dir, identity, topic string, accept bool, warn func(...string)) error {
 	const effect = "consumers cannot decode the records of lost schemas; "
 	builtIn := topic == metadata.SchemaRegistryTopic
 	switch {

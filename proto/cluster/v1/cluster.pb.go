@@ -1901,9 +1901,11 @@ type RegisterRequest struct {
 	// The node has registry.listeners.
 	Registry bool `protobuf:"varint,80,opt,name=registry,proto3" json:"registry,omitempty"`
 	// An operator has accepted the loss of records in the node's replica of __schema_registry.
-	SchemasLost   bool `protobuf:"varint,81,opt,name=schemas_lost,json=schemasLost,proto3" json:"schemas_lost,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SchemasLost bool `protobuf:"varint,81,opt,name=schemas_lost,json=schemasLost,proto3" json:"schemas_lost,omitempty"`
+	// An operator has accepted the loss of records in one of the node's replicas of __transaction_state.
+	TransactionsLost bool `protobuf:"varint,82,opt,name=transactions_lost,json=transactionsLost,proto3" json:"transactions_lost,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *RegisterRequest) Reset() {
@@ -2093,6 +2095,13 @@ func (x *RegisterRequest) GetRegistry() bool {
 func (x *RegisterRequest) GetSchemasLost() bool {
 	if x != nil {
 		return x.SchemasLost
+	}
+	return false
+}
+
+func (x *RegisterRequest) GetTransactionsLost() bool {
+	if x != nil {
+		return x.TransactionsLost
 	}
 	return false
 }
@@ -9300,7 +9309,7 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\fFeatureRange\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03min\x18\x02 \x01(\x05R\x03min\x12\x10\n" +
-	"\x03max\x18\x03 \x01(\x05R\x03max\"\xa9\a\n" +
+	"\x03max\x18\x03 \x01(\x05R\x03max\"\xd6\a\n" +
 	"\x0fRegisterRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12 \n" +
@@ -9329,7 +9338,8 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05roles\x18\x10 \x01(\x0e2\x19.chronik.cluster.v1.RolesR\x05roles\x123\n" +
 	"\x05kafka\x18\x1e \x01(\v2\x1d.chronik.cluster.v1.KafkaDataR\x05kafka\x12\x1a\n" +
 	"\bregistry\x18P \x01(\bR\bregistry\x12!\n" +
-	"\fschemas_lost\x18Q \x01(\bR\vschemasLost\"R\n" +
+	"\fschemas_lost\x18Q \x01(\bR\vschemasLost\x12+\n" +
+	"\x11transactions_lost\x18R \x01(\bR\x10transactionsLost\"R\n" +
 	"\x10AnnounceRegistry\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
 	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\"\"\n" +

@@ -3140,7 +3140,7 @@ func (x *LoginSecret) GetSecret() []byte {
 type ProducerIds struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Next  int64                  `protobuf:"varint,1,opt,name=next,proto3" json:"next,omitempty"`
-	// The target of the latest random jump. 0 keeps the previous floor. Requires chronik.mirror.version 1.
+	// The lowest id for a new producer. 0 keeps the previous floor. Requires chronik.mirror.version 1.
 	Floor int64 `protobuf:"varint,140,opt,name=floor,proto3" json:"floor,omitempty"`
 	// With a floor: no id below it was ever allocated, here or in a cluster that this one continues. Requires
 	// chronik.mirror.version 2.
