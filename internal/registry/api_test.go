@@ -513,6 +513,11 @@ func TestPropagationOfTagsIsRejectedIfATagMovesOrChanges(t *testing.T) {
 	)
 	for _, format := range []struct{ name, text, tags string }{
 		{"AVRO", `{"type":"record","name":"R","fields":[{"name":"ssn","type":"string"%s},{"name":"name","type":"string"%s}]}`, jsonTags},
+		{"AVRO", `{"type":"record","name":"R","fields":[{"name":"ssn","type":"string","size":9%s},` +
+			`{"name":"r","type":{"type":"record","name":"Q","fields":[{"name":"ssn","type":"string","size":9%s}]}}]}`, jsonTags},
+		{"AVRO", `{"type":"record","name":"R","namespace":"a","fields":[{"name":"ssn","type":"string"%s},{"name":"r","type":["null",` +
+			`{"type":"array","items":{"type":"record","name":"R","namespace":"b","fields":[{"name":"ssn","type":"string"%s}]}}]}]}`, jsonTags},
+		{"PROTOBUF", `syntax = "proto3"; import "confluent/meta.proto"; ` + fields, ` [(confluent.field_meta).tags = [%s]]`},
 		{"JSON", `{"properties":{"ssn":{"type":"string"%s},"name":{"type":"string"%s}}}`, jsonTags},
 		{"PROTOBUF", `syntax = "proto3"; import "confluent/meta.proto"; ` + fields, ` [(confluent.field_meta) = { tags: [%s] }]`},
 		{"PROTOBUF", `syntax = "proto3"; ` + fields, ` [(confluent.field_meta) = { doc: "tags: \"x\"", tags: [%s] }]`},

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/schema/input"
 )
@@ -14,34 +15,53 @@ func (s *Schema) Tags() (tags []Tag) {
 	visit := func(path, name string) { tags = append(tags, Tag{path, name}) }
 	if file := s.Protobuf(); file != nil {
 		file.EachTag(visit)
-	} else if root, err := input.ParseJSON([]byte(s.Text())); err == nil {
-		eachTag(root, "", s.Type() == Avro, visit)
+	} else if root, err := input.ParseJSON([]byte(s.Text())); err == nil && s.Type() == Avro {
+		eachAvroTag(root, "", "", visit)
+	} else if err == nil {
+		eachJSONTag(root, "", visit)
 	}
 	return tags
 }
 
-// eachTag walks a JSON document. A path in Avro is the name of a type and of its field, so the order of fields does not affect it.
-func eachTag(v *input.Value, path string, isAvro bool, visit func(path, name string)) {
-	below := func(step string) string {
-		if isAvro {
-			return path
-		}
-		return path + "/" + step
-	}
-	switch name := v.Get("name").Text(); {
-	case !isAvro || name == "":
-	case v.Get("fields") != nil || v.Get("symbols") != nil || v.Get("size") != nil:
-		path = name
-	default:
-		path += "." + name
-	}
+func visitTags(v *input.Value, path string, visit func(path, name string)) {
 	for _, tag := range v.Get("confluent:tags").Items() {
 		visit(path, tag.Text())
 	}
+}
+
+// eachAvroTag walks a type. A path is the full name of a type and the name of its field, so the order of fields does not affect it.
+func eachAvroTag(v *input.Value, path, namespace string, visit func(path, name string)) {
+	switch v.Get("type").Text() {
+	case "record", "error", "enum", "fixed":
+		if own := v.Get("namespace"); own != nil {
+			namespace = own.Text()
+		}
+		path = v.Get("name").Text()
+		if dot := strings.LastIndexByte(path, '.'); dot >= 0 {
+			namespace = path[:dot]
+		} else if namespace != "" {
+			path = namespace + "." + path
+		}
+	}
+	visitTags(v, path, visit)
+	for _, field := range v.Get("fields").Items() {
+		fieldPath := path + "." + field.Get("name").Text()
+		visitTags(field, fieldPath, visit)
+		eachAvroTag(field.Get("type"), fieldPath, namespace, visit)
+	}
+	for _, inner := range append([]*input.Value{v.Get("items"), v.Get("values")}, v.Items()...) {
+		if inner != nil {
+			eachAvroTag(inner, path, namespace, visit)
+		}
+	}
+}
+
+func eachJSONTag(v *input.Value, path string, visit func(path, name string)) {
+	visitTags(v, path, visit)
 	for _, m := range v.Members() {
-		eachTag(m.Value, below(m.Name), isAvro, visit)
+		eachJSONTag(m.Value, path+"/"+m.Name, visit)
 	}
 	for i, item := range v.Items() {
-		eachTag(item, below(strconv.Itoa(i)), isAvro, visit)
+		eachJSONTag(item, path+"/"+strconv.Itoa(i), visit)
 	}
 }

@@ -43,13 +43,21 @@ func tagsOf(options protoreflect.Message) (tags []string) {
 			continue
 		}
 		if name[len(name)-1].GetNamePart() == "tags" {
-			tags = append(tags, string(option.GetStringValue()))
+			if option.StringValue != nil {
+				tags = append(tags, string(option.StringValue))
+			}
+			tags = appendQuoted(tags, option.GetIdentifierValue()) // a list, which only Confluent's dialect has
 		}
 		for _, match := range stringOrTags.FindAllStringSubmatch(option.GetAggregateValue(), -1) {
-			for _, tag := range quoted.FindAllString(match[1], -1) {
-				tags = append(tags, strings.Trim(tag, `"`))
-			}
+			tags = appendQuoted(tags, match[1])
 		}
+	}
+	return tags
+}
+
+func appendQuoted(tags []string, list string) []string {
+	for _, tag := range quoted.FindAllString(list, -1) {
+		tags = append(tags, strings.Trim(tag, `"`))
 	}
 	return tags
 }
