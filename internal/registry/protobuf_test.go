@@ -324,13 +324,14 @@ func TestALookupDoesNotParseTheVersionsThatLackAField(t *testing.T) {
 	r := newRig(t)
 	r.want(register("order.proto", imported, typeProtobuf), `{}`)
 	direct := lookUpProtobuf("order.proto", descriptorOf(t, "message M { optional int32 a = 1; optional int32 z = 2; }"))
+	renamed := lookUpProtobuf("order.proto?normalize=true", "message M { optional int32 z = 1; }")
 	sent := descriptorOf(t, user, schema.Dependency{Name: "order.proto", Text: imported})
 	indirect := "POST /subjects/u " + body(sent, typeProtobuf, orderReference("1"))
 	allocations := map[string][]float64{}
 	for _, version := range strings.Fields("2 3 4 5 6 7 8 9") {
 		r.want(register("order.proto", "message M { optional int32 a"+version+" = 1; }", typeProtobuf), `{}`)
 		r.want(register("u", user, typeProtobuf, orderReference(version)), `{}`)
-		for _, request := range []string{direct, indirect} {
+		for _, request := range []string{direct, renamed, indirect} {
 			allocations[request] = append(allocations[request], testing.AllocsPerRun(1, func() { r.want(request, 40403) }))
 		}
 	}

@@ -317,7 +317,7 @@ func (p *protobufSearch) fit(stored *Schema, normalized bool) protobuf.Fit {
 }
 
 func (p *protobufSearch) mayFit(stored *Schema) bool {
-	return stored.Unparsed || p.writer.MayFit(stored.Text)
+	return stored.Unparsed || p.writer.MayFit(stored.Text) && stored.mayHave(p.sentFields)
 }
 
 func (p *protobufSearch) compare(stored *Schema, normalized bool) protobuf.Fit {
