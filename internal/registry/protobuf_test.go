@@ -190,6 +190,18 @@ func TestAProducerKeepsAVersionThatCannotBeSuperseded(t *testing.T) {
 	}
 }
 
+func TestNormalizingSerializersShareAnImport(t *testing.T) {
+	for _, sent := range [][2]string{{orderOfJava, serializedBy040}, {serializedBy040, orderOfJava}} {
+		script(t,
+			registerNormalized("order.proto", sent[0]), `{"id":1}`,
+			lookUpProtobuf("order.proto?normalize=true", sent[1]), `{"id":1}`,
+			registerNormalized("order.proto", sent[1]), `{"id":1,"version":1}`,
+			registerNormalized("order-value", sent[0]), `{"id":1}`,
+			lookUpProtobuf("order-value?normalize=true", sent[1]), 40403,
+		)
+	}
+}
+
 func TestAnImporterKeepsItsIDIfItsImportIsSuperseded(t *testing.T) {
 	r := newRigOfRelease040(t)
 	r.want(register("order.proto", orderOfJava, typeProtobuf), `{"id":3,"version":2}`)

@@ -21,6 +21,8 @@ type protobufSearch struct {
 	duplicates map[[2]int32]bool
 	// normalized means that the request or the subject's settings ask for normalization.
 	normalized bool
+	// forImport means that the subject is that of an imported file, whose indexes no record has.
+	forImport bool
 
 	// These spare a failing lookup from parsing every version of the subject and of its imports.
 	sentFields   protobuf.FieldNames
@@ -48,6 +50,7 @@ const (
 	doubtful
 	encodingHiddenByJava
 	duplicateReferences
+	importWithOtherIndexes
 	equivalentReferences
 	convertedByJava
 	reducedByKarapace
@@ -75,6 +78,7 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 		}
 		c.search = &protobufSearch{state: s, writer: writer, printed: c.Text, fits: map[fitKey]protobuf.Fit{}, equal: map[[2]int32]bool{}}
 		c.search.normalized, c.search.duplicates = c.normalized, map[[2]int32]bool{}
+		c.search.forImport = isImport(sub.Subject)
 		c.search.sentFields, c.search.importFields = parsed.FieldNames(), map[int32]protobuf.FieldNames{}
 		if writer.HidesOrder() {
 			c.search.findOrder(sub.Subject, c.normalized)
@@ -116,12 +120,15 @@ func (p *protobufSearch) findOrder(subject string, normalized bool) {
 	}
 }
 
+// isImport reports whether serializers use a subject for an imported file.
+func isImport(subject string) bool { return strings.HasSuffix(subject, ".proto") }
+
 // checkOrder rejects a new version whose text cannot keep an index. It also rejects one whose writer hides its order, if it is likely
 // to have records with unknown indexes; other such files get a guarded text. It accepts the imports that serializers register under
 // their paths.
 func (c *candidate) checkOrder(subject string) error {
 	switch {
-	case c.search == nil || strings.HasSuffix(subject, ".proto"):
+	case c.search == nil || isImport(subject):
 		return nil
 	case c.displaced != "":
 		return invalidSchema("records of %s would decode as another type, because clients disagree on whether the group in an extend "+
@@ -260,6 +267,8 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 		return stored.Text == c.Text
 	case resolves:
 		return p.fit(stored, c.loose) == protobuf.Resolves
+	case importWithOtherIndexes:
+		return p.isSameImport(stored, c.loose)
 	case encodingHiddenByJava:
 		return p.hidesEncodingOf(stored, c.loose)
 	}
@@ -272,6 +281,16 @@ func (p *protobufSearch) isReprint(stored *Schema, normalized bool) bool {
 	}
 	parsed := p.state.parseProtobuf(stored, normalized)
 	return parsed != nil && p.writer.Reprints(parsed)
+}
+
+// isSameImport reports whether a normalized import has the writer's declarations. Confluent gives the serializers of Java and Python
+// one ID for it, and for the files that import it.
+func (p *protobufSearch) isSameImport(stored *Schema, normalized bool) bool {
+	if !p.normalized || !p.forImport || !p.mayFit(stored) {
+		return false
+	}
+	parsed := p.state.parseProtobuf(stored, normalized)
+	return parsed != nil && p.writer.FitsAsImport(parsed)
 }
 
 // withoutFeatureFiles drops the imports that Java's serializer registers, and that Python's treats as built in.

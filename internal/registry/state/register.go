@@ -162,7 +162,7 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	if sent.normalized && (hidesOrder || inherited || orInferior) {
 		candidates = withLoose(candidates)
 	}
-	lastStep := duplicateReferences
+	lastStep := importWithOtherIndexes
 	if orInferior {
 		lastStep = reducedByKarapace
 	}

@@ -224,6 +224,9 @@ func (w *Writer) Fit(stored *Schema) Fit {
 	return Unfit
 }
 
+// FitsAsImport is like Fit, but ignores the message indexes.
+func (w *Writer) FitsAsImport(stored *Schema) bool { return w.hasDeclarationsOf(stored) }
+
 func (w *Writer) hasDeclarationsOf(stored *Schema) bool {
 	if w.form == goText && len(stored.file.FileDescriptorProto().GetWeakDependency()) > 0 {
 		file := stored.descriptor()
