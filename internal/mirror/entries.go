@@ -38,6 +38,9 @@ type Comparison struct {
 	Overrides []Override
 	// Leftovers stay here although the source has deleted them, or may have.
 	Leftovers []metadata.MirrorEntry
+	// Exempt are copies that the source lacks, and that stay only because of a cutover. Their removal resumes if the topic
+	// becomes a copy again.
+	Exempt []metadata.MirrorEntry
 	// Unselected are ACLs that stay although their topic is no longer selected. After a failback, they may be the originals.
 	Unselected []metadata.MirrorEntry
 	// Restored were deleted here, and Changes creates them again.
@@ -49,7 +52,7 @@ func (c *Comparison) Omit(omitted func(metadata.MirrorEntry) bool) {
 	c.Changes = slices.DeleteFunc(c.Changes, func(change EntryChange) bool { return omitted(change.Entry) })
 	c.Overrides = slices.DeleteFunc(c.Overrides, func(o Override) bool { return omitted(o.Entry) })
 	c.Leftovers, c.Unselected = slices.DeleteFunc(c.Leftovers, omitted), slices.DeleteFunc(c.Unselected, omitted)
-	c.Restored = slices.DeleteFunc(c.Restored, omitted)
+	c.Restored, c.Exempt = slices.DeleteFunc(c.Restored, omitted), slices.DeleteFunc(c.Exempt, omitted)
 }
 
 // CompareACLs returns the changes that give this cluster the source's ACLs. Their order never allows more than either
@@ -71,6 +74,12 @@ func CompareACLs(img *metadata.Image, mirror string, s Selection, source Entries
 		_, atSource := source[e]
 		return s.Entry(img, mirror, e) || img.EntryOwner(e) == mirror && (!adopted || !atSource)
 	})
+	for e := range img.MirrorEntries(mirror) {
+		if _, atSource := source[e]; !atSource && released.hasACL(e) && img.EntryOwner(e) == mirror {
+			c.Exempt = append(c.Exempt, e)
+		}
+	}
+	slices.SortFunc(c.Exempt, metadata.MirrorEntry.Compare)
 	if adopted {
 		for e := range source {
 			if _, exists := img.Entry(e); exists && img.EntryOwner(e) == mirror && !s.Entry(img, mirror, e) && !released.hasACL(e) {
@@ -109,7 +118,7 @@ func CompareGroups(img *metadata.Image, mirror string, groups map[string]bool, s
 	c.Changes = slices.DeleteFunc(c.Changes, func(change EntryChange) bool {
 		_, exists := img.Entry(change.Entry)
 		if change.Remove && exists {
-			c.Leftovers = append(c.Leftovers, change.Entry)
+			c.Leftovers, c.Exempt = append(c.Leftovers, change.Entry), append(c.Exempt, change.Entry)
 		}
 		return change.Remove && exists
 	})

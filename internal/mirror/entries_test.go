@@ -62,3 +62,18 @@ func TestOnlyAnAdoptedACLOutlastsTheSelectionOfItsTopic(t *testing.T) {
 		}
 	}
 }
+
+func TestACutoverExemptsTheGroupPropertiesThatTheSourceLacks(t *testing.T) {
+	id, e := metadata.ID{1}, metadata.MirrorEntry{Group: "queue", Property: "share.isolation.level"}
+	group := metadata.Resource{Configs: map[string]string{e.Property: "read_committed"}}
+	group.Type, group.Name = metadata.ResourceGroup, e.Group
+	img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.MirrorRecord(&clusterv1.Mirror{Name: "m"}),
+		metadata.TopicRecord(id, "moved"),
+		metadata.MirrorTopicRecord(id, &clusterv1.MirrorTopic{Mirror: "m", State: clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER}),
+		group.Record(), metadata.MirrorOwnerRecord("m", e),
+	})
+	if c := CompareGroups(img, "m", map[string]bool{e.Group: true}, nil); len(c.Changes) > 0 || !slices.Equal(c.Exempt, []metadata.MirrorEntry{e}) {
+		t.Errorf("got %+v, want only the exempt property", c)
+	}
+}

@@ -97,7 +97,7 @@ func (p *pass) mayBeEmptied(kind clusterv1.MirrorFindings_Check, listed map[stri
 }
 
 // keepAfterLoss drops the removals of a comparison if the source may have lost those entries. Once a complete comparison has no
-// removals, nothing remains to protect, and the source's current topics identify it.
+// removals or exempt entries, nothing remains to protect, and the source's current topics identify it.
 func (p *pass) keepAfterLoss(ctx context.Context, kind clusterv1.MirrorFindings_Check, compared *mirror.Comparison) error {
 	img := p.img.Load()
 	removes := func(c mirror.EntryChange) bool {
@@ -106,8 +106,10 @@ func (p *pass) keepAfterLoss(ctx context.Context, kind clusterv1.MirrorFindings_
 	}
 	// p.listed precedes the listing of the entries, so it is never newer than they are.
 	if !slices.ContainsFunc(compared.Changes, removes) {
-		if len(p.entryFailures)+len(p.unreadGroups) == 0 || !p.mayBeEmptied(kind, p.listed) {
+		if len(p.entryFailures)+len(p.unreadGroups)+len(compared.Exempt) == 0 || !p.mayBeEmptied(kind, p.listed) {
 			p.incarnations.remember(kind, p.listed)
+		} else {
+			compared.Leftovers = append(compared.Leftovers, compared.Exempt...)
 		}
 		return nil
 	}
@@ -120,6 +122,7 @@ func (p *pass) keepAfterLoss(ctx context.Context, kind clusterv1.MirrorFindings_
 		return nil
 	}
 	p.incarnations[kind] = &clusterv1.MirrorFindings_Incarnation{Check: kind, Emptied: true}
+	compared.Leftovers = append(compared.Leftovers, compared.Exempt...)
 	for _, c := range compared.Changes {
 		if removes(c) {
 			compared.Leftovers = append(compared.Leftovers, c.Entry)

@@ -2,6 +2,7 @@ package metasync
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -146,5 +147,24 @@ func TestKeptEntriesAreAnErrorOnceAPromotionWouldOnlyCloseTheMirror(t *testing.T
 		r.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
 		r.wantNoNote(r.pass(), failure)
 		r.wantQuotas(1)
+	}, kfake.SeedTopics(1, "a"))
+}
+
+func TestACutoverOfOneTopicDoesNotEndTheProtectionOfItsACLs(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{Acls: true}, func(r *rig) {
+		read := kadm.NewACLs().Topics("a").Allow("User:alice").AllowHosts("*").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
+		_, err := r.admin.CreateACLs(r.t.Context(), read)
+		r.must(err)
+		r.pass()
+		r.emptySource("a")
+		_, err = r.admin.DeleteACLs(r.t.Context(), read)
+		r.must(err)
+		r.wantNote(r.passes(), emptiedNote)
+		r.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "a")
+		r.wantNote(r.passes(), "the source does not have the ACL ALLOW READ")
+		r.deleteTopic("a")
+		r.wantNote(r.passes(), emptiedNote)
+		r.want(r.state("a"), stateMirroring.String())
+		r.want(len(slices.Collect(r.image().ACLs().All())), "1")
 	}, kfake.SeedTopics(1, "a"))
 }
