@@ -3,11 +3,17 @@ package metasync
 import (
 	"bytes"
 	"context"
+	"errors"
 	"maps"
 	"slices"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -121,18 +127,43 @@ func (p *pass) keepAfterLoss(ctx context.Context, kind clusterv1.MirrorFindings_
 		p.incarnations.remember(kind, listed)
 		return nil
 	}
+	recorded := p.readDeletions(ctx)
+	doubted := func(c mirror.EntryChange) bool { return removes(c) && !recorded[c.Entry] }
+	if !slices.ContainsFunc(compared.Changes, doubted) {
+		return nil // the next comparison identifies the source
+	}
 	p.incarnations[kind] = &clusterv1.MirrorFindings_Incarnation{Check: kind, Emptied: true}
 	compared.Leftovers = append(compared.Leftovers, compared.Exempt...)
 	for _, c := range compared.Changes {
-		if removes(c) {
+		if doubted(c) {
 			compared.Leftovers = append(compared.Leftovers, c.Entry)
 		}
 	}
-	compared.Changes = slices.DeleteFunc(compared.Changes, removes)
+	compared.Changes = slices.DeleteFunc(compared.Changes, doubted)
 	const why = "deletions of ACLs, quotas and group properties are not copied, because the source lacks its earlier topics and may have " +
 		"lost its disks; fail over without naming topics, or run 'chronik-server mirror describe', and delete the entries that it names " +
 		"here or create them in the source"
 	p.noteOutdatedEntries(why)
 	p.entryFailures = append(p.entryFailures, why) // a promotion would keep a revoked ACL for good
 	return nil
+}
+
+// readDeletions returns the entries that the source has copied from this cluster, and deleted after its cutover. A standby that was
+// rebuilt with its cluster ID has other topic IDs in the next failback, but that record proves a deletion. After an error, none is proven.
+func (p *pass) readDeletions(ctx context.Context) map[metadata.MirrorEntry]bool {
+	if time.Now().Before(p.loop.notBefore) { // the source denies the request
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	describe := &adminv1.DescribeCutoversRequest{SourceClusterId: p.img.Load().ClusterID()}
+	resp, err := client.Call(ctx, p.client, &adminv1.Request{Operation: &adminv1.Request_DescribeCutovers{DescribeCutovers: describe}})
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		p.loop = loopCheck{notBefore: time.Now().Add(deniedRetry)}
+	}
+	deleted := map[metadata.MirrorEntry]bool{}
+	for _, e := range resp.GetDescribeCutovers().GetDeletedEntries() {
+		deleted[metadata.MirrorEntryOf(e)] = true
+	}
+	return deleted
 }

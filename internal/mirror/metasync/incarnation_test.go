@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/wire"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -166,5 +168,24 @@ func TestACutoverOfOneTopicDoesNotEndTheProtectionOfItsACLs(t *testing.T) {
 		r.wantNote(r.passes(), emptiedNote)
 		r.want(r.state("a"), stateMirroring.String())
 		r.want(len(slices.Collect(r.image().ACLs().All())), "1")
+	}, kfake.SeedTopics(1, "a"))
+}
+
+func TestARebuiltSourceDeletesOnlyTheEntriesWhoseDeletionItHasRecorded(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{Quotas: true}, func(r *rig) {
+		r.setSourceQuota("alice", true)
+		r.setSourceQuota("bob", true)
+		r.pass()
+		r.emptySource("b")
+		r.setSourceQuota("bob", false)
+		alice := metadata.MirrorEntry{Entity: metadata.QuotaEntity{User: metadata.QuotaName{Set: true, Name: "alice"}}, Quota: rateQuota}
+		on(r, func(req *kmsg.DescribeClusterRequest) kmsg.Response {
+			resp := &kmsg.DescribeClusterResponse{Version: req.Version}
+			cutovers := &adminv1.DescribeCutoversResponse{DeletedEntries: []*clusterv1.MirrorEntry{alice.Message()}}
+			r.must(wire.SetMessage(&resp.UnknownTags, wire.TagEnvelope, &adminv1.Response{Result: &adminv1.Response_DescribeCutovers{DescribeCutovers: cutovers}}))
+			return resp
+		})
+		r.wantNote(r.passes(), `the source does not have the quota producer_byte_rate of user "bob"`)
+		r.wantQuotas(1)
 	}, kfake.SeedTopics(1, "a"))
 }
