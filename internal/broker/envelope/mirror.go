@@ -127,17 +127,27 @@ func (s *Server) undoCutover(c *call, req *adminv1.Request) (*adminv1.Response, 
 	return resp, c.submitReversal(commands)
 }
 
-// submitReversal submits the commands that prepare the mirror, and then those of its topics. With one write of the
-// metadata log for each topic, a large mirror would outlast the request.
+// submitReversal submits the commands that prepare the mirror, then the adoptions of entries, and then the commands of the
+// topics. With one write of the metadata log for each adoption or topic, a large mirror would outlast the request.
 func (c *call) submitReversal(commands []*clusterv1.Command) error {
-	first := slices.IndexFunc(commands, func(cmd *clusterv1.Command) bool { return cmd.GetReverseMirrorTopic() != nil })
-	if first < 0 {
-		return c.submitAll(commands...)
+	var preparations, adoptions, topics []*clusterv1.Command
+	for _, cmd := range commands {
+		switch {
+		case cmd.GetReverseMirrorTopic() != nil:
+			topics = append(topics, cmd)
+		case cmd.GetAdoptMirrorEntries() != nil:
+			adoptions = append(adoptions, cmd)
+		default:
+			preparations = append(preparations, cmd)
+		}
 	}
-	if err := c.submitAll(commands[:first]...); err != nil {
-		return err
+	err := c.submitAll(preparations...)
+	for _, independent := range [][]*clusterv1.Command{adoptions, topics} {
+		if err == nil && len(independent) > 0 {
+			err = c.SubmitConcurrently(c.ctx, independent)
+		}
 	}
-	return c.SubmitConcurrently(c.ctx, commands[first:])
+	return err
 }
 
 // planReversal authorizes and plans a request that makes writable topics copies of another cluster's.

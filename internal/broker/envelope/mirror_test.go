@@ -29,9 +29,10 @@ func (c *countingCall) SubmitConcurrently(_ context.Context, commands []*cluster
 func TestTheTopicsOfAReversalFollowItsMirrorTogether(t *testing.T) {
 	create := &clusterv1.Command{Kind: &clusterv1.Command_PutMirror{PutMirror: &clusterv1.PutMirror{}}}
 	topic := &clusterv1.Command{Kind: &clusterv1.Command_ReverseMirrorTopic{ReverseMirrorTopic: &clusterv1.ReverseMirrorTopic{}}}
-	for failure, want := range map[error][]int{nil: {1, 3}, errors.New("rejected"): {1}} {
+	adopt := &clusterv1.Command{Kind: &clusterv1.Command_AdoptMirrorEntries{AdoptMirrorEntries: &clusterv1.AdoptMirrorEntries{}}}
+	for failure, want := range map[error][]int{nil: {1, 2, 3}, errors.New("rejected"): {1}} {
 		counting := &countingCall{err: failure}
-		err := (&call{Call: counting, ctx: t.Context()}).submitReversal([]*clusterv1.Command{create, topic, topic, topic})
+		err := (&call{Call: counting, ctx: t.Context()}).submitReversal([]*clusterv1.Command{create, adopt, adopt, topic, topic, topic})
 		if !errors.Is(err, failure) || !slices.Equal(counting.rounds, want) {
 			t.Errorf("submitted %v with the error %v, want %v and %v", counting.rounds, err, want, failure)
 		}

@@ -69,8 +69,10 @@ func planDeletions(
 			show(message, "this cluster has deleted the %v since it was copied, and the mirror revives it; to keep it deleted, delete it in the other cluster")
 		}
 	}
-	entries := slices.DeleteFunc(slices.Concat(other.GetEntries(), other.GetDeletedEntries()), func(e *clusterv1.MirrorEntry) bool {
-		return !adoptable(img, m, selection, metadata.MirrorEntryOf(e))
+	// A failback that is repeated after a timeout continues with the entries that the mirror does not own yet.
+	entries := slices.DeleteFunc(slices.Concat(other.GetEntries(), other.GetDeletedEntries()), func(message *clusterv1.MirrorEntry) bool {
+		e := metadata.MirrorEntryOf(message)
+		return !adoptable(img, m, selection, e) || img.EntryOwner(e) == m.GetName()
 	})
 	var adoptions []*clusterv1.Command
 	for batch := range slices.Chunk(entries, entriesPerCommand) {
