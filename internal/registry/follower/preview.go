@@ -5,10 +5,14 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/registry/state"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
+
+// maxPreviewBytes is a quarter of the largest message between nodes, and suffices for about 20,000 changes.
+const maxPreviewBytes = 4 << 20
 
 // Preview returns the versions that leave their subjects or return to them, and the settings that are replaced, if some
 // topics become copies again. It changes nothing, and succeeds only on the registry's leader.
@@ -37,7 +41,21 @@ func (f *Follower) Preview(ctx context.Context, req *mirrorv1.PreviewSchemasRequ
 		}
 		changes, more = append(changes, merge.Changes...), merge.More
 	}
-	return &mirrorv1.PreviewSchemasResponse{Changes: findings(changes)}, nil
+	return &mirrorv1.PreviewSchemasResponse{Changes: previewLines(changes)}, nil
+}
+
+// previewLines omits changes only if they do not fit into a response, because the operator accepts all of them.
+func previewLines(changes []string) (lines [][]byte) {
+	size := 0
+	for i, text := range changes {
+		text = metadata.Clip(text)
+		size += len(text)
+		if size > maxPreviewBytes {
+			return append(lines, fmt.Appendf(nil, "%d more are not shown; name fewer topics to see the changes of their subjects", len(changes)-i))
+		}
+		lines = append(lines, []byte(text))
+	}
+	return lines
 }
 
 // readSource returns the current state of a source's registry, or nil if the source has none.
