@@ -95,6 +95,21 @@ func TestAFailoverNamesTheGroupsBelowTheLogStart(t *testing.T) {
 	b.expect(0, "offsets below the log start of orders, .*latest: billing; [^\n]*\n$", "mirror failover dr --yes")
 }
 
+func TestAGroupThatHasBecomeAShareGroupIsNamedWithItsRemedy(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t)
+	a.expect(0, "", "topic create other")
+	a.expect(0, "", "consume orders -g billing -n 1")
+	b.await(0, `orders +0 +1 +1 `, "group describe billing")
+	b.await(0, "other +mirroring", "mirror describe dr other")
+	a.await(0, "", "group delete billing --yes")
+	a.expect(0, "", "group reset billing --share --topic orders --to-earliest --execute")
+	b.await(0, "group billing: .*another type; unless the local group is in use, delete it", "mirror describe dr")
+	b.expect(0, "group billing: .*another type, .*its consumers cannot join", "mirror failover dr other --yes")
+	b.expect(0, "", "group delete billing --yes")
+	b.await(0, `(?s)type share.*orders +0 +0 +1 `, "group describe billing")
+}
+
 func TestAPromotionNamesTheGroupsThatKeepTheirOffsets(t *testing.T) {
 	t.Parallel()
 	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")

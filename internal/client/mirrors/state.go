@@ -117,6 +117,9 @@ type Transaction struct {
 // OffsetsUnstored is the note of a group whose offsets a cluster has failed to store. It outlasts the error, as in a pause.
 const OffsetsUnstored = "the last attempt to store its offsets here failed; after a failover, it starts at older offsets or at its auto.offset.reset"
 
+// OtherGroupType starts the note of a group that is a share group in only one cluster. It is the text of the coordinator's error.
+const OtherGroupType = "this cluster has a group of the same name and another type"
+
 // Note is a finding of the metadata copy.
 type Note struct {
 	Kind    string `json:"kind"`
@@ -361,6 +364,10 @@ func (m Mirror) MovedGroups() (notes []Note) {
 		case !n.Is(mirrorv1.SyncStatus_Note_KIND_GROUP_SKIPPED):
 		case n.Group == "": // the note counts the omitted groups
 			n.Message = "groups that were used in this cluster, and can skip input: " + n.Message
+			notes = append(notes, n)
+		case strings.HasPrefix(n.Message, OtherGroupType):
+			n.Message = OtherGroupType + ", so the source's offsets are not copied, and its consumers cannot join; " +
+				"unless the local group is in use, delete it, and after the cutover create it with 'chronik-server group reset'"
 			notes = append(notes, n)
 		default:
 			n.Message = "it was used in this cluster, so it lacks the source's offsets and can skip input; reset it unless you have moved its consumers here"

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
@@ -126,10 +127,14 @@ var errKept = errors.New("the group has consumed in this cluster, so it keeps th
 	"to follow the source again, delete the group here, but only while the mirror copies offsets, or the group has none in a failover")
 
 func (f copyFailure) note() note {
-	if f.skipped {
-		return note{kind: kindSkipped, group: f.group, message: f.err.Error()}
+	if !f.skipped {
+		return note{kind: kindError, group: f.group, message: fmt.Sprintf("cannot store the group's offsets: %v", f.err)}
 	}
-	return note{kind: kindError, group: f.group, message: fmt.Sprintf("cannot store the group's offsets: %v", f.err)}
+	message := f.err.Error()
+	if message == mirrors.OtherGroupType { // the local group may be the copy of one that the source has deleted
+		message += "; unless the local group is in use, delete it, so that the source's offsets are copied"
+	}
+	return note{kind: kindSkipped, group: f.group, message: message}
 }
 
 // failAll returns a failure for each entry.
