@@ -65,6 +65,10 @@ func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 		case s.Stamps[name] > 0 && !l.HasStamp(n.fs, n.home(l.ID), s.Stamps[name]):
 			// Kafka compares only leader epochs, which do not reveal the records that a mirror has discarded.
 			n.Stale = append(n.Stale, name)
+		case l.Start > 0 && l.Start <= s.DisabledEnds[name] && s.Purges != nil && n.Position.Index < s.Purges.ConfigIndex:
+			// It may have been down when tiering was disabled, so the leader may still have the records that it has evicted or
+			// skipped. Kafka would delete them on all replicas as soon as this one leads.
+			n.Stale = append(n.Stale, name)
 		case l.End == l.Start:
 		case s.Purges != nil && l.HighWatermark < s.Purges.Offsets[name]: // the records above the watermark may be divergent
 			n.Stale = append(n.Stale, name)
@@ -77,8 +81,9 @@ func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 	}
 	var r report
 	for _, name := range n.Stale {
-		r.add(kafkadata.Dropped, "log "+name, "this replica may have missed tombstones, transaction markers or a truncation, so it is set aside, "+
-			"and Kafka copies it from the leader", "leave room for the copy, and delete the -stray directory when all replicas are in sync")
+		r.add(kafkadata.Dropped, "log "+name, "this replica may have missed tombstones, transaction markers or a truncation, or may lack "+
+			"formerly tiered records, so it is set aside, and Kafka copies it from the leader",
+			"leave room for the copy, and delete the -stray directory when all replicas are in sync")
 	}
 	if len(doubtful) > 0 {
 		r.add(kafkadata.Changed, fmt.Sprint("node ", n.ID),

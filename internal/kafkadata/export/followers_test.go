@@ -87,3 +87,33 @@ func TestAFollowerThatHasMissedAMirrorTruncationIsSetAside(t *testing.T) {
 		}
 	}
 }
+
+func TestAFollowerThatHasMissedTheEndOfTieringIsSetAside(t *testing.T) {
+	cfg, err := config.Load(config.Sources{Environ: []string{"CHRONIK_NODE_ID=1"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := storage.LogID{Topic: "orders", TopicID: [16]byte{1}}
+	s := &Snapshot{Image: kraft.NewImage(), DisabledEnds: map[string]int64{"orders-0": 40}, Purges: &Purges{Node: 2, ConfigIndex: 7}}
+	err = errors.Join(s.Image.Apply(kraft.Record{Data: kraft.Topic{Name: id.Topic, TopicID: id.TopicID}}),
+		s.Image.Apply(kraft.Record{Data: kraft.Partition{TopicID: id.TopicID, Replicas: []int32{1, 2}, ISR: []int32{2}}}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		start, end int64
+		index      uint64
+		want       bool
+	}{
+		"only the tail":       {40, 50, 6, true},
+		"all records evicted": {40, 40, 6, true},
+		"all records local":   {0, 50, 6, false},
+		"trimmed later":       {41, 50, 6, false},
+		"running":             {40, 50, 7, false},
+	} {
+		n := &Node{ID: 1, Position: Position{Index: c.index}, Logs: []storage.ClosedLog{{ID: id, Start: c.start, End: c.end}}}
+		if findings := n.PlanFollowers(s, cfg); n.isStale(id) != c.want {
+			t.Errorf("%s: the findings are %v", name, findings)
+		}
+	}
+}

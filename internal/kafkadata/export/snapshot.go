@@ -56,6 +56,8 @@ type Snapshot struct {
 	Recovering []string `json:",omitempty"`
 	// Stamps has the stamps of the logs that a mirror has truncated; see storage.Log.Stamp.
 	Stamps map[string]int32 `json:",omitempty"`
+	// DisabledEnds has the values of metadata.TierPointer.DisabledEnd above 0, by log.
+	DisabledEnds map[string]int64 `json:",omitempty"`
 	// Purges is nil in a file of release 0.4.0.
 	Purges *Purges `json:",omitempty"`
 }

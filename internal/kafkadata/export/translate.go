@@ -62,13 +62,14 @@ type translation struct {
 	restorePause time.Duration
 	moved        map[string]map[string]string // see Snapshot
 	stamps       map[string]int32             // see Snapshot
+	disabledEnds map[string]int64             // see Snapshot
 	recovering   []string                     // see Snapshot
 }
 
 // Translate returns the snapshot of a metadata log. Equal logs give equal snapshots. With the name of a controller
 // listener, the voters become a dynamic quorum; otherwise Kafka's configuration must list its voters.
 func Translate(m *Metadata, controllerListener string) (*Snapshot, error) {
-	t := &translation{from: m.Image, to: kraft.NewImage(), restorePause: m.RestorePause, stamps: map[string]int32{}}
+	t := &translation{from: m.Image, to: kraft.NewImage(), restorePause: m.RestorePause, stamps: map[string]int32{}, disabledEnds: map[string]int64{}}
 	t.add(kafkadata.Kept, "cluster "+m.Image.ClusterID(), fmt.Sprintf("%d topics, %d partitions, %d ACLs, %d quotas and %d SCRAM credentials, at %v",
 		m.Image.TopicCount(), m.Image.PartitionCount(), m.Image.ACLs().Len(), len(m.Image.ClientQuotas()), len(m.Image.ScramCredentials()), m.position()), "")
 	t.apply(kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: metadataVersion})
@@ -99,7 +100,7 @@ func Translate(m *Metadata, controllerListener string) (*Snapshot, error) {
 	}
 	return &Snapshot{
 		Source: m.position(), Millis: m.Image.NowMillis(), Findings: t.findings(), Image: t.to,
-		Moved: t.moved, Recovering: t.recovering, Stamps: t.stamps,
+		Moved: t.moved, Recovering: t.recovering, Stamps: t.stamps, DisabledEnds: t.disabledEnds,
 	}, t.err
 }
 
@@ -177,6 +178,9 @@ func (t *translation) topic(topic *metadata.Topic) {
 		}
 		if stamp := p.Mirror().GetStamp(); stamp > 0 {
 			t.stamps[fmt.Sprintf("%s-%d", topic.Name, p.Index)] = stamp
+		}
+		if end := p.Tier().DisabledEnd; end > 0 {
+			t.disabledEnds[fmt.Sprintf("%s-%d", topic.Name, p.Index)] = end
 		}
 		isr := completeReplicas(p)
 		if len(isr) == 0 {

@@ -46,3 +46,13 @@ func TestTheReportNamesEveryTopic(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSnapshotHasTheEndOfADisabledTier(t *testing.T) {
+	id := metadata.ID{2}
+	s := translate(t, metadata.TopicRecord(id, "orders"),
+		metadata.PartitionRecord(id, &metadata.Partition{Leader: 1, Replicas: []int32{1}, ISR: []int32{1}, Directories: make([]metadata.ID, 1)}),
+		metadata.TierRecord(id, 0, metadata.TierPointer{Version: 2, DisabledEnd: 40}))
+	if s.DisabledEnds["orders-0"] != 40 {
+		t.Errorf("the ends are %v", s.DisabledEnds)
+	}
+}
