@@ -9,9 +9,13 @@ import (
 
 // HasDynamicQuorum reports whether Kafka would expect the voters in its metadata log.
 func HasDynamicQuorum(cfg *config.Config) bool {
-	return slices.ContainsFunc(cfg.Notes(), func(n config.Note) bool {
-		return n.Name == "controller.quorum.bootstrap.servers" && n.Outcome != config.Ignored
-	})
+	notes := cfg.Notes()
+	applies := func(name string) bool {
+		return slices.ContainsFunc(notes, func(n config.Note) bool { return n.Name == name && n.Outcome != config.Ignored })
+	}
+	// Chronik prefers these variables to the bootstrap servers, but Bitnami's image uses them only to format a dynamic quorum.
+	hasInitial := applies("KAFKA_INITIAL_CONTROLLERS") || applies("KAFKA_INITIAL_CONTROLLERS_FILE")
+	return applies("controller.quorum.bootstrap.servers") || hasInitial && !applies("controller.quorum.voters")
 }
 
 // ControllerListener returns the listener of a dynamic quorum, or "" for a static one.
