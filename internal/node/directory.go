@@ -32,6 +32,7 @@ type dataDirectory struct {
 	previousEpoch int64                // the broker epoch of that stop, -1 without one
 	registered    datadir.Registration // at the start
 	bootID        string
+	fromKafka     bool // the directory was imported, and this node has never registered since
 	kafkaClean    bool // Kafka shut down cleanly, and this node has never registered since the import
 }
 

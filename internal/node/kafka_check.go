@@ -50,7 +50,7 @@ func checkKafka(ctx context.Context, cfg *config.Config, env Env, depth kafkadat
 	n := newNode(cfg, env)
 	errs := n.rehearse(ctx, img)
 	// Initial users may provide an administrator, but only to a cluster without users.
-	if img != nil && (cfg.InitialUsers+cfg.InitialUsersFile == "" || len(img.ScramCredentials()) > 0) {
+	if img != nil && (cfg.InitialUsers+cfg.InitialUsersFile == "" || hasBitnamiUsers(cfg) || len(img.ScramCredentials()) > 0) {
 		if e := lacksAdministrator(cfg, img); e != nil {
 			plan.Findings = append(plan.Findings, kafkadata.Finding{Outcome: kafkadata.Blocking, Subject: e.Name, Detail: e.Why, Remedy: e.Hint})
 		}

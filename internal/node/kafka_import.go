@@ -119,7 +119,7 @@ func (n *Node) proposeKafkaMetadata(o *cluster.Options) (*clusterv1.KafkaData, e
 	if err := proposal.Findings.Err(); err != nil { // the configuration has changed since the conversion
 		return nil, mistake{err}
 	}
-	n.dir.kafkaClean = origin.Clean
+	n.dir.fromKafka, n.dir.kafkaClean = true, origin.Clean
 	o.ClusterID, o.Proposal = origin.ClusterID, proposal.Image
 	o.Expected = expectedNodes(proposal)
 	if proposal.Quorum.Dynamic {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -48,9 +49,16 @@ func (n *Node) namedUsers() ([]config.InitialUser, error) {
 	return users, nil
 }
 
+// hasBitnamiUsers reports whether initial.users comes from the password variables of Bitnami's image. That image applies them only
+// when it formats a directory, so an import must not restore a user that was deleted in Kafka.
+func hasBitnamiUsers(cfg *config.Config) bool {
+	v, _ := cfg.Lookup("initial.users")
+	return v.Origin.Kind == config.FromEnvironment && strings.HasPrefix(v.Origin.Place, "KAFKA_") && strings.Contains(v.Origin.Place, "_PASSWORD")
+}
+
 // initialUsers makes the credentials of the users that the cluster is to be founded with. A node that was registered before names none.
 func (n *Node) initialUsers() ([]*metadata.ScramCredential, error) {
-	if n.dir.registered.Epoch != 0 {
+	if n.dir.registered.Epoch != 0 || n.dir.fromKafka && hasBitnamiUsers(n.cfg) {
 		return nil, nil
 	}
 	users, err := n.namedUsers()

@@ -8,7 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
+	"github.com/chronik-stream/chronik/internal/config/kafkaenv"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/sasl"
 )
 
@@ -61,4 +65,26 @@ func TestLogOfInitialUsers(t *testing.T) {
 		}
 	})
 	check("the first founder", log, true)
+}
+
+func TestAnImportIgnoresTheSCRAMUsersOfBitnamisVariables(t *testing.T) {
+	for _, c := range []struct {
+		fromKafka bool
+		own       []string
+		want      int
+	}{
+		{false, nil, 2},
+		{true, nil, 0},
+		{true, []string{"CHRONIK_INITIAL_USERS=SCRAM-SHA-256=[name=admin,password=secret]"}, 1},
+	} {
+		host := kafkaconf.Host{FS: vfstest.NewMem(), Environ: []string{"KAFKA_CLIENT_USERS=user1", "KAFKA_CLIENT_PASSWORDS=revoked"}}
+		cfg, err := config.Load(config.Sources{Mode: config.ByPeers, Environ: c.own, Translator: kafkaenv.Translator(host)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		n := &Node{cfg: cfg, dir: &dataDirectory{fromKafka: c.fromKafka}}
+		if users, err := n.initialUsers(); err != nil || len(users) != c.want {
+			t.Errorf("%+v: %d credentials, error %v", c, len(users), err)
+		}
+	}
 }
