@@ -235,6 +235,34 @@ func TestRepairOfNeighborsInCompactedReplicas(t *testing.T) {
 	}
 }
 
+// A replica that has copied a compacted log lacks the first leader epoch if all its records were removed.
+func TestACopyOfACompactedLogDoesNotMakeARangeLost(t *testing.T) {
+	var replicas [2]*cleanable
+	for i := range replicas {
+		l := newCleanable(t, LogOptions{}, CleanerOptions{})
+		for _, entry := range []string{"a=1", "a=2"} {
+			l.epoch++
+			l.put(entry)
+		}
+		l.seal()
+		replicas[i] = l
+	}
+	dirty, cleaned := replicas[0], replicas[1]
+	cleaned.clean()
+	batches, err := readAll(cleaned.Log, 0)
+	noError(t, err)
+	copied := newCleanable(t, LogOptions{}, CleanerOptions{})
+	noError(t, copied.AppendReplicated(batches))
+	copied.SetRetentionBound(copied.End())
+	if copied.EpochAt(0) >= 0 {
+		t.Fatal("the copy knows the epoch of the removed record")
+	}
+
+	corruptBatch(t, dirty.Log, 0)
+	noError(t, dirty.Repair(t.Context(), sourcesOf(copied.Log)))
+	dirty.wants("1 a=2")
+}
+
 func TestRepairRestoresAbortedTransactions(t *testing.T) {
 	replica := func() *cleanable {
 		l := newCleanable(t, LogOptions{}, CleanerOptions{})

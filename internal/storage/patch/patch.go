@@ -183,6 +183,10 @@ func (b *builder) fetch(ctx context.Context, at int64) (Copy, error) {
 		case c.Missing:
 			next = min(next, c.Next)
 			continue
+		case c.Epoch < 0 && len(c.Batches) == 0 && b.target.EpochAt(c.Next-1) >= 0:
+			// The source has copied a log in which compaction had removed the whole first epoch. The records are obsolete
+			// and not lost, but only a longer range can show that both replicas have the same history.
+			err = ErrCompaction
 		case c.Epoch != b.target.EpochAt(c.Next-1), b.target.Committed && c.HighWatermark < c.Next:
 			continue // these may be different records
 		default:
