@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/record"
 )
@@ -36,8 +37,23 @@ func OutOfRange(end, sourceStart int64) Loss {
 	return truncated(end)
 }
 
+const (
+	truncation = "the source has truncated or replaced copied records"
+	olderEpoch = "one of its brokers has stale metadata, or it was restored from a backup"
+)
+
 func truncated(end int64) Loss {
-	return Loss(fmt.Sprintf("the source has truncated or replaced copied records below offset %d; %s", end, resync))
+	return Loss(fmt.Sprintf("%s below offset %d; %s", truncation, end, resync))
+}
+
+// OlderEpoch describes a source whose leader is older than the copy's last record. It is no Loss, because it can be temporary.
+func OlderEpoch(source, copied int32) string {
+	return fmt.Sprintf("the source reports leader epoch %d, but the copy has records of epoch %d; %s", source, copied, olderEpoch)
+}
+
+// LacksCopiedRecords reports whether a topic's stop reason or a partition's error means that the source has gone back in time.
+func LacksCopiedRecords(reason string) bool {
+	return strings.Contains(reason, truncation) || strings.Contains(reason, olderEpoch)
 }
 
 // Tail is the end of a copy that has records.

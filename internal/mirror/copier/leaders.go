@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -112,8 +111,7 @@ func (l *leaders) find(p *partition) (location, error) {
 			return location{}, mirror.Recreated
 		}
 		// A deposed leader would report its shorter log as a truncation.
-		return location{}, fmt.Errorf("the source reports leader epoch %d, but the copy has records of epoch %d; "+
-			"one of its brokers has stale metadata, or it was restored from a backup%s", at.epoch, copied, p.snapshotAdvice())
+		return location{}, errors.New(mirror.OlderEpoch(at.epoch, copied) + p.snapshotAdvice())
 	}
 	return at, nil
 }

@@ -18,7 +18,8 @@ import (
 )
 
 // A source that restarts on empty disks can keep its cluster ID, and then seems to have deleted all ACLs, quotas and group
-// properties, which a failover needs. Its topics get new IDs, so this file remembers some of the earlier ones.
+// properties, which a failover needs. Its topics get new IDs, so this file remembers some of the earlier ones. A source that
+// returns from a disk snapshot keeps those IDs, but lacks records that were copied.
 
 // incarnationSize is how many topic IDs are remembered. The source may hide its offsets topic, and can delete any other.
 const incarnationSize = 16
@@ -102,6 +103,48 @@ func (p *pass) mayBeEmptied(kind clusterv1.MirrorFindings_Check, listed map[stri
 	return lost > present
 }
 
+// doubt is a reason not to copy deletions. The zero value is none.
+type doubt struct {
+	why string
+	// lasting is set if the doubt must outlive its evidence, which ends when the source's logs grow back or a topic is recovered.
+	lasting bool
+}
+
+const (
+	lacksTopics = "the source lacks its earlier topics or records, and may have lost its disks or returned from a backup; " +
+		"fail over without naming topics"
+	mostlyUnread = "most of the source's topics are unavailable, so a loss cannot be ruled out; wait for its brokers"
+)
+
+// findDoubt checks whether the source may have lost the entries of a kind.
+func (p *pass) findDoubt(ctx context.Context, kind clusterv1.MirrorFindings_Check, listed map[string]*sourceTopic) doubt {
+	if p.mayBeEmptied(kind, listed) {
+		return doubt{why: lacksTopics, lasting: true}
+	}
+	topics := slices.DeleteFunc(p.copies(), func(t *metadata.Topic) bool { return !listed[t.Name].feeds(t) })
+	if slices.ContainsFunc(topics, func(t *metadata.Topic) bool { return mirror.LacksCopiedRecords(t.Mirror.GetReason()) }) {
+		return doubt{why: lacksTopics, lasting: true}
+	}
+	local, _ := p.readLocal(ctx) // before the source's ends, which are then never lower
+	ends, unread := p.readEnds(ctx, topics, listed), 0
+	for _, t := range topics {
+		e := ends[t.Name]
+		if e.err != nil {
+			unread++
+			continue
+		}
+		for i, s := range local[t.ID] {
+			if s != nil && (e.Ends[i].GetOffset() < s.GetHighWatermark() || mirror.LacksCopiedRecords(s.GetError())) {
+				return doubt{why: lacksTopics}
+			}
+		}
+	}
+	if 2*unread > len(topics) { // a source that is starting lists its entries before its partitions have leaders
+		return doubt{why: mostlyUnread}
+	}
+	return doubt{}
+}
+
 // keepAfterLoss drops the removals of a comparison if the source may have lost those entries. Once a complete comparison has no
 // removals or exempt entries, nothing remains to protect, and the source's current topics identify it.
 func (p *pass) keepAfterLoss(ctx context.Context, kind clusterv1.MirrorFindings_Check, compared *mirror.Comparison) error {
@@ -123,7 +166,8 @@ func (p *pass) keepAfterLoss(ctx context.Context, kind clusterv1.MirrorFindings_
 	if err != nil {
 		return err
 	}
-	if !p.mayBeEmptied(kind, listed) {
+	found := p.findDoubt(ctx, kind, listed)
+	if found.why == "" {
 		p.incarnations.remember(kind, listed)
 		return nil
 	}
@@ -132,7 +176,9 @@ func (p *pass) keepAfterLoss(ctx context.Context, kind clusterv1.MirrorFindings_
 	if !slices.ContainsFunc(compared.Changes, doubted) {
 		return nil // the next comparison identifies the source
 	}
-	p.incarnations[kind] = &clusterv1.MirrorFindings_Incarnation{Check: kind, Emptied: true}
+	if found.lasting {
+		p.incarnations[kind] = &clusterv1.MirrorFindings_Incarnation{Check: kind, Emptied: true}
+	}
 	compared.Leftovers = append(compared.Leftovers, compared.Exempt...)
 	for _, c := range compared.Changes {
 		if doubted(c) {
@@ -140,9 +186,8 @@ func (p *pass) keepAfterLoss(ctx context.Context, kind clusterv1.MirrorFindings_
 		}
 	}
 	compared.Changes = slices.DeleteFunc(compared.Changes, doubted)
-	const why = "deletions of ACLs, quotas and group properties are not copied, because the source lacks its earlier topics and may have " +
-		"lost its disks; fail over without naming topics, or run 'chronik-server mirror describe', and delete the entries that it names " +
-		"here or create them in the source"
+	why := "deletions of ACLs, quotas and group properties are not copied, because " + found.why +
+		", or run 'chronik-server mirror describe', and delete the entries that it names here or create them in the source"
 	p.noteOutdatedEntries(why)
 	p.entryFailures = append(p.entryFailures, why) // a promotion would keep a revoked ACL for good
 	return nil

@@ -10,9 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/wire"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
 const (
@@ -187,5 +189,65 @@ func TestARebuiltSourceDeletesOnlyTheEntriesWhoseDeletionItHasRecorded(t *testin
 		})
 		r.wantNote(r.passes(), `the source does not have the quota producer_byte_rate of user "bob"`)
 		r.wantQuotas(1)
+	}, kfake.SeedTopics(1, "a"))
+}
+
+func TestASourceFromASnapshotDeletesNoEntries(t *testing.T) {
+	signs := map[string]func(*mirrorv1.PartitionStatus){
+		"shorter log":  func(s *mirrorv1.PartitionStatus) { s.HighWatermark++ },
+		"replaced log": func(s *mirrorv1.PartitionStatus) { s.Error = mirror.OutOfRange(5, 0).Error() },
+		"older epoch":  func(s *mirrorv1.PartitionStatus) { s.Error = mirror.OlderEpoch(1, 3) },
+	}
+	for name, sign := range signs {
+		t.Run(name, func(t *testing.T) {
+			onRig(t, &clusterv1.Mirror{Quotas: true}, func(r *rig) {
+				r.setSourceQuota("alice", true)
+				r.pass()
+				r.setSourceQuota("alice", false)
+				r.status = sign
+				r.wantNote(r.passes(), emptiedNote)
+				r.wantQuotas(1)
+
+				r.status = nil // only a broker of the source was outdated
+				r.wantNoNote(r.pass(), emptiedNote)
+				r.wantQuotas(0)
+			}, kfake.SeedTopics(1, "a"))
+		})
+	}
+}
+
+func TestOnlyALostTailAmongTheStopReasonsKeepsEntries(t *testing.T) {
+	for reason, kept := range map[mirror.Loss]int{mirror.OutOfRange(5, 0): 1, mirror.OutOfRange(5, 9): 0} {
+		onRig(t, &clusterv1.Mirror{Quotas: true}, func(r *rig) {
+			r.setSourceQuota("alice", true)
+			r.pass()
+			a := r.image().TopicByName("a")
+			r.command(&clusterv1.Command{Kind: &clusterv1.Command_ReportMirror{ReportMirror: &clusterv1.ReportMirror{
+				BrokerId: 1, Partitions: []*clusterv1.ReportMirror_Partition{{
+					TopicId: a.ID[:], LeaderEpoch: a.Partitions[0].LeaderEpoch, Request: &clusterv1.ReportMirror_Partition_Stop{Stop: string(reason)},
+				}},
+			}}})
+			r.want(r.state("a"), stateStopped.String())
+			r.setSourceQuota("alice", false)
+			r.pass()
+			r.deleteTopic("a") // the next copy has no sign of the loss
+			r.electController()
+			r.passes()
+			r.wantQuotas(kept)
+		}, kfake.SeedTopics(1, "a"))
+	}
+}
+
+func TestDeletionsWaitForASourceThatIsStarting(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{Quotas: true}, func(r *rig) {
+		r.setSourceQuota("alice", true)
+		r.pass()
+		r.setSourceQuota("alice", false)
+		on(r, func(req *kmsg.ListOffsetsRequest) kmsg.Response { return req.ResponseKind() })
+		r.wantNote(r.pass(), "most of the source's topics are unavailable")
+		r.wantQuotas(1)
+		on[kmsg.Request](r, nil)
+		r.pass()
+		r.wantQuotas(0)
 	}, kfake.SeedTopics(1, "a"))
 }
