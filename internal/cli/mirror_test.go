@@ -54,6 +54,17 @@ func (m mirroring) await(code int, pattern, line string) {
 	})
 }
 
+func TestACutoverNamesReadOnlyDeadLetterTopics(t *testing.T) {
+	t.Parallel()
+	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")
+	a.expect(0, "", "topic create jobs other")
+	a.expect(0, "", "topic create dlq.jobs dlq.mail -c errors.deadletterqueue.group.enable=true")
+	b.setSource("dr", a.at["PLAINTEXT"])
+	b.expect(0, "", "mirror create dr")
+	b.await(0, "4 read-only topics", "cluster status")
+	b.expect(0, "these dead-letter topics are still read-only: dlq.jobs;", "mirror failover dr jobs dlq.mail --yes")
+}
+
 func TestMirrorReportsDeletions(t *testing.T) {
 	t.Parallel()
 	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")

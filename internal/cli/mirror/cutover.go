@@ -304,6 +304,7 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		}
 		c.warnOfResets(ctx, inStates(m, mirrors.Promoted, mirrors.FailedOver))
 		if len(topics) > 0 {
+			c.warnOfDeadLetters(ctx, slices.DeleteFunc(copies(all), func(name string) bool { return slices.Contains(topics, name) }))
 			c.warnOfOpenMirror(ctx, name, action)
 		}
 		if left := inStates(m, mirrors.Truncating); len(left) > 0 {
@@ -368,6 +369,16 @@ func (c *connection) warnOfResets(ctx context.Context, topics []string) {
 	if err != nil {
 		c.Warn(fmt.Sprintf("cannot check whether groups have offsets below a log start: %s; check them with 'chronik-server group describe' "+
 			"before you start them", client.ErrorText(err, "")))
+	}
+}
+
+// warnOfDeadLetters names the dead-letter topics among those that a cutover has left read-only.
+func (c *connection) warnOfDeadLetters(ctx context.Context, left []string) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	if topics := mirrors.DeadLetterTopics(ctx, c.Kafka, left); len(topics) > 0 {
+		c.Warn(fmt.Sprintf("these dead-letter topics are still read-only: %s; a share group that uses one stalls after a failed record, "+
+			"so cut it over before you start that group here", client.Some(topics)))
 	}
 }
 
