@@ -19,6 +19,8 @@ func bindError(what, addr, hostFlag, portFlag string, err error) error {
 	switch {
 	case errors.Is(err, addressNotAvailable[0]), errors.Is(err, addressNotAvailable[1]):
 		advice = "no interface of this machine has that address; set " + hostFlag + " to a local address, or omit it"
+	case errors.As(err, &unknown) && unknown.Temporary():
+		advice = "check this machine's DNS, or set " + hostFlag + " to an IP address"
 	case errors.As(err, &unknown):
 		advice = "set " + hostFlag + " to an address of this machine, or omit it"
 	case errors.Is(err, fs.ErrPermission):

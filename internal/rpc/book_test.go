@@ -125,3 +125,10 @@ func TestTCP(t *testing.T) {
 	}
 	again.Close()
 }
+
+func TestADNSTimeoutIsNoInvalidAddress(t *testing.T) {
+	err := listenError("node1:5001", &net.DNSError{Err: "i/o timeout", Name: "node1", IsTimeout: true})
+	if want := "cannot resolve the host of the Raft address node1:5001; check this machine's DNS"; !strings.HasPrefix(err.Error(), want) {
+		t.Errorf("got %q, want %q", err, want)
+	}
+}

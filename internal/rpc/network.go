@@ -87,6 +87,9 @@ func listenError(address string, err error) error {
 			"0.0.0.0 for all interfaces: %w", address, err)
 	case errors.Is(err, errAccess):
 		return fmt.Errorf("this user is not permitted to bind the Raft port %s; choose a port above 1023 with --raft-addr or raft.addr: %w", address, err)
+	case errors.As(err, &resolve) && resolve.Temporary():
+		return fmt.Errorf("cannot resolve the host of the Raft address %s; check this machine's DNS, or set --raft-addr or raft.addr to an IP address: %w",
+			address, err)
 	case errors.As(err, &resolve), errors.As(err, &parse):
 		return fmt.Errorf("invalid Raft address %s; --raft-addr must be host:port, such as 0.0.0.0:5001: %w", address, err)
 	}
