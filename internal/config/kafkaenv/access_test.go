@@ -81,6 +81,8 @@ func TestAccessVariablesBesideAFile(t *testing.T) {
 		{"/mnt/shared/config", "KAFKA_SUPER_USERS=User:b", "<nil>"},
 		{"/mnt/shared/config", "KAFKA_SUPER_USERS=", "empty variable"},
 		{"/mnt/shared/config", "KAFKA_CFG_SUPER_USERS=User:b", "may ignore"},
+		{"/mnt/shared/config", "KAFKA_CFG_SUPER_USERS=User:a", "<nil>"},
+		{"/bitnami/kafka/config", "KAFKA_KRAFT_BOOTSTRAP_SCRAM_USERS=true", "<nil>"},
 		{"/mnt/shared/config", "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=SASL_PLAINTEXT:SASL_PLAINTEXT", "may ignore"},
 		{"/mnt/shared/config", "KAFKA_LISTENERS=PLAINTEXT://:9091\nSASL_PLAINTEXT://:9092", "first line"},
 		{"/mnt/shared/config", "KAFKA_LISTENERS=", "<nil>"},

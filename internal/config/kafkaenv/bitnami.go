@@ -110,7 +110,7 @@ func (r *reader) readSASL() {
 // Bitnami's image reads only its own prefix, and no variables if a file is mounted. The others ignore that prefix.
 func (r *reader) rival(variable string) string {
 	isBitnami := strings.HasPrefix(variable, bitnamiPrefix)
-	if r.hasFile && (isBitnami || slices.Contains(bitnamiConfigDirs, path.Dir(r.host.File))) {
+	if len(r.file) > 0 && (isBitnami || slices.Contains(bitnamiConfigDirs, path.Dir(r.host.File))) {
 		return r.host.File
 	}
 	for _, other := range r.names() {

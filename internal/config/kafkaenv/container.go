@@ -66,7 +66,7 @@ func (r *reader) defaultListeners() {
 	if len(items) > 0 && (r.variables["KAFKA_ADVERTISED_LISTENERS"] != "" || len(items) > 1) {
 		r.Default("listeners", strings.Join(items, ","))
 	}
-	if !r.hasFile && !slices.ContainsFunc(addressing, r.Has) {
+	if len(r.file) == 0 && !slices.ContainsFunc(addressing, r.Has) {
 		r.Default("advertised.addr", "localhost")
 	}
 	if r.isBitnami() && strings.Contains(r.Text("listeners"), "CONTROLLER://") {

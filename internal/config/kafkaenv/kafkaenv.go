@@ -32,7 +32,8 @@ var (
 	// runtimeVariable matches the variables that concern only the JVM or the image.
 	runtimeVariable = regexp.MustCompile(`^(JMX_PORT|EXTRA_ARGS|JAVA_TOOL_OPTIONS|(JDK)?_JAVA_OPTIONS|LOG_DIR|BITNAMI_DEBUG|` +
 		`ALLOW_PLAINTEXT_LISTENER|CONFLUENT_\w+|KAFKA_((\w+_)?OPTS|(JMX|LOG4J|TOOLS)_\w+|` +
-		`VERSION|HOME|DEBUG|USER|LOG_LEVEL|DATA_DIRS?|DAEMON_\w+|ENABLE_KRAFT|SKIP_KRAFT_STORAGE_INIT|CLIENT_(LISTENER_NAME|SASL_MECHANISM)))$`)
+		`VERSION|HOME|DEBUG|USER|LOG_LEVEL|DATA_DIRS?|DAEMON_\w+|ENABLE_KRAFT|SKIP_KRAFT_STORAGE_INIT|KRAFT_BOOTSTRAP_SCRAM_USERS|` +
+		`CLIENT_(LISTENER_NAME|SASL_MECHANISM)))$`)
 )
 
 // reader applies the variables of one environment to a Set.
@@ -41,13 +42,13 @@ type reader struct {
 	fs        vfs.FS
 	variables map[string]string
 	host      kafkaconf.Host
-	hasFile   bool // a properties file
+	file      []config.Foreign // the settings of a properties file
 }
 
 // Translator returns the translator for a container: its variables override its server.properties, if there is one.
 func Translator(host kafkaconf.Host) config.Translator {
 	return func(inputs config.Inputs, file []config.Foreign) ([]config.Note, config.Errors) {
-		r := &reader{Set: kafkaconf.NewSet(host, inputs), fs: host.FS, variables: variables(host.Environ), host: host, hasFile: len(file) > 0}
+		r := &reader{Set: kafkaconf.NewSet(host, inputs), fs: host.FS, variables: variables(host.Environ), host: host, file: file}
 		r.Add(slices.Concat(file, r.properties())...) // together, because each may declare the config providers of the other
 		r.readCluster()
 		r.defaultListeners()
@@ -179,7 +180,7 @@ func (r *reader) difference(variable string, lines []text.Property) (d kafkaconf
 		d.Why, d.Hint = "Bitnami's image takes each underscore in this name for a dot", "remove the variable, or use a CHRONIK_ variable to apply it"
 	case propertyName(variable) != imageName(variable):
 		d.Why, d.Hint = "Kafka's images take a single underscore in a listener's name for a dot", "remove the variable, or double the underscore to apply it"
-	case rival != "":
+	case rival != "" && !r.repeatsFile(variable):
 		d.Why = "Kafka's image may ignore this variable beside " + rival
 		d.Hint = "remove the variables that the image ignored, and keep the other settings all in the file or all under one prefix"
 	case len(lines) > 1:
@@ -188,6 +189,16 @@ func (r *reader) difference(variable string, lines []text.Property) (d kafkaconf
 		d.Why, d.Hint = "Kafka takes the quotes for a part of the value", "remove the quotes, and check that you want this value"
 	}
 	return d
+}
+
+// repeatsFile reports whether the properties file has the value of a variable, so that it does not matter which one Kafka reads.
+func (r *reader) repeatsFile(variable string) bool {
+	for _, setting := range slices.Backward(r.file) { // the last line wins
+		if setting.Name == imageName(variable) {
+			return setting.Text == r.variables[variable]
+		}
+	}
+	return false
 }
 
 // emptyIsValue reports whether an empty variable disables something. Other empty variables come from unset placeholders.
