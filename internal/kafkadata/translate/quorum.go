@@ -46,6 +46,7 @@ func ReadQuorum(log *kraft.Log, quorumState []byte, cfg *config.Config) (Quorum,
 	if slices.Contains(q.Voters, cfg.NodeID) || cfg.Mode() == config.Standalone {
 		r.checkInitialVoter(log, q.Voters, initial)
 	}
+	r.checkRoles(log.Image, q, cfg)
 	if q.Dynamic && cfg.HasRole(config.RoleController) && !isAlone(log.Image, cfg.NodeID) {
 		r.checkMappedPort(log.Image, cfg)
 	}
@@ -53,6 +54,27 @@ func ReadQuorum(log *kraft.Log, quorumState []byte, cfg *config.Config) (Quorum,
 		r.compareVoters(q.Voters, cfg)
 	}
 	return q, r.findings
+}
+
+// checkRoles reports the brokers among the voters. Kafka runs without their votes, but the import waits for every listed voter.
+func (r *report) checkRoles(image *kraft.Image, q Quorum, cfg *config.Config) {
+	if !cfg.HasRole(config.RoleController) && slices.Contains(q.Voters, cfg.NodeID) && (q.Dynamic || cfg.Listed()) {
+		r.block("process.roles", "this node is only a broker, but it is listed as a voter, so the import would wait for it",
+			"add the controller role if the node has it in Kafka; otherwise list only the controllers in controller.quorum.voters on all nodes")
+	}
+	if len(image.Controllers) == 0 { // controllers register from metadata version 3.7 on
+		return
+	}
+	for _, p := range cfg.Peers {
+		_, isBroker := image.Brokers[p.ID]
+		if _, isController := image.Controllers[p.ID]; isBroker && !isController {
+			r.findings = append(r.findings, kafkadata.Finding{
+				Outcome: kafkadata.Changed, Subject: sourceOf(cfg, "peers"),
+				Detail: fmt.Sprintf("node %d is listed as a voter, but has registered only as a broker, so the import would wait for it", p.ID),
+				Remedy: "list only the controllers, on all nodes",
+			})
+		}
+	}
 }
 
 // compareVoters reports a list of voters that a dynamic quorum has outgrown, which Kafka tolerates. It does not block,

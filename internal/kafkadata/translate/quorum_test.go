@@ -61,3 +61,29 @@ func TestAnOutdatedListOfVotersIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestABrokerAmongTheVotersIsReported(t *testing.T) {
+	log := &kraft.Log{Image: kraft.NewImage(), End: kraft.Position{Offset: 1}}
+	log.Image.Controllers[1], log.Image.Controllers[2] = kraft.RegisterController{}, kraft.RegisterController{}
+	log.Image.Brokers[2], log.Image.Brokers[3] = kraft.RegisterBroker{}, kraft.RegisterBroker{}
+	const (
+		controller = "node.id=1\nprocess.roles=controller\nlisteners=CONTROLLER://:9093\n"
+		broker     = "node.id=3\nprocess.roles=broker\nlisteners=PLAINTEXT://:9092\n"
+		two        = "controller.quorum.voters=1@a:9093,2@b:9093"
+		state      = `{"currentVoters":[{"voterId":1},{"voterId":2},{"voterId":3}]}`
+	)
+	for _, c := range []struct {
+		properties       string
+		reported, blocks bool
+	}{
+		{controller + two + ",3@c:9093", true, false},
+		{broker + two + ",3@c:9093", true, true},
+		{controller + two, false, false},
+		{broker + two, false, false},
+	} {
+		_, findings := ReadQuorum(log, []byte(state), loadProperties(t, "controller.listener.names=CONTROLLER\n"+c.properties))
+		if strings.Contains(fmt.Sprint(findings), "the import would wait for it") != c.reported || (findings.Err() != nil) != c.blocks {
+			t.Errorf("%q: findings %v", c.properties, findings)
+		}
+	}
+}
