@@ -24,7 +24,7 @@ const (
 	// XFS takes its inodes from the free space. It also reserves room for the worst case of each running operation.
 	xfsInodeBytes, xfsHeadroom = 512, 4 << 20
 
-	spaceRemedy = "enlarge the volume, or start Chronik and delete topics or records; " +
+	spaceRemedy = "enlarge the volume, remove the files of other programs from it, or start Chronik and delete topics or records; " +
 		"if the file system compresses or packs small files, --skip-space-check overrides this estimate"
 )
 
