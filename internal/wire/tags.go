@@ -42,6 +42,8 @@ const (
 	TagRack  = 10_043
 	// TagUnfenced is present in each replica whose node is registered and unfenced.
 	TagUnfenced = 10_044
+	// TagRecovered is present in the partition if the cluster was recovered from quorum loss.
+	TagRecovered = 10_045
 )
 
 // AppendNodeIDs appends each id as a big-endian int32.

@@ -19,6 +19,7 @@ type Leaderless struct {
 	replicas  []int32
 	isr       []int32
 	restoring bool
+	leftOut   bool // a recovery from quorum loss has excluded all of WaitsFor
 }
 
 // NewLeaderless tells from the replicas of a partition for whom it waits.
@@ -52,6 +53,10 @@ func (l Leaderless) advice(running []int32) string {
 		restart = "restart the restore of the partitions: "
 	}
 	switch {
+	case l.leftOut && len(l.others) > 0:
+		return "%[1]s: the records that only the left-out nodes had are lost; continue without them: " + elect
+	case l.leftOut:
+		remedy = "%[1]s: only the left-out nodes had replicas; " + restart
 	case len(l.others) > 0 && l.restoring:
 		return remedy + ", or continue the restore on another replica, which reads its records from the backup: " + elect
 	case len(l.others) > 0:

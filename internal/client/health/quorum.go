@@ -45,9 +45,21 @@ func (s *Status) quorum(ctx context.Context, b *kgo.Broker) error {
 			s.voterChange = string(value)
 		case wire.TagRackAtRisk:
 			s.QuorumRackAtRisk = string(value)
+		case wire.TagRecovered:
+			s.findLeftOut(slices.Concat(q.CurrentVoters, q.Observers))
 		}
 	})
 	return nil
+}
+
+// findLeftOut finds the nodes that have not rejoined since a recovery from quorum loss. They are registered, but no members.
+func (s *Status) findLeftOut(members []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
+	for _, n := range s.Nodes {
+		isNode := func(m kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool { return m.ReplicaID == n.ID }
+		if n.Fenced && !slices.ContainsFunc(members, isNode) {
+			s.leftOut = append(s.leftOut, n.ID)
+		}
+	}
 }
 
 // member adds what the quorum knows of a node, and returns the node.

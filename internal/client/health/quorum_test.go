@@ -47,3 +47,26 @@ func TestAnEarlierLeaderFillsAnEvenQuorum(t *testing.T) {
 		t.Errorf("with three voters: %q", got)
 	}
 }
+
+func TestNodesThatARecoveryHasLeftOutAreNotStartedWithTheirDisks(t *testing.T) {
+	s := &Status{Leader: 1, Nodes: []Node{{ID: 1}, {ID: 2, Fenced: true}, {ID: 3, Fenced: true}}, Leaderless: []string{"a-0", "b-0", "c-0"}}
+	s.findLeftOut([]kmsg.DescribeQuorumResponseTopicPartitionReplicaState{{ReplicaID: 1}, {ReplicaID: 3}})
+	s.waiting = []Leaderless{
+		NewLeaderless("a", 0, []int32{1, 2}, []int32{2}, []int32{2}, Eligible{}),
+		NewLeaderless("b", 0, []int32{2}, []int32{2}, []int32{2}, Eligible{}),
+		NewLeaderless("c", 0, []int32{3}, []int32{3}, []int32{3}, Eligible{}),
+	}
+	s.judge()
+	got := strings.Join(s.Problems, "\n")
+	for _, want := range []string{
+		"left out of the recovery from quorum loss: node 2; start it with empty data directories and --replace-disk",
+		"not serving: node 3; start it",
+		"a:0: the records that only the left-out nodes had are lost; continue without them: 'chronik-server partition elect --unclean a:0'",
+		"b:0: only the left-out nodes had replicas; restart the partitions empty: 'chronik-server partition move b:0 --from 2'",
+		"c:0: start node 3",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the problems lack %q:\n%s", want, got)
+		}
+	}
+}

@@ -69,6 +69,7 @@ type Status struct {
 	shared      []string          // addresses that two nodes advertise
 	waiting     []Leaderless
 	closed      []int32 // nodes that are cordoned or draining
+	leftOut     []int32 // nodes that have not rejoined since a recovery from quorum loss
 }
 
 // Node is a broker or a controller.
@@ -296,13 +297,20 @@ func (s *Status) judge() {
 			s.fail(fmt.Sprintf("node %d is unreachable from here at its advertised address %s: %s", n.ID, n.Addr, n.Unreached))
 		}
 	}
-	if len(fenced) > 0 {
+	if len(s.leftOut) > 0 {
+		s.fail(fmt.Sprintf("left out of the recovery from quorum loss: node %s; start it with empty data directories and --replace-disk, "+
+			"because its old disks cannot be used", client.IDs(s.leftOut)))
+	}
+	if fenced = client.Without(fenced, s.leftOut); len(fenced) > 0 {
 		s.fail(fmt.Sprintf("not serving: node %s; start it or check its log", client.IDs(fenced)))
 	}
 	s.judgeQuorum()
 	s.judgeReports()
 	if len(s.Leaderless) > 0 {
 		s.fail(client.Plural(len(s.Leaderless), "partition") + " without a leader: " + somePartitions(s.Leaderless))
+		for i, l := range s.waiting {
+			s.waiting[i].leftOut = len(client.Without(l.WaitsFor, s.leftOut)) == 0
+		}
 		s.fail(Advice(s.waiting, running...)...)
 	}
 	if len(s.BelowMinISR) > 0 {
