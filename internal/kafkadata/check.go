@@ -29,6 +29,8 @@ type Options struct {
 	Logger    *slog.Logger // may be nil
 	// CleanupPolicy is the static log.cleanup.policy. Empty stands for delete.
 	CleanupPolicy string
+	// ClusterIDPlace is where the operator has set ClusterID, such as a variable.
+	ClusterIDPlace string
 }
 
 // Depth is how much a check reads of the flushed segments.
@@ -266,8 +268,14 @@ func (p *Plan) checkIdentity() error {
 			p.Findings.block(dir, "meta.properties lacks "+nodeKey+" or cluster.id", "restore the file that Kafka wrote")
 		case node != strconv.Itoa(int(o.NodeID)):
 			p.Findings.block(dir, fmt.Sprintf("the directory belongs to node %s, but this is node %d", node, o.NodeID), "use this node's directory, or set node.id="+node)
+		case text.Printable(cluster) != cluster || !text.IsASCII(cluster): // the nodes send it in gRPC headers
+			p.Findings.block(dir, fmt.Sprintf("the cluster ID %+q has characters other than printable ASCII", cluster),
+				"stop all Kafka nodes, write another ID to cluster.id in every meta.properties, start Kafka, and restart its clients; or mirror the topics")
+		case cluster != p.ClusterID && o.ClusterID != "":
+			p.Findings.block(dir, fmt.Sprintf("the directory belongs to cluster %s, but %s names %s", cluster, cmp.Or(o.ClusterIDPlace, "cluster.id"), o.ClusterID),
+				"if Kafka runs on this directory, remove that setting, because Kafka's images apply it only to empty directories; otherwise use this cluster's directory")
 		case cluster != p.ClusterID:
-			p.Findings.block(dir, fmt.Sprintf("the directory belongs to cluster %s, not %s", cluster, p.ClusterID), "use this cluster's directory, or correct cluster.id")
+			p.Findings.block(dir, fmt.Sprintf("the directory belongs to cluster %s, not %s", cluster, p.ClusterID), "use this cluster's directory")
 		}
 		p.identify(dir, meta["directory.id"])
 	}

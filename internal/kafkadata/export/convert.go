@@ -241,7 +241,7 @@ func (n *Node) writeMetadataLog(s *Snapshot) error {
 // voter. Kafka generates an ID for a separate data directory. The last write admits Kafka, which needs its metadata
 // directory and one log directory.
 func (n *Node) commit() error {
-	identity := fmt.Sprintf("version=1\nnode.id=%d\ncluster.id=%s\n", n.ID, n.Position.ClusterID)
+	identity := fmt.Sprintf("version=1\nnode.id=%d\ncluster.id=%s\n", n.ID, escapeProperty(n.Position.ClusterID))
 	dirs, ids := slices.Clone(n.dirs.Others), map[string]kraft.UUID{n.dirs.Metadata: n.Directory}
 	for i, other := range n.Others {
 		ids[dirs[i]] = other.ID

@@ -2,6 +2,7 @@ package export
 
 import (
 	"errors"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -32,6 +33,16 @@ func TestTheCheckpointsOmitObsoleteLogs(t *testing.T) {
 		if p, err := vfs.ReadFile(n.fs, n.path(name+"-offset-checkpoint")); string(p) != "0\n1\ncurrent 0 "+offset+"\n" {
 			t.Errorf("%s-offset-checkpoint is %q, error %v", name, p, err)
 		}
+	}
+}
+
+func TestTheClusterIDIsEscaped(t *testing.T) {
+	n := &Node{ID: 1, fs: vfstest.NewMem(), dirs: kafkadata.Dirs{Data: "/data", Metadata: "/data"}, Position: Position{ClusterID: `a\b`}}
+	if err := errors.Join(n.fs.MkdirAll("/data"), n.commit()); err != nil {
+		t.Fatal(err)
+	}
+	if p, err := vfs.ReadFile(n.fs, n.path(metaName)); !strings.Contains(string(p), `cluster.id=a\\b`+"\n") {
+		t.Errorf("%s is %q, error %v", metaName, p, err)
 	}
 }
 

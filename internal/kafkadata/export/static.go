@@ -212,10 +212,15 @@ func replaceLine(name, value string) string {
 	return addLine(name, value) + ", in place of any earlier value"
 }
 
-// addLine returns the remedy for a setting. Kafka reads the file as ISO-8859-1, and removes single backslashes.
+// addLine returns the remedy for a setting.
 func addLine(name, value string) string {
+	return fmt.Sprintf("add %s=%s to server.properties", name, escapeProperty(onOneLine(name, value)))
+}
+
+// escapeProperty escapes a value for a properties file. Kafka reads those as ISO-8859-1, and removes single backslashes.
+func escapeProperty(value string) string {
 	var escaped strings.Builder
-	for _, unit := range utf16.Encode([]rune(onOneLine(name, value))) {
+	for _, unit := range utf16.Encode([]rune(value)) {
 		switch {
 		case unit == '\\':
 			escaped.WriteString(`\\`)
@@ -225,5 +230,5 @@ func addLine(name, value string) string {
 			escaped.WriteByte(byte(unit))
 		}
 	}
-	return fmt.Sprintf("add %s=%s to server.properties", name, escaped.String())
+	return escaped.String()
 }

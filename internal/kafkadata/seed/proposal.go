@@ -60,8 +60,9 @@ func Check(ctx context.Context, fsys vfs.FS, cfg *config.Config, depth kafkadata
 	if err != nil {
 		return nil, nil, err
 	}
+	clusterID, _ := cfg.Lookup("cluster.id")
 	plan, err := kafkadata.Check(ctx, fsys, kafkadata.Options{
-		Dirs: dirs, NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, Depth: depth, Logger: log,
+		Dirs: dirs, NodeID: cfg.NodeID, ClusterID: cfg.ClusterID, ClusterIDPlace: clusterID.Origin.Place, Depth: depth, Logger: log,
 		Defaults:      kafkadata.Defaults{MinISR: cfg.MinInsyncReplicas, UncleanElection: cfg.UncleanLeaderElection},
 		CleanupPolicy: strings.Join(cfg.LogCleanupPolicy, ","),
 	})
@@ -77,7 +78,7 @@ func Check(ctx context.Context, fsys vfs.FS, cfg *config.Config, depth kafkadata
 		return nil, nil, err
 	}
 	plan.Findings = slices.Concat(plan.Findings, proposal.Findings, translate.Admission(cfg, plan.Metadata), translate.RaftStores(cfg, plan.Metadata),
-		translate.Settings(cfg, proposal.Image), translate.TimestampLimits(cfg, plan.Metadata, proposal.Image),
+		translate.Settings(cfg, plan.Metadata, proposal.Image), translate.TimestampLimits(cfg, plan.Metadata, proposal.Image),
 		reachedLimits(proposal.Image, controller.DefaultLimits()))
 	return plan, proposal.Image, nil
 }

@@ -81,7 +81,7 @@ func isUnlimited(value string) bool {
 // because it does not know the brokers' configurations.
 func TimestampLimits(cfg *config.Config, log *kraft.Log, image *metadata.Image) kafkadata.Findings {
 	const name = "message.timestamp.difference.max.ms"
-	if !ranKafka3(image) || ranBelow(image, level36) || !cfg.HasRole(config.RoleBroker) {
+	if level := releaseLevel(log.Image); level < level36 || level >= level40 || !cfg.HasRole(config.RoleBroker) {
 		return nil
 	}
 	var r report

@@ -91,8 +91,9 @@ func TestSettingThatKafkaMayReadDifferentlyIsReported(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	image, _ := Metadata(replayed(t), nil)
-	if findings := Settings(cfg, image); !has(findings, kafkadata.Changed, "Kafka ignores it") {
+	log := replayed(t)
+	image, _ := Metadata(log, nil)
+	if findings := Settings(cfg, log, image); !has(findings, kafkadata.Changed, "Kafka ignores it") {
 		t.Errorf("got %v", findings)
 	}
 }
@@ -114,6 +115,13 @@ func TestAdviceKeepsTheSettingsOfAListenerThatKafkaHasAddedDynamically(t *testin
 	}
 }
 
+// running registers a broker whose release supports metadata versions up to level.
+func running(id int32, epoch int64, level int16) kraft.RegisterBroker {
+	return kraft.RegisterBroker{
+		BrokerID: id, BrokerEpoch: epoch, Features: []kraft.SupportedFeature{{Name: metadata.MetadataVersion, MaxSupportedVersion: level}},
+	}
+}
+
 func TestTimestampDifferenceOfKafka3(t *testing.T) {
 	const before, unlimited = "message.timestamp.before.max.ms", "=9223372036854775807"
 	for name, c := range map[string]struct {
@@ -130,6 +138,9 @@ func TestTimestampDifferenceOfKafka3(t *testing.T) {
 		"unlimited broker":      {level: level39, file: "log." + before + unlimited, want: "5"},
 		"before Kafka 3.6":      {level: level36 - 1, file: "log.message.timestamp.difference.max.ms=9", want: "5"},
 		"Kafka 4":               {level: level40, file: "log." + before + "=9"},
+		"Kafka 4, old level":    {level: level39, file: "log." + before + "=9", records: []any{running(1, 5, newestLevel), running(2, 3, level39)}},
+		"Kafka 3.9, old level":  {level: level36 - 1, file: "log." + before + "=9", records: []any{running(1, 5, level39)}, want: "5", reported: true},
+		"back on Kafka 3.9":     {level: level39, records: []any{running(1, 5, level39), running(2, 3, newestLevel)}, want: "5"},
 		"after the remedy":      {level: level39, file: "log." + before + "=9", records: []any{setting(config.KindTopic, "orders", before+"=9")}, want: "9"},
 		"unlimited topic limit": {level: level39, records: []any{setting(config.KindTopic, "orders", before+unlimited)}, want: "5"},
 	} {

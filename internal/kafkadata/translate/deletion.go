@@ -35,7 +35,7 @@ func InheritedRetention(cfg *config.Config, image *metadata.Image) func(topic st
 }
 
 // dormantSettings reports the settings that can lose records in Chronik, although they had no effect in Kafka.
-func (r *report) dormantSettings(cfg *config.Config, image *metadata.Image) {
+func (r *report) dormantSettings(cfg *config.Config, image *metadata.Image, release int16) {
 	unclean, uncleaned := 0, 0
 	for topic := range image.Topics() {
 		settings := cfg.Topic(topic.Configs)
@@ -46,7 +46,7 @@ func (r *report) dormantSettings(cfg *config.Config, image *metadata.Image) {
 			uncleaned++
 		}
 	}
-	if unclean > 0 && ranBelow(image, level39) {
+	if unclean > 0 && release < level39 {
 		r.add(kafkadata.Changed, "unclean.leader.election.enable", "true lets a stale replica lead in %d topics, whereas KRaft ignores it "+
 			"before Kafka 3.9; set it to false to keep that behavior", unclean)
 	}

@@ -95,8 +95,9 @@ func TestWhatStartsOrStopsToApplyIsReported(t *testing.T) {
 		{"none of the 1 ACLs", "", []any{network}, true},
 		{"none of the 1 ACLs", "authorizer.class.name=" + config.StandardAuthorizer, []any{network}, false},
 	} {
-		image, findings := Metadata(replayed(t, c.records...), nil)
-		findings = append(findings, Settings(loadProperties(t, c.file), image)...)
+		log := replayed(t, c.records...)
+		image, findings := Metadata(log, nil)
+		findings = append(findings, Settings(loadProperties(t, c.file), log, image)...)
 		if has(findings, kafkadata.Changed, c.text) != c.want {
 			t.Errorf("%+v: findings %v", c, findings)
 		}

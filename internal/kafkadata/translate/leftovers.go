@@ -69,7 +69,7 @@ func (t *translator) tokens() {
 // successorsOf returns the properties that take the value of a removed one. There are none if the cluster runs Kafka 4,
 // which still stores the timestamp limits of Kafka 3 but ignores them.
 func (t *translator) successorsOf(name string) []string {
-	if strings.HasSuffix(name, "timestamp.difference.max.ms") && t.from.Features[metadata.MetadataVersion] >= level40 {
+	if strings.HasSuffix(name, "timestamp.difference.max.ms") && releaseLevel(t.from) >= level40 {
 		return nil
 	}
 	return successors[name]

@@ -58,8 +58,9 @@ func TestAStaticTimestampLimitThatKafka4IgnoresIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	for level, want := range map[int16]kafkadata.Outcome{level40 - 1: kafkadata.Translated, level40: kafkadata.Changed} {
-		image, _ := Metadata(replayed(t, kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: level}), nil)
-		if findings := Settings(cfg, image); !has(findings, want, name) {
+		log := replayed(t, kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: level})
+		image, _ := Metadata(log, nil)
+		if findings := Settings(cfg, log, image); !has(findings, want, name) {
 			t.Errorf("level %d: findings %v, want %s", level, findings, want)
 		}
 	}

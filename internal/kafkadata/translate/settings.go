@@ -9,14 +9,16 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/config/kafkaconf"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
 // Settings reports how a node's own configuration applies to an image from Metadata, and which defaults change.
-func Settings(cfg *config.Config, image *metadata.Image) kafkadata.Findings {
+func Settings(cfg *config.Config, log *kraft.Log, image *metadata.Image) kafkadata.Findings {
 	var r report
+	release := releaseLevel(log.Image)
 	for _, n := range cfg.Notes() {
-		if n.Name == "log.message.timestamp.difference.max.ms" && n.Outcome == config.Translated && !ranKafka3(image) {
+		if n.Name == "log.message.timestamp.difference.max.ms" && n.Outcome == config.Translated && release >= level40 {
 			r.add(kafkadata.Changed, n.Name, "Kafka 4 ignores it, but Chronik rejects records whose timestamps exceed it; remove it to keep Kafka's behavior")
 			continue
 		}
@@ -39,11 +41,11 @@ func Settings(cfg *config.Config, image *metadata.Image) kafkadata.Findings {
 	if err != nil {
 		r.block("dynamic broker configuration", err.Error(), "correct it in Kafka with kafka-configs --alter")
 	}
-	r.changedDefaults(effective, image)
+	r.changedDefaults(effective, release)
 	r.controllerReplicas(cfg, image)
 	r.controllerSettings(effective)
 	r.brokerSettings(cfg)
-	r.dormantSettings(effective, image)
+	r.dormantSettings(effective, image, release)
 	r.activeSegments(effective, image)
 	r.plainListeners(effective, image)
 	r.unsignedTokens(effective)
@@ -89,7 +91,7 @@ func WithDynamic(cfg *config.Config, image *metadata.Image) (*config.Config, err
 	return cmp.Or(effective, cfg), err
 }
 
-func (r *report) changedDefaults(cfg *config.Config, image *metadata.Image) {
+func (r *report) changedDefaults(cfg *config.Config, release int16) {
 	changes := map[string]string{}
 	for _, v := range cfg.Values() {
 		if p := v.Property; p.Kafka != "" && p.Kafka != v.Text {
@@ -101,7 +103,7 @@ func (r *report) changedDefaults(cfg *config.Config, image *metadata.Image) {
 	changes["min.insync.replicas"] = "2 for topics with three or more replicas, otherwise 1; Kafka's default is 1"
 	changes["write.caching"] = "false: records are flushed before they are acknowledged; Kafka does not flush"
 	changes["produce.validation"] = "header: only the header and CRC of a batch are validated; Kafka validates each record"
-	if ranKafka3(image) {
+	if release < level40 {
 		changes["log.message.timestamp.after.max.ms"] = fmt.Sprint(cfg.LogTimestampAfterMax, ", as in Kafka 4; Kafka 3 accepts any future timestamp")
 	}
 	for _, name := range sortedKeys(changes) {
@@ -111,14 +113,17 @@ func (r *report) changedDefaults(cfg *config.Config, image *metadata.Image) {
 	}
 }
 
-// ranKafka3 reports whether the imported cluster's metadata.version is below Kafka 4.0.
-func ranKafka3(image *metadata.Image) bool { return ranBelow(image, level40) }
-
-func ranBelow(image *metadata.Image, level int32) bool {
-	for _, f := range image.KafkaOrigin().GetFeatures() {
-		if f.GetName() == metadata.MetadataVersion {
-			return f.GetLevel() < level
+// releaseLevel returns the newest metadata.version of the Kafka release that the cluster runs. The release decides which settings
+// apply, and operators often leave metadata.version behind. The latest registration applies, because those of removed brokers stay.
+func releaseLevel(from *kraft.Image) int16 {
+	level, latest := from.Features[metadata.MetadataVersion], int64(-1)
+	supported := level
+	for _, b := range from.Brokers {
+		for _, f := range b.Features {
+			if f.Name == metadata.MetadataVersion && b.BrokerEpoch > latest {
+				supported, latest = f.MaxSupportedVersion, b.BrokerEpoch
+			}
 		}
 	}
-	return false
+	return max(level, supported)
 }

@@ -37,8 +37,9 @@ func TestChangesOfAccessAreReported(t *testing.T) {
 		{oauth + "listener.name.in.oauthbearer." + handler, nil, "unsigned", false},
 		{plain + users, nil, "unsigned", false},
 	} {
-		image, _ := Metadata(replayed(t, c.records...), nil)
-		if findings := Settings(loadProperties(t, c.file), image); has(findings, kafkadata.Changed, c.finding) != c.want {
+		log := replayed(t, c.records...)
+		image, _ := Metadata(log, nil)
+		if findings := Settings(loadProperties(t, c.file), log, image); has(findings, kafkadata.Changed, c.finding) != c.want {
 			t.Errorf("%s: want %q: %t, got %v", c.file, c.finding, c.want, findings)
 		}
 	}

@@ -167,8 +167,9 @@ func TestSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	with := func(clusterDefault string) kafkadata.Findings {
-		image, _ := Metadata(replayed(t, setting(config.KindBroker, "", clusterDefault)), nil)
-		return Settings(cfg, image)
+		log := replayed(t, setting(config.KindBroker, "", clusterDefault))
+		image, _ := Metadata(log, nil)
+		return Settings(cfg, log, image)
 	}
 	findings := with("min.insync.replicas=1")
 	for name, want := range map[string]bool{
