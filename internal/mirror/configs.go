@@ -33,6 +33,11 @@ var tuningProperties = []string{
 	"max.decompressed.message.bytes", "produce.validation", "errors.deadletterqueue.group.enable", "retention.future.timestamps",
 }
 
+// localProperties describe how a cluster stores and replicates a topic, so each cluster has its own values.
+var localProperties = []string{
+	"backup.exclude", "flush.messages", "flush.ms", "min.insync.replicas", "unclean.leader.election.enable", "write.caching", "zone.relay.enable",
+}
+
 const (
 	timestampBefore = "message.timestamp.before.max.ms"
 	timestampAfter  = "message.timestamp.after.max.ms"
@@ -72,6 +77,17 @@ func Configs(source map[string]Setting) (values map[string]*string, notes []stri
 		notes = append(notes, "retention.ms is set to -1, because the source reports no valid value")
 	}
 	return values, notes
+}
+
+// LocalSettings describes the localProperties that a source topic sets. Only previews show them, because a lasting note
+// would stay after the operator has set the property.
+func LocalSettings(source map[string]Setting) (notes []string) {
+	for _, name := range localProperties {
+		if s := source[name]; s.Origin == OriginTopic {
+			notes = append(notes, fmt.Sprintf("%s=%s is not copied, so this cluster's default applies until you set it on the copy", name, s.Value))
+		}
+	}
+	return notes
 }
 
 // withTimestampLimits applies timestampDifference to the limits that the source lacks or leaves unlimited, as Kafka does.

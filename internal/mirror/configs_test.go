@@ -59,3 +59,12 @@ func TestCopiedPropertiesExist(t *testing.T) {
 		}
 	}
 }
+
+func TestLocalSettingsOfATopicAreNamed(t *testing.T) {
+	notes := LocalSettings(map[string]Setting{
+		"backup.exclude": {"true", OriginTopic}, "min.insync.replicas": {"2", OriginBroker}, "retention.ms": {"5", OriginTopic},
+	})
+	if len(notes) != 1 || !strings.HasPrefix(notes[0], "backup.exclude=true is not copied") {
+		t.Errorf("the notes are %q, want one about backup.exclude", notes)
+	}
+}

@@ -465,6 +465,7 @@ func cutoverTable(t *command.Table, m mirrors.Mirror) {
 	}
 	if slices.ContainsFunc(m.Topics, func(t mirrors.Topic) bool { return t.State == mirrors.FailedOver }) {
 		t.Line("Writes that the source accepted within the lag time before the failover may be missing, even if the lag is 0.")
+		t.Line("Restart the consumers that assign partitions manually: they keep their position, and skip the input of lost results.")
 	}
 	for _, line := range neverComplete(m.Topics) {
 		t.Line("%s", line)

@@ -404,8 +404,11 @@ func (n Note) Serious() bool {
 		n.Is(mirrorv1.SyncStatus_Note_KIND_ERROR) || n.Message == OffsetsUnstored
 }
 
-// IsOmission reports whether the note names something that is not copied.
+// IsOmission reports whether the note names something that is not copied, including the deletion of an ACL or a quota.
 func (n Note) IsOmission() bool {
+	if n.Is(mirrorv1.SyncStatus_Note_KIND_DELETED) {
+		return n.Topic == "" && n.Group == ""
+	}
 	return n.Is(mirrorv1.SyncStatus_Note_KIND_NOT_COPIED) || n.Is(mirrorv1.SyncStatus_Note_KIND_MISSING_USER)
 }
 

@@ -8,6 +8,15 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
+func TestOmissionsIncludeTheDeletionsOfEntries(t *testing.T) {
+	m := Mirror{Topics: []Topic{{Name: "orders"}}, Notes: []Note{
+		{Kind: "deleted", Message: "an ACL stays"}, {Kind: "deleted", Group: "g", Message: "offsets stay"}, {Kind: "deleted", Topic: "orders"},
+	}}
+	if got := m.Omissions(); len(got) != 1 || got[0].Message != "an ACL stays" {
+		t.Errorf("the omissions are %v, want only the ACL", got)
+	}
+}
+
 func TestATruncationShowsDuringAPromotion(t *testing.T) {
 	topic := topicOf(nil, &adminv1.MirroredTopic{
 		Origin: &clusterv1.MirrorTopic{State: clusterv1.MirrorState_MIRROR_STATE_PROMOTING},

@@ -46,6 +46,24 @@ func TestATopicThatIsDeletedAfterItsCutoverStaysDeleted(t *testing.T) {
 	}, kfake.SeedTopics(1, "moved", "copy"))
 }
 
+func TestALeftoverStaysNotedDuringAnOutage(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{Quotas: true}, func(r *rig) {
+		const key = "producer_byte_rate"
+		alterSource := func(op kadm.AlterClientQuotaOp) {
+			_, err := r.admin.AlterClientQuotas(r.t.Context(), []kadm.AlterClientQuotaEntry{{
+				Entity: kadm.ClientQuotaEntity{{Type: "user"}}, Ops: []kadm.AlterClientQuotaOp{op},
+			}})
+			r.must(err)
+			r.pass()
+		}
+		r.apply(metadata.ClientQuotaRecord(metadata.QuotaEntity{User: metadata.QuotaName{Set: true}}, map[string]*float64{key: new(5.0)}))
+		alterSource(kadm.AlterClientQuotaOp{Key: key, Value: 1000})
+		alterSource(kadm.AlterClientQuotaOp{Key: key, Remove: true})
+		r.electControllerWithoutSource()
+		r.wantNote(r.pass(), "DELETED : the source does not have the quota producer_byte_rate of the default user, but it stays here")
+	}, kfake.SeedTopics(1, "a"))
+}
+
 func TestDeletionsThatAreNotCopiedAreNoted(t *testing.T) {
 	onRig(t, &clusterv1.Mirror{Quotas: true}, func(r *rig) {
 		const key = "producer_byte_rate"

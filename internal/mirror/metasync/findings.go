@@ -117,11 +117,11 @@ func (p *pass) found(c check, notes ...note) {
 	p.findings[c], p.checked[c] = notes, true
 }
 
-// omissionsOf runs a step of the pass, and returns its notes about what is not copied.
+// omissionsOf runs a step of the pass, and returns its notes about what is not copied, and about deletions that do not follow.
 func (p *pass) omissionsOf(ctx context.Context, step func(context.Context) error) ([]note, error) {
-	notCopied, users := len(p.notes.byKind[kindNotCopied]), len(p.notes.byKind[kindMissingUser])
+	notCopied, users, deleted := len(p.notes.byKind[kindNotCopied]), len(p.notes.byKind[kindMissingUser]), len(p.notes.byKind[kindDeleted])
 	err := step(ctx)
-	return slices.Concat(p.notes.byKind[kindNotCopied][notCopied:], p.notes.byKind[kindMissingUser][users:]), err
+	return slices.Concat(p.notes.byKind[kindNotCopied][notCopied:], p.notes.byKind[kindMissingUser][users:], p.notes.byKind[kindDeleted][deleted:]), err
 }
 
 // runCheck keeps the omissions of a step if it succeeds.

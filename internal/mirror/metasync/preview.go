@@ -30,7 +30,7 @@ func ReadConfigs(ctx context.Context, client *source.Client, img *metadata.Image
 	read, err := readConfigs(ctx, client, names)
 	configs := make(map[string]TopicConfig, len(read))
 	for name, c := range read {
-		notes := slices.Concat(c.notes, mirror.AdaptValidation(c.values, img.ServesRegistry()))
+		notes := slices.Concat(c.notes, mirror.AdaptValidation(c.values, img.ServesRegistry()), mirror.LocalSettings(c.settings))
 		configs[name] = TopicConfig{Settings: c.settings, Values: c.values, Notes: notes, Err: c.err}
 	}
 	return configs, err
