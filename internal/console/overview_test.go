@@ -38,11 +38,11 @@ func TestOverviewShowsEachDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	status := &health.Status{Healthy: true}
-	dirs := []monitor.Dir{{Path: "/a", Capacity: 100, Free: 40}, {Path: "/b", Offline: true}, {Path: "/c", Cordoned: true, Capacity: 100, Free: 90}}
+	dirs := []health.Dir{{Path: "/a", Slow: true, Capacity: 100, Free: 40}, {Path: "/b", Offline: true}, {Path: "/c", Cordoned: true, Capacity: 100, Free: 90}}
 	nodes := []monitor.Node{{State: "serving", Dirs: dirs}, {State: "down"}}
 	html, err := v.Render("overview", view.Page{Data: overviewPage{Cluster: &monitor.Cluster{Status: status, Nodes: nodes}, Verdict: judgeCluster(status)}})
 	text := strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(string(html), " ")), " ")
-	if want := "40 B free /a offline /b 90 B free cordoned /c"; err != nil || !strings.Contains(text, want) {
+	if want := "40 B free slow /a offline /b 90 B free cordoned /c"; err != nil || !strings.Contains(text, want) {
 		t.Errorf("got %q, %v; want %q", text, err, want)
 	}
 }

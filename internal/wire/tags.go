@@ -18,6 +18,9 @@ const MaxUncleanElections = 100
 // nearly full.
 const TagDisks = 10_002
 
+// TagSlow is a tagged field of DescribeLogDirs. If the request has it, so does each directory whose disk is slow.
+const TagSlow = 10_003
+
 // TagBrokenLinks is a tagged field of DescribeCluster. A request with it asks for the nodes with which the
 // responding node has lost contact. The response holds their ids, as AppendNodeIDs writes them.
 const TagBrokenLinks = 10_010

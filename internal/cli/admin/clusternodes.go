@@ -141,6 +141,7 @@ type logDir struct {
 	Error      string         `json:"error"`      // why it cannot be used; "": it can
 	Offline    bool           `json:"offline"`    // its disk has failed or is missing
 	Cordoned   bool           `json:"cordoned"`   // it or its node accepts no new replicas
+	Slow       bool           `json:"slow"`       // other nodes lead its partitions where possible
 	Partitions []dirPartition `json:"partitions"` // the largest first
 }
 
@@ -160,7 +161,7 @@ func (c *connection) clusterDisk() *cobra.Command {
 		Short: "Print the disk usage and free space of each node",
 		Long: "Prints every data directory of every node, the size of its logs, and the free space on its volume. A directory in the\n" +
 			"state 'full' rejects writes until you delete records or topics. The replicas in an 'offline' one are unavailable.\n" +
-			"One in the state 'low' is nearly full, and may reject writes too.\n\n" +
+			"One in the state 'low' is nearly full, and may reject writes too. Other nodes lead the partitions of a 'slow' one.\n\n" +
 			"The exit code is 1 if a directory is unusable or a node does not respond.",
 		Example: "  chronik-server cluster disk\n  chronik-server cluster disk --partitions --topic orders",
 		Args:    command.NoArgs,
@@ -205,10 +206,25 @@ func (c *connection) clusterDisk() *cobra.Command {
 				}
 				dirs = append(dirs, d)
 			}
+			c.markSlow(ctx, dirs)
 			return errors.Join(c.Print(diskResult(dirs, partitions)), missing)
 		})
 	}
 	return cmd
+}
+
+// markSlow needs separate requests, because kadm drops tagged fields.
+func (c *connection) markSlow(ctx context.Context, dirs []logDir) {
+	byNode := map[int32][]health.Dir{}
+	for i, d := range dirs {
+		if _, requested := byNode[d.Node]; !requested {
+			var err error
+			if byNode[d.Node], err = health.Dirs(ctx, c.Kafka.Broker(int(d.Node))); err != nil {
+				c.Warn(fmt.Sprintf("cannot check node %d for slow disks: %s", d.Node, client.ErrorText(err, "")))
+			}
+		}
+		dirs[i].Slow = slices.ContainsFunc(byNode[d.Node], func(h health.Dir) bool { return h.Path == d.Dir && h.Slow })
+	}
 }
 
 // allNodes lists the nodes of the cluster, also those that are down; none if the cluster does not tell.
@@ -300,6 +316,8 @@ func diskResult(dirs []logDir, partitions bool) command.Result {
 				state = "full"
 			case d.low():
 				state = "low"
+			case d.Slow:
+				state = "slow"
 			case d.Cordoned && several[d.Node] > 1:
 				state = "cordoned"
 			}

@@ -21,6 +21,14 @@ func TestFullDisksAreNamed(t *testing.T) {
 	}
 }
 
+func TestASlowDiskIsNamed(t *testing.T) {
+	var out strings.Builder
+	err := diskResult([]logDir{{Node: 1, Dir: "/data", Total: 1 << 40, Usable: 1 << 39, Slow: true}}, false).Print(&out, "table")
+	if err != nil || !strings.HasSuffix(out.String(), "slow\n") {
+		t.Errorf("the state is not slow (%v):\n%s", err, &out)
+	}
+}
+
 // The disks of the other nodes are printed, and are no success for a script.
 func TestDisksWithoutANode(t *testing.T) {
 	at := withNodeDown(t)
