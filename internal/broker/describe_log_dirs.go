@@ -12,8 +12,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
-	"github.com/chronik-stream/chronik/internal/wire"
-	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // DescribeLogDirs (key 35), versions 1 to 5, at any broker, about itself: its data directories and the log size
@@ -32,20 +30,12 @@ func (b *Broker) describeLogDirs(c *call, req *kmsg.DescribeLogDirsRequest) kmsg
 		resp.ErrorCode = code(err)
 		return resp
 	}
-	img := b.ctl.Image()
-	closed := !img.NodeState(b.opts.NodeID).AcceptsReplicas()
-	self := img.Broker(b.opts.NodeID)
-	allSlow := self != nil && self.Storage == clusterv1.Storage_STORAGE_SUSPECT
-	_, marksSlow := wire.Tag(&req.UnknownTags, wire.TagSlow)
+	closed := !b.ctl.Image().NodeState(b.opts.NodeID).AcceptsReplicas()
 	index := map[*storage.Directory]int{}
 	for i, status := range b.opts.Directories() {
 		resp.Dirs = append(resp.Dirs, describeDir(status, closed))
-		if status.Logs == nil {
-			continue
-		}
-		index[status.Logs] = i
-		if marksSlow && (allSlow || status.Logs.Slow()) {
-			resp.Dirs[i].UnknownTags.Set(wire.TagSlow, []byte{})
+		if status.Logs != nil {
+			index[status.Logs] = i
 		}
 	}
 	add := func(dir *storage.Directory, topic string, rp kmsg.DescribeLogDirsResponseDirTopicPartition) {

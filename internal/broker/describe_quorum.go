@@ -80,9 +80,6 @@ func tagQuorum(part *kmsg.DescribeQuorumResponseTopicPartition, quorum Quorum, i
 		part.UnknownTags.Set(wire.TagVoterChange, []byte(*quorum.PendingChange))
 	}
 	part.UnknownTags.Set(wire.TagRackAtRisk, []byte(quorum.RackAtRisk))
-	if img.Generation() > 1 {
-		part.UnknownTags.Set(wire.TagRecovered, []byte{})
-	}
 	for _, replicas := range [][]kmsg.DescribeQuorumResponseTopicPartitionReplicaState{part.CurrentVoters, part.Observers} {
 		for i := range replicas {
 			node, tags := img.Broker(replicas[i].ReplicaID), &replicas[i].UnknownTags

@@ -12,7 +12,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
-	"github.com/chronik-stream/chronik/internal/wire"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -230,24 +229,6 @@ func TestDescribeLogDirs(t *testing.T) {
 }
 
 // The directory that DescribeLogDirs tells is where replicas are, and no other one.
-func TestDescribeLogDirsMarksASlowDiskOnRequest(t *testing.T) {
-	inBox(t, func(t *testing.T, b *box) {
-		c := b.dial()
-		marked := func(requested bool) bool {
-			req := kmsg.NewPtrDescribeLogDirsRequest()
-			if requested {
-				req.UnknownTags.Set(wire.TagSlow, []byte{})
-			}
-			d := one(t, do[*kmsg.DescribeLogDirsResponse](c, req, 5).Dirs)
-			_, slow := wire.Tag(&d.UnknownTags, wire.TagSlow)
-			return slow
-		}
-		wantEqual(t, "a healthy disk", marked(true), false)
-		b.broker.opts.Directories()[0].Logs.SetSlow(true)
-		wantEqual(t, "a slow disk", []any{marked(true), marked(false)}, []any{true, false})
-	})
-}
-
 func TestAlterReplicaLogDirs(t *testing.T) {
 	inBox(t, func(t *testing.T, b *box) {
 		b.topic("t", 1)

@@ -38,7 +38,7 @@ func TestOverviewShowsEachDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	status := &health.Status{Healthy: true}
-	dirs := []health.Dir{{Path: "/a", Slow: true, Capacity: 100, Free: 40}, {Path: "/b", Offline: true}, {Path: "/c", Cordoned: true, Capacity: 100, Free: 90}}
+	dirs := []monitor.Dir{{Path: "/a", Slow: true, Capacity: 100, Free: 40}, {Path: "/b", Offline: true}, {Path: "/c", Cordoned: true, Capacity: 100, Free: 90}}
 	nodes := []monitor.Node{{State: "serving", Dirs: dirs}, {State: "down"}}
 	html, err := v.Render("overview", view.Page{Data: overviewPage{Cluster: &monitor.Cluster{Status: status, Nodes: nodes}, Verdict: judgeCluster(status)}})
 	text := strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(string(html), " ")), " ")

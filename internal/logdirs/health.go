@@ -162,6 +162,18 @@ func (m *Manager) Describe() (list []Status) {
 	return list
 }
 
+// SlowPaths returns the paths of Describe whose disks are slow, compared with this node's other disks or with other nodes.
+func (m *Manager) SlowPaths() (paths []string) {
+	self := m.o.Image().Broker(m.node)
+	all := self != nil && self.Storage == clusterv1.Storage_STORAGE_SUSPECT
+	for _, s := range m.Describe() {
+		if s.Logs != nil && (all || s.Logs.Slow()) {
+			paths = append(paths, s.Path)
+		}
+	}
+	return paths
+}
+
 // Problems implements problem.Source.
 func (m *Manager) Problems() (problems []problem.Problem) {
 	add := func(kind problem.Kind, warning bool, format string, args ...any) {

@@ -273,6 +273,7 @@ func (n *Node) brokerOptions(clientMetrics *telemetry.Receiver) broker.Options {
 			UnverifiedOffline: n.dirs.UnverifiedOffline,
 			MissingDirectory:  n.dirs.Missing,
 			Devices:           n.dirs.Devices,
+			SlowDirectories:   n.dirs.SlowPaths,
 			SetDirectoryState: n.dirs.SetState,
 		},
 

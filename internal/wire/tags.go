@@ -18,9 +18,6 @@ const MaxUncleanElections = 100
 // nearly full.
 const TagDisks = 10_002
 
-// TagSlow is a tagged field of DescribeLogDirs. If the request has it, so does each directory whose disk is slow.
-const TagSlow = 10_003
-
 // TagBrokenLinks is a tagged field of DescribeCluster. A request with it asks for the nodes with which the
 // responding node has lost contact. The response holds their ids, as AppendNodeIDs writes them.
 const TagBrokenLinks = 10_010
@@ -45,8 +42,6 @@ const (
 	TagRack  = 10_043
 	// TagUnfenced is present in each replica whose node is registered and unfenced.
 	TagUnfenced = 10_044
-	// TagRecovered is present in the partition if the cluster was recovered from quorum loss.
-	TagRecovered = 10_045
 )
 
 // AppendNodeIDs appends each id as a big-endian int32.

@@ -64,6 +64,8 @@ type Server struct {
 	Devices func() map[string]uint64
 	// ListedPaths is logdirs.Manager.ListedPaths.
 	ListedPaths func() map[string]string
+	// SlowDirectories, unless it is nil, is logdirs.Manager.SlowPaths.
+	SlowDirectories func() []string
 	// Problems returns the health problems that this node detects.
 	Problems func() []problem.Problem
 	// UniformSettings, unless it is nil, returns this node's startup properties that must be equal on all brokers.

@@ -19,7 +19,12 @@ func (s *Server) listProblems(c *call, req *adminv1.Request) (*adminv1.Response,
 	hidden := func(on acl.ResourceType, name string) bool {
 		return name != "" && !c.Allowed(acl.Describe, on, name)
 	}
-	list := &adminv1.ListProblemsResponse{}
+	list := &adminv1.ListProblemsResponse{Recovered: s.Image().Generation() > 1}
+	if req.GetListProblems().NodeId == nil && s.SlowDirectories != nil {
+		for _, path := range s.SlowDirectories() {
+			list.SlowDirectories = append(list.SlowDirectories, []byte(path))
+		}
+	}
 	if req.GetListProblems().NodeId == nil && s.UniformSettings != nil {
 		list.UniformSettings = s.UniformSettings()
 	}

@@ -213,17 +213,17 @@ func (c *connection) clusterDisk() *cobra.Command {
 	return cmd
 }
 
-// markSlow needs separate requests, because kadm drops tagged fields.
+// markSlow needs separate requests, because DescribeLogDirs has no such field.
 func (c *connection) markSlow(ctx context.Context, dirs []logDir) {
-	byNode := map[int32][]health.Dir{}
+	byNode := map[int32]map[string]bool{}
 	for i, d := range dirs {
 		if _, requested := byNode[d.Node]; !requested {
 			var err error
-			if byNode[d.Node], err = health.Dirs(ctx, c.Kafka.Broker(int(d.Node))); err != nil {
+			if byNode[d.Node], err = health.SlowDirs(ctx, c.Kafka.Broker(int(d.Node))); err != nil {
 				c.Warn(fmt.Sprintf("cannot check node %d for slow disks: %s", d.Node, client.ErrorText(err, "")))
 			}
 		}
-		dirs[i].Slow = slices.ContainsFunc(byNode[d.Node], func(h health.Dir) bool { return h.Path == d.Dir && h.Slow })
+		dirs[i].Slow = byNode[d.Node][d.Dir]
 	}
 }
 

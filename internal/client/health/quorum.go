@@ -38,6 +38,9 @@ func (s *Status) quorum(ctx context.Context, b *kgo.Broker) error {
 	for _, v := range q.Observers {
 		s.member(v)
 	}
+	for _, m := range slices.Concat(q.CurrentVoters, q.Observers) {
+		s.members = append(s.members, m.ReplicaID)
+	}
 	s.voterChange = s.guessVoterChange()
 	q.UnknownTags.Each(func(tag uint32, value []byte) {
 		switch tag {
@@ -45,18 +48,18 @@ func (s *Status) quorum(ctx context.Context, b *kgo.Broker) error {
 			s.voterChange = string(value)
 		case wire.TagRackAtRisk:
 			s.QuorumRackAtRisk = string(value)
-		case wire.TagRecovered:
-			s.findLeftOut(slices.Concat(q.CurrentVoters, q.Observers))
 		}
 	})
 	return nil
 }
 
 // findLeftOut finds the nodes that have not rejoined since a recovery from quorum loss. They are registered, but no members.
-func (s *Status) findLeftOut(members []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
+func (s *Status) findLeftOut(reports []report) {
+	if len(s.members) == 0 || !slices.ContainsFunc(reports, func(r report) bool { return r.recovered }) {
+		return
+	}
 	for _, n := range s.Nodes {
-		isNode := func(m kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool { return m.ReplicaID == n.ID }
-		if n.Fenced && !slices.ContainsFunc(members, isNode) {
+		if n.Fenced && !slices.Contains(s.members, n.ID) {
 			s.leftOut = append(s.leftOut, n.ID)
 		}
 	}

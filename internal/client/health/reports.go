@@ -27,6 +27,7 @@ const fencedTimeout = 500 * time.Millisecond
 type report struct {
 	lostPeers []int32
 	unclean   []string
+	recovered bool                      // from quorum loss
 	problems  []problem.Problem         // Kafka, and Chronik up to 0.3.0, send none
 	settings  map[string]string         // those that must be equal on all brokers
 	logs      *kmsg.ListOffsetsResponse // nil if the node leads nothing
@@ -65,6 +66,7 @@ func (s *Status) collectReports(ctx context.Context, cl *kgo.Client, source *kgo
 	}
 	s.BrokenLinks = brokenLinks(s.Nodes, lost)
 	s.compareSettings(reports)
+	s.findLeftOut(reports)
 }
 
 // compareSettings only warns, because a rolling restart that changes a setting must be able to continue.
@@ -154,6 +156,7 @@ func decodeReport(resp *kmsg.DescribeClusterResponse) (report, error) {
 	}
 	ids, _ := wire.Tag(&resp.UnknownTags, wire.TagBrokenLinks)
 	r := report{lostPeers: wire.NodeIDs(ids), unclean: decodeUnclean(resp), settings: envelope.GetListProblems().GetUniformSettings()}
+	r.recovered = envelope.GetListProblems().GetRecovered()
 	for _, p := range envelope.GetListProblems().GetProblems() {
 		r.problems = append(r.problems, wire.DecodeProblem(p))
 	}

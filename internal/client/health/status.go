@@ -69,6 +69,7 @@ type Status struct {
 	shared      []string          // addresses that two nodes advertise
 	waiting     []Leaderless
 	closed      []int32 // nodes that are cordoned or draining
+	members     []int32 // of the quorum; empty if it has not responded
 	leftOut     []int32 // nodes that have not rejoined since a recovery from quorum loss
 }
 

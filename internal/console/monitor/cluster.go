@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/health"
@@ -35,7 +36,16 @@ type Node struct {
 	health.Node
 	State string                        // such as serving, down or draining
 	Load  *clusterv1.BalanceStatus_Node // nil if unknown
-	Dirs  []health.Dir                  // nil unless the node has several
+	Dirs  []Dir                         // nil unless the node has several
+}
+
+// Dir is a data directory of a node.
+type Dir struct {
+	Path           string
+	Offline        bool
+	Cordoned       bool
+	Slow           bool
+	Capacity, Free int64 // of its volume; not positive if unknown
 }
 
 // Job is the drain or rebalance in progress.
@@ -66,7 +76,7 @@ func (s sampler) cluster(ctx context.Context, previous *Cluster) (*Cluster, erro
 	ctx, cancel = context.WithTimeout(ctx, patience)
 	defer cancel()
 	var all sync.WaitGroup
-	dirs := make([][]health.Dir, len(c.Status.Nodes))
+	dirs := make([][]Dir, len(c.Status.Nodes))
 	for i, n := range c.Status.Nodes {
 		if !n.Fenced && n.Unreached == "" && n.Addr != "-" {
 			all.Go(func() { dirs[i] = s.dirs(ctx, n.ID) })
@@ -86,10 +96,18 @@ func (s sampler) cluster(ctx context.Context, previous *Cluster) (*Cluster, erro
 }
 
 // dirs returns the data directories of a node that has several.
-func (s sampler) dirs(ctx context.Context, node int32) []health.Dir {
-	dirs, err := health.Dirs(ctx, s.kafka.Broker(int(node)))
-	if err != nil || len(dirs) < 2 {
+func (s sampler) dirs(ctx context.Context, node int32) (dirs []Dir) {
+	req := kmsg.NewPtrDescribeLogDirsRequest()
+	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would list every partition
+	resp, err := req.RequestWith(ctx, s.kafka.Broker(int(node)))
+	if err != nil || len(resp.Dirs) < 2 {
 		return nil
+	}
+	slow, _ := health.SlowDirs(ctx, s.kafka.Broker(int(node))) // the status reports a node that does not respond
+	for _, d := range resp.Dirs {
+		dirs = append(dirs, Dir{
+			Path: d.Dir, Offline: d.ErrorCode != 0, Cordoned: d.IsCordoned, Slow: slow[d.Dir], Capacity: d.TotalBytes, Free: d.UsableBytes,
+		})
 	}
 	return dirs
 }

@@ -1000,6 +1000,10 @@ type ListProblemsResponse struct {
 	Problems []*Problem             `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
 	// The node's startup properties that must be equal on all brokers. A relayed response has none, nor has one of release 0.4.0.
 	UniformSettings map[string]string `protobuf:"bytes,2,rep,name=uniform_settings,json=uniformSettings,proto3" json:"uniform_settings,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Whether the cluster was recovered from quorum loss.
+	Recovered bool `protobuf:"varint,3,opt,name=recovered,proto3" json:"recovered,omitempty"`
+	// The paths of the data directories whose disks are slow. A relayed response has none.
+	SlowDirectories [][]byte `protobuf:"bytes,4,rep,name=slow_directories,json=slowDirectories,proto3" json:"slow_directories,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1044,6 +1048,20 @@ func (x *ListProblemsResponse) GetProblems() []*Problem {
 func (x *ListProblemsResponse) GetUniformSettings() map[string]string {
 	if x != nil {
 		return x.UniformSettings
+	}
+	return nil
+}
+
+func (x *ListProblemsResponse) GetRecovered() bool {
+	if x != nil {
+		return x.Recovered
+	}
+	return false
+}
+
+func (x *ListProblemsResponse) GetSlowDirectories() [][]byte {
+	if x != nil {
+		return x.SlowDirectories
 	}
 	return nil
 }
@@ -2128,10 +2146,12 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\x13ListProblemsRequest\x12\x1c\n" +
 	"\anode_id\x18\x01 \x01(\x05H\x00R\x06nodeId\x88\x01\x01B\n" +
 	"\n" +
-	"\b_node_id\"\xf9\x01\n" +
+	"\b_node_id\"\xc2\x02\n" +
 	"\x14ListProblemsResponse\x125\n" +
 	"\bproblems\x18\x01 \x03(\v2\x19.chronik.admin.v1.ProblemR\bproblems\x12f\n" +
-	"\x10uniform_settings\x18\x02 \x03(\v2;.chronik.admin.v1.ListProblemsResponse.UniformSettingsEntryR\x0funiformSettings\x1aB\n" +
+	"\x10uniform_settings\x18\x02 \x03(\v2;.chronik.admin.v1.ListProblemsResponse.UniformSettingsEntryR\x0funiformSettings\x12\x1c\n" +
+	"\trecovered\x18\x03 \x01(\bR\trecovered\x12)\n" +
+	"\x10slow_directories\x18\x04 \x03(\fR\x0fslowDirectories\x1aB\n" +
 	"\x14UniformSettingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"/\n" +

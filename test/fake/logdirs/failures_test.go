@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/client/health"
 	quorum "github.com/chronik-stream/chronik/internal/cluster"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
@@ -556,6 +557,10 @@ func TestAQuorumRecoveryLimitsTheAdviceToKeepOtherDisks(t *testing.T) {
 		if !strings.Contains(advice, caveat) {
 			t.Errorf("the advice is %q", advice)
 		}
+		c.Await("the status names the left-out nodes", func() bool {
+			s, err := health.CheckOver(c.Ctx, c.Net.Host("client"), c.Kafka, c.Kafka.SeedBrokers(), time.Second)
+			return err == nil && strings.Contains(strings.Join(s.Problems, "\n"), "left out of the recovery from quorum loss: node 2,")
+		})
 		left := c.Nodes[2]
 		left.LoseDisk()
 		left.Drive(disk1).Unmount()

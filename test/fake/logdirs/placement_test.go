@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
@@ -54,6 +55,9 @@ func TestNewReplicasAndAutomaticMovesAvoidASlowDisk(t *testing.T) {
 		c.Await("the moves have finished", func() bool { return len(c.in(n, disk1, false)) == 2 })
 		n.Drive(disk2).Faults().Inject(vfstest.Rule{Ops: vfstest.OpSync | vfstest.OpSyncDir, Delay: 2 * time.Second})
 		c.Await("the disk is reported", func() bool { return strings.Contains(c.problems(n, problem.Logs), "is slow") })
+		if slow, err := health.SlowDirs(c.Ctx, c.Kafka.Broker(int(n.ID))); err != nil || len(slow) != 1 || !slow[disk2] {
+			t.Errorf("the slow directories are %v (%v), want %s", slow, err, disk2)
+		}
 		c.setConfig(n, "drained.log.dirs", disk1)
 		var longest time.Duration
 		c.Await("the drain has finished", func() bool {
