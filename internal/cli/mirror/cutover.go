@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -184,6 +185,22 @@ func expiringCopies(m mirrors.Mirror) []string {
 		"to keep them, run 'chronik-server topic alter TOPIC -c retention.ms=-1 -c retention.bytes=-1'", client.Some(topics))}
 }
 
+// stopCauses returns a line for each cause of stopped topics. A failover erases the cause, and the last known lag is from before it.
+func stopCauses(m mirrors.Mirror) (lines []string) {
+	affected := map[string][]string{}
+	for _, t := range m.Topics {
+		if t.State == mirrors.Stopped {
+			cause, _, _ := strings.Cut(t.Reason, "; ") // the remedy follows
+			affected[cause] = append(affected[cause], t.Name)
+		}
+	}
+	for _, cause := range slices.Sorted(maps.Keys(affected)) {
+		lines = append(lines, text.Printable(fmt.Sprintf("the copy of %s has stopped: %s; a failover makes that outdated copy writable, "+
+			"and its last known lag omits the source's later changes", strings.Join(affected[cause], ", "), cause)))
+	}
+	return lines
+}
+
 // earlierFailovers returns a line about the topics of all that were failed over before the read-only topics of selected.
 // The mirror has continued to copy offsets, although the source may have written results to those topics.
 func earlierFailovers(selected, all mirrors.Mirror) []string {
@@ -199,7 +216,7 @@ func earlierFailovers(selected, all mirrors.Mirror) []string {
 // failoverRisks returns what the lag of the selected topics does not show.
 func failoverRisks(selected, all mirrors.Mirror) []string {
 	return slices.Concat(earlierFailovers(selected, all), unknownNotes(selected), outdatedMetadata(selected, time.Now()), connectOffsets(selected),
-		streamsState(copies(selected)), expiringCopies(selected), unaudited(selected.Topics), mirrors.Unreadable(selected.Topics))
+		streamsState(copies(selected)), stopCauses(selected), expiringCopies(selected), unaudited(selected.Topics), mirrors.Unreadable(selected.Topics))
 }
 
 // leftoverOffsets returns a line about the groups whose offsets the mirror cannot replace, except those in warned, and adds them

@@ -205,3 +205,21 @@ func TestAFailoverWarnsOfApplicationStateInEveryCopy(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailoverShowsWhyTopicsHaveStopped(t *testing.T) {
+	m := mirrors.Mirror{Topics: []mirrors.Topic{
+		{Name: "a", State: mirrors.Stopped, Reason: string(mirror.Recreated)},
+		{Name: "b", State: mirrors.Stopped, Reason: string(mirror.Deleted)},
+		{Name: "c", State: mirrors.Stopped, Reason: string(mirror.Recreated)},
+		{Name: "d", State: mirrors.Mirroring},
+	}}
+	risks := strings.Join(failoverRisks(m, m), "\n")
+	for _, want := range []string{
+		"the copy of a, c has stopped: the source has deleted and recreated the topic; a failover makes",
+		"the copy of b has stopped: the source has deleted the topic or a partition; a failover makes",
+	} {
+		if !strings.Contains(risks, want) {
+			t.Errorf("the warnings are %q, want %q", risks, want)
+		}
+	}
+}
