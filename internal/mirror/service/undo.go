@@ -199,7 +199,9 @@ func (o *origins) metadataObstacle(t *metadata.Topic) string {
 	case copied != nil && (!isCutOver(copied) || !cutOverLater(t, copied)):
 		return failedBack
 	case len(t.Partitions) > len(original.Partitions):
-		return fmt.Sprintf("it has %d partitions here, but %d at the source; add the missing ones there", len(t.Partitions), len(original.Partitions))
+		return fmt.Sprintf("it has %d partitions here, but %d at the source; if a drill has added them, delete the topic here and run "+
+			"'chronik-server mirror resync'; adding them at the source cannot be undone, and maps its keys to other partitions",
+			len(t.Partitions), len(original.Partitions))
 	}
 	for _, p := range original.Partitions {
 		if p.Leader < 0 {

@@ -539,7 +539,8 @@ func TestUndoNeedsAnIntactSource(t *testing.T) {
 		plan, err := dst.undo(true)
 		testcluster.Must(t, err)
 		for topic, reason := range map[string]string{
-			"deleted": "has deleted it, or", "grown": "2 partitions here, but 1", "recreated": "created it again; .* delete this one",
+			"deleted": "has deleted it, or", "recreated": "created it again; .* delete this one",
+			"grown":    "2 partitions here, but 1 .* delete the topic here",
 			"replaced": "lost records of partition 0 below offset 2", "truncated": "below offset 2, which only this cluster has; to copy the topic again",
 		} {
 			wantText(t, plan.GetSkipped()[topic], reason)
