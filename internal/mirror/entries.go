@@ -55,6 +55,14 @@ func (c *Comparison) Omit(omitted func(metadata.MirrorEntry) bool) {
 	c.Restored, c.Exempt = slices.DeleteFunc(c.Restored, omitted), slices.DeleteFunc(c.Exempt, omitted)
 }
 
+// OmitGrants keeps the comparison from creating the ALLOW ACLs that name one of the topics. Existing ones still follow the
+// source, because a failback adopts them before their topic becomes a copy.
+func (c *Comparison) OmitGrants(img *metadata.Image, topics map[string]bool) {
+	c.Omit(func(e metadata.MirrorEntry) bool {
+		return topicNames(topics).hasACL(e) && e.ACL.Permission == acl.Allow && !img.ACLs().Has(e.ACL)
+	})
+}
+
 // CompareACLs returns the changes that give this cluster the source's ACLs. Their order never allows more than either
 // the old or the new ACLs do.
 func CompareACLs(img *metadata.Image, mirror string, s Selection, source Entries) Comparison {

@@ -187,6 +187,33 @@ func TestATopicWithoutACopyIsNotedWithoutTheSource(t *testing.T) {
 	}, kfake.SeedTopics(1, "taken"))
 }
 
+func TestAnACLDoesNotGrantAccessToAConflictingTopic(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{Acls: true}, func(r *rig) {
+		on(r, func(req *kmsg.DescribeACLsRequest) kmsg.Response {
+			return &kmsg.DescribeACLsResponse{Version: req.Version, Resources: []kmsg.DescribeACLsResponseResource{{
+				ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "taken", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+				ACLs: []kmsg.DescribeACLsResponseResourceACL{
+					{Principal: "User:allowed", Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow},
+					{Principal: "User:denied", Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeDeny},
+				},
+			}}}
+		})
+		principals := func() map[string]bool {
+			found := map[string]bool{}
+			for b := range r.image().ACLs().All() {
+				found[b.Principal] = true
+			}
+			return found
+		}
+		r.apply(metadata.TopicRecord(metadata.ID{9}, "taken"))
+		r.pass()
+		r.want(principals(), "map[User:denied:true]")
+		r.deleteTopic("taken")
+		r.pass()
+		r.want(principals(), "map[User:allowed:true User:denied:true]")
+	}, kfake.SeedTopics(1, "taken"))
+}
+
 // The source's topic may be a copy of one that was deleted here.
 func TestNoTopicIsCreatedWhileTheSourceCannotListItsCopies(t *testing.T) {
 	onRig(t, &clusterv1.Mirror{}, func(r *rig) {

@@ -93,7 +93,13 @@ func (p *pass) syncACLs(ctx context.Context) error {
 	if len(listed) > 0 && !p.o.EnforcesACLs {
 		p.notCopied("the copied ACLs have no effect, because this cluster has no authorizer; set authorizer.class.name")
 	}
-	return p.storeEntries(ctx, checkACLs, "acls", mirror.CompareACLs(p.img.Load(), p.name, p.selection, listed))
+	img, conflicts := p.img.Load(), map[string]bool{}
+	for _, n := range p.notes.byKind[kindConflict] {
+		conflicts[n.topic] = true
+	}
+	compared := mirror.CompareACLs(img, p.name, p.selection, listed)
+	compared.OmitGrants(img, conflicts) // the local topics of those names have other records
+	return p.storeEntries(ctx, checkACLs, "acls", compared)
 }
 
 func (p *pass) validNames(e metadata.MirrorEntry, names ...string) bool {
