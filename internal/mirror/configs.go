@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
 )
@@ -79,12 +80,24 @@ func Configs(source map[string]Setting) (values map[string]*string, notes []stri
 	return values, notes
 }
 
-// LocalSettings describes the localProperties that a source topic sets. Only previews show them, because a lasting note
-// would stay after the operator has set the property.
+// LocalSettings describes the localProperties that a source topic sets, for the preview of a new copy.
 func LocalSettings(source map[string]Setting) (notes []string) {
 	for _, name := range localProperties {
 		if s := source[name]; s.Origin == OriginTopic {
 			notes = append(notes, fmt.Sprintf("%s=%s is not copied, so this cluster's default applies until you set it on the copy", name, s.Value))
+		}
+	}
+	return notes
+}
+
+// DifferingDefaults describes the localProperties that a source topic sets, and for which its copy has another default. Any
+// value that the operator sets on the copy ends the note. The flush intervals apply only with write.caching, so they are omitted.
+func DifferingDefaults(source map[string]Setting, local []config.Entry) (notes []string) {
+	for _, e := range local {
+		name := e.Property.Name
+		s, relevant := source[name], slices.Contains(localProperties, name) && !strings.HasPrefix(name, "flush.")
+		if relevant && s.Origin == OriginTopic && e.Source != config.SourceTopic && !strings.EqualFold(s.Value, e.Value) {
+			notes = append(notes, fmt.Sprintf("%s=%s is not copied, so this cluster's default of %s applies until you set it on the copy", name, s.Value, e.Value))
 		}
 	}
 	return notes

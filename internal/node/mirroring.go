@@ -84,8 +84,8 @@ func (n *Node) buildMirrorSync() {
 		CheckDeadLetters: func(img *metadata.Image, group string) error {
 			return deadletter.Check(n.live.Config(), img, group)
 		},
-		Interval:     func() time.Duration { return n.live.Config().MirrorSyncInterval },
-		CheckGroup:   n.live.CheckGroup,
+		Interval:   func() time.Duration { return n.live.Config().MirrorSyncInterval },
+		CheckGroup: n.live.CheckGroup, DescribeTopic: n.live.DescribeTopic,
 		EnforcesACLs: n.authorization != nil,
 		Clock:        n.env.Clock, Logger: n.loggers.Logger("mirror"),
 	})

@@ -129,6 +129,22 @@ func TestAFailedListingKeepsTheMissingUsers(t *testing.T) {
 	})
 }
 
+func TestAnUncopiedTopicPropertyIsNotedUntilTheCopySetsIt(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		serve := func(value string, source kmsg.ConfigSource) {
+			r.serveSetting(kmsg.ConfigResourceTypeTopic, "a", "min.insync.replicas", func() (string, kmsg.ConfigSource) { return value, source })
+		}
+		serve("3", kmsg.ConfigSourceStaticBrokerConfig)
+		r.wantNoNote(r.passes(), "min.insync.replicas")
+		serve("1", kmsg.ConfigSourceDynamicTopicConfig)
+		r.wantNoNote(r.passes(), "min.insync.replicas")
+		serve("3", kmsg.ConfigSourceDynamicTopicConfig)
+		r.wantNote(r.passes(), "NOT_COPIED a: min.insync.replicas=3 is not copied, so this cluster's default of 1 applies")
+		r.apply(metadata.ConfigRecord("a", map[string]string{"min.insync.replicas": "1"}))
+		r.wantNoNote(r.passes(), "min.insync.replicas")
+	}, kfake.SeedTopics(1, "a"))
+}
+
 func TestANewControllerKnowsTheGroupSettingsBeyondTheLimits(t *testing.T) {
 	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
 		r.configureGroupOfType(typeShare, "read_committed", 0)

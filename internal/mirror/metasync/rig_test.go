@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
@@ -78,11 +79,14 @@ func onRig(t *testing.T, m *clusterv1.Mirror, test func(*rig), opts ...kfake.Opt
 		defer running.Wait()
 		defer cancel()
 
+		cfg, err := config.Load(config.Sources{})
+		r.must(err)
 		m.Name, m.SourceClusterId, m.Topics, m.Groups = "m", "source", []string{".*"}, []string{".*"}
 		r.w = newWorker(New(Options{
 			NodeID: 1, Client: sources.Client, Nodes: r, Submit: r.submit, EnforcesACLs: true, Clock: clock.Wall{}, Logger: log,
 			CheckDeadLetters: func(*metadata.Image, string) error { return nil },
 			CheckGroup:       func(map[string]string) error { return nil },
+			DescribeTopic:    cfg.DescribeTopic,
 		}), m, 1, cancel)
 		r.apply(metadata.MirrorRecord(m), metadata.BrokerRecord(&metadata.Broker{
 			ID: 1, Epoch: 1, Directories: []metadata.ID{{1}}, Listeners: []metadata.Listener{{Host: "h", Port: 1}},

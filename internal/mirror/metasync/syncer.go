@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	"github.com/chronik-stream/chronik/internal/platform/chans"
@@ -47,6 +48,8 @@ type Options struct {
 	CreateOffsetsTopic func(context.Context) (*metadata.Topic, error)
 	// Interval returns the pause between two passes.
 	Interval func() time.Duration
+	// DescribeTopic returns the effective properties of a topic.
+	DescribeTopic func(overrides map[string]string, replicationFactor int) []config.Entry
 	// CheckGroup returns an error if the properties of a group exceed this node's bounds.
 	CheckGroup func(settings map[string]string) error
 	// CheckDeadLetters returns an error if a group cannot use its dead-letter topic in this cluster.

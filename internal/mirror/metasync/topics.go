@@ -223,8 +223,12 @@ func (p *pass) accept(topic string, c sourceConfig, failed map[string]error) boo
 		return false
 	}
 	img := p.img.Load()
+	messages := slices.Concat(c.notes, c.tieringNotes(img, topic), mirror.AdaptValidation(c.values, img.ServesRegistry()))
+	if t := img.TopicByName(topic); t != nil {
+		messages = append(messages, mirror.DifferingDefaults(c.settings, p.o.DescribeTopic(t.Configs, len(t.Partitions[0].Replicas)))...)
+	}
 	var notes []note
-	for _, message := range slices.Concat(c.notes, c.tieringNotes(img, topic), mirror.AdaptValidation(c.values, img.ServesRegistry())) {
+	for _, message := range messages {
 		notes = append(notes, note{kind: kindNotCopied, topic: topic, message: message})
 	}
 	p.found(check{checkTopicConfig, topic}, notes...)
