@@ -57,5 +57,26 @@ func (p *pass) noteMissingUsers(ctx context.Context) error {
 				"user %q has no %s password here; passwords cannot be copied, so set it with 'chronik-server user create' or 'user passwd'", user.User, strings.Join(missing, " or "))})
 		}
 	}
+	if resp.ErrorCode == 0 && p.mirror.GetAcls() {
+		p.noteLocalUsers(img, resp.Results)
+	}
 	return listingError(resp.ErrorCode, "DESCRIBE")
+}
+
+// noteLocalUsers notes the users that the source lacks, because a cutover would revive a revoked one. A source without users
+// authenticates in another way, or has lost its disks.
+func (p *pass) noteLocalUsers(img *metadata.Image, listed []kmsg.DescribeUserSCRAMCredentialsResponseResult) {
+	if len(listed) == 0 {
+		return
+	}
+	atSource := map[string]bool{}
+	for _, user := range listed {
+		atSource[user.User] = true
+	}
+	for _, c := range img.ScramCredentials() {
+		if !atSource[c.User] {
+			p.notes.add(note{kind: kindDeleted, message: fmt.Sprintf("the source does not have the user %q, but it can authenticate here; "+
+				"if the source has revoked it, run 'chronik-server user delete'", c.User)})
+		}
+	}
 }
