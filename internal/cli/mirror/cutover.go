@@ -215,8 +215,9 @@ func earlierFailovers(selected, all mirrors.Mirror) []string {
 
 // failoverRisks returns what the lag of the selected topics does not show.
 func failoverRisks(selected, all mirrors.Mirror) []string {
-	return slices.Concat(earlierFailovers(selected, all), unknownNotes(selected), outdatedMetadata(selected, time.Now()), connectOffsets(selected),
-		streamsState(copies(selected)), stopCauses(selected), expiringCopies(selected), unaudited(selected.Topics), mirrors.Unreadable(selected.Topics))
+	return slices.Concat(alreadyPromoted(selected), earlierFailovers(selected, all), unknownNotes(selected), outdatedMetadata(selected, time.Now()),
+		connectOffsets(selected), streamsState(copies(selected)), stopCauses(selected), expiringCopies(selected), unaudited(selected.Topics),
+		mirrors.Unreadable(selected.Topics))
 }
 
 // leftoverOffsets returns a line about the groups whose offsets the mirror cannot replace, except those in warned, and adds them
@@ -244,6 +245,18 @@ func alreadyFailedOver(m mirrors.Mirror) []string {
 	return []string{fmt.Sprintf("already failed over, first at %s: %s; the source's records since then are missing, and the lag does not include them; "+
 		"if that was a drill, its records are still here, and 'chronik-server mirror undo' ends it while the source is intact",
 		formatTime(first.Since), client.Some(topicNames(topics)))}
+}
+
+// alreadyPromoted returns a line about the promoted topics of a failover. Their lag is 0, also if the applications have since
+// returned to the source.
+func alreadyPromoted(m mirrors.Mirror) []string {
+	topics := slices.DeleteFunc(slices.Clone(m.Topics), func(t mirrors.Topic) bool { return t.State != mirrors.Promoted })
+	if len(topics) == 0 {
+		return nil
+	}
+	first := slices.MinFunc(topics, func(a, b mirrors.Topic) int { return a.Since.Compare(b.Since) })
+	return []string{fmt.Sprintf("already promoted, first at %s: %s; any records that the source has received since then, as after a failback, "+
+		"are missing, and the lag does not include them", formatTime(first.Since), client.Some(topicNames(topics)))}
 }
 
 // warnOfFailover repeats the notes that end with a failover. It takes the earlier state of its topics, and of all topics.

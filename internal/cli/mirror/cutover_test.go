@@ -223,3 +223,12 @@ func TestAFailoverShowsWhyTopicsHaveStopped(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailoverNamesThePromotedTopics(t *testing.T) {
+	m := mirrors.Mirror{Topics: []mirrors.Topic{
+		{Name: "copy", State: mirrors.Mirroring}, {Name: "moved", State: mirrors.Promoted, Since: time.Unix(3600, 0).UTC()},
+	}}
+	if risks := strings.Join(failoverRisks(m, m), "\n"); !strings.Contains(risks, "already promoted, first at 1970-01-01T01:00:00Z: moved;") {
+		t.Errorf("the warnings are %q", risks)
+	}
+}

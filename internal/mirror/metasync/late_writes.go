@@ -138,10 +138,26 @@ func (p *pass) findLateWrites(ctx context.Context) {
 		}
 	}
 	p.lateWrites = late
+	p.noteTakenBack(ctx, topics)
 	if failedOver && p.mirror.GetClosed() {
 		p.findLateTopics(ctx, listed, failedBack)
 	} else {
 		p.lateTopics = nil
+	}
+}
+
+// noteTakenBack notes the topics that accept writes at the source again after a failback. Until they are reversed here, no lag
+// and no late write shows that this cluster is outdated.
+func (p *pass) noteTakenBack(ctx context.Context, topics []*metadata.Topic) {
+	read := sync.OnceValues(func() (Copies, error) { return p.readCopies(ctx) })
+	for _, t := range topics {
+		if !p.lateWrites[t.ID].failedBack {
+			continue
+		}
+		if copies, _ := read(); copies.Topics != nil && !copies.Topics[t.Name] { // nil: the source has not responded
+			p.notes.add(note{kind: kindUnwatched, topic: t.Name, message: "the source has taken the topic back, and its new records are not copied; " +
+				"to protect it again, run 'chronik-server mirror reverse' here, or delete the mirror if you no longer need it"})
+		}
 	}
 }
 

@@ -72,6 +72,33 @@ func TestAnUncopiedTopicHasLateWritesUnlessItIsACopyOfThisCluster(t *testing.T) 
 	}, kfake.SeedTopics(1, "a"))
 }
 
+func TestATopicThatTheSourceHasTakenBackIsNoted(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		const takenBack = "UNWATCHED a: the source has taken the topic back"
+		serve := func(copies ...*adminv1.MirroredTopic) {
+			on(r, func(req *kmsg.DescribeClusterRequest) kmsg.Response {
+				resp := &kmsg.DescribeClusterResponse{Version: req.Version}
+				result := &adminv1.Response_DescribeCutovers{DescribeCutovers: &adminv1.DescribeCutoversResponse{Topics: copies}}
+				r.must(wire.SetMessage(&resp.UnknownTags, wire.TagEnvelope, &adminv1.Response{Result: result}))
+				return resp
+			})
+		}
+		r.pass()
+		r.failOverAt("a", &clusterv1.MirrorPoint{})
+		serve()
+		r.wantNoNote(r.pass(), takenBack)
+		for range r.image().TopicByName("a").Partitions[0].Mirror().GetOwnEpoch() {
+			r.must(r.source.MoveTopicPartition("a", 0, 0))
+		}
+		serve(&adminv1.MirroredTopic{Name: "a"})
+		r.wantNoNote(r.pass(), takenBack)
+		serve()
+		r.wantNote(r.pass(), takenBack)
+		on[*kmsg.DescribeClusterRequest](r, nil)
+		r.wantNoNote(r.pass(), takenBack)
+	}, kfake.SeedTopics(1, "a"))
+}
+
 func TestLateWritesBelowTheFailoverPointAreSavedFromTheBeginning(t *testing.T) {
 	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
 		r.produce("a", 3)
