@@ -93,3 +93,25 @@ func TestABackupSuppliesAReferencedVersionOnlyIfItHasAReferrer(t *testing.T) {
 		t.Errorf("a copy from another source imports %v, and warns %v", plan.Imports, plan.Warnings)
 	}
 }
+
+// If a deleted import is registered again, Confluent removes its former version, although a soft-deleted schema references it.
+func TestACopyComparesAVersionWhoseImportOnlyOneRegistryHas(t *testing.T) {
+	const imported = `syntax = "proto3"; message A {}`
+	put := func(s *snapshot, name string, id int, text string, references ...subjects.Reference) {
+		v := avroVersion(name, id, text, references...)
+		v.Type, v.Number = "PROTOBUF", 1
+		s.put(subject{name: name, config: subjects.Config{}, versions: []subjects.Entry{{Version: v}}})
+	}
+	reference := subjects.Reference{Name: "a.proto", Subject: "a", Version: 1}
+	for field, conflicts := range map[string]int{"A a = 1;": 0, "A a = 2;": 1} {
+		complete, dangling := newSnapshot(), newSnapshot()
+		put(complete, "a", 1, imported)
+		put(complete, "b", 2, `syntax = "proto3"; import "a.proto"; message B { .A a = 1; }`, reference)
+		put(dangling, "b", 2, `syntax = "proto3"; import "a.proto"; message B { `+field+` }`, reference)
+		for _, p := range []*Plan{newPlan(dangling, complete), newPlan(complete, dangling)} {
+			if len(p.Conflicts) != conflicts {
+				t.Errorf("with the field %q, the conflicts are %q", field, p.Conflicts)
+			}
+		}
+	}
+}

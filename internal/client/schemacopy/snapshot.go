@@ -284,6 +284,12 @@ func sameContent(from *snapshot, a subjects.Entry, to *snapshot, b subjects.Entr
 	}
 	parsedA, errA := from.parse(a)
 	parsedB, errB := to.parse(b)
+	// The references are equal, but one registry may have removed a referenced version since the copy.
+	if errA != nil {
+		parsedA, errA = to.parse(a)
+	} else if errB != nil {
+		parsedB, errB = from.parse(b)
+	}
 	if errA != nil || errB != nil {
 		return false
 	}
