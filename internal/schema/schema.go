@@ -123,6 +123,14 @@ func (s *Schema) JavaAvroIdentity(inline bool) string {
 	return ""
 }
 
+// RoundedAvroIdentity returns avro.Schema.RoundedIdentity, or "" for the other formats.
+func (s *Schema) RoundedAvroIdentity() string {
+	if p, ok := s.parsed.(*avro.Schema); ok {
+		return p.RoundedIdentity()
+	}
+	return ""
+}
+
 // CoercedAvroIdentity returns avro.Schema.CoercedIdentity, or "" for the other formats.
 func (s *Schema) CoercedAvroIdentity() string {
 	if p, ok := s.parsed.(*avro.Schema); ok {

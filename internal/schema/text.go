@@ -69,7 +69,7 @@ func hashWord(word string) uint64 {
 	if first := word[0]; first == '-' || '0' <= first && first <= '9' || word == "Infinity" {
 		number, err := strconv.ParseFloat(word, 64)
 		if err == nil || errors.Is(err, strconv.ErrRange) {
-			return maphash.Comparable(wordSeed, number)
+			return maphash.Comparable(wordSeed, float32(number)) // normalization can round it to an Avro float
 		}
 	}
 	return maphash.String(wordSeed, strings.TrimPrefix(word, ".")) // release 0.4.0 stores fewer Avro names with that prefix

@@ -266,9 +266,11 @@ func (s *State) byPreference(versions []*Version, sub *Submission, c *candidate)
 	sent := c.Content
 	sent.Text, sent.Metadata = sub.Text, cmp.Or(c.Metadata, sub.Metadata)
 	guid, digest, empty := sent.guid(), c.digest(), sent.hasEmptyMetadata()
-	var others, canonical, verbatim []*Version
+	var otherForm, others, canonical, verbatim []*Version
 	for _, v := range versions {
 		switch stored := s.SchemaOf(v); {
+		case c.search != nil && c.search.wasCopiedInOtherForm(stored):
+			otherForm = append(otherForm, v)
 		case stored.Metadata == nil && v.EmptyMetadata != empty:
 			others = append(others, v)
 		case stored.GUID == guid:
@@ -279,7 +281,7 @@ func (s *State) byPreference(versions []*Version, sub *Submission, c *candidate)
 			others = append(others, v)
 		}
 	}
-	return slices.Concat(others, canonical, verbatim)
+	return slices.Concat(otherForm, others, canonical, verbatim)
 }
 
 // findFirst returns the last version that has the first candidate, or else the next. It prefers live versions, unless
@@ -348,7 +350,8 @@ func (s *State) equalAvro(c *candidate, stored *Schema) bool {
 		return false
 	}
 	parsed, err := s.Parse(stored, nil)
-	return err == nil && (parsed.AvroIdentity(inline) == c.identity || c.java && parsed.JavaAvroIdentity(inline) == c.identity)
+	return err == nil && (parsed.AvroIdentity(inline) == c.identity || c.java && parsed.JavaAvroIdentity(inline) == c.identity ||
+		c.normalized && !inline && parsed.RoundedAvroIdentity() == c.identity)
 }
 
 // Check returns the reasons why a submission is not compatible with versions of its subject, which are ordered oldest first.

@@ -23,6 +23,8 @@ type protobufSearch struct {
 	normalized bool
 	// forImport means that the subject is that of an imported file, whose indexes no record has.
 	forImport bool
+	// forKey means that the subject is that of keys, which are probably of top-level messages.
+	forKey bool
 
 	// These spare a failing lookup from parsing every version of the subject and of its imports.
 	sentFields   protobuf.FieldNames
@@ -43,7 +45,8 @@ type fitKey struct {
 type searchStep int
 
 const (
-	samePrintedText searchStep = iota + 1
+	normalizedByConfluent searchStep = iota + 1
+	samePrintedText
 	fitsAsSent
 	sameStoredText
 	resolves
@@ -79,6 +82,7 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 		c.search = &protobufSearch{state: s, writer: writer, printed: c.Text, fits: map[fitKey]protobuf.Fit{}, equal: map[[2]int32]bool{}}
 		c.search.normalized, c.search.duplicates = c.normalized, map[[2]int32]bool{}
 		c.search.forImport = isImport(sub.Subject)
+		c.search.forKey = strings.HasSuffix(sub.Subject, "-key") && writer.AmbiguousRecordType() == ""
 		c.search.sentFields, c.search.importFields = parsed.FieldNames(), map[int32]protobuf.FieldNames{}
 		if writer.HidesOrder() {
 			c.search.findOrder(sub.Subject, c.normalized)
@@ -200,7 +204,7 @@ func withSteps(candidates []*candidate, lastStep searchStep) []*candidate {
 		return candidates
 	}
 	var all []*candidate
-	for step := samePrintedText; step <= lastStep; step++ {
+	for step := normalizedByConfluent; step <= lastStep; step++ {
 		if step == reducedByKarapace && !candidates[0].search.writer.MayBeReduced() {
 			continue
 		}
@@ -230,8 +234,8 @@ func (s *State) supersedes(c *candidate, v *Version) bool {
 	if c.search == nil || c.parsed.Protobuf().Ambiguous() || c.search.writer.HidesOrder() {
 		return false
 	}
-	if strings.HasSuffix(v.Subject, "-key") && c.search.writer.AmbiguousRecordType() == "" {
-		return false // a new ID would move each key to another partition, and the keys are probably of top-level messages
+	if c.search.forKey || c.search.forImport && c.normalized {
+		return false // a new ID would move each key to another partition, also if the key's file imports this one
 	}
 	isLatest := v == last(s.Versions(v.Subject, Live))
 	return isLatest && c.search.fit(s.SchemaOf(v), false) == protobuf.Doubtful
@@ -259,6 +263,9 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 		return false
 	}
 	switch c.step {
+	case normalizedByConfluent:
+		return p.normalized && (p.forKey || p.forImport) && protobuf.SkipsEntries(stored.Text) && !stored.HasDerivedGUID() &&
+			p.fit(stored, false) != protobuf.Unfit
 	case samePrintedText:
 		return stored.Text == p.printed && (stored.Text == c.Text || p.fit(stored, false) == protobuf.AsSent)
 	case fitsAsSent:
@@ -273,6 +280,16 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 		return p.hidesEncodingOf(stored, c.loose)
 	}
 	return p.fit(stored, c.loose) == protobuf.Doubtful
+}
+
+// wasCopiedInOtherForm reports whether Confluent has stored a schema's maps in another form than it would for this request.
+// It gives each form a separate ID, although both have one text here.
+func (p *protobufSearch) wasCopiedInOtherForm(stored *Schema) bool {
+	if stored.Source == nil || !strings.Contains(stored.Text, "map<") || !p.mayFit(stored) {
+		return false
+	}
+	copied, known := stored.AsCopied()
+	return known && protobuf.DeclaresEntries(copied.Text) != (p.writer.SendsEntries() && !p.normalized)
 }
 
 func (p *protobufSearch) isReprint(stored *Schema, normalized bool) bool {

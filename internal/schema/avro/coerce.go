@@ -10,7 +10,13 @@ import (
 // each default to the type of its field or of the first branch, and drops one that it cannot convert. It also drops the empty doc
 // of a type, turns an error into a record, and moves a type without a namespace into the enclosing one.
 func (s *Schema) CoercedIdentity() string {
-	return string(format(s.root, style{sorted: true, identity: true, coerced: true}))
+	return string(format(s.root, style{sorted: true, identity: true, coerced: true, rounded: true}))
+}
+
+// RoundedIdentity returns the Identity with each floating-point default in the precision of its type. Before release 19, Java
+// prints some floats with more digits than necessary, so the stored default can differ from that of CoercedIdentity.
+func (s *Schema) RoundedIdentity() string {
+	return string(format(s.root, style{sorted: true, identity: true, rounded: true}))
 }
 
 func firstBranch(t *Type) *Type {
@@ -53,7 +59,11 @@ func (p *printer) coercedValue(v *input.Value, t *Type) {
 		}
 		p.raw("}")
 	default:
-		if v.Kind() != input.Number || !t.Kind.floating() || !p.float(v.Literal(), t.Kind) {
+		literal := v.Literal()
+		if literal == "-0" { // Java reads an integer
+			literal = "0"
+		}
+		if v.Kind() != input.Number || !t.Kind.floating() || !p.float(literal, t.Kind) {
 			p.identityValue(v)
 		}
 	}

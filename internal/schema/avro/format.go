@@ -15,6 +15,7 @@ type style struct {
 	outline  bool
 	identity bool // see Schema.Identity
 	coerced  bool // see Schema.CoercedIdentity
+	rounded  bool // see Schema.RoundedIdentity
 	java     bool // see Schema.JavaIdentity
 }
 

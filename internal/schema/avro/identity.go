@@ -56,7 +56,7 @@ func (p *printer) fieldDefault(f Field) {
 	isQuotedNumber := p.identity && f.Type.Kind.floating() && json.Valid([]byte(text))
 	switch {
 	case isQuotedNumber && p.float(text, f.Type.Kind):
-	case p.coerced:
+	case p.rounded:
 		p.coercedValue(f.Default, f.Type)
 	default:
 		p.json(f.Default)
@@ -67,7 +67,7 @@ func (p *printer) fieldDefault(f Field) {
 // Like Java, it writes a string for a number that is too large.
 func (p *printer) float(text string, kind Kind) bool {
 	bits := 64
-	if p.coerced && kind == Float {
+	if p.rounded && kind == Float {
 		bits = 32
 	}
 	f, err := strconv.ParseFloat(text, bits)

@@ -80,7 +80,7 @@ func (c *compiler) compile(name, source string) (_ *File, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return &File{Result: linked, skipsEntries: strings.HasPrefix(source, skipsEntriesComment)}, nil
+	return &File{Result: linked, skipsEntries: SkipsEntries(source)}, nil
 }
 
 func (c *compiler) link(parsed parser.Result) (linker.Result, error) {

@@ -118,7 +118,7 @@ func (s *Schema) Ambiguous() bool { return !maps.Equal(s.numbering(true), s.numb
 // NeedsNormalizingWriters reports whether a stored text gives a nested message the right index only for Java serializers that
 // normalize. It needs no imports, and returns false for an invalid text.
 func NeedsNormalizingWriters(stored string) (needs bool) {
-	if strings.HasPrefix(stored, skipsEntriesComment) {
+	if SkipsEntries(stored) {
 		return true
 	}
 	handler := reporter.NewHandler(nil)

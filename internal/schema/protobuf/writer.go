@@ -144,6 +144,15 @@ func sortExtensions(extensions []*descriptorpb.FieldDescriptorProto) {
 	})
 }
 
+// DeclaresEntries reports whether a text declares the entry message of a map.
+func DeclaresEntries(text string) bool { return formOf(text) == declaredText }
+
+// SkipsEntries reports whether a stored text is for writers that give map entries no index.
+func SkipsEntries(stored string) bool { return strings.HasPrefix(stored, skipsEntriesComment) }
+
+// SendsEntries reports whether the writer sends the entry messages of its maps, as the serializers of Java and Python do.
+func (w *Writer) SendsEntries() bool { return !w.sendsMapFields() }
+
 func (w *Writer) sendsMapFields() bool { return w.sendsFile() || w.form == goText }
 
 // sendsFile reports whether the client is a tool that registers a file for others, as opposed to a serializer.

@@ -1,0 +1,77 @@
+package registry
+
+import (
+	"fmt"
+	"testing"
+)
+
+// copyProtobuf returns the steps of a script that copy some texts into a subject, with IDs from 1 on.
+func copyProtobuf(subject string, texts ...string) []any {
+	steps := []any{`PUT /mode {"mode":"IMPORT"}`, `{}`}
+	for i, text := range texts {
+		steps = append(steps, register(subject, text, typeProtobuf, fmt.Sprintf(`"id":%d,"copied":true`, i+1)), `{}`)
+	}
+	return append(steps, `PUT /mode {"mode":"READWRITE"}`, `{}`)
+}
+
+// orderForms returns a file as Confluent stores it from a serializer, without and with normalization.
+func orderForms(nested string) (declared, normalized string) {
+	const start = `syntax = "proto3"; package shop; message Order { `
+	return start + `repeated .shop.Order.LabelsEntry labels = 1; ` + nested +
+			` message LabelsEntry { option map_entry = true; string key = 1; string value = 2; } }`,
+		start + `map<string, string> labels = 1; ` + nested + ` }`
+}
+
+func TestACopiedProducerKeepsItsIDAfterAChangeOfNormalization(t *testing.T) {
+	for _, nested := range []string{"", orderEvents} {
+		declared, normalized := orderForms(nested)
+		for _, subject := range []string{"order-key", "order.proto"} {
+			for _, sent := range []string{declared, descriptorOf(t, declared)} {
+				script(t, append(copyProtobuf(subject, declared, normalized),
+					lookUpProtobuf(subject+"?normalize=true", sent), `{"id":2}`,
+					registerNormalized(subject, sent), `{"id":2,"version":2}`,
+					lookUpProtobuf(subject, sent), `{"id":1}`,
+					register(subject, sent, typeProtobuf), `{"id":1,"version":1}`,
+				)...)
+				script(t, append(copyProtobuf(subject, normalized, declared),
+					lookUpProtobuf(subject+"?normalize=true", sent), `{"id":1}`,
+					lookUpProtobuf(subject, sent), `{"id":2}`,
+				)...)
+			}
+		}
+	}
+}
+
+func TestANormalizingSerializerDoesNotSupersedeACopiedImport(t *testing.T) {
+	declared, normalized := orderForms(orderEvents)
+	script(t, append(copyProtobuf("order.proto", normalized),
+		registerNormalized("order.proto", descriptorOf(t, declared)), `{"id":1,"version":1}`,
+	)...)
+	// The records of a value subject are often of nested messages, which not all readers resolve in the copied text.
+	script(t, append(copyProtobuf("order-value", normalized),
+		registerNormalized("order-value", descriptorOf(t, declared)), `{"id":2,"version":2}`,
+	)...)
+}
+
+func TestNormalizationFindsAFloatDefaultAsJavaHasPrintedIt(t *testing.T) {
+	withDefault := func(kind, value string) string {
+		return `{"type":"record","name":"R","fields":[{"name":"f","type":` + kind + `,"default":` + value + `}]}`
+	}
+	for _, c := range []struct {
+		kind, sent, stored string
+		want               any
+	}{
+		{`"float"`, "2147483647", "2.14748365E9", `{"id":1}`},
+		{`"float"`, "1e11", "9.9999998E10", `{"id":1}`},
+		{`{"type":"array","items":"float"}`, "[123456789]", "[1.23456792E8]", `{"id":1}`},
+		{`"double"`, "-0", "0.0", `{"id":1}`},
+		{`"float"`, "2147483000", "2.14748365E9", 40403},
+		{`"double"`, "2147483647", "2.14748365E9", 40403},
+	} {
+		script(t,
+			register("a", withDefault(c.kind, c.stored)), `{"id":1}`,
+			"POST /subjects/a?normalize=true "+body(withDefault(c.kind, c.sent)), c.want,
+			"POST /subjects/a "+body(withDefault(c.kind, c.sent)), 40403,
+		)
+	}
+}
