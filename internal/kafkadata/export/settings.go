@@ -150,21 +150,25 @@ func (t *translation) cordonsSome(broker, value string) bool {
 
 // kafkaValue returns the equivalent of a value that only Chronik accepts.
 func kafkaValue(kind config.Kind, name, value string) string {
-	value = kind.Portable(name, value) // release 0.4.0 has stored any spelling
+	// Release 0.4.0 has stored any spelling. Kafka trims a value when it validates it, but not wherever it parses it: with a padded
+	// min.insync.replicas, its controller registers no broker.
+	value = strings.TrimSpace(kind.Portable(name, value))
 	switch {
+	case strings.HasSuffix(name, ".throttled.replicas"): // Kafka does not trim the items
+		return strings.Join(config.Items(value), ",")
 	case name == "max.decompressed.message.bytes":
-		limit, _ := strconv.Atoi(strings.TrimSpace(value)) // the controller has validated it
+		limit, _ := strconv.Atoi(value) // the controller has validated it
 		if accepted := min(max(limit, 1), maxDecompressedBytes); accepted != limit {
 			return strconv.Itoa(accepted)
 		}
 	case name == "segment.index.bytes", name == "log.index.size.max.bytes":
-		limit, _ := strconv.Atoi(strings.TrimSpace(value)) // the controller has validated it
+		limit, _ := strconv.Atoi(value) // the controller has validated it
 		if limit < minIndexBytes {
 			return strconv.Itoa(minIndexBytes)
 		}
-	case name == metadata.CordonedLogDirs && strings.TrimSpace(value) != "": // Kafka rejects a path that is not in its log.dirs
+	case name == metadata.CordonedLogDirs && value != "": // Kafka rejects a path that is not in its log.dirs
 		return "*"
-	case name == "log.cleaner.threads" && strings.TrimSpace(value) == "0": // Kafka divides by it
+	case name == "log.cleaner.threads" && value == "0": // Kafka divides by it
 		return "1"
 	case strings.HasSuffix(name, ".topic.compression.codec"):
 		if codec := numberOr(value, 0); codec < 0 || codec > lastCodec {
@@ -173,7 +177,7 @@ func kafkaValue(kind config.Kind, name, value string) string {
 	case name == "group.coordinator.rebalance.protocols":
 		return kafkaProtocols(value)
 	case name == "group.consumer.migration.policy":
-		if !slices.Contains([]string{"bidirectional", "upgrade", "downgrade", "disabled"}, strings.ToLower(strings.TrimSpace(value))) {
+		if !slices.Contains([]string{"bidirectional", "upgrade", "downgrade", "disabled"}, strings.ToLower(value)) {
 			return "disabled"
 		}
 	case strings.HasSuffix(name, ".callback.handler.class"):

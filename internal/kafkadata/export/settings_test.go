@@ -32,6 +32,9 @@ func TestValuesHaveKafkasForm(t *testing.T) {
 	}{
 		{config.KindBroker, "log.cleanup.policy", "compact,", "compact"},
 		{config.KindBroker, "log.cleanup.policy", "compact, delete", "compact, delete"},
+		{config.KindBroker, "log.cleanup.policy", " compact ", "compact"},
+		{config.KindBroker, "group.consumer.assignment.interval.ms", " 1000", "1000"},
+		{config.KindBroker, "leader.replication.throttled.rate", "1000\n", "1000"},
 		{config.KindBroker, "max.decompressed.message.bytes", "0", "1"},
 		{config.KindBroker, "max.decompressed.message.bytes", "2147483647", "2147483639"},
 		{config.KindBroker, "log.index.size.max.bytes", "4", "36"},
@@ -52,6 +55,15 @@ func TestValuesHaveKafkasForm(t *testing.T) {
 		if got != c.want || reported != (c.want != c.value) {
 			t.Errorf("%s=%s became %q, want %q; findings %v", c.name, c.value, got, c.want, s.Findings)
 		}
+	}
+}
+
+func TestTopicSettingsLoseTheWhiteSpaceThatKafkaDoesNotTrim(t *testing.T) {
+	const minISR, throttled = "min.insync.replicas", "leader.replication.throttled.replicas"
+	s := translate(t, metadata.TopicRecord(metadata.ID{1}, "t"), metadata.ConfigRecord("t", map[string]string{minISR: "2 ", throttled: "0:1, 1:2"}))
+	got := s.Image.Configs[kraft.Resource{Type: int8(config.KindTopic), Name: "t"}]
+	if got[minISR] != "2" || got[throttled] != "0:1,1:2" {
+		t.Errorf("exported %q", got)
 	}
 }
 
