@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -42,15 +43,16 @@ var coordinatorTopics = []struct{ name, owners, effect, remedy string }{
 type coordinatorLog struct {
 	misplaced  []string // groups or transactional IDs
 	overdue    []string // groups whose offsets would expire immediately
+	replaced   []string // groups with offsets whose IDs have the Unicode replacement character
 	stateBytes int64
 	err        error
 }
 
 // topicLoss is what this node's partitions of an internal topic would lose.
 type topicLoss struct {
-	misplaced, overdue []string
-	unreadable         map[string]error // by the name of the log
-	stateBytes         int64            // see Plan
+	misplaced, overdue, replaced []string
+	unreadable                   map[string]error // by the name of the log
+	stateBytes                   int64            // see Plan
 }
 
 // unreadableRemedy leads to repair-log, which keeps all intact records. Kafka can only truncate the segment.
@@ -104,8 +106,24 @@ func (p *Plan) CheckCoordinators(ctx context.Context, retention, interval time.D
 			detail := "Kafka has kept offsets that this configuration deletes immediately, of the groups " + examples(all.overdue)
 			report(config.LossExpiredOffsets, "offsets.retention.minutes", detail, "raise the value; Kafka may get a higher one from --override or from a variable")
 		}
+		p.reportReplacedIDs(all.replaced)
 	}
 	return nil
+}
+
+// reportReplacedIDs reports the groups whose clients may send an ID that is not valid UTF-8. Kafka replaces the invalid bytes, but
+// Chronik keeps them. It does not block, because the stored ID stays the same after the remedy.
+func (p *Plan) reportReplacedIDs(groups []string) {
+	if len(groups) == 0 {
+		return
+	}
+	slices.Sort(groups)
+	p.Findings = append(p.Findings, Finding{
+		Outcome: Changed, Subject: "groups " + examples(groups),
+		Detail: "their IDs contain U+FFFD, with which Kafka replaces invalid UTF-8; clients that send the invalid bytes " +
+			"find no offsets after the import, and start at auto.offset.reset",
+		Remedy: "before the import, set group.id to the listed ID in UTF-8, which Kafka treats as the same group",
+	})
 }
 
 // readCoordinatorTopic merges the results of this node's logs of a topic.
@@ -131,6 +149,7 @@ func (p *Plan) readCoordinatorTopic(ctx context.Context, topic string, check off
 			all.unreadable[name] = r.err
 		}
 		all.misplaced = append(all.misplaced, r.misplaced...)
+		all.replaced = append(all.replaced, r.replaced...)
 		partition := logs[i].partitionIn(p.image())
 		if slices.Index(partition.Replicas, p.NodeID) == 0 {
 			all.stateBytes += r.stateBytes
@@ -154,6 +173,9 @@ func (l *logPlan) readGroups(ctx context.Context, partitions int32, check offset
 	}
 	for _, g := range groups.Inspect(coordinator.Now{Millis: check.millis}) {
 		result.stateBytes += int64(g.OffsetBytes)
+		if len(g.Offsets) > 0 && strings.Contains(g.ID, "\uFFFD") {
+			result.replaced = append(result.replaced, g.ID)
+		}
 		switch {
 		case len(g.Offsets) == 0 && !g.Modern: // a share group has no offsets, but lists the partitions that have state
 		case coordinator.PartitionFor(g.ID, partitions) != l.ID.Partition:

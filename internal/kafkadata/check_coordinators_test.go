@@ -66,6 +66,18 @@ func TestOffsetsThatKafkaKeptPastTheRetentionBlock(t *testing.T) {
 	f.wantBlocking(f.checkCoordinators(7 * day))
 }
 
+func TestGroupIDsWithReplacedBytesAreReported(t *testing.T) {
+	for id, want := range map[string]bool{"z\uFFFDhler": true, "zähler": false} {
+		f := newFixture(t)
+		f.coordinatorTopic(metadata.OffsetsTopic, 1, committed(id, 0))
+		plan := f.checkCoordinators(7 * day)
+		f.wantBlocking(plan)
+		if strings.Contains(fmt.Sprint(plan.Findings), "U+FFFD") != want {
+			t.Errorf("%q: findings %v", id, plan.Findings)
+		}
+	}
+}
+
 func TestTheCheckExpiresOffsetsAsTheCoordinatorDoes(t *testing.T) {
 	old, recent := committed("g", 10*day), committed("g", day)
 	modern := coordinator.Record{Key: []byte("\x00\x03\x00\x01g"), Value: []byte{0, 0, 0, 0, 0, 1, 0}} // epoch 1

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"time"
+	"unicode/utf8"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
@@ -59,6 +60,7 @@ func (n *Node) checkOffsets(r *report, s *Snapshot, retention time.Duration) (in
 			r.block(metadata.OffsetsTopic, "Kafka could not load it: "+err.Error(), repairRemedy)
 		}
 		for _, g := range groups.Inspect(coordinator.Now{Millis: s.Millis}) {
+			r.invalidGroupID(g)
 			n.checkFailover(r, g)
 			n.checkDeletedTopics(r, g, s.Image)
 			n.checkPendingStarts(r, g, s.Image)
@@ -78,6 +80,15 @@ func (n *Node) checkOffsets(r *report, s *Snapshot, retention time.Duration) (in
 			fmt.Sprintf("add offsets.retention.minutes=%d or more to server.properties on all brokers", minutes))
 	}
 	return initialized
+}
+
+// invalidGroupID reports a group that Kafka renames. Java replaces an incomplete sequence with one character, so the new ID can
+// hash to another partition than the one that has the offsets.
+func (r *report) invalidGroupID(g group.Stored) {
+	if len(g.Offsets) > 0 && !utf8.ValidString(g.ID) {
+		r.add(kafkadata.Changed, fmt.Sprintf("group %q", g.ID), "its ID is not valid UTF-8, so Kafka changes it, and may not find its offsets",
+			"start Chronik, copy the offsets to a group with a valid ID with 'chronik-server group reset --from-file', and move the consumers there")
+	}
 }
 
 // checkFailover blocks on the offsets that Chronik lowers to the point of a failover whenever it returns them.

@@ -92,6 +92,16 @@ func TestOffsetsThatKafkaExpiresEarlierAreReported(t *testing.T) {
 	}
 }
 
+func TestGroupIDsThatAreNotUTF8AreReported(t *testing.T) {
+	for id, want := range map[string]bool{"n\xe4\xb8x": true, "zähler": false, "z\uFFFDhler": false} {
+		n, image := leaderOf(t, metadata.OffsetsTopic, group.OffsetRecord(id, group.Committed{ExpireMillis: -1}))
+		findings := n.CheckGroups(&Snapshot{Image: image}, time.Hour)
+		if strings.Contains(fmt.Sprint(findings), "not valid UTF-8") != want {
+			t.Errorf("%q: findings %v", id, findings)
+		}
+	}
+}
+
 func TestAnOffsetOfADeletedTopicBlocks(t *testing.T) {
 	for id, want := range map[kraft.UUID]bool{{}: false, {2}: false, {3}: true} {
 		committed := group.Committed{TopicPartition: group.TopicPartition{Topic: "t"}, TopicID: id, Offset: 7, ExpireMillis: -1}
