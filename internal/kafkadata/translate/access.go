@@ -25,7 +25,7 @@ func (t *translator) acls() {
 		})
 		subject := "ACL " + binding.String()
 		if err := binding.Check(); err != nil {
-			t.block(subject, err.Error(), "delete it in Kafka with kafka-acls --remove")
+			t.block(subject, err.Error(), aclRemedy(from.Principal))
 			continue
 		}
 		if kraft.MatchingHost(from.Host) != from.Host {
@@ -42,6 +42,16 @@ func (t *translator) acls() {
 		t.emit(subject, metadata.ACLRecord(binding))
 	}
 	t.keep("ACLs", len(t.from.ACLs))
+}
+
+// aclRemedy returns how to delete an ACL. Older Kafka releases accept a principal without a type from the Admin API. The import
+// cannot drop such an ACL, because allow.everyone.if.no.acl.found could then open its resource.
+func aclRemedy(principal string) string {
+	if strings.Contains(principal, ":") {
+		return "delete it in Kafka with kafka-acls --remove"
+	}
+	return "kafka-acls rejects this principal, so delete the ACL with the Admin API; or run kafka-acls --remove without a principal, " +
+		"which deletes all ACLs of the resource, and create the others again"
 }
 
 func (t *translator) quotas() {

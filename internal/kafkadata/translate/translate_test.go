@@ -68,6 +68,16 @@ func TestBlocking(t *testing.T) {
 	}
 }
 
+func TestAPrincipalWithoutATypeGetsARemedyThatKafkaAccepts(t *testing.T) {
+	entry := kraft.AccessControlEntry{
+		ResourceType: 2, ResourceName: "orders", PatternType: 3, Principal: "alice", Host: "*", Operation: 3, PermissionType: 3,
+	}
+	_, findings := Metadata(replayed(t, entry), nil)
+	if err := findings.Err(); !strings.Contains(fmt.Sprint(err), "all ACLs of the resource") {
+		t.Errorf("kafka-acls cannot select this principal, but the remedy is: %v", err)
+	}
+}
+
 func TestTheRegistrySkipsTheIDsThatKafkaMayHaveLost(t *testing.T) {
 	id := kraft.UUID{2}
 	img, findings := Metadata(replayed(t, kraft.Topic{Name: metadata.SchemaRegistryTopic, TopicID: id},
