@@ -57,6 +57,7 @@ type Note struct {
 	Caution bool   // the translation rests on an assumption that the operator must check
 	Differs string // why Kafka may use another value, with the remedy
 	Lenient string // the place and the reason, if Kafka would not get this value from the same file and variables
+	Padded  bool   // see Foreign
 }
 
 func (l *loader) translate(translator Translator) {

@@ -56,7 +56,7 @@ func (s *Set) Add(settings ...config.Foreign) {
 		}
 		resolved := s.resolve(f.Input)
 		s.lenient.references[f.Origin] = resolution{f.Text, resolved.Text}
-		s.Note(config.Note{Name: f.Name, Origin: f.Origin})
+		s.Note(config.Note{Name: f.Name, Origin: f.Origin, Padded: f.Padded})
 		s.Put(f.Name, resolved)
 	}
 }

@@ -44,6 +44,16 @@ func (r *report) controllerSettings(cfg *config.Config) {
 	}
 }
 
+// controllerMinISR reports a dedicated controller whose static minimum ISR becomes the cluster-wide default. In Kafka, each leader
+// enforces its own value, so a lower one on the controller goes unnoticed.
+func (r *report) controllerMinISR(cfg *config.Config, image *metadata.Image) {
+	const name = "min.insync.replicas"
+	if !cfg.HasRole(config.RoleBroker) && cfg.Given(name) && image.Config(metadata.ResourceBroker, "")[name] == "" {
+		r.add(kafkadata.Changed, name, "%d becomes the cluster-wide default and overrides the brokers' value, which Kafka enforces; "+
+			"if they differ, set the brokers' value on all controllers", cfg.MinInsyncReplicas)
+	}
+}
+
 // brokerSettings reports the static settings that Kafka reads only on the brokers, but Chronik also on the controller.
 func (r *report) brokerSettings(cfg *config.Config) {
 	if cfg.HasRole(config.RoleController) {

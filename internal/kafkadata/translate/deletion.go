@@ -39,7 +39,7 @@ func (r *report) dormantSettings(cfg *config.Config, image *metadata.Image, rele
 	unclean, uncleaned := 0, 0
 	for topic := range image.Topics() {
 		settings := cfg.Topic(topic.Configs)
-		if settings.UncleanLeaderElection && slices.ContainsFunc(topic.Partitions, func(p *metadata.Partition) bool { return len(p.Replicas) > 1 }) {
+		if allowsUncleanElection(cfg, topic) {
 			unclean++
 		}
 		if settings.Compacted() && settings.Deleting() {
@@ -54,6 +54,12 @@ func (r *report) dormantSettings(cfg *config.Config, image *metadata.Image, rele
 		r.add(kafkadata.Changed, "log.cleaner.enable", "retention deletes records in %d topics with cleanup.policy=compact,delete, whereas "+
 			"Kafka leaves that to the disabled cleaner; to keep the records, set cleanup.policy=compact", uncleaned)
 	}
+}
+
+// allowsUncleanElection reports whether a stale replica of a topic can become a leader automatically.
+func allowsUncleanElection(cfg *config.Config, topic *metadata.Topic) bool {
+	replicated := slices.ContainsFunc(topic.Partitions, func(p *metadata.Partition) bool { return len(p.Replicas) > 1 })
+	return replicated && cfg.Topic(topic.Configs).UncleanLeaderElection
 }
 
 // activeSegments reports the topics whose newest records become cleanable. Kafka does not compact an active segment, but the

@@ -103,3 +103,36 @@ func TestWhatStartsOrStopsToApplyIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestPaddedValuesThatKafkaReadsAsFalseAreReported(t *testing.T) {
+	const (
+		unclean    = "unclean.leader.election.enable=true"
+		authorizer = "authorizer.class.name=" + config.StandardAuthorizer + "\n"
+		allow      = "allow.everyone.if.no.acl.found=true"
+	)
+	ofTopic := func(value string) []any { return []any{setting(config.KindTopic, "orders", value)} }
+	for _, c := range []struct {
+		level   int16
+		file    string
+		records []any
+		want    bool
+	}{
+		{level39, "", ofTopic(unclean + " "), true},
+		{level39, "", ofTopic(unclean), false},
+		{level39, "", ofTopic("unclean.leader.election.enable=false "), false},
+		{level39, "", []any{setting(config.KindBroker, "", unclean+"\t")}, true},
+		{level39, unclean + " \n", nil, true},
+		{level39, unclean + "\r\n", nil, false},
+		{level39, unclean + " \n", ofTopic(unclean), false},
+		{level36 - 1, authorizer + allow + " \n", nil, true},
+		{level36 - 1, authorizer + allow + "\n", nil, false},
+		{level36 - 1, allow + " \n", nil, false},
+		{level36, authorizer + allow + " \n", nil, false},
+	} {
+		log := replayed(t, append(c.records, kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: c.level})...)
+		image, _ := Metadata(log, nil)
+		if findings := Settings(loadProperties(t, c.file), log, image); has(findings, kafkadata.Changed, "white space") != c.want {
+			t.Errorf("%+v: findings %v", c, findings)
+		}
+	}
+}

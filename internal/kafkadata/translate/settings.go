@@ -46,6 +46,8 @@ func Settings(cfg *config.Config, log *kraft.Log, image *metadata.Image) kafkada
 	r.controllerSettings(effective)
 	r.brokerSettings(cfg)
 	r.dormantSettings(effective, image, release)
+	r.paddedBooleans(cfg, image, release)
+	r.controllerMinISR(cfg, image)
 	r.activeSegments(effective, image)
 	r.plainListeners(effective, image)
 	r.unsignedTokens(effective)

@@ -3,6 +3,7 @@ package translate
 import (
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 )
@@ -41,6 +42,31 @@ func TestChangesOfAccessAreReported(t *testing.T) {
 		image, _ := Metadata(log, nil)
 		if findings := Settings(loadProperties(t, c.file), log, image); has(findings, kafkadata.Changed, c.finding) != c.want {
 			t.Errorf("%s: want %q: %t, got %v", c.file, c.finding, c.want, findings)
+		}
+	}
+}
+
+func TestTheMinimumISROfADedicatedControllerIsReported(t *testing.T) {
+	const (
+		quorum     = "node.id=9\ncontroller.listener.names=C\ncontroller.quorum.voters=9@localhost:9093\n"
+		controller = quorum + "process.roles=controller\nlisteners=C://localhost:9093\n"
+		combined   = quorum + "process.roles=broker,controller\nlisteners=PLAINTEXT://localhost:9092,C://localhost:9093\n"
+		minISR     = "min.insync.replicas=1"
+	)
+	for _, c := range []struct {
+		file    string
+		records []any
+		want    bool
+	}{
+		{controller + minISR, nil, true},
+		{controller, nil, false},
+		{combined + minISR, nil, false},
+		{controller + minISR, []any{setting(config.KindBroker, "", "min.insync.replicas=2")}, false},
+	} {
+		log := replayed(t, c.records...)
+		image, _ := Metadata(log, nil)
+		if findings := Settings(loadProperties(t, c.file), log, image); has(findings, kafkadata.Changed, "overrides the brokers' value") != c.want {
+			t.Errorf("%+v: findings %v", c, findings)
 		}
 	}
 }
