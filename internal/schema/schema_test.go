@@ -279,6 +279,8 @@ var compatibilityCases = []struct {
 	{JSON, `{"additionalProperties":false}`, `{"properties":{"a":{}},"additionalProperties":false}`, "PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL"},
 	{JSON, `{"properties":{"ab":{"type":"number"}}}`, `{"patternProperties":{"^(?=a)":{"type":"integer"}}}`, ""},
 	{JSON, `{"type":["null","number"]}`, `{"type":"integer"}`, ""},
+	{JSON, `{"type":"number","connect.type":"bytes"}`, `{"type":"string","connect.type":"bytes"}`, ""},
+	{JSON, `{"type":["integer","string"],"minimum":2,"connect.type":"bytes"}`, `{"type":["integer","string"],"connect.type":"bytes"}`, "COMBINED_TYPE_SUBSCHEMAS_CHANGED"},
 	{JSON, `{"oneOf":[{"type":"number"},{"type":"integer"}]}`, `{"oneOf":[{"type":"integer"},{"type":"number"}]}`, ""},
 	{JSON, `{"type":"string","enum":["a"]}`, `{"type":"string","enum":["a","b"]}`, "COMBINED_TYPE_SUBSCHEMAS_CHANGED"},
 	{JSON, `{` + modern + `,"anyOf":[{"type":"string","enum":["a","b"]},{"type":"null"}]}`, `{"type":"string","enum":["a"]}`, ""},

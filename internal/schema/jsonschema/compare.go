@@ -46,6 +46,12 @@ func (c *comparer) tryAt(segment string, reader, writer shape) bool {
 	return c.Try(func() bool { return c.At(segment, func() bool { return c.covers(reader, writer) }) })
 }
 
+// isConnectBytes reports whether a schema may change its type. Kafka Connect's converter has written decimals both as strings and
+// as numbers. The types of a list do not qualify, because each would then cover any other.
+func isConnectBytes(n *node) bool {
+	return n.source.Get("connect.type").Text() == "bytes" && n.source.Get("type").Kind() != input.Array
+}
+
 func (c *comparer) compare(reader, writer shape) bool {
 	r, w := reader.node, writer.node
 	regroups := r.resource != nil && r.resource.draft >= draft2019
@@ -65,8 +71,7 @@ func (c *comparer) compare(reader, writer shape) bool {
 		return all(c.numbers(r.numberRules, w.numberRules),
 			reader.aspect == "number" || writer.aspect == "integer" || c.Conflict("TYPE_NARROWED", "accepts only integers, unlike {writer}", ""))
 	case reader.aspect != writer.aspect:
-		// Kafka Connect's converter has written decimals both as strings and as numbers.
-		if r.source.Get("connect.type").Text() == "bytes" && w.source.Get("connect.type").Text() == "bytes" {
+		if isConnectBytes(r) && isConnectBytes(w) {
 			return true
 		}
 		c.Conflict("TYPE_CHANGED", "has another type than {writer}", "")
