@@ -133,9 +133,7 @@ func (p *pass) configuredGroups(ctx context.Context, groups *sourceGroups) ([]st
 	if err != nil {
 		return nil, err
 	}
-	// Group configurations came with Kafka 4.0, like this version of DescribeGroups. Earlier brokers log a request for
-	// them as an error.
-	if !supports(versions, kmsg.DescribeGroups, 6) {
+	if !hasGroupConfigs(versions) { // the broker would log the request as an error
 		return nil, nil
 	}
 	var names []string
@@ -146,7 +144,7 @@ func (p *pass) configuredGroups(ctx context.Context, groups *sourceGroups) ([]st
 		}
 	}
 	for _, g := range groups.byID {
-		if g.typ == typeShare || !complete && (g.typ == typeConsumer || g.typ == typeStreams) {
+		if g.typ == typeShare || !complete && (g.typ == typeConsumer || g.typ == typeStreams || g.typ == "") {
 			names = append(names, g.id)
 		}
 	}
@@ -164,6 +162,14 @@ func (p *pass) configuredGroups(ctx context.Context, groups *sourceGroups) ([]st
 	names = slices.DeleteFunc(names, func(name string) bool { return name == "" || !p.selection.Group(name) })
 	slices.Sort(names)
 	return slices.Compact(names), nil
+}
+
+// hasGroupConfigs reports whether a source is Kafka 4.0 or later. A gateway can limit the API versions, but every version of
+// DescribeConfigs accepts groups, so the features count too.
+func hasGroupConfigs(versions *kmsg.ApiVersionsResponse) bool {
+	return supports(versions, kmsg.DescribeGroups, 6) || slices.ContainsFunc(versions.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
+		return f.MaxVersionLevel > 0 && (f.Name == metadata.GroupVersion || f.Name == metadata.ShareVersion)
+	})
 }
 
 // listConfiguredGroups also finds the groups that were configured before their first member joined.

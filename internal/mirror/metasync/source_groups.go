@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
@@ -125,12 +126,21 @@ func (p *pass) listGroups(ctx context.Context, s *sourceGroups) {
 		for _, g := range resp.Groups {
 			if p.selection.Group(g.Group) {
 				s.byID[g.Group] = &sourceGroup{
-					id: g.Group, typ: strings.ToLower(g.GroupType), coordinator: shard.Meta.NodeID, offsets: map[string][]sourceOffset{},
+					id: g.Group, typ: groupType(g), coordinator: shard.Meta.NodeID, offsets: map[string][]sourceOffset{},
 					mayBeActive: !strings.EqualFold(g.GroupState, "Empty") && !strings.EqualFold(g.GroupState, "Dead"),
 				}
 			}
 		}
 	}
+}
+
+// groupType returns "" if the type is unknown. A gateway that limits the versions of ListGroups hides it, and OffsetFetch
+// treats a share group as missing, so the protocol must identify such a group.
+func groupType(g kmsg.ListGroupsResponseGroup) string {
+	if g.GroupType == "" && g.ProtocolType == typeShare {
+		return typeShare
+	}
+	return strings.ToLower(g.GroupType)
 }
 
 // noteHiddenGroups doubts an empty listing. Without DESCRIBE on the cluster, which the listing of users also needs, a source
@@ -223,14 +233,20 @@ func (s *sourceGroups) readCommitted(ctx context.Context, client kmsg.Requestor,
 
 var errNoShareCoordinator = errors.New("a partition of the source's " + metadata.ShareGroupStateTopic + " has no leader; start its replicas")
 
+var errNoShareOffsets = errors.New("it is a share group, but the source does not offer DescribeShareGroupOffsets; " +
+	"upgrade or bypass any gateway that limits the API versions, or exclude the group from the mirror")
+
 // readStarts must know whether a share coordinator is offline, because Kafka then responds late, and with -1 instead of an error.
-func (s *sourceGroups) readStarts(ctx context.Context, client kmsg.Requestor, groups []*sourceGroup, coordinatorOffline bool) error {
+func (s *sourceGroups) readStarts(ctx context.Context, from kmsg.Requestor, groups []*sourceGroup, coordinatorOffline bool) error {
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	for _, g := range groups {
 		req.Groups = append(req.Groups, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: g.id})
 	}
-	resp, err := call[*kmsg.DescribeShareGroupOffsetsResponse](ctx, client, req)
-	if err != nil && coordinatorOffline {
+	resp, err := call[*kmsg.DescribeShareGroupOffsetsResponse](ctx, from, req)
+	switch {
+	case client.Unserved(err):
+		err = errNoShareOffsets
+	case err != nil && coordinatorOffline:
 		err = fmt.Errorf("%w (%w)", errNoShareCoordinator, err)
 	}
 	if resp == nil {

@@ -86,7 +86,8 @@ func classicTopics(g kmsg.DescribeGroupsResponseGroup) (topics []string, ok bool
 		}
 		topics = append(topics, subscription.Topics...)
 	}
-	return topics, g.ErrorCode == 0
+	// Before version 6, a group of another type is "Dead". A gateway can hide that type in the listing.
+	return topics, g.ErrorCode == 0 && g.State != "Dead"
 }
 
 func (s subscriptions) describeConsumer(ctx context.Context, broker kmsg.Requestor, ids []string) error {
