@@ -287,6 +287,18 @@ func TestMirrorOfASourceThatAdvertisesAnotherCluster(t *testing.T) {
 	b.expect(1, "correct the source's advertised.listeners", "mirror reverse dr")
 }
 
+func TestAFailbackNamesAGatewayAsACauseOfMissingCutovers(t *testing.T) {
+	t.Parallel()
+	b := startMirroring(t, "PLAINTEXT")
+	source, err := kfake.NewCluster(kfake.NumBrokers(1)) // like such a gateway, it returns no tagged fields
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer source.Close()
+	b.setSource("dr", source.ListenAddrs()[0])
+	b.expect(1, "a gateway drops the tagged fields", "mirror reverse dr")
+}
+
 func TestMirrorFailoverAndFailback(t *testing.T) {
 	t.Parallel()
 	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")

@@ -166,11 +166,17 @@ func hasNoMirrors(err error) bool {
 	return errors.Is(err, client.ErrUnsupported) || errors.Is(err, kerr.UnsupportedVersion) || client.Unserved(err)
 }
 
+// noCutovers names both causes, because a gateway that encodes the messages again looks like Kafka.
+func noCutovers(mirror string) error {
+	return invalidf("the source of mirror %s reports no cutovers: it is not a Chronik cluster with mirroring enabled, or a gateway drops "+
+		"the tagged fields of DescribeCluster; if it is behind a gateway, bypass that in the mirror's properties file", mirror)
+}
+
 func requestCutovers(ctx context.Context, cl *source.Client, name, ownID string) (*adminv1.DescribeCutoversResponse, error) {
 	cutovers, err := describeCutovers(ctx, cl, ownID)
 	switch {
 	case hasNoMirrors(err):
-		return nil, invalidf("the source of mirror %s is not a Chronik cluster with mirroring enabled, so it has no cutover to reverse", name)
+		return nil, noCutovers(name)
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return nil, invalidf("the source of mirror %s denies access to its cutover points; grant DESCRIBE on that cluster to the mirror's user", name)
 	case err != nil:
