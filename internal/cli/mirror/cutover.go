@@ -87,7 +87,9 @@ func (c *connection) confirmFailover(cmd *cobra.Command, name string, topics []s
 			if err != nil {
 				return err
 			}
-			return command.Result{Table: func(t *command.Table) { lagTable(t, m, all) }}.Print(c.Err, "table")
+			err = command.Result{Table: func(t *command.Table) { lagTable(t, m, all) }}.Print(c.Err, "table")
+			c.Warn(c.findCutCopies(ctx, m)...)
+			return err
 		})
 		if err != nil {
 			return err
@@ -331,6 +333,9 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		}
 		for _, note := range slices.Concat(omitted, moved) {
 			c.Warn(text.Printable(note.String()))
+		}
+		if action == clusterv1.ChangeMirror_ACTION_FAILOVER { // only now, because a leaderless partition may have needed the election
+			c.Warn(c.findCutCopies(ctx, m)...)
 		}
 		c.warnOfResets(ctx, inStates(m, mirrors.Promoted, mirrors.FailedOver))
 		if len(topics) > 0 {

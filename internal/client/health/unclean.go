@@ -1,9 +1,12 @@
 package health
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/wire"
@@ -12,6 +15,40 @@ import (
 func decodeUnclean(resp *kmsg.DescribeClusterResponse) []string {
 	lines, _ := wire.Tag(&resp.UnknownTags, wire.TagUncleanElections)
 	return strings.FieldsFunc(string(lines), func(r rune) bool { return r == '\n' })
+}
+
+// UncleanElections returns the time of the last unclean election by partition, such as "orders-0". Each broker knows only the
+// elections since its start, so it requests them from all brokers. It omits those that do not respond before ctx ends.
+func UncleanElections(ctx context.Context, cl *kgo.Client) map[string]time.Time {
+	listed, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, cl)
+	if err != nil {
+		return nil
+	}
+	responses := make(chan []string, len(listed.Brokers))
+	for _, b := range listed.Brokers {
+		go func() {
+			req := kmsg.NewPtrDescribeClusterRequest()
+			req.UnknownTags.Set(wire.TagUncleanElections, []byte{})
+			var lines []string
+			resp, err := req.RequestWith(ctx, cl.Broker(int(b.NodeID)))
+			if err == nil {
+				lines = decodeUnclean(resp)
+			}
+			responses <- lines
+		}()
+	}
+	last := map[string]time.Time{}
+	for range listed.Brokers {
+		for _, line := range <-responses {
+			partition, _, _ := strings.Cut(line, ": ")
+			_, when, _ := strings.Cut(line, " at ")
+			at, err := time.Parse(time.RFC3339, when)
+			if err == nil && at.After(last[partition]) {
+				last[partition] = at
+			}
+		}
+	}
+	return last
 }
 
 // addUnclean merges the elections that one node has seen since its start. Nodes record different times for the same election.
