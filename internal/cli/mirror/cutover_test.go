@@ -176,6 +176,13 @@ func TestACutoverCountsTheMovedGroupsThatItOmits(t *testing.T) {
 	}
 }
 
+func TestACutoverNamesTheKindOfTheNotesThatItOmits(t *testing.T) {
+	notes := mirrors.Mirror{Notes: []mirrors.Note{{Kind: "deleted", Message: "7 more are not shown"}}}.Omissions()
+	if len(notes) != 1 || !strings.Contains(notes[0].Message, `"deleted" notes`) || !strings.Contains(notes[0].Message, "7 more") {
+		t.Errorf("the warnings are %q", notes)
+	}
+}
+
 func TestOnlyAPromotionWaitsForTheSource(t *testing.T) {
 	m := mirrors.Mirror{Notes: []mirrors.Note{{Kind: "error", Message: "the source is unreachable"}}}
 	for state, want := range map[string]int{mirrors.Promoting: 1, mirrors.Opening: 0, mirrors.Truncating: 0} {

@@ -311,6 +311,9 @@ func (m Mirror) Omissions() (notes []Note) {
 	for _, n := range m.Notes {
 		switch {
 		case !n.IsOmission():
+		case n.Topic == "" && n.Group == "" && strings.HasSuffix(n.Message, " more are not shown"): // a warning omits the kind
+			n.Message = fmt.Sprintf("the mirror has too many %q notes, so the other warnings and their counts may be incomplete: %s", n.Kind, n.Message)
+			notes = append(notes, n)
 		case n.Topic == "":
 			notes = append(notes, n)
 		case mirrored[n.Topic]:
