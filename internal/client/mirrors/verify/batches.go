@@ -19,6 +19,7 @@ const afterEpoch = 16
 type pair struct {
 	source, copied mirrors.Reader
 	from, to       int64
+	compacted      bool // gaps are expected
 }
 
 // cursor yields the batches of a range. It holds one response.
@@ -67,6 +68,7 @@ func (c *cursor) batch(ctx context.Context) (record.Batch, error) {
 // compareBatches returns the first difference between the bytes of both sides, or "".
 func (p pair) compareBatches(ctx context.Context) (string, error) {
 	source, copied := p.cursor(p.source), p.cursor(p.copied)
+	transactions := outcomes{pair: p, open: map[int64]int64{}}
 	for {
 		s, err := source.batch(ctx)
 		if err != nil {
@@ -89,6 +91,12 @@ func (p pair) compareBatches(ctx context.Context) (string, error) {
 		replaced := s.LeaderEpoch() < c.LeaderEpoch() && (copied.previousEpoch == math.MinInt32 || copied.previousEpoch == c.LeaderEpoch())
 		if s.LeaderEpoch() != c.LeaderEpoch() && !replaced {
 			return fmt.Sprintf("the batch at offset %d has leader epoch %d at the source, but %d here", s.BaseOffset(), s.LeaderEpoch(), c.LeaderEpoch()), nil
+		}
+		if p.compacted {
+			continue
+		}
+		if difference, err := transactions.add(ctx, s); difference != "" || err != nil {
+			return difference, err
 		}
 	}
 }

@@ -80,6 +80,22 @@ func TestCompareBatches(t *testing.T) {
 	}
 }
 
+func TestALostMarkerCanChangeTheOutcomeOfATransaction(t *testing.T) {
+	const log = "!a=1 _ !b=2 ! c=3" // the commit marker at offset 1 is lost
+	for firstAborted, want := range map[int64]string{0: "", 2: "the transaction of producer 7 from offset 0 is committed at the source, but aborted here"} {
+		logs := pairOf(t, log, log)
+		logs.source = func(ctx context.Context, offset int64, committed bool) (*adminv1.ReadSourceResponse, error) {
+			resp, err := logs.copied(ctx, offset, committed)
+			resp.Aborted = []*adminv1.ReadSourceResponse_Aborted{{ProducerId: 7, FirstOffset: firstAborted}}
+			return resp, err
+		}
+		got, err := logs.compareBatches(t.Context())
+		if got, _, _ = strings.Cut(got, ", because"); got != want || err != nil {
+			t.Errorf("the source aborts from offset %d: got %q, %v; want %q", firstAborted, got, err, want)
+		}
+	}
+}
+
 func TestCompareLive(t *testing.T) {
 	for _, tt := range []struct{ source, copied, want string }{
 		{"_ b=1 a=2 _ c=2", "a=1 b=1 a=2 c=1 c=2", ""},

@@ -333,14 +333,15 @@ func (v *verifier) partition(ctx context.Context, t mirrors.Topic, p mirrors.Par
 		return nil
 	}
 	logs := pair{source: v.sourceReader(t.Name, p.Partition), copied: v.copyReader(t.Name, p.Partition), from: max(start, sourceStart), to: min(end, sourceEnd)}
-	return v.records(ctx, about, logs, copied.compacted())
+	logs.compacted = copied.compacted()
+	return v.records(ctx, about, logs)
 }
 
 // records starts again at a later offset if retention overtakes it.
-func (v *verifier) records(ctx context.Context, about Finding, logs pair, compacted bool) error {
+func (v *verifier) records(ctx context.Context, about Finding, logs pair) error {
 	for {
 		difference, err := logs.compareBatches(ctx)
-		if difference != "" && compacted {
+		if difference != "" && logs.compacted {
 			difference, err = logs.compareLive(ctx, live.MaxKeys)
 		}
 		if difference != "" {
