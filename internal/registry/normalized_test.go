@@ -75,3 +75,35 @@ func TestNormalizationFindsAFloatDefaultAsJavaHasPrintedIt(t *testing.T) {
 		)
 	}
 }
+
+// Go's serializer sends the reference of a public import twice.
+func TestNormalizationIgnoresARepeatedReference(t *testing.T) {
+	const reference = `{"name":"A","subject":"a","version":1}`
+	once, twice := `"references":[`+reference+`]`, `"references":[`+reference+`,`+reference+`]`
+	for kind, texts := range map[string][2]string{
+		typeProtobuf:          {`syntax = "proto3"; message A {}`, `syntax = "proto3"; import public "A"; message B { A a = 1; }`},
+		`"schemaType":"AVRO"`: {`{"type":"fixed","name":"A","size":1}`, `["null","A"]`},
+		`"schemaType":"JSON"`: {`{"type":"integer"}`, `{"$ref":"A"}`},
+	} {
+		script(t,
+			register("a", texts[0], kind), `{"id":1}`,
+			register("b", texts[1], kind, once), `{"id":2}`,
+			"POST /subjects/b?normalize=true "+body(texts[1], kind, twice), `{"id":2}`,
+			"POST /subjects/b/versions?normalize=true "+body(texts[1], kind, twice), `{"id":2}`,
+			// A producer that has a version with both references keeps its ID.
+			register("b", texts[1], kind, twice), `{"id":3}`,
+			"POST /subjects/b/versions?normalize=true "+body(texts[1], kind, twice), `{"id":3}`,
+		)
+	}
+}
+
+func TestANormalizingProducerKeepsTheIDOfAFileThatKarapaceHasNotSorted(t *testing.T) {
+	const unsorted = `syntax = "proto3"; message Key { int32 b = 2; int32 a = 1; } enum E { Z = 0; Y = 2; X = 1; }`
+	for _, sent := range []string{unsorted, descriptorOf(t, unsorted)} {
+		script(t, append(copyProtobuf("order-key", unsorted), registerNormalized("order-key", sent), `{"id":1,"version":1}`)...)
+		script(t,
+			register("order-key", unsorted, typeProtobuf), `{"id":1}`,
+			registerNormalized("order-key", sent), `{"id":2}`, // as in Confluent
+		)
+	}
+}

@@ -208,6 +208,11 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 // metadata to empty metadata. The versions that it has stored, whose GUIDs cover the empty metadata, keep that order.
 func (s *State) find(ctx context.Context, versions []*Version, sub *Submission, candidates ...*candidate) (*Version, error) {
 	v, err := s.findByContent(ctx, versions, sub, candidates)
+	if v == nil && err == nil && candidates[0].normalized {
+		if distinct := withDistinctReferences(candidates); distinct != nil {
+			return s.find(ctx, versions, sub, distinct...)
+		}
+	}
 	if v == nil || sub.Metadata != nil || !v.EmptyMetadata {
 		return v, err
 	}
@@ -223,6 +228,21 @@ func (s *State) find(ctx context.Context, versions []*Version, sub *Submission, 
 		return nil, err
 	}
 	return cmp.Or(inherited, v), nil
+}
+
+// withDistinctReferences returns normalized candidates without their repeated references, or nil if they have none. Go's
+// serializer sends the reference of a public import twice, and Confluent's normalization stores it once.
+func withDistinctReferences(candidates []*candidate) (all []*candidate) {
+	references := slices.Compact(slices.Clone(candidates[0].References))
+	if len(references) == len(candidates[0].References) {
+		return nil
+	}
+	for _, c := range candidates {
+		distinct := *c
+		distinct.References = references
+		all = append(all, &distinct)
+	}
+	return all
 }
 
 // findByContent returns the version that has the text of a candidate, or else one with an equal schema. The text comes first,

@@ -166,7 +166,13 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	if orInferior {
 		lastStep = reducedByKarapace
 	}
-	return s.find(ctx, versions, sub, withSteps(candidates, lastStep)...)
+	v, err := s.find(ctx, versions, sub, withSteps(candidates, lastStep)...)
+	if v != nil || err != nil || sent.search == nil || !sent.normalized || sent.rewritten || sent.parsed.Protobuf().Ambiguous() {
+		return v, err
+	}
+	// Karapace's normalization does not sort fields, enum values or imports, so a copy can have the file in its original order.
+	copied := slices.DeleteFunc(versions, func(v *Version) bool { return !s.HasForeignGUID(s.SchemaOf(v)) })
+	return s.find(ctx, copied, sub, withSteps(withLoose(candidates), resolves)...)
 }
 
 // contractsToKeep returns a candidate for each set of metadata and rules with which an existing version serves a registration.
