@@ -13,14 +13,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
-func TestTheLastUncleanElectionOfAnyBrokerIsReturned(t *testing.T) {
+func TestTheLastUncleanElectionHasItsEarliestRecordedTime(t *testing.T) {
 	cluster := kfake.MustCluster(kfake.NumBrokers(3))
 	defer cluster.Close()
 	var responses atomic.Int32
 	cluster.ControlKey(kmsg.DescribeCluster.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		cluster.KeepControl()
 		resp := &kmsg.DescribeClusterResponse{Version: req.GetVersion()}
-		resp.UnknownTags.Set(wire.TagUncleanElections, fmt.Appendf(nil, "t-0: node 2 was elected at 2026-01-0%dT00:00:00Z", responses.Add(1)))
+		const lines = "t-0: node 1 was elected at 2025-01-01T00:00:00Z\nt-0: node 2 was elected at 2026-01-0%dT00:00:00Z"
+		resp.UnknownTags.Set(wire.TagUncleanElections, fmt.Appendf(nil, lines, responses.Add(1)))
 		return resp, nil, true
 	})
 	cl, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...))
@@ -29,7 +30,7 @@ func TestTheLastUncleanElectionOfAnyBrokerIsReturned(t *testing.T) {
 	}
 	defer cl.Close()
 	got := UncleanElections(t.Context(), cl)
-	if want := time.Date(2026, 1, 3, 0, 0, 0, 0, time.UTC); len(got) != 1 || !got["t-0"].Equal(want) {
+	if want := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC); len(got) != 1 || !got["t-0"].Equal(want) {
 		t.Errorf("got %v, want t-0 at %v", got, want)
 	}
 }

@@ -37,15 +37,26 @@ func UncleanElections(ctx context.Context, cl *kgo.Client) map[string]time.Time 
 			responses <- lines
 		}()
 	}
-	last := map[string]time.Time{}
+	times := map[string]time.Time{}
 	for range listed.Brokers {
-		for _, line := range <-responses {
-			partition, _, _ := strings.Cut(line, ": ")
-			_, when, _ := strings.Cut(line, " at ")
-			at, err := time.Parse(time.RFC3339, when)
-			if err == nil && at.After(last[partition]) {
-				last[partition] = at
+		for partition, at := range lastElections(<-responses) {
+			if other, found := times[partition]; !found || at.Before(other) { // a broker that was down records a later time
+				times[partition] = at
 			}
+		}
+	}
+	return times
+}
+
+// lastElections takes the elections of one broker, with the newest last.
+func lastElections(lines []string) map[string]time.Time {
+	last := map[string]time.Time{}
+	for _, line := range lines {
+		partition, _, _ := strings.Cut(line, ": ")
+		_, when, _ := strings.Cut(line, " at ")
+		at, err := time.Parse(time.RFC3339, when)
+		if err == nil {
+			last[partition] = at
 		}
 	}
 	return last
