@@ -16,6 +16,9 @@ import (
 // marker is the first or the last line of a block.
 var marker = regexp.MustCompile(`-----(?:BEGIN|END) [A-Z0-9 ]+-----`)
 
+// commentedOut matches the start of a block whose lines are comments. Kafka ignores such a block.
+var commentedOut = regexp.MustCompile(`-----BEGIN [A-Z0-9 ]+-----\s*#`)
+
 var lineEndings = strings.NewReplacer(`\r\n`, "\n", `\n`, "\n", "\r\n", "\n", "\r", "\n")
 
 // inLines puts each marker of a text into a line of its own: in a property, lines may be joined by spaces, and ends of lines may be written as \n.
@@ -46,7 +49,7 @@ func pemCertificates(text []byte, property string) ([]*x509.Certificate, error) 
 		}
 		list = append(list, c)
 	}
-	if bytes.Contains(text, []byte("-----BEGIN ")) {
+	if bytes.Contains(commentedOut.ReplaceAll(text, nil), []byte("-----BEGIN ")) {
 		return nil, &Error{property, "is truncated: the last PEM block has no END line", "copy or generate the file again"}
 	}
 	return list, nil

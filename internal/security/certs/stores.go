@@ -47,12 +47,19 @@ func formatOf(store []byte) format {
 // within matches a marker of PEM that does not begin its line.
 var within = regexp.MustCompile(`(?:[ \t]|-----)-----(?:BEGIN|END) `)
 
+// afterText matches the start of a PEM block that follows other text, such as the byte order mark of a concatenated
+// file. Kafka reads such a block, but pem.Decode skips it.
+var afterText = regexp.MustCompile(`([^\n])(-----BEGIN )`)
+
 // asWritten returns a store as its tool has written it: an editor may have saved PEM with a byte order mark, or in UTF-16, and a script may have indented its
 // lines, joined them by spaces, or concatenated files that lack a final newline.
 func asWritten(store []byte) []byte {
 	if formatOf(store) == formatPEM || formatOf(store) == formatUnknown {
 		if store = text.Decode(store); within.Match(store) {
 			return inLines(string(store))
+		}
+		if formatOf(store) == formatPEM {
+			return afterText.ReplaceAll(store, []byte("$1\n$2"))
 		}
 	}
 	return store

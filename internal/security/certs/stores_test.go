@@ -315,6 +315,28 @@ func TestStoresFromAnEditor(t *testing.T) {
 	}
 }
 
+func TestBundlesHaveTheCertificatesThatKafkaReads(t *testing.T) {
+	first, second := string(certstest.New(t, "first").PEM), string(certstest.New(t, "second").PEM)
+	commented := func(mark string) string { return mark + strings.ReplaceAll(second, "\n", "\n"+mark) + "\n" }
+	for name, c := range map[string]struct {
+		bundle string
+		want   int // 0 for an error
+	}{
+		"byte order mark in the middle": {first + "\ufeff" + second + first, 3},
+		"byte order mark at the end":    {first + "\ufeff" + second, 2},
+		"label without a line break":    {"# second" + second + first, 2},
+		"commented in the middle":       {first + commented("#") + first, 2},
+		"commented at the end":          {first + commented("#"), 1},
+		"commented with a space":        {first + commented("# "), 1},
+		"truncated after a comment":     {first + commented("#") + second[:100], 0},
+	} {
+		list, err := Entries([]byte(c.bundle), "")
+		if len(list) != c.want || (err != nil) != (c.want == 0) {
+			t.Errorf("%s: %d certificates, want %d: %v", name, len(list), c.want, err)
+		}
+	}
+}
+
 func TestMistakesWithStores(t *testing.T) {
 	w := &workshop{t, t.TempDir()}
 	ca := certstest.New(t, "ca")
