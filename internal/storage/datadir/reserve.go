@@ -66,6 +66,9 @@ func OpenReserve(fsys vfs.FS, dir string, logger *slog.Logger) *Reserve {
 	if _, free, size := r.usage(); r.held && size > 0 && free < size {
 		r.Release()
 	}
+	if info.Allocated < info.Size/2 { // a sparse copy reserves nothing; Run allocates the file again
+		r.held = false
+	}
 	return r
 }
 

@@ -3,11 +3,14 @@ package datadir
 import (
 	"context"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 )
 
@@ -95,4 +98,23 @@ func TestReserve(t *testing.T) {
 		cancel()
 		<-ended
 	})
+}
+
+func TestASparseCopyOfTheReserveIsAllocatedAgain(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, reserveName)
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Truncate(path, maxReserve); err != nil {
+		t.Fatal(err)
+	}
+	r := OpenReserve(vfs.OS{}, dir, slog.New(slog.DiscardHandler))
+	if !r.take() {
+		t.Skip("the disk has no room for a reserve")
+	}
+	info, err := vfs.OS{}.Stat(path)
+	if err != nil || info.Allocated < info.Size || r.Full() {
+		t.Errorf("%d of %d bytes are allocated, full %t: %v", info.Allocated, info.Size, r.Full(), err)
+	}
 }
