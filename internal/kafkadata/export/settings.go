@@ -102,6 +102,9 @@ func (t *translation) configs(resourceType metadata.ResourceType, resource strin
 			t.add(kafkadata.Changed, subject, "Kafka ignores write.caching=false", remedy)
 		case name == metadata.CordonedLogDirs && t.cordonsSome(resource, values[name]): // Kafka rejects a path that is not in its log.dirs
 			t.add(kafkadata.Dropped, subject, name+"="+values[name], "set it again in Kafka")
+		case strings.HasPrefix(name, "backup."): // otherwise backups stay off, and the earlier points expire by the default retention
+			t.add(kafkadata.Dropped, subject, name+"="+values[name]+", which Kafka does not have",
+				"after a later import, set it again before you adopt the store")
 		case p == nil || isOwn(p):
 			t.add(kafkadata.Dropped, subject, name+", which Kafka does not have", "")
 		case unusable[name] != "":

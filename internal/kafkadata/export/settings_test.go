@@ -354,3 +354,15 @@ func TestTheTopicOfAnEarlierRegistryIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestTheReportHasTheBackupSettingsThatALaterImportNeeds(t *testing.T) {
+	defaults := metadata.Resource{
+		Type: metadata.ResourceType(config.KindBroker), Configs: map[string]string{"backup.enable": "true", "backup.retention.ms": "7776000000"},
+	}
+	s := translate(t, defaults.Record(), metadata.TopicRecord(metadata.ID{1}, "t"), metadata.ConfigRecord("t", map[string]string{"backup.exclude": "true"}))
+	for _, want := range []string{"backup.enable=true", "backup.retention.ms=7776000000", "backup.exclude=true", "set it again"} {
+		if !strings.Contains(fmt.Sprint(s.Findings), want) {
+			t.Errorf("%q is missing from %v", want, s.Findings)
+		}
+	}
+}

@@ -244,6 +244,10 @@ func (t *translation) access() {
 			t.apply(kraft.ClientQuota{Entity: entity, Key: key, Value: value})
 		}
 	}
+	if len(t.from.ScramCredentials()) > 0 { // those clients repeat their nonce
+		t.add(kafkadata.Changed, "SCRAM", "Kafka 4 rejects clients with librdkafka before 2.6.1, and reports invalid credentials",
+			"upgrade those clients before you convert a node")
+	}
 	for _, c := range t.from.ScramCredentials() {
 		t.apply(kraft.UserScramCredential{
 			Name: c.User, Mechanism: int8(c.Mechanism), Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: c.Iterations,

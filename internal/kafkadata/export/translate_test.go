@@ -56,3 +56,15 @@ func TestTheSnapshotHasTheEndOfADisabledTier(t *testing.T) {
 		t.Errorf("the ends are %v", s.DisabledEnds)
 	}
 }
+
+func TestTheReportNamesTheClientsThatKafkasSCRAMRejects(t *testing.T) {
+	const warning = "librdkafka before 2.6.1"
+	key := make([]byte, 32)
+	user := metadata.ScramCredential{User: "alice", Mechanism: 1, Salt: key, StoredKey: key, ServerKey: key, Iterations: 4096}
+	if findings := fmt.Sprint(translate(t, user.Record()).Findings); !strings.Contains(findings, warning) {
+		t.Errorf("with a user: %s", findings)
+	}
+	if findings := fmt.Sprint(translate(t).Findings); strings.Contains(findings, warning) {
+		t.Errorf("without users: %s", findings)
+	}
+}
