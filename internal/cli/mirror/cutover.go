@@ -411,7 +411,12 @@ func (c *connection) warnOfResets(ctx context.Context, topics []string) {
 func (c *connection) warnOfDeadLetters(ctx context.Context, left []string) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	if topics := mirrors.DeadLetterTopics(ctx, c.Kafka, left); len(topics) > 0 {
+	topics, err := mirrors.DeadLetterTopics(ctx, c.Kafka, left)
+	if err != nil && !client.Denied(err) {
+		c.Warn(fmt.Sprintf("cannot check whether dead-letter topics are still read-only: %s; check them with 'chronik-server mirror describe' "+
+			"before you start share groups here", client.ErrorText(err, "")))
+	}
+	if len(topics) > 0 {
 		c.Warn(fmt.Sprintf("these dead-letter topics are still read-only: %s; a share group that uses one stalls after a failed record, "+
 			"so cut it over before you start that group here", client.Some(topics)))
 	}

@@ -9,9 +9,9 @@ import (
 )
 
 // DeadLetterTopics returns those of the topics that accept the dead letters of share groups, sorted. It omits the topics whose
-// configuration it cannot read.
-func DeadLetterTopics(ctx context.Context, kafka *kgo.Client, topics []string) (found []string) {
-	resources, _ := kadm.NewClient(kafka).DescribeTopicConfigs(ctx, topics...)
+// configuration the brokers deny. With an error, the result may be incomplete.
+func DeadLetterTopics(ctx context.Context, kafka *kgo.Client, topics []string) (found []string, _ error) {
+	resources, err := kadm.NewClient(kafka).DescribeTopicConfigs(ctx, topics...)
 	optsIn := func(c kadm.Config) bool {
 		return c.Key == "errors.deadletterqueue.group.enable" && c.MaybeValue() == "true"
 	}
@@ -21,5 +21,5 @@ func DeadLetterTopics(ctx context.Context, kafka *kgo.Client, topics []string) (
 		}
 	}
 	slices.Sort(found)
-	return found
+	return found, err
 }
