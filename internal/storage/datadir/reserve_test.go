@@ -111,7 +111,7 @@ func TestASparseCopyOfTheReserveIsAllocatedAgain(t *testing.T) {
 	}
 	r := OpenReserve(vfs.OS{}, dir, slog.New(slog.DiscardHandler))
 	if !r.take() {
-		t.Skip("the disk has no room for a reserve")
+		t.Fatal("the reserve was not allocated; check the free space of the temporary directory")
 	}
 	info, err := vfs.OS{}.Stat(path)
 	if err != nil || info.Allocated < info.Size || r.Full() {
