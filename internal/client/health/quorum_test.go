@@ -51,7 +51,8 @@ func TestAnEarlierLeaderFillsAnEvenQuorum(t *testing.T) {
 func TestNodesThatARecoveryHasLeftOutAreNotStartedWithTheirDisks(t *testing.T) {
 	s := &Status{Leader: 1, Nodes: []Node{{ID: 1}, {ID: 2, Fenced: true}, {ID: 3, Fenced: true}}, Leaderless: []string{"a-0", "b-0", "c-0"}}
 	s.members = []int32{1, 3}
-	if s.findLeftOut([]report{{}}); len(s.leftOut) > 0 {
+	s.findLeftOut([]report{{}})
+	if len(s.leftOut) > 0 {
 		t.Errorf("without a recovery, %v are left out", s.leftOut)
 	}
 	s.findLeftOut([]report{{recovered: true}})

@@ -302,7 +302,8 @@ func (s *Status) judge() {
 		s.fail(fmt.Sprintf("left out of the recovery from quorum loss: node %s; start it with empty data directories and --replace-disk, "+
 			"because its old disks cannot be used", client.IDs(s.leftOut)))
 	}
-	if fenced = client.Without(fenced, s.leftOut); len(fenced) > 0 {
+	fenced = client.Without(fenced, s.leftOut)
+	if len(fenced) > 0 {
 		s.fail(fmt.Sprintf("not serving: node %s; start it or check its log", client.IDs(fenced)))
 	}
 	s.judgeQuorum()

@@ -23,7 +23,7 @@ type protobufSearch struct {
 	normalized bool
 	// forImport means that the subject is that of an imported file, whose indexes no record has.
 	forImport bool
-	// forKey means that the subject is that of keys, which are probably of top-level messages.
+	// forKey means that the subject has key schemas. Keys are probably of top-level messages.
 	forKey bool
 
 	// These spare a failing lookup from parsing every version of the subject and of its imports.

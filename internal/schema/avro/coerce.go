@@ -14,7 +14,7 @@ func (s *Schema) CoercedIdentity() string {
 }
 
 // RoundedIdentity returns the Identity with each floating-point default in the precision of its type. Before release 19, Java
-// prints some floats with more digits than necessary, so the stored default can differ from that of CoercedIdentity.
+// prints some floats with more digits than necessary, so the stored default can differ from the default in CoercedIdentity.
 func (s *Schema) RoundedIdentity() string {
 	return string(format(s.root, style{sorted: true, identity: true, rounded: true}))
 }
