@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -153,7 +154,8 @@ func (c connection) runCopy(ctx context.Context, plan *schemacopy.Plan, destinat
 		c.Warn("not copying " + text.Printable(omitted.Error()))
 	}
 	if errors.Is(err, schemacopy.ErrIncomplete) {
-		return command.WithCode(command.ExitFailed, fmt.Errorf("%w; resolve the causes above, and repeat the copy", err))
+		return cmp.Or(c.Print(copyResult(plan, dryRun)),
+			command.WithCode(command.ExitFailed, fmt.Errorf("%w; resolve the causes above, and repeat the copy", err)))
 	}
 	if err != nil {
 		return command.WithCode(command.ExitFailed,
@@ -179,13 +181,18 @@ type copyReport struct {
 	Unchanged  int                  `json:"unchanged"`
 	Conflicts  []string             `json:"conflicts"`
 	Skipped    []string             `json:"skipped"`
+	Omitted    []string             `json:"omitted"`
 	Warnings   []string             `json:"warnings"`
 }
 
 func copyResult(p *schemacopy.Plan, dryRun bool) command.Result {
+	omitted := []string{}
+	for _, cause := range p.Omitted {
+		omitted = append(omitted, cause.Error())
+	}
 	report := copyReport{
 		!dryRun && len(p.Conflicts) == 0, rows(p.Imports), rows(p.Deletions), client.NonNil(p.Settings), p.ReservedID, p.RetiredIDs,
-		p.Unchanged, client.NonNil(p.Conflicts), client.NonNil(p.Skipped), client.NonNil(p.Warnings),
+		p.Unchanged, client.NonNil(p.Conflicts), client.NonNil(p.Skipped), omitted, client.NonNil(p.Warnings),
 	}
 	var names []string
 	for _, v := range p.Imports {

@@ -41,16 +41,12 @@ func (p *Plan) Apply(ctx context.Context, destination *subjects.Client) error {
 		return err
 	}
 	for _, name := range changed {
-		if err := destination.SetMode(ctx, name, subjects.Import, true); err != nil {
-			if !isRejection(err) {
-				return fmt.Errorf("cannot set the mode IMPORT for %s: %w", describe(name), err)
-			}
-			p.Omitted = append(p.Omitted, fmt.Errorf("%s: %w", describe(name), err))
-			p.omit(name)
+		if err := p.beginImport(ctx, destination, name); err != nil {
+			return err
 		}
-		if err := p.suspendNormalization(ctx, destination, name); err != nil {
-			return fmt.Errorf("cannot configure %s: %w", describe(name), err)
-		}
+	}
+	if err := p.deleteAheadOfReferrers(ctx, destination); err != nil {
+		return err
 	}
 	if err := p.writeVersions(ctx, destination); err != nil {
 		return err
@@ -78,17 +74,31 @@ func (p *Plan) Apply(ctx context.Context, destination *subjects.Client) error {
 	return p.verify(ctx, destination)
 }
 
+// beginImport puts a subject into the mode IMPORT, or omits it if the destination rejects that.
+func (p *Plan) beginImport(ctx context.Context, destination *subjects.Client, name string) error {
+	if err := destination.SetMode(ctx, name, subjects.Import, true); err != nil {
+		if !isRejection(err) {
+			return fmt.Errorf("cannot set the mode IMPORT for %s: %w", describe(name), err)
+		}
+		p.Omitted = append(p.Omitted, fmt.Errorf("%s: %w", describe(name), err))
+		p.omit(name)
+	}
+	if err := p.suspendNormalization(ctx, destination, name); err != nil {
+		return fmt.Errorf("cannot configure %s: %w", describe(name), err)
+	}
+	return nil
+}
+
 // finishIncomplete returns an error if anything was omitted. Records have the IDs of those versions too, so it first keeps the
 // destination from assigning them to other schemas.
 func (p *Plan) finishIncomplete(ctx context.Context, destination *subjects.Client) error {
 	if len(p.Omitted) == 0 {
 		return nil
 	}
+	p.Imports = slices.DeleteFunc(p.Imports, func(v subjects.Entry) bool { return p.absent[keyOf(v)] })
 	highest := max(p.to.maxID, p.ReservedID)
 	for _, v := range p.Imports {
-		if !p.absent[keyOf(v)] {
-			highest = max(highest, v.ID)
-		}
+		highest = max(highest, v.ID)
 	}
 	if p.from.maxID > highest {
 		p.ReservedID = p.from.maxID
@@ -166,13 +176,18 @@ func (p *Plan) writeVersions(ctx context.Context, destination *subjects.Client) 
 	if err != nil {
 		return err
 	}
+	var deleted []subjects.Entry
 	for _, v := range p.Deletions { // Chronik has imported some as deleted, and no longer finds them
-		if _, err := destination.DeleteVersion(ctx, v.Subject, v.Number, false); isRejection(err) {
+		switch _, err := destination.DeleteVersion(ctx, v.Subject, v.Number, false); {
+		case isRejection(err):
 			p.Omitted = append(p.Omitted, fmt.Errorf("the deletion of %v: %w", keyOf(v), err))
-		} else if err != nil && !subjects.IsNotFound(err) {
+		case err != nil && !subjects.IsNotFound(err):
 			return fmt.Errorf("cannot soft-delete %v: %w", keyOf(v), err)
+		default:
+			deleted = append(deleted, v)
 		}
 	}
+	p.Deletions = deleted
 	return nil
 }
 

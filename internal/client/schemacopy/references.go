@@ -2,6 +2,7 @@ package schemacopy
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -122,6 +123,44 @@ func (p *Plan) omitDependent(v subjects.Entry) bool {
 		pending = append(pending, used.References...)
 	}
 	return false
+}
+
+// deleteAheadOfReferrers repeats the order of a source that has soft-deleted a version and then added a live referrer, whose
+// import would prevent that deletion. Other deletions come last, so that their subjects keep a live version meanwhile.
+func (p *Plan) deleteAheadOfReferrers(ctx context.Context, destination *subjects.Client) error {
+	for _, v := range p.earlyDeletions() {
+		_, err := destination.DeleteVersion(ctx, v.Subject, v.Number, false)
+		if err != nil && !isRejection(err) && !subjects.IsNotFound(err) { // writeVersions reports a rejection
+			return fmt.Errorf("cannot soft-delete %v: %w", keyOf(v), err)
+		}
+		if err := p.beginImport(ctx, destination, v.Subject); err != nil { // deleting the last version ends the mode
+			return err
+		}
+	}
+	return nil
+}
+
+// earlyDeletions returns the deletions of the destination's versions that a live import references, and those of their referrers.
+func (p *Plan) earlyDeletions() (early []subjects.Entry) {
+	needed, isEarly := map[key]bool{}, map[key]bool{}
+	for _, v := range p.Imports {
+		for _, r := range v.References {
+			if used, ok := p.to.referenced(r.Subject, r.Version); ok && !v.Deleted {
+				needed[keyOf(used)] = true
+			}
+		}
+	}
+	leadsToEarly := func(r subjects.Reference) bool {
+		used, _ := p.to.referenced(r.Subject, r.Version)
+		return isEarly[keyOf(used)]
+	}
+	for _, v := range slices.Backward(p.Deletions) {
+		if _, exists := p.to.versions[keyOf(v)]; exists && (needed[keyOf(v)] || slices.ContainsFunc(v.References, leadsToEarly)) {
+			early, isEarly[keyOf(v)] = append(early, v), true
+		}
+	}
+	slices.Reverse(early)
+	return early
 }
 
 // checkSuppliedReferences handles the imports that would give a meaning to a schema that only the destination has. A backup can
