@@ -138,8 +138,6 @@ func renewingRegistryTLS(p *properties.Properties, host string) (*tls.Config, er
 // ExplainRegistry adds a remedy and an exit code to an error of a registry client.
 func (c *Client) ExplainRegistry(err error) error {
 	unreachable, isUnreachable := errors.AsType[*subjects.UnreachableError](err)
-	rejection, isRejection := errors.AsType[*subjects.Error](err)
-	isBare := isRejection && rejection.Code == 0
 	switch status := subjects.Status(err); {
 	case err == nil || errors.As(err, new(*exitError)):
 		return err
@@ -156,7 +154,7 @@ func (c *Client) ExplainRegistry(err error) error {
 	case status == http.StatusUnauthorized:
 		return fmt.Errorf("%w; check the credentials: put user:password@ into the URL, set basic.auth.user.info or bearer.auth.token, "+
 			"or send the SASL credentials with -X basic.auth.credentials.source=SASL_INHERIT", err)
-	case status == http.StatusBadRequest && isBare: // the response of an HTTPS port to plain HTTP
+	case subjects.MayNeedTLS(err):
 		return fmt.Errorf("%w; if the registry uses TLS, start its URL with https://", err)
 	case status == http.StatusNotFound || status/100 == 3:
 		return fmt.Errorf("%w; check that the URL is that of a schema registry", err)

@@ -154,6 +154,9 @@ func (r *Registry) recordFailure(key cacheKey, from origin, err error) error {
 	if r.failures[key] == nil {
 		r.misses[from]++
 	}
+	if subjects.MayNeedTLS(err) {
+		err = fmt.Errorf("%w; if the registry uses TLS, start its URL with https://", err)
+	}
 	r.failures[key] = fmt.Errorf("cannot load schema %v from the registry at %s: %w", key.id, r.client.Host(), err)
 	return r.failures[key]
 }

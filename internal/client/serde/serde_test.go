@@ -129,6 +129,12 @@ func TestFailedLookupsAreBoundedAndHideThePassword(t *testing.T) {
 	}
 }
 
+func TestPlainHTTPToATLSPortGetsARemedy(t *testing.T) {
+	server := httptest.NewTLSServer(http.NotFoundHandler())
+	defer server.Close()
+	expect(t, withRegistry(t, "http://"+server.Listener.Addr().String()), framed(1, ""), "start its URL with https://")
+}
+
 func TestAReaderWaitsOncePerOutage(t *testing.T) {
 	t.Run("registry", func(t *testing.T) {
 		waitOncePerOutage(t, http.StatusServiceUnavailable, `{"error_code":50003,"message":"no leader"}`, "no leader")

@@ -248,6 +248,12 @@ func Status(err error) int {
 	return 0
 }
 
+// MayNeedTLS reports whether an error looks like the response of an HTTPS port to plain HTTP.
+func MayNeedTLS(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Status == http.StatusBadRequest && e.Code == 0
+}
+
 // IsNotFound reports whether a subject, version, schema or setting does not exist. A plain 404, as for a wrong URL, does
 // not count.
 func IsNotFound(err error) bool {
