@@ -238,6 +238,17 @@ func TestKafkaCheckReportsCAsThatOnlyKafkaAccepts(t *testing.T) {
 	}
 }
 
+func TestKafkaCheckBlocksCAsThatKafkaIgnores(t *testing.T) {
+	check, ca, retired, n := []string{"check"}, certstest.New(t, "ca"), certstest.New(t, "retired"), newKafkaNode(t, 1)
+	own, first := ca.Node(1, "127.0.0.1"), strings.TrimSpace(string(ca.PEM))
+	for _, separator := range []string{"", " ", "\ufeff"} {
+		n.withRaftTLS(own, []byte(first+separator+string(retired.PEM))).want(1, check, "several certificates in one line")
+	}
+	for _, separator := range []string{"\n", "\r\n", "\n\ufeff"} {
+		n.withRaftTLS(own, []byte(first+separator+string(retired.PEM))).want(0, check, "can be imported")
+	}
+}
+
 func TestKafkaSecureReplacesCipherSuitesThatNeedRSA(t *testing.T) {
 	const suites = "ssl.cipher.suites=TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"
 	ca := certstest.New(t, "ca")

@@ -55,7 +55,8 @@ func checkKafka(ctx context.Context, cfg *config.Config, env Env, depth kafkadat
 			plan.Findings = append(plan.Findings, kafkadata.Finding{Outcome: kafkadata.Blocking, Subject: e.Name, Detail: e.Why, Remedy: e.Hint})
 		}
 	}
-	plan.Findings = slices.Concat(plan.Findings, blockers(errs), n.unusableCAs(), n.unusableDynamicStores(img), strandedBrokers(cfg, img), metadataAboveLimit(cfg, img),
+	plan.Findings = slices.Concat(plan.Findings, blockers(errs), n.unusableCAs(), n.joinedCAs(), n.unusableDynamicStores(img),
+		strandedBrokers(cfg, img), metadataAboveLimit(cfg, img),
 		offsetsAboveLimit(cfg, plan.StateBytes[metadata.OffsetsTopic]), stateAboveLimit(cfg, plan.StateBytes),
 		producersAboveLimit(cfg, plan.Producers()), changedHosts(ctx, cfg, *env.Machine, img), n.competingKeys())
 	if plan.Metadata != nil {
@@ -130,6 +131,20 @@ func (n *Node) unusableCAs() (findings kafkadata.Findings) {
 				Outcome: kafkadata.Changed, Subject: "listener " + port.Name,
 				Detail: "unlike Kafka, it rejects clients that depend on the trusted certificate " + err.Error(),
 				Remedy: "if it is in use, add a valid certificate with the same subject and key to the trust store",
+			})
+		}
+	}
+	return findings
+}
+
+// joinedCAs blocks an import after which a listener would admit the clients of a CA that Kafka has ignored. It must follow rehearse.
+func (n *Node) joinedCAs() (findings kafkadata.Findings) {
+	for _, port := range n.net.secured {
+		if port.AdmitsJoinedCAs() {
+			findings = append(findings, kafkadata.Finding{
+				Outcome: kafkadata.Blocking, Subject: "listener " + port.Name,
+				Detail: "its trust store has several certificates in one line; Kafka trusts only one of them, and Chronik would trust all",
+				Remedy: "remove the CAs that must not be trusted, and add a line break after each END CERTIFICATE marker",
 			})
 		}
 	}

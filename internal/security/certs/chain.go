@@ -128,6 +128,17 @@ func (k *Keeper) HasCompetingKeys() bool {
 	return false
 }
 
+// AdmitsJoinedCAs reports whether the listener admits clients by a PEM trust store with several certificates in one line.
+// Kafka reads only one certificate of such a line.
+func (k *Keeper) AdmitsJoinedCAs() bool {
+	s := k.o.Settings()
+	store := []byte(s.Trusted)
+	if s.TrustStore != "" {
+		store, _ = k.o.ReadFile(s.TrustStore) // Check reports a file that has become unreadable
+	}
+	return len(k.now.Load().admitting()) > 0 && joinedBlocks.Match(store)
+}
+
 // hasWeakSignature reports whether Go rejects a signature that Java accepts from a private CA.
 func hasWeakSignature(c *x509.Certificate) bool {
 	return (c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1) && !bytes.Equal(c.RawSubject, c.RawIssuer)

@@ -19,6 +19,9 @@ var marker = regexp.MustCompile(`-----(?:BEGIN|END) [A-Z0-9 ]+-----`)
 // commentedOut matches the start of a block whose lines are comments. Kafka ignores such a block.
 var commentedOut = regexp.MustCompile(`-----BEGIN [A-Z0-9 ]+-----\s*#`)
 
+// joinedBlocks matches a certificate that begins in the line in which another one ends.
+var joinedBlocks = regexp.MustCompile(`-END [A-Z0-9 ]*CERTIFICATE-[^\r\n]*-BEGIN [A-Z0-9 ]*CERTIFICATE-`)
+
 var lineEndings = strings.NewReplacer(`\r\n`, "\n", `\n`, "\n", "\r\n", "\n", "\r", "\n")
 
 // inLines puts each marker of a text into a line of its own: in a property, lines may be joined by spaces, and ends of lines may be written as \n.

@@ -324,6 +324,7 @@ func TestBundlesHaveTheCertificatesThatKafkaReads(t *testing.T) {
 	}{
 		"byte order mark in the middle": {first + "\ufeff" + second + first, 3},
 		"byte order mark at the end":    {first + "\ufeff" + second, 2},
+		"byte order mark in the line":   {strings.TrimSpace(first) + "\ufeff" + second, 2},
 		"label without a line break":    {"# second" + second + first, 2},
 		"commented in the middle":       {first + commented("#") + first, 2},
 		"commented at the end":          {first + commented("#"), 1},
