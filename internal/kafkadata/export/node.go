@@ -109,7 +109,8 @@ func Open(fsys vfs.FS, dirs kafkadata.Dirs, readMetadata func() (*Metadata, erro
 	}
 	epoch, clean, err := datadir.LoadCleanShutdown(fsys, dirs.Data)
 	if err != nil || !clean {
-		return nil, cmp.Or(err, fmt.Errorf("node %d was not shut down cleanly; %s; if other nodes are already exported, start and stop only this one; "+
+		return nil, cmp.Or(err, fmt.Errorf("node %d was not shut down cleanly; %s; if its disk is full, free some space first; "+
+			"if other nodes are already exported, start and stop only this one; "+
 			"if it was removed from the cluster while it was down, do not export it", meta.NodeID, restartRemedy))
 	}
 	n.Logs, err = storage.ReadClosedLogs(fsys, dirs.Data)
