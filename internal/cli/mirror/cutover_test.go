@@ -1,9 +1,14 @@
 package mirror
 
 import (
+	"context"
+	"errors"
+	"net"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client/health"
@@ -165,6 +170,22 @@ func TestAPromotionWarnsOnceOfEachTopicWithAnOmission(t *testing.T) {
 	}
 	if want := "chronik-server: warning: topic a: why\nchronik-server: warning: topic b: why\n"; stderr.String() != want {
 		t.Errorf("the warnings are %q, want %q", stderr.String(), want)
+	}
+}
+
+func TestACutoverWarnsIfItCannotCheckForDeadLetterTopics(t *testing.T) {
+	unreachable := func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("the network is down") }
+	kafka, err := kgo.NewClient(kgo.Dialer(unreachable), kgo.RequestRetries(0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kafka.Close()
+	var stderr strings.Builder
+	c := &connection{&command.Client{Globals: &command.Globals{Env: &command.Env{Err: &stderr}}, Timeout: time.Minute}}
+	c.Kafka = kafka
+	c.warnOfDeadLetters(t.Context(), []string{"dlq"})
+	if !strings.Contains(stderr.String(), "cannot check whether dead-letter topics are still read-only") {
+		t.Errorf("the warnings are %q", stderr.String())
 	}
 }
 
