@@ -77,6 +77,19 @@ func TestNormalizationFindsAFloatDefaultAsJavaHasPrintedIt(t *testing.T) {
 }
 
 // Go's serializer sends the reference of a public import twice.
+func TestAJSONKeyKeepsTheIDOfASchemaThatKarapaceHasRounded(t *testing.T) {
+	const typeJSON, form = `"schemaType":"JSON"`, `{"maximum":%s,"type":"number"}`
+	for subject, want := range map[string]string{"price-key": `{"id":1,"version":1}`, "price-value": `{"id":2,"version":2}`} {
+		script(t,
+			`PUT /mode {"mode":"IMPORT"}`, `{}`,
+			register(subject, fmt.Sprintf(form, "1e+16"), typeJSON, `"id":1,"copied":true`), `{}`,
+			`PUT /mode {"mode":"READWRITE"}`, `{}`,
+			`PUT /config/`+subject+` {"normalize":true,"compatibility":"NONE"}`, `{}`,
+			register(subject, fmt.Sprintf(form, "9999999999999999.99"), typeJSON), want,
+		)
+	}
+}
+
 func TestNormalizationIgnoresARepeatedReference(t *testing.T) {
 	const reference = `{"name":"A","subject":"a","version":1}`
 	once, twice := `"references":[`+reference+`]`, `"references":[`+reference+`,`+reference+`]`

@@ -82,7 +82,7 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 		c.search = &protobufSearch{state: s, writer: writer, printed: c.Text, fits: map[fitKey]protobuf.Fit{}, equal: map[[2]int32]bool{}}
 		c.search.normalized, c.search.duplicates = c.normalized, map[[2]int32]bool{}
 		c.search.forImport = isImport(sub.Subject)
-		c.search.forKey = strings.HasSuffix(sub.Subject, "-key") && writer.AmbiguousRecordType() == ""
+		c.search.forKey = isKey(sub.Subject) && writer.AmbiguousRecordType() == ""
 		c.search.sentFields, c.search.importFields = parsed.FieldNames(), map[int32]protobuf.FieldNames{}
 		if writer.HidesOrder() {
 			c.search.findOrder(sub.Subject, c.normalized)
@@ -126,6 +126,9 @@ func (p *protobufSearch) findOrder(subject string, normalized bool) {
 
 // isImport reports whether serializers use a subject for an imported file.
 func isImport(subject string) bool { return strings.HasSuffix(subject, ".proto") }
+
+// isKey reports whether serializers use a subject for the keys of a topic.
+func isKey(subject string) bool { return strings.HasSuffix(subject, "-key") }
 
 // checkOrder rejects a new version whose text cannot keep an index. It also rejects one whose writer hides its order, if it is likely
 // to have records with unknown indexes; other such files get a guarded text. It accepts the imports that serializers register under

@@ -159,7 +159,9 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	own := s.configs.get(sub.Subject)
 	inherited := !sub.Normalize && own != nil && own.Normalize == nil   // Confluent has then stored the text as it was sent
 	hidesOrder := sent.search != nil && sent.search.writer.HidesOrder() // a file that was registered without normalization has the order
-	if sent.normalized && (hidesOrder || inherited || orInferior) {
+	// Karapace rounds long numbers. They do not affect the encoding of JSON, but another ID would move keys to other partitions.
+	forJSONKey := sent.Type == schema.JSON && isKey(sub.Subject)
+	if sent.normalized && (hidesOrder || inherited || forJSONKey || orInferior) {
 		candidates = withLoose(candidates)
 	}
 	lastStep := importWithOtherIndexes
