@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"path/filepath"
 
@@ -137,7 +136,7 @@ func (c closedFiles) checkAborted(files []segmentFiles, e *checkpointEntry) erro
 		if err != nil {
 			return err
 		}
-		if want := described.Digests[s.base]; len(p) != want.Entries*txnindex.EntrySize || crc32.Checksum(p, castagnoli) != want.CRC {
+		if !described.Digests[s.base].Matches(p) {
 			return fmt.Errorf("%s is missing or corrupt, so Kafka would serve aborted records", offsetName(s.base, txnIndexSuffix))
 		}
 	}

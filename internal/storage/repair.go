@@ -35,17 +35,18 @@ type CorruptLog struct {
 	Intact     int64                // the number of intact records after End
 	Reason     error
 
-	layout *Layout
-	edits  map[int64][]edit // by the base offset of their segment
-	epochs []Epoch
-	aborts lostAborts
-	next   int64 // the end of the log after the repair
+	layout  *Layout
+	edits   map[int64][]edit // by the base offset of their segment
+	epochs  []Epoch
+	markers *lostMarkers
+	next    int64 // the end of the log after the repair
 }
 
 // edit replaces the bytes of a corrupt range. If with is nil, the bytes are only removed.
 type edit struct {
 	*segment.RangeError
 	with []byte
+	lost *lostRange // if set, it determines with after the scan
 }
 
 // FindCorruptLogs returns the corrupt or incomplete logs of a data directory that no process uses. It changes
@@ -126,10 +127,17 @@ func (d *CorruptLog) scan(layouts *Layouts, dir string, flushed int64) (err erro
 	if files := d.layout.files; len(files) > 0 {
 		d.Start, d.next = max(d.Start, files[0].base), files[0].base
 	}
-	d.End = d.next
+	d.End, d.markers = d.next, newLostMarkers(layouts.fs, dir)
 	for _, s := range d.layout.files {
 		if err := d.scanSegment(layouts.fs, dir, s); err != nil {
 			return err
+		}
+	}
+	for _, edits := range d.edits {
+		for i, e := range edits {
+			if e.lost != nil {
+				edits[i].with = d.replacement(e.lost)
+			}
 		}
 	}
 	d.lose(segment.RangeError{From: d.next, To: flushed, Err: fmt.Errorf("they had been flushed, but the log ends at offset %d", d.next)})
@@ -151,9 +159,9 @@ func (d *CorruptLog) scanSegment(fsys vfs.FS, dir string, s segmentFiles) error 
 	}
 	defer f.Close()
 	r, last := segment.Reader{Base: s.base, File: f, Size: s.size}, s == d.layout.files[len(d.layout.files)-1]
-	d.aborts.startSegment(fsys, dir, s.base)
+	d.markers.startSegment(fsys, dir, s.base)
 	intact := func(h record.Batch) {
-		d.aborts.observe(h)
+		d.markers.observe(h)
 		d.next = h.LastOffset() + 1
 		if len(d.edits) == 0 {
 			d.End = d.next
@@ -175,20 +183,21 @@ func (d *CorruptLog) scanSegment(fsys vfs.FS, dir string, s segmentFiles) error 
 		case e.with != nil:
 			defer intact(e.with)
 		case !last || bad.EndPos < s.size: // a range at the very end of the log is cut off instead, and gets no placeholders
-			e.with, d.next = d.replacement(bad.From, bad.To), bad.To
+			e.lost, d.next = d.markers.lose(bad.From, bad.To), bad.To
 			d.lose(*bad)
 		}
 		d.edits[s.base] = append(d.edits[s.base], e)
 	})
 }
 
-// replacement returns the batches for a lost range: its known abort markers, and placeholders between them.
-func (d *CorruptLog) replacement(from, to int64) (p []byte) {
-	for _, marker := range d.aborts.markers(from, to, d.epochs) {
+// replacement returns the batches for a lost range: its known markers, and placeholders between them.
+func (d *CorruptLog) replacement(lost *lostRange) (p []byte) {
+	from := lost.from
+	for _, marker := range lost.batches(d.epochs) {
 		p = append(append(p, d.placeholders(from, marker.BaseOffset())...), marker...)
 		from = marker.BaseOffset() + 1
 	}
-	return append(p, d.placeholders(from, to)...)
+	return append(p, d.placeholders(from, lost.to)...)
 }
 
 // placeholders returns empty batches that occupy a range, one for each leader epoch.
@@ -205,7 +214,7 @@ func (d *CorruptLog) placeholders(from, to int64) (p []byte) {
 // Repair accepts the loss of d.Ranges, and keeps every intact record at its offset. Empty batches replace the
 // lost offsets, with two exceptions: if the first segments are missing, the log starts later, and a range at
 // the end of the log is cut off. A batch whose defect lies outside its CRC is corrected where possible. The
-// corrupt bytes, if readable, are saved in .cut files in the log's directory. See also lostAborts.
+// corrupt bytes, if readable, are saved in .cut files in the log's directory. See also lostMarkers.
 //
 // After a failure, FindCorruptLogs and Repair can be repeated. ReplayWAL must precede both.
 func (d *CorruptLog) Repair(fsys vfs.FS, dir string) error {

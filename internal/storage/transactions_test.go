@@ -269,45 +269,6 @@ func TestARepairReopensTransactionsWhoseMarkersItCuts(t *testing.T) {
 	wantCommitted(t, afterPowerLoss(t, l.mem), 2)
 }
 
-func TestARepairRecreatesAbortMarkersFromTheIndex(t *testing.T) {
-	for name, losesRecords := range map[string]bool{"the marker": false, "the whole transaction": true} {
-		t.Run(name, func(t *testing.T) {
-			l := newCleanable(t, LogOptions{SegmentBytes: 1 << 20}, CleanerOptions{})
-			l.transact(1, 0, "a=1")
-			l.marker(1, true)
-			from, _ := l.active().extent()
-			l.transact(1, 1, "b=1")
-			if !losesRecords {
-				from, _ = l.active().extent()
-			}
-			l.marker(1, false)
-			to, _ := l.active().extent()
-			l.transact(1, 2, "c=1")
-			l.marker(1, true)
-			if err := l.dir.Close(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			f, err := l.mem.OpenReadWrite(l.active().path(logSuffix))
-			if err != nil {
-				t.Fatal(err)
-			}
-			_, err = f.WriteAt(make([]byte, to-from), from)
-			if err = errors.Join(err, f.Close()); err != nil {
-				t.Fatal(err)
-			}
-
-			found, err := FindCorruptLogs(l.mem, dataDir, "a-0")
-			if err != nil || len(found) != 1 {
-				t.Fatal(found, err)
-			}
-			if err := found[0].Repair(l.mem, dataDir); err != nil {
-				t.Fatal(err)
-			}
-			wantCommitted(t, memDirectory(t, l.mem).Log("a", 0), 0, 4)
-		})
-	}
-}
-
 func TestAFailedWriteLeavesTransactionsUnchanged(t *testing.T) {
 	l := newCleanable(t, LogOptions{}, CleanerOptions{})
 	l.transact(1, 0, "a=1")

@@ -21,6 +21,11 @@ type Digest struct {
 	CRC     uint32
 }
 
+// Matches reports whether a file has exactly the identified entries.
+func (d Digest) Matches(content []byte) bool {
+	return len(content) == d.Entries*EntrySize && crc32.Checksum(content, castagnoli) == d.CRC
+}
+
 // Checkpoint describes the index files of a log for all markers below Offset.
 type Checkpoint struct {
 	Offset int64
