@@ -21,6 +21,9 @@ type unread struct {
 // recheck runs directly before the truncation. With --save, it fails if the files are incomplete. Otherwise it only
 // warns, because a reversal is also the way to stop producers that still write to the former source.
 func (r *reverser) recheck(ctx context.Context, result *reversal) error {
+	if err := r.recheckCommits(ctx, result.Partitions); err != nil {
+		return err
+	}
 	var replaced []string
 	err := r.request(ctx, func(ctx context.Context) (err error) {
 		replaced, err = r.findReplaced(ctx, result)

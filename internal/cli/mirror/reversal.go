@@ -87,6 +87,8 @@ type reverser struct {
 	// send plans the reversal of some topics, or of all, and starts it with accept.
 	send func(ctx context.Context, to kmsg.Requestor, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error)
 
+	commits pendingCommits // as of the preview
+
 	output sync.Mutex // for the messages of concurrent reads
 }
 
@@ -206,12 +208,16 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		}
 	}
 	result.ConfigChanges = append(result.ConfigChanges, mirrors.Descriptions(plan.GetEntryChanges())...)
+	r.commits = r.listCommits(ctx)
 	refresh := func(ctx context.Context) error { return r.refreshStarts(ctx, plan, topics) }
 	result.Partitions, err = r.findLosses(ctx, clusters, plan.GetTopics(), false, refresh)
 	if err != nil {
 		return nil, err
 	}
 	result.SkippedPartitions, err = r.findLosses(ctx, clusters, plan.GetStranded(), true, refresh)
+	if doubt := r.commits.doubt(r.commits, slices.Concat(result.Partitions, result.SkippedPartitions)); doubt != "" {
+		r.Warn(doubt)
+	}
 	return result, err
 }
 
@@ -297,7 +303,9 @@ func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, to
 		if skipped && r.saveDir != "" {
 			d.Replaced = d.Cut // the operator may delete the whole topic next
 		}
-		return r.read(ctx, clusters.Partition(t, d), &list[i])
+		p := clusters.Partition(t, d)
+		p.Committing = r.commits.producers(d.Topic, d.Partition)
+		return r.read(ctx, p, &list[i])
 	}
 	update := func() error {
 		err := r.request(ctx, refresh)

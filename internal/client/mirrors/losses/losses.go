@@ -29,6 +29,8 @@ type Partition struct {
 	// outcome of a transaction without such a marker.
 	CommitLimit int64
 	Undecided   Outcome
+	// Committing has the producers whose transaction the local coordinator has committed, although this log lacks the marker.
+	Committing []int64
 }
 
 // Records is the effect of a truncation on what a read_committed consumer receives.

@@ -89,6 +89,16 @@ func collect(values *string) func(*kgo.Record) error {
 	}
 }
 
+func TestACommitWithoutItsMarkerIsLost(t *testing.T) {
+	p := partitionOf(t, "1a 1! 1b 2c", "1d 2e", "1! 2!")
+	p.Committing = []int64{1}
+	var saved string
+	got, err := p.Read(t.Context(), collect(&saved))
+	if err != nil || saved != "bd" || got.Lost != 2 || got.Uncommitted != 1 {
+		t.Errorf("saved %q with %+v and the error %v, want 2 lost records and 1 uncommitted one", saved, got, err)
+	}
+}
+
 func TestRead(t *testing.T) {
 	for _, tt := range []struct{ name, shared, here, there, saved, counts, transactions string }{
 		{"nothing", "a 1b 1+", "", "c", "", "0 0 0 0", ""},

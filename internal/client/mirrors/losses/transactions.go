@@ -87,6 +87,9 @@ func (p *Partition) transactions(ctx context.Context, from, to int64) (transacti
 		}
 	}
 	for producer, t := range open {
+		if slices.Contains(p.Committing, producer) {
+			t.Here = Committed
+		}
 		all[producer] = append(all[producer], t)
 	}
 	return all, nil

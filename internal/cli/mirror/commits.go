@@ -1,0 +1,83 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
+)
+
+// pendingCommits has the transactions that are committed, but still lack markers. A coordinator acknowledges a commit before it
+// writes them, and they wait while a partition has too few in-sync replicas. The log then shows such a transaction as open.
+type pendingCommits struct {
+	transactions []kadm.DescribedTransaction
+	err          error // the list may be incomplete
+}
+
+func (r *reverser) listCommits(ctx context.Context) (c pendingCommits) {
+	c.err = r.request(ctx, func(ctx context.Context) error {
+		open, err := client.OpenTransactions(ctx, r.Admin)
+		c.transactions = slices.DeleteFunc(open, func(t kadm.DescribedTransaction) bool { return t.State != "PrepareCommit" })
+		return cmp.Or(err, client.CheckCoordinators(ctx, r.Admin))
+	})
+	return c
+}
+
+// producers returns the sorted IDs of the producers whose marker a partition lacks.
+func (c pendingCommits) producers(topic string, partition int32) (ids []int64) {
+	for _, t := range c.transactions {
+		if t.Topics.Lookup(topic, partition) {
+			ids = append(ids, t.ProducerID)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// hasOpen reports whether the preview has found a transaction that is neither committed nor aborted here.
+func (l loss) hasOpen() bool {
+	open := func(t *losses.Transaction) bool { return t.Here == losses.Open }
+	return l.Records != nil && (l.Records.Uncommitted > 0 || slices.ContainsFunc(l.Records.Transactions, open))
+}
+
+// doubt returns why an open transaction in the partitions may be committed by now, or "". earlier is the preview's list.
+func (c pendingCommits) doubt(earlier pendingCommits, partitions []loss) string {
+	var open, changed []string
+	for _, l := range partitions {
+		if !l.hasOpen() {
+			continue
+		}
+		open = append(open, l.name())
+		if !slices.Equal(c.producers(l.Topic, l.Partition), earlier.producers(l.Topic, l.Partition)) {
+			changed = append(changed, l.name())
+		}
+	}
+	switch {
+	case len(open) > 0 && c.err != nil:
+		return fmt.Sprintf("the open transactions in %s may be committed, and their coordinators cannot be checked: %s",
+			client.Some(open), client.ErrorText(c.err, ""))
+	case len(changed) > 0:
+		return fmt.Sprintf("a transaction in %s was committed after the preview", client.Some(changed))
+	}
+	return ""
+}
+
+// recheckCommits precedes the truncation. Like recheck, it fails only with --save.
+func (r *reverser) recheckCommits(ctx context.Context, partitions []loss) error {
+	if !slices.ContainsFunc(partitions, loss.hasOpen) {
+		return nil
+	}
+	switch doubt := r.listCommits(ctx).doubt(r.commits, partitions); {
+	case doubt == "":
+	case r.saveDir != "":
+		return fmt.Errorf("nothing was discarded, because %s; stop the producers, start all nodes, and repeat the command", doubt)
+	default:
+		r.Warn(doubt)
+	}
+	return nil
+}
