@@ -20,7 +20,10 @@ import (
 // changesPerCommand keeps the records of a command within one metadata entry.
 const changesPerCommand = 200
 
-var errDenied = errors.New("the source denies the listing")
+var (
+	errDenied      = errors.New("the source denies the listing")
+	errInterrupted = errors.New("a pause or a cutover has interrupted the copy")
+)
 
 // syncEntries copies ACLs and quotas. A failed listing changes nothing.
 func (p *pass) syncEntries(ctx context.Context) {
@@ -216,6 +219,10 @@ func (p *pass) storeEntries(ctx context.Context, kind clusterv1.MirrorFindings_C
 		answer, err := p.submit(ctx, &clusterv1.Command{Kind: &clusterv1.Command_SyncMirrorEntries{SyncMirrorEntries: cmd}})
 		if err != nil {
 			return err
+		}
+		// The controller ignores the changes from then on, so this pass must not count as a complete copy.
+		if img := p.img.Load(); img.Mirror(p.name).GetPaused() || img.MirrorIsComplete(img.Mirror(p.name)) {
+			return errInterrupted
 		}
 		rejections := answer.GetSyncMirrorEntries().GetRejections()
 		p.notCopied(rejections...)
