@@ -40,6 +40,32 @@ func hasCutover(img *metadata.Image, mirror string) bool {
 	return false
 }
 
+// LeftBehind has the topics that a cutover of all topics has left read-only, such as stopped ones. The applications have moved
+// nevertheless, so only the ACLs of those topics still follow the source. It is nil unless such a cutover has ended.
+type LeftBehind map[string]bool
+
+// FindLeftBehind returns nil while a topic is being promoted.
+func FindLeftBehind(img *metadata.Image, m *clusterv1.Mirror) LeftBehind {
+	if !m.GetClosed() || !hasCutover(img, m.GetName()) {
+		return nil
+	}
+	left := LeftBehind{}
+	for t := range img.MirrorTopics(m.GetName()) {
+		if t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_PROMOTING {
+			return nil
+		}
+		if t.Mirroring() {
+			left[t.Name] = true
+		}
+	}
+	return left
+}
+
+// Releases reports whether an entry no longer follows the source.
+func (l LeftBehind) Releases(e metadata.MirrorEntry) bool {
+	return l != nil && !topicNames(l).hasACL(e)
+}
+
 // DeletedTopics returns the source topics whose copies were deleted here after their cutover, sorted by name.
 func DeletedTopics(img *metadata.Image, mirror string) (topics []metadata.MirrorEntry) {
 	for e := range img.MirrorEntries(mirror) {
@@ -54,9 +80,9 @@ func DeletedTopics(img *metadata.Image, mirror string) (topics []metadata.Mirror
 // ReleasedEntries returns the entries of its source that a mirror has seen, and no longer keeps up to date. What this
 // cluster has done with them since is what a failback takes back to the source.
 func ReleasedEntries(img *metadata.Image, m *clusterv1.Mirror) (entries []metadata.MirrorEntry) {
-	complete, released := img.MirrorIsComplete(m), releasedTopics(img, m.GetName())
+	complete, released, left := img.MirrorIsComplete(m), releasedTopics(img, m.GetName()), FindLeftBehind(img, m)
 	for e := range img.MirrorEntries(m.GetName()) {
-		if complete || !img.CopiesEntry(m, e) || released.hasACL(e) {
+		if complete || left.Releases(e) || !img.CopiesEntry(m, e) || released.hasACL(e) {
 			entries = append(entries, e)
 		}
 	}

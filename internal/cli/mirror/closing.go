@@ -17,9 +17,10 @@ import (
 )
 
 // onlyCloses reports whether a promotion of all topics immediately ends the copy of ACLs, quotas or group configurations.
-// If a read-only topic is left, its promotion waits for that copy instead.
+// If a topic can be promoted, its promotion waits for that copy instead.
 func onlyCloses(m mirrors.Mirror) bool {
-	return m.State == "active" && m.ReadOnlyTopics == 0 && m.HiddenReadOnlyTopics == 0 && (len(m.Topics) > 0 || m.HiddenTopics > 0) &&
+	onlyHalted := m.CutOverTopics > 0 && len(inStates(m, mirrors.Mirroring, mirrors.Promoting, mirrors.Truncating)) == 0
+	return m.State == "active" && (m.ReadOnlyTopics == 0 || onlyHalted) && m.HiddenReadOnlyTopics == 0 && (len(m.Topics) > 0 || m.HiddenTopics > 0) &&
 		(m.Settings.ACLs || m.Settings.Quotas || len(m.Settings.Groups) > 0)
 }
 

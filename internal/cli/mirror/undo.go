@@ -242,9 +242,15 @@ func (c *connection) checkReopening(ctx context.Context, name string, topics []s
 
 // reopening returns the problem of checkReopening or "", and whether it concerns a promoted topic.
 func reopening(m mirrors.Mirror, topics []string) (problem string, promoted bool) {
-	m.Topics = slices.DeleteFunc(slices.Clone(m.Topics), func(t mirrors.Topic) bool { return slices.Contains(topics, t.Name) })
+	// A cutover may have left some copies behind. Their resync does not reopen the mirror.
+	left := copies(m)
+	reopens := m.State == "closed" && len(inStates(m, mirrors.Promoting)) == 0 &&
+		slices.ContainsFunc(topics, func(name string) bool { return !slices.Contains(left, name) })
+	m.Topics = slices.DeleteFunc(slices.Clone(m.Topics), func(t mirrors.Topic) bool {
+		return slices.Contains(topics, t.Name) || slices.Contains(left, t.Name)
+	})
 	complete := m.State != "active" && m.ReadOnlyTopics == 0 && m.HiddenReadOnlyTopics == 0
-	if !complete || len(topics) == 0 || len(m.Topics) == 0 || !m.Settings.ACLs && !m.Settings.Quotas {
+	if !complete && !reopens || len(topics) == 0 || len(m.Topics) == 0 || !m.Settings.ACLs && !m.Settings.Quotas {
 		return "", false
 	}
 	return fmt.Sprintf("the mirror would copy ACLs and quotas again, also for the topics that stay writable (%s): those that you have deleted here return, "+

@@ -25,6 +25,16 @@ var (
 	errInterrupted = errors.New("a pause or a cutover has interrupted the copy")
 )
 
+// trackLeftBehind keeps the entries released during the later promotion of a topic that the cutover has left behind.
+func (p *pass) trackLeftBehind() {
+	img := p.img.Load()
+	m := img.Mirror(p.name)
+	isNew := func(t *metadata.Topic) bool { return !p.leftBehind[t.Name] }
+	if left := mirror.FindLeftBehind(img, m); left != nil || !m.GetClosed() || slices.ContainsFunc(p.topics(statePromoting), isNew) {
+		p.leftBehind = left
+	}
+}
+
 // syncEntries copies ACLs and quotas. A failed listing changes nothing.
 func (p *pass) syncEntries(ctx context.Context) {
 	if p.mirror.GetAcls() {
@@ -185,6 +195,7 @@ func quotaEntity(parts []kmsg.DescribeClientQuotasResponseEntryEntity) (e metada
 
 // storeEntries notes the findings of a comparison. It submits the changes in their order, and stops at the first failure.
 func (p *pass) storeEntries(ctx context.Context, kind clusterv1.MirrorFindings_Check, label string, compared mirror.Comparison) error {
+	compared.Omit(p.leftBehind.Releases)
 	if err := p.dropCopiedEntries(ctx, &compared); err != nil {
 		return err
 	}

@@ -65,6 +65,7 @@ type worker struct {
 	lastError   string
 
 	incarnations incarnations
+	leftBehind   mirror.LeftBehind
 
 	agreed struct {
 		acls   agreement[acl.Binding, bool]
@@ -185,6 +186,7 @@ type pass struct {
 }
 
 func (p *pass) run(ctx context.Context) {
+	p.trackLeftBehind()
 	switch {
 	case p.mirror.GetPaused():
 		p.blockPromotions("the mirror is paused; resume it")
