@@ -83,6 +83,8 @@ type worker struct {
 	unrelated map[note][]string
 	// storeErrors are those of the last attempt to store offsets. A pass whose offsets wait for records makes no attempt.
 	storeErrors []note
+	// upstreamNotBefore follows a denied request for the source's mirrors.
+	upstreamNotBefore time.Time
 }
 
 func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelFunc) *worker {
@@ -292,6 +294,7 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 	p.noteSchemaConflicts(r.schemas)
 	p.noteMissingHistory(ctx, r)
 	p.noteUnreplicated(ctx, r)
+	p.noteUpstream(ctx, r)
 	// A group's configuration precedes its offsets, because it decides which records the group receives.
 	p.copyGroupConfigs(ctx, r.groups)
 	p.copyReachedOffsets(ctx, r)

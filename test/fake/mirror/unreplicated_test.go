@@ -123,3 +123,27 @@ func TestUnreplicatedRecordsAreFoundBesideAnOfflinePartition(t *testing.T) {
 		dst.awaitSyncNote("mirror reverse --save", true)
 	})
 }
+
+func TestASourceThatIsAnOutdatedCopyIsReported(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		c := newCluster(t, testcluster.Options{Prefix: "third", Beside: a.Cluster})
+		c.setSource(mirrorName, b)
+		c.StartAll()
+		a.CreateTopic("t", 1, -1)
+		a.Produce("t", 0, "shared")
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		c.mirrorAll()
+		awaitCopied(a, c, "t")
+
+		b.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		a.Produce("t", 0, "late")
+		c.awaitSyncNote("NOT_COPIED t: the source's topic is itself a copy", true)
+		c.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		c.awaitSyncNote("BLOCKED t: the source's topic is itself a copy", true)
+		b.change(clusterv1.ChangeMirror_ACTION_RESUME)
+		c.awaitWritable("t")
+		awaitCopied(a, c, "t")
+	})
+}

@@ -1,0 +1,102 @@
+package metasync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+// This file finds the source's topics that are themselves copies, and are behind their origin. Such a topic looks idle and
+// fully copied, although the origin has acknowledged further records.
+
+const behindOrigin = "the source's topic is itself a copy that is paused, stopped or behind, and the lag omits the records that it lacks; " +
+	"check 'chronik-server mirror describe' in the source"
+
+// upstream is the state of a copy in the source.
+type upstream struct {
+	stale   bool // it has not been complete within the quiet period
+	lagging bool // it lacks known records
+}
+
+func upstreamOf(t *adminv1.MirroredTopic) (u upstream) {
+	switch t.GetOrigin().GetState() {
+	case statePromoted, stateFailedOver:
+		return u
+	case statePaused, stateStopped:
+		u.stale = true
+	default:
+	}
+	for _, p := range t.GetPartitions() {
+		u.stale = u.stale || p.GetLagMs() < 0 || p.GetLagMs() > mirror.QuietPeriod.Milliseconds()
+		u.lagging = u.lagging || p.GetLagRecords() != 0
+	}
+	return u
+}
+
+// readUpstream returns the source's copies by name. Most sources cannot respond, so only an outage counts as an error.
+func (p *pass) readUpstream(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic) (map[string]upstream, error) {
+	mayBeCopy := func(t *metadata.Topic) bool {
+		s := listed[t.Name]
+		return s != nil && slices.ContainsFunc(s.epochs, func(epoch int32) bool { return epoch >= metadata.MirrorHeadroom })
+	}
+	if !slices.ContainsFunc(topics, mayBeCopy) || time.Now().Before(p.upstreamNotBefore) || !p.sourceMayMirror(ctx) {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	describe := &adminv1.Request_DescribeMirrors{DescribeMirrors: &adminv1.DescribeMirrorsRequest{}}
+	resp, err := client.Call(ctx, p.client, &adminv1.Request{Operation: describe})
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		p.upstreamNotBefore = time.Now().Add(deniedRetry)
+	}
+	if err != nil && isOutage(err) {
+		return nil, fmt.Errorf("cannot check whether the source's topic is itself a copy: %w", err)
+	}
+	found := map[string]upstream{}
+	for _, m := range resp.GetDescribeMirrors().GetMirrors() {
+		for _, t := range m.GetTopics() {
+			found[t.GetName()] = upstreamOf(t)
+		}
+	}
+	return found, nil
+}
+
+// noteUpstream stores its notes with those of unreplicated records, which the lag omits too.
+func (p *pass) noteUpstream(ctx context.Context, r *reading) {
+	found, err := p.readUpstream(ctx, r.topics, r.listed)
+	if err != nil {
+		return
+	}
+	var notes []note
+	for _, t := range r.topics {
+		if found[t.Name].stale {
+			notes = append(notes, note{kind: kindNotCopied, topic: t.Name, message: behindOrigin})
+		}
+	}
+	p.found(check{kind: checkUnreplicated}, notes...)
+}
+
+// blockUpstream returns those of some idle topics whose source has all records of its origin.
+func (p *pass) blockUpstream(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic) (ready []*metadata.Topic) {
+	found, err := p.readUpstream(ctx, topics, listed)
+	for _, t := range topics {
+		switch u := found[t.Name]; {
+		case err != nil:
+			p.block(t, err.Error())
+		case u.stale || u.lagging:
+			p.block(t, behindOrigin)
+		default:
+			ready = append(ready, t)
+		}
+	}
+	return ready
+}
