@@ -212,7 +212,8 @@ func (n *Node) Check(s *Snapshot) (kafkadata.Findings, error) {
 		r.block(subject, "the snapshot is from before this node's import, or from an older release",
 			"delete all copies of the file, and write a new one with --write-snapshot")
 	case own.Generation < s.Source.Generation:
-		r.block(subject, "it was left out of a quorum recovery", "start Kafka on this node with a newly formatted directory")
+		r.block(subject, "this directory was left out of a quorum recovery",
+			"export the directory that has replaced it; if the node was removed instead, leave it out of Kafka's cluster")
 	case !s.Source.Covers(own):
 		remedy := "run the export with --write-snapshot on this node, and then with that file on all others"
 		if n.Metadata == nil {

@@ -32,6 +32,7 @@ type Metadata struct {
 	Term, Index uint64 // of the last entry
 	ConfigIndex uint64 // no later entry has changed a setting or registered a broker
 	Voters      []int32
+	Members     []int32 // the voters and the observers
 	// Divergent has the replicas that may have missed an unclean election, by log.
 	Divergent map[string][]int32
 	// InitialVoters are from the node's identity. Unlike the image, it keeps those that were removed.
@@ -79,6 +80,7 @@ func Translate(m *Metadata, controllerListener string) (*Snapshot, error) {
 	t.add(kafkadata.Changed, metadata.ELRVersion, "starts at 0", "raise it with kafka-features.sh when all replicas are in sync")
 	t.apply(kraft.ProducerIDs{NextProducerID: m.Image.NextProducerID()})
 	t.brokers()
+	t.leftOutNodes(m.Members)
 	if controllerListener != "" {
 		t.voters(m.Voters, controllerListener)
 	}
@@ -120,6 +122,21 @@ func (t *translation) brokers() {
 		t.apply(r)
 		if state := t.from.NodeState(b.ID); !state.AcceptsReplicas() && !b.Cordoned && !t.from.CordonedByConfig(b.ID) {
 			t.add(kafkadata.Dropped, fmt.Sprint("node ", b.ID), fmt.Sprintf("the state %q", state), "set cordoned.log.dirs in Kafka")
+		}
+	}
+}
+
+// leftOutNodes blocks on the nodes that have not rejoined since a recovery from quorum loss. They could only start empty in Kafka.
+// Kafka would then elect them for the partitions that wait for them, and truncate the other replicas. As a majority of the
+// voters, they would also start another metadata log.
+func (t *translation) leftOutNodes(members []int32) {
+	if t.from.Generation() == 0 {
+		return
+	}
+	for _, b := range t.from.Brokers() {
+		if b.Fenced && !b.Awaited() && !slices.Contains(members, b.ID) {
+			t.block(fmt.Sprint("node ", b.ID), "it has not rejoined since the recovery from quorum loss, and as an empty Kafka node, it could erase the other replicas",
+				fmt.Sprintf("start Chronik, and follow 'chronik-server cluster status' to replace its disks, or run 'chronik-server node remove %d'", b.ID))
 		}
 	}
 }

@@ -5,8 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/kafkadata/export"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
 func TestProducersFromBeforeAFailoverMustRestart(t *testing.T) {
@@ -66,5 +68,31 @@ func TestTheReportNamesTheClientsThatKafkasSCRAMRejects(t *testing.T) {
 	}
 	if findings := fmt.Sprint(translate(t).Findings); strings.Contains(findings, warning) {
 		t.Errorf("without users: %s", findings)
+	}
+}
+
+func TestANodeThatWasLeftOutOfARecoveryBlocksTheExport(t *testing.T) {
+	for _, c := range []struct {
+		generation uint64
+		members    []int32
+		blocked    bool
+	}{
+		{1, []int32{1}, true},
+		{1, []int32{1, 2}, false},
+		{0, []int32{1}, false},
+	} {
+		formed := &metadatav1.ClusterFormed{ClusterId: "cluster", Generation: c.generation}
+		records := []*metadata.Record{{Kind: &metadatav1.Record_ClusterFormed{ClusterFormed: formed}}}
+		for _, id := range []int32{1, 2} {
+			records = append(records, metadata.BrokerRecord(&metadata.Broker{
+				ID: id, Fenced: true, Incarnation: metadata.ID{1}, Directories: []metadata.ID{{1, byte(id)}}, Listeners: []metadata.Listener{{Host: "h", Port: id}},
+			}))
+		}
+		image, _ := metadata.Empty().Apply(1, records)
+		s, err := export.Translate(&export.Metadata{Image: image, Members: c.members}, "")
+		check(t, err)
+		if err := export.Blocked(s.Findings); strings.Contains(fmt.Sprint(err), "node remove 2") != c.blocked || (err != nil) != c.blocked {
+			t.Errorf("%+v: got error %v", c, err)
+		}
 	}
 }
