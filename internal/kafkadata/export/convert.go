@@ -176,23 +176,35 @@ func (n *Node) hideStrays(dir string) error {
 	entries, err := n.fs.ReadDir(dir)
 	for _, e := range entries {
 		if e.IsDir && strayLog.MatchString(e.Name) {
-			err = cmp.Or(err, n.moveFiles(filepath.Join(dir, e.Name), filepath.Join(dir, e.Name, "files")))
+			err = cmp.Or(err, n.hideStray(filepath.Join(dir, e.Name)))
 		}
 	}
 	return err
 }
 
-func (n *Node) moveFiles(from, to string) error {
-	if err := vfs.MkdirAllDurable(n.fs, to); err != nil {
+// emptySegment has the files that stay in a stray log. Without a segment, Kafka creates one, and may preallocate it. It does
+// not trim that file at shutdown, and then fails to start.
+var emptySegment = []string{"00000000000000000000.index", "00000000000000000000.log"}
+
+func (n *Node) hideStray(dir string) error {
+	hidden := filepath.Join(dir, "files")
+	if err := vfs.MkdirAllDurable(n.fs, hidden); err != nil {
 		return err
 	}
-	entries, err := n.fs.ReadDir(from)
+	entries, err := n.fs.ReadDir(dir)
 	for _, e := range entries {
-		if !e.IsDir {
-			err = cmp.Or(err, n.fs.Rename(filepath.Join(from, e.Name), filepath.Join(to, e.Name)))
+		isPlaceholder := e.Size == 0 && slices.Contains(emptySegment, e.Name) // it must not replace the file that an earlier run has moved
+		if !e.IsDir && !isPlaceholder {
+			err = cmp.Or(err, n.fs.Rename(filepath.Join(dir, e.Name), filepath.Join(hidden, e.Name)))
 		}
 	}
-	return cmp.Or(err, n.fs.SyncDir(to), n.fs.SyncDir(from))
+	if err := cmp.Or(err, n.fs.SyncDir(hidden), n.fs.SyncDir(dir)); err != nil {
+		return err
+	}
+	for _, name := range emptySegment {
+		err = cmp.Or(err, vfs.ReplaceFileDurable(n.fs, filepath.Join(dir, name), nil))
+	}
+	return err
 }
 
 // writeCheckpoints omits the logs that Kafka will set aside, because it would apply their offsets to later logs with the

@@ -72,3 +72,20 @@ func TestALogIsConvertedAgainIfTheDiskSeemsFull(t *testing.T) {
 		}
 	}
 }
+
+func TestAStrayLogKeepsOnlyAnEmptySegment(t *testing.T) {
+	const segment = "/00000000000000000000.log"
+	n, stray := &Node{fs: vfstest.NewMem()}, "/data/"+storage.LogID{Topic: "a"}.StrayName()
+	err := errors.Join(
+		n.fs.MkdirAll(stray), vfs.ReplaceFile(n.fs, stray+segment, []byte("records")), vfs.ReplaceFile(n.fs, stray+"/other", []byte("other")),
+		n.hideStrays("/data"), n.hideStrays("/data"),
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]string{segment: "", "/files" + segment: "records", "/files/other": "other"} {
+		if p, err := vfs.ReadFile(n.fs, stray+name); string(p) != want || err != nil {
+			t.Errorf("%s is %q, want %q; error %v", name, p, want, err)
+		}
+	}
+}

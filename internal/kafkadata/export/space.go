@@ -139,8 +139,8 @@ func (n *Node) addLogs(g *growth, dir string) error {
 			return err
 		}
 		created, filled := l.AddedFiles(entries)
-		if n.isStale(l.ID) { // it only gets the subdirectory of hideStrays
-			created, filled, entries = 1, 1, nil
+		if n.isStale(l.ID) { // it only gets the subdirectory and the empty segment of hideStrays
+			created, filled, entries = 1+int64(len(emptySegment)), 1, nil
 		}
 		if hasNoBlock[l.ID.String()] && created > 0 {
 			g.directories += small.Allocated

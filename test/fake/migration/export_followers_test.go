@@ -83,7 +83,7 @@ func TestAFollowerThatMissedACompactionIsSetAside(t *testing.T) {
 			files := s.files("/data")
 			names := fmt.Sprint(slices.Sorted(maps.Keys(files)))
 			got := []bool{
-				len(findings) > 0, strings.Contains(names, "-stray/files/0") && !strings.Contains(names, "-stray/0"),
+				len(findings) > 0, strings.Contains(names, "-stray/files/0"),
 				!strings.Contains(names, "/prices-0/"),
 				!strings.Contains(files["/data/recovery-point-offset-checkpoint"], "prices"),
 			}
