@@ -212,6 +212,17 @@ func TestSettingsOfAPropertiesFileAreNamed(t *testing.T) {
 	}
 }
 
+func TestAnUnsetMetadataDirectoryIsNotNamed(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "server.properties")
+	check(t, os.WriteFile(file, []byte("log.dirs=/data\n"), 0o600))
+	cfg, err := config.Load(config.Sources{File: file, Translator: kafkaconf.Translator(kafkaconf.Host{})})
+	check(t, err)
+	report := fmt.Sprint(export.StaticSettings(cfg, translate(t)))
+	if !strings.Contains(report, "otherwise copy log.dirs") || strings.Contains(report, "metadata.log.dir") {
+		t.Errorf("the report must name only log.dirs: %s", report)
+	}
+}
+
 func TestSettingsOfTheControllerListenerAndOfProvidersAreNamed(t *testing.T) {
 	lines := []string{
 		"node.id=1", "process.roles=controller", "listeners=CTL://a:9093", "listener.security.protocol.map=CTL:SSL",

@@ -95,7 +95,7 @@ func (r *report) givenSettings(c *config.Config, image *kraft.Image, moved, corr
 		case misread[v.Origin] != "" && !isOwn(v.Property):
 			r.add(kafkadata.Changed, name, "Kafka may get another value from "+misread[v.Origin], "if so, remove that spelling, and "+setInKafka(v))
 		case inKafkasForm[v.Origin]:
-			if !isOwn(v.Property) {
+			if !isOwn(v.Property) && (name != "metadata.log.dir" || c.GivenDirectly(name)) { // its default has the origin of log.dirs
 				reusable = append(reusable, name)
 			}
 		case isOwn(v.Property):
