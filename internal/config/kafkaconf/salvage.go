@@ -31,6 +31,8 @@ var (
 		process.roles peers join raft.addr raft.advertised.host raft.advertised.port`)
 	// structural matches the properties whose absence causes errors in others.
 	structural = regexp.MustCompile(`listener|ssl\.|sasl\.|security|authorizer|super\.users`)
+	// assignment matches a property and its value in the text of an error.
+	assignment = regexp.MustCompile(`([a-z]+(?:\.[a-z]+)+)=`)
 )
 
 // Salvage loads a configuration, and omits properties until the rest is valid.
@@ -80,6 +82,9 @@ func (s *Salvaged) reload(src config.Sources) {
 				delete(kept, name)
 			}
 		}
+		for _, name := range conflictingProperties(errs) {
+			delete(kept, name)
+		}
 	}
 	// The remaining errors name properties that are not set, so any of the others may cause them.
 	maps.DeleteFunc(kept, func(name string, _ config.Input) bool { return !identity.MatchString(name) })
@@ -108,6 +113,23 @@ func propertiesOf(errs config.Errors) (names []string) {
 	for _, err := range errs {
 		if e, ok := errors.AsType[*config.Error](err); ok {
 			names = append(names, e.Name)
+		}
+	}
+	return names
+}
+
+// conflictingProperties returns the other properties that errors cite, except those of the identity, the listeners and the
+// security. A conflict with a default remains until the cited property is omitted.
+func conflictingProperties(errs config.Errors) (names []string) {
+	for _, err := range errs {
+		e, ok := errors.AsType[*config.Error](err)
+		if !ok {
+			continue
+		}
+		for _, match := range assignment.FindAllStringSubmatch(e.Why, -1) {
+			if name := match[1]; !identity.MatchString(name) && !structural.MatchString(name) {
+				names = append(names, name)
+			}
 		}
 	}
 	return names

@@ -156,7 +156,8 @@ func TestSalvage(t *testing.T) {
 		{"SASL between nodes", mapping + "IN:PLAINTEXT,CTL:SASL_PLAINTEXT", []string{"kafka secure"}, true, true},
 		{"hidden error", "num.partitions=x\nlog.retention.ms=0", []string{"num.partitions", "would retain no records"}, true, true},
 		{"invalid listener", "advertised.listeners=IN:9092", []string{"advertised.listeners"}, true, false},
-		{"conflict with a default", "group.max.session.timeout.ms=1", []string{"group.min.session.timeout.ms"}, true, false},
+		{"conflict with a default", "group.max.session.timeout.ms=1", []string{"group.min.session.timeout.ms"}, true, true},
+		{"conflict with Kafka's default", "broker.heartbeat.interval.ms=4000", []string{"9000 is less"}, true, true},
 		{"no directory", "log.dirs=", []string{"is empty"}, false, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
