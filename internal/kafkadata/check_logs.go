@@ -202,6 +202,7 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 		return nil, nil
 	default:
 		r.checkExtent(name, recoveryPoint, f)
+		return l, r.checkOversized(ctx, name, f)
 	}
 	return l, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/record"
 )
 
 // Settings reports how a node's own configuration applies to an image from Metadata, and which defaults change.
@@ -49,6 +50,7 @@ func Settings(cfg *config.Config, log *kraft.Log, image *metadata.Image) kafkada
 	r.paddedBooleans(cfg, image, release)
 	r.controllerMinISR(cfg, image)
 	r.activeSegments(effective, image)
+	r.decompressionLimit(effective, image)
 	r.plainListeners(effective, image)
 	r.unsignedTokens(effective)
 	if n := image.ACLs().Len(); n > 0 && cfg.Rights() == nil && cfg.HasRole(config.RoleBroker) {
@@ -56,6 +58,23 @@ func Settings(cfg *config.Config, log *kraft.Log, image *metadata.Image) kafkada
 			"has an authorizer on the controllers, or gets one from --override", n)
 	}
 	return r.findings
+}
+
+// decompressionLimit reports the topics in which Chronik decompresses the batches, and has a lower limit for that than Kafka.
+func (r *report) decompressionLimit(cfg *config.Config, image *metadata.Image) {
+	limited := 0
+	for topic := range image.Topics() {
+		settings := cfg.Topic(topic.Configs)
+		_, internal := metadata.ReservedBy(topic.Name)
+		opens := settings.ChecksRecords() || settings.CompressionType != "producer"
+		if !internal && opens && settings.MaxDecompressedBytes > record.MaxDecompressed {
+			limited++
+		}
+	}
+	if limited > 0 && cfg.HasRole(config.RoleBroker) {
+		r.add(kafkadata.Changed, "max.decompressed.message.bytes", "it is capped at %d MiB, so %d topics that are compacted, recompressed or "+
+			"validated reject a batch that expands to more; 'kafka check --verify' finds such batches in compacted topics", record.MaxDecompressed>>20, limited)
+	}
 }
 
 // plainListeners reports the listeners to which SCRAM users gain access. Kafka's PLAIN admits only the users of its login module.

@@ -70,3 +70,19 @@ func TestTheMinimumISROfADedicatedControllerIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLimitOfDecompressionIsReported(t *testing.T) {
+	log := replayed(t)
+	image, _ := Metadata(log, nil)
+	for file, want := range map[string]bool{
+		"":                           false,
+		"log.cleanup.policy=compact": true,
+		"compression.type=zstd":      true,
+		"compression.type=zstd\nmax.decompressed.message.bytes=104857600": true,
+		"compression.type=zstd\nmax.decompressed.message.bytes=1048576":   false,
+	} {
+		if findings := Settings(loadProperties(t, file), log, image); has(findings, kafkadata.Changed, "capped at 32 MiB") != want {
+			t.Errorf("%q: want a finding: %t, got %v", file, want, findings)
+		}
+	}
+}
