@@ -126,10 +126,17 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request) (*registryv1.Re
 // rejects the edition, and Go rejects its features in proto2.
 const javaParameter = "java"
 
-// queryOf adds javaParameter for Java's HTTP clients. The first value of a parameter applies, so a client can override it.
+// javaScriptParameter means that the client gives the map entries in a Protobuf descriptor no message index.
+const javaScriptParameter = "javascript"
+
+// queryOf adds the parameter for the client's language. The first value of a parameter applies, so a client can override it.
+// Early releases of Confluent's JavaScript client send only the name of their HTTP library.
 func queryOf(r *http.Request) string {
-	if strings.Contains(r.UserAgent(), "Java/") {
+	switch {
+	case strings.Contains(r.UserAgent(), "Java/"):
 		return r.URL.RawQuery + "&" + javaParameter + "=true"
+	case strings.HasPrefix(r.Header.Get("Confluent-Client-Version"), "javascript/"), strings.HasPrefix(r.UserAgent(), "axios/"):
+		return r.URL.RawQuery + "&" + javaScriptParameter + "=true"
 	}
 	return r.URL.RawQuery
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
@@ -70,8 +71,27 @@ func (c *call) formatted(v *state.Version, stored *state.Schema) (*entity, error
 	if err != nil {
 		return nil, err
 	}
+	if stored.Type == schema.Protobuf && c.flag(javaScriptParameter) {
+		e.Text, err = c.serializedForJavaScript(stored, parsed.Protobuf())
+		return e, err
+	}
 	e.Text = parsed.Format(format)
 	return e, nil
+}
+
+// serializedForJavaScript returns the descriptor for a JavaScript client. With the ID of the latest version, its serializer writes the
+// indexes of its own file, so that request fails if the records would probably decode as another type.
+func (c *call) serializedForJavaScript(stored *state.Schema, parsed *protobuf.Schema) (string, error) {
+	if c.state.HasCopiedPlaceholders(stored) {
+		return parsed.SerializedWithoutPlaceholders(), nil
+	}
+	selectsLatest := c.vars["version"] == "latest" || c.query.Has("key") // the latter by its metadata
+	if name := parsed.ShiftedForJavaScript(); selectsLatest && name != "" {
+		return "", state.Errorf(state.CodeInvalidSchema, "With schema %d, records of %s from the JavaScript serializer would decode as "+
+			"another type, because it gives map fields no message index; disable useLatestVersion and useLatestWithMetadata in the "+
+			"client, or move the map fields after the nested messages and register the file again.", stored.ID, name)
+	}
+	return parsed.Serialized(), nil
 }
 
 // namesContext reports whether the parameter "subject" selects a named context, in which an ID has another meaning.

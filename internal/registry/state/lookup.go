@@ -28,6 +28,8 @@ type Submission struct {
 	Guard Guard
 	// Java means that the client is written in Java, and so cannot send every schema as it is.
 	Java bool
+	// JavaScript means that the client may be Confluent's for JavaScript, which gives map entries no index.
+	JavaScript bool
 	// PropagateTags means that the client expects the registry to add the inline tags of the latest version to its schema.
 	PropagateTags bool
 	// FirstLevel means that the cluster may have nodes whose lookups do not know the placeholders of Protobuf texts,

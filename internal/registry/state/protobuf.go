@@ -83,6 +83,9 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 		c.search.normalized, c.search.duplicates = c.normalized, map[[2]int32]bool{}
 		c.search.forImport = isImport(sub.Subject)
 		c.search.forKey = isKey(sub.Subject) && writer.AmbiguousRecordType() == ""
+		if sub.JavaScript && !c.search.forImport && !c.search.forKey { // those must have one ID in all languages
+			writer.UseJavaScriptIndexes()
+		}
 		c.search.sentFields, c.search.importFields = parsed.FieldNames(), map[int32]protobuf.FieldNames{}
 		if writer.HidesOrder() {
 			c.search.findOrder(sub.Subject, c.normalized)
@@ -370,10 +373,32 @@ func (p *protobufSearch) compare(stored *Schema, normalized bool) protobuf.Fit {
 			} else if fit == protobuf.Unfit && !stored.HasDerivedGUID() && p.writer.RoundsTo(parsed) {
 				fit = protobuf.Resolves // the producers of a copied version keep their ID
 			}
+			if p.writer.HasJavaScriptIndexes() {
+				fit = p.fitForJavaScript(fit, stored, parsed)
+			}
 		}
 	}
 	p.fits[key] = fit
 	return fit
+}
+
+// fitForJavaScript corrects a fit, so that the JavaScript serializer keeps the ID that it has in Confluent. There, its schema declares
+// the map entries unless it is normalized.
+func (p *protobufSearch) fitForJavaScript(fit protobuf.Fit, stored *Schema, parsed *protobuf.Schema) protobuf.Fit {
+	declared := p.state.HasCopiedPlaceholders(stored) && p.writer.FitsWithoutPlaceholders(parsed)
+	switch {
+	case declared && !p.normalized:
+		return protobuf.AsSent
+	case declared, fit == protobuf.AsSent && !p.normalized && protobuf.SkipsEntries(stored.Text):
+		return protobuf.Resolves
+	}
+	return fit
+}
+
+// HasCopiedPlaceholders reports whether a schema has placeholders for the map entries that it declares in another product. The
+// JavaScript client has given these entries no index, so it must not see the placeholders.
+func (s *State) HasCopiedPlaceholders(stored *Schema) bool {
+	return protobuf.MayHavePlaceholders(stored.Text) && s.HasForeignGUID(stored)
 }
 
 // sameReferences accepts other versions with the same declarations. A serializer finds the newest version of an import,

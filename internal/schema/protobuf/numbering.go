@@ -13,8 +13,8 @@ import (
 )
 
 // A map field declares a nested entry message, and clients disagree on whether it has an index. Serializers count it, as
-// descriptors do, except Java's when it normalizes. Java's deserializer counts only the messages that the text declares. A text
-// is therefore ambiguous if a map field precedes a nested message.
+// descriptors do, except JavaScript's, and Java's when it normalizes. Java's deserializer counts only the messages that the text
+// declares. A text is therefore ambiguous if a map field precedes a nested message.
 //
 // Declaring the entry would satisfy Java, but Go's deserializer rejects such a text. So the registry declares an empty
 // placeholder at the entry's index, and prints the map field after the nested messages. All clients agree on that text.
@@ -92,21 +92,25 @@ func (s *Schema) Displaced() string { return string(s.displaced) }
 type numbering map[protoreflect.FullName]int
 
 func (s *Schema) numbering(countMapEntries bool) numbering {
+	return s.numberingOf(func(m message) bool { return countMapEntries || !isImplicit(m) })
+}
+
+// numberingOf returns the numbering of a client that gives only some messages an index.
+func (s *Schema) numberingOf(hasIndex func(message) bool) numbering {
 	n := numbering{}
-	n.add(s.file.Messages(), countMapEntries)
+	n.add(s.file.Messages(), hasIndex)
 	return n
 }
 
-func (n numbering) add(messages protoreflect.MessageDescriptors, countMapEntries bool) {
+func (n numbering) add(messages protoreflect.MessageDescriptors, hasIndex func(message) bool) {
 	index := 0
 	for i := range messages.Len() {
 		m := messages.Get(i)
-		implicit := isImplicit(m)
-		if isRecordType(m) && !implicit {
+		if isRecordType(m) && !isImplicit(m) {
 			n[m.FullName()] = index
-			n.add(m.Messages(), countMapEntries)
+			n.add(m.Messages(), hasIndex)
 		}
-		if countMapEntries || !implicit {
+		if hasIndex(m) {
 			index++
 		}
 	}

@@ -93,8 +93,9 @@ func (s *Schema) Normalized() string {
 }
 
 // Serialized returns the FileDescriptorProto in base64. It lacks the imports and options that a client could not resolve.
-func (s *Schema) Serialized() string {
-	file := s.descriptor()
+func (s *Schema) Serialized() string { return s.serialize(s.descriptor()) }
+
+func (s *Schema) serialize(file *descriptorpb.FileDescriptorProto) string {
 	dropImports(file, s.missing)
 	dropGoFeatures(file)
 	if file.GetSyntax() != "proto3" {

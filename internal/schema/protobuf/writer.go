@@ -21,7 +21,7 @@ const (
 	goText                     // has map<> fields before all nested messages, wherever the author has put them
 	javaText                   // likewise; Java's client prints a file so, for example in the Maven and Gradle plugins
 	declaredText               // declares its map entries, as Java does
-	descriptorForm             // as Python sends it
+	descriptorForm             // as Python and JavaScript send it
 )
 
 var (
@@ -86,6 +86,7 @@ type Writer struct {
 	normalizes    bool
 	omitsSyntax   bool // as Java's serializer does for proto2 and for editions
 	countsEntries bool
+	javaScript    bool // see UseJavaScriptIndexes
 	indexes       numbering
 	statements    int
 	fieldSum      int
@@ -167,6 +168,8 @@ func (w *Writer) Text(latest *Schema, normalized bool) (string, error) {
 	switch {
 	case !s.Ambiguous() || s.file.skipsEntries:
 		return s.text, nil
+	case w.javaScript:
+		return w.textForJavaScript()
 	case !w.countsEntries:
 		return s.rearranged(s.descriptor(), moveEntriesLast, w.form == declaredText)
 	case latest != nil && latest.Ambiguous() && (w.sendsFile() || w.form == goText && s.SameIndexes(latest)):

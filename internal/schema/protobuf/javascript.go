@@ -1,0 +1,71 @@
+package protobuf
+
+import (
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
+)
+
+// Confluent's JavaScript client sends and reads descriptors, as Python's does. Its Protobuf library hides map entries, so neither
+// its serializer nor its deserializer gives them an index. Both count groups and placeholders.
+
+func countedByJavaScript(m message) bool { return !m.IsMapEntry() }
+
+// UseJavaScriptIndexes makes a writer that has sent a descriptor count messages as the JavaScript serializer does.
+func (w *Writer) UseJavaScriptIndexes() {
+	if w.form == descriptorForm {
+		w.javaScript, w.countsEntries, w.indexes = true, false, w.schema.numberingOf(countedByJavaScript)
+	}
+}
+
+// HasJavaScriptIndexes reports whether UseJavaScriptIndexes has taken effect.
+func (w *Writer) HasJavaScriptIndexes() bool { return w.javaScript }
+
+// textForJavaScript is Writer.Text for an ambiguous schema. Only groups need placeholders.
+func (w *Writer) textForJavaScript() (string, error) {
+	s := w.schema
+	return s.rearranged(s.descriptor(), func(m *descriptorpb.DescriptorProto) {
+		entries := slices.DeleteFunc(slices.Clone(m.NestedType), func(n *descriptorpb.DescriptorProto) bool { return !isEntry(n) })
+		m.NestedType = append(slices.DeleteFunc(m.NestedType, isEntry), entries...)
+		addPlaceholders(m)
+	}, !maps.Equal(w.indexes, s.numbering(true)))
+}
+
+// FitsWithoutPlaceholders reports whether the writer has the declarations and the indexes of SerializedWithoutPlaceholders.
+func (w *Writer) FitsWithoutPlaceholders(stored *Schema) bool {
+	return !stored.Guarded() && w.hasDeclarationsOf(stored) && maps.Equal(w.indexes, stored.numberingOf(isRecordType))
+}
+
+// SerializedWithoutPlaceholders is Serialized for a JavaScript client that has read the schema from another registry. There, each
+// placeholder was a map entry. The placeholders of a guarded text stay, because they stand for no entry.
+func (s *Schema) SerializedWithoutPlaceholders() string {
+	file := s.descriptor()
+	if !s.Guarded() {
+		eachPart(file, func(m *descriptorpb.DescriptorProto) { m.NestedType = slices.DeleteFunc(m.NestedType, isPlaceholder) })
+	}
+	return s.serialize(file)
+}
+
+// ShiftedForJavaScript returns a likely record type to which a placeholder gives another index than the JavaScript serializer
+// derives from the original file, or "".
+func (s *Schema) ShiftedForJavaScript() protoreflect.FullName {
+	return s.likelyRecordType(func(m message) bool {
+		for parent, nested := m.Parent().(message); nested; parent, nested = m.Parent().(message) {
+			hasMap, placeholders := false, 0
+			for i := range parent.Messages().Len() {
+				sibling := parent.Messages().Get(i)
+				hasMap = hasMap || sibling.IsMapEntry()
+				if i < m.Index() && countedByJavaScript(sibling) && !isRecordType(sibling) {
+					placeholders++
+				}
+			}
+			if hasMap && placeholders > 0 {
+				return true
+			}
+			m = parent
+		}
+		return false
+	})
+}
