@@ -208,3 +208,17 @@ func TestJavaFindsTheAvroSchemasThatItsPrinterChanges(t *testing.T) {
 	}
 	script(t, register("a", record("1", ".X")), `{"id":1}`, register("a", record("1", "X")), `{"id":2}`)
 }
+
+func TestALookupIgnoresTheFeatureDefinitionsOfProtobufsOwnFiles(t *testing.T) {
+	file := func(pkg, support string) string {
+		return `syntax = "proto2"; package ` + pkg + `; message Own { optional bool b = 1 [feature_support = { ` + support + ` }]; }`
+	}
+	const kept = "edition_introduced: EDITION_PROTO2"
+	const sent = kept + ", edition_removed: EDITION_2024"
+	script(t,
+		register("a.proto", file("google.protobuf", kept), typeProtobuf), `{"id":1}`,
+		lookUpProtobuf("a.proto", descriptorOf(t, file("google.protobuf", sent))), `{"id":1}`,
+		register("b.proto", file("shop", kept), typeProtobuf), `{"id":2}`,
+		lookUpProtobuf("b.proto", descriptorOf(t, file("shop", sent))), 40403,
+	)
+}

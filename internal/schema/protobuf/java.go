@@ -348,3 +348,13 @@ func unmarkPacked(options *descriptorpb.FieldOptions) {
 		return optionName(option) == "packed" && option.GetIdentifierValue() == "true"
 	})
 }
+
+// dropFeatureDefinitions removes the options that define the features of editions in Protobuf's own files, which some serializers
+// register as imports. Confluent stores only the parts of these options that its release of Protobuf knows.
+func dropFeatureDefinitions(file *descriptorpb.FileDescriptorProto) {
+	if file.GetPackage() == "google.protobuf" {
+		dropOptions(file, func(option field) bool {
+			return option.Name() == "feature_support" || option.Name() == "edition_defaults"
+		})
+	}
+}

@@ -304,6 +304,7 @@ func (s *Schema) SameDeclarations(other *Schema) bool {
 // and public imports, the weak imports, the placeholders, and the sign of a zero default, which release 0.4.0 has dropped.
 func declarations(file *descriptorpb.FileDescriptorProto) []byte {
 	eachPart(file, restoreBytesDefault)
+	dropFeatureDefinitions(file)
 	var plain, public []string
 	for i, name := range file.Dependency {
 		if slices.Contains(file.PublicDependency, int32(i)) {
