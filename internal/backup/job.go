@@ -91,9 +91,9 @@ func (j *job) plan() error {
 }
 
 // missesNoPurge reports whether a chain has every purged tombstone and marker that it needs. This is the rule for followers;
-// see package replica.
+// see package replica. A repair can purge without raising the offset, so the rule adds the counter of those repairs.
 func (j *job) missesNoPurge(p point.Position, purgeOffset int64) bool {
-	return purgeOffset <= p.End || purgeOffset <= p.Purged && p.PurgedEpoch == j.task.GetLeaderEpoch()
+	return purgeOffset <= p.End || purgeOffset+j.log.PurgingRepairs() <= p.Purged && p.PurgedEpoch == j.task.GetLeaderEpoch()
 }
 
 // open plans the job, and takes a snapshot of the records that the chain lacks.
@@ -101,6 +101,7 @@ func (j *job) open() {
 	if j.pending, j.err = 0, j.plan(); j.err != nil || j.position.End == j.end {
 		return
 	}
+	repairs := j.log.PurgingRepairs() &^ 1 // without a running one, which the snapshot may precede
 	if j.snapshot, j.err = j.log.SnapshotRecords(j.position.End, j.end, snapshotBytes); j.err != nil {
 		if _, passed := errors.AsType[*storage.OutOfRangeError](j.err); passed {
 			j.err = errOvertaken
@@ -113,7 +114,7 @@ func (j *job) open() {
 		j.pending += s.Size - s.Skipped
 	}
 	if j.restarted {
-		j.position.Purged = j.snapshot.PurgeOffset
+		j.position.Purged = j.snapshot.PurgeOffset + repairs
 	}
 	// The log raises both offsets before it removes records, so the snapshot is intact if they are low enough now.
 	switch cut := j.task.GetCut(); {

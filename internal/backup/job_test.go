@@ -15,12 +15,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/storage/patch"
 	backupv1 "github.com/chronik-stream/chronik/proto/backup/v1"
 )
 
 // soleReplica is a compacted log whose records are committed at once. Each record has its own segment.
 type soleReplica struct {
 	t     *testing.T
+	files *vfstest.Mem
 	dir   *storage.Directory
 	log   *storage.Log
 	clock *clock.Manual
@@ -47,7 +49,7 @@ func withReplica(t *testing.T, test func(*soleReplica)) {
 		dir, err := storage.OpenDirectory(storage.DirectoryOptions{FS: files, Path: "/data", Clock: r.clock})
 		r.must(err)
 		r.must(dir.Recover(t.Context()))
-		r.dir = dir
+		r.files, r.dir = files, dir
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- dir.Run(ctx) }()
@@ -203,6 +205,37 @@ func TestAChainThatMissesATombstoneStartsAgain(t *testing.T) {
 			r.compact()
 		}
 		r.want(newJob(r, r.cut(position)), true, 1, 2, 4, 5)
+	})
+}
+
+func TestAChainStartsAgainAfterARepairThatTakesPurges(t *testing.T) {
+	withReplica(t, func(r *soleReplica) {
+		r.write("value", "a", "b")
+		r.write("", "a")
+		r.write("value", "c")
+		position := point.Position{End: 2, Purged: 3} // a purge offset may be higher than necessary
+		r.want(newJob(r, r.cut(position)), false, 2, 3)
+
+		f, err := r.files.OpenReadWrite("/data/t-0/00000000000000000002.log")
+		r.must(err)
+		_, err = f.WriteAt([]byte("corrupt"), record.HeaderSize)
+		r.must(errors.Join(err, f.Close()))
+		r.log.Suspect(2)
+		synctest.Wait()
+		second, err := r.dir.ReadCopy(r.log.ID(), 1, 2)
+		r.must(err)
+		purged := func(_ context.Context, from, to int64) (patch.Copy, error) {
+			c := patch.Copy{Next: to, HighWatermark: 4, Compaction: patch.Compaction{CleanPoint: 4, PurgeOffset: 3}}
+			if from <= 1 {
+				c.Batches = second.Batches
+			}
+			return c, nil
+		}
+		r.must(r.log.Repair(r.t.Context(), []patch.Source{purged}))
+
+		position = r.want(newJob(r, r.cut(position)), true, 1, 3)
+		position.End = 2
+		r.want(newJob(r, r.cut(position)), false, 3)
 	})
 }
 

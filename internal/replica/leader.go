@@ -54,6 +54,7 @@ func (p *Partition) Fetched(q *FollowerFetch, n *Notifications) (LeaderLog, erro
 		return l, nil
 	}
 	m := p.momentLocked(v)
+	p.lead.noteRepairs(v.log.PurgingRepairs())
 	switch missed, err := p.lead.missedPurge(q, v.log.PurgeOffset(), &m); {
 	case err != nil:
 		return l, err
@@ -141,7 +142,7 @@ func (p *Partition) ReadFollower(broker, leaderEpoch int32, from int64, maxBytes
 	}
 	// Check the purge offset after the read, because the cleaner may have purged tombstones or markers since the
 	// follower's fetch was accepted.
-	if err == nil && from < v.log.PurgeOffset() && !p.mayReadPurged(broker, leaderEpoch) {
+	if err == nil && from < v.log.PurgeOffset() && !p.mayReadPurged(v.log, broker, leaderEpoch) {
 		s.Release()
 		return storage.Slice{}, errPurged
 	}

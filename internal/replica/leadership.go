@@ -45,7 +45,8 @@ type leadership struct {
 	cached  int64
 
 	// sourcePurges is the purge offset that the log reaches when it has copied a mirror's source; see Copy.ExpectPurges.
-	sourcePurges int64
+	sourcePurges   int64
+	purgingRepairs int64 // the counter that noteRepairs has last seen
 
 	// proposed is the ISR of the pending request to the controller, or nil. Until the outcome is known, the high
 	// watermark waits for the members of both isr and proposed, because the controller may elect any of them

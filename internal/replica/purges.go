@@ -20,7 +20,8 @@ import (
 // The first rule provides safety. A copy that starts from an empty log is exempt from it, because the cleaner
 // purges a tombstone or marker only after an earlier pass has removed the records that it deletes or aborts. The
 // second rule keeps that true while the copy runs. Only the leader under which a copy started knows that it is
-// exempt, so a leader change restarts a copy that is still below the new leader's purge offset.
+// exempt, so a leader change restarts a copy that is still below the new leader's purge offset. So does a repair that
+// takes the purges of another replica, which the second rule does not bind.
 
 // errPurged means that the follower may not read from its offset. Its next fetch decides what it must do.
 var errPurged = errors.New("replica: the log has purged tombstones or markers at or above the fetch offset")
@@ -77,6 +78,17 @@ func (l *leadership) missedPurge(q *FollowerFetch, purged int64, m *moment) (boo
 	return q.End < purged && !l.exempt(f), nil
 }
 
+// noteRepairs ends the exemptions of the copies that overlap a repair; see storage.Log.PurgingRepairs.
+func (l *leadership) noteRepairs(counter int64) {
+	if counter == l.purgingRepairs && counter%2 == 0 {
+		return
+	}
+	l.purgingRepairs = counter
+	for i := range l.followers {
+		l.followers[i].copier = 0
+	}
+}
+
 // ExpectPurges announces that the next batches may lack tombstones and markers below an offset, which a mirror's source has
 // purged. This log does not need them, but a replica that has copied further under an earlier leader may. Leader epochs do
 // not reveal that replica, because all leaders copy the source's.
@@ -86,6 +98,7 @@ func (c *Copy) ExpectPurges(below int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.lead != nil && p.want.epoch == c.epoch {
+		p.lead.noteRepairs(c.log.PurgingRepairs())
 		p.lead.expectPurges(c.log.PurgeOffset(), c.purges, p.manager.img.Load())
 	}
 }
@@ -159,12 +172,13 @@ func (p *Partition) KeepTombstones(from int64, d time.Duration) {
 }
 
 // mayReadPurged reports whether a follower may read below the purge offset in a leader epoch.
-func (p *Partition) mayReadPurged(broker, leaderEpoch int32) bool {
+func (p *Partition) mayReadPurged(log *storage.Log, broker, leaderEpoch int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.lead == nil || p.want.epoch != leaderEpoch {
 		return false
 	}
+	p.lead.noteRepairs(log.PurgingRepairs())
 	f := p.lead.find(broker)
 	return f != nil && p.lead.exempt(f)
 }

@@ -1,11 +1,14 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"math"
 	"testing"
+	"testing/synctest"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/storage/patch"
 )
 
 func TestWhoHasMissedAPurge(t *testing.T) {
@@ -62,6 +65,56 @@ func TestWhoHasMissedThePurgesOfAMirrorsSource(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestARepairThatTakesPurgesRestartsACopy(t *testing.T) {
+	inBed(t, func(t *testing.T, b *bed) {
+		p := b.followed("t")
+		b.commit(metadata.ConfigRecord("t", map[string]string{"cleanup.policy": "compact"}))
+		f := b.fetched(p, LeaderLog{End: 4, Watermark: 4, PurgeOffset: 4}, 1, 1, 1, 1)
+		b.take(f)
+		b.lead(p)
+		b.settle()
+		log := p.LocalLog()
+		_, epoch := p.LeaderEpoch()
+		recopies := func(end int64) bool {
+			q := FollowerFetch{Broker: 2, BrokerEpoch: b.img.Broker(2).Epoch, LeaderEpoch: epoch, End: end, Flushed: end, LastEpoch: log.EpochAt(end - 1)}
+			l, err := p.Fetched(&q, new(Notifications))
+			b.must(err)
+			return l.recopies()
+		}
+		if recopies(0) || recopies(2) {
+			t.Fatal("a copy from an empty log starts again")
+		}
+
+		file, err := b.fs.OpenReadWrite("/data/t-0/00000000000000000000.log")
+		b.must(err)
+		_, err = file.WriteAt([]byte("corrupt"), int64(3*len(f.Batches[0])-len("corrupt")))
+		b.must(errors.Join(err, file.Close()))
+		log.Suspect(2)
+		synctest.Wait()
+		purged := func(_ context.Context, _, to int64) (patch.Copy, error) {
+			c := patch.Copy{Next: to, Epoch: f.LeaderEpoch, HighWatermark: 4, Compaction: patch.Compaction{CleanPoint: 4, PurgeOffset: 3}}
+			if to == 4 {
+				c.Batches = f.Batches[3]
+			}
+			return c, nil
+		}
+		b.must(log.Repair(t.Context(), []patch.Source{purged}))
+		if log.Repairs() != 1 {
+			t.Fatalf("%d repairs, want 1", log.Repairs())
+		}
+
+		if _, err := p.ReadFollower(2, epoch, 2, 1<<20, true); !errors.Is(err, errPurged) {
+			t.Errorf("a fetch from before the repair returns %v, want %v", err, errPurged)
+		}
+		if !recopies(2) {
+			t.Error("the copy continues, although the repair may have removed the tombstones of its records")
+		}
+		if recopies(0) || recopies(2) {
+			t.Error("the new copy starts again")
+		}
+	})
 }
 
 func TestPurgeLimit(t *testing.T) {

@@ -67,6 +67,7 @@ type Log struct {
 		// See purges.go.
 		purged    atomic.Int64 // this log's cleaner has purged nothing at or above it
 		inherited atomic.Int64 // a purge offset that was taken from a leader, or stored by a repair
+		repairs   atomic.Int64 // see PurgingRepairs
 		limit     atomic.Pointer[func() int64]
 	}
 

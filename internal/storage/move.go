@@ -216,6 +216,7 @@ func (m *Move) install(old *Log) (*Log, error) {
 	l.SetRetentionBound(old.RetentionBound())
 	l.cleaning.purged.Store(old.cleaning.purged.Load())
 	l.cleaning.inherited.Store(old.cleaning.inherited.Load())
+	l.cleaning.repairs.Store((old.PurgingRepairs() + 1) &^ 1) // a running repair ends with the old log
 	old.mu.Lock()
 	l.mu.producers.Inherit(old.mu.producers) // l is not shared yet
 	old.mu.Unlock()

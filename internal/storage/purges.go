@@ -34,6 +34,10 @@ func (l *Log) PurgeOffset() int64 {
 	return min(max(l.cleaning.purged.Load(), l.cleaning.inherited.Load()), l.End())
 }
 
+// PurgingRepairs returns a counter that rises before and after each repair that takes records from a replica with purges,
+// so it is odd meanwhile. Such a repair ignores LimitPurges, and can remove the tombstones of values that a copy already has.
+func (l *Log) PurgingRepairs() int64 { return l.cleaning.repairs.Load() }
+
 // LimitPurges prevents the cleaner from purging tombstones and markers at or above the offset that limit
 // returns. The cleaner calls limit once per pass, without holding the log's mu or maint.
 func (l *Log) LimitPurges(limit func() int64) { l.cleaning.limit.Store(&limit) }

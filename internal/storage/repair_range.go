@@ -370,6 +370,10 @@ func (r *rangeRepair) rewrite(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if r.patch.PurgeOffset > 0 {
+		l.cleaning.repairs.Add(1)
+		defer l.cleaning.repairs.Add(1)
+	}
 	swap := &cleaning{cleaner: &l.dir.cleaner, ctx: ctx, log: l, plan: plan}
 	if err := swap.replace(group, s); err != nil {
 		return err

@@ -69,7 +69,7 @@ type Position struct {
 	// LastEpoch is the leader epoch of the offset before End.
 	LastEpoch int32
 	// Purged is the log's purge offset when the chain started, in leader epoch PurgedEpoch. That leader's log lacked
-	// only tombstones and markers whose records the chain lacks too.
+	// only tombstones and markers whose records the chain lacks too. It includes the leader's storage.Log.PurgingRepairs.
 	Purged      int64
 	PurgedEpoch int32
 	// Cleaned is the log's clean point when the chain started. The chain has no record that one below it supersedes.
