@@ -95,10 +95,10 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 	m.noteReferenced(referenced)
 	m.resolveUnparsed()
 	m.addRetired()
-	m.noteDisplaced()
 	m.noteDeleted()
 	m.noteLocal()
 	m.noteRetired()
+	m.noteDisplaced() // last, because these notes accumulate with each drill, and a status shows only the first notes
 	return &m.Merge, m.err
 }
 
@@ -424,7 +424,11 @@ func (m *merger) noteRetired() {
 func (m *merger) noteDeleted() {
 	for mark := range m.from.copies.under("") {
 		if m.isDeletedAfterCutover(mark.subject) {
-			m.Notes = append(m.Notes, fmt.Sprintf("the source has deleted subject %q after its cutover; delete it here too, or it returns", mark.subject))
+			text := fmt.Sprintf("the source has deleted subject %q after its cutover; delete it here too, or it returns", mark.subject)
+			m.Notes = append(m.Notes, text)
+			if !m.More { // a preview collects the changes of all batches
+				m.Changes = append(m.Changes, text)
+			}
 		}
 	}
 }
@@ -445,11 +449,10 @@ func (m *merger) noteLocal() {
 	names := sortedSet(slices.AppendSeq(m.local.ConfiguredSubjects(), m.local.Subjects("", All)))
 	names = slices.DeleteFunc(names, func(subject string) bool {
 		return m.from.has(subject) || !m.Claim(subject).Follows() || m.local.CopiedFrom(subject) != "" ||
-			Undisplaced(subject) != subject || isPlaceholder(subject)
+			Undisplaced(subject) != subject || isPlaceholder(subject) || m.isDeletedAfterCutover(subject)
 	})
 	m.Changes = append(m.Changes, describeLocal(names)...)
-	hasNote := func(subject string) bool { return m.isMissing(subject) || m.isDeletedAfterCutover(subject) }
-	m.Notes = append(m.Notes, describeLocal(slices.DeleteFunc(names, hasNote))...)
+	m.Notes = append(m.Notes, describeLocal(slices.DeleteFunc(names, m.isMissing))...)
 }
 
 // describeLocal returns at most one line, so that a cluster with many separate subjects still shows its other notes.

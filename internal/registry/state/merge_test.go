@@ -604,3 +604,16 @@ func TestTranslationOmitsNullProperties(t *testing.T) {
 		t.Errorf("got the properties %q", got)
 	}
 }
+
+func TestDisplacedSubjectsDoNotHideASubjectThatReturns(t *testing.T) {
+	a, b := newSites(t)
+	a.register("s", "x")
+	a.register("secret", "y")
+	b.mirror(a, Unclaimed, false)
+	b.remove("secret", 1, false, true)
+	a.register("s", "lost")
+	a.register("late", "z")
+	merge := a.mirror(b, Unclaimed, true)
+	wantFindings(t, merge.Notes, `the source has deleted subject "secret"`, `subject "late" exists only here`, `"s.displaced-3" keeps`)
+	wantFindings(t, merge.Changes, `the source has deleted subject "secret"`, `subject "late" exists only here`)
+}

@@ -42,7 +42,7 @@ func TestASubjectThatRejoinsItsSourceKeepsItsDeletions(t *testing.T) {
 	b.remove("s.displaced-2", 1, false, true)
 	b.remove("s", 1, false, true)
 	notes := b.mirror(a, SharedClaim, false).Notes
-	wantFindings(t, notes, `subject "s" differs`, `"s.displaced-1" is no longer needed`, "ID 2 was deleted permanently here")
+	wantFindings(t, notes, `subject "s" differs`, "ID 2 was deleted permanently here", `"s.displaced-1" is no longer needed`)
 	b.want("*s/1=1 s.displaced-1/1=1")
 }
 
