@@ -351,8 +351,14 @@ func (m Mirror) OffsetsAhead() (notes []Note) {
 	for _, n := range m.Notes {
 		switch {
 		case n.Is(mirrorv1.SyncStatus_Note_KIND_OFFSETS_AHEAD):
+			if n.Topic == "" { // the note stands for hidden or omitted topics
+				n.Message = "topics that the offsets of groups have not waited for, so applications can skip input: " + n.Message
+			}
 			notes = append(notes, n)
 		case n.Is(mirrorv1.SyncStatus_Note_KIND_OFFSETS_HELD):
+			if n.Topic == "" {
+				n.Message = "topics that the offsets of all groups wait for: " + n.Message
+			}
 			n.Message += "; groups repeat the work since then, and a newer group starts at its auto.offset.reset"
 			notes = append(notes, n)
 		}

@@ -31,3 +31,12 @@ func TestATruncationShowsDuringAPromotion(t *testing.T) {
 		t.Errorf("the cause is %q, want the node and the object store", cause)
 	}
 }
+
+func TestAWarningAboutHiddenTopicsNamesTheRisk(t *testing.T) {
+	for kind, want := range map[string]string{"offsets-held": "wait for", "offsets-ahead": "can skip input"} {
+		m := Mirror{Notes: []Note{{Kind: kind, Message: "a topic or group on which you lack DESCRIBE permission"}}}
+		if got := m.OffsetsAhead(); len(got) != 1 || !strings.Contains(got[0].String(), want) {
+			t.Errorf("%s: the warnings are %v, want one with %q", kind, got, want)
+		}
+	}
+}
