@@ -16,7 +16,7 @@ type NoRoomError struct {
 
 func (e NoRoomError) Error() string {
 	return fmt.Sprintf("the copy is paused, because the disk of node %d keeps %s free for other topics (mirror.disk.reserve.bytes); "+
-		"add space, set remote.storage.enable=true on the topic, or lower the retention at the source", e.Node, text.FormatBytes(e.Reserve))
+		"add space, lower that setting, tier the topic unless it is compacted, or lower the retention at the source", e.Node, text.FormatBytes(e.Reserve))
 }
 
 // Unwrap makes followers wait for space, as they do on a full disk.

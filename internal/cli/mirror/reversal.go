@@ -171,6 +171,9 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 	} else {
 		result.LeftoverGroups = mirrors.Texts(plan.GetLeftoverGroups())
 	}
+	if err := r.checkRoom(plan.GetTopics()); err != nil {
+		return nil, err
+	}
 	if plan.GetSelectsOnlyCopies() {
 		r.Warn(fmt.Sprintf("mirror %s copies none of the other cluster's new topics, because that cluster has no single mirror whose "+
 			"patterns it could take; a mirror that reverses it inherits its patterns, and protects no new topics either; select them with --topics, or afterward with 'chronik-server mirror alter %[1]s --topics'", name))
@@ -407,6 +410,29 @@ func (r *reverser) checkReplicas(ctx context.Context, topics []string) error {
 	}
 	problem := fmt.Sprintf("node %s has offline replicas, and the truncated topics copy nothing without them; "+
 		"start it, repair or replace its offline disks, or move the replicas", client.IDs(nodes))
+	if r.undo && r.accept {
+		return errors.New("nothing was changed: " + problem)
+	}
+	r.Warn(problem)
+	return nil
+}
+
+// checkRoom reports the topics that cannot be copied again after they are emptied. An undo does not start then, because it would
+// destroy the standby's complete copy. A failback continues, because it also stops the writes to the former source.
+func (r *reverser) checkRoom(topics []*adminv1.ReverseMirrorResponse_Topic) error {
+	var names []string
+	var nodes []int32
+	for _, t := range topics {
+		if len(t.GetNodesWithoutRoom()) > 0 {
+			names, nodes = append(names, t.GetName()), append(nodes, t.GetNodesWithoutRoom()...)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	slices.Sort(nodes)
+	problem := fmt.Sprintf("the compacted logs of %s must be emptied and copied again, but node %s has no disk space for mirrored topics; "+
+		"add space, or lower mirror.disk.reserve.bytes with 'chronik-server config set'", client.Some(names), client.IDs(slices.Compact(nodes)))
 	if r.undo && r.accept {
 		return errors.New("nothing was changed: " + problem)
 	}

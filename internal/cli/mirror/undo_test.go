@@ -112,3 +112,15 @@ func TestTheWaitForKeptOffsetsNamesWhyACopyStalls(t *testing.T) {
 		t.Errorf("the reason is %q", got)
 	}
 }
+
+func TestAnUndoDoesNotEmptyALogThatItCannotCopyAgain(t *testing.T) {
+	for _, c := range []struct{ undo, accept, fails bool }{{true, true, true}, {true, false, false}, {false, true, false}} {
+		var stderr strings.Builder
+		client := &command.Client{Globals: &command.Globals{Env: &command.Env{Err: &stderr}}}
+		r := &reverser{connection: &connection{client}, undo: c.undo, accept: c.accept}
+		err := r.checkRoom([]*adminv1.ReverseMirrorResponse_Topic{{Name: "plain"}, {Name: "prices", NodesWithoutRoom: []int32{2}}})
+		if (err != nil) != c.fails || strings.Contains(stderr.String(), "logs of prices must") == c.fails {
+			t.Errorf("%+v: the error is %v, and the output is %q", c, err, stderr.String())
+		}
+	}
+}

@@ -1916,8 +1916,10 @@ type ReverseMirrorResponse_Topic struct {
 	ConfigChanges []string `protobuf:"bytes,44,rep,name=config_changes,json=configChanges,proto3" json:"config_changes,omitempty"`
 	// The partitions that are copied from the start because of an earlier compaction. Only without accept.
 	FormerlyCompacted []int32 `protobuf:"varint,45,rep,packed,name=formerly_compacted,json=formerlyCompacted,proto3" json:"formerly_compacted,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The nodes that would empty a log of the topic, and have no disk space to copy it again. Only without accept.
+	NodesWithoutRoom []int32 `protobuf:"varint,46,rep,packed,name=nodes_without_room,json=nodesWithoutRoom,proto3" json:"nodes_without_room,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ReverseMirrorResponse_Topic) Reset() {
@@ -2009,6 +2011,13 @@ func (x *ReverseMirrorResponse_Topic) GetConfigChanges() []string {
 func (x *ReverseMirrorResponse_Topic) GetFormerlyCompacted() []int32 {
 	if x != nil {
 		return x.FormerlyCompacted
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse_Topic) GetNodesWithoutRoom() []int32 {
+	if x != nil {
+		return x.NodesWithoutRoom
 	}
 	return nil
 }
@@ -2441,7 +2450,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xac\v\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xda\v\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
@@ -2461,7 +2470,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x0fleftover_groups\x182 \x03(\fR\x0eleftoverGroups\x122\n" +
 	"\x15leftover_groups_error\x183 \x01(\fR\x13leftoverGroupsError\x12.\n" +
 	"\x13selects_only_copies\x184 \x01(\bR\x11selectsOnlyCopies\x12X\n" +
-	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\xf0\x02\n" +
+	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\x9e\x03\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x06points\x18\x02 \x03(\v2\x1f.chronik.cluster.v1.MirrorPointR\x06points\x12#\n" +
@@ -2471,7 +2480,8 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x0fsource_topic_id\x18* \x01(\fR\rsourceTopicId\x12#\n" +
 	"\rrecopy_starts\x18+ \x03(\x03R\frecopyStarts\x12%\n" +
 	"\x0econfig_changes\x18, \x03(\tR\rconfigChanges\x12-\n" +
-	"\x12formerly_compacted\x18- \x03(\x05R\x11formerlyCompacted\x1a:\n" +
+	"\x12formerly_compacted\x18- \x03(\x05R\x11formerlyCompacted\x12,\n" +
+	"\x12nodes_without_room\x18. \x03(\x05R\x10nodesWithoutRoom\x1a:\n" +
 	"\fSkippedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1af\n" +

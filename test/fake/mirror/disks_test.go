@@ -282,3 +282,35 @@ func TestADryRunDoesNotCountTheReplicasThatAMoveAdds(t *testing.T) {
 		wantText(t, dst.dryRun().GetRisks(), "the replication factor is 2 at the source")
 	})
 }
+
+func TestAnUndoFindsTheNodesThatCannotCopyACompactedLogAgain(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3, Capacity: 64 << 20})
+		src.CreateTopic("compacted", 1, -1, "cleanup.policy=compact")
+		src.CreateTopic("plain", 1, -1)
+		src.produceBulk("compacted", 0, 2)
+		src.produceBulk("plain", 0, 2)
+		dst.mirrorAll()
+		awaitSameOffsets(src, dst, "compacted")
+		awaitSameOffsets(src, dst, "plain")
+		dst.failOver("compacted", "plain")
+		for _, c := range []struct {
+			reserve string
+			nodes   int
+		}{{"67108864", 3}, {"0", 0}} {
+			results, err := dst.Admin.AlterBrokerConfigs(dst.Ctx, []kadm.AlterConfig{{Name: "mirror.disk.reserve.bytes", Value: &c.reserve}})
+			dst.Must(err)
+			dst.Must(results[0].Err)
+			time.Sleep(15 * time.Second)
+			plan, err := dst.undo(false)
+			dst.Must(err)
+			got := map[string]int{}
+			for _, topic := range plan.GetTopics() {
+				got[topic.GetName()] = len(topic.GetNodesWithoutRoom())
+			}
+			if len(got) != 2 || got["compacted"] != c.nodes || got["plain"] != 0 {
+				t.Errorf("with a reserve of %s bytes, the numbers of nodes without room are %v", c.reserve, got)
+			}
+		}
+	})
+}
