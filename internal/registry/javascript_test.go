@@ -105,3 +105,15 @@ func TestJavaScriptGetsNoLatestVersionThatShiftsARecordType(t *testing.T) {
 		"GET /subjects/b/versions/latest"+asJavaScript, `{"id":3}`,
 	)
 }
+
+func TestJavaScriptCountsThePlaceholdersThatAnotherRegistryHasServed(t *testing.T) {
+	const placeholder = "message MapEntryPlaceholder0 {} "
+	r := newRig(t)
+	r.want(`PUT /mode {"mode":"IMPORT"}`, `{}`)
+	reprinted := `syntax = "proto3"; message Order { map<string, string> labels = 1; ` + placeholder + orderEvents + " }"
+	r.want(register("a", reprinted, typeProtobuf, `"id":1`, `"copied":true`), `{"id":1}`)
+	r.wantJavaScriptIndexes("1", "MapEntryPlaceholder0", "Paid", "Refunded")
+	withoutMap := `syntax = "proto3"; message Order { repeated LabelsEntry labels = 1; ` + placeholder + orderEvents + " message LabelsEntry {} }"
+	r.want(register("b", withoutMap, typeProtobuf, `"id":2`, `"copied":true`), `{"id":2}`)
+	r.wantJavaScriptIndexes("2", "MapEntryPlaceholder0", "Paid", "Refunded", "LabelsEntry")
+}

@@ -35,14 +35,24 @@ func (w *Writer) textForJavaScript() (string, error) {
 
 // FitsWithoutPlaceholders reports whether the writer has the declarations and the indexes of SerializedWithoutPlaceholders.
 func (w *Writer) FitsWithoutPlaceholders(stored *Schema) bool {
-	return !stored.Guarded() && w.hasDeclarationsOf(stored) && maps.Equal(w.indexes, stored.numberingOf(isRecordType))
+	return stored.placeholdersReplaceEntries() && w.hasDeclarationsOf(stored) && maps.Equal(w.indexes, stored.numberingOf(isRecordType))
 }
 
-// SerializedWithoutPlaceholders is Serialized for a JavaScript client that has read the schema from another registry. There, each
-// placeholder was a map entry. The placeholders of a guarded text stay, because they stand for no entry.
+// placeholdersReplaceEntries is false if the other registry has served the placeholders of an imported text itself, because the
+// schema came from Chronik. That registry has moved the maps before them, or has received repeated messages in place of the maps.
+func (s *Schema) placeholdersReplaceEntries() bool {
+	replace := !s.Guarded() && !s.Ambiguous()
+	eachPart(s.file.FileDescriptorProto(), func(m *descriptorpb.DescriptorProto) {
+		replace = replace && (slices.ContainsFunc(m.NestedType, isEntry) || !slices.ContainsFunc(m.NestedType, isPlaceholder))
+	})
+	return replace
+}
+
+// SerializedWithoutPlaceholders is Serialized for a JavaScript client that has read the schema from another registry. It omits the
+// placeholders if they were map entries there.
 func (s *Schema) SerializedWithoutPlaceholders() string {
 	file := s.descriptor()
-	if !s.Guarded() {
+	if s.placeholdersReplaceEntries() {
 		eachPart(file, func(m *descriptorpb.DescriptorProto) { m.NestedType = slices.DeleteFunc(m.NestedType, isPlaceholder) })
 	}
 	return s.serialize(file)
