@@ -117,3 +117,16 @@ func TestJavaScriptCountsThePlaceholdersThatAnotherRegistryHasServed(t *testing.
 	r.want(register("b", withoutMap, typeProtobuf, `"id":2`, `"copied":true`), `{"id":2}`)
 	r.wantJavaScriptIndexes("2", "MapEntryPlaceholder0", "Paid", "Refunded", "LabelsEntry")
 }
+
+func TestJavaScriptReadsAManualImportAsInConfluent(t *testing.T) {
+	r := newRig(t)
+	r.want(`PUT /mode {"mode":"IMPORT"}`, `{}`)
+	r.want(register("a", orderOfJava, typeProtobuf, `"id":1`), body(resolvedOrder))
+	r.wantJavaScriptIndexes("1", "Paid", "Refunded")
+	r.want(fromJavaScript(lookUpProtobuf("a", descriptorOf(t, orderSource))), `{"id":1}`)
+
+	r = newRig(t)
+	r.want(`PUT /mode {"mode":"IMPORT"}`, `{}`)
+	r.want(register("a", resolvedOrder, typeProtobuf, `"id":1`), `{"id":1}`)
+	r.wantJavaScriptIndexes("1", "MapEntryPlaceholder0", "Paid", "Refunded")
+}

@@ -23,7 +23,8 @@ func (s *State) prepareImport(sub *Submission) (*Registration, error) {
 		version:   Version{Subject: sub.Subject, Number: sub.Version, ID: sub.ID, Millis: sub.Millis, Deleted: sub.Deleted},
 	}
 	r.version.EmptyMetadata, r.version.EmptyValues = sub.hasEmptyMetadata(), sub.origin().of(c.Metadata)
-	if sub.Copied { // Confluent derives the GUID from its own format of the text
+	// Confluent derives the GUID from its own format of the text. HasCopiedPlaceholders also needs that GUID.
+	if sub.Copied || c.addsPlaceholders(sub) {
 		r.schema.GUID = sub.guid()
 	}
 	if r.schema.GUID, err = s.importedGUID(&r.schema, sub.GUID); err != nil {

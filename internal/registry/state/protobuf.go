@@ -395,6 +395,11 @@ func (p *protobufSearch) fitForJavaScript(fit protobuf.Fit, stored *Schema, pars
 	return fit
 }
 
+// addsPlaceholders reports whether an import has replaced the map entries that its text declares.
+func (c *candidate) addsPlaceholders(sub *Submission) bool {
+	return c.rewritten && protobuf.AddsPlaceholders(sub.Text, c.Text)
+}
+
 // HasCopiedPlaceholders reports whether a schema has placeholders for the map entries that it declares in another product. The
 // JavaScript client has given these entries no index, so it must not see the placeholders.
 func (s *State) HasCopiedPlaceholders(stored *Schema) bool {

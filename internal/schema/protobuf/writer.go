@@ -295,6 +295,11 @@ func (w *Writer) MissesImport(stored *Schema) bool {
 // MayHavePlaceholders is false only if a canonical text has none. It is far cheaper than parsing that text.
 func MayHavePlaceholders(text string) bool { return strings.Contains(text, placeholderPrefix) }
 
+// AddsPlaceholders reports whether a result of ImportedText has placeholders that the sent text lacks.
+func AddsPlaceholders(sent, imported string) bool {
+	return MayHavePlaceholders(imported) && !MayHavePlaceholders(sent)
+}
+
 // SameDeclarations reports whether two schemas differ at most in their message indexes and in the order that declarations ignores.
 func (s *Schema) SameDeclarations(other *Schema) bool {
 	return bytes.Equal(declarations(s.descriptor()), declarations(other.descriptor()))
