@@ -130,3 +130,14 @@ func TestJavaScriptReadsAManualImportAsInConfluent(t *testing.T) {
 	r.want(register("a", resolvedOrder, typeProtobuf, `"id":1`), `{"id":1}`)
 	r.wantJavaScriptIndexes("1", "MapEntryPlaceholder0", "Paid", "Refunded")
 }
+
+func TestJavaScriptFindsWhatKarapaceHasKept(t *testing.T) {
+	reduced, sent := strings.Replace(orderOfJava, "option map_entry = true;", "", 1), descriptorOf(t, orderSource)
+	script(t,
+		register("own", reduced, typeProtobuf), `{"id":1}`,
+		fromJavaScript(lookUpProtobuf("own", sent)), 40403,
+		`PUT /mode/a {"mode":"IMPORT"}`, `{}`,
+		register("a", reduced, typeProtobuf, `"id":2`, `"copied":true`), `{"id":2}`,
+		fromJavaScript(lookUpProtobuf("a", sent)), `{"id":2}`,
+	)
+}

@@ -142,6 +142,7 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 	from.pinReferences(to)
 	from.adaptKarapace(byKarapace)
 	if to.retired != nil && from.retired == nil {
+		from.replaceEntries(byKarapace)
 		from.keepSpellings(to)
 	}
 	from.omitted = append(from.omitted, from.omitDroppedRules(to)...)

@@ -40,7 +40,7 @@ func (p *Plan) needsCurrentRelease(v subjects.Entry) bool {
 		return false
 	}
 	text, err := parsed.Protobuf().ImportedText(v.Text)
-	return err != nil || text != parsed.Text()
+	return err != nil || text != parsed.Text() || parsed.Protobuf().HasPlaceholders()
 }
 
 // recheckRelease reports a failover to release 0.4.0 during the imports.

@@ -134,13 +134,13 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, guid func(*schemalo
 	for _, v := range log.Duplicates() {
 		from.omitDuplicate(key{v.Subject, int(v.Number)}, int(v.ID))
 	}
-	versions, sorted := map[string][]subjects.Entry{}, map[int]bool{}
+	versions, byKarapace := map[string][]subjects.Entry{}, map[int]bool{}
 	for _, v := range log.Versions() {
 		entry := entryOf(v)
 		entry.References, entry.GUID = v.Spelled, guid(v.Schema)
 		entry.Deleted = v.Deleted && !log.Unordered // a later copy would not revert a wrong deletion
 		versions[v.Subject] = append(versions[v.Subject], entry)
-		sorted[entry.ID] = v.Sorted
+		byKarapace[entry.ID] = v.ByKarapace()
 	}
 	names := slices.Concat([]string{subjects.Global},
 		slices.Collect(maps.Keys(versions)), slices.Collect(maps.Keys(log.Configs)), slices.Collect(maps.Keys(log.Modes)))
@@ -157,7 +157,7 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, guid func(*schemalo
 		}
 		from.put(one)
 	}
-	return prepare(ctx, from, func(id int) bool { return sorted[id] }, destination)
+	return prepare(ctx, from, func(id int) bool { return byKarapace[id] }, destination)
 }
 
 func entryOf(v *schemalog.Version) subjects.Entry {

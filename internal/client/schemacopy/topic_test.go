@@ -92,3 +92,26 @@ func TestRecordsInSeveralPartitionsMakeACopyIncomplete(t *testing.T) {
 		}
 	}
 }
+
+func TestKarapacesMapEntriesAreSentAsPlaceholders(t *testing.T) {
+	const text = `syntax = "proto3"; message M { repeated AEntry a = 1;
+		message AEntry { option map_entry = true; string key = 1; string value = 2; } message N {} }`
+	for value, want := range map[string]bool{
+		`{"id":1,"schemaType":"PROTOBUF","schema":%q}`: false,
+		`{"id":1,"schema":%q,"schemaType":"PROTOBUF"}`: true, // Karapace's order
+	} {
+		log := schemalog.New()
+		log.Apply(schemalog.Record{Key: []byte(`{"keytype":"SCHEMA","subject":"a","version":1}`), Value: fmt.Appendf(nil, value, text)})
+		destination := fixedRegistry(t, map[string]any{
+			"/subjects": []string{}, "/chronik/retired-ids": []string{}, "POST /chronik/retired-ids": struct{}{},
+			"/chronik/id-floor": map[string]int{"idFloor": 0},
+		})
+		plan, err := PrepareFromLog(t.Context(), log, func(*schemalog.Schema) string { return "" }, destination)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := plan.Imports[0].Text; strings.Contains(got, "MapEntryPlaceholder0") != want {
+			t.Errorf("%s: the copy sends %s", value, got)
+		}
+	}
+}

@@ -617,3 +617,23 @@ func TestDisplacedSubjectsDoNotHideASubjectThatReturns(t *testing.T) {
 	wantFindings(t, merge.Notes, `the source has deleted subject "secret"`, `subject "late" exists only here`, `"s.displaced-3" keeps`)
 	wantFindings(t, merge.Changes, `the source has deleted subject "secret"`, `subject "late" exists only here`)
 }
+
+func TestJavaScriptCountsTheMapEntriesOfKarapace(t *testing.T) {
+	const text = `syntax = "proto3"; message M { repeated AEntry a = 1;
+		message AEntry { option map_entry = true; string key = 1; string value = 2; } message N {} }`
+	for value, hidden := range map[string]bool{
+		`{"id":1,"schemaType":"PROTOBUF","schema":%q}`: true,
+		`{"id":1,"schema":%q,"schemaType":"PROTOBUF"}`: false, // Karapace's order
+	} {
+		var translation Translation
+		log := translation.NewLog()
+		log.Apply(schemalog.Record{Key: []byte(`{"keytype":"SCHEMA","subject":"a","version":1}`), Value: fmt.Appendf(nil, value, text)})
+		s, _, err := translation.Update(log, new(State))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := s.HasCopiedPlaceholders(s.Schema(1)); got != hidden || !s.Matches(s.Schema(1), log.Versions()[0].Schema) {
+			t.Errorf("%s: the placeholders are hidden: %t; want %t, and a schema that matches its source", value, got, hidden)
+		}
+	}
+}

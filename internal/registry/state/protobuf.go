@@ -343,7 +343,7 @@ func (p *protobufSearch) isConversion(stored *Schema, normalized bool) bool {
 
 func (p *protobufSearch) isReduction(stored *Schema, normalized bool) bool {
 	parsed := p.state.parseProtobuf(stored, normalized)
-	return parsed != nil && p.writer.ReducedTo(parsed)
+	return parsed != nil && (p.writer.ReducedTo(parsed) || !stored.HasDerivedGUID() && p.writer.ReducedToWithEntries(parsed))
 }
 
 // fit is the result of compare, except that it accepts a guarded text only if no version has a reliable order.

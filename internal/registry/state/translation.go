@@ -219,6 +219,9 @@ func (t *Translation) translate(v *schemalog.Version) (*Schema, error) {
 	if err != nil {
 		return nil, err
 	}
+	if v.ByKarapace() && c.addsPlaceholders(sub) { // Karapace serves map entries as ordinary messages, which JavaScript counts
+		guid = c.guid()
+	}
 	source, err := sourceOf(sub, c, guid)
 	return &Schema{ID: v.ID, GUID: guid, Content: c.Content, Unparsed: c.parsed == nil, Source: source}, err
 }

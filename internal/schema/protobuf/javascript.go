@@ -38,6 +38,17 @@ func (w *Writer) FitsWithoutPlaceholders(stored *Schema) bool {
 	return stored.placeholdersReplaceEntries() && w.hasDeclarationsOf(stored) && maps.Equal(w.indexes, stored.numberingOf(isRecordType))
 }
 
+// ReducedToWithEntries is ReducedTo for a JavaScript writer. Karapace has given it the ID of that text, although the former map entries
+// have indexes there.
+func (w *Writer) ReducedToWithEntries(stored *Schema) bool {
+	if !w.javaScript {
+		return false
+	}
+	counting := *w
+	counting.indexes = w.schema.numbering(true)
+	return counting.ReducedTo(stored)
+}
+
 // placeholdersReplaceEntries is false if the other registry has served the placeholders of an imported text itself, because the
 // schema came from Chronik. That registry has moved the maps before them, or has received repeated messages in place of the maps.
 func (s *Schema) placeholdersReplaceEntries() bool {

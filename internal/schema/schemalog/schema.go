@@ -33,6 +33,9 @@ type Schema struct {
 	size       int64
 }
 
+// ByKarapace reports whether Karapace has written the schema's record.
+func (s *Schema) ByKarapace() bool { return s.byKarapace }
+
 type schemaValue struct {
 	Schema
 	MD5     []byte `json:"md5"`
