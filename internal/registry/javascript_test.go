@@ -62,6 +62,7 @@ func TestJavaScriptsSerializerCountsGroups(t *testing.T) {
 	r.want(fromJavaScript(register("a", sent, typeProtobuf)), `{"id":1}`)
 	r.want(fromJavaScript(lookUpProtobuf("a", sent)), `{"id":1}`)
 	r.wantJavaScriptIndexes("1", "MapEntryPlaceholder0", "N", "MapEntryPlaceholder2", "G")
+	r.want("GET /subjects/a/versions/latest"+asJavaScript, `{"id":1}`)
 }
 
 func TestJavaScriptSharesKeysAndImportsWithOtherLanguages(t *testing.T) {

@@ -72,6 +72,9 @@ func (s *Schema) SerializedWithoutPlaceholders() string {
 // ShiftedForJavaScript returns a likely record type to which a placeholder gives another index than the JavaScript serializer
 // derives from the original file, or "".
 func (s *Schema) ShiftedForJavaScript() protoreflect.FullName {
+	if s.file.skipsEntries && !s.Ambiguous() { // its placeholders stand for groups
+		return ""
+	}
 	return s.likelyRecordType(func(m message) bool {
 		for parent, nested := m.Parent().(message); nested; parent, nested = m.Parent().(message) {
 			hasMap, placeholders := false, 0
