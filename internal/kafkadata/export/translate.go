@@ -65,12 +65,16 @@ type translation struct {
 	stamps       map[string]int32             // see Snapshot
 	disabledEnds map[string]int64             // see Snapshot
 	recovering   []string                     // see Snapshot
+	elected      map[int32]bool               // the nodes that electedNode has reported
 }
 
 // Translate returns the snapshot of a metadata log. Equal logs give equal snapshots. With the name of a controller
 // listener, the voters become a dynamic quorum; otherwise Kafka's configuration must list its voters.
 func Translate(m *Metadata, controllerListener string) (*Snapshot, error) {
-	t := &translation{from: m.Image, to: kraft.NewImage(), restorePause: m.RestorePause, stamps: map[string]int32{}, disabledEnds: map[string]int64{}}
+	t := &translation{
+		from: m.Image, to: kraft.NewImage(), restorePause: m.RestorePause,
+		stamps: map[string]int32{}, disabledEnds: map[string]int64{}, elected: map[int32]bool{},
+	}
 	t.add(kafkadata.Kept, "cluster "+m.Image.ClusterID(), fmt.Sprintf("%d topics, %d partitions, %d ACLs, %d quotas and %d SCRAM credentials, at %v",
 		m.Image.TopicCount(), m.Image.PartitionCount(), m.Image.ACLs().Len(), len(m.Image.ClientQuotas()), len(m.Image.ScramCredentials()), m.position()), "")
 	t.apply(kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: metadataVersion})
@@ -204,11 +208,31 @@ func (t *translation) topic(topic *metadata.Topic) {
 			t.block(fmt.Sprintf("partition %s-%d", topic.Name, p.Index), "no replica is known to be complete",
 				"start Chronik with all its replicas, or run 'chronik-server partition elect --unclean'")
 		}
+		if len(isr) == 1 && len(p.Replicas) > 1 {
+			t.electedNode(isr[0], fmt.Sprintf("%s-%d", topic.Name, p.Index))
+		}
 		t.apply(kraft.Partition{
 			PartitionID: p.Index, TopicID: topic.ID, Replicas: p.Replicas, Directories: uuids(p.Directories), ISR: isr,
 			AddingReplicas: p.Adding, RemovingReplicas: p.Removing,
 			Leader: metadata.NoLeader, LeaderEpoch: t.leaderEpoch(topic, p), PartitionEpoch: p.PartitionEpoch + 1,
 		})
+	}
+}
+
+// electedNode reports the only node that Kafka elects for a replicated partition. Kafka does so even if the node was formatted
+// again, and then truncates the other replicas. A node that was fenced without a controlled shutdown may never return, so it blocks
+// the export while the cluster can still elect another replica. The metadata does not show whether any other node has lost its disk.
+func (t *translation) electedNode(id int32, partition string) {
+	switch b := t.from.Broker(id); {
+	case b == nil || b.Awaited(): // see brokers
+	case b.Fenced && !b.InControlledShutdown:
+		t.block("partition "+partition, fmt.Sprintf("its last complete replica is on node %d, which is down without a clean shutdown, "+
+			"and as an empty Kafka node, it would erase the other replicas", id),
+			restartRemedy+"; if that node is lost, start the others, and run 'chronik-server partition elect --unclean'")
+	case !t.elected[id]:
+		t.elected[id] = true
+		t.add(kafkadata.Changed, fmt.Sprint("node ", id), "some partitions wait for it in Kafka, and as an empty node, it would erase their other replicas",
+			"if it cannot be exported, do not format it yet; see 'Replace a lost node' in "+configurationGuide)
 	}
 }
 

@@ -96,3 +96,30 @@ func TestANodeThatWasLeftOutOfARecoveryBlocksTheExport(t *testing.T) {
 		}
 	}
 }
+
+func TestADeadNodeWithTheLastCompleteReplicaBlocksTheExport(t *testing.T) {
+	for name, c := range map[string]struct {
+		replicas, isr     []int32
+		shutDown          bool
+		blocked, reported bool
+	}{
+		"dead":            {replicas: []int32{2, 3}, isr: []int32{2}, blocked: true},
+		"shut down":       {replicas: []int32{2, 3}, isr: []int32{2}, shutDown: true, reported: true},
+		"dead follower":   {replicas: []int32{2, 3}, isr: []int32{3}, reported: true},
+		"its own replica": {replicas: []int32{2}, isr: []int32{2}},
+	} {
+		id := metadata.ID{1}
+		s := translate(t,
+			metadata.BrokerRecord(&metadata.Broker{
+				ID: 2, Fenced: true, InControlledShutdown: c.shutDown, Incarnation: metadata.ID{2}, Directories: []metadata.ID{{1, 1}},
+				Listeners: []metadata.Listener{{Host: "h", Port: 2}},
+			}),
+			metadata.TopicRecord(id, "orders"),
+			metadata.PartitionRecord(id, &metadata.Partition{
+				Leader: metadata.NoLeader, Replicas: c.replicas, ISR: c.isr, Directories: make([]metadata.ID, len(c.replicas)),
+			}))
+		if (export.Blocked(s.Findings) != nil) != c.blocked || strings.Contains(fmt.Sprint(s.Findings), "do not format it") != c.reported {
+			t.Errorf("%s: the findings are %v", name, s.Findings)
+		}
+	}
+}
