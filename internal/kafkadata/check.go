@@ -311,7 +311,8 @@ func (p *Plan) checkMetadata() (err error) {
 		p.Findings.block(metadataLogName, "Kafka's metadata log is empty, so the broker has never run in KRaft mode", migrateFirst)
 	case errors.Is(err, fs.ErrNotExist):
 		p.Findings.block(metadataLogName, "Kafka's metadata log is missing",
-			"set log.dirs and metadata.log.dir as for Kafka; if Kafka has never run on this directory, start it once or use an empty directory")
+			"set log.dirs and metadata.log.dir as for Kafka; if Kafka has never run on this directory, use an empty one, with replace.disk=true "+
+				"if it replaces a lost disk; do not start Kafka on such a replacement, because it can erase the other replicas")
 	case ioError:
 		return err
 	case errors.Is(err, kraft.ErrUnknownType), errors.Is(err, kraft.ErrUnknownVersion):

@@ -402,6 +402,7 @@ func TestBlockedImportChangesNothing(t *testing.T) {
 		"meta.properties is missing":         func(f *fixture) { f.remove(metaName) },
 		"meta.properties is empty":           func(f *fixture) { f.write(metaName, "") },
 		"metadata log is missing":            func(f *fixture) { f.remove(metadataLogName) },
+		"do not start Kafka on such":         func(f *fixture) { f.remove(metadataLogName) },
 		"earlier import":                     func(f *fixture) { f.write("kafka.original/x", "") },
 		"deleted records reappear":           func(f *fixture) { f.write(logStartsName, "0\n2\norders 0") },
 		"partition.metadata is missing":      func(f *fixture) { f.remove("orders-0/partition.metadata") },
