@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -59,6 +60,8 @@ type Survivor struct {
 	// Divergent has the replicas that may have missed an unclean election, by the name of their log. They have not been in sync
 	// since such an election, or since the snapshot, before which the elections are unknown.
 	Divergent map[string][]int32
+	// Replaced lists the nodes that have registered with another disk since the snapshot.
+	Replaced []int32
 	// Image is the metadata after the last entry.
 	Image *metadata.Image
 
@@ -142,11 +145,28 @@ func (s *Survivor) read() error {
 
 func (s *Survivor) apply(index uint64, e *metadatav1.Envelope) {
 	image, delta := s.Image.ApplyEntry(index, e)
+	for _, r := range e.GetRecords() {
+		if b := r.GetBroker(); b != nil {
+			s.trackReplaced(s.Image.Broker(b.GetId()), image.Broker(b.GetId()))
+		}
+	}
 	s.Image = image
 	for _, t := range delta.Topics() {
 		for p := range t.Partitions(image.TopicByID(t.ID)) {
 			s.trackDivergent(t.Name, p, p.Recovering)
 		}
+	}
+}
+
+// trackReplaced updates Replaced for a registration. A broker that is awaited after an import has no identity yet.
+func (s *Survivor) trackReplaced(old, b *metadata.Broker) {
+	if old == nil || b == nil || old.Identity() == (metadata.ID{}) {
+		return
+	}
+	// The only online log directory of a node with several need not be the one with its identity.
+	before, after := cmp.Or(old.MetadataDirectory, old.Identity()), cmp.Or(b.MetadataDirectory, b.Identity())
+	if before != after && !slices.Contains(s.Replaced, b.ID) {
+		s.Replaced = append(s.Replaced, b.ID)
 	}
 }
 

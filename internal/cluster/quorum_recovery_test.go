@@ -486,3 +486,19 @@ func TestARecoveryByMistake(t *testing.T) {
 		}
 	})
 }
+
+func TestASurvivorListsReplacedDisks(t *testing.T) {
+	s := &Survivor{Image: metadata.Empty(), Divergent: map[string][]int32{}}
+	for i, r := range []struct {
+		node int32
+		disk byte
+	}{{1, 1}, {2, 2}, {1, 1}, {2, 3}, {2, 4}} {
+		b := &metadata.Broker{
+			ID: r.node, Incarnation: metadata.ID{byte(i + 1)}, Directories: []metadata.ID{{1, r.disk}}, Listeners: []metadata.Listener{{Host: "h", Port: r.node}},
+		}
+		s.apply(uint64(i+1), &metadatav1.Envelope{Records: []*metadatav1.Record{metadata.BrokerRecord(b)}})
+	}
+	if got := fmt.Sprint(s.Replaced); got != "[2]" {
+		t.Errorf("got %s, want only node 2", got)
+	}
+}

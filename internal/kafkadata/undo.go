@@ -41,6 +41,9 @@ type ClusterLoss struct {
 	// RemovedBrokers have left the cluster since the import. Kafka still expects their replicas on them, so an undo
 	// discards the copies that have moved to the remaining nodes.
 	RemovedBrokers []int32
+	// ReplacedBrokers have lost their originals with their disks. Kafka may still elect them, and then truncates the other
+	// replicas. Undo fails without AcceptIncomplete.
+	ReplacedBrokers []int32
 }
 
 // Loss is what an undo discards.
@@ -60,7 +63,8 @@ type Loss struct {
 
 // NeedsAccept reports whether the undo may lose anything.
 func (l Loss) NeedsAccept() bool {
-	return len(l.Written)+len(l.Deleted)+len(l.Changes)+len(l.OtherBrokers)+len(l.RemovedBrokers)+len(l.Incomplete) > 0 || l.Unlisted != nil
+	brokers := len(l.OtherBrokers) + len(l.RemovedBrokers) + len(l.ReplacedBrokers)
+	return len(l.Written)+len(l.Deleted)+len(l.Changes)+len(l.Incomplete)+brokers > 0 || l.Unlisted != nil
 }
 
 // UndoOptions configure Undo.
@@ -158,6 +162,11 @@ func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
 		}
 		lost = j.loss(o)
 		lost.Incomplete = incomplete
+		if len(lost.ReplacedBrokers) > 0 && !o.AcceptIncomplete {
+			return lost, fmt.Errorf("the disk of broker %d was replaced since the import, so it lacks Kafka's original files, and Kafka could "+
+				"elect it and erase the other replicas; use 'chronik-server kafka export' on all nodes; "+
+				"to undo the import without that disk, add --accept-incomplete", lost.ReplacedBrokers[0])
+		}
 	}
 	if j.phase == datadir.Converting { // the import may have finished on a copy of this directory
 		lost.Unlisted = j.checkAges()

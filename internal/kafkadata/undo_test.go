@@ -377,3 +377,18 @@ func TestUndoDiscardsTheMarkerOfLostSchemas(t *testing.T) {
 	f.ok(err)
 	f.wantTree(before)
 }
+
+func TestUndoIsRejectedIfAnotherBrokerHasLostItsOriginals(t *testing.T) {
+	f := newFixture(t)
+	original := f.tree()
+	f.mustImport()
+	f.write(raftLogName+"/raft.db", "")
+	o := UndoOptions{Accept: true, ReadClusterLoss: func(Dirs) (ClusterLoss, error) { return ClusterLoss{ReplacedBrokers: []int32{2}}, nil }}
+	before := f.tree()
+	_, err := Undo(f.fs, f.dirs, o)
+	f.wantError(err, "disk of broker 2 was replaced")
+	f.wantTree(before)
+	o.AcceptIncomplete = true
+	must(Undo(f.fs, f.dirs, o))
+	f.wantTree(original)
+}

@@ -29,6 +29,8 @@ type undoResult struct {
 	OtherBrokers   []int32             `json:"otherBrokers"`
 	RemovedBrokers []int32             `json:"removedBrokers"`
 	Incomplete     []string            `json:"incomplete,omitempty"`
+
+	ReplacedBrokers []int32 `json:"replacedBrokers,omitempty"`
 }
 
 func undoCommand(g *command.Globals) *cobra.Command {
@@ -120,7 +122,7 @@ func describeLoss(lost kafkadata.Loss, restored bool) command.Result {
 		Restored: restored, NeedsAccept: lost.NeedsAccept(), Written: append([]kafkadata.Written{}, lost.Written...),
 		Deleted: append([]kafkadata.Deleted{}, lost.Deleted...), Changes: append([]string{}, lost.Changes...),
 		OtherBrokers: append([]int32{}, lost.OtherBrokers...), RemovedBrokers: append([]int32{}, lost.RemovedBrokers...),
-		Incomplete: lost.Incomplete,
+		Incomplete: lost.Incomplete, ReplacedBrokers: lost.ReplacedBrokers,
 	}}
 	for _, w := range lost.Written {
 		r.Names = append(r.Names, w.Log)
@@ -148,6 +150,10 @@ func describeLoss(lost kafkadata.Loss, restored bool) command.Result {
 			t.Line("broker %d has run since the import, and may have new records; 'kafka undo --dry-run' lists them there, "+
 				"unless it was added after the import", id)
 		}
+		for _, id := range lost.ReplacedBrokers {
+			t.Line("broker %d has lost Kafka's files with its disk, and can erase the other replicas; before you start it in Kafka, "+
+				"start the others, and run kafka-leader-election.sh --election-type unclean", id)
+		}
 		for _, id := range lost.RemovedBrokers {
 			t.Line("broker %d was removed since the import, but Kafka needs its directories, which may have the only originals of some "+
 				"partitions; undo the import there too or, if they no longer exist, use 'kafka export' instead", id)
@@ -171,5 +177,7 @@ func readClusterLoss(dirs kafkadata.Dirs) (loss kafkadata.ClusterLoss, _ error) 
 	}
 	origin, _ := kafkadata.LoadOrigin(vfs.OS{}, dirs.Data)      // the undo reports a corrupt journal
 	imported, _ := translate.Metadata(original, current.Voters) // the import has reported the findings
-	return drift.Since(imported, current.Image, meta.NodeID, origin.Defaults), nil
+	loss = drift.Since(imported, current.Image, meta.NodeID, origin.Defaults)
+	loss.ReplacedBrokers = drift.Electable(imported, current.Replaced)
+	return loss, nil
 }

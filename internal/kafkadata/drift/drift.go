@@ -61,6 +61,19 @@ func Since(imported, current *metadata.Image, node int32, static kafkadata.Defau
 	return loss
 }
 
+// Electable returns those of some brokers that Kafka may elect after an undo, whether or not they still have their logs.
+func Electable(imported *metadata.Image, brokers []int32) (electable []int32) {
+	for _, id := range brokers {
+		for _, p := range imported.BrokerPartitions(id, metadata.RoleReplica) {
+			if slices.Contains(slices.Concat(p.ISR, p.ELR, p.LastKnownELR), id) {
+				electable = append(electable, id)
+				break
+			}
+		}
+	}
+	return electable
+}
+
 // recreated reports whether an entry that describe lists for both images is another topic with the same name.
 func recreated(imported, current *metadata.Image, name string) bool {
 	topic, isTopic := strings.CutPrefix(name, "topic ")

@@ -174,3 +174,15 @@ func TestADefaultMayComeFromAnotherNode(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestAStaleFollowerIsNotElectable(t *testing.T) {
+	p := metadata.Partition{Leader: metadata.NoLeader, Replicas: []int32{1, 2}, ISR: []int32{2}, Directories: make([]metadata.ID, 2)}
+	imported, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.FeatureRecord(metadata.MetadataVersion, metadata.LevelUsers), metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{}),
+		metadata.BrokerRecord(&metadata.Broker{ID: 1, Fenced: true}), metadata.BrokerRecord(&metadata.Broker{ID: 2, Fenced: true}),
+		metadata.TopicRecord(metadata.ID{1}, "t"), metadata.PartitionRecord(metadata.ID{1}, &p),
+	})
+	if got := Electable(imported, []int32{1, 2, 3}); !slices.Equal(got, []int32{2}) {
+		t.Errorf("got %v, want only the ISR", got)
+	}
+}

@@ -35,6 +35,8 @@ type Metadata struct {
 	Members     []int32 // the voters and the observers
 	// Divergent has the replicas that may have missed an unclean election, by log.
 	Divergent map[string][]int32
+	// Replaced lists the nodes whose disks were replaced since the log was last compacted.
+	Replaced []int32
 	// InitialVoters are from the node's identity. Unlike the image, it keeps those that were removed.
 	InitialVoters []datadir.InitialVoter
 	// RestorePause is restore.retention.pause.ms, which is not in the log.
