@@ -43,6 +43,11 @@ func hasChecksum(logName, name string) bool {
 	return name == logStartsName || name == leaderEpochsName || ext == ".metadata" || ext == txnIndexSuffix
 }
 
+// isOptional selects the files that Kafka creates again if they are missing. It does not start if it cannot parse them.
+func isOptional(name string) bool {
+	return name == watermarksName || name == cleanPointsName || name == "quorum-state"
+}
+
 func fileChecksum(fsys vfs.FS, path string, size int64) (uint32, error) {
 	f, err := fsys.Open(path)
 	if err != nil {
@@ -89,10 +94,10 @@ func (j *journal) recordSizes() error {
 			if err != nil {
 				return err
 			}
-			maps.DeleteFunc(files, func(name string, size int64) bool { return !isNeeded(name, size) })
-			sizes[sub] = files
+			sizes[sub] = maps.Clone(files)
+			maps.DeleteFunc(sizes[sub], func(name string, size int64) bool { return !isNeeded(name, size) })
 			for _, name := range slices.Sorted(maps.Keys(files)) {
-				if !hasChecksum(sub, name) {
+				if verified := isOptional(name) || isNeeded(name, files[name]) && hasChecksum(sub, name); !verified {
 					continue
 				}
 				// The check has not read all of these files, so an unreadable one must not stop the import.
@@ -119,6 +124,10 @@ func (j *journal) checkSizes(accepted bool) ([]string, error) {
 	if err != nil || len(incomplete) == 0 || accepted {
 		return incomplete, err
 	}
+	if !slices.ContainsFunc(incomplete, func(path string) bool { return !isOptional(filepath.Base(path)) }) {
+		return nil, fmt.Errorf("some of Kafka's original files were corrupted since the import (%s), so Kafka might not start; "+
+			"delete them, because Kafka creates them again, and repeat the command", examples(incomplete))
+	}
 	return nil, fmt.Errorf("some of Kafka's original files were corrupted, deleted or truncated since the import (%s), so Kafka could lose "+
 		"records on all replicas, or serve aborted or deleted ones; restore the files, or use 'chronik-server kafka export' on all nodes; "+
 		"to undo the import without them, add --accept-incomplete", examples(incomplete))
@@ -134,6 +143,11 @@ func (j *journal) changedOriginals() (paths []string, _ error) {
 			}
 			for name, size := range imported {
 				if files.lacks(name, size) || j.isCorrupt(i, filepath.Join(sub, name), files[name]) {
+					paths = append(paths, filepath.Join(path, name))
+				}
+			}
+			for name, size := range files {
+				if isOptional(name) && j.isCorrupt(i, filepath.Join(sub, name), size) {
 					paths = append(paths, filepath.Join(path, name))
 				}
 			}

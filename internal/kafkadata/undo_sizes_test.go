@@ -177,3 +177,18 @@ func TestUndoAcceptsAnOriginalThatKafkaLeftTorn(t *testing.T) {
 	must(Undo(f.fs, f.dirs, UndoOptions{}))
 	f.wantTree(before)
 }
+
+func TestUndoRejectsACorruptOptionalFileUntilItIsDeleted(t *testing.T) {
+	for _, name := range []string{watermarksName, cleanPointsName, metadataLogName + "/quorum-state"} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.write(name, "0\n0\n")
+			f.mustImport()
+			f.corrupt("kafka.original/"+name, 0)
+			_, err := Undo(f.fs, f.dirs, accepted)
+			f.wantError(err, "delete them")
+			f.remove("kafka.original/" + name)
+			must(Undo(f.fs, f.dirs, accepted))
+		})
+	}
+}
