@@ -58,7 +58,7 @@ func TestJavaScriptsSerializerCountsNoMap(t *testing.T) {
 
 func TestJavaScriptsSerializerCountsGroups(t *testing.T) {
 	r := newRig(t)
-	sent := descriptorOf(t, `syntax = "proto2"; message M { map<int32, int32> m = 1; optional group G = 2 {} message N {} }`)
+	sent := descriptorOf(t, `syntax = "proto2"; message M { map<int32, int32> m = 1; optional group G = 2 {} message N { optional int32 a = 1; } }`)
 	r.want(fromJavaScript(register("a", sent, typeProtobuf)), `{"id":1}`)
 	r.want(fromJavaScript(lookUpProtobuf("a", sent)), `{"id":1}`)
 	r.wantJavaScriptIndexes("1", "MapEntryPlaceholder0", "N", "MapEntryPlaceholder2", "G")
