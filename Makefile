@@ -192,12 +192,12 @@ bench: build ## 20 min | - | run the benchmark NAME (speed) with the flags ARGS;
 	cd test/bench && $(GO) run . $(NAME) -bin $(abspath $(BIN)) $(if $(BASELINE),-baseline '$(abspath $(BASELINE))') \
 	  $(if $(filter failover,$(NAME)),$(REPEATS:%=-repeats %)) $(or $(ARGS),-write)
 
-ALIASES := accept attack endure failover growth versus \
+ALIASES := accept attack endure failover growth versus versus-cluster \
   $(addprefix bench-,backup cluster groups import journal keyed mirror registry share tiered txn)
 .PHONY: $(ALIASES)
 $(ALIASES):
 	$(MAKE) bench NAME=$(@:bench-%=%)
-versus: bench-keyed
+versus: bench-keyed versus-cluster
 
 bench-console: build ## 2 min | - | measure the web console's lists and searches, for docs/operations/console.md
 	cd test/console && TEST_BIN=$(CURDIR)/$(BIN) TEST_MEASURE=1 $(GO) test -count=1 -timeout 20m -run TestMeasure -v .

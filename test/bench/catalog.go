@@ -70,10 +70,14 @@ var benchmarks = []benchmark{
 		jars: []string{kafka.Server},
 	},
 	{
-		name: "versus", takes: "28 min", needs: "JDK, mvn", measures: "one node and three, beside Apache Kafka with equal flush settings",
-		define: versus.Define, isolate: rig.OwnNetwork, page: measurements, rounds: 5,
-		scenarios: "1/produce-16k, 3/fetch, 3/kill and others",
-		jars:      []string{kafka.Server},
+		name: "versus", takes: "6 min", needs: "JDK, mvn", measures: "one node, beside Apache Kafka with equal flush settings",
+		define: versus.Define, isolate: rig.OwnNetwork, page: measurements, rounds: 3, scenarios: "record, fetch, produce-16k and others",
+		jars: []string{kafka.Server},
+	},
+	{
+		name: "versus-cluster", takes: "10 min", needs: "JDK, mvn", measures: "the same on three nodes, and the pause after a leader is killed",
+		define: versus.DefineCluster, isolate: rig.OwnNetwork, page: measurements, rounds: 3, scenarios: "record, fetch, produce-16k, kill and others",
+		jars: []string{kafka.Server},
 	},
 	{
 		name: "failover", takes: "12 min", needs: "root", measures: "how long writes pause when a leader fails",

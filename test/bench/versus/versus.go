@@ -4,7 +4,6 @@ package versus
 import (
 	"context"
 	"flag"
-	"fmt"
 
 	"github.com/chronik-stream/chronik/test/bench/rig"
 )
@@ -14,17 +13,23 @@ type bench struct {
 	captioned bool
 }
 
-// Define returns the benchmark, which has no flags of its own.
-func Define(*flag.FlagSet) rig.Benchmark { return new(bench).run }
-
-func (b *bench) run(ctx context.Context, run *rig.Run) error {
-	b.Run = run
-	for _, nodes := range []int{1, 3} {
-		if err := b.compare(ctx, nodes); err != nil {
-			return fmt.Errorf("nodes: %d: %w", nodes, err)
-		}
+// Define returns the benchmark of one node, which has no flags of its own.
+func Define(*flag.FlagSet) rig.Benchmark {
+	return func(ctx context.Context, run *rig.Run) error {
+		b := &bench{Run: run}
+		return b.compare(ctx, 1)
 	}
-	return b.Scenarios(ctx, rig.Scenario{Name: "3/kill", Run: b.kill})
+}
+
+// DefineCluster returns the benchmark of three nodes, which also kills a leader.
+func DefineCluster(*flag.FlagSet) rig.Benchmark {
+	return func(ctx context.Context, run *rig.Run) error {
+		b := &bench{Run: run}
+		if err := b.compare(ctx, 3); err != nil {
+			return err
+		}
+		return b.Scenarios(ctx, rig.Scenario{Name: "3/kill", Run: b.kill})
+	}
 }
 
 // both starts this broker and Kafka.
