@@ -80,7 +80,7 @@ func (c *call) formatted(v *state.Version, stored *state.Schema) (*entity, error
 }
 
 // serializedForJavaScript returns the descriptor for a JavaScript client. With the ID of the latest version, its serializer writes the
-// indexes of its own file, so that request fails if the records would probably decode as another type.
+// indexes of its local file, so that request fails if the records would probably decode as another type.
 func (c *call) serializedForJavaScript(stored *state.Schema, parsed *protobuf.Schema) (string, error) {
 	if c.state.HasCopiedPlaceholders(stored) {
 		return parsed.SerializedWithoutPlaceholders(), nil

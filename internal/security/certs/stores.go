@@ -55,7 +55,8 @@ var afterText = regexp.MustCompile(`([^\n])(-----BEGIN )`)
 // lines, joined them by spaces, or concatenated files that lack a final newline.
 func asWritten(store []byte) []byte {
 	if formatOf(store) == formatPEM || formatOf(store) == formatUnknown {
-		if store = text.Decode(store); within.Match(store) || joinedBlocks.Match(store) {
+		store = text.Decode(store)
+		if within.Match(store) || joinedBlocks.Match(store) {
 			return inLines(string(store))
 		}
 		if formatOf(store) == formatPEM {

@@ -13,7 +13,7 @@ type bench struct {
 	captioned bool
 }
 
-// Define returns the benchmark of one node, which has no flags of its own.
+// Define returns the benchmark of one node, which adds no flags.
 func Define(*flag.FlagSet) rig.Benchmark {
 	return func(ctx context.Context, run *rig.Run) error {
 		b := &bench{Run: run}
