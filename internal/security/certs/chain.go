@@ -131,12 +131,8 @@ func (k *Keeper) HasCompetingKeys() bool {
 // AdmitsJoinedCAs reports whether the listener admits clients by a PEM trust store with several certificates in one line.
 // Kafka reads only one certificate of such a line.
 func (k *Keeper) AdmitsJoinedCAs() bool {
-	s := k.o.Settings()
-	store := []byte(s.Trusted)
-	if s.TrustStore != "" {
-		store, _ = k.o.ReadFile(s.TrustStore) // Check reports a file that has become unreadable
-	}
-	return len(k.now.Load().admitting()) > 0 && joinedBlocks.Match(store)
+	s := k.now.Load()
+	return len(s.admitting()) > 0 && s.joinedCAs
 }
 
 // hasWeakSignature reports whether Go rejects a signature that Java accepts from a private CA.

@@ -106,3 +106,12 @@ func TestFilesConcatenatedWithoutANewline(t *testing.T) {
 		t.Errorf("%d certificates (%v), want 3", len(list), err)
 	}
 }
+
+func TestJoinedCAsAreThoseOfTheLoadedTrustStore(t *testing.T) {
+	a, b := certstest.New(t, "a"), certstest.New(t, "b")
+	k, f, _ := raftKeeper(t, both(a.Node(1, "a")), slices.Concat(a.PEM[:len(a.PEM)-1], b.PEM))
+	delete(f.files, "trust")
+	if !k.AdmitsJoinedCAs() {
+		t.Error("the joined CAs are no longer reported after their file was deleted")
+	}
+}

@@ -182,7 +182,8 @@ func (k *Keeper) Check() {
 // nobody in.
 func (k *Keeper) trust(s *Settings, from stores) {
 	now := k.now.Load()
-	next := &state{pairs: now.pairs} // without a digest: it is not what any files make, also if those before come back
+	// The state has no digest, so that the next check loads the files again, even if the earlier ones return.
+	next := &state{pairs: now.pairs, joinedCAs: from.joinedCAs}
 	var err error
 	if next.trusted, err = s.anchors(from.trusted); err != nil {
 		return

@@ -75,19 +75,25 @@ func (e *Error) Error() string {
 type stores struct {
 	keys, trusted []byte
 	digest        [sha256.Size]byte // of both and of the settings
+	joinedCAs     bool              // the trust store had several certificates in one line
 }
 
 // fetch reads the files. file reads one. With an error it still returns the trust store, if that could be read.
 func (s *Settings) fetch(file func(name string) ([]byte, error)) (stores, error) {
 	keys, err := keyStoreContent(s.KeyStore, file)
-	trusted, untrusted := content("ssl.truststore.location", s.TrustStore, file)
+	joined := joinedBlocks.MatchString(s.Trusted)
+	trusted, untrusted := content("ssl.truststore.location", s.TrustStore, func(name string) ([]byte, error) {
+		store, err := file(name)
+		joined = joinedBlocks.Match(store) // content separates the certificates
+		return store, err
+	})
 	if err == nil {
 		err = untrusted
 	}
 	if err != nil {
-		return stores{trusted: trusted}, err
+		return stores{trusted: trusted, joinedCAs: joined}, err
 	}
-	return stores{keys, trusted, sha256.Sum256(fmt.Appendf(nil, "%d %d %s%s%q", len(keys), len(trusted), keys, trusted, fmt.Sprint(*s)))}, nil
+	return stores{keys, trusted, sha256.Sum256(fmt.Appendf(nil, "%d %d %s%s%q", len(keys), len(trusted), keys, trusted, fmt.Sprint(*s))), joined}, nil
 }
 
 // state is what the settings and the stores make.
@@ -96,6 +102,8 @@ type state struct {
 	pairs   []tls.Certificate // keys with their certificates, each with its Leaf; at least one
 	trusted []*x509.Certificate
 	server  *tls.Config
+	// joinedCAs means that the trust store has several certificates in one line.
+	joinedCAs bool
 }
 
 // admitting returns the certificates by which clients are known: theirs come from them.
@@ -118,7 +126,7 @@ func (s *state) begins() time.Time {
 }
 
 func (s *Settings) state(from stores) (*state, error) {
-	n := &state{digest: from.digest}
+	n := &state{digest: from.digest, joinedCAs: from.joinedCAs}
 	var err error
 	if n.pairs, err = s.pairs(from.keys); err != nil {
 		return nil, err
