@@ -98,6 +98,18 @@ func (n *Node) formerlyCompacted() (logs []*mirrorv1.FormerlyCompactedResponse_L
 	return logs
 }
 
+func (n *Node) logBytes(topic metadata.ID, index int32) int64 {
+	p, err := n.replicas.ByID(topic, index)
+	if err != nil {
+		return 0
+	}
+	log := p.LocalLog()
+	if log == nil {
+		return 0
+	}
+	return log.Size()
+}
+
 func (n *Node) epochEnd(ctx context.Context, topic metadata.ID, index, leaderEpoch int32) (int64, error) {
 	p, err := n.replicas.ByID(topic, index)
 	if err == nil {
@@ -114,7 +126,7 @@ func (n *Node) epochEnd(ctx context.Context, topic metadata.ID, index, leaderEpo
 func (n *Node) buildMirrorService() {
 	n.mirrors.service = service.New(service.Options{
 		NodeID: n.cfg.NodeID, Cluster: n.cluster, Sources: n.mirrors.sources, Resolve: n.live.Topic, Describe: n.live.DescribeTopic,
-		Room: n.dirs.MirrorRoom, DefaultFactor: int32(n.cfg.DefaultReplicationFactor), MemoryLimit: n.cfg.MemoryLimit,
+		Room: n.dirs.MirrorRoom, LogBytes: n.logBytes, DefaultFactor: int32(n.cfg.DefaultReplicationFactor), MemoryLimit: n.cfg.MemoryLimit,
 		Local: func(mirror string) *mirrorv1.StatusResponse {
 			return &mirrorv1.StatusResponse{Partitions: n.mirrors.records.Status(mirror), Sync: n.mirrors.metadata.Status(mirror)}
 		},

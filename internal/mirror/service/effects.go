@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -217,42 +216,11 @@ func (s *Service) addPreview(ctx context.Context, client *source.Client, img *me
 	if err := s.addFormerlyCompacted(ctx, img, plan.GetTopics()); err != nil {
 		return err
 	}
-	s.addNodesWithoutRoom(ctx, img, plan)
+	if err := s.addNodesWithoutRoom(ctx, client, img, plan); err != nil {
+		return err
+	}
 	s.addSchemaChanges(ctx, img, plan)
 	return nil
-}
-
-// addNodesWithoutRoom finds the replicas that would empty a compacted or formerly compacted log, and then pause at the reserve
-// of their disks. Followers count too, because consumers cannot read a copy that too few replicas have.
-func (s *Service) addNodesWithoutRoom(ctx context.Context, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) {
-	full := sync.OnceValue(func() (full []int32) {
-		deadline, _ := ctx.Deadline()
-		ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
-		defer cancel()
-		nodes, results, _ := s.probeNodes(ctx, img, plan.GetMirror().GetName())
-		for i, node := range nodes {
-			if room := results[i].RoomBytes; room != nil && *room == 0 {
-				full = append(full, node)
-			}
-		}
-		slices.Sort(full)
-		return full
-	})
-	for _, shown := range plan.GetTopics() {
-		t := img.TopicByName(shown.GetName())
-		emptied := slices.Clone(t.Partitions)
-		if !s.compacted(t) {
-			emptied = slices.DeleteFunc(emptied, func(p *metadata.Partition) bool { return !slices.Contains(shown.GetFormerlyCompacted(), p.Index) })
-		}
-		if len(emptied) == 0 {
-			continue
-		}
-		for _, node := range full() {
-			if slices.ContainsFunc(emptied, func(p *metadata.Partition) bool { return slices.Contains(p.Replicas, node) }) {
-				shown.NodesWithoutRoom = append(shown.NodesWithoutRoom, node)
-			}
-		}
-	}
 }
 
 // addConfigChanges finds the settings that the other cluster's replace. That cluster may lack a late change, such as a

@@ -61,8 +61,14 @@ func (s *Service) probe(ctx context.Context, req *adminv1.ProbeSourceRequest) *a
 		cause := strings.TrimPrefix(err.Error(), fmt.Sprintf("node %d: ", s.o.NodeID)) // nodes with the same cause share a message
 		return &adminv1.ProbeSourceResponse{Error: metadata.Clip(cause)}
 	}
-	room, largest := s.o.Room()
-	return &adminv1.ProbeSourceResponse{ClusterId: metadata.Clip(id), RoomBytes: room, LargestRoomBytes: largest}
+	resp := &adminv1.ProbeSourceResponse{ClusterId: metadata.Clip(id)}
+	resp.RoomBytes, resp.LargestRoomBytes = s.o.Room()
+	for _, log := range req.GetLogs() {
+		if len(log.GetTopicId()) == len(metadata.ID{}) {
+			resp.LogBytes += s.o.LogBytes(metadata.ID(log.GetTopicId()), log.GetPartition())
+		}
+	}
+	return resp
 }
 
 func (s *Service) probeNode(ctx context.Context, node int32, req *adminv1.ProbeSourceRequest) *adminv1.ProbeSourceResponse {
@@ -105,7 +111,7 @@ func (s *Service) connectProbed(ctx context.Context, mirror, probed string) (*so
 }
 
 // probeNodes returns the running nodes with their responses, and the nodes that are down.
-func (s *Service) probeNodes(ctx context.Context, img *metadata.Image, mirror string,
+func (s *Service) probeNodes(ctx context.Context, img *metadata.Image, mirror string, logs ...*adminv1.ProbeSourceRequest_Log,
 ) (nodes []int32, results []*adminv1.ProbeSourceResponse, unchecked []int32) {
 	nodes = []int32{s.o.NodeID}
 	for _, b := range img.Brokers() {
@@ -117,7 +123,7 @@ func (s *Service) probeNodes(ctx context.Context, img *metadata.Image, mirror st
 			nodes = append(nodes, b.ID)
 		}
 	}
-	req := &adminv1.ProbeSourceRequest{Mirror: mirror, TimeoutMs: client.MillisLeft(ctx)}
+	req := &adminv1.ProbeSourceRequest{Mirror: mirror, TimeoutMs: client.MillisLeft(ctx), Logs: logs}
 	results = make([]*adminv1.ProbeSourceResponse, len(nodes))
 	var all sync.WaitGroup
 	for i, node := range nodes {

@@ -39,6 +39,8 @@ type Options struct {
 	Describe func(configs map[string]string, replicationFactor int) []config.Entry
 	// Room returns the free bytes that copies may use on all disks of this node, and on the one with the most; nil if unknown.
 	Room func() (all, largest *int64)
+	// LogBytes returns the size of this node's replica of a partition, or 0 if it has none.
+	LogBytes func(topic metadata.ID, index int32) int64
 	// DefaultFactor is default.replication.factor, or 0 if that is unset.
 	DefaultFactor int32
 	// MemoryLimit is memory.limit in bytes, or 0 if there is none.

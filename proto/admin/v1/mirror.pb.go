@@ -27,9 +27,11 @@ const (
 )
 
 type ProbeSourceRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Mirror        string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
-	TimeoutMs     int32                  `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Mirror    string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	TimeoutMs int32                  `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// The logs to measure. The node ignores those that it lacks.
+	Logs          []*ProbeSourceRequest_Log `protobuf:"bytes,3,rep,name=logs,proto3" json:"logs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -78,6 +80,13 @@ func (x *ProbeSourceRequest) GetTimeoutMs() int32 {
 	return 0
 }
 
+func (x *ProbeSourceRequest) GetLogs() []*ProbeSourceRequest_Log {
+	if x != nil {
+		return x.Logs
+	}
+	return nil
+}
+
 type ProbeSourceResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
@@ -86,8 +95,10 @@ type ProbeSourceResponse struct {
 	RoomBytes *int64 `protobuf:"varint,150,opt,name=room_bytes,json=roomBytes,proto3,oneof" json:"room_bytes,omitempty"`
 	// The largest part of room_bytes that is on one disk. Absent if that is unknown, and in release 0.4.0.
 	LargestRoomBytes *int64 `protobuf:"varint,151,opt,name=largest_room_bytes,json=largestRoomBytes,proto3,oneof" json:"largest_room_bytes,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The size of the node's replicas of the request's logs.
+	LogBytes      int64 `protobuf:"varint,152,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProbeSourceResponse) Reset() {
@@ -144,6 +155,13 @@ func (x *ProbeSourceResponse) GetRoomBytes() int64 {
 func (x *ProbeSourceResponse) GetLargestRoomBytes() int64 {
 	if x != nil && x.LargestRoomBytes != nil {
 		return *x.LargestRoomBytes
+	}
+	return 0
+}
+
+func (x *ProbeSourceResponse) GetLogBytes() int64 {
+	if x != nil {
+		return x.LogBytes
 	}
 	return 0
 }
@@ -1852,6 +1870,58 @@ func (x *ReadSourceResponse) GetAborted() []*ReadSourceResponse_Aborted {
 	return nil
 }
 
+type ProbeSourceRequest_Log struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Partition     int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProbeSourceRequest_Log) Reset() {
+	*x = ProbeSourceRequest_Log{}
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProbeSourceRequest_Log) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProbeSourceRequest_Log) ProtoMessage() {}
+
+func (x *ProbeSourceRequest_Log) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProbeSourceRequest_Log.ProtoReflect.Descriptor instead.
+func (*ProbeSourceRequest_Log) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{0, 0}
+}
+
+func (x *ProbeSourceRequest_Log) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *ProbeSourceRequest_Log) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
 type DescribeCutoversResponse_Originals struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The entries of this cluster that do not follow that cluster.
@@ -1862,7 +1932,7 @@ type DescribeCutoversResponse_Originals struct {
 
 func (x *DescribeCutoversResponse_Originals) Reset() {
 	*x = DescribeCutoversResponse_Originals{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[26]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1874,7 +1944,7 @@ func (x *DescribeCutoversResponse_Originals) String() string {
 func (*DescribeCutoversResponse_Originals) ProtoMessage() {}
 
 func (x *DescribeCutoversResponse_Originals) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[26]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1916,7 +1986,7 @@ type ReverseMirrorResponse_Topic struct {
 	ConfigChanges []string `protobuf:"bytes,44,rep,name=config_changes,json=configChanges,proto3" json:"config_changes,omitempty"`
 	// The partitions that are copied from the start because of an earlier compaction. Only without accept.
 	FormerlyCompacted []int32 `protobuf:"varint,45,rep,packed,name=formerly_compacted,json=formerlyCompacted,proto3" json:"formerly_compacted,omitempty"`
-	// The nodes that would empty a log of the topic, and have no disk space to copy it again. Only without accept.
+	// The nodes that would empty a log of the topic, and have too little disk space to copy it again. Only without accept.
 	NodesWithoutRoom []int32 `protobuf:"varint,46,rep,packed,name=nodes_without_room,json=nodesWithoutRoom,proto3" json:"nodes_without_room,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -1924,7 +1994,7 @@ type ReverseMirrorResponse_Topic struct {
 
 func (x *ReverseMirrorResponse_Topic) Reset() {
 	*x = ReverseMirrorResponse_Topic{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[27]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1936,7 +2006,7 @@ func (x *ReverseMirrorResponse_Topic) String() string {
 func (*ReverseMirrorResponse_Topic) ProtoMessage() {}
 
 func (x *ReverseMirrorResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[27]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2032,7 +2102,7 @@ type ReverseMirrorResponse_EntryChange struct {
 
 func (x *ReverseMirrorResponse_EntryChange) Reset() {
 	*x = ReverseMirrorResponse_EntryChange{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2044,7 +2114,7 @@ func (x *ReverseMirrorResponse_EntryChange) String() string {
 func (*ReverseMirrorResponse_EntryChange) ProtoMessage() {}
 
 func (x *ReverseMirrorResponse_EntryChange) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2090,7 +2160,7 @@ type InspectSourceResponse_Topic struct {
 
 func (x *InspectSourceResponse_Topic) Reset() {
 	*x = InspectSourceResponse_Topic{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2102,7 +2172,7 @@ func (x *InspectSourceResponse_Topic) String() string {
 func (*InspectSourceResponse_Topic) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2165,7 +2235,7 @@ type InspectSourceResponse_Offset struct {
 
 func (x *InspectSourceResponse_Offset) Reset() {
 	*x = InspectSourceResponse_Offset{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2177,7 +2247,7 @@ func (x *InspectSourceResponse_Offset) String() string {
 func (*InspectSourceResponse_Offset) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2234,7 +2304,7 @@ type InspectSourceResponse_Group struct {
 
 func (x *InspectSourceResponse_Group) Reset() {
 	*x = InspectSourceResponse_Group{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2246,7 +2316,7 @@ func (x *InspectSourceResponse_Group) String() string {
 func (*InspectSourceResponse_Group) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2293,7 +2363,7 @@ type ReadSourceResponse_Aborted struct {
 
 func (x *ReadSourceResponse_Aborted) Reset() {
 	*x = ReadSourceResponse_Aborted{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[33]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2305,7 +2375,7 @@ func (x *ReadSourceResponse_Aborted) String() string {
 func (*ReadSourceResponse_Aborted) ProtoMessage() {}
 
 func (x *ReadSourceResponse_Aborted) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[33]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2339,18 +2409,23 @@ var File_chronik_admin_v1_mirror_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\n" +
-	"\x1dchronik/admin/v1/mirror.proto\x12\x10chronik.admin.v1\x1a chronik/cluster/v1/cluster.proto\x1a\x1fchronik/cluster/v1/mirror.proto\x1a\x1echronik/mirror/v1/mirror.proto\"K\n" +
+	"\x1dchronik/admin/v1/mirror.proto\x12\x10chronik.admin.v1\x1a chronik/cluster/v1/cluster.proto\x1a\x1fchronik/cluster/v1/mirror.proto\x1a\x1echronik/mirror/v1/mirror.proto\"\xc9\x01\n" +
 	"\x12ProbeSourceRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\"\xc9\x01\n" +
+	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\x12<\n" +
+	"\x04logs\x18\x03 \x03(\v2(.chronik.admin.v1.ProbeSourceRequest.LogR\x04logs\x1a>\n" +
+	"\x03Log\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\"\xe7\x01\n" +
 	"\x13ProbeSourceResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12#\n" +
 	"\n" +
 	"room_bytes\x18\x96\x01 \x01(\x03H\x00R\troomBytes\x88\x01\x01\x122\n" +
-	"\x12largest_room_bytes\x18\x97\x01 \x01(\x03H\x01R\x10largestRoomBytes\x88\x01\x01B\r\n" +
+	"\x12largest_room_bytes\x18\x97\x01 \x01(\x03H\x01R\x10largestRoomBytes\x88\x01\x01\x12\x1c\n" +
+	"\tlog_bytes\x18\x98\x01 \x01(\x03R\blogBytesB\r\n" +
 	"\v_room_bytesB\x15\n" +
 	"\x13_largest_room_bytes\"\xbe\x01\n" +
 	"\x13CreateMirrorRequest\x122\n" +
@@ -2564,7 +2639,7 @@ func file_chronik_admin_v1_mirror_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_mirror_proto_rawDescData
 }
 
-var file_chronik_admin_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_chronik_admin_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_chronik_admin_v1_mirror_proto_goTypes = []any{
 	(*ProbeSourceRequest)(nil),                 // 0: chronik.admin.v1.ProbeSourceRequest
 	(*ProbeSourceResponse)(nil),                // 1: chronik.admin.v1.ProbeSourceResponse
@@ -2590,71 +2665,73 @@ var file_chronik_admin_v1_mirror_proto_goTypes = []any{
 	(*InspectSourceResponse)(nil),              // 21: chronik.admin.v1.InspectSourceResponse
 	(*ReadSourceRequest)(nil),                  // 22: chronik.admin.v1.ReadSourceRequest
 	(*ReadSourceResponse)(nil),                 // 23: chronik.admin.v1.ReadSourceResponse
-	nil,                                        // 24: chronik.admin.v1.CreateMirrorResponse.ConflictRemediesEntry
-	nil,                                        // 25: chronik.admin.v1.MirrorSpace.TopicBytesEntry
-	(*DescribeCutoversResponse_Originals)(nil), // 26: chronik.admin.v1.DescribeCutoversResponse.Originals
-	(*ReverseMirrorResponse_Topic)(nil),        // 27: chronik.admin.v1.ReverseMirrorResponse.Topic
-	nil,                                        // 28: chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	(*ReverseMirrorResponse_EntryChange)(nil),  // 29: chronik.admin.v1.ReverseMirrorResponse.EntryChange
-	(*InspectSourceResponse_Topic)(nil),        // 30: chronik.admin.v1.InspectSourceResponse.Topic
-	(*InspectSourceResponse_Offset)(nil),       // 31: chronik.admin.v1.InspectSourceResponse.Offset
-	(*InspectSourceResponse_Group)(nil),        // 32: chronik.admin.v1.InspectSourceResponse.Group
-	(*ReadSourceResponse_Aborted)(nil),         // 33: chronik.admin.v1.ReadSourceResponse.Aborted
-	(*v1.Mirror)(nil),                          // 34: chronik.cluster.v1.Mirror
-	(v1.ChangeMirror_Action)(0),                // 35: chronik.cluster.v1.ChangeMirror.Action
-	(*v11.SyncStatus)(nil),                     // 36: chronik.mirror.v1.SyncStatus
-	(*v11.SchemaStatus)(nil),                   // 37: chronik.mirror.v1.SchemaStatus
-	(*v1.MirrorTopic)(nil),                     // 38: chronik.cluster.v1.MirrorTopic
-	(*v1.MirrorPartition)(nil),                 // 39: chronik.cluster.v1.MirrorPartition
-	(*v11.PartitionStatus)(nil),                // 40: chronik.mirror.v1.PartitionStatus
-	(*v1.MirrorEntry)(nil),                     // 41: chronik.cluster.v1.MirrorEntry
-	(*v1.MirrorPoint)(nil),                     // 42: chronik.cluster.v1.MirrorPoint
-	(*v1.MirrorSourceTopic)(nil),               // 43: chronik.cluster.v1.MirrorSourceTopic
+	(*ProbeSourceRequest_Log)(nil),             // 24: chronik.admin.v1.ProbeSourceRequest.Log
+	nil,                                        // 25: chronik.admin.v1.CreateMirrorResponse.ConflictRemediesEntry
+	nil,                                        // 26: chronik.admin.v1.MirrorSpace.TopicBytesEntry
+	(*DescribeCutoversResponse_Originals)(nil), // 27: chronik.admin.v1.DescribeCutoversResponse.Originals
+	(*ReverseMirrorResponse_Topic)(nil),        // 28: chronik.admin.v1.ReverseMirrorResponse.Topic
+	nil,                                        // 29: chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	(*ReverseMirrorResponse_EntryChange)(nil),  // 30: chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	(*InspectSourceResponse_Topic)(nil),        // 31: chronik.admin.v1.InspectSourceResponse.Topic
+	(*InspectSourceResponse_Offset)(nil),       // 32: chronik.admin.v1.InspectSourceResponse.Offset
+	(*InspectSourceResponse_Group)(nil),        // 33: chronik.admin.v1.InspectSourceResponse.Group
+	(*ReadSourceResponse_Aborted)(nil),         // 34: chronik.admin.v1.ReadSourceResponse.Aborted
+	(*v1.Mirror)(nil),                          // 35: chronik.cluster.v1.Mirror
+	(v1.ChangeMirror_Action)(0),                // 36: chronik.cluster.v1.ChangeMirror.Action
+	(*v11.SyncStatus)(nil),                     // 37: chronik.mirror.v1.SyncStatus
+	(*v11.SchemaStatus)(nil),                   // 38: chronik.mirror.v1.SchemaStatus
+	(*v1.MirrorTopic)(nil),                     // 39: chronik.cluster.v1.MirrorTopic
+	(*v1.MirrorPartition)(nil),                 // 40: chronik.cluster.v1.MirrorPartition
+	(*v11.PartitionStatus)(nil),                // 41: chronik.mirror.v1.PartitionStatus
+	(*v1.MirrorEntry)(nil),                     // 42: chronik.cluster.v1.MirrorEntry
+	(*v1.MirrorPoint)(nil),                     // 43: chronik.cluster.v1.MirrorPoint
+	(*v1.MirrorSourceTopic)(nil),               // 44: chronik.cluster.v1.MirrorSourceTopic
 }
 var file_chronik_admin_v1_mirror_proto_depIdxs = []int32{
-	34, // 0: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	24, // 1: chronik.admin.v1.CreateMirrorResponse.conflict_remedies:type_name -> chronik.admin.v1.CreateMirrorResponse.ConflictRemediesEntry
-	4,  // 2: chronik.admin.v1.CreateMirrorResponse.space:type_name -> chronik.admin.v1.MirrorSpace
-	5,  // 3: chronik.admin.v1.CreateMirrorResponse.risks:type_name -> chronik.admin.v1.MirrorRisk
-	25, // 4: chronik.admin.v1.MirrorSpace.topic_bytes:type_name -> chronik.admin.v1.MirrorSpace.TopicBytesEntry
-	34, // 5: chronik.admin.v1.AlterMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	35, // 6: chronik.admin.v1.ChangeMirrorRequest.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
-	11, // 7: chronik.admin.v1.DescribeMirrorsResponse.mirrors:type_name -> chronik.admin.v1.MirrorDescription
-	34, // 8: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
-	12, // 9: chronik.admin.v1.MirrorDescription.topics:type_name -> chronik.admin.v1.MirroredTopic
-	36, // 10: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
-	37, // 11: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
-	38, // 12: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
-	13, // 13: chronik.admin.v1.MirroredTopic.partitions:type_name -> chronik.admin.v1.MirroredPartition
-	39, // 14: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
-	40, // 15: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
-	12, // 16: chronik.admin.v1.DescribeCutoversResponse.topics:type_name -> chronik.admin.v1.MirroredTopic
-	34, // 17: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
-	41, // 18: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	41, // 19: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
-	26, // 20: chronik.admin.v1.DescribeCutoversResponse.originals:type_name -> chronik.admin.v1.DescribeCutoversResponse.Originals
-	34, // 21: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	34, // 22: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
-	27, // 23: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	28, // 24: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	29, // 25: chronik.admin.v1.ReverseMirrorResponse.deletions:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
-	27, // 26: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	29, // 27: chronik.admin.v1.ReverseMirrorResponse.entry_changes:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
-	30, // 28: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
-	32, // 29: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
-	33, // 30: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
-	41, // 31: chronik.admin.v1.DescribeCutoversResponse.Originals.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	42, // 32: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	41, // 33: chronik.admin.v1.ReverseMirrorResponse.EntryChange.entry:type_name -> chronik.cluster.v1.MirrorEntry
-	43, // 34: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	31, // 35: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
-	0,  // 36: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
-	1,  // 37: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
-	37, // [37:38] is the sub-list for method output_type
-	36, // [36:37] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	24, // 0: chronik.admin.v1.ProbeSourceRequest.logs:type_name -> chronik.admin.v1.ProbeSourceRequest.Log
+	35, // 1: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	25, // 2: chronik.admin.v1.CreateMirrorResponse.conflict_remedies:type_name -> chronik.admin.v1.CreateMirrorResponse.ConflictRemediesEntry
+	4,  // 3: chronik.admin.v1.CreateMirrorResponse.space:type_name -> chronik.admin.v1.MirrorSpace
+	5,  // 4: chronik.admin.v1.CreateMirrorResponse.risks:type_name -> chronik.admin.v1.MirrorRisk
+	26, // 5: chronik.admin.v1.MirrorSpace.topic_bytes:type_name -> chronik.admin.v1.MirrorSpace.TopicBytesEntry
+	35, // 6: chronik.admin.v1.AlterMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	36, // 7: chronik.admin.v1.ChangeMirrorRequest.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
+	11, // 8: chronik.admin.v1.DescribeMirrorsResponse.mirrors:type_name -> chronik.admin.v1.MirrorDescription
+	35, // 9: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
+	12, // 10: chronik.admin.v1.MirrorDescription.topics:type_name -> chronik.admin.v1.MirroredTopic
+	37, // 11: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
+	38, // 12: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
+	39, // 13: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
+	13, // 14: chronik.admin.v1.MirroredTopic.partitions:type_name -> chronik.admin.v1.MirroredPartition
+	40, // 15: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	41, // 16: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
+	12, // 17: chronik.admin.v1.DescribeCutoversResponse.topics:type_name -> chronik.admin.v1.MirroredTopic
+	35, // 18: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
+	42, // 19: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	42, // 20: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
+	27, // 21: chronik.admin.v1.DescribeCutoversResponse.originals:type_name -> chronik.admin.v1.DescribeCutoversResponse.Originals
+	35, // 22: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	35, // 23: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
+	28, // 24: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	29, // 25: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	30, // 26: chronik.admin.v1.ReverseMirrorResponse.deletions:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	28, // 27: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	30, // 28: chronik.admin.v1.ReverseMirrorResponse.entry_changes:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	31, // 29: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
+	33, // 30: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
+	34, // 31: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
+	42, // 32: chronik.admin.v1.DescribeCutoversResponse.Originals.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	43, // 33: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	42, // 34: chronik.admin.v1.ReverseMirrorResponse.EntryChange.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	44, // 35: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	32, // 36: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
+	0,  // 37: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
+	1,  // 38: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
+	38, // [38:39] is the sub-list for method output_type
+	37, // [37:38] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_mirror_proto_init() }
@@ -2670,7 +2747,7 @@ func file_chronik_admin_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_mirror_proto_rawDesc), len(file_chronik_admin_v1_mirror_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   34,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -314,3 +314,29 @@ func TestAnUndoFindsTheNodesThatCannotCopyACompactedLogAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestAnUndoComparesTheCompactedLogOfTheSourceWithTheFreeSpace(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		const capacity = 32 << 20
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Capacity: capacity})
+		src.CreateTopic("compacted", 1, -1, "cleanup.policy=compact")
+		half := capacity / 2 / bulkSize
+		src.produceBulk("compacted", 0, half)
+		dst.mirrorAll()
+		awaitSameOffsets(src, dst, "compacted")
+		dst.failOver("compacted")
+		time.Sleep(15 * time.Second)
+		nodesWithoutRoom := func() []int32 {
+			plan, err := dst.undo(false)
+			dst.Must(err)
+			return plan.GetTopics()[0].GetNodesWithoutRoom()
+		}
+		if nodes := nodesWithoutRoom(); len(nodes) != 0 {
+			t.Errorf("the log fits into the space that its copy frees, but nodes %v have no room", nodes)
+		}
+		src.produceBulk("compacted", half, 2*half)
+		if nodes := nodesWithoutRoom(); len(nodes) != 1 {
+			t.Errorf("the log is as large as the disk, but the nodes without room are %v", nodes)
+		}
+	})
+}

@@ -1,0 +1,79 @@
+package service
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+)
+
+// emptiedLog is a compacted or formerly compacted partition that a failback or an undo copies again from its start.
+type emptiedLog struct {
+	shown     *adminv1.ReverseMirrorResponse_Topic
+	topic     *metadata.Topic
+	partition *metadata.Partition
+}
+
+func (s *Service) emptiedLogs(img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) (logs []emptiedLog) {
+	for _, shown := range topics {
+		t := img.TopicByName(shown.GetName())
+		compacted := s.compacted(t)
+		for _, p := range t.Partitions {
+			if compacted || slices.Contains(shown.GetFormerlyCompacted(), p.Index) {
+				logs = append(logs, emptiedLog{shown, t, p})
+			}
+		}
+	}
+	return logs
+}
+
+// addNodesWithoutRoom finds the nodes that would empty logs, and then pause at the reserve of their disks before they have
+// copied them again. Followers count too, because consumers cannot read a copy that too few replicas have.
+// The command reports the nodes that are down.
+func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) error {
+	logs := s.emptiedLogs(img, plan.GetTopics())
+	if len(logs) == 0 {
+		return nil
+	}
+	deadline, _ := ctx.Deadline()
+	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
+	defer cancel()
+	measured := make([]*adminv1.ProbeSourceRequest_Log, len(logs))
+	for i, l := range logs {
+		measured[i] = &adminv1.ProbeSourceRequest_Log{TopicId: l.topic.ID[:], Partition: l.partition.Index}
+	}
+	nodes, results, _ := s.probeNodes(ctx, img, plan.GetMirror().GetName(), measured...)
+	// A mirror needs no permission to read the sizes. Without them, only the nodes that are already at the reserve count.
+	sizes, _ := localSizes(ctx, kadm.NewClient(client.Client))
+	needs := map[int32]int64{}
+	for _, l := range logs {
+		for _, node := range l.partition.Replicas {
+			needs[node] += sizes[l.topic.Name][l.partition.Index]
+		}
+	}
+	for i, node := range nodes {
+		need, affected := needs[node]
+		r := results[i]
+		switch {
+		case !affected:
+		case r.GetError() != "":
+			return invalidf("node %d must copy compacted logs again, but cannot read the source of mirror %s: %s", node, plan.GetMirror().GetName(), r.GetError())
+		case r.RoomBytes != nil && (r.GetRoomBytes() == 0 || need > r.GetRoomBytes()+r.GetLogBytes()):
+			addNodeWithoutRoom(logs, node)
+		}
+	}
+	return nil
+}
+
+func addNodeWithoutRoom(logs []emptiedLog, node int32) {
+	for _, l := range logs {
+		if slices.Contains(l.partition.Replicas, node) && !slices.Contains(l.shown.GetNodesWithoutRoom(), node) {
+			l.shown.NodesWithoutRoom = append(l.shown.NodesWithoutRoom, node)
+		}
+	}
+}
