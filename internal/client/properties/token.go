@@ -20,6 +20,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/oauth2/clientcredentials"
 
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/security/certs"
 )
 
@@ -30,6 +31,9 @@ const (
 	unknownLifetime = time.Minute
 	// rejectionPatience is how long a token is used although no broker accepts it. Providers limit the rate of requests.
 	rejectionPatience = 30 * time.Second
+	// shortestTokenRetry and longestTokenRetry bound the pause after a failed request. Each connection attempt needs a token.
+	shortestTokenRetry = time.Second
+	longestTokenRetry  = 10 * time.Second
 )
 
 // ProviderError is a failure to get a token from an identity provider. Its message includes the remedy.
@@ -87,6 +91,9 @@ type issuedToken struct {
 
 	mu    sync.Mutex // held during a request, so that concurrent connections share it
 	token *oauth2.Token
+
+	failure               error // of the last request
+	failingSince, retryAt time.Time
 }
 
 func (i *issuedToken) get(provider oauth2.TokenSource) (string, error) {
@@ -94,7 +101,7 @@ func (i *issuedToken) get(provider oauth2.TokenSource) (string, error) {
 	defer i.mu.Unlock()
 	at := i.presentedAt.Load()
 	if !i.token.Valid() || at != nil && time.Since(*at) >= rejectionPatience {
-		token, err := provider.Token()
+		token, err := i.requestLocked(provider)
 		switch {
 		case err == nil:
 			i.token = token
@@ -104,6 +111,18 @@ func (i *issuedToken) get(provider oauth2.TokenSource) (string, error) {
 		i.presentedAt.Store(nil)
 	}
 	return i.token.AccessToken, nil
+}
+
+// requestLocked requests a token. During the pause after a failure, it returns that failure again.
+func (i *issuedToken) requestLocked(provider oauth2.TokenSource) (*oauth2.Token, error) {
+	if i.failure == nil {
+		i.failingSince = time.Now()
+	} else if time.Now().Before(i.retryAt) {
+		return nil, i.failure
+	}
+	token, err := provider.Token()
+	i.failure, i.retryAt = err, time.Now().Add(clock.Backoff(time.Since(i.failingSince), shortestTokenRetry, longestTokenRetry))
+	return token, err
 }
 
 // tokenSource returns the function that supplies a token: the password, the content of a file, or a token that an identity

@@ -90,3 +90,39 @@ func TestATokenThatNoBrokerAcceptsIsReplaced(t *testing.T) {
 		authenticate(rejectionPatience, accepted, "2")
 	})
 }
+
+func TestAFailingProviderIsNotFlooded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		issued, requests, down := &issuedToken{}, 0, errors.New("the provider is down")
+		outage := down
+		provider := expiring(func() (*oauth2.Token, error) {
+			requests++
+			return &oauth2.Token{AccessToken: "token", Expiry: time.Now().Add(time.Hour)}, outage
+		})
+		failFor := func(d time.Duration, maxRequests int) {
+			t.Helper()
+			requests, outage = 0, down
+			for began := time.Now(); time.Since(began) < d; time.Sleep(50 * time.Millisecond) {
+				if _, err := issued.get(provider); !errors.Is(err, down) {
+					t.Fatalf("got %v during the outage", err)
+				}
+			}
+			if requests > maxRequests {
+				t.Fatalf("an outage of %v took %d requests, want at most %d", d, requests, maxRequests)
+			}
+		}
+		recoverAfter := func(d time.Duration) {
+			t.Helper()
+			outage = nil
+			time.Sleep(d)
+			if _, err := issued.get(provider); err != nil {
+				t.Fatalf("got %v, %v after the outage", err, d)
+			}
+			time.Sleep(time.Hour)
+		}
+		failFor(10*time.Minute, 90)
+		recoverAfter(10 * time.Second)
+		failFor(2*time.Second, 2) // a later outage starts with the shortest pause again
+		recoverAfter(time.Second)
+	})
+}
