@@ -338,7 +338,7 @@ func (m *merger) review(subject string) {
 	case m.Claim(subject) == LocalClaim:
 	case subject == Global && !m.sameConfig(Global):
 		m.Notes = append(m.Notes, "the global settings differ from the source's, and are kept")
-	case !equal || !m.sameConfig(subject):
+	case !equal || !m.sameConfig(subject) && !m.keepsLostConfig(subject):
 		text := fmt.Sprintf("subject %q differs from the source's, and keeps its local versions and settings", subject)
 		m.Notes = append(m.Notes, text)
 		if m.Failback && !m.More && !m.follows[subject] && m.Claim(subject).Follows() {
@@ -348,6 +348,11 @@ func (m *merger) review(subject string) {
 		m.Subjects++
 		m.Versions += len(ours)
 	}
+}
+
+// keepsLostConfig reports whether a subject follows the source, except for a configuration that replaceSetting has kept and noted.
+func (m *merger) keepsLostConfig(subject string) bool {
+	return m.follows[subject] && m.from.configs.get(subject) == nil && m.copiedSettings(subject).Config
 }
 
 // release makes a subject writable that the source no longer has. After compaction, a permanent deletion looks like a loss, so

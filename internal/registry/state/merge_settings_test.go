@@ -122,3 +122,19 @@ func TestALaterFailbackDeletesASettingAfterCompaction(t *testing.T) {
 	a.mirror(b, Unclaimed, true)
 	a.wantSettings("")
 }
+
+func TestASubjectWithALostConfigurationStillCountsAsACopy(t *testing.T) {
+	a, b := newSites(t)
+	a.register("s", "first")
+	earlier := a.State
+	a.configure("s", schema.Full)
+	b.mirror(a, SourceClaim, false)
+
+	a.State = earlier
+	a.register("s", "second")
+	m := b.mirror(a, SourceClaim, false)
+	if m.Subjects != 1 || m.Versions != 2 || len(m.Notes) != 1 || !strings.Contains(m.Notes[0], "no longer has the configuration") {
+		t.Errorf("got %d subjects with %d versions, and the notes %q", m.Subjects, m.Versions, m.Notes)
+	}
+	b.wantSettings("config/s")
+}
