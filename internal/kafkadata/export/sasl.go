@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
+	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/security/jaas"
 )
 
@@ -88,6 +89,21 @@ func (r *report) saslSettings(c *config.Config, inKafkasForm map[config.Origin]b
 		hasHandler := c.Given(prefix+tokenHandler) || c.Given(tokenHandler)
 		if !hasHandler && c.ForTokens(l.Name, "sasl.oauthbearer.jwks.endpoint.url").Text != "" {
 			r.changedDefault("by default, Kafka accepts unsigned OAUTHBEARER tokens for any user", prefix+tokenHandler, tokenValidator)
+		}
+	}
+}
+
+// plainListeners reports the listeners on which SCRAM users can no longer authenticate with PLAIN.
+func (r *report) plainListeners(c *config.Config, image *kraft.Image, moved map[string]string) {
+	if len(image.Credentials) == 0 {
+		return
+	}
+	for _, l := range c.Listeners() {
+		prefix := listenerPrefix(l.Name)
+		mechanisms := cmp.Or(moved[prefix+enabledMechanisms], c.ForListener(l.Name, enabledMechanisms).Text) + "," + moved[enabledMechanisms]
+		if l.Protocol.SASL() && slices.Contains(config.Items(mechanisms), "PLAIN") {
+			r.add(kafkadata.Changed, "listener "+l.Name, "Kafka's PLAIN mechanism does not accept the passwords of SCRAM users",
+				fmt.Sprintf(`move such clients to SCRAM before you convert a node, or add user_NAME="PASSWORD" to %splain%s`, prefix, loginModule))
 		}
 	}
 }

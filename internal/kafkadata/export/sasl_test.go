@@ -166,3 +166,28 @@ func TestKafkaGetsNoDynamicSecuritySettings(t *testing.T) {
 		}
 	}
 }
+
+func TestPlainLosesTheScramUsers(t *testing.T) {
+	user := metadata.ScramCredential{
+		User: "carol", Mechanism: metadata.ScramSHA256, Salt: []byte("salt"), StoredKey: make([]byte, 32), ServerKey: make([]byte, 32), Iterations: 4096,
+	}
+	for _, c := range []struct {
+		mechanisms string
+		records    []*metadata.Record
+		want       bool
+	}{
+		{"PLAIN", []*metadata.Record{user.Record()}, true},
+		{"SCRAM-SHA-256,PLAIN", []*metadata.Record{user.Record()}, true},
+		{"SCRAM-SHA-256", []*metadata.Record{user.Record()}, false},
+		{"PLAIN", nil, false},
+	} {
+		cfg, err := config.Load(config.Sources{Environ: []string{
+			"CHRONIK_LISTENERS=SASL_PLAINTEXT://127.0.0.1:9092", "CHRONIK_SASL_ENABLED_MECHANISMS=" + c.mechanisms,
+		}})
+		check(t, err)
+		report := fmt.Sprint(export.StaticSettings(cfg, translate(t, c.records...)))
+		if strings.Contains(report, "passwords of SCRAM users") != c.want {
+			t.Errorf("%s with %d users: want a finding: %t, got %s", c.mechanisms, len(c.records), c.want, report)
+		}
+	}
+}

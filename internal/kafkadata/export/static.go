@@ -28,6 +28,7 @@ func StaticSettings(c *config.Config, s *Snapshot) kafkadata.Findings {
 	r.shortSession(c)
 	r.saslSettings(c, readByKafka(c))
 	r.dynamicMechanisms(c, moved)
+	r.plainListeners(c, s.Image, moved)
 	r.tlsSettings(c)
 	r.pluginClasses(c)
 	r.outdatedSettings(c)
