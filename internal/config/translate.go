@@ -58,6 +58,7 @@ type Note struct {
 	Differs string // why Kafka may use another value, with the remedy
 	Lenient string // the place and the reason, if Kafka would not get this value from the same file and variables
 	Padded  bool   // see Foreign
+	Weakens string // why the translation protects the node less than Kafka did, which blocks an import
 }
 
 func (l *loader) translate(translator Translator) {

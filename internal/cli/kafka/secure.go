@@ -48,6 +48,10 @@ func secureCommand(g *command.Globals) *cobra.Command {
 }
 
 func secure(g *command.Globals, loaded *kafkaconf.Salvaged, dir string) error {
+	if loaded.HasRaftListener() {
+		return fmt.Errorf("cannot print the settings: Kafka would apply them to its listener %s, and might not start again; %s",
+			config.RaftListener, kafkaconf.RenameAdvice)
+	}
 	cfg := loaded.Config
 	if cfg == nil {
 		return loaded.Errors

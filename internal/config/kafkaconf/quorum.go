@@ -37,6 +37,7 @@ func (s *Set) translateQuorum() {
 	}
 	controller := names[0]
 	s.translateVoters(controller)
+	s.checkRaftName(controller, from.Origin)
 	if closed := s.secureRaft(controller); closed != "" {
 		s.Ignore("peers", closed)
 		s.mark(from.Origin, config.Translated, closed)

@@ -49,6 +49,30 @@ func (s *Set) secureRaft(controller string) (closed string) {
 	return ""
 }
 
+// RenameAdvice is the remedy for a listener of Kafka that has the name of the Raft port.
+const RenameAdvice = "on all nodes, give Chronik a copy of the configuration, and rename the listener there"
+
+// checkRaftName covers a controller listener that is named like the Raft port. secureRaft takes its protocol for the operator's
+// choice. If that is too weak, only an import is blocked, because an existing cluster cannot change its protocol in an upgrade.
+func (s *Set) checkRaftName(controller string, origin config.Origin) {
+	if controller != config.RaftListener {
+		return
+	}
+	const clash = "the controller listener has the name of the Raft port, "
+	var weakens string
+	switch protocol := s.protocol(controller); {
+	case protocol.SASL():
+		s.Fail(&config.Error{Place: origin.Place, Name: controllerListeners, Why: clash + "which does not support SASL", Hint: RenameAdvice})
+	case protocol.TLS() && s.tlsObstacle(controller, controller) != "":
+		weakens = clash + "which would use its TLS settings, but " + s.tlsObstacle(controller, controller)
+	case !protocol.TLS() && s.hasRole(config.RoleBroker) && s.protocol(s.InterBroker()) != config.Plaintext:
+		weakens = clash + "which would replicate in plaintext and without authentication, unlike listener " + s.InterBroker()
+	}
+	if i, ok := s.noteAt[origin]; ok {
+		s.notes[i].Weakens = weakens
+	}
+}
+
 // SecureAdvice is the remedy for a node with Kafka's data whose Raft port lacks suitable certificates.
 const SecureAdvice = "on one node, run 'chronik-server kafka secure --dir DIR' with the same configuration, " +
 	"which creates certificates for all nodes and prints the settings"

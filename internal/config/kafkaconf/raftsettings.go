@@ -39,6 +39,17 @@ func (s *Salvaged) RaftTLSSettings(keyStore, trustStore string) []string {
 	return lines
 }
 
+// HasRaftListener reports whether one of Kafka's listeners has the name of the Raft port. Kafka would then apply the lines of
+// RaftTLSSettings to that listener.
+func (s *Salvaged) HasRaftListener() bool {
+	controllers, _ := s.written(controllerListeners)
+	bound, _ := s.written(listeners)
+	return slices.ContainsFunc(config.Items(strings.ToUpper(controllers+","+bound)), func(item string) bool {
+		name, _, _ := strings.Cut(item, ":")
+		return name == config.RaftListener
+	})
+}
+
 // ecdsaSuites fit the keys that the built-in CA generates. Those of TLS 1.3 can only be enabled together.
 const ecdsaSuites = "TLS_AES_128_GCM_SHA256,TLS_AES_256_GCM_SHA384,TLS_CHACHA20_POLY1305_SHA256,TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"
 

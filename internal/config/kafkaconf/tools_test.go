@@ -145,6 +145,19 @@ func TestRaftTLSSettingsCompleteAConfiguration(t *testing.T) {
 	}
 }
 
+func TestAListenerNamedRaftIsRecognized(t *testing.T) {
+	const data, sasl = "log.dirs=/kafka\n", mapping + "IN:SASL_PLAINTEXT,CTL:SASL_PLAINTEXT"
+	for _, node := range []string{threeVoters, brokerOnly} {
+		if salvage(t, node+data+sasl+",RAFT:PLAINTEXT\n").HasRaftListener() {
+			t.Errorf("the Raft port's mapping counts as a listener in %q", node)
+		}
+		s := salvage(t, strings.ReplaceAll(node+data+sasl, "CTL", "RAFT"))
+		if errs := fmt.Sprint([]error(s.Errors)); !s.HasRaftListener() || !strings.Contains(errs, RenameAdvice) {
+			t.Errorf("%q: recognized: %t, errors: %s", node, s.HasRaftListener(), errs)
+		}
+	}
+}
+
 func TestSalvage(t *testing.T) {
 	const node = threeVoters + "log.dirs=/kafka\n"
 	for _, c := range []struct {

@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -37,6 +38,31 @@ func TestTheRaftPortMustNotUseAReplacedStore(t *testing.T) {
 		log := replayed(t, kraft.Config{ResourceType: int8(config.KindBroker), ResourceName: "1", Name: "listener.name." + c.name, Value: &c.value})
 		if findings := RaftStores(loadProperties(t, node+c.file), log); has(findings, kafkadata.Blocking, c.name) != c.blocks {
 			t.Errorf("%q with a dynamic %s=%s: want a block: %t, got %v", c.file, c.name, c.value, c.blocks, findings)
+		}
+	}
+}
+
+func TestAControllerListenerNamedRaftDoesNotWeakenThePort(t *testing.T) {
+	const node = "node.id=1\nprocess.roles=broker,controller\ncontroller.quorum.voters=1@a:9093,2@b:9093\ncontroller.listener.names=NAME\n" +
+		"listeners=IN://a:9092,NAME://a:9093\ninter.broker.listener.name=IN\nssl.keystore.location=/keys\nssl.truststore.location=/ca\n" +
+		"listener.security.protocol.map="
+	const anyHost = "\nssl.endpoint.identification.algorithm=\nauthorizer.class.name=" + config.StandardAuthorizer
+	for _, c := range []struct {
+		name, settings string
+		blocks         bool
+	}{
+		{"RAFT", "IN:SSL,RAFT:PLAINTEXT", true},
+		{"raft", "IN:SSL,raft:PLAINTEXT", true},
+		{"RAFT", "IN:SSL,RAFT:SSL" + anyHost, true},
+		{"RAFT", "IN:SSL,RAFT:SSL", false},
+		{"RAFT", "IN:PLAINTEXT,RAFT:PLAINTEXT", false},
+		{"CTL", "IN:SSL,CTL:PLAINTEXT,RAFT:PLAINTEXT", false},
+	} {
+		log := replayed(t)
+		image, _ := Metadata(log, nil)
+		findings := Settings(loadProperties(t, strings.ReplaceAll(node, "NAME", c.name)+c.settings), log, image)
+		if has(findings, kafkadata.Blocking, "the name of the Raft port") != c.blocks {
+			t.Errorf("%s with %s: want a block: %t, got %v", c.name, c.settings, c.blocks, findings)
 		}
 	}
 }

@@ -19,6 +19,9 @@ func Settings(cfg *config.Config, log *kraft.Log, image *metadata.Image) kafkada
 	var r report
 	release := releaseLevel(log.Image)
 	for _, n := range cfg.Notes() {
+		if n.Weakens != "" {
+			r.block(n.Name, n.Weakens, kafkaconf.RenameAdvice)
+		}
 		if n.Name == "log.message.timestamp.difference.max.ms" && n.Outcome == config.Translated && release >= level40 {
 			r.add(kafkadata.Changed, n.Name, "Kafka 4 ignores it, but Chronik rejects records whose timestamps exceed it; remove it to keep Kafka's behavior")
 			continue
@@ -79,12 +82,15 @@ func (r *report) decompressionLimit(cfg *config.Config, image *metadata.Image) {
 
 // plainListeners reports the listeners to which SCRAM users gain access. Kafka's PLAIN admits only the users of its login module.
 func (r *report) plainListeners(cfg *config.Config, image *metadata.Image) {
-	if len(image.ScramCredentials()) == 0 || !cfg.HasRole(config.RoleBroker) {
+	if !cfg.HasRole(config.RoleBroker) {
 		return
 	}
+	credentials := image.ScramCredentials()
 	for _, l := range cfg.Listeners() {
-		mechanisms := strings.ToUpper(cfg.ForListener(l.Name, "sasl.enabled.mechanisms").Text)
-		if l.Protocol.SASL() && slices.Contains(config.Items(mechanisms), "PLAIN") && !strings.Contains(mechanisms, "SCRAM") {
+		mechanisms := config.Items(strings.ToUpper(cfg.ForListener(l.Name, "sasl.enabled.mechanisms").Text))
+		// The listener's SCRAM mechanisms already admit the passwords of their own credentials.
+		gainsAccess := func(c *metadata.ScramCredential) bool { return !slices.Contains(mechanisms, c.Mechanism.String()) }
+		if l.Protocol.SASL() && slices.Contains(mechanisms, "PLAIN") && slices.ContainsFunc(credentials, gainsAccess) {
 			r.add(kafkadata.Changed, "listener "+l.Name, "unlike in Kafka, its PLAIN mechanism also accepts the passwords of SCRAM users; "+
 				"restrict them with ACLs, or limit the access to its port")
 		}

@@ -33,6 +33,7 @@ func TestChangesOfAccessAreReported(t *testing.T) {
 		{plain + "listener.name.in." + users, []any{scram}, "passwords of SCRAM users", true},
 		{plain + "listener.name.in." + users, nil, "passwords of SCRAM users", false},
 		{sasl + "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256\nlistener.name.in." + users, []any{scram}, "passwords of SCRAM users", false},
+		{sasl + "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512\nlistener.name.in." + users, []any{scram}, "passwords of SCRAM users", true},
 		{oauth, nil, "unsigned", true},
 		{oauth + "listener.name.in." + handler, nil, "unsigned", true},
 		{oauth + "listener.name.in.oauthbearer." + handler, nil, "unsigned", false},
