@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/wire"
 )
 
@@ -225,7 +227,7 @@ func (c Client) CheckShare(ctx context.Context, group string) (exists bool, err 
 	if _, err := c.ShareStartOffsets(ctx, group); client.Unserved(err) {
 		return false, errors.New("share groups are not enabled in this cluster; upgrade all nodes, then run 'chronik-server cluster upgrade'")
 	}
-	switch d, err := c.describeOne(ctx, group); {
+	switch d, err := c.awaitDescription(ctx, group); {
 	case errors.Is(err, kerr.GroupIDNotFound):
 		return false, nil
 	case err != nil:
@@ -234,4 +236,23 @@ func (c Client) CheckShare(ctx context.Context, group string) (exists bool, err 
 		return false, fmt.Errorf("group %s is a %s group, not a share group; use another name, or delete the group", group, d.Type)
 	}
 	return true, nil
+}
+
+// awaitDescription describes a group once it has a coordinator. A new Kafka cluster creates its offsets topic only when
+// the first client asks for a coordinator.
+func (c Client) awaitDescription(ctx context.Context, group string) (Description, error) {
+	const pause = 200 * time.Millisecond
+	d, err := c.describeOne(ctx, group)
+	for lacksCoordinator(err) && clock.Sleep(ctx, pause) == nil {
+		next, nextErr := c.describeOne(ctx, group)
+		if ctx.Err() != nil { // the earlier error names the cause
+			break
+		}
+		d, err = next, nextErr
+	}
+	return d, err
+}
+
+func lacksCoordinator(err error) bool {
+	return errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.NotCoordinator)
 }
