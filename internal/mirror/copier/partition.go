@@ -266,11 +266,12 @@ func (p *partition) status() *mirrorv1.PartitionStatus {
 }
 
 // changesLeader reports whether an error is expected when a leader epoch ends in either cluster, as in an election or a move
-// between disks.
+// between disks. A new leader downloads the last copied batch if only the object store has it.
 func changesLeader(err error) bool {
 	return slices.ContainsFunc([]error{
 		kerr.NotLeaderForPartition, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch, errMoved,
 		replica.ErrNotLeader, replica.ErrFencedLeaderEpoch, replica.ErrUnknownLeaderEpoch, storage.ErrClosed, storage.ErrFencedEpoch,
+		replica.ErrDownloading,
 	}, func(expected error) bool { return errors.Is(err, expected) })
 }
 

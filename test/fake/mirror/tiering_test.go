@@ -559,6 +559,31 @@ func TestACopyReportsAnUnreadableLastBatch(t *testing.T) {
 	}
 }
 
+func TestOnlyALastingDownloadOfTheLastBatchIsAnError(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		store := storetest.NewFaults(storetest.NewMem())
+		src, dst := startPair(t, withTiering(storetest.NewMem(), 1, 0), withTiering(store, 1, 0))
+		src.CreateTopic("t", 1, -1, eagerTiering...)
+		src.Produce("t", 0, "a", "b")
+		dst.mirrorAll()
+		dst.awaitEvicted("t", 2)
+		dst.Must(dst.Node(1).Stop()) // empties the cache
+		heal := store.Inject(storetest.Rule{Ops: storetest.Get, Key: ".data", Delay: time.Minute})
+		defer heal()
+		dst.StartAll()
+		dst.Reconnect()
+		const cause = "cannot read the last copied batch"
+		time.Sleep(5 * time.Second)
+		if described := dst.describe().String(); strings.Contains(described, cause) {
+			t.Errorf("the description reports a download that has just started: %s", described)
+		}
+		time.Sleep(15 * time.Second)
+		if described := dst.describe().String(); !strings.Contains(described, cause) {
+			t.Errorf("the description lacks the cause: %s", described)
+		}
+	})
+}
+
 func TestSlowDownloadsOfLastBatchesDoNotStallOtherTopics(t *testing.T) {
 	const partitions = 40
 	testcluster.RunLong(t, func(t *testing.T) {
