@@ -151,7 +151,8 @@ func (p *Properties) tokenSource(a *credentials, issued *issuedToken) (func(cont
 	}
 	secret := cmp.Or(p.get("sasl.oauthbearer.client.credentials.client.secret"), a.password)
 	if a.user == "" || secret == "" {
-		return nil, p.wrong("sasl.oauthbearer.client.credentials.client.id", "the client id or client secret is missing", "set clientId and clientSecret in sasl.jaas.config, or sasl.oauthbearer.client.credentials.client.id and .secret")
+		return nil, p.wrong("sasl.oauthbearer.client.credentials.client.id", "the client id or client secret is missing", "set clientId and clientSecret in sasl.jaas.config, or sasl.oauthbearer.client.credentials.client.id and .secret; "+
+			"client assertions are not supported")
 	}
 	c := clientcredentials.Config{ClientID: a.user, ClientSecret: secret, TokenURL: at.String(), Scopes: strings.Fields(a.scope)}
 	transport := certs.ProviderTransport{Options: a.options, ReadFile: p.readStore}
