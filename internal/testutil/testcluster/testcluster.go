@@ -301,6 +301,9 @@ func (c *Cluster) Client(host string, opts ...kgo.Opt) *kgo.Client {
 // Addr is the node's Kafka address.
 func (n *Node) Addr() string { return net.JoinHostPort(n.Name, strconv.Itoa(kafkaPort)) }
 
+// RaftAddr is the address of the node's Raft port.
+func (n *Node) RaftAddr() string { return net.JoinHostPort(n.Name, strconv.Itoa(raftPort)) }
+
 // WriteFile puts a whole file in the place of another one on the node's disk.
 func (n *Node) WriteFile(name string, content []byte) {
 	err := n.disk.MkdirAll(filepath.Dir(name))
@@ -448,7 +451,7 @@ func (n *Node) sources() config.Sources {
 	mode := config.Standalone
 	if len(n.c.Nodes) > 1 && !n.Standalone {
 		mode = config.RaftCluster
-		set["raft.addr"] = net.JoinHostPort(n.Name, strconv.Itoa(raftPort))
+		set["raft.addr"] = n.RaftAddr()
 		if n.c.o.SharedPeers {
 			set["replace.disk.auto"] = "true"
 		} else if n.lost {
@@ -469,7 +472,7 @@ func (n *Node) sources() config.Sources {
 		}
 		switch {
 		case len(peers) == len(voters) && !n.c.o.SharedPeers:
-			set["join"] = net.JoinHostPort(voters[0].Name, strconv.Itoa(raftPort))
+			set["join"] = voters[0].RaftAddr()
 		case len(peers) > 0:
 			set["peers"] = strings.Join(peers, ",")
 		}

@@ -75,16 +75,15 @@ func (p *plan) cloneOne(a *testcluster.Node) {
 	a.HealRaft()
 	a.HealDisk()
 	p.c.Heal()
-	select {
-	case <-a.Ended():
+	time.Sleep(time.Second)
+	if !p.servesPeers(a) {
 		return
-	case <-time.After(time.Second):
 	}
 	p.startClones(func(prefix string) []*testcluster.Node {
 		clone := a.Clone(prefix + a.Name)
 		if p.rng.IntN(2) == 0 { // then only the other nodes can tell
 			for _, n := range p.c.Nodes {
-				if n != a && n.Ready() && p.damaged[n].IsZero() && !ended(n) {
+				if n != a && n.Ready() && p.damaged[n].IsZero() && p.servesPeers(n) {
 					n.HealRaft()
 					p.c.Net.Between(a.Name, clone.Name, vnet.Refuse)
 				}
@@ -94,13 +93,17 @@ func (p *plan) cloneOne(a *testcluster.Node) {
 	})
 }
 
-func ended(n *testcluster.Node) bool {
-	select {
-	case <-n.Ended():
-		return true
-	default:
+// servesPeers reports whether a node's Raft port is open. A node whose metadata log has failed closes that port at once, but
+// ends only after its requests.
+func (p *plan) servesPeers(n *testcluster.Node) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	conn, err := p.c.Net.Host(clientHost).DialContext(ctx, "tcp", n.RaftAddr())
+	if err != nil {
 		return false
 	}
+	_ = conn.Close()
+	return true
 }
 
 // unchangedByClones checks that no clone is registered in the image of an original node. The other invariants and the
