@@ -120,3 +120,33 @@ func TestANormalizingProducerKeepsTheIDOfAFileThatKarapaceHasNotSorted(t *testin
 		)
 	}
 }
+
+func TestEachProducerKeepsTheIDOfItsSpellingOfACopiedFile(t *testing.T) {
+	file := func(options, kind string) string {
+		return `syntax = "proto3"; package shop; ` + options + ` message Key { ` + kind + ` part = 1; } message Part {}`
+	}
+	const javaOption, goOption = `option java_package = "a";`, `option go_package = "b";`
+	for _, c := range []struct {
+		ofDescriptor, ofText string
+		textIsNormal         bool
+	}{
+		{file("", ".shop.Part"), file("", "Part"), false},
+		{file("", ".shop.Part"), file("", "shop.Part"), false},
+		{file(javaOption+goOption, "int32"), file(goOption+javaOption, "int32"), true},
+	} {
+		for _, texts := range [][]string{{c.ofDescriptor, c.ofText}, {c.ofText, c.ofDescriptor}} {
+			ids := map[string]string{texts[0]: `{"id":1}`, texts[1]: `{"id":2}`}
+			descriptor, reformatted, normal := descriptorOf(t, c.ofText), c.ofText+"\n", c.ofDescriptor
+			if c.textIsNormal {
+				normal = c.ofText
+			}
+			script(t, append(copyProtobuf("order-key", texts...),
+				lookUpProtobuf("order-key", descriptor), ids[c.ofDescriptor],
+				register("order-key", descriptor, typeProtobuf), ids[c.ofDescriptor],
+				lookUpProtobuf("order-key", reformatted), ids[c.ofText],
+				register("order-key", reformatted, typeProtobuf), ids[c.ofText],
+				registerNormalized("order-key", reformatted), ids[normal],
+			)...)
+		}
+	}
+}

@@ -288,6 +288,9 @@ func (s *State) byPreference(versions []*Version, sub *Submission, c *candidate)
 	sent := c.Content
 	sent.Text, sent.Metadata = sub.Text, cmp.Or(c.Metadata, sub.Metadata)
 	guid, digest, empty := sent.guid(), c.digest(), sent.hasEmptyMetadata()
+	if c.search != nil {
+		versions = c.search.bySpelling(versions, sub.Text)
+	}
 	var otherForm, others, canonical, verbatim []*Version
 	for _, v := range versions {
 		switch stored := s.SchemaOf(v); {

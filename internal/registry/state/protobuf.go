@@ -298,6 +298,26 @@ func (p *protobufSearch) wasCopiedInOtherForm(stored *Schema) bool {
 	return known && protobuf.DeclaresEntries(copied.Text) != (p.writer.SendsEntries() && !p.normalized)
 }
 
+// bySpelling moves the copied versions to the start whose source had another spelling than a sent text would get there.
+// The clients of that registry can have separate IDs for one canonical text.
+func (p *protobufSearch) bySpelling(versions []*Version, sent string) []*Version {
+	var spelledAs func(string) bool // most subjects never need it
+	var otherSpelling, rest []*Version
+	for _, v := range versions {
+		if stored := p.state.SchemaOf(v); len(versions) > 1 && stored.Source != nil && p.mayFit(stored) {
+			if spelledAs == nil {
+				spelledAs = protobuf.SpelledAs(sent, p.normalized)
+			}
+			if copied, known := stored.AsCopied(); known && !spelledAs(copied.Text) {
+				otherSpelling = append(otherSpelling, v)
+				continue
+			}
+		}
+		rest = append(rest, v)
+	}
+	return append(otherSpelling, rest...)
+}
+
 func (p *protobufSearch) isReprint(stored *Schema, normalized bool) bool {
 	if !p.writer.MayReprint() || !p.writer.MayFit(stored.Text) {
 		return false
