@@ -136,7 +136,8 @@ func (n *Node) checkSchemas(r *report, image *kraft.Image) {
 			"if producers have auto.register.schemas=false, register their schemas again after the load")
 	}
 	if err != nil {
-		r.block(subject, "its schemas cannot be read: "+err.Error(), "start Chronik, and repair or delete the topic "+metadata.SchemaRegistryTopic)
+		r.block(subject, "its schemas cannot be read: "+err.Error(),
+			`start Chronik, and follow "Recover lost schemas" in docs/applications/schemas.md`)
 	}
 }
 
