@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
 	"github.com/chronik-stream/chronik/internal/backup/point"
@@ -86,7 +87,7 @@ func (m *Manager) checkSchemas(ctx context.Context, s *source, c *contents, logs
 func (c *schemaCheck) verdict(ctx context.Context, err error) (warnings []string, _ error) {
 	switch {
 	case err == nil:
-		return nil, nil
+		return c.missingWarnings(), nil
 	case ctx.Err() != nil:
 		return nil, clientError(fmt.Errorf("the check of schema IDs has not finished: %w; repeat the command with a longer --timeout", ctx.Err()))
 	case c.own && !errors.Is(err, errOtherSchema): // an outage of the registry must not prevent the restore
@@ -100,17 +101,27 @@ func (c *schemaCheck) verdict(ctx context.Context, err error) (warnings []string
 	}
 }
 
+func (c *schemaCheck) missingWarnings() []string {
+	key := c.missing.Load()
+	if key == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("this cluster has deleted or lost schemas of the point, such as schema %s, so consumers cannot decode the records "+
+		`that use them; if you need those records, follow "Recover lost schemas" in docs/applications/schemas.md`, key)}
+}
+
 // schemaCheck compares the registry of a point with this cluster's.
 type schemaCheck struct {
 	archive *archive.Archive
 	ours    Schemas
 	// own is set if the point has an earlier state of this very registry. Only a reverted disk can give an ID another
-	// meaning then, and a schema that is unknown was deleted on purpose.
+	// meaning then, and a schema that is unknown may have been deleted on purpose.
 	own bool
 
 	theirs     pointRegistry
-	incomplete bool     // theirs may lack schemas
-	same       sync.Map // has each schema.Key that compare has accepted
+	incomplete bool                       // theirs may lack schemas
+	same       sync.Map                   // has each schema.Key that compare has accepted
+	missing    atomic.Pointer[schema.Key] // a schema that the point's own cluster no longer has
 }
 
 func (c *schemaCheck) run(ctx context.Context, registry *point.Log, logs []*point.Log) error {
@@ -194,6 +205,8 @@ func (c *schemaCheck) compare(ctx context.Context, key schema.Key) error {
 		return fmt.Errorf("%w %s in this cluster: %w", errLookup, key, err)
 	case ours == nil && !c.own && !deleted:
 		return fmt.Errorf("schema %s %w", key, errUnknownSchema)
+	case ours == nil && c.own:
+		c.missing.CompareAndSwap(nil, &key)
 	case ours == nil:
 	case deleted:
 		return fmt.Errorf("schema %s was deleted before the point, so its ID may name another schema in this cluster", key)

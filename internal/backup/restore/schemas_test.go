@@ -101,3 +101,19 @@ func TestAnUnfinishedCheckIsNoMismatch(t *testing.T) {
 		}
 	}
 }
+
+func TestASchemaThatThePointsOwnClusterLacksCausesAWarning(t *testing.T) {
+	for lacking, want := range map[int32]string{0: "", 7: "such as schema 7,"} {
+		check := newLargeCheck(func(_ context.Context, key schema.Key) (*Schema, error) {
+			if key.ID == lacking {
+				return nil, nil
+			}
+			return &Schema{}, nil
+		})
+		check.own = true
+		warnings, err := check.verdict(t.Context(), check.compareLogs(t.Context(), largeTopic))
+		if got := strings.Join(warnings, "; "); err != nil || !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("without schema %d, got %q and %v, want the warning %q", lacking, got, err, want)
+		}
+	}
+}
