@@ -27,6 +27,8 @@ type ClosedLog struct {
 	NoProducers bool `json:",omitempty"`
 	// PurgeOffset bounds the recorded purges. Unlike Log.PurgeOffset, it assumes none for a clean point of 0.
 	PurgeOffset int64 `json:"-"`
+	// PurgesUnknown means that PurgeOffset may be too low, because a checkpoint is corrupt or the clean point is 0.
+	PurgesUnknown bool `json:"-"`
 	// Err is why the log cannot be served, or nil.
 	Err error `json:"-"`
 }
@@ -37,19 +39,24 @@ func ReadClosedLogs(fsys vfs.FS, dir string) (logs []ClosedLog, err error) {
 	if points == nil {
 		return nil, err
 	}
-	offsets := func(name string) map[string]int64 {
-		p, _ := vfs.ReadFile(fsys, filepath.Join(dir, name))
-		offsets, _ := decodeOffsets(p) // high watermarks and clean points are lower bounds, so losing them is harmless
-		return offsets
+	offsets := func(name string) (offsets map[string]int64, corrupt bool) {
+		p, err := vfs.ReadFile(fsys, filepath.Join(dir, name))
+		if err == nil {
+			offsets, err = decodeOffsets(p)
+		}
+		return offsets, err != nil && !errors.Is(err, fs.ErrNotExist)
 	}
-	watermarks, cleanPoints, inherited := offsets(watermarksName), offsets(cleanPointsName), offsets(inheritedPurgesName)
+	watermarks, _ := offsets(watermarksName) // they are lower bounds, so losing them is harmless
+	cleanPoints, _ := offsets(cleanPointsName)
+	inherited, lostInherited := offsets(inheritedPurgesName)
 	for _, name := range slices.Sorted(maps.Keys(points.entries)) {
 		e := points.entries[name]
 		clamp := func(offset int64) int64 { return min(max(offset, e.start), e.point.offset) }
 		logs = append(logs, ClosedLog{
 			ID: e.id, Start: e.start, End: e.point.offset, HighWatermark: clamp(watermarks[name]), CleanPoint: clamp(cleanPoints[name]),
-			PurgeOffset: min(max(cleanPoints[name], inherited[name]), e.point.offset),
-			Active:      e.point.base, Newest: segment.TimeEntry{Timestamp: e.max, Rel: int32(e.maxAt - e.point.base)},
+			PurgeOffset:   min(max(cleanPoints[name], inherited[name]), e.point.offset),
+			PurgesUnknown: e.cleaned && (cleanPoints[name] == 0 || lostInherited),
+			Active:        e.point.base, Newest: segment.TimeEntry{Timestamp: e.max, Rel: int32(e.maxAt - e.point.base)},
 			Compacted: e.cleaned, NoProducers: e.noProducers(), Err: e.checkClosed(closedFiles{fs: fsys, dir: filepath.Join(dir, name)}),
 		})
 	}

@@ -26,6 +26,8 @@ const longestShutdown = time.Hour
 type Purges struct {
 	Node    int32
 	Offsets map[string]int64 // the purge offsets above 0, by log
+	// Assumed has the end offsets of the compacted logs whose purge offsets are unknown.
+	Assumed map[string]int64 `json:",omitempty"`
 	// ConfigIndex comes from Metadata. A node that stopped earlier may have missed a period with a lower delete.retention.ms.
 	ConfigIndex uint64 `json:",omitempty"`
 	// Divergent comes from Metadata. Such a replica may have compacted a record in favor of one that Kafka will truncate.
@@ -37,8 +39,17 @@ type Purges struct {
 func (n *Node) Purges(image *kraft.Image) *Purges {
 	purges := &Purges{Node: n.ID, Offsets: map[string]int64{}, ConfigIndex: n.Metadata.ConfigIndex, Divergent: n.Metadata.Divergent}
 	for _, l := range n.Logs {
-		if l.PurgeOffset > 0 && image.TopicIDs[l.ID.Topic] == l.ID.TopicID {
+		if image.TopicIDs[l.ID.Topic] != l.ID.TopicID {
+			continue
+		}
+		if l.PurgeOffset > 0 {
 			purges.Offsets[l.ID.String()] = l.PurgeOffset
+		}
+		if l.PurgesUnknown {
+			if purges.Assumed == nil {
+				purges.Assumed = map[string]int64{}
+			}
+			purges.Assumed[l.ID.String()] = l.End
 		}
 	}
 	return purges
@@ -71,6 +82,10 @@ func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 			n.Stale = append(n.Stale, name)
 		case l.End == l.Start:
 		case s.Purges != nil && l.HighWatermark < s.Purges.Offsets[name]: // the records above the watermark may be divergent
+			n.Stale = append(n.Stale, name)
+		case s.Purges != nil && l.HighWatermark < s.Purges.Assumed[name] && n.Millis != 0 &&
+			(down > min(topic.DeleteRetentionMillis, longestShutdown.Milliseconds()) || n.Position.Index < s.Purges.ConfigIndex):
+			// A follower that only stopped first also lags, so the absence decides whether it could have missed a purge.
 			n.Stale = append(n.Stale, name)
 		case s.Purges != nil && slices.Contains(p.ISR, s.Purges.Node), n.Millis == 0, !topic.Compacted() && !l.Compacted:
 		case down > longestShutdown.Milliseconds(), s.Purges != nil && n.Position.Index < s.Purges.ConfigIndex:

@@ -23,6 +23,11 @@ func TestAFollowerThatMayHaveMissedTombstonesIsReported(t *testing.T) {
 	purged := func(node int32, offset int64) *Purges {
 		return &Purges{Node: node, Offsets: map[string]int64{"prices-0": offset}}
 	}
+	unknown := func(end int64) *Purges {
+		id, image := storage.LogID{Topic: "prices", TopicID: [16]byte{1}}, kraft.NewImage()
+		image.TopicIDs[id.Topic] = id.TopicID
+		return (&Node{ID: 2, Metadata: &Metadata{}, Logs: []storage.ClosedLog{{ID: id, End: end, PurgesUnknown: true}}}).Purges(image)
+	}
 	divergent := &Purges{Node: 2, Divergent: map[string][]int32{"prices-0": {1}}}
 	for name, c := range map[string]struct {
 		policy     string
@@ -44,6 +49,9 @@ func TestAFollowerThatMayHaveMissedTombstonesIsReported(t *testing.T) {
 		"divergent":               {"delete", 2, 0, 5, time.Second, divergent, ""},
 		"divergent and trimmed":   {"delete", 2, 3, 5, time.Second, divergent, kafkadata.Dropped},
 		"divergent and emptied":   {"delete", 2, 5, 5, time.Second, divergent, kafkadata.Dropped},
+		"unknown purges":          {"compact", 2, 0, 5, 2 * time.Minute, unknown(9), kafkadata.Dropped},
+		"unknown, stopped first":  {"compact", 2, 0, 5, time.Second, unknown(9), ""},
+		"unknown, idle leader":    {"compact", 2, 0, 5, 48 * time.Hour, unknown(5), ""},
 		"emptied":                 {"compact", 2, 5, 5, 48 * time.Hour, purged(2, 9), ""},
 	} {
 		id := storage.LogID{Topic: "prices", TopicID: [16]byte{1}}
