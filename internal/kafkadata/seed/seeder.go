@@ -96,8 +96,38 @@ func (s *Seeder) Choose(ctx context.Context, voters []*clusterv1.Hello,
 		}
 	}
 	end := newest.GetKafka().GetMetadataEnd()
+	for _, h := range voters {
+		if metadata.CompareKafkaPositions(h.GetKafka().GetMetadataEnd(), end) == 0 {
+			continue
+		}
+		earlier, err := fetch(ctx, h.GetNodeId())
+		if err != nil {
+			return nil, "", err
+		}
+		if unrelated(earlier, seed) {
+			return nil, "", fmt.Errorf("nodes %d and %d have unrelated Kafka metadata logs, as after formatting a majority of the controllers, so the "+
+				"import would delete all %d topics of node %[1]d; stop all nodes, run 'chronik-server kafka undo' on each, and see "+
+				"'Unrelated metadata logs' in docs/migration/import-nodes.md", h.GetNodeId(), newest.GetNodeId(), earlier.TopicCount())
+		}
+	}
 	s.log.Info("chose newest Kafka metadata", "source_node", newest.GetNodeId(), "epoch", end.GetEpoch(), "offset", end.GetOffset())
 	return seed, "", nil
+}
+
+// unrelated reports whether a controller's metadata is not an earlier state of the newest one. Positions cannot show that,
+// because newly formatted controllers start another log with the same cluster ID. A controller that was only behind may also
+// have none of the current topics, so that must coincide with other voters, or with the loss of the offsets topic.
+func unrelated(earlier, newest *metadata.Image) bool {
+	if earlier == nil || earlier.TopicCount() == 0 {
+		return false
+	}
+	for topic := range earlier.Topics() {
+		if newest.TopicByID(topic.ID) != nil {
+			return false
+		}
+	}
+	voters := func(img *metadata.Image) []int32 { return slices.Sorted(slices.Values(img.KafkaOrigin().GetVoters())) }
+	return earlier.TopicByName(metadata.OffsetsTopic) != nil || !slices.Equal(voters(earlier), voters(newest))
 }
 
 func checkMajority(kafkaVoters []int32, voters []*clusterv1.Hello) error {
