@@ -111,6 +111,7 @@ func (d *disk) open(metadataOnly bool) (err error) {
 	d.space = newSpace(d.fs, d.path, m.node, m.o.Logger)
 	d.space.reserve, d.space.setSpace, d.space.reclaim = d.reserve, d.logs.SetSpace, d.logs.Reclaim
 	d.space.noLogs = func() bool { return (metadataOnly || m.set.Several()) && !d.hasLogs() }
+	d.space.imported = d.logs.KeepsOriginals
 	d.space.limitCopies = func(free, reserve int64) { d.logs.LimitCopies(free, reserve, m.o.NoCopyRoom(reserve)) }
 	d.space.mirrorReserve = func() int64 { return m.o.Config().MirrorDiskReserve }
 	return nil

@@ -33,6 +33,7 @@ type space struct {
 	state    atomic.Pointer[error] // the lack of space; points to nil if there is enough
 	full     atomic.Bool           // followers are refused, too
 	noInodes atomic.Bool
+	linked   atomic.Bool           // imported at the last check, so that err does not access the disk
 	released bool                  // the reserve was released at the last check
 	copyRoom atomic.Pointer[int64] // the free bytes that mirrored topics may use; nil if unknown
 	lacking  bool                  // there was too little at the last check
@@ -41,6 +42,7 @@ type space struct {
 	// Set before run.
 	reserve  *datadir.Reserve
 	noLogs   func() bool // the directory has no logs, and is not the node's only one
+	imported func() bool // the directory keeps Kafka's original files
 	setSpace func(storage.Space, error)
 	reclaim  func(free int64) // see storage.Directory.Reclaim
 	// limitCopies calls storage.Directory.LimitCopies, and mirrorReserve returns mirror.disk.reserve.bytes. Both may be nil.
@@ -51,6 +53,7 @@ type space struct {
 func newSpace(fs vfs.FS, path string, node int32, log *slog.Logger) *space {
 	d := &space{fs: fs, path: path, node: node, log: log, setSpace: func(storage.Space, error) {}, reclaim: func(int64) {}}
 	d.noLogs = func() bool { return false }
+	d.imported = func() bool { return false }
 	d.state.Store(new(error))
 	return d
 }
@@ -71,9 +74,12 @@ func (d *space) run(ctx context.Context) {
 
 // Advice for the operator. It is right to delete topics, because file.delete.delay.ms does not apply while the disk is full.
 const (
-	whenFull    = "when it is full, produce requests are rejected; " + relief
+	whenFull    = "when it is full, produce requests are rejected; "
 	relief      = "delete topics, lower retention.ms or retention.bytes, or add space"
 	inodeRelief = "delete topics or other files, or enlarge the file system"
+	// importRelief replaces the first two for a directory with Kafka's original files, which share their space with the logs.
+	importRelief = "deleting imported records frees no space while Kafka's original files are kept; add space, or run " +
+		"'chronik-server kafka finish', which rules out an undo, before you delete topics or lower retention"
 	// emptyRelief replaces the others for a directory without logs.
 	emptyRelief = "it has no partitions, so delete other files or add space"
 )
@@ -86,10 +92,19 @@ func (d *space) advice(withLogs string) string {
 	return withLogs
 }
 
+// unlessImported returns a remedy that deletes records, unless that would lose them without freeing their space.
+func (d *space) unlessImported(remedy string) string {
+	if d.linked.Load() {
+		return importRelief
+	}
+	return remedy
+}
+
 // check compares the free space with 5 % of the disk, or with 5 GiB if that is less. Below that the heartbeats say so, and others lead the partitions that
 // they can lead. What clients send for the rest is refused from the next check on, if the partition has several replicas. Below 1 %, or 512 MiB, followers are
 // refused too. After a lack of space, there must be a fifth more than that, so that the state does not flap.
 func (d *space) check() {
+	d.linked.Store(d.imported())
 	d.checkInodes()
 	d.checkReserve()
 	total, free, err := d.fs.Usage(d.path)
@@ -124,12 +139,13 @@ func (d *space) check() {
 		d.state.Store(new(error))
 		return
 	}
-	lack := fmt.Errorf("the disk of %s has %s free of %s; %s", d.path, text.FormatBytes(int64(free)), text.FormatBytes(int64(total)), whenFull)
+	remedy := d.unlessImported(relief)
+	lack := fmt.Errorf("the disk of %s has %s free of %s; %s", d.path, text.FormatBytes(int64(free)), text.FormatBytes(int64(total)), whenFull+remedy)
 	d.state.Store(&lack)
 	d.lacking = true
 	if time.Since(d.loggedAt) >= spaceLogInterval { // at once when the lack is new
 		d.loggedAt = time.Now()
-		d.log.Warn("disk is nearly full", "data_dir", d.path, "free", text.FormatBytes(int64(free)), "total", text.FormatBytes(int64(total)), "advice", d.advice(whenFull))
+		d.log.Warn("disk is nearly full", "data_dir", d.path, "free", text.FormatBytes(int64(free)), "total", text.FormatBytes(int64(total)), "advice", d.advice(whenFull+remedy))
 	}
 }
 
@@ -150,7 +166,7 @@ func (d *space) checkCopies(total, free int64) {
 func (d *space) checkInodes() {
 	lacks := d.reserve.LacksInodes()
 	if before := d.noInodes.Swap(lacks); lacks && !before {
-		d.log.Error("disk is out of inodes", "data_dir", d.path, "advice", d.advice(inodeRelief))
+		d.log.Error("disk is out of inodes", "data_dir", d.path, "advice", d.advice(d.unlessImported(inodeRelief)))
 	}
 	if lacks {
 		d.reserve.ReportFull()
@@ -165,7 +181,7 @@ func (d *space) checkReserve() {
 	case d.noLogs():
 		d.log.Error("disk is full", "data_dir", d.path, "advice", emptyRelief)
 	default:
-		d.log.Error("disk is full; rejecting produce requests", "data_dir", d.path, "advice", relief)
+		d.log.Error("disk is full; rejecting produce requests", "data_dir", d.path, "advice", d.unlessImported(relief))
 	}
 }
 
@@ -189,10 +205,10 @@ func (d *space) storage() clusterv1.Storage {
 // err returns the lack of space; nil if there is enough.
 func (d *space) err() error {
 	if d.noInodes.Load() {
-		return fmt.Errorf("the disk of %s is full: it is out of inodes, and produce requests are rejected; %s", d.path, inodeRelief)
+		return fmt.Errorf("the disk of %s is full: it is out of inodes, and produce requests are rejected; %s", d.path, d.unlessImported(inodeRelief))
 	}
 	if d.reserve.Full() {
-		return fmt.Errorf("the disk of %s is full, and produce requests are rejected; %s", d.path, relief)
+		return fmt.Errorf("the disk of %s is full, and produce requests are rejected; %s", d.path, d.unlessImported(relief))
 	}
 	return *d.state.Load()
 }

@@ -65,3 +65,19 @@ func TestDiskSpace(t *testing.T) {
 		running.Wait()
 	})
 }
+
+func TestAFullDiskWithKafkasOriginalsNeedsAFinishFirst(t *testing.T) {
+	var out lines
+	fs := vfstest.NewFaults(vfstest.NewMem())
+	fs.SetUsage(100<<20, 0)
+	d := newSpace(fs, "data", 1, slog.New(slog.NewTextHandler(&out, nil)))
+	for _, imported := range []bool{true, false} {
+		d.imported = func() bool { return imported }
+		d.check()
+		for _, advice := range []string{d.err().Error(), out.take()} {
+			if strings.Contains(advice, "kafka finish") != imported {
+				t.Errorf("imported is %t, and the advice is %q", imported, advice)
+			}
+		}
+	}
+}
