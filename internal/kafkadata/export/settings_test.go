@@ -377,3 +377,20 @@ func TestTheReportHasTheBackupSettingsThatALaterImportNeeds(t *testing.T) {
 		}
 	}
 }
+
+func TestSettingsOfAStoragePluginAreNamed(t *testing.T) {
+	lines := []string{
+		config.TieringEnable + "=true", config.StoragePlugin + "=" + config.LocalTieredStorage, "rsm.config.dir=/store",
+		"rlmm.config.remote.log.metadata.topic.num.partitions=2",
+	}
+	file := filepath.Join(t.TempDir(), "server.properties")
+	check(t, os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o600))
+	cfg, err := config.Load(config.Sources{File: file, Translator: kafkaconf.Translator(kafkaconf.Host{})})
+	check(t, err)
+	_, list, _ := strings.Cut(fmt.Sprint(export.StaticSettings(cfg, translate(t))), "otherwise copy ")
+	for _, line := range lines {
+		if name, _, _ := strings.Cut(line, "="); !strings.Contains(list, name) {
+			t.Errorf("the report lacks %s: %s", name, list)
+		}
+	}
+}

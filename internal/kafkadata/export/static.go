@@ -1,6 +1,7 @@
 package export
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -110,7 +111,7 @@ func (r *report) givenSettings(c *config.Config, image *kraft.Image, moved, corr
 			r.changedDefault("Kafka uses its defaults for "+name, name, v.Shown())
 		}
 	}
-	reusable = append(reusable, consumedSettings(c)...)
+	reusable = slices.Concat(reusable, consumedSettings(c), storagePluginSettings(c))
 	if len(reusable) > 0 {
 		r.add(kafkadata.Kept, "static settings", "they apply only if Kafka gets this node's properties file or KAFKA_* variables",
 			"otherwise copy "+strings.Join(reusable, ", "))
@@ -127,6 +128,25 @@ func consumedSettings(c *config.Config) (names []string) {
 		needed := slices.ContainsFunc([]string{"controller.", "listener", "config.providers."},
 			func(prefix string) bool { return strings.HasPrefix(note.Name, prefix) })
 		if needed && note.Outcome != config.Overridden && !c.Given(note.Name) {
+			names = append(names, note.Name)
+		}
+	}
+	return names
+}
+
+// storagePluginSettings returns the settings without which Kafka would not use its storage plugin.
+func storagePluginSettings(c *config.Config) (names []string) {
+	if !c.Given(config.StoragePlugin) {
+		return nil
+	}
+	prefix := func(manager, fallback string) string {
+		v, _ := c.Lookup("remote.log." + manager + ".manager.impl.prefix")
+		return cmp.Or(strings.TrimSpace(v.Text), fallback)
+	}
+	rsm, rlmm := prefix("storage", "rsm.config."), prefix("metadata", "rlmm.config.")
+	for _, note := range c.Notes() {
+		ofPlugin := (strings.HasPrefix(note.Name, rsm) || strings.HasPrefix(note.Name, rlmm)) && !c.Given(note.Name)
+		if note.Outcome != config.Overridden && (ofPlugin || note.Name == config.TieringEnable) {
 			names = append(names, note.Name)
 		}
 	}
