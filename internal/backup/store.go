@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/objectstore"
 )
 
-var errNotOwned = errors.New("the cluster's ownership of the object store is unconfirmed; 'chronik-server cluster status' shows the cause")
+var errNotOwned = errors.New("the cluster's ownership of the object store is unconfirmed; 'chronik-server cluster status' shows the cause if that persists")
 
 func (m *Manager) put(ctx context.Context, key string, content io.ReaderAt, size int64) error {
 	if !m.o.Owner.Owned() {
