@@ -14,16 +14,32 @@ type change struct {
 	md    *Metadata // nil: the id does not exist
 	dirty bool      // md has no record yet
 	res   coordinator.Result
+
+	restored bool // md is from the source of a cluster restore
 }
 
 func (m *Machine) change(now coordinator.Now, id string) *change {
 	m.now = now
-	return &change{m: m, id: id, md: m.metadata(id), res: coordinator.Result{Key: id}}
+	c := &change{m: m, id: id, res: coordinator.Result{Key: id}}
+	if e := m.ids[id]; e != nil {
+		c.md, c.restored = &e.md, e.restored
+	}
+	return c
+}
+
+// decide returns the effect of a request. After a cluster restore, a producer of the source may only repeat an EndTxn
+// request that the point has. It may have started a transaction after the point, whose first records are lost.
+func (c *change) decide(r Request) decision {
+	d := r.decide(c.md, c.m.now.Millis)
+	if _, ends := r.(End); !c.restored || ends && d == (decision{}) {
+		return d
+	}
+	return r.decide(fenceAll(*c.md), c.m.now.Millis)
 }
 
 // handle answers a request or lets it wait.
 func (c *change) handle(p pending) {
-	d := p.request.decide(c.md, c.m.now.Millis)
+	d := c.decide(p.request)
 	if d.err == nil {
 		d.err = c.m.imports.check(p.request, c.md)
 	}
@@ -79,7 +95,7 @@ func (c *change) set(next *Metadata) {
 	case next.State == Ongoing:
 		c.timer(timeoutTimer(c.id), next.timeout())
 	}
-	c.md, c.dirty = next, true
+	c.md, c.dirty, c.restored = next, true, false
 }
 
 func (c *change) timer(id any, after time.Duration) {

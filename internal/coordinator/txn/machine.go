@@ -313,7 +313,11 @@ func (m *Machine) MarkersWritten(now coordinator.Now, markers *Markers) coordina
 	done.cancel()
 	delete(m.completions, markers.ID)
 	c := m.change(now, markers.ID)
-	c.set(complete(*c.md))
+	next := complete(*c.md)
+	if c.restored {
+		next = fenceAll(*next)
+	}
+	c.set(next)
 	c.record()
 	if len(done.waiting) > 0 {
 		c.timer(waitTimer(c.id), -1)
@@ -350,7 +354,7 @@ func (m *Machine) timeOut(now coordinator.Now, id string) coordinator.Result {
 func (m *Machine) abortRestored(now coordinator.Now, id string) coordinator.Result {
 	c := m.change(now, id)
 	m.o.Logger.Info("aborting transaction that was ongoing at the restore point", "transactional_id", id, "producer_id", c.md.Producer.ID)
-	c.set(abort(*c.md, BumpFinal))
+	c.set(abort(*fenceAll(*c.md), BumpFinal))
 	return c.result()
 }
 

@@ -206,6 +206,13 @@ func abort(md Metadata, bump Bump) *Metadata {
 	return &md
 }
 
+// fenceAll returns a state that rejects every epoch, and gives the next producer a new producer id. A bump by one is not
+// enough after a restore, because the source has issued further epochs.
+func fenceAll(md Metadata) *Metadata {
+	md.Producer.Epoch, md.Bump, md.NextID = lastEpoch+1, BumpFinal, NoProducerID
+	return &md
+}
+
 // complete returns the state after the markers of a decided transaction are written.
 func complete(md Metadata) *Metadata {
 	if md.State == PrepareCommit {
