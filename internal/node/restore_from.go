@@ -35,7 +35,7 @@ func (n *Node) loadRestorePoint(ctx context.Context) (*seed.Point, error) {
 	}
 	defer release()
 	o := seed.Options{
-		Restore: n.cfg.Restore, Store: store,
+		Restore: n.cfg.Restore, Store: store, Now: n.env.Clock.NowMillis(),
 		NewClusterID: n.cfg.ClusterID, Given: n.cfg.Given, Logger: n.loggers.Logger("cluster"),
 	}
 	options, unavailable := n.cfg.Tiering.Store()

@@ -29,6 +29,7 @@ type Options struct {
 	SeparateEndpoint bool
 	// Given reports whether the node's static configuration has a property.
 	Given  func(name string) bool
+	Now    int64 // in milliseconds
 	Logger *slog.Logger
 }
 
@@ -41,6 +42,8 @@ type Point struct {
 	log   *slog.Logger
 	// inherited has the static settings of the source that the new cluster gets as dynamic ones.
 	inherited map[string]string
+	// age is the number of seconds since the source's oldest point. It grows with each restore of a lost source.
+	age int64
 }
 
 // Load selects a point and reads its index.
@@ -74,7 +77,7 @@ func Load(ctx context.Context, o Options) (*Point, error) {
 			return nil, err
 		}
 	}
-	p := &Point{name: candidates[0], store: o.Source.Location(), log: o.Logger}
+	p := &Point{name: candidates[0], store: o.Source.Location(), log: o.Logger, age: max(o.Now-points[0].Time, 0) / 1000}
 	// An unreadable point is not skipped: only the operator can accept the loss that an earlier one means.
 	if err := p.read(ctx, a, o.Given); errors.Is(err, point.ErrNewer) {
 		return nil, fmt.Errorf("point %d: %w", p.name.ID, err)

@@ -20,6 +20,9 @@ const (
 	leapProducerIDs  = 1 << 40
 )
 
+// ageShare divides the remaining leader epochs to bound the leap for a point's age, so that a wrong clock cannot exhaust them.
+const ageShare = 16
+
 // maxLowered bounds the topics that the origin record lists. The log has all of them.
 const maxLowered = 100
 
@@ -180,6 +183,9 @@ func (t *translator) partition(topic *metadata.Topic, from *metadata.Partition, 
 	epoch += leapLeaderEpochs
 	if topic.Name == metadata.SchemaRegistryTopic {
 		epoch = max(epoch, t.image.FirstRegistryEpoch())
+	} else {
+		// Consumers detect by the epoch that a second restore has replaced the records which they read after the first.
+		epoch += int32(min(t.age, int64(math.MaxInt32-epoch)/ageShare))
 	}
 	replicas := t.plan.Change(topic.Name, nil, nil, min(len(from.Target()), len(t.brokers)))
 	t.emit(metadata.PartitionRecord(topic.ID, &metadata.Partition{

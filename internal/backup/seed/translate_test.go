@@ -2,6 +2,7 @@ package seed
 
 import (
 	"log/slog"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -130,5 +131,28 @@ func TestARestoredRegistrySkipsItsReservedIDs(t *testing.T) {
 	}, &point.Log{Topic: topicID})
 	if got := metadata.SchemaIDFloor(seed.Partition(topicID, 0).LeaderEpoch); got != 6*metadata.SchemaIDRange {
 		t.Errorf("IDs start above %d, want 6000000", got)
+	}
+}
+
+func TestALaterRestoreStartsAtAHigherLeaderEpoch(t *testing.T) {
+	image, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.TopicRecord(topicID, "t"),
+		metadata.PartitionRecord(topicID, &metadata.Partition{Leader: metadata.NoLeader, Replicas: []int32{1}, ISR: []int32{1}}),
+	})
+	var previous int32
+	for _, age := range []int64{0, 60, 86400, math.MaxInt64} {
+		from := &Point{
+			name: metadata.BackupPoint{Cluster: "source", ID: 1}, index: &point.Index{Logs: []*point.Log{{Topic: topicID}}},
+			image: image, log: slog.New(slog.DiscardHandler), age: age,
+		}
+		seed, err := from.Seed([]*clusterv1.RestoreOffer_Broker{{Id: 1}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		epoch := seed.Partition(topicID, 0).LeaderEpoch
+		if epoch <= previous || epoch > math.MaxInt32/2 {
+			t.Errorf("after %d seconds, the epoch is %d; the earlier restore had %d", age, epoch, previous)
+		}
+		previous = epoch
 	}
 }
