@@ -238,6 +238,9 @@ func (c *coordinator) prepare(ctx context.Context) (*metadata.Image, error) {
 	if img.RestoringCluster() {
 		return nil, errRestoring
 	}
+	if backlog, failure := c.status.get(); failure == errRestoring.Error() { // the first upload can take long
+		c.status.set(backlog, nil)
+	}
 	if !c.o.Owner.Owned() {
 		return nil, errNotOwned
 	}
