@@ -43,6 +43,7 @@ type space struct {
 	reserve  *datadir.Reserve
 	noLogs   func() bool // the directory has no logs, and is not the node's only one
 	imported func() bool // the directory keeps Kafka's original files
+	paused   func() bool // see storage.Directory.RetentionPaused
 	setSpace func(storage.Space, error)
 	reclaim  func(free int64) // see storage.Directory.Reclaim
 	// limitCopies calls storage.Directory.LimitCopies, and mirrorReserve returns mirror.disk.reserve.bytes. Both may be nil.
@@ -54,6 +55,7 @@ func newSpace(fs vfs.FS, path string, node int32, log *slog.Logger) *space {
 	d := &space{fs: fs, path: path, node: node, log: log, setSpace: func(storage.Space, error) {}, reclaim: func(int64) {}}
 	d.noLogs = func() bool { return false }
 	d.imported = func() bool { return false }
+	d.paused = func() bool { return false }
 	d.state.Store(new(error))
 	return d
 }
@@ -82,7 +84,18 @@ const (
 		"'chronik-server kafka finish', which rules out an undo, before you delete topics or lower retention"
 	// emptyRelief replaces the others for a directory without logs.
 	emptyRelief = "it has no partitions, so delete other files or add space"
+	// pauseRelief follows relief while a restore has paused retention.
+	pauseRelief = "; retention.ms does not apply to restored topics yet, so raise it where old records are needed, " +
+		"and then lower restore.retention.pause.ms"
 )
+
+// withPause extends advice to lower the retention.
+func (d *space) withPause(advice string) string {
+	if d.paused() {
+		return advice + pauseRelief
+	}
+	return advice
+}
 
 // advice returns the remedy for a lack of space, given that for a directory with logs.
 func (d *space) advice(withLogs string) string {
@@ -139,7 +152,7 @@ func (d *space) check() {
 		d.state.Store(new(error))
 		return
 	}
-	remedy := d.unlessImported(relief)
+	remedy := d.unlessImported(d.withPause(relief))
 	lack := fmt.Errorf("the disk of %s has %s free of %s; %s", d.path, text.FormatBytes(int64(free)), text.FormatBytes(int64(total)), whenFull+remedy)
 	d.state.Store(&lack)
 	d.lacking = true
@@ -181,7 +194,7 @@ func (d *space) checkReserve() {
 	case d.noLogs():
 		d.log.Error("disk is full", "data_dir", d.path, "advice", emptyRelief)
 	default:
-		d.log.Error("disk is full; rejecting produce requests", "data_dir", d.path, "advice", d.unlessImported(relief))
+		d.log.Error("disk is full; rejecting produce requests", "data_dir", d.path, "advice", d.unlessImported(d.withPause(relief)))
 	}
 }
 
@@ -208,7 +221,7 @@ func (d *space) err() error {
 		return fmt.Errorf("the disk of %s is full: it is out of inodes, and produce requests are rejected; %s", d.path, d.unlessImported(inodeRelief))
 	}
 	if d.reserve.Full() {
-		return fmt.Errorf("the disk of %s is full, and produce requests are rejected; %s", d.path, d.unlessImported(relief))
+		return fmt.Errorf("the disk of %s is full, and produce requests are rejected; %s", d.path, d.unlessImported(d.withPause(relief)))
 	}
 	return *d.state.Load()
 }

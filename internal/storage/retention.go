@@ -129,7 +129,10 @@ func (d *Directory) deleteBelow(ctx context.Context, choose func(*Log) (start in
 // already below the start also yield a reason, because an earlier run may have raised the start and failed to
 // remove them. It may roll the active segment first; see rollIfOld.
 func (l *Log) retentionStart(now int64) (int64, string) {
-	o := l.Options()
+	return l.retentionStartWith(l.Options(), now)
+}
+
+func (l *Log) retentionStartWith(o LogOptions, now int64) (int64, string) {
 	o.RetentionMillis, o.RetentionBytes = retained(o.RetentionMillis), retained(o.RetentionBytes)
 	if l.Err() != nil {
 		return 0, ""
