@@ -85,7 +85,7 @@ const (
 	// emptyRelief replaces the others for a directory without logs.
 	emptyRelief = "it has no partitions, so delete other files or add space"
 	// pauseRelief follows relief while a restore has paused retention.
-	pauseRelief = "; retention.ms does not apply to restored topics yet, so raise it where old records are needed, " +
+	pauseRelief = "; retention does not apply to restored topics yet, so raise it where old records are needed, " +
 		"and then lower restore.retention.pause.ms"
 )
 

@@ -81,3 +81,16 @@ func TestAFullDiskWithKafkasOriginalsNeedsAFinishFirst(t *testing.T) {
 		}
 	}
 }
+
+func TestTheAdviceForAFullDiskNamesThePauseOfARestore(t *testing.T) {
+	fs := vfstest.NewFaults(vfstest.NewMem())
+	fs.SetUsage(100<<20, 0)
+	d := newSpace(fs, "data", 1, slog.New(slog.DiscardHandler))
+	for _, paused := range []bool{true, false} {
+		d.paused = func() bool { return paused }
+		d.check()
+		if advice := d.err().Error(); strings.Contains(advice, "restore.retention.pause.ms") != paused {
+			t.Errorf("paused is %t, and the advice is %q", paused, advice)
+		}
+	}
+}

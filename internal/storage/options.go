@@ -57,7 +57,7 @@ type LogOptions struct {
 	TrustFuture bool
 	// RetainUntil is the time, in Unix milliseconds, before which retention ignores RetentionMillis and
 	// RetentionBytes. It does not delay the local retention of a tiered log; package tier applies it to the
-	// remote records instead. See also Directory.Reclaim.
+	// remote records instead.
 	RetainUntil int64
 	// PurgeAfter is the time, in Unix milliseconds, before which compaction keeps tombstones and transaction
 	// markers whose delete horizons have passed.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"sync"
 	"time"
 )
@@ -129,10 +130,7 @@ func (d *Directory) deleteBelow(ctx context.Context, choose func(*Log) (start in
 // already below the start also yield a reason, because an earlier run may have raised the start and failed to
 // remove them. It may roll the active segment first; see rollIfOld.
 func (l *Log) retentionStart(now int64) (int64, string) {
-	return l.retentionStartWith(l.Options(), now)
-}
-
-func (l *Log) retentionStartWith(o LogOptions, now int64) (int64, string) {
+	o := l.Options()
 	o.RetentionMillis, o.RetentionBytes = retained(o.RetentionMillis), retained(o.RetentionBytes)
 	if l.Err() != nil {
 		return 0, ""
@@ -258,4 +256,14 @@ func (l *Log) seal(s *logSegment, now int64, due func() bool) (sealed bool) {
 		l.dir.checkpoints.enqueue(l)
 	}
 	return sealed
+}
+
+// RetentionPaused reports whether a finished restore has paused the retention of a log that is not tiered. The pause of a
+// mirror or of an unfinished restore has no end, and does not count.
+func (d *Directory) RetentionPaused() bool {
+	now := d.clock.NowMillis()
+	return slices.ContainsFunc(d.Logs(), func(l *Log) bool {
+		o := l.Options()
+		return !o.Tiered && now < o.RetainUntil && o.RetainUntil < math.MaxInt64
+	})
 }

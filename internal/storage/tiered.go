@@ -2,7 +2,6 @@ package storage
 
 import (
 	"cmp"
-	"context"
 	"math"
 	"slices"
 )
@@ -124,8 +123,8 @@ func (d *Directory) SetCache(drop func()) { d.dropCache = drop }
 
 // Reclaim starts to delete local copies of remote records, with the aim of having free bytes available on the
 // disk. The directory drops the cache (see SetCache), and if that is not enough, requests the eviction of
-// uploaded segments, regardless of local retention. As a last step, it applies the retention sizes that a
-// restore has paused. Reclaim does not block, and does nothing if an earlier request is still queued.
+// uploaded segments, regardless of local retention. Reclaim does not block, and does nothing if an earlier
+// request is still queued.
 func (d *Directory) Reclaim(free int64) {
 	select {
 	case d.reclaims <- free:
@@ -141,30 +140,7 @@ func (d *Directory) reclaim(want int64) {
 	if err != nil {
 		return
 	}
-	if d.evictUploaded(want-int64(free)) > 0 && d.RetentionPaused() {
-		d.deleteBelow(context.Background(), (*Log).pausedSizeStart)
-	}
-}
-
-// RetentionPaused reports whether a finished restore has paused the retention of a log that is not tiered.
-func (d *Directory) RetentionPaused() bool {
-	return slices.ContainsFunc(d.Logs(), func(l *Log) bool { return l.pausedByRestore(l.Options()) })
-}
-
-// pausedByRestore is false for mirrors and unfinished restores, whose pause has no end.
-func (l *Log) pausedByRestore(o LogOptions) bool {
-	return !o.Tiered && o.RetainUntil < math.MaxInt64 && l.dir.clock.NowMillis() < o.RetainUntil
-}
-
-// pausedSizeStart applies the retention size, but not the retention time, to a log whose retention is paused. The disk may
-// be sized for that limit, and new records would fill it long before the pause ends.
-func (l *Log) pausedSizeStart() (int64, string) {
-	o := l.Options()
-	if !l.pausedByRestore(o) {
-		return 0, ""
-	}
-	o.RetainUntil, o.RetentionMillis = 0, -1
-	return l.retentionStartWith(o, l.dir.clock.NowMillis())
+	d.evictUploaded(want - int64(free))
 }
 
 // evictUploaded requests the eviction of uploaded segments whose sizes add up to bytes. It returns bytes minus
