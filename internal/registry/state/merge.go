@@ -25,7 +25,8 @@ const (
 	SourceClaim
 	// SharedClaim is for subjects that both clusters may use. They only gain what the source adds.
 	SharedClaim
-	// LocalClaim is for the subjects of a writable topic. They only gain versions that the source's schemas reference.
+	// LocalClaim is for the subjects of a writable topic. They only gain versions that the source's schemas reference,
+	// unless the source has an alias of the subject with another claim.
 	LocalClaim
 )
 

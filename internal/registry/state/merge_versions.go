@@ -293,7 +293,12 @@ func (m *merger) isWanted(v *Version) bool {
 		mark := m.markOf(v.Subject)
 		return m.Claim(v.Subject) != LocalClaim && mark != nil && v.Number > mark.Readable
 	}
-	return m.Claim(v.Subject) != LocalClaim || m.from.isReferenced(v.Subject, v.Number)
+	return m.Claim(v.Subject) != LocalClaim || m.from.isReferenced(v.Subject, v.Number) || m.hasAliasInUse(v.Subject)
+}
+
+// hasAliasInUse reports whether the producers of mirrored topics may register in a subject under another name.
+func (m *merger) hasAliasInUse(subject string) bool {
+	return slices.ContainsFunc(m.from.AliasesOf(subject), func(alias string) bool { return m.Claim(alias) != LocalClaim })
 }
 
 // markOf returns the mark that makes each of the source's versions arrive only once, or nil if the subject cannot have one.

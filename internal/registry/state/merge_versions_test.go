@@ -382,3 +382,21 @@ func TestAnUndoKeepsASubjectThatTheSourceHasLost(t *testing.T) {
 	wantFindings(t, merge.Notes, `the source no longer has subject "s"`)
 	wantFindings(t, merge.Changes, `subject "s" exists only here`)
 }
+
+func TestAPromotedSubjectGainsTheVersionsOfItsMirroredAlias(t *testing.T) {
+	for aliasClaim, wanted := range map[Claim]bool{SourceClaim: true, SharedClaim: true, LocalClaim: false} {
+		a, b := newSites(t)
+		a.register("promoted", "x")
+		_, records, err := a.UpdateConfig("alias", func(c *Config) { c.Alias = "promoted" })
+		a.write(records, err)
+		b.mirror(a, SourceClaim, false)
+		id := a.register("promoted", "y")
+		claims := map[string]Claim{"alias": aliasClaim, "promoted": LocalClaim}
+		merge, err := b.Merge(a.State, MergeOptions{Pair: Pair{"b", "a"}, Claim: func(subject string) Claim { return claims[subject] }})
+		b.write(nil, err)
+		b.write(merge.Records, nil)
+		if copied := b.Schema(id) != nil; copied != wanted {
+			t.Errorf("with claim %d of the alias, copied is %t", aliasClaim, copied)
+		}
+	}
+}
