@@ -27,6 +27,9 @@ func relation(img *metadata.Image, source string, reversed ...string) state.Merg
 			o.Failback = true
 		}
 	}
+	if others == state.Unclaimed && !o.Failback && hasDeletedAfterCutover(img, source) {
+		others = state.SharedClaim
+	}
 	o.Claim = func(subject string) state.Claim {
 		switch t := topicOf(img, subject); {
 		case t == nil:
@@ -37,6 +40,21 @@ func relation(img *metadata.Image, source string, reversed ...string) state.Merg
 		return state.LocalClaim
 	}
 	return o
+}
+
+// hasDeletedAfterCutover reports whether a topic of a source was cut over, and then deleted. Its applications may still run here.
+func hasDeletedAfterCutover(img *metadata.Image, source string) bool {
+	for _, m := range img.Mirrors() {
+		if m.GetSourceClusterId() != source {
+			continue
+		}
+		for e := range img.MirrorEntries(m.GetName()) {
+			if e.Topic != "" {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // topicOf returns the topic whose keys or values use a subject under the default naming strategy, or nil.

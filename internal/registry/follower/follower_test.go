@@ -45,3 +45,16 @@ func TestTwoStandbysOfOneSourceStartAtDifferentIDs(t *testing.T) {
 		starts[floor] = true
 	}
 }
+
+func TestSubjectsStaySharedAfterTheDeletionOfAPromotedTopic(t *testing.T) {
+	img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.MirrorRecord(&clusterv1.Mirror{Name: "m", SourceClusterId: "source"}),
+		metadata.MirrorClaimRecord("m", metadata.TopicEntry("orders", nil), metadata.ClaimShared),
+	})
+	if claim := relation(img, "source").Claim("orders-value"); claim != state.SharedClaim {
+		t.Errorf("the claim is %d", claim)
+	}
+	if claim := relation(img, "source", "other").Claim("orders-value"); claim != state.Unclaimed {
+		t.Errorf("the claim in an undo is %d", claim)
+	}
+}
