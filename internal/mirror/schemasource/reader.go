@@ -137,6 +137,10 @@ func (r *Reader) fetch(ctx context.Context) (chunk schemalog.Chunk, err error) {
 	if err != nil {
 		return chunk, err
 	}
+	if hasGap(resp.GetBatches(), max(r.next, r.minEnd)) { // a short delete.retention.ms can remove a tombstone before maxPause
+		r.readAt = time.Time{}
+		return chunk, errors.New("compaction has removed unread records, so the mirror reads the topic again")
+	}
 	r.next, r.readAt = next, time.Now()
 	chunk.Records, chunk.Last = records, next >= max(resp.GetHighWatermark(), r.minEnd)
 	return chunk, nil
@@ -154,6 +158,20 @@ func (r *Reader) latest(ctx context.Context) (int64, error) {
 		return 0, errors.New("the ListOffsets response lacks the partition")
 	}
 	return end.Offset, nil
+}
+
+// hasGap reports whether compaction has removed records from an offset on, up to the end of the complete batches.
+func hasGap(batches []byte, from int64) bool {
+	for {
+		b, rest, err := record.Next(batches)
+		if err != nil {
+			return false
+		}
+		if b.LastOffset() >= from && (b.BaseOffset() > from || int64(b.Count()) <= b.LastOffset()-b.BaseOffset()) {
+			return true
+		}
+		batches, from = rest, max(from, b.LastOffset()+1)
+	}
 }
 
 // decode returns the records of a fetch response from an offset on, and the offset after its last complete batch.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/mirror/source"
@@ -59,5 +60,36 @@ func TestOutdatedHighWatermarkIsNotTheEnd(t *testing.T) {
 				t.Errorf("got %+v, %v", chunk, err)
 			}
 		})
+	}
+}
+
+func TestAGapInUnreadRecordsRestartsTheReader(t *testing.T) {
+	r, cluster := openEmpty(t)
+	producer, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DefaultProduceTopic(testTopic))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer producer.Close()
+	produce := func() {
+		if err := producer.ProduceSync(t.Context(), kgo.KeyStringRecord("k", "v")).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	produce()
+	if chunk, err := r.Read(t.Context()); err != nil || !chunk.Last {
+		t.Fatalf("got %+v, %v", chunk, err)
+	}
+	produce()
+	produce()
+	cluster.ControlKey(kmsg.Fetch.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.DropControl()
+		req.(*kmsg.FetchRequest).Topics[0].Partitions[0].FetchOffset++ // as if compaction had removed the next record
+		return nil, nil, false
+	})
+	if chunk, err := r.Read(t.Context()); err == nil {
+		t.Fatalf("got %+v despite the gap", chunk)
+	}
+	if chunk, err := r.Read(t.Context()); err != nil || !chunk.First {
+		t.Errorf("got %+v, %v", chunk, err)
 	}
 }
