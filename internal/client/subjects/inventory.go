@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"slices"
 	"strconv"
@@ -98,8 +99,12 @@ func (c *Client) ClusterID(ctx context.Context) (string, error) {
 
 // RetiredIDs returns the permanently deleted IDs with their GUIDs. Only Chronik reports them.
 func (c *Client) RetiredIDs(ctx context.Context) (map[int]string, error) {
+	const path = "/chronik/retired-ids"
 	var retired []Version
-	err := c.doOptional(ctx, http.MethodGet, "/chronik/retired-ids", nil, &retired)
+	err := c.doOptional(ctx, http.MethodGet, path, nil, &retired)
+	if rejection, ok := errors.AsType[*Error](err); ok && rejection.Code == codeTooLarge {
+		retired, err = list(ctx, c, path, func(v Version) int { return v.ID }, "limit", "50000")
+	}
 	if isUnsupported(err) {
 		return nil, nil
 	}

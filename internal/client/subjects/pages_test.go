@@ -122,3 +122,18 @@ func TestAListThatExceedsAResponseIsReadInSmallerPages(t *testing.T) {
 		}
 	}
 }
+
+func TestRetiredIDsThatExceedAResponseAreReadInPages(t *testing.T) {
+	serve := paged(true, func(*http.Request) []any { return []any{Version{ID: 1}, Version{ID: 2}, Version{ID: 3}} })
+	c := newClient(t, startNode(t, func(w http.ResponseWriter, r *http.Request) {
+		if !r.URL.Query().Has("limit") {
+			http.Error(w, `{"error_code":42209,"message":"too large"}`, http.StatusUnprocessableEntity)
+			return
+		}
+		serve(w, r)
+	}).url)
+	retired, err := c.RetiredIDs(t.Context())
+	if err != nil || len(retired) != 3 {
+		t.Errorf("got %v, %v", retired, err)
+	}
+}
