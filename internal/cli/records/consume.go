@@ -21,6 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/messages"
+	"github.com/chronik-stream/chronik/internal/client/serde"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 )
 
@@ -377,7 +378,11 @@ func (c *connection) poll(ctx context.Context, s *consuming) error {
 			return err
 		}
 		shown, err := s.showAll(ctx, fetches)
-		if err = errors.Join(err, s.out.Flush()); err != nil {
+		flushed := s.out.Flush()
+		if flushed == nil && serde.IsLookupFailure(err) {
+			err = errors.Join(err, c.commit(ctx, s.group, shown))
+		}
+		if err = errors.Join(err, flushed); err != nil {
 			return err
 		}
 		if endless && s.group == "" && time.Since(s.joined) > joinEvery {
@@ -470,6 +475,9 @@ func (s *consuming) showAll(ctx context.Context, fetches kgo.Fetches) (map[strin
 		}
 		if interrupted {
 			break
+		}
+		if err := s.selection.lookupFailure(); err != nil && !matches && !r.Attrs.IsControl() && s.group != "" {
+			return shown, fmt.Errorf("cannot filter %s-%d@%d, so group %s stays before it: %w", r.Topic, r.Partition, r.Offset, s.group, err)
 		}
 		if matches {
 			if err := s.show(r); err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -60,4 +61,34 @@ func interruptWaitForSchema(t *testing.T, flag string) {
 	consume(interrupted, "plain\n", 1)
 	available.Store(true)
 	consume(t.Context(), "42\n", 0)
+}
+
+func TestAGroupDoesNotSkipRecordsThatItCannotFilter(t *testing.T) {
+	t.Parallel()
+	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	defer cluster.Close()
+	var available atomic.Bool
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if !available.Load() {
+			w.WriteHeader(http.StatusBadGateway)
+		}
+		_, _ = w.Write([]byte(`{"schema":"\"int\""}`))
+	}))
+	defer registry.Close()
+
+	var out, log bytes.Buffer
+	env := command.Env{In: strings.NewReader("plain 42\n\x00\x00\x00\x00\x01\x54\n"), Out: &out, Err: &log}
+	if code := produce(t.Context(), env, "orders", "-b", cluster.ListenAddrs()[0]); code != 0 {
+		t.Fatalf("exit code %d: %s", code, &log)
+	}
+	for wantCode, want := range slices.Backward([]string{"42\n", "plain 42\n"}) {
+		out.Reset()
+		_, code := env.Execute(t.Context(), ConsumeCommand(&command.Globals{Env: &env}), []string{
+			"orders", "--group", "g", "--contains", "42", "--schema-registry", registry.URL, "-b", cluster.ListenAddrs()[0],
+		})
+		if code != wantCode || out.String() != want {
+			t.Fatalf("got %q with exit code %d, want %q with %d: %s", &out, code, want, wantCode, &log)
+		}
+		available.Store(true)
+	}
 }

@@ -161,6 +161,11 @@ func (r *Registry) recordFailure(key cacheKey, from origin, err error) error {
 	return r.failures[key]
 }
 
+// IsLookupFailure reports whether a payload's error is from a request that does not show whether its schema exists.
+func IsLookupFailure(err error) bool {
+	return errors.As(err, new(*subjects.UnreachableError)) || errors.As(err, new(*subjects.Error)) && !subjects.IsNotFound(err)
+}
+
 func (r *Registry) lookup(ctx context.Context, key cacheKey) (subjects.Version, error) {
 	if key.id.ID != 0 {
 		return r.client.ByIDIn(ctx, int(key.id.ID), key.subject)
