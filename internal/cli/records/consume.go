@@ -476,7 +476,7 @@ func (s *consuming) showAll(ctx context.Context, fetches kgo.Fetches) (map[strin
 		if interrupted {
 			break
 		}
-		if err := s.selection.lookupFailure(); err != nil && !matches && !r.Attrs.IsControl() && s.group != "" {
+		if err := s.selection.decoded.LookupFailure(); err != nil && !matches && !r.Attrs.IsControl() && s.group != "" {
 			return shown, fmt.Errorf("cannot filter %s-%d@%d, so group %s stays before it: %w", r.Topic, r.Partition, r.Offset, s.group, err)
 		}
 		if matches {

@@ -80,16 +80,6 @@ func (s *selection) accept(ctx context.Context, r *kgo.Record) (matches, interru
 	return matches, false
 }
 
-// lookupFailure returns why the registry has not served a schema of the last record, which may therefore match once it does.
-func (s *selection) lookupFailure() error {
-	for _, err := range []error{s.decoded.Value.Err, s.decoded.Key.Err} {
-		if serde.IsLookupFailure(err) {
-			return err
-		}
-	}
-	return nil
-}
-
 func (s *selection) reportUndecoded() {
 	if s.tally.Undecoded > 0 {
 		s.warn("chronik-server: warning: could not fully decode %d of %s", s.tally.Undecoded, client.Plural(s.tally.Records, "record"))

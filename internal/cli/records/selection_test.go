@@ -92,3 +92,23 @@ func TestAGroupDoesNotSkipRecordsThatItCannotFilter(t *testing.T) {
 		available.Store(true)
 	}
 }
+
+func TestAReplayDoesNotSkipRecordsThatItCannotFilter(t *testing.T) {
+	t.Parallel()
+	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders", "copies"))
+	defer cluster.Close()
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
+	defer registry.Close()
+
+	var out, log bytes.Buffer
+	env := command.Env{In: strings.NewReader("\x00\x00\x00\x00\x01\x54\n"), Out: &out, Err: &log}
+	if code := produce(t.Context(), env, "orders", "-b", cluster.ListenAddrs()[0]); code != 0 {
+		t.Fatalf("exit code %d: %s", code, &log)
+	}
+	_, code := env.Execute(t.Context(), ReplayCommand(&command.Globals{Env: &env}), []string{
+		"orders", "--to", "copies", "--yes", "--contains", "42", "--schema-registry", registry.URL, "-b", cluster.ListenAddrs()[0],
+	})
+	if code != 1 || !strings.Contains(log.String(), "cannot filter orders-0@0") {
+		t.Errorf("exit code %d: %s", code, &log)
+	}
+}

@@ -117,8 +117,12 @@ type pass struct {
 
 func (p *pass) visit(ctx context.Context, r messages.Record) error {
 	before := p.scanned
-	switch {
-	case !p.Examine(ctx, r, &p.decoded, &p.scanned.Tally) || r.Outcome != messages.Committed:
+	matches := p.Examine(ctx, r, &p.decoded, &p.scanned.Tally)
+	switch unfiltered := p.decoded.LookupFailure(); {
+	case r.Outcome != messages.Committed:
+	case !matches && unfiltered != nil:
+		return fmt.Errorf("cannot filter %s-%d@%d: %w", r.Topic, r.Partition, r.Offset, unfiltered)
+	case !matches:
 	case lacksContent(r.Record) && p.Edit.Value == nil:
 		p.scanned.Empty++
 	default:

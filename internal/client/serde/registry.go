@@ -166,6 +166,16 @@ func IsLookupFailure(err error) bool {
 	return errors.As(err, new(*subjects.UnreachableError)) || errors.As(err, new(*subjects.Error)) && !subjects.IsNotFound(err)
 }
 
+// LookupFailure returns why the registry has not served a schema of the record, which may therefore match a filter once it does.
+func (d *Decoded) LookupFailure() error {
+	for _, err := range []error{d.Value.Err, d.Key.Err} {
+		if IsLookupFailure(err) {
+			return err
+		}
+	}
+	return nil
+}
+
 func (r *Registry) lookup(ctx context.Context, key cacheKey) (subjects.Version, error) {
 	if key.id.ID != 0 {
 		return r.client.ByIDIn(ctx, int(key.id.ID), key.subject)
