@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -24,8 +25,8 @@ import (
 // imports is what a directory knows about its imported logs.
 type imports struct {
 	ends      *offsetFile
-	linked    bool  // Kafka's original files existed at startup
-	heldUntil int64 // when LogOptions.HoldImported stops delaying compaction, in Unix milliseconds
+	linked    atomic.Bool // Kafka's original files existed at startup; the check of the free space reads it during recovery
+	heldUntil int64       // when LogOptions.HoldImported stops delaying compaction, in Unix milliseconds
 }
 
 func newImports(d *Directory) imports {
@@ -37,11 +38,13 @@ func newImports(d *Directory) imports {
 	})}
 }
 
-func (m *imports) load() (err error) {
+func (m *imports) load() error {
 	d := m.ends.dir
-	if m.linked, err = vfs.Exists(d.fs, filepath.Join(d.path, datadir.OriginalName)); err != nil {
+	linked, err := vfs.Exists(d.fs, filepath.Join(d.path, datadir.OriginalName))
+	if err != nil {
 		return err
 	}
+	m.linked.Store(linked)
 	m.heldUntil = d.clock.NowMillis() + time.Hour.Milliseconds()
 	const without = "all existing segments count as imported from Kafka"
 	if m.ends.unsure, err = lacksImportedEnds(d.fs, d.path); err != nil {
@@ -102,7 +105,7 @@ func (l *Log) MostlyLinked() bool {
 // KeepsOriginals reports whether the directory still has Kafka's original files. Removing a linked segment then frees
 // no space.
 func (d *Directory) KeepsOriginals() bool {
-	if !d.imports.linked {
+	if !d.imports.linked.Load() {
 		return false
 	}
 	found, err := vfs.Exists(d.fs, filepath.Join(d.path, datadir.OriginalName))
@@ -146,7 +149,7 @@ func (s *logSegment) imported() bool { return s.base < s.log.ImportedEnd() }
 
 // shared reports whether the segment's file may be a hard link to one of Kafka's original files.
 func (s *logSegment) shared() bool {
-	if !s.log.dir.imports.linked {
+	if !s.log.dir.imports.linked.Load() {
 		return false
 	}
 	info, err := s.log.dir.fs.Stat(s.path(logSuffix))
@@ -198,7 +201,7 @@ func (s *logSegment) unshareSealed() error {
 
 func (s *logSegment) unshareIndexes() (err error) {
 	for _, suffix := range []string{indexSuffix, timeIndexSuffix} {
-		if s.log.dir.imports.linked && err == nil {
+		if s.log.dir.imports.linked.Load() && err == nil {
 			err = vfs.Unshare(s.log.dir.fs, s.path(suffix))
 		}
 	}

@@ -29,13 +29,13 @@ func TestAMovedLogIsNoLongerLinked(t *testing.T) {
 	l.put("a=1")
 	noError(t, l.dir.Flush(t.Context()))
 	l.importedEnd.Store(l.End())
-	l.dir.imports.linked = true
+	l.dir.imports.linked.Store(true)
 	noError(t, l.mem.Link((*l.segments.Load())[0].path(logSuffix), l.dir.path+"/original"))
 	if !l.MostlyLinked() {
 		t.Error("the imported log does not count as linked")
 	}
 	moved := moveAway(t, l.Log)
-	moved.dir.imports.linked = true
+	moved.dir.imports.linked.Store(true)
 	if !moved.hasImported() || moved.MostlyLinked() {
 		t.Errorf("the moved log has imported records: %t, and counts as linked: %t", moved.hasImported(), moved.MostlyLinked())
 	}
@@ -66,7 +66,7 @@ func TestCompactionOfLinkedSegmentsLeavesRoomForProducers(t *testing.T) {
 			l.put("a=2")
 			l.importedEnd.Store(l.End())
 			l.seal()
-			l.dir.imports.linked = true
+			l.dir.imports.linked.Store(true)
 			originals := l.dir.path + "/" + datadir.OriginalName
 			noError(t, l.mem.MkdirAll(originals))
 			noError(t, l.mem.Link((*l.segments.Load())[0].path(logSuffix), originals+"/segment"))
