@@ -115,7 +115,15 @@ func (d *Decoder) decode(ctx context.Context, files map[string]*Schema, from ori
 	if err == nil {
 		p = s.apply(data, body, true)
 	}
-	if problem := cmp.Or(p.Err, p.Warning); problem != nil && len(data) == 8 && !frame.InHeader {
+	if len(data) != 8 || frame.InHeader {
+		return p
+	}
+	// A big-endian integer can start like a prefix, and its last three bytes can fit that schema by chance.
+	problem := cmp.Or(p.Err, p.Warning)
+	if problem == nil && from.header == schema.KeyHeader && s.onlyForValues() {
+		problem = fmt.Errorf("the key starts with the ID of %s, which is registered only for values", s.Name)
+	}
+	if problem != nil {
 		return Payload{Data: data, Schema: s, Err: fmt.Errorf("%w; if these 8 bytes are an integer, select the int decoder", problem)}
 	}
 	return p

@@ -132,6 +132,20 @@ func TestIntegersDoNotPauseOtherLookups(t *testing.T) {
 	expect(t, d, framed(1, "\x00"), `{"name":null}`)
 }
 
+func TestAnIntegerKeyIsNotDecodedWithASchemaOfValues(t *testing.T) {
+	registry := srfake.New()
+	defer registry.Close()
+	registry.SeedSchema("orders-value", 1, 1, sr.Schema{Schema: `"string"`})
+	registry.SeedSchema("orders-key", 1, 2, sr.Schema{Schema: `{"type":"string"}`})
+	d := withRegistry(t, registry.URL())
+	for key, want := range map[string]string{framed(1, "\x04ab"): framed(1, "\x04ab"), framed(2, "\x04ab"): `"ab"`, framed(1, "\x06abc"): `"abc"`} {
+		p := d.Key(t.Context(), &kgo.Record{Topic: "orders", Key: []byte(key)})
+		if string(p.Data) != want || (p.Err != nil) != (want == key) {
+			t.Errorf("the key %q is decoded as %q with the error %v, want %q", key, p.Data, p.Err, want)
+		}
+	}
+}
+
 func TestChoices(t *testing.T) {
 	const uuid = "30313233-3435-3637-3839-616263646566"
 	for _, c := range []struct{ choice, data, want string }{

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -191,6 +192,7 @@ func (r *Registry) fetchWithin(ctx context.Context, key cacheKey, timeout time.D
 		return nil, err
 	}
 	s, kind := &Schema{Name: "schema " + key.id.String(), Source: stored.Text}, schema.Type(stored.Type)
+	s.onlyForValues = sync.OnceValue(func() bool { return r.isOnlyForValues(key) })
 	if kind == schema.JSON {
 		s.Format, s.decode = JSONSchema, decodeJSON
 		return s, nil
@@ -209,6 +211,16 @@ func (r *Registry) fetchWithin(ctx context.Context, key cacheKey, timeout time.D
 		return s, s.compileProtobuf("", protobuf.Imports(used))
 	}
 	return nil, fmt.Errorf("its type %.40q is not supported", kind)
+}
+
+// isOnlyForValues reports whether all subjects of an ID are named for the values of a topic. It is false if they are unknown.
+func (r *Registry) isOnlyForValues(key cacheKey) bool {
+	r.lookups.Lock()
+	defer r.lookups.Unlock()
+	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+	defer cancel()
+	names, err := r.client.SubjectsOf(ctx, int(key.id.ID), key.subject)
+	return err == nil && len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return !strings.HasSuffix(name, "-value") })
 }
 
 // dependencies returns the schemas that a version references, and the result of schema.AvroConflict.

@@ -63,6 +63,8 @@ type Schema struct {
 	Source string
 
 	doubt error // why each payload may have been written with another meaning of the schema
+	// onlyForValues may send a request. It is nil for a local schema.
+	onlyForValues func() bool
 
 	// decode converts a payload to JSON. A framed payload is what follows the schema id in Confluent's wire format.
 	decode func(payload []byte, framed bool) (Payload, error)

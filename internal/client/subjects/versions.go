@@ -96,6 +96,12 @@ func (c *Client) ByIDIn(ctx context.Context, id int, subject string) (Version, e
 	return v, err
 }
 
+// SubjectsOf returns the subjects that have the schema of ByIDIn, including the soft-deleted ones.
+func (c *Client) SubjectsOf(ctx context.Context, id int, subject string) (names []string, _ error) {
+	err := c.do(ctx, http.MethodGet, "/schemas/ids/"+strconv.Itoa(id)+"/subjects", nil, &names, "subject", subject, "deleted", "true")
+	return names, err
+}
+
 // ByGUID returns the schema with a GUID.
 func (c *Client) ByGUID(ctx context.Context, guid string) (Version, error) {
 	return c.fetch(ctx, http.MethodGet, "/schemas/guids/"+url.PathEscape(guid), nil)
