@@ -17,8 +17,8 @@ var kafkaLogMutants = []mutant{
 		Tests: tests{"internal/kafkadata": "TestPowerCutDuringTruncationKeepsTheOriginals"},
 		Edits: []edit{{
 			File: "internal/storage/imported.go",
-			Old:  `linked && err == nil {`,
-			New:  `linked && err == nil && !MUTATED {`,
+			Old:  `linked.Load() && err == nil {`,
+			New:  `linked.Load() && err == nil && !MUTATED {`,
 		}},
 	},
 	{
