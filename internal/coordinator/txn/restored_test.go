@@ -2,7 +2,7 @@ package txn
 
 import "testing"
 
-// restoreFrom replaces the machine with that of a cluster that was restored from the first records of the log.
+// restoreFrom replaces the machine, as after a cluster restore from the first records of the log.
 func (r *rig) restoreFrom(records int) {
 	r.log, r.committed, r.holdMarkers = r.log[:records], records, false
 	for i := range r.log {
