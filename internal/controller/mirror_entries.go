@@ -115,8 +115,27 @@ func (d *decision) adoptMirrorEntries(c *clusterv1.AdoptMirrorEntries) (*cluster
 // rememberDeletion keeps the mirror of a topic that is deleted after its cutover from copying the topic again.
 func (d *decision) rememberDeletion(t *metadata.Topic) {
 	m := d.img.Mirror(t.Mirror.GetMirror())
-	if m != nil && mirroredBy(t, m) && !t.Mirroring() && d.img.SharesEntries() {
-		d.emit(metadata.MirrorClaimRecord(m.GetName(), metadata.TopicEntry(t.Name, t.Mirror.GetSourceTopicId()), metadata.ClaimShared))
+	if m == nil || !mirroredBy(t, m) || t.Mirroring() || !d.img.SharesEntries() {
+		return
+	}
+	d.emit(metadata.MirrorClaimRecord(m.GetName(), metadata.TopicEntry(t.Name, t.Mirror.GetSourceTopicId()), metadata.ClaimShared))
+	d.setDeletedSinceReversal(m, true)
+}
+
+// acceptDeletions lets the subjects of a source's deleted topics follow it again. The preview of a reversal shows that.
+func (d *decision) acceptDeletions(source string) {
+	for _, m := range d.img.Mirrors() {
+		if m.GetSourceClusterId() == source {
+			d.setDeletedSinceReversal(m, false)
+		}
+	}
+}
+
+func (d *decision) setDeletedSinceReversal(m *clusterv1.Mirror, deleted bool) {
+	if m.GetDeletedSinceReversal() != deleted {
+		m = proto.CloneOf(m)
+		m.DeletedSinceReversal = deleted
+		d.emitAndApply(metadata.MirrorRecord(m))
 	}
 }
 

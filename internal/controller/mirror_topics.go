@@ -212,7 +212,8 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 	case len(c.GetPoints()) > len(t.Partitions) || slices.ContainsFunc(c.GetPoints(), func(p *clusterv1.MirrorPoint) bool { return p.GetOffset() < 0 }):
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the cutover points do not fit topic %q", t.Name)
 	}
-	d.reopenMirror(m)
+	d.acceptDeletions(m.GetSourceClusterId())
+	d.reopenMirror(d.img.Mirror(m.GetName()))
 	origin := &clusterv1.MirrorTopic{
 		Mirror: m.GetName(), SourceClusterId: m.GetSourceClusterId(), SourceTopicId: sourceTopicID(c.GetSourceTopicId()),
 		State: mirroring, SinceMs: max(c.GetNowMs(), d.img.NowMillis()),

@@ -27,7 +27,7 @@ func relation(img *metadata.Image, source string, reversed ...string) state.Merg
 			o.Failback = true
 		}
 	}
-	if others == state.Unclaimed && !o.Failback && hasDeletedAfterCutover(img, source) {
+	if others == state.Unclaimed && len(reversed) == 0 && hasDeletedAfterCutover(img, source) {
 		others = state.SharedClaim
 	}
 	o.Claim = func(subject string) state.Claim {
@@ -42,10 +42,11 @@ func relation(img *metadata.Image, source string, reversed ...string) state.Merg
 	return o
 }
 
-// hasDeletedAfterCutover reports whether a topic of a source was cut over, and then deleted. Its applications may still run here.
+// hasDeletedAfterCutover reports whether a topic of a source was cut over, and deleted since the last reversal. Its
+// applications may still run here.
 func hasDeletedAfterCutover(img *metadata.Image, source string) bool {
 	for _, m := range img.Mirrors() {
-		if m.GetSourceClusterId() != source {
+		if m.GetSourceClusterId() != source || !m.GetDeletedSinceReversal() {
 			continue
 		}
 		for e := range img.MirrorEntries(m.GetName()) {

@@ -47,14 +47,56 @@ func TestTwoStandbysOfOneSourceStartAtDifferentIDs(t *testing.T) {
 }
 
 func TestSubjectsStaySharedAfterTheDeletionOfAPromotedTopic(t *testing.T) {
-	img, _ := metadata.Empty().Apply(1, []*metadata.Record{
-		metadata.MirrorRecord(&clusterv1.Mirror{Name: "m", SourceClusterId: "source"}),
-		metadata.MirrorClaimRecord("m", metadata.TopicEntry("orders", nil), metadata.ClaimShared),
-	})
-	if claim := relation(img, "source").Claim("orders-value"); claim != state.SharedClaim {
-		t.Errorf("the claim is %d", claim)
+	records := []*metadata.Record{
+		metadata.FeatureRecord(metadata.MirrorVersion, metadata.LevelStandby),
+		metadata.MirrorRecord(&clusterv1.Mirror{Name: "m", SourceClusterId: "source", Closed: true}),
 	}
-	if claim := relation(img, "source", "other").Claim("orders-value"); claim != state.Unclaimed {
-		t.Errorf("the claim in an undo is %d", claim)
+	ids := map[string]metadata.ID{"a": {1}, "b": {2}, "c": {3}}
+	for name, id := range ids {
+		records = append(records, metadata.TopicRecord(id, name),
+			metadata.PartitionRecord(id, &metadata.Partition{Leader: metadata.NoLeader, Replicas: []int32{1}, Directories: make([]metadata.ID, 1)}),
+			metadata.MirrorTopicRecord(id, &clusterv1.MirrorTopic{
+				Mirror: "m", SourceClusterId: "source", State: clusterv1.MirrorState_MIRROR_STATE_PROMOTED,
+			}))
 	}
+	img, _ := metadata.Empty().Apply(1, records)
+	decide := func(cmd *clusterv1.Command) {
+		t.Helper()
+		records, answer := controller.Decide(img, cmd, controller.Env{})
+		if err := metadata.AnswerError(answer); err != nil {
+			t.Fatal(err)
+		}
+		img, _ = img.Apply(img.Index()+1, records)
+	}
+	deleteTopic := func(name string) {
+		decide(&clusterv1.Command{Kind: &clusterv1.Command_DeleteTopics{DeleteTopics: &clusterv1.DeleteTopics{
+			Topics: []*clusterv1.DeleteTopics_Topic{{Name: name}},
+		}}})
+	}
+	undo := func(name string) {
+		id := ids[name]
+		decide(&clusterv1.Command{Kind: &clusterv1.Command_ReverseMirrorTopic{
+			ReverseMirrorTopic: &clusterv1.ReverseMirrorTopic{Mirror: "m", TopicId: id[:]},
+		}})
+	}
+	expect := func(when string, want state.Claim, reversed ...string) {
+		t.Helper()
+		if claim := relation(img, "source", reversed...).Claim("com.example.Order"); claim != want {
+			t.Errorf("%s, the claim is %d, want %d", when, claim, want)
+		}
+	}
+
+	undo("a")
+	deleteTopic("b")
+	expect("in the preview of an undo", state.Unclaimed, "c")
+	before := img
+	undo("c")
+	expect("after that undo", state.Unclaimed)
+
+	img = before
+	deleteTopic("c")
+	if !relation(img, "source").Failback {
+		t.Fatal("the first undo has left no trace")
+	}
+	expect("after the deletion of the last promoted topic", state.SharedClaim)
 }
