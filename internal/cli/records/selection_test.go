@@ -65,14 +65,23 @@ func interruptWaitForSchema(t *testing.T, flag string) {
 
 func TestAGroupDoesNotSkipRecordsThatItCannotFilter(t *testing.T) {
 	t.Parallel()
+	t.Run("error status", func(t *testing.T) { filterDuringOutage(t, http.StatusBadGateway, "") })
+	t.Run("web page", func(t *testing.T) { filterDuringOutage(t, http.StatusOK, "<html>Maintenance</html>") })
+	t.Run("other JSON", func(t *testing.T) { filterDuringOutage(t, http.StatusOK, `{"status":"down"}`) })
+}
+
+func filterDuringOutage(t *testing.T, status int, page string) {
+	t.Parallel()
 	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
 	defer cluster.Close()
 	var available atomic.Bool
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		body := `{"schema":"\"int\""}`
 		if !available.Load() {
-			w.WriteHeader(http.StatusBadGateway)
+			w.WriteHeader(status)
+			body = page
 		}
-		_, _ = w.Write([]byte(`{"schema":"\"int\""}`))
+		_, _ = w.Write([]byte(body))
 	}))
 	defer registry.Close()
 

@@ -164,8 +164,13 @@ func (r *Registry) recordFailure(key cacheKey, from origin, err error) error {
 
 // IsLookupFailure reports whether a payload's error is from a request that does not show whether its schema exists.
 func IsLookupFailure(err error) bool {
-	return errors.As(err, new(*subjects.UnreachableError)) || errors.As(err, new(*subjects.Error)) && !subjects.IsNotFound(err)
+	return errors.As(err, new(*subjects.UnreachableError)) || errors.As(err, new(requestError)) && !subjects.IsNotFound(err)
 }
+
+// requestError marks the error of a request, as opposed to an error in the schema that it has returned.
+type requestError struct{ error }
+
+func (e requestError) Unwrap() error { return e.error }
 
 // LookupFailure returns why the registry has not served a schema of the record, which may therefore match a filter once it does.
 func (d *Decoded) LookupFailure() error {
@@ -189,7 +194,7 @@ func (r *Registry) fetchWithin(ctx context.Context, key cacheKey, timeout time.D
 	defer cancel()
 	stored, err := r.lookup(ctx, key)
 	if err != nil {
-		return nil, err
+		return nil, requestError{err}
 	}
 	s, kind := &Schema{Name: "schema " + key.id.String(), Source: stored.Text}, schema.Type(stored.Type)
 	s.onlyForValues = sync.OnceValue(func() bool { return r.isOnlyForValues(key) })
@@ -231,9 +236,12 @@ func dependencies(ctx context.Context, client *subjects.Client, v subjects.Versi
 		used, known := fetched[key]
 		if !known { // old records may need a version that has since been soft-deleted
 			used, err = client.Version(ctx, subject, version, true)
+			if err != nil {
+				return "", nil, requestError{err}
+			}
 			fetched[key] = used
 		}
-		return used.Text, qualifiedReferences(used), err
+		return used.Text, qualifiedReferences(used), nil
 	}
 	used, err := schema.Resolve(qualifiedReferences(v), lookup)
 	if err == nil && schema.Type(v.Type) == schema.Avro {
