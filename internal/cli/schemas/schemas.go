@@ -22,8 +22,8 @@ func Command(g *command.Globals) *cobra.Command {
 		Use: "schema", Aliases: []string{"schemas"},
 		Short: "Manage the subjects of a schema registry",
 		Long: "Manages a schema registry through Confluent's HTTP API. The ssl.* client properties apply to an HTTPS URL.\n" +
-			"Credentials come from the URL, basic.auth.user.info or bearer.auth.token. With\n" +
-			"-X basic.auth.credentials.source=SASL_INHERIT, the registry gets the SASL credentials instead.",
+			"Credentials come from the URL, basic.auth.user.info or the bearer.auth properties of Confluent's clients.\n" +
+			"With -X basic.auth.credentials.source=SASL_INHERIT, the registry gets the SASL credentials instead.",
 	}
 	c := connection{command.NewRegistryClient(g, cmd)}
 	return command.WithSubcommands(cmd, c.list(), c.get(), c.register(), c.check(), c.delete(), c.config(), c.copy())

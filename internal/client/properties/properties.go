@@ -62,7 +62,7 @@ var known = []property{
 	{name: "sasl.jaas.config", secret: true, group: account},
 	{name: "sasl.username", also: []string{"user"}, group: account},
 	{name: "sasl.password", also: []string{"pass"}, secret: true},
-	{name: "sasl.oauthbearer.token.endpoint.url"},
+	{name: saslEndpoint},
 	{name: "sasl.oauthbearer.client.credentials.client.id", also: []string{"sasl.oauthbearer.client.id"}, group: account},
 	{name: "sasl.oauthbearer.client.credentials.client.secret", also: []string{"sasl.oauthbearer.client.secret"}, secret: true},
 	{name: "sasl.oauthbearer.scope"},
@@ -76,6 +76,11 @@ var known = []property{
 	{name: registrySource},
 	{name: registryUser, also: []string{"schema.registry.basic.auth.user.info"}, secret: true},
 	{name: registryToken, secret: true},
+	{name: bearerSource},
+	{name: bearerEndpoint},
+	{name: bearerID},
+	{name: bearerSecret, secret: true},
+	{name: bearerScope},
 }
 
 // find returns the property that a name stands for, nil if it has no effect here.

@@ -1,6 +1,7 @@
 package properties
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"strings"
@@ -14,6 +15,11 @@ const (
 	registrySource = "basic.auth.credentials.source"
 	registryUser   = "basic.auth.user.info"
 	registryToken  = "bearer.auth.token"
+	bearerSource   = "bearer.auth.credentials.source"
+	bearerEndpoint = "bearer.auth.issuer.endpoint.url"
+	bearerID       = "bearer.auth.client.id"
+	bearerSecret   = "bearer.auth.client.secret"
+	bearerScope    = "bearer.auth.scope"
 )
 
 // RegistryURL returns the addresses in schema.registry.url, or "".
@@ -65,8 +71,37 @@ func (p *Properties) RegistryCredentials(ask func(user string) (string, error)) 
 		if access.User, access.Password, ok = strings.Cut(p.get(registryUser), ":"); !ok {
 			err = p.wrong(registryUser, "has no password", "use the form user:password")
 		}
+	case p.has(bearerSource):
+		access.Token, err = p.bearerTokens()
 	}
 	return access, err
+}
+
+// bearerTokens returns the tokens that bearer.auth.credentials.source selects. As in Confluent's clients, each bearer.auth
+// property overrides its SASL counterpart.
+func (p *Properties) bearerTokens() (func(context.Context) (string, error), error) {
+	from := issuer{endpoint: bearerEndpoint}
+	switch strings.ToUpper(p.get(bearerSource)) {
+	case "OAUTHBEARER":
+	case "SASL_OAUTHBEARER_INHERIT":
+		a, err := p.account()
+		if err != nil {
+			return nil, err
+		}
+		if a.mechanisms[0] == ByToken { // a SCRAM password must not reach the identity provider
+			from = p.saslIssuer(a)
+		}
+	case "STATIC_TOKEN":
+		return nil, p.wrong(registryToken, "is missing: STATIC_TOKEN requires a token", "set it, or remove "+bearerSource)
+	default:
+		return nil, p.wrong(bearerSource, "is not supported", "use STATIC_TOKEN, OAUTHBEARER or SASL_OAUTHBEARER_INHERIT")
+	}
+	if p.has(bearerEndpoint) {
+		from.endpoint = bearerEndpoint
+	}
+	from.id, from.secret, from.scope = cmp.Or(p.get(bearerID), from.id), cmp.Or(p.get(bearerSecret), from.secret), cmp.Or(p.get(bearerScope), from.scope)
+	from.incomplete = p.wrong(bearerID, "the client id or client secret is missing", "set it and "+bearerSecret)
+	return p.issuerTokens(from, &issuedToken{})
 }
 
 func (p *Properties) inheritedCredentials(ask func(user string) (string, error)) (access Credentials, _ error) {

@@ -179,7 +179,7 @@ func (p *Properties) account() (*credentials, error) {
 		return nil, p.wrong("sasl.mechanism", "is not supported", "use SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, OAUTHBEARER or GSSAPI")
 	case strings.HasSuffix(a.class, ".PlainLoginModule"):
 		a.mechanisms = []string{byPlain}
-	case strings.HasSuffix(a.class, ".OAuthBearerLoginModule"), p.has("sasl.oauthbearer.token.endpoint.url", "sasl.oauthbearer.client.credentials.client.id"):
+	case strings.HasSuffix(a.class, ".OAuthBearerLoginModule"), p.has(saslEndpoint, "sasl.oauthbearer.client.credentials.client.id"):
 		a.mechanisms = []string{ByToken}
 	case a.user == "" && (a.class == jaas.Kerberos || p.has(kerberosService, kerberosKeytab)): // the default of Java and librdkafka
 		a.mechanisms = []string{ByKerberos}
@@ -199,7 +199,7 @@ func (p *Properties) protocol(a *credentials) (encrypted, login bool, err error)
 	default:
 		return false, false, p.wrong("security.protocol", "unknown protocol", "use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
 	}
-	login = a.user != "" || p.has("sasl.mechanism", "sasl.oauthbearer.token.endpoint.url")
+	login = a.user != "" || p.has("sasl.mechanism", saslEndpoint)
 	switch text := strings.ToLower(p.get("tls.enabled")); text {
 	case "true", "false":
 		return text == "true", login, nil

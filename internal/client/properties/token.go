@@ -24,6 +24,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/certs"
 )
 
+const saslEndpoint = "sasl.oauthbearer.token.endpoint.url"
+
 const (
 	// tokenTimeout is how long an identity provider has for its answer.
 	tokenTimeout = 10 * time.Second
@@ -128,16 +130,43 @@ func (i *issuedToken) requestLocked(provider oauth2.TokenSource) (*oauth2.Token,
 // tokenSource returns the function that supplies a token: the password, the content of a file, or a token that an identity
 // provider issues for the ID and the secret of this client.
 func (p *Properties) tokenSource(a *credentials, issued *issuedToken) (func(context.Context) (string, error), error) {
-	const endpoint = "sasl.oauthbearer.token.endpoint.url"
+	at, err := url.Parse(p.get(saslEndpoint))
+	switch {
+	case err != nil || at.Scheme != "":
+		return p.issuerTokens(p.saslIssuer(a), issued)
+	case a.password != "":
+		token := strings.TrimPrefix(a.password, "token:") // which rpk wants before it
+		return func(context.Context) (string, error) { return token, nil }, nil
+	}
+	return nil, p.wrong(saslEndpoint, "is missing: OAUTHBEARER requires a token",
+		"set it to the token endpoint of the identity provider or to a file:/// URL, or set sasl.password to a token")
+}
+
+// issuer describes the requests for tokens.
+type issuer struct {
+	endpoint          string // the name of the property with the URL
+	id, secret, scope string
+	options           map[string]string // of sasl.jaas.config, for TLS
+	incomplete        error             // applies if the ID or the secret is missing
+}
+
+func (p *Properties) saslIssuer(a *credentials) issuer {
+	return issuer{
+		endpoint: saslEndpoint, id: a.user, scope: a.scope, options: a.options,
+		secret: cmp.Or(p.get("sasl.oauthbearer.client.credentials.client.secret"), a.password),
+		incomplete: p.wrong("sasl.oauthbearer.client.credentials.client.id", "the client id or client secret is missing",
+			"set clientId and clientSecret in sasl.jaas.config, or sasl.oauthbearer.client.credentials.client.id and .secret; "+
+				"client assertions are not supported"),
+	}
+}
+
+// issuerTokens returns the function that reads a token from a file, or requests one from an identity provider.
+func (p *Properties) issuerTokens(from issuer, issued *issuedToken) (func(context.Context) (string, error), error) {
+	endpoint := from.endpoint
 	at, err := url.Parse(p.get(endpoint))
 	switch {
 	case err != nil:
 		return nil, p.wrong(endpoint, "is not a URL", "")
-	case at.Scheme == "" && a.password != "":
-		token := strings.TrimPrefix(a.password, "token:") // which rpk wants before it
-		return func(context.Context) (string, error) { return token, nil }, nil
-	case at.Scheme == "":
-		return nil, p.wrong(endpoint, "is missing: OAUTHBEARER requires a token", "set it to the token endpoint of the identity provider or to a file:/// URL, or set sasl.password to a token")
 	case at.Scheme == "file":
 		return func(context.Context) (string, error) {
 			token, err := p.readText(at.Path)
@@ -148,14 +177,11 @@ func (p *Properties) tokenSource(a *credentials, issued *issuedToken) (func(cont
 		}, nil
 	case at.Scheme != "https" && at.Scheme != "http":
 		return nil, p.wrong(endpoint, "must be an https, http or file URL", "")
+	case from.id == "" || from.secret == "":
+		return nil, from.incomplete
 	}
-	secret := cmp.Or(p.get("sasl.oauthbearer.client.credentials.client.secret"), a.password)
-	if a.user == "" || secret == "" {
-		return nil, p.wrong("sasl.oauthbearer.client.credentials.client.id", "the client id or client secret is missing", "set clientId and clientSecret in sasl.jaas.config, or sasl.oauthbearer.client.credentials.client.id and .secret; "+
-			"client assertions are not supported")
-	}
-	c := clientcredentials.Config{ClientID: a.user, ClientSecret: secret, TokenURL: at.String(), Scopes: strings.Fields(a.scope)}
-	transport := certs.ProviderTransport{Options: a.options, ReadFile: p.readStore}
+	c := clientcredentials.Config{ClientID: from.id, ClientSecret: from.secret, TokenURL: at.String(), Scopes: strings.Fields(from.scope)}
+	transport := certs.ProviderTransport{Options: from.options, ReadFile: p.readStore}
 	if err := transport.Check(); err != nil && at.Scheme == "https" {
 		return nil, p.wrong("sasl.jaas.config", "option "+err.Error(), "")
 	}
@@ -164,7 +190,7 @@ func (p *Properties) tokenSource(a *credentials, issued *issuedToken) (func(cont
 	return func(context.Context) (string, error) {
 		token, err := issued.get(provider)
 		if err != nil {
-			return "", ProviderError{p.refused(at, err)}
+			return "", ProviderError{from.explain(at, err)}
 		}
 		return token, nil
 	}, nil
@@ -206,8 +232,8 @@ func claimedExpiry(token string) (_ time.Time, found bool) {
 	return time.Unix(int64(claims.Exp), 0), err == nil && claims.Exp > 0
 }
 
-// refused words an error of an identity provider.
-func (p *Properties) refused(at *url.URL, err error) error {
+// explain adds the remedy to an error of an identity provider.
+func (i issuer) explain(at *url.URL, err error) error {
 	var r *oauth2.RetrieveError
 	if errors.As(err, &r) {
 		why := cmp.Or(r.ErrorDescription, r.ErrorCode, r.Response.Status)
@@ -220,8 +246,12 @@ func (p *Properties) refused(at *url.URL, err error) error {
 	if errors.As(err, &u) {
 		err = u.Err
 	}
-	remedy := "check the identity provider, and sasl.oauthbearer.token.endpoint.url"
-	if errors.As(err, &x509.UnknownAuthorityError{}) {
+	remedy := "check the identity provider, and " + i.endpoint
+	switch {
+	case !errors.As(err, &x509.UnknownAuthorityError{}):
+	case i.options == nil && i.endpoint != saslEndpoint:
+		remedy = "add the identity provider's CA to those of the system"
+	default:
 		remedy = "set the option ssl.truststore.location inside sasl.jaas.config to the identity provider's CA"
 	}
 	return fmt.Errorf("cannot get a token from %s: %w; %s", at.Host, err, remedy)
