@@ -23,6 +23,8 @@ type findings struct {
 	outdated bool
 	// partial is set once a replay has stopped before the end of the topic. The unread records can have any ID.
 	partial bool
+	// mirrored is set if a mirror copies the topic.
+	mirrored bool
 
 	maxID      int32
 	ids        map[string][]int32 // by subject
@@ -49,6 +51,7 @@ func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 	f := &findings{topic: topic, state: current, maxID: g.replay.log.HighestID(), ids: map[string][]int32{}, incomplete: map[string]bool{}}
 	f.trimmed, f.shadowed = g.replay.log.Trimmed > 0, g.findShadowed(current)
 	f.misplaced, f.contexts = g.replay.log.Misplaced() > 0, len(g.replay.log.ForeignVersions()) > 0
+	f.maxID = max(f.maxID, g.orphaned.Load())
 	if g.findings != nil { // records keep the IDs that the topic has lost
 		f.maxID = max(f.maxID, g.findings.maxID)
 	}

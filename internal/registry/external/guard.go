@@ -3,7 +3,8 @@
 //
 // The node that serves the registry replays that topic. While it exists, new IDs start far above its highest one, because the
 // other registry or a mirror may still add to it. A subject whose schemas are only in the topic accepts no new version, so
-// that "schema copy --from-topic" can still import them under their numbers.
+// that "schema copy --from-topic" can still import them under their numbers. If the topic is deleted, the registry
+// reserves its IDs, because records still have them.
 package external
 
 import (
@@ -47,6 +48,7 @@ type Options struct {
 	Listens  bool   // the node has registry.listeners
 	// Served returns the registry's state if this node serves its requests, and otherwise nil.
 	Served func() *state.State
+	Update state.Updater
 	Source Source
 	Logger *slog.Logger
 }
@@ -58,6 +60,7 @@ type Guard struct {
 	wake     chan struct{}
 	problems atomic.Pointer[[]problem.Problem]
 	latest   atomic.Pointer[findings] // for lookups that cannot wait for the turn
+	orphaned atomic.Int32             // the highest ID of a deleted topic, until the registry has reserved it
 
 	turn         *semaphore.Weighted // guards the fields below, also while the topic is read
 	replay       *replay
@@ -86,7 +89,7 @@ func New(o Options) *Guard {
 func (g *Guard) Admit(ctx context.Context, current *state.State, subject string) (floor int32, _ error) {
 	t := g.image.Load().TopicByName(g.o.Topic)
 	if t == nil {
-		return 0, nil
+		return roomAbove(g.orphaned.Load()), nil
 	}
 	lacksID := func(f *findings) bool {
 		return slices.ContainsFunc(f.ids[subject], func(id int32) bool { return current.Assigned(id) == nil })
@@ -147,6 +150,7 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 	case err == nil:
 		if g.findings == nil || g.findings.outdated || g.findings.state != state && stateMatters(g.findings) {
 			g.findings = g.find(t.ID, state)
+			g.findings.mirrored = t.Mirroring()
 			g.latest.Store(g.findings)
 		}
 		g.failingSince = time.Time{}
@@ -262,6 +266,7 @@ func (g *Guard) watched(img *metadata.Image) *metadata.Topic {
 
 // OnImage implements metadata.Subscriber.
 func (g *Guard) OnImage(img *metadata.Image, _ *metadata.Delta) {
+	g.noticeDeletion(img) // first, so that no registration finds neither the topic nor its IDs
 	g.image.Store(img)
 	if g.watched(img) != nil {
 		chans.Signal(g.wake)
@@ -275,7 +280,8 @@ func (g *Guard) Run(ctx context.Context) error {
 		g.poll(ctx, t)
 		var tick <-chan time.Time
 		wake := g.wake
-		if t != nil {
+		g.reserveOrphaned(ctx)
+		if t != nil || g.orphaned.Load() > 0 {
 			tick, wake = time.After(pollInterval), nil
 		}
 		select {

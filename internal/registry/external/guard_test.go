@@ -296,3 +296,14 @@ func TestAnIDStaysShadowedWhileTheLeaderIsSilent(t *testing.T) {
 		}
 	})
 }
+
+func TestTheIDsOfADeletedTopicAreAvoidedBeforeTheirReservation(t *testing.T) {
+	current := state.Empty("")
+	g, _ := watch(t, &leader{subjects: []string{"a"}}, current)
+	g.OnImage(metadata.Empty(), nil)
+	g.poll(t.Context(), nil)
+	floor, err := g.Admit(t.Context(), current, "a")
+	if floor != 100_000 || err != nil {
+		t.Errorf("got the floor %d and %v", floor, err)
+	}
+}

@@ -27,6 +27,14 @@ func (s *State) Floor(foreign int32) int32 {
 	return s.afterLosses(max(s.lastID, s.sourceFloor(), foreign))
 }
 
+// Reserve returns the records after which all new IDs exceed an ID. It returns none if they do so already.
+func (s *State) Reserve(id int32) []coordinator.Record {
+	if s.Floor(0) >= id {
+		return nil
+	}
+	return []coordinator.Record{Key{Kind: KindCounter}.record(counterValue{LastID: id})}
+}
+
 // MaxID returns the highest ID that this registry may have assigned, also in records that its log has lost.
 func (s *State) MaxID() int32 { return s.afterLosses(s.lastID) }
 

@@ -175,3 +175,31 @@ func TestTheRegistryAssignsNoIDWhileItsExternalTopicIsCorrupt(t *testing.T) {
 		})
 	})
 }
+
+// The registry has no topic yet, so only the memory of the nodes has the IDs.
+func TestTheIDsOfADeletedExternalTopicStayReserved(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		ctx, n, k := r.t.Context(), r.Nodes[0], r.Client(clientHost)
+		defer k.Close()
+		q := &jobQueue{r.t, ctx, r.Cluster, k}
+		q.create("_schemas", []int32{n.ID})
+		record := kgo.KeyStringRecord(`{"keytype":"SCHEMA","subject":"a","version":1}`, `{"id":1,"schema":"\"int\""}`)
+		record.Topic = "_schemas"
+		if err := k.ProduceSync(ctx, record).FirstErr(); err != nil {
+			r.t.Fatal(err)
+		}
+		for _, n := range r.Nodes {
+			r.want(n, registerFixed("a", "1"), "schema copy --from-topic _schemas")
+		}
+		if _, err := kadm.NewClient(k).DeleteTopic(ctx, "_schemas"); err != nil {
+			r.t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second) // for the reservation, on the fake clock
+		for _, n := range r.Nodes {
+			n.Kill()
+		}
+		r.Start()
+		awaitAll(r.t, r.Cluster, "the restart")
+		r.want(n, registerFixed("b", "1"), `"id":100001,`)
+	})
+}

@@ -1,0 +1,50 @@
+package external
+
+import (
+	"context"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/registry/state"
+	"github.com/chronik-stream/chronik/internal/schema"
+)
+
+// roomAbove is schema.RoomAbove, except that it leaves no room if there is no ID.
+func roomAbove(highest int32) int32 {
+	if highest == 0 {
+		return 0
+	}
+	return schema.RoomAbove(highest)
+}
+
+// noticeDeletion remembers the IDs of a topic that an image lacks. A mirror reserves the IDs of its source itself.
+func (g *Guard) noticeDeletion(img *metadata.Image) {
+	f := g.latest.Load()
+	if f == nil || f.mirrored {
+		return
+	}
+	if t := img.TopicByName(g.o.Topic); t == nil || t.ID != f.topic {
+		g.orphaned.Store(max(g.orphaned.Load(), f.maxID))
+	}
+}
+
+// reserveOrphaned stores the IDs of a deleted topic in the registry, because only the memory of this node may have them.
+func (g *Guard) reserveOrphaned(ctx context.Context) {
+	highest := g.orphaned.Load()
+	if highest == 0 || g.o.Served() == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	wrote, err := g.o.Update(ctx, func(current *state.State, _ int64) ([]coordinator.Record, error) {
+		return current.Reserve(roomAbove(highest)), nil
+	})
+	if err != nil {
+		g.o.Logger.Debug("cannot reserve the schema ids of a deleted topic yet", "topic", g.o.Topic, "error", err)
+		return
+	}
+	g.orphaned.CompareAndSwap(highest, 0)
+	if wrote {
+		g.o.Logger.Warn("reserved the schema ids of a deleted topic", "topic", g.o.Topic, "highest", highest)
+	}
+}
