@@ -150,3 +150,24 @@ func TestEachProducerKeepsTheIDOfItsSpellingOfACopiedFile(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAvroKeyKeepsItsIDFromKarapaceInAFurtherSubject(t *testing.T) {
+	const (
+		sent   = `{"type":"bytes","scale":0,"precision":4,"logicalType":"decimal"}`
+		sorted = `{"logicalType":"decimal","precision":4,"scale":0,"type":"bytes"}`
+	)
+	copied := []any{
+		`PUT /mode {"mode":"IMPORT"}`, `{}`,
+		register("old-key", sorted, `"id":1,"copied":true`), `{"id":1}`,
+		`PUT /mode {"mode":"READWRITE"}`, `{}`,
+	}
+	script(t, append(copied, register("new-key", sent), `{"id":2}`)...) // as in Confluent
+	script(t, append(copied,
+		`PUT /config/old-key {"normalize":true}`, `{}`,
+		register("new-key", sent), `{"id":1,"version":1}`,
+		register("new-key", sent), `{"id":1,"version":1}`,
+		"POST /subjects/new-key "+body(sent), `{"id":1}`,
+		register("new-value", sent), `{"id":2}`,
+		register("new-key", sent), `{"id":1,"version":1}`,
+	)...)
+}

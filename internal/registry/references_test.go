@@ -293,3 +293,14 @@ func TestInheritedSettingsKeepAProducersID(t *testing.T) {
 		register("a", record("a")), `{"id":1}`,
 	)
 }
+
+func TestARegistrationFindsACopiedVersionWhoseReferenceIsSoftDeleted(t *testing.T) {
+	script(t,
+		`PUT /mode {"mode":"IMPORT"}`, `{}`,
+		register("r", record(), `"id":1,"deleted":true`), `{"id":1}`,
+		register("holder", holder, holderRef, `"id":2`), `{"id":2}`,
+		`PUT /mode {"mode":"READWRITE"}`, `{}`,
+		register("holder", holder, holderRef), `{"id":2,"version":1}`,
+		register("other", holder, holderRef), 42201,
+	)
+}

@@ -50,7 +50,7 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 		return nil, err
 	}
 	if err != nil {
-		v, err := s.findUnparsed(&sub, Live, err)
+		v, err := s.findRejected(ctx, &sub, err)
 		return &Registration{Existing: v}, err
 	}
 	if sub.PropagateTags && len(live) > 0 {
@@ -88,6 +88,42 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 	return r, err
 }
 
+// findRejected returns the live version with a schema that no new version may have, or else the rejection. A copied version can
+// be unparsed, or reference a soft-deleted one.
+func (s *State) findRejected(ctx context.Context, sub *Submission, rejection error) (*Version, error) {
+	if !isContentError(rejection) || len(sub.References) == 0 {
+		return s.findUnparsed(sub, Live, rejection)
+	}
+	c, err := s.compile(sub, All)
+	if err != nil {
+		return s.findUnparsed(sub, Live, rejection)
+	}
+	v, err := s.findRegistered(ctx, sub, c, s.completed(c, sub), true)
+	if v != nil || err != nil {
+		return v, err
+	}
+	return s.findUnparsed(sub, Live, rejection)
+}
+
+// adoptSortedKey gives a new Avro key schema the text that a normalizing subject has for it, and thereby its ID. That is how a
+// copy from Karapace stores its schemas. Joins need equal keys in equal partitions, and the ID is part of the key. Lookups ignore
+// the order of an Avro schema's members, also in Confluent, which does not hold for JSON Schema.
+func (s *State) adoptSortedKey(subject string, c *candidate) {
+	if c.Type != schema.Avro || c.normalized || !isKey(subject) || first(s.digests.under(c.digest())) != nil {
+		return
+	}
+	sorted := c.Content
+	sorted.Text = c.parsed.Normalized()
+	for stored := range s.digests.under(sorted.digest()) {
+		for v := range s.Uses(stored.ID) {
+			if own := s.configs.get(v.Subject); own != nil && enabled(own.Normalize) {
+				c.Text = sorted.Text
+				return
+			}
+		}
+	}
+}
+
 // checkTags rejects a candidate that lacks an inline tag of the latest version, which its client expects the registry to add.
 func (s *State) checkTags(c *candidate, latest *Version) error {
 	parsed, err := s.Parse(s.SchemaOf(latest), nil)
@@ -122,6 +158,7 @@ func (s *State) prepareVersion(ctx context.Context, sub *Submission, c *candidat
 	if err := cmp.Or(c.checkOrder(sub.Subject), s.checkReferences(c)); err != nil {
 		return nil, err
 	}
+	s.adoptSortedKey(sub.Subject, c)
 	next, err := s.assignVersion(sub, c)
 	if err != nil {
 		return nil, err
