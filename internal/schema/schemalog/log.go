@@ -79,6 +79,7 @@ type Log struct {
 	hasGlobalConfig bool
 	duplicates      []*Version          // in the order of their records
 	karapaceConfigs map[string]bool     // the subjects whose settings Karapace has written
+	purgedConfigs   map[string]bool     // the subjects whose other settings have outlasted their last version
 	lingering       map[int32]bool      // the IDs without a version that Karapace still serves
 	settingBytes    map[recordKey]int64 // what each current CONFIG and MODE record adds to bytes
 	sequence        sequence
@@ -99,7 +100,7 @@ func New() *Log {
 		Configs: map[string]map[string]any{}, Modes: map[string]string{}, Foreign: map[string]bool{},
 		subjects: map[string]map[int32]*Version{}, schemas: map[int32]*Schema{}, karapaceConfigs: map[string]bool{},
 		withoutID: map[recordKey]*Version{}, foreign: map[recordKey]*Version{}, lingering: map[int32]bool{},
-		settingBytes: map[recordKey]int64{}, associations: map[schema.Association]bool{},
+		settingBytes: map[recordKey]int64{}, associations: map[schema.Association]bool{}, purgedConfigs: map[string]bool{},
 	}
 }
 
@@ -290,6 +291,10 @@ func (l *Log) applySchema(key recordKey, r Record) error {
 	if key.Subject == Global || key.Version <= 0 {
 		return fmt.Errorf("schema %d has no subject or no version", value.ID)
 	}
+	if l.purgedConfigs[key.Subject] && value.byKarapace { // it has applied the tombstone, whichever registry wrote the settings
+		l.dropConfig(key.Subject)
+	}
+	delete(l.purgedConfigs, key.Subject)
 	l.put(&Version{Subject: key.Subject, Number: key.Version, Millis: r.Millis, Deleted: value.Deleted, Schema: &value.Schema})
 	return nil
 }
@@ -335,9 +340,17 @@ func (l *Log) purge(subject string, number int32) {
 	if v != nil && v.byKarapace && l.schemas[v.ID] == nil {
 		l.lingering[v.ID] = true
 	}
-	if v != nil && len(l.subjects[subject]) == 0 && l.karapaceConfigs[subject] {
-		_ = l.applySetting(recordKey{Type: "CONFIG", Subject: subject}, nil, l.applyConfig) // a tombstone is always valid
+	switch {
+	case v == nil || len(l.subjects[subject]) > 0:
+	case l.karapaceConfigs[subject]:
+		l.dropConfig(subject)
+	case l.Configs[subject] != nil:
+		l.purgedConfigs[subject] = true
 	}
+}
+
+func (l *Log) dropConfig(subject string) {
+	_ = l.applySetting(recordKey{Type: "CONFIG", Subject: subject}, nil, l.applyConfig) // a tombstone is always valid
 }
 
 // remove deletes a version permanently, and its schema unless another version has it.
@@ -424,6 +437,7 @@ func (l *Log) applySetting(key recordKey, value []byte, apply func(subject strin
 }
 
 func (l *Log) applyConfig(subject string, value []byte) error {
+	delete(l.purgedConfigs, subject)
 	if len(value) == 0 {
 		delete(l.Configs, subject)
 		delete(l.karapaceConfigs, subject)

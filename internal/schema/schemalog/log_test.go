@@ -153,6 +153,27 @@ func TestKarapaceDropsSettingsWithTheLastVersion(t *testing.T) {
 	}
 }
 
+func TestKarapaceAlsoDropsTheSettingsThatConfluentHasWritten(t *testing.T) {
+	const (
+		config    = `{"keytype":"CONFIG","subject":"a","magic":0} {"subject":"a","compatibilityLevel":"NONE"}`
+		karapace  = `{"items":"int","type":"array"}`
+		confluent = `{"type":"array","items":"int"}`
+	)
+	for name, c := range map[string]struct {
+		later   []string
+		remains bool
+	}{
+		"Karapace continues":  {[]string{version("a", 1, 2, karapace)}, false},
+		"Confluent continues": {[]string{version("a", 1, 2, confluent), version("a", 2, 3, karapace)}, true},
+		"new settings":        {[]string{config, version("a", 1, 2, karapace)}, true},
+	} {
+		l := replay(append([]string{version("a", 1, 1, "x"), config, tombstone("a", 1)}, c.later...)...)
+		if got := l.Configs["a"]; (got != nil) != c.remains {
+			t.Errorf("%s: the settings are %v", name, got)
+		}
+	}
+}
+
 func TestTheHighestIDMayBeInANamedContext(t *testing.T) {
 	if got := replay(version(":.other:a", 1, 7, "x"), tombstone(":.other:a", 1), version("a", 1, 1, "y")).HighestID(); got != 7 {
 		t.Errorf("got %d", got)
