@@ -1,9 +1,14 @@
 package schemacopy
 
 import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/schema/protobuf"
@@ -13,21 +18,71 @@ import (
 // Karapace sorts the keys of a schema, and ignores their order in a lookup. Producers still send their original order, so
 // they would not find a verbatim copy.
 func (s *snapshot) adaptKarapace(byKarapace func(id int) bool) {
+	sorted := map[string]bool{} // subjects
 	for _, v := range s.ordered() {
 		if schema.Type(v.Type) == schema.Protobuf || !byKarapace(v.ID) {
 			continue
 		}
-		parsed, err := s.parse(v)
-		if err != nil {
-			continue // it is copied as text
+		if normalized, ok := s.normalize(v); ok { // otherwise, it is copied as text
+			s.replace(normalized)
+			sorted[v.Subject] = true
 		}
-		v.Text = parsed.Normalized()
-		v.References = slices.SortedStableFunc(slices.Values(v.References), func(a, b subjects.Reference) int {
-			return strings.Compare(a.Name, b.Name)
-		})
-		s.replace(v)
-		s.subjects[v.Subject].config[normalizeSetting] = true
 	}
+	var ambiguous, jsonKeys []string
+	for _, name := range slices.Sorted(maps.Keys(sorted)) {
+		twins := s.laterTwins(name)
+		// Confluent has continued the topic, and has given the producers' order another ID. Normalization would select the earlier one.
+		if slices.ContainsFunc(twins, func(v subjects.Entry) bool { return isJSON(v) && !byKarapace(v.ID) }) {
+			continue
+		}
+		s.subjects[name].config[normalizeSetting] = true
+		if len(twins) > 0 && !strings.HasSuffix(name, "-value") {
+			ambiguous = append(ambiguous, strconv.Quote(name))
+		}
+		if strings.HasSuffix(name, "-key") && slices.ContainsFunc(s.subjects[name].versions, isJSON) {
+			jsonKeys = append(jsonKeys, strconv.Quote(name))
+		}
+	}
+	if len(ambiguous) > 0 {
+		s.warnf("Karapace has several IDs for one schema in the subjects %s, so a producer can get another ID, and send its keys to other "+
+			"partitions; set use.schema.id and auto.register.schemas=false in their key serializers", client.Some(ambiguous))
+	}
+	if len(jsonKeys) > 0 {
+		s.warnf("the JSON schemas of the subjects %s can get another ID in a further subject, so that joins miss equal keys; "+
+			"set normalize.schemas=true in their key serializers", client.Some(jsonKeys))
+	}
+}
+
+func isJSON(v subjects.Entry) bool { return schema.Type(v.Type) == schema.JSON }
+
+// normalize returns an Avro or JSON version in normal form, unless it cannot be parsed.
+func (s *snapshot) normalize(v subjects.Entry) (_ subjects.Entry, ok bool) {
+	parsed, err := s.parse(v)
+	if err != nil {
+		return v, false
+	}
+	v.Text = parsed.Normalized()
+	v.References = slices.SortedStableFunc(slices.Values(v.References), func(a, b subjects.Reference) int {
+		return strings.Compare(a.Name, b.Name)
+	})
+	return v, true
+}
+
+// laterTwins returns the live Avro and JSON versions of a subject whose normal form an earlier one has under another ID.
+func (s *snapshot) laterTwins(name string) (twins []subjects.Entry) {
+	ids := map[[sha256.Size]byte]int{}
+	for _, v := range s.subjects[name].versions {
+		if v.Deleted || schema.Type(v.Type) == schema.Protobuf {
+			continue
+		}
+		normalized, _ := s.normalize(v) // an unparsed text is compared as it is
+		form := sha256.Sum256(fmt.Append(nil, v.Type, normalized.References, normalized.Text))
+		if id, found := ids[form]; found && id != v.ID {
+			twins = append(twins, v)
+		}
+		ids[form] = v.ID
+	}
+	return twins
 }
 
 // replaceEntries gives Karapace's Protobuf schemas their placeholders before the import. Karapace serves a declared map entry as an

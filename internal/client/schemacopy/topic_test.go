@@ -115,3 +115,47 @@ func TestKarapacesMapEntriesAreSentAsPlaceholders(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyFromKarapaceKeepsTheIDsOfKeysOrWarns(t *testing.T) {
+	const (
+		avro      = `"schema":"{\"fields\":[],\"name\":\"K\",\"namespace\":\"a\",\"type\":\"record\"}"`
+		fullName  = `"schema":"{\"fields\":[],\"name\":\"a.K\",\"type\":\"record\"}"`
+		sorted    = `"schema":"{\"title\":\"K\",\"type\":\"string\"}","schemaType":"JSON"`
+		confluent = `"schemaType":"JSON","schema":"{\"type\":\"string\",\"title\":\"K\"}"`
+	)
+	for name, c := range map[string]struct {
+		subject    string
+		versions   []string
+		warning    string
+		normalizes bool
+	}{
+		"one Avro schema":           {"a-key", []string{avro}, "", true},
+		"two spellings":             {"a-key", []string{avro, fullName}, `several IDs for one schema in the subjects "a-key"`, true},
+		"two spellings of a value":  {"a-value", []string{avro, fullName}, "", true},
+		"a soft-deleted spelling":   {"a-key", []string{avro, fullName + `,"deleted":true`}, "", true},
+		"a JSON key":                {"a-key", []string{sorted}, "normalize.schemas=true", true},
+		"a later ID from Confluent": {"a-key", []string{sorted, confluent}, "", false},
+	} {
+		log := schemalog.New()
+		for i, members := range c.versions {
+			log.Apply(schemalog.Record{
+				Key:   fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":%d}`, c.subject, i+1),
+				Value: fmt.Appendf(nil, `{"id":%d,%s}`, i+1, members),
+			})
+		}
+		destination := fixedRegistry(t, map[string]any{
+			"/subjects": []string{}, "/chronik/retired-ids": []string{}, "POST /chronik/retired-ids": struct{}{},
+			"/chronik/id-floor": map[string]int{"idFloor": 0},
+		})
+		plan, err := PrepareFromLog(t.Context(), log, func(*schemalog.Schema) string { return "" }, destination)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(plan.Warnings, "\n"); !strings.Contains(got, c.warning) || (got == "") != (c.warning == "") {
+			t.Errorf("%s: the warnings are %q, want %q", name, got, c.warning)
+		}
+		if (len(plan.Settings) > 0) != c.normalizes {
+			t.Errorf("%s: the settings are %v", name, plan.Settings)
+		}
+	}
+}
