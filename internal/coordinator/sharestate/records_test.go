@@ -63,6 +63,10 @@ func FuzzRecord(f *testing.F) {
 			return
 		}
 		for key, s := range first.states {
+			if len(s.Batches) == 0 { // an update can leave an empty slice, which a record does not distinguish from nil
+				s.Batches = nil
+				first.states[key] = s
+			}
 			if err := second.Apply(s.Record(key)); err != nil || !reflect.DeepEqual(first.states, second.states) {
 				t.Errorf("%+v became %+v, error %v", first.states, second.states, err)
 			}
