@@ -92,6 +92,7 @@ func (t *Translation) Update(log *schemalog.Log, local *State) (*State, Omission
 	}
 	t.reportInvalidSubjects(versions)
 	t.retirePurged()
+	t.reviewTwins(sorted)
 	t.updateSettings(sorted)
 	return new(t.state), t.omitted, t.err
 }

@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
 var errUnsupportedSetting = errors.New("it is not supported")
@@ -31,6 +33,49 @@ func (t *Translation) updateSettings(sorted map[string]bool) {
 		t.apply(Key{Kind: KindConfig, Subject: subject}.replace(t.state.configs.get(subject), config)...)
 		t.apply(Key{Kind: KindMode, Subject: subject}.replace(t.state.modes.get(subject), t.translateMode(subject))...)
 	}
+}
+
+// reviewTwins handles the subjects with several IDs for one normal form, as a copy does. If Confluent has continued Karapace's
+// topic, and has given the producers' order of a JSON schema another ID, normalization would select the earlier ID.
+func (t *Translation) reviewTwins(sorted map[string]bool) {
+	for _, subject := range slices.Sorted(maps.Keys(sorted)) {
+		if !sorted[subject] {
+			continue
+		}
+		twins := t.laterTwins(subject)
+		switch {
+		case slices.ContainsFunc(twins, func(s *schemalog.Schema) bool { return !s.Sorted }):
+			sorted[subject] = false
+			t.state.addUnset(Key{Kind: KindConfig, Subject: subject})
+		case len(twins) > 0 && !strings.HasSuffix(subject, "-value"):
+			t.notef("Karapace has several IDs for one schema in subject %q, so a producer can get another ID, and send its keys to other "+
+				"partitions; set use.schema.id and auto.register.schemas=false in its key serializer", subject)
+		}
+	}
+}
+
+// laterTwins returns the schemas of a subject's live versions whose normal form an earlier one has under another ID.
+func (t *Translation) laterTwins(subject string) (twins []*schemalog.Schema) {
+	ids := map[string]int32{} // by the digest of the normal form
+	for _, v := range t.state.Versions(subject, Live) {
+		theirs, stored := t.schemas[v.ID], t.state.SchemaOf(v)
+		normal := stored.Content
+		if !theirs.Sorted {
+			if theirs.Type != schema.JSON { // only its lookups depend on the order of members
+				continue
+			}
+			parsed, err := t.state.Parse(stored, nil)
+			if err != nil {
+				continue
+			}
+			normal.Text = parsed.Normalized()
+		}
+		if id, found := ids[normal.digest()]; found && id != v.ID {
+			twins = append(twins, theirs)
+		}
+		ids[normal.digest()] = v.ID
+	}
+	return twins
 }
 
 func (t *Translation) translateMode(subject string) *modeValue {

@@ -162,3 +162,28 @@ func TestAMirrorNotesAnOverwrittenIDOnlyWhileItIsMissing(t *testing.T) {
 	a.sync()
 	wantFindings(t, a.omitted.Notes)
 }
+
+func TestAMirrorOfKarapaceKeepsTheIDsOfKeysOrNotesThem(t *testing.T) {
+	a, b := newOtherRegistry(t)
+	write := func(subject string, number, id int, members string) {
+		a.log.Apply(schemalog.Record{
+			Key:   fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":%d}`, subject, number),
+			Value: fmt.Appendf(nil, `{"id":%d,%s}`, id, members),
+		})
+	}
+	write("json-key", 1, 1, `"schema":"{\"title\":\"K\",\"type\":\"string\"}","schemaType":"JSON"`)
+	write("avro-key", 1, 2, `"schema":"{\"fields\":[],\"name\":\"K\",\"namespace\":\"a\",\"type\":\"record\"}"`)
+	a.sync()
+	wantFindings(t, a.omitted.Notes)
+	if !enabled(b.Config("json-key").Normalize) {
+		t.Error("Karapace's subject is not normalized")
+	}
+
+	write("json-key", 2, 3, `"schemaType":"JSON","schema":"{\"type\":\"string\",\"title\":\"K\"}"`) // by Confluent
+	write("avro-key", 2, 4, `"schema":"{\"fields\":[],\"name\":\"a.K\",\"type\":\"record\"}"`)
+	wantFindings(t, a.sync().Notes)
+	wantFindings(t, a.omitted.Notes, `several IDs for one schema in subject "avro-key"`)
+	if enabled(b.Config("json-key").Normalize) || !enabled(b.Config("avro-key").Normalize) {
+		t.Errorf("the settings are %+v for JSON, and %+v for Avro", b.Config("json-key"), b.Config("avro-key"))
+	}
+}
