@@ -2,6 +2,7 @@ package translate
 
 import (
 	"math"
+	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -89,6 +90,15 @@ func TestRemovedBrokersAreReported(t *testing.T) {
 	} {
 		if has(findings, kafkadata.Changed, text) != want {
 			t.Errorf("%s: findings %v", text, findings)
+		}
+	}
+}
+
+func TestTheRemedyForAnUnfinishedMigrationConvertsTheBrokersFirst(t *testing.T) {
+	for _, state := range []kraft.ZkMigrationState{{ZkMigrationState: 1}, {ZkMigrationState: 2}} {
+		_, findings := Metadata(replayed(t, state), nil)
+		if err := findings.Err(); err == nil || !strings.Contains(err.Error(), "first restart every broker in KRaft mode") {
+			t.Errorf("%+v: got %v", state, err)
 		}
 	}
 }

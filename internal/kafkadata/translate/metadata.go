@@ -93,9 +93,14 @@ func position(p kraft.Position) *clusterv1.KafkaPosition {
 	return &clusterv1.KafkaPosition{Epoch: p.Epoch, Offset: p.Offset}
 }
 
+// migrationRemedy names both steps, because Kafka also finalizes a migration while brokers run in ZooKeeper mode. Those brokers
+// then receive no metadata, and the migration can no longer be reverted.
+const migrationRemedy = "first restart every broker in KRaft mode, and only then restart the controllers without " +
+	"zookeeper.metadata.migration.enable; that last step is irreversible, and cuts off any broker that is still in ZooKeeper mode"
+
 func (t *translator) checkCluster() {
 	if state := t.from.ZkMigration.ZkMigrationState; state == 1 || state == 2 {
-		t.block("ZooKeeper migration", "it is not finished", "finalize it in Kafka by restarting the controllers without zookeeper.metadata.migration.enable")
+		t.block("ZooKeeper migration", "it is not finished", migrationRemedy)
 	}
 	if level := t.from.Features[metadata.MetadataVersion]; level > newestLevel {
 		t.block(metadata.MetadataVersion, fmt.Sprintf("level %d is newer than Kafka 4.4", level), "upgrade Chronik, or migrate by mirroring")
