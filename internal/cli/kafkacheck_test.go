@@ -291,3 +291,18 @@ func TestAControllersCertificateNeedNotCoverItsLocalListener(t *testing.T) {
 		t.Errorf("exit code %d:\n%s", code, log)
 	}
 }
+
+// A dedicated controller of Kafka 3.3 has no lock file.
+func TestAnImportLeavesTheDirectoryOfARunningControllerUnchanged(t *testing.T) {
+	addr := heldPort(t, true)
+	n := newKafkaNode(t, 1, "listener.security.protocol.map=CTL:PLAINTEXT", "listeners=CTL://"+addr, "controller.quorum.voters=1@"+addr,
+		"admin.addr=127.0.0.1:0", "kafka.import=true")
+	code, log := withNode(t, nil, []string{"--config", n.write("server.properties", []byte(n.config))}, func(string) {})
+	if code == 0 || !strings.Contains(log, "stop Kafka's controller") {
+		t.Errorf("exit code %d:\n%s", code, log)
+	}
+	entries, err := os.ReadDir(filepath.Join(n.dir, "data"))
+	if err != nil || len(entries) != 2 {
+		t.Errorf("the directory has %v, error %v; want only Kafka's two entries", entries, err)
+	}
+}

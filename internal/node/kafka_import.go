@@ -3,12 +3,15 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/cluster"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/seed"
 	"github.com/chronik-stream/chronik/internal/kafkadata/translate"
@@ -39,6 +42,10 @@ func (n *Node) convertKafka(ctx context.Context) error {
 		return err
 	}
 	defer lock.Close()
+	err = n.checkControllerStopped(ctx)
+	if err != nil {
+		return err
+	}
 	n.log.Info("checking Kafka's data directory", "path", dirs.Data)
 	plan, err := checkKafka(ctx, n.cfg, n.env, kafkadata.Quick, n.loggers.Logger("storage"))
 	if errors.Is(err, context.Canceled) {
@@ -67,6 +74,23 @@ func (n *Node) convertKafka(ctx context.Context) error {
 		n.layout, err = datadir.Survey(n.env.FS, n.cfg.MetadataDir, n.cfg.LogDirs, n.cfg.DiskStallTimeout)
 	}
 	return err
+}
+
+// checkControllerStopped returns an error if Kafka's controller may still be running. A dedicated controller of Kafka 3.3 does not
+// lock its directory. A running broker needs no such check, because the node has already bound its listeners.
+func (n *Node) checkControllerStopped(ctx context.Context) error {
+	addr := n.cfg.RaftListenAddr()
+	if addr == "" || !n.cfg.HasRole(config.RoleController) {
+		return nil
+	}
+	bound, err := n.env.Network.Listen(ctx, "tcp", addr)
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("cannot import Kafka's data: the controller port %s is in use; stop Kafka's controller, or the other process that uses it", addr)
+	}
+	if err != nil {
+		return nil // binding the Raft port reports it with its remedy
+	}
+	return bound.Close()
 }
 
 // awaitApproval is the part of the check that needs the controllers: their metadata must not be older than this node's.
