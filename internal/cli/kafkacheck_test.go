@@ -141,6 +141,25 @@ func TestKafkaSecurePrintsVariables(t *testing.T) {
 	}
 }
 
+func TestKafkaSecurePrintsVariablesWithoutAProtocolMap(t *testing.T) {
+	for _, prefix := range []string{"KAFKA_", "KAFKA_CFG_"} {
+		n := newKafkaNode(t, 1)
+		var environ []string
+		for line := range strings.SplitSeq(n.config, "\n") {
+			name, value, _ := strings.Cut(line, "=")
+			if name != "listener.security.protocol.map" {
+				environ = append(environ, prefix+strings.ToUpper(strings.ReplaceAll(name, ".", "_"))+"="+value)
+			}
+		}
+		code, out, errs := n.run("", environ, "kafka", "secure", "--kafka-env", "--dir", n.dir)
+		for _, want := range []string{"LISTENER_SECURITY_PROTOCOL_MAP=", "LISTENER_NAME_RAFT_SSL_KEYSTORE_LOCATION="} {
+			if code != 0 || !strings.Contains(out, "\n"+prefix+want) {
+				t.Errorf("exit code %d, want the variable %s%s:\n%s%s", code, prefix, want, out, errs)
+			}
+		}
+	}
+}
+
 func TestKafkaCheckKeepsTheRaftPortOfASoleVoterWithBrokers(t *testing.T) {
 	voter := newKafkaNode(t, 1, "process.roles=broker,controller", "listeners=IN://127.0.0.1:9092,CTL://127.0.0.1:9093")
 	voter.want(1, []string{"check"}, "broker 2 has replicas and could not join", "kafka secure --dir")

@@ -9,9 +9,10 @@ import (
 )
 
 // RaftTLSSettings returns the lines that give the Raft port mutual TLS with two stores. They are variables if the protocol
-// map comes from one, and otherwise properties that replace earlier lines of the file. Kafka can still use the result.
+// map, or else the name of the controller listener, comes from one. Otherwise they are properties that replace earlier lines of
+// the file. Kafka can still use the result.
 func (s *Salvaged) RaftTLSSettings(keyStore, trustStore string) []string {
-	mappings, origin := s.written(protocolMap)
+	mappings, _ := s.written(protocolMap)
 	items := slices.DeleteFunc(config.Items(mappings), func(item string) bool {
 		name, _, _ := config.ParseMapping(item)
 		return name == config.RaftListener
@@ -29,14 +30,27 @@ func (s *Salvaged) RaftTLSSettings(keyStore, trustStore string) []string {
 		settings = append(settings, [2]string{Scoped(config.RaftListener, "ssl.cipher.suites"), ecdsaSuites})
 	}
 	var lines []string
+	prefix, asVariables := s.variablePrefix()
 	for _, setting := range settings {
 		name, value := setting[0], setting[1]
-		if origin.Kind == config.FromEnvironment {
-			name = strings.TrimSuffix(origin.Place, variableSuffix(protocolMap)) + variableSuffix(name)
+		if asVariables {
+			name = prefix + variableSuffix(name)
 		}
 		lines = append(lines, name+"="+value)
 	}
 	return lines
+}
+
+// variablePrefix returns the prefix of the variables that configure the listeners, and false if a file configures them. A
+// dedicated controller often has no protocol map, and its container may have no file to which properties could be added.
+func (s *Salvaged) variablePrefix() (string, bool) {
+	for _, name := range []string{protocolMap, controllerListeners, listeners} {
+		_, origin := s.written(name)
+		if origin.Kind != config.FromDefault {
+			return strings.TrimSuffix(origin.Place, variableSuffix(name)), origin.Kind == config.FromEnvironment
+		}
+	}
+	return "", false
 }
 
 // HasRaftListener reports whether one of Kafka's listeners has the name of the Raft port. Kafka would then apply the lines of
