@@ -102,3 +102,17 @@ func TestTheRemedyForAnUnfinishedMigrationConvertsTheBrokersFirst(t *testing.T) 
 		}
 	}
 }
+
+func TestOldClientsAreReportedOnlyForKafka3(t *testing.T) {
+	cfg, err := config.Load(config.Sources{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for level, want := range map[int16]bool{level39: true, level40: false} {
+		log := replayed(t, kraft.FeatureLevel{Name: metadata.MetadataVersion, FeatureLevel: level})
+		image, _ := Metadata(log, nil)
+		if findings := Settings(cfg, log, image); has(findings, kafkadata.Changed, "old clients") != want {
+			t.Errorf("level %d: findings %v", level, findings)
+		}
+	}
+}

@@ -46,6 +46,7 @@ func Settings(cfg *config.Config, log *kraft.Log, image *metadata.Image) kafkada
 		r.block("dynamic broker configuration", err.Error(), "correct it in Kafka with kafka-configs --alter")
 	}
 	r.changedDefaults(effective, release)
+	r.oldClients(cfg, release)
 	r.controllerReplicas(cfg, image)
 	r.controllerSettings(effective)
 	r.brokerSettings(cfg)
@@ -61,6 +62,14 @@ func Settings(cfg *config.Config, log *kraft.Log, image *metadata.Image) kafkada
 			"has an authorizer on the controllers, or gets one from --override", n)
 	}
 	return r.findings
+}
+
+// oldClients reports the protocol versions that only Kafka 3 accepts (KIP-896). The data does not show whether a client uses them.
+func (r *report) oldClients(cfg *config.Config, release int16) {
+	if release < level40 && cfg.HasRole(config.RoleBroker) {
+		r.add(kafkadata.Changed, "old clients", "like Kafka 4, Chronik rejects old protocol versions, so clients from before Kafka 2.1 may fail; "+
+			"upgrade them first, as in docs/migration/differences.md")
+	}
 }
 
 // decompressionLimit reports the topics in which Chronik decompresses the batches, and has a lower limit for that than Kafka.
