@@ -17,6 +17,10 @@ import (
 
 const deleteSetting = "delete it in Kafka with kafka-configs --alter --delete-config"
 
+// restartAndDelete ends the remedy for a dynamic value that is in use. After a deletion, a running Kafka falls back to the file as
+// it was at its start, such as to an earlier key store.
+const restartAndDelete = "restart Kafka there, and only then " + deleteSetting
+
 // successors has the properties that take the value of a removed one, unless they are set.
 var successors = map[string][]string{
 	"message.timestamp.difference.max.ms":     {"message.timestamp.before.max.ms", "message.timestamp.after.max.ms"},
@@ -122,14 +126,14 @@ func (t *translator) accepts(subject string, of kraft.Resource, name, value stri
 		t.add(kafkadata.Dropped, subject, "%s has no effect in Chronik", name)
 	case mayBeOfAddedListener(p, t.from.Configs[of]):
 		t.block(subject, name+" is set dynamically, and Kafka has applied it if the listener was added dynamically too",
-			"if so, add it to the broker's configuration together with the listener; then "+deleteSetting)
+			"if so, add it to the broker's configuration together with the listener, "+restartAndDelete)
 	case p.DecidesAdmission() && of.Name != "": // see Admission
 		t.add(kafkadata.Dropped, subject, "%s is set dynamically; the value in that broker's configuration applies", name)
 	case static && p.IsStaticInKafka():
 		t.block(subject, name+" is set dynamically, but Kafka has not applied it",
 			"to keep Kafka's behavior, "+deleteSetting+"; to apply it, also add it to the broker's configuration")
 	case static:
-		t.block(subject, name+" is set dynamically, but Chronik reads it only at startup", "add it to the brokers' configuration files, and "+deleteSetting)
+		t.block(subject, name+" is set dynamically, but Chronik reads it only at startup", "add it to the brokers' configuration files, "+restartAndDelete)
 	case invalid != nil:
 		t.block(subject, invalid.Error(), "correct it, or "+deleteSetting)
 	case kind == config.KindBroker && of.Name != "" && (name == "min.insync.replicas" || name == "unclean.leader.election.enable"):
