@@ -133,7 +133,8 @@ func (t *translator) accepts(subject string, of kraft.Resource, name, value stri
 		t.block(subject, name+" is set dynamically, but Kafka has not applied it",
 			"to keep Kafka's behavior, "+deleteSetting+"; to apply it, also add it to the broker's configuration")
 	case static:
-		t.block(subject, name+" is set dynamically, but Chronik reads it only at startup", "add it to the brokers' configuration files, "+restartAndDelete)
+		t.block(subject, name+" is set dynamically, but Chronik reads it only at startup",
+			"add it to the brokers' configuration files, with any related dynamic settings, such as a store's location; "+restartAndDelete)
 	case invalid != nil:
 		t.block(subject, invalid.Error(), "correct it, or "+deleteSetting)
 	case kind == config.KindBroker && of.Name != "" && (name == "min.insync.replicas" || name == "unclean.leader.election.enable"):

@@ -119,7 +119,8 @@ func TestOldClientsAreReportedOnlyForKafka3(t *testing.T) {
 
 func TestADynamicSettingInUseIsDeletedOnlyAfterARestart(t *testing.T) {
 	_, findings := Metadata(replayed(t, setting(config.KindBroker, "1", "listener.name.tls.ssl.keystore.password=secret")), nil)
-	if err := findings.Err(); err == nil || !strings.Contains(err.Error(), "restart Kafka there, and only then delete it") {
+	const want = "such as a store's location; restart Kafka there, and only then delete it"
+	if err := findings.Err(); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v", err)
 	}
 }
