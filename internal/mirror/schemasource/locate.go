@@ -54,12 +54,14 @@ func (r *Reader) locate(ctx context.Context) (location, error) {
 	if err := r.identify(ctx); err != nil {
 		return location{}, err
 	}
-	if r.isChronik {
+	if r.isChronik || r.featureless {
 		t, err := r.describe(ctx, metadata.SchemaRegistryTopic)
 		if err != nil {
 			return location{}, err
 		}
-		if t != nil {
+		// Only Chronik marks that topic as internal. Kafka can have an outdated one after an export.
+		r.isChronik = r.isChronik || t != nil && t.IsInternal
+		if t != nil && r.isChronik {
 			return r.locationOf(t)
 		}
 	}
@@ -101,7 +103,7 @@ func (r *Reader) identify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.identifiedAt = time.Now()
+	r.identifiedAt, r.featureless = time.Now(), len(resp.FinalizedFeatures) == 0
 	r.isChronik = slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 		return f.Name == metadata.RegistryVersion && f.MaxVersionLevel > 0
 	})

@@ -64,6 +64,7 @@ type Reader struct {
 	fetcher mirrors.Fetcher
 
 	isChronik    bool
+	featureless  bool // the source lists no features, as behind a gateway that removes them
 	identifiedAt time.Time
 	deniedAt     map[string]time.Time // by topic
 

@@ -5,12 +5,14 @@ import (
 	"log/slog"
 	"net"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 )
 
@@ -91,5 +93,39 @@ func TestAGapInUnreadRecordsRestartsTheReader(t *testing.T) {
 	}
 	if chunk, err := r.Read(t.Context()); err != nil || !chunk.First {
 		t.Errorf("got %+v, %v", chunk, err)
+	}
+}
+
+func TestTheRegistryIsFoundBehindAGatewayThatRemovesFeatures(t *testing.T) {
+	for internal, want := range map[bool]string{true: metadata.SchemaRegistryTopic, false: testTopic} {
+		r, cluster := openEmpty(t)
+		if err := r.relocate(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		brokers, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), r.shared)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cluster.ControlKey(kmsg.ApiVersions.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			cluster.KeepControl()
+			resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)
+			resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.Metadata.Int16(), MaxVersion: 12}, {ApiKey: req.Key(), MaxVersion: 3}}
+			return resp, nil, true
+		})
+		cluster.ControlKey(kmsg.Metadata.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			cluster.KeepControl()
+			resp := req.ResponseKind().(*kmsg.MetadataResponse)
+			resp.ClusterID, resp.Brokers = brokers.ClusterID, brokers.Brokers
+			for _, topic := range req.(*kmsg.MetadataRequest).Topics {
+				resp.Topics = append(resp.Topics, kmsg.MetadataResponseTopic{
+					Topic: topic.Topic, IsInternal: internal && *topic.Topic != testTopic, Partitions: make([]kmsg.MetadataResponseTopicPartition, 1),
+				})
+			}
+			return resp, nil, true
+		})
+		r.identifiedAt = time.Time{}
+		if found, err := r.locate(t.Context()); err != nil || found.topic != want {
+			t.Errorf("internal=%t: found %+v, %v", internal, found, err)
+		}
 	}
 }
