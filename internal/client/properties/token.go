@@ -185,8 +185,7 @@ func (p *Properties) issuerTokens(from issuer, issued *issuedToken) (func(contex
 	if err := transport.Check(); err != nil && at.Scheme == "https" {
 		return nil, p.wrong("sasl.jaas.config", "option "+err.Error(), "")
 	}
-	ctx := context.WithValue(context.Background(), oauth2.HTTPClient, &http.Client{Timeout: tokenTimeout, Transport: transport})
-	provider := expiring(func() (*oauth2.Token, error) { return c.Token(ctx) })
+	provider := expiring(tokenRequest(&c, transport))
 	return func(context.Context) (string, error) {
 		token, err := issued.get(provider)
 		if err != nil {
@@ -194,6 +193,49 @@ func (p *Properties) issuerTokens(from issuer, issued *issuedToken) (func(contex
 		}
 		return token, nil
 	}, nil
+}
+
+// tokenRequest returns a function that requests a token, and is not safe for concurrent use. The library URL-encodes the credentials,
+// as RFC 6749 requires. Kafka's clients do not by default, and some providers accept only their form, so it is the fallback.
+func tokenRequest(c *clientcredentials.Config, transport http.RoundTripper) func() (*oauth2.Token, error) {
+	through := func(c *clientcredentials.Config, transport http.RoundTripper) func() (*oauth2.Token, error) {
+		ctx := context.WithValue(context.Background(), oauth2.HTTPClient, &http.Client{Timeout: tokenTimeout, Transport: transport})
+		return func() (*oauth2.Token, error) { return c.Token(ctx) }
+	}
+	preferred := through(c, transport)
+	if both := c.ClientID + c.ClientSecret; url.QueryEscape(both) == both {
+		return preferred
+	}
+	fallback := through(&clientcredentials.Config{
+		ClientID: c.ClientID, ClientSecret: c.ClientSecret, TokenURL: c.TokenURL, Scopes: c.Scopes, AuthStyle: oauth2.AuthStyleInHeader,
+	}, unencodedBasic{transport, c.ClientID, c.ClientSecret})
+	return func() (*oauth2.Token, error) {
+		token, err := preferred()
+		r, responded := errors.AsType[*oauth2.RetrieveError](err)
+		if !responded || r.Response.StatusCode >= http.StatusInternalServerError || r.Response.StatusCode == http.StatusTooManyRequests {
+			return token, err
+		}
+		token, fallbackErr := fallback()
+		if fallbackErr != nil {
+			return nil, err
+		}
+		preferred, fallback = fallback, preferred // providers count failed authentications
+		return token, nil
+	}
+}
+
+// unencodedBasic replaces the credentials of a request with their literal form.
+type unencodedBasic struct {
+	next       http.RoundTripper
+	id, secret string
+}
+
+func (b unencodedBasic) RoundTrip(req *http.Request) (*http.Response, error) {
+	if req.Header.Get("Authorization") != "" { // a redirect to another host has none
+		req = req.Clone(req.Context())
+		req.SetBasicAuth(b.id, b.secret)
+	}
+	return b.next.RoundTrip(req)
 }
 
 // expiring gives each new token an expiry time. The library reuses a token forever if the optional expires_in is missing.

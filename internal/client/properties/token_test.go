@@ -126,3 +126,30 @@ func TestAFailingProviderIsNotFlooded(t *testing.T) {
 		recoverAfter(time.Second)
 	})
 }
+
+func TestAProviderMayExpectEitherEncodingOfTheSecret(t *testing.T) {
+	for accepted, wantRejections := range map[string]int32{"a%2Bb%3D": 0, "a+b=": 2} {
+		var rejections atomic.Int32
+		provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if _, secret, _ := r.BasicAuth(); secret != accepted {
+				rejections.Add(1)
+				w.WriteHeader(http.StatusUnauthorized)
+				return
+			}
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprint(w, `{"access_token":"opaque","expires_in":1}`)
+		}))
+		t.Cleanup(provider.Close)
+		p := &Properties{}
+		if err := p.Options("-X", []string{"sasl.oauthbearer.token.endpoint.url=" + provider.URL}); err != nil {
+			t.Fatal(err)
+		}
+		next, err := p.tokenSource(&credentials{user: "id", password: "a+b="}, &issuedToken{})
+		for i := 0; i < 3 && err == nil; i++ {
+			_, err = next(t.Context())
+		}
+		if err != nil || rejections.Load() != wantRejections {
+			t.Errorf("a provider that accepts %s rejected %d requests: %v", accepted, rejections.Load(), err)
+		}
+	}
+}
