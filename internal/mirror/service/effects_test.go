@@ -47,3 +47,22 @@ func TestAnUndoDoesNotTreatAHiddenTopicIDAsANewOne(t *testing.T) {
 		t.Errorf("the obstacle is %q", got)
 	}
 }
+
+func TestTheSchemaPreviewCoversNewTopicsAndOtherMirrors(t *testing.T) {
+	excluding := &clusterv1.Mirror{Name: "a", SourceClusterId: "source", ExcludeTopics: []string{metadata.SchemaRegistryTopic}}
+	img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.MirrorRecord(excluding),
+		metadata.MirrorRecord(&clusterv1.Mirror{Name: "b", SourceClusterId: "other"}),
+		metadata.MirrorRecord(&clusterv1.Mirror{Name: "c", SourceClusterId: "source"}),
+		metadata.MirrorClaimRecord("a", metadata.TopicEntry("deleted", nil), metadata.ClaimShared),
+		metadata.TopicRecord(metadata.ID{1}, "local"),
+	})
+	plan := &adminv1.ReverseMirrorResponse{Mirror: excluding, SourceClusterId: "source", Topics: []*adminv1.ReverseMirrorResponse_Topic{{Name: "t"}}}
+	if got := schemaReader(img, plan).GetName(); got != "c" {
+		t.Errorf("the schemas are read by mirror %q", got)
+	}
+	listed := map[string]metadata.ID{"local": {2}, "deleted": {3}, "new": {4}}
+	if got := strings.Join(futureCopies(img, plan, listed), " "); got != "t new" {
+		t.Errorf("the copies are %q", got)
+	}
+}

@@ -3,6 +3,7 @@ package follower
 import (
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/registry/state"
@@ -10,7 +11,7 @@ import (
 )
 
 // relation derives from the topics which cluster's applications use each subject. It treats the topics in reversed
-// as if they had become copies of the source again.
+// as copies of the source, even if they do not exist yet.
 func relation(img *metadata.Image, source string, reversed ...string) state.MergeOptions {
 	o := state.MergeOptions{Pair: state.Pair{Cluster: img.ClusterID(), Source: source}, Failback: len(reversed) > 0}
 	isReversed := map[string]bool{}
@@ -31,15 +32,48 @@ func relation(img *metadata.Image, source string, reversed ...string) state.Merg
 		others = state.SharedClaim
 	}
 	o.Claim = func(subject string) state.Claim {
-		switch t := topicOf(img, subject); {
+		name := topicOf(subject)
+		switch t := img.TopicByName(name); {
+		case isReversed[name] || t != nil && t.Mirroring() && t.Mirror.GetSourceClusterId() == source:
+			return state.SourceClaim
 		case t == nil:
 			return others
-		case isReversed[t.Name] || t.Mirroring() && t.Mirror.GetSourceClusterId() == source:
-			return state.SourceClaim
 		}
 		return state.LocalClaim
 	}
+	o.OfOtherTopic = func(subject string) bool {
+		t := img.TopicByName(topicOf(subject))
+		return t != nil && t.Mirror.GetSourceClusterId() != source
+	}
+	inUse := sync.OnceValue(func() map[string]bool { return sourcesInUse(img) })
+	o.Replaced = func(cluster string) bool { return !inUse()[cluster] }
 	return o
+}
+
+// sourcesInUse includes the sources of deleted mirrors while their topics remain, because their applications may run here.
+func sourcesInUse(img *metadata.Image) map[string]bool {
+	sources := map[string]bool{}
+	for _, m := range img.Mirrors() {
+		sources[m.GetSourceClusterId()] = true
+	}
+	for t := range img.Topics() {
+		sources[t.Mirror.GetSourceClusterId()] = true
+	}
+	return sources
+}
+
+// deletionNotes explains why subjects stay writable although no topic of a source is.
+func deletionNotes(img *metadata.Image, source string) []string {
+	if !hasDeletedAfterCutover(img, source) {
+		return nil
+	}
+	for t := range img.Topics() {
+		if t.Mirror.GetSourceClusterId() == source && !t.Mirroring() {
+			return nil
+		}
+	}
+	return []string{"a topic was deleted after its cutover, so the global settings and the subjects without a topic keep their local changes; " +
+		"if no application has moved here, fail over any topic and run 'chronik-server mirror undo', so that they follow the source again"}
 }
 
 // hasDeletedAfterCutover reports whether a topic of a source was cut over, and deleted since the last reversal. Its
@@ -58,14 +92,14 @@ func hasDeletedAfterCutover(img *metadata.Image, source string) bool {
 	return false
 }
 
-// topicOf returns the topic whose keys or values use a subject under the default naming strategy, or nil.
-func topicOf(img *metadata.Image, subject string) *metadata.Topic {
+// topicOf returns the topic whose keys or values use a subject under the default naming strategy, or "".
+func topicOf(subject string) string {
 	for _, suffix := range []string{"-key", "-value"} {
 		if name, found := strings.CutSuffix(subject, suffix); found {
-			return img.TopicByName(name)
+			return name
 		}
 	}
-	return nil
+	return ""
 }
 
 // Writable returns an error if a subject accepts no changes, because a mirror would revert them.

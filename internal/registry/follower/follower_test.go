@@ -92,6 +92,9 @@ func TestSubjectsStaySharedAfterTheDeletionOfAPromotedTopic(t *testing.T) {
 	before := img
 	undo("c")
 	expect("after that undo", state.Unclaimed)
+	if notes := deletionNotes(img, "source"); notes != nil {
+		t.Errorf("after that undo, the notes are %q", notes)
+	}
 
 	img = before
 	deleteTopic("c")
@@ -99,4 +102,28 @@ func TestSubjectsStaySharedAfterTheDeletionOfAPromotedTopic(t *testing.T) {
 		t.Fatal("the first undo has left no trace")
 	}
 	expect("after the deletion of the last promoted topic", state.SharedClaim)
+	if deletionNotes(img, "source") == nil {
+		t.Error("no note explains why the subjects stay writable")
+	}
+}
+
+func TestRelationOfLocalAndFutureTopics(t *testing.T) {
+	img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.MirrorRecord(&clusterv1.Mirror{Name: "m", SourceClusterId: "source"}),
+		metadata.TopicRecord(metadata.ID{1}, "moved"),
+		metadata.PartitionRecord(metadata.ID{1}, &metadata.Partition{Leader: metadata.NoLeader, Replicas: []int32{1}, Directories: make([]metadata.ID, 1)}),
+		metadata.MirrorTopicRecord(metadata.ID{1}, &clusterv1.MirrorTopic{
+			Mirror: "deleted", SourceClusterId: "earlier", State: clusterv1.MirrorState_MIRROR_STATE_PROMOTED,
+		}),
+	})
+	o := relation(img, "source", "new")
+	if claim := o.Claim("new-value"); claim != state.SourceClaim {
+		t.Errorf("the subject of a topic that will be copied has the claim %d", claim)
+	}
+	if !o.OfOtherTopic("moved-value") || o.OfOtherTopic("new-value") || relation(img, "earlier").OfOtherTopic("moved-value") {
+		t.Error("only a topic of another origin must release its subjects")
+	}
+	if o.Replaced("source") || o.Replaced("earlier") || !o.Replaced("lost") {
+		t.Error("only a source without mirrors and topics must count as replaced")
+	}
 }

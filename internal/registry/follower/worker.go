@@ -216,7 +216,8 @@ func (w *worker) mergeOnce(ctx context.Context, p *progress, update state.Update
 	}
 	// The image is read after the state, so it has the cutover that has permitted any registration in that state.
 	current := inputs{local, source, w.changes.Load()}
-	merge, err := local.Merge(source, relation(w.image.Load(), w.mirror.GetSourceClusterId()))
+	img, sourceID := w.image.Load(), w.mirror.GetSourceClusterId()
+	merge, err := local.Merge(source, relation(img, sourceID))
 	if err != nil {
 		return false, err
 	}
@@ -226,7 +227,7 @@ func (w *worker) mergeOnce(ctx context.Context, p *progress, update state.Update
 	w.merged = current
 	p.subjects, p.versions = merge.Subjects, merge.Versions
 	p.conflicts = findings(slices.Concat(merge.Conflicts, omitted.Conflicts))
-	p.notes = findings(slices.Concat(merge.Notes, omitted.Notes))
+	p.notes = findings(slices.Concat(deletionNotes(img, sourceID), merge.Notes, omitted.Notes))
 	return true, nil
 }
 

@@ -39,6 +39,10 @@ type MergeOptions struct {
 	Claim func(subject string) Claim
 	// Failback means that the source has taken over from this cluster, so the subjects that it has copied from here are its own.
 	Failback bool
+	// OfOtherTopic reports whether a subject belongs to a topic here that does not come from the source. It may be nil.
+	OfOtherTopic func(subject string) bool
+	// Replaced reports whether neither a mirror nor a topic here refers to a former source. It may be nil.
+	Replaced func(cluster string) bool
 }
 
 // Merge has the records that bring a registry closer to its source. No ID changes its meaning, and none becomes unreadable
@@ -166,8 +170,10 @@ func (m *merger) shouldFollow(subject string) bool {
 		return true
 	case returned: // the clusters mirror each other, and one of them must accept changes
 		return origin == m.Source && m.Cluster < m.Source
-	case origin != "":
-		return origin == m.Source
+	case origin == m.Source:
+		return true
+	case origin != "" && (m.Replaced == nil || !m.Replaced(origin)):
+		return false
 	}
 	return m.hasReappeared(subject) || m.isEarlierCopy(subject) || m.wasRepeated(subject)
 }
@@ -214,7 +220,8 @@ func (m *merger) mark(subject string, follows bool) {
 	switch settings := m.copiedSettings(subject); {
 	case follows && origin != m.Source:
 		m.write(key.record(copyValue{Source: m.Source, settingMarks: settings}))
-	case follows || origin != m.Source || !m.Claim(subject).Follows():
+	case follows || origin != m.Source:
+	case !m.Claim(subject).Follows() && (m.OfOtherTopic == nil || !m.OfOtherTopic(subject)): // the cutover may be undone
 	case settings.any():
 		m.write(key.record(copyValue{Source: m.Source, Local: true, settingMarks: settings}))
 	default:

@@ -19,6 +19,8 @@ type site struct {
 	cluster string
 	source  string // the cluster that it has mirrored last
 	now     int64
+
+	ofOtherTopic, replaced bool // the results of those MergeOptions
 }
 
 func newSites(t *testing.T) (a, b *site) {
@@ -82,7 +84,10 @@ func (s *site) mirror(from *site, claim Claim, failback bool) *Merge {
 	s.t.Helper()
 	s.source = from.cluster
 	for range 10 {
-		merge, err := s.Merge(from.State, MergeOptions{Pair: Pair{s.cluster, from.cluster}, Claim: func(string) Claim { return claim }, Failback: failback})
+		merge, err := s.Merge(from.State, MergeOptions{
+			Pair: Pair{s.cluster, from.cluster}, Claim: func(string) Claim { return claim }, Failback: failback,
+			OfOtherTopic: func(string) bool { return s.ofOtherTopic }, Replaced: func(string) bool { return s.replaced },
+		})
 		s.write(nil, err)
 		if len(merge.Records) == 0 {
 			return merge
@@ -636,4 +641,35 @@ func TestJavaScriptCountsTheMapEntriesOfKarapace(t *testing.T) {
 			t.Errorf("%s: the placeholders are hidden: %t; want %t, and a schema that matches its source", value, got, hidden)
 		}
 	}
+}
+
+func TestDeletingALocalTopicKeepsItsVersions(t *testing.T) {
+	a, b := newSites(t)
+	a.register("changed", "x")
+	a.register("same", "x")
+	b.mirror(a, Unclaimed, false)
+	b.ofOtherTopic = true
+	id := b.register("changed", "y")
+	b.mirror(a, LocalClaim, false)
+	b.ofOtherTopic = false
+	b.mirror(a, Unclaimed, false)
+	b.want(fmt.Sprintf("changed/1=1 changed/2=%d *same/1=1", id))
+}
+
+func TestCopiesFollowTheSuccessorOfALostSource(t *testing.T) {
+	a, b := newSites(t)
+	c := &site{State: new(State), t: t, cluster: "c"}
+	a.register("s", "x")
+	b.mirror(a, Unclaimed, false)
+	c.mirror(a, Unclaimed, false)
+	c.mirror(b, Unclaimed, false)
+	if c.CopiedFrom("s") != "a" {
+		t.Fatal("the subject has left a source that is still in use")
+	}
+	c.replaced = true
+	c.mirror(b, Unclaimed, false)
+	b.configure(Global, schema.Full)
+	b.remove("s", 1, false)
+	wantFindings(t, c.mirror(b, Unclaimed, false).Notes)
+	c.want("*s/1=1-")
 }
