@@ -46,6 +46,10 @@ func (d *decision) changeMirror(c *clusterv1.ChangeMirror) (*clusterv1.Answer, *
 	if err != nil {
 		return nil, err
 	}
+	if c.GetAction() == clusterv1.ChangeMirror_ACTION_UNDO && len(c.GetTopics()) == 0 {
+		d.acceptDeletions(m.GetSourceClusterId())
+		return d.ok(), nil
+	}
 	change, known := transitions[c.GetAction()]
 	if !known {
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the action %v is unknown", c.GetAction())

@@ -173,6 +173,31 @@ func (i *Image) DeletedAfterCutover(mirror, topic string, sourceID []byte) bool 
 	return i.EntryClaimant(TopicEntry(topic, sourceID)) == mirror || i.EntryClaimant(TopicEntry(topic, nil)) == mirror
 }
 
+// HasOnlyDeletedCutovers reports whether all topics that were cut over from a source are deleted, and no undo or failback has
+// followed. Their applications may still run here.
+func (i *Image) HasOnlyDeletedCutovers(source string) bool {
+	hasDeleted := func(m *clusterv1.Mirror) bool {
+		if m.GetSourceClusterId() != source || !m.GetDeletedSinceReversal() {
+			return false
+		}
+		for e := range i.MirrorEntries(m.GetName()) {
+			if e.Topic != "" {
+				return true
+			}
+		}
+		return false
+	}
+	if !slices.ContainsFunc(i.Mirrors(), hasDeleted) {
+		return false
+	}
+	for t := range i.Topics() {
+		if t.Mirror.GetSourceClusterId() == source && !t.Mirroring() {
+			return false
+		}
+	}
+	return true
+}
+
 // MirrorIsComplete reports whether all topics of a mirror are cut over, and no new ones follow.
 func (i *Image) MirrorIsComplete(m *clusterv1.Mirror) bool {
 	if !m.GetClosed() {

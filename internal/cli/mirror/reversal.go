@@ -53,6 +53,8 @@ type reversal struct {
 	ConfigChanges []string `json:"configChanges"`
 	// SchemaChanges describes the versions that leave their subjects or return to them, and the replaced settings.
 	SchemaChanges []string `json:"schemaChanges"`
+	// RevertsSchemas means that an undo without topics lets the subjects follow the source again.
+	RevertsSchemas bool `json:"revertsSchemas"`
 	// RevertedGroups lose the commits of a drill, and KeptGroups keep them below the cut. ActiveGroups must stop before an undo.
 	RevertedGroups []string `json:"revertedGroups"`
 	KeptGroups     []string `json:"keptGroups"`
@@ -126,6 +128,11 @@ func (r *reverser) execute(cmd *cobra.Command, name string, topics []string) err
 				return err
 			}
 		}
+		if r.accept && result.RevertsSchemas {
+			if err := r.revertSchemas(ctx, result); err != nil {
+				return err
+			}
+		}
 		if err := r.Print(command.Result{Value: result, Names: result.Topics, Table: result.table}); err != nil {
 			return err
 		}
@@ -163,7 +170,7 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		Skipped: map[string]string{}, LocalOnly: client.NonNil(plan.GetLocalOnly()), Deletions: mirrors.Descriptions(plan.GetDeletions()), undo: r.undo,
 		SchemaChanges: mirrors.Texts(plan.GetSchemaChanges()), RevertedGroups: mirrors.Texts(plan.GetRevertedGroups()),
 		KeptGroups: mirrors.Texts(plan.GetKeptGroups()), ActiveGroups: mirrors.Texts(plan.GetActiveGroups()), ConfigChanges: []string{},
-		UndecidedGroups: mirrors.Texts(plan.GetUndecidedGroups()), revertGroups: r.revertGroups,
+		UndecidedGroups: mirrors.Texts(plan.GetUndecidedGroups()), revertGroups: r.revertGroups, RevertsSchemas: plan.GetRevertsSchemas(),
 	}
 	if reason := plan.GetLeftoverGroupsError(); len(reason) > 0 {
 		r.Warn(text.Printable(fmt.Sprintf("cannot compare the offsets of the groups: %s; a group that the other cluster lacks "+

@@ -171,6 +171,10 @@ func (r *reversal) summary(t *command.Table) {
 		t.Line("The totals omit %s that the other cluster never had, and that this one has already deleted.", client.Plural(gone, "offset"))
 	}
 	switch offsets := client.Plural(offsets, "offset"); {
+	case r.RevertsSchemas && r.Accepted:
+		t.Line("the subjects of mirror %s follow the source again", r.Name)
+	case r.RevertsSchemas:
+		t.Line("Nothing was changed. With --accept, the subjects follow the source again, and lose their changes since the cutover.")
 	case r.Accepted:
 		t.Line("%s, discarding %s and losing %s", did, offsets, records)
 	case len(r.Topics) > 0:

@@ -20,6 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 const (
@@ -36,7 +37,8 @@ func (c *connection) undo() *cobra.Command {
 			"was written to them since the cutover, and continues to copy. Without topics, it applies to all that were failed\n" +
 			"over. A promoted topic must be named. Groups return to the offsets that were copied before the drill, so their\n" +
 			"members must have stopped. If a consumer group may not belong to the drill, for example because it has committed\n" +
-			"here before, you must name it in --keep-groups or --revert-groups.\n\n" +
+			"here before, you must name it in --keep-groups or --revert-groups. After you have deleted the last topic that was cut\n" +
+			"over, run the command again, so that the schemas follow the source.\n\n" +
 			"Without --accept, it only shows the records that would be lost or revived. With it, the command waits until every\n" +
 			"replica has truncated its log, and the copies have reached the kept offsets. It can be repeated after an interruption.\n\n" +
 			reversalHelp + "\n\n" +
@@ -57,6 +59,15 @@ func (c *connection) undo() *cobra.Command {
 		return r.execute(cmd, args[0], args[1:])
 	}
 	return cmd
+}
+
+// revertSchemas does not send the request of an undo, which would also discard a topic that was failed over since the preview.
+func (r *reverser) revertSchemas(ctx context.Context, result *reversal) error {
+	err := r.request(ctx, func(ctx context.Context) error {
+		return mirrors.Change(ctx, r.Kafka, result.Name, clusterv1.ChangeMirror_ACTION_UNDO)
+	})
+	result.Accepted = err == nil
+	return err
 }
 
 func groupIDs(names []string) [][]byte {

@@ -351,7 +351,7 @@ func (s *Service) addFormerlyCompacted(ctx context.Context, img *metadata.Image,
 // addSchemaChanges reports a failure as a change, because a registry that is unavailable must not prevent a failback.
 func (s *Service) addSchemaChanges(ctx context.Context, from *source.Client, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) {
 	reader := schemaReader(img, plan)
-	if reader == nil || len(plan.GetTopics()) == 0 || img.TopicByName(metadata.SchemaRegistryTopic) == nil {
+	if reader == nil || len(plan.GetTopics()) == 0 && !plan.GetRevertsSchemas() || img.TopicByName(metadata.SchemaRegistryTopic) == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(client.MillisLeft(ctx))*time.Millisecond)

@@ -37,7 +37,8 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 		return nil, nil, err
 	}
 	deleted, err := deletedInDrill(img, m, req.GetTopics())
-	if err != nil || len(topics)+len(deleted) == 0 {
+	result.RevertsSchemas = len(req.GetTopics()) == 0 && !img.MirrorIsComplete(m) && img.HasOnlyDeletedCutovers(m.GetSourceClusterId())
+	if err != nil || len(topics)+len(deleted) == 0 && !result.GetRevertsSchemas() {
 		return nil, result, err
 	}
 	client, err := s.connect(ctx, m)

@@ -10,15 +10,26 @@ import (
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
-// relation derives from the topics which cluster's applications use each subject. It treats the topics in reversed
-// as copies of the source, even if they do not exist yet.
-func relation(img *metadata.Image, source string, reversed ...string) state.MergeOptions {
+// relation derives from the topics which cluster's applications use each subject.
+func relation(img *metadata.Image, source string) state.MergeOptions {
+	if img.HasOnlyDeletedCutovers(source) {
+		return relationWith(img, source, state.SharedClaim, nil)
+	}
+	return relationWith(img, source, state.Unclaimed, nil)
+}
+
+// relationAfterReversal treats some topics as copies of the source, even if they do not exist yet.
+func relationAfterReversal(img *metadata.Image, source string, reversed ...string) state.MergeOptions {
+	return relationWith(img, source, state.Unclaimed, reversed)
+}
+
+// relationWith gives the subjects without a topic the claim others, unless a topic of the source is writable.
+func relationWith(img *metadata.Image, source string, others state.Claim, reversed []string) state.MergeOptions {
 	o := state.MergeOptions{Pair: state.Pair{Cluster: img.ClusterID(), Source: source}, Failback: len(reversed) > 0}
 	isReversed := map[string]bool{}
 	for _, name := range reversed {
 		isReversed[name] = true
 	}
-	others := state.Unclaimed
 	for t := range img.Topics() {
 		switch {
 		case t.Mirror.GetSourceClusterId() != source || isReversed[t.Name]:
@@ -27,9 +38,6 @@ func relation(img *metadata.Image, source string, reversed ...string) state.Merg
 		case t.Partitions[0].Mirror().GetTruncatedEpoch() > 0:
 			o.Failback = true
 		}
-	}
-	if others == state.Unclaimed && len(reversed) == 0 && hasDeletedAfterCutover(img, source) {
-		others = state.SharedClaim
 	}
 	o.Claim = func(subject string) state.Claim {
 		name := topicOf(subject)
@@ -64,32 +72,11 @@ func sourcesInUse(img *metadata.Image) map[string]bool {
 
 // deletionNotes explains why subjects stay writable although no topic of a source is.
 func deletionNotes(img *metadata.Image, source string) []string {
-	if !hasDeletedAfterCutover(img, source) {
+	if !img.HasOnlyDeletedCutovers(source) {
 		return nil
 	}
-	for t := range img.Topics() {
-		if t.Mirror.GetSourceClusterId() == source && !t.Mirroring() {
-			return nil
-		}
-	}
 	return []string{"a topic was deleted after its cutover, so the global settings and the subjects without a topic keep their local changes; " +
-		"if no application has moved here, fail over any topic and run 'chronik-server mirror undo', so that they follow the source again"}
-}
-
-// hasDeletedAfterCutover reports whether a topic of a source was cut over, and deleted since the last reversal. Its
-// applications may still run here.
-func hasDeletedAfterCutover(img *metadata.Image, source string) bool {
-	for _, m := range img.Mirrors() {
-		if m.GetSourceClusterId() != source || !m.GetDeletedSinceReversal() {
-			continue
-		}
-		for e := range img.MirrorEntries(m.GetName()) {
-			if e.Topic != "" {
-				return true
-			}
-		}
-	}
-	return false
+		"if no application has moved here, run 'chronik-server mirror undo', so that they follow the source again"}
 }
 
 // topicOf returns the topic whose keys or values use a subject under the default naming strategy, or "".

@@ -81,7 +81,11 @@ func TestSubjectsStaySharedAfterTheDeletionOfAPromotedTopic(t *testing.T) {
 	}
 	expect := func(when string, want state.Claim, reversed ...string) {
 		t.Helper()
-		if claim := relation(img, "source", reversed...).Claim("com.example.Order"); claim != want {
+		o := relation(img, "source")
+		if len(reversed) > 0 {
+			o = relationAfterReversal(img, "source", reversed...)
+		}
+		if claim := o.Claim("com.example.Order"); claim != want {
 			t.Errorf("%s, the claim is %d, want %d", when, claim, want)
 		}
 	}
@@ -116,7 +120,7 @@ func TestRelationOfLocalAndFutureTopics(t *testing.T) {
 			Mirror: "deleted", SourceClusterId: "earlier", State: clusterv1.MirrorState_MIRROR_STATE_PROMOTED,
 		}),
 	})
-	o := relation(img, "source", "new")
+	o := relationAfterReversal(img, "source", "new")
 	if claim := o.Claim("new-value"); claim != state.SourceClaim {
 		t.Errorf("the subject of a topic that will be copied has the claim %d", claim)
 	}

@@ -31,7 +31,7 @@ func (f *Follower) Preview(ctx context.Context, req *mirrorv1.PreviewSchemasRequ
 	}
 	var changes []string
 	for more := source != nil; more; {
-		merge, err := local.Merge(source, relation(img, req.GetSourceClusterId(), req.GetTopics()...))
+		merge, err := local.Merge(source, relationAfterReversal(img, req.GetSourceClusterId(), req.GetTopics()...))
 		if err != nil {
 			return nil, err
 		}

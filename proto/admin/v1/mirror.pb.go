@@ -1251,6 +1251,8 @@ type ReverseMirrorResponse struct {
 	LeftoverGroupsError []byte   `protobuf:"bytes,51,opt,name=leftover_groups_error,json=leftoverGroupsError,proto3" json:"leftover_groups_error,omitempty"`
 	// The new mirror selects only the former copies, because the other cluster has no single mirror to take patterns from.
 	SelectsOnlyCopies bool `protobuf:"varint,52,opt,name=selects_only_copies,json=selectsOnlyCopies,proto3" json:"selects_only_copies,omitempty"`
+	// An undo has no topics, but subjects keep the changes of a deleted topic's cutover. ChangeMirror.ACTION_UNDO reverts them.
+	RevertsSchemas bool `protobuf:"varint,53,opt,name=reverts_schemas,json=revertsSchemas,proto3" json:"reverts_schemas,omitempty"`
 	// The quotas and group properties whose values the other cluster's replace. Only without accept.
 	EntryChanges  []*ReverseMirrorResponse_EntryChange `protobuf:"bytes,46,rep,name=entry_changes,json=entryChanges,proto3" json:"entry_changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1395,6 +1397,13 @@ func (x *ReverseMirrorResponse) GetLeftoverGroupsError() []byte {
 func (x *ReverseMirrorResponse) GetSelectsOnlyCopies() bool {
 	if x != nil {
 		return x.SelectsOnlyCopies
+	}
+	return false
+}
+
+func (x *ReverseMirrorResponse) GetRevertsSchemas() bool {
+	if x != nil {
+		return x.RevertsSchemas
 	}
 	return false
 }
@@ -2525,7 +2534,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\xda\v\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\x83\f\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
@@ -2544,7 +2553,8 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x10undecided_groups\x181 \x03(\fR\x0fundecidedGroups\x12'\n" +
 	"\x0fleftover_groups\x182 \x03(\fR\x0eleftoverGroups\x122\n" +
 	"\x15leftover_groups_error\x183 \x01(\fR\x13leftoverGroupsError\x12.\n" +
-	"\x13selects_only_copies\x184 \x01(\bR\x11selectsOnlyCopies\x12X\n" +
+	"\x13selects_only_copies\x184 \x01(\bR\x11selectsOnlyCopies\x12'\n" +
+	"\x0freverts_schemas\x185 \x01(\bR\x0erevertsSchemas\x12X\n" +
 	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\x9e\x03\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +

@@ -211,6 +211,8 @@ const (
 	ChangeMirror_ACTION_RESUME   ChangeMirror_Action = 2
 	ChangeMirror_ACTION_PROMOTE  ChangeMirror_Action = 3
 	ChangeMirror_ACTION_FAILOVER ChangeMirror_Action = 4
+	// Lets the subjects follow the source again after the last topic that was cut over has been deleted. It names no topics.
+	ChangeMirror_ACTION_UNDO ChangeMirror_Action = 5
 )
 
 // Enum value maps for ChangeMirror_Action.
@@ -221,6 +223,7 @@ var (
 		2: "ACTION_RESUME",
 		3: "ACTION_PROMOTE",
 		4: "ACTION_FAILOVER",
+		5: "ACTION_UNDO",
 	}
 	ChangeMirror_Action_value = map[string]int32{
 		"ACTION_UNSPECIFIED": 0,
@@ -228,6 +231,7 @@ var (
 		"ACTION_RESUME":      2,
 		"ACTION_PROMOTE":     3,
 		"ACTION_FAILOVER":    4,
+		"ACTION_UNDO":        5,
 	}
 )
 
@@ -2413,18 +2417,19 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12;\n" +
 	"\x05topic\x18\x02 \x01(\v2%.chronik.cluster.v1.MirrorSourceTopicR\x05topic\x12(\n" +
 	"\x10replace_topic_id\x18\x03 \x01(\fR\x0ereplaceTopicId\x12\x16\n" +
-	"\x06revive\x18\x1e \x01(\bR\x06revive\"\x86\x02\n" +
+	"\x06revive\x18\x1e \x01(\bR\x06revive\"\x97\x02\n" +
 	"\fChangeMirror\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12?\n" +
 	"\x06action\x18\x02 \x01(\x0e2'.chronik.cluster.v1.ChangeMirror.ActionR\x06action\x12\x16\n" +
 	"\x06topics\x18\x03 \x03(\tR\x06topics\x12\x15\n" +
-	"\x06now_ms\x18\x04 \x01(\x03R\x05nowMs\"n\n" +
+	"\x06now_ms\x18\x04 \x01(\x03R\x05nowMs\"\x7f\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fACTION_PAUSE\x10\x01\x12\x11\n" +
 	"\rACTION_RESUME\x10\x02\x12\x12\n" +
 	"\x0eACTION_PROMOTE\x10\x03\x12\x13\n" +
-	"\x0fACTION_FAILOVER\x10\x04\"\xa0\x01\n" +
+	"\x0fACTION_FAILOVER\x10\x04\x12\x0f\n" +
+	"\vACTION_UNDO\x10\x05\"\xa0\x01\n" +
 	"\x0fFinishPromotion\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12@\n" +

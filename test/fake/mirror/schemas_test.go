@@ -162,6 +162,36 @@ func TestSchemasAfterAnUndoneDrill(t *testing.T) {
 	})
 }
 
+func TestAnUndoRevertsTheSchemasOfADeletedTopicsDrill(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, withRegistry(), withRegistry())
+		src.CreateTopic("orders", 1, -1)
+		src.Produce("orders", 0, "a")
+		src.registerSchema("shop.Order", "first")
+		dst.mirrorAll()
+		dst.awaitSchema("/schemas/ids/1", "first")
+		awaitCopied(src, dst, "orders")
+		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "orders")
+		dst.awaitWritable("orders")
+		dst.registerSchema("shop.Order", "drill")
+		_, err := dst.Admin.DeleteTopic(dst.Ctx, "orders")
+		testcluster.Must(t, err)
+		src.registerSchema("shop.Order", "second")
+		dst.awaitSchema("/schemas/ids/2", "second")
+		dst.awaitSchema("/subjects/shop.Order/versions/2", "drill")
+
+		plan, err := dst.undo(false)
+		testcluster.Must(t, err)
+		if !plan.GetRevertsSchemas() {
+			t.Fatalf("the plan is %v", plan)
+		}
+		wantText(t, mirrors.Texts(plan.GetSchemaChanges()), `^\[version 2 of subject "shop.Order" \(ID \d+\) moves to`)
+		dst.change(clusterv1.ChangeMirror_ACTION_UNDO)
+		dst.awaitSchema("/subjects/shop.Order/versions/2", "second")
+		wantText(t, dst.registerSchema("shop.Order", "late"), "read-only")
+	})
+}
+
 func TestSchemasOfAnotherRegistry(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, withRegistry())
