@@ -80,7 +80,7 @@ func (s *Schemas) retry(ctx context.Context, call func(context.Context, rpc.Serv
 		if err == nil {
 			return nil
 		}
-		if cause == nil || ctx.Err() == nil { // the deadline explains less than the failure before it
+		if cause == nil || ctx.Err() == nil && !errors.Is(err, rpc.ErrNoResponse) { // the deadline explains less than the failure before it
 			cause = err
 		}
 		select {

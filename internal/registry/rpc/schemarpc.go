@@ -6,6 +6,8 @@ import (
 	"errors"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
@@ -30,7 +32,24 @@ type client struct{ stub registryv1.RegistryClient }
 
 // Call implements Service.
 func (c client) Call(ctx context.Context, req *registryv1.Request) (*registryv1.Response, error) {
-	return c.stub.Call(ctx, req)
+	resp, err := c.stub.Call(ctx, req)
+	return resp, plain(err)
+}
+
+// ErrNoResponse reports that a call has reached its deadline. The caller's context may report that only later.
+var ErrNoResponse = errors.New("no response in time")
+
+// plain removes gRPC's wording from an error, which the registry's clients show to users.
+func plain(err error) error {
+	switch status.Code(err) {
+	case codes.OK:
+		return nil
+	case codes.DeadlineExceeded:
+		return ErrNoResponse
+	case codes.Canceled:
+		return errors.New("the request was canceled")
+	}
+	return errors.New(status.Convert(err).Message())
 }
 
 // Resolve implements Service.
@@ -38,7 +57,7 @@ func (c client) Resolve(ctx context.Context, key schema.Key) (*state.Resolved, e
 	resp, err := c.stub.Resolve(ctx, &registryv1.ResolveRequest{Id: key.ID, Guid: key.GUID[:]})
 	switch {
 	case err != nil:
-		return nil, err
+		return nil, plain(err)
 	case resp.GetId() == 0:
 		return nil, state.ErrNotFound
 	}
