@@ -143,3 +143,21 @@ func FuzzRequest(f *testing.F) {
 		}
 	})
 }
+
+func TestAFullRegistryDeletesASchemaWithManyReferences(t *testing.T) {
+	r := newRig(t)
+	var names, references []string
+	for i := range 40 {
+		name := fmt.Sprint("E", i)
+		r.want(register(name, `{"type":"fixed","size":1,"name":"`+name+`"}`), `{}`)
+		names, references = append(names, quote(name)), append(references, fmt.Sprintf(`{"name":%q,"subject":%[1]q,"version":1}`, name))
+	}
+	r.want(register("events", "["+strings.Join(names, ",")+"]", `"references":[`+strings.Join(references, ",")+`]`), `{"id":41}`)
+	r.store.maxBytes = 1
+	r.store.load(t)
+	for _, subject := range []string{"events", "E0"} {
+		r.want("DELETE /subjects/"+subject, `[1]`)
+		r.want("DELETE /subjects/"+subject+"?permanent=true", `[1]`)
+	}
+	r.want(register("a", `"int"`), 42205)
+}

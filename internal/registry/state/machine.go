@@ -17,7 +17,7 @@ type Updater func(context.Context, Change) (wrote bool, err error)
 
 // Options connect a machine to its node.
 type Options struct {
-	// MaxBytes bounds Usage.Bytes. Existing state always loads, and accepts changes that do not grow it.
+	// MaxBytes bounds Usage.Bytes. Existing state always loads, and accepts permanent deletions and changes that do not grow it.
 	MaxBytes int64
 	// IDFloor is the metadata.SchemaIDFloor of the leader epoch. It rises whenever the log may have lost records.
 	IDFloor int32
@@ -85,7 +85,9 @@ func (m *Machine) decide(now coordinator.Now, change Change) ([]coordinator.Reco
 	if err != nil {
 		return nil, err
 	}
-	if next.bytes > max(m.o.MaxBytes, m.newest.bytes) { // schema copy recognizes the start of this message
+	// A permanent deletion is the remedy at the limit, although the pins of a schema with many references can exceed its former size.
+	deletes := next.versions.len() < m.newest.versions.len() && next.digests.len() <= m.newest.digests.len()
+	if next.bytes > max(m.o.MaxBytes, m.newest.bytes) && !deletes { // schema copy recognizes the start of this message
 		return nil, Errorf(CodeNotPermitted, "The registry has reached registry.max.bytes=%d; raise it, or delete subjects permanently.", m.o.MaxBytes)
 	}
 	if len(records) > 0 && m.o.Reserved != nil {
