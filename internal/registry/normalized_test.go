@@ -158,12 +158,12 @@ func TestAnAvroKeyKeepsItsIDFromKarapaceInAFurtherSubject(t *testing.T) {
 	)
 	copied := []any{
 		`PUT /mode {"mode":"IMPORT"}`, `{}`,
-		register("old-key", sorted, `"id":1,"copied":true`), `{"id":1}`,
+		register("old-value", sorted, `"id":1,"copied":true`), `{"id":1}`,
 		`PUT /mode {"mode":"READWRITE"}`, `{}`,
 	}
 	script(t, append(copied, register("new-key", sent), `{"id":2}`)...) // as in Confluent
 	script(t, append(copied,
-		`PUT /config/old-key {"normalize":true}`, `{}`,
+		`PUT /config/old-value {"normalize":true}`, `{}`,
 		register("new-key", sent), `{"id":1,"version":1}`,
 		register("new-key", sent), `{"id":1,"version":1}`,
 		"POST /subjects/new-key "+body(sent), `{"id":1}`,

@@ -29,6 +29,7 @@ type Registration struct {
 	base    *State
 	schema  Schema  // its ID is 0 unless it is imported
 	version Version // likewise
+	shared  *Schema // the result of sharedKey, which schema repeats
 }
 
 // Prepare parses a submission and checks its compatibility. It may take long.
@@ -158,7 +159,16 @@ func (s *State) prepareVersion(ctx context.Context, sub *Submission, c *candidat
 	if err := cmp.Or(c.checkOrder(sub.Subject), s.checkReferences(c)); err != nil {
 		return nil, err
 	}
-	s.adoptSortedKey(sub.Subject, c)
+	shared, err := s.sharedKey(ctx, sub, c)
+	if err != nil {
+		return nil, err
+	}
+	if shared != nil {
+		adopted := *c // the search for a substitute needs the candidate as it was sent
+		adopted.Content, c = shared.Content, &adopted
+	} else {
+		s.adoptSortedKey(sub.Subject, c)
+	}
 	next, err := s.assignVersion(sub, c)
 	if err != nil {
 		return nil, err
@@ -177,6 +187,7 @@ func (s *State) prepareVersion(ctx context.Context, sub *Submission, c *candidat
 	return &Registration{
 		Irregular: c.parsed.Irregular(),
 		base:      s,
+		shared:    shared,
 		schema:    Schema{Content: c.Content, GUID: c.guid(), digest: c.digest()},
 		version:   Version{Subject: sub.Subject, Number: next, EmptyMetadata: sub.hasEmptyMetadata(), EmptyValues: sub.origin().of(c.Metadata)},
 	}, nil
@@ -283,7 +294,7 @@ func (r *Registration) Commit(s *State, nowMillis int64) (*Version, *Schema, []c
 	if counts := s.subjects.get(v.Subject); counts != nil && counts.versions >= maxVersions && s.versions.get(v.key()) == nil {
 		return nil, nil, nil, Errorf(CodeNotPermitted, "Subject '%s' has the maximum of %d versions; delete some permanently.", v.Subject, maxVersions)
 	}
-	stored, records, err := s.identify(r.schema, r.IDFloor)
+	stored, records, err := r.identifyIn(s)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -311,6 +322,17 @@ func (r *Registration) holdsIn(s *State) bool {
 	return s.subjects.get(subject) == base.subjects.get(subject) && s.Mode(subject) == base.Mode(subject) &&
 		s.configs.get(subject) == base.configs.get(subject) && s.configs.get(Global) == base.configs.get(Global) &&
 		!slices.ContainsFunc(r.schema.References, func(ref Reference) bool { return s.versions.get(ref.key()) != base.versions.get(ref.key()) })
+}
+
+// identifyIn is identify, except that a key keeps the ID that it shares, although others can have the same content.
+func (r *Registration) identifyIn(s *State) (*Schema, []coordinator.Record, error) {
+	if r.shared == nil {
+		return s.identify(r.schema, r.IDFloor)
+	}
+	if s.Schema(r.shared.ID) != r.shared {
+		return nil, nil, ErrChanged
+	}
+	return r.shared, nil, nil
 }
 
 // identify returns the stored schema for a content, and the records that add it if it is new.

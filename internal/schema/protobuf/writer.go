@@ -203,6 +203,14 @@ const (
 // MayFit is false only if Fit would be Unfit for a canonical text. It is far cheaper than parsing that text.
 func (w *Writer) MayFit(stored string) bool { return countStatements(stored) == w.statements }
 
+// MayHaveNames is false only if a canonical text lacks the package or the first message of the writer's schema. Files that are
+// generated for many tables often differ in nothing else.
+func (w *Writer) MayHaveNames(stored string) bool {
+	file := w.schema.file
+	return strings.Contains(stored, string(file.Package())) &&
+		(file.Messages().Len() == 0 || strings.Contains(stored, " "+string(file.Messages().Get(0).Name())+" "))
+}
+
 // countStatements counts the statements of a canonical text, except its options and imports.
 func countStatements(text string) (n int) {
 	uncounted := []string{"option ", "}", "rpc ", "import "}

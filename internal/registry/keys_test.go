@@ -1,0 +1,102 @@
+package registry
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/security/acl"
+)
+
+const (
+	keyStart = `syntax = "proto3"; package shop; message K { `
+	// Confluent prints a oneof after the other fields.
+	keyWithOneof        = keyStart + `oneof id { int32 number = 1; string name = 2; } string tenant = 3; }`
+	keyWithOneofPrinted = keyStart + `string tenant = 3; oneof id { int32 number = 1; string name = 2; } }`
+)
+
+func TestACopiedKeyKeepsItsIDInFurtherSubjects(t *testing.T) {
+	for _, c := range []struct{ kind, sent, stored string }{
+		{"PROTOBUF", keyWithOneof, keyWithOneofPrinted},
+		{"PROTOBUF", descriptorOf(t, keyWithOneof), keyWithOneofPrinted},
+		{"JSON", `{"type":"number","minimum":0.0000001}`, `{"type":"number","minimum":1E-7}`},
+		{"AVRO", `{"type":"fixed","name":"K","size":1,"aliases":["z","b"]}`, `{"type":"fixed","name":"K","size":1,"aliases":["b","z"]}`},
+	} {
+		kind := fmt.Sprintf(`"schemaType":%q`, c.kind)
+		script(t,
+			`PUT /mode {"mode":"IMPORT"}`, `{}`,
+			register("old-key", c.stored, kind, `"id":1,"copied":true`), `{"id":1}`,
+			`PUT /mode {"mode":"READWRITE"}`, `{}`,
+			register("new-value", c.sent, kind), `{"id":2}`,
+			"DELETE /subjects/old-key", `[1]`,
+			register("old-key", c.sent, kind), `{"id":1,"version":2}`,
+			register("new-key", c.sent, kind), `{"id":1,"version":1}`,
+			register("new-key", c.sent, kind), `{"id":1,"version":1}`,
+			"POST /subjects/new-key "+body(c.sent, kind), `{"id":1}`,
+			register("owned-key", c.sent, kind, `"metadata":{"properties":{"owner":"shop"}}`), `{"id":3}`,
+		)
+	}
+}
+
+func TestEachSpellingOfACopiedKeyKeepsItsIDInFurtherSubjects(t *testing.T) {
+	const relative, full = keyStart + `E e = 1; } enum E { X = 0; }`, keyStart + `.shop.E e = 1; } enum E { X = 0; }`
+	script(t, append(copyProtobuf("old-key", relative, full),
+		register("a-key", relative, typeProtobuf), `{"id":1}`,
+		register("b-key", full, typeProtobuf), `{"id":2}`,
+	)...)
+}
+
+func TestAKeyOfRelease040KeepsItsIDInFurtherSubjects(t *testing.T) {
+	const uses = "  .shop.Order.Paid paid = 2;\n  .shop.Order.Refunded refunded = 3;\n"
+	used := strings.Replace(orderOfJava, "labels = 1;", "labels = 1;"+uses, 1)
+	r := newRigOfRelease040(t)
+	r.store.records["schema/3/"] = []byte(body(orderHeader+labelsField+uses+printedEvents+"}\n", typeProtobuf,
+		`"guid":"c962c35a-e92e-7084-60da-506d63d0539c"`))
+	r.store.records["counter/0/"] = []byte(`{"lastId":3}`)
+	r.store.records["version/1/top-key"] = []byte(`{"id":3}`)
+	r.store.records["version/1/nested-key"] = []byte(`{"id":1}`)
+	r.store.records["version/1/cart-key"] = []byte(`{"id":2}`)
+	r.store.load(t)
+	r.want(register("a-key", used, typeProtobuf), `{"id":3}`)
+	r.want(register("go-key", printedByGo("Paid paid = 2;", "Refunded refunded = 3;"), typeProtobuf), `{"id":3}`)
+
+	// The records of nested messages need an unambiguous text.
+	r.want(register("b-key", orderOfJava, typeProtobuf), `{"id":4}`)
+	r.want(register("order.proto", orderOfJava, typeProtobuf), `{"id":4,"version":2}`)
+	r.want(register("c-key", cartSource, typeProtobuf, orderReference("2")), `{"id":2}`)
+
+	// An operator replaces the ambiguous version.
+	r.want("DELETE /subjects/top-key", `[1]`)
+	r.want(register("top-key", orderHeader+labelsField+uses+printedEvents+"} // the file", typeProtobuf), `{"id":5}`)
+}
+
+func TestGosSerializerDoesNotAdoptTheOrderOfAnotherSubject(t *testing.T) {
+	const uses = "Paid paid = 2; Refunded refunded = 3;"
+	script(t,
+		register("a-key", strings.Replace(orderWithMapLast, "labels = 1;", "labels = 1; "+uses, 1), typeProtobuf), `{"id":1}`,
+		register("b-key", printedByGo("Paid paid = 2;", "Refunded refunded = 3;"), typeProtobuf), `{"id":2}`,
+		register("c-key", printedByGo("Paid paid = 2;", "Refunded refunded = 3;"), typeProtobuf), `{"id":2}`,
+	)
+}
+
+func TestASharedKeyGrantsNoOtherReferences(t *testing.T) {
+	r := newRigOfRelease040(t)
+	r.store.records["version/1/cart-key"] = []byte(`{"id":2}`)
+	r.store.load(t)
+	r.want(register("order.proto", orderOfJava, typeProtobuf), `{"id":3,"version":2}`)
+	r.want(register("shop-value", cartSource, typeProtobuf, orderReference("2")), `{"id":4}`)
+	r.actAs("shop", permission{acl.Write, "shop"})
+	r.want(register("shop-key", cartSource, typeProtobuf, orderReference("2")), `{"id":4}`)
+	r.want("GET /subjects/order.proto/versions/1", 40301)
+}
+
+func TestAKeyThatIsDeletedDuringARegistrationIsNotShared(t *testing.T) {
+	r := newRig(t)
+	r.want(register("a-key", keyWithOneofPrinted, typeProtobuf), `{"id":1}`)
+	r.store.beforeUpdate = func() {
+		r.want("DELETE /subjects/a-key", `[1]`)
+		r.want("DELETE /subjects/a-key?permanent=true", `[1]`)
+	}
+	r.want(register("b-key", keyWithOneof, typeProtobuf), `{"id":2}`)
+	r.want("GET /schemas/ids/1", 40403)
+}

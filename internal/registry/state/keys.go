@@ -1,0 +1,82 @@
+package state
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/chronik-stream/chronik/internal/schema"
+)
+
+// Joins need equal keys in equal partitions, and the schema ID is part of a key. Equal contents alone do not give a producer one ID
+// in all topics: the stored text can have the spelling of another registry or of release 0.4.0, and a copy can have several IDs for it.
+
+// sharedKey returns the schema that a completed candidate finds in the subjects of keys, if a new version of its subject should
+// have that schema. Otherwise, it returns nil.
+func (s *State) sharedKey(ctx context.Context, sub *Submission, c *candidate) (*Schema, error) {
+	isNumbered := sub.Version != 0 || c.Metadata.property(versionProperty) != "" // the number becomes part of the content
+	if !isKey(sub.Subject) || isNumbered || c.search != nil && !c.search.forKey {
+		return nil, nil
+	}
+	own := slices.DeleteFunc(s.Versions(sub.Subject, OnlyDeleted), func(v *Version) bool { return !c.mayShare(s.SchemaOf(v)) })
+	candidates := withSteps([]*candidate{c}, convertedByJava)
+	v, err := s.find(ctx, own, sub, candidates...)
+	if v == nil && err == nil {
+		v, err = s.find(ctx, s.keyVersions(c), sub, candidates...)
+	}
+	if v == nil || err != nil || !s.suitsNewVersion(sub, c, v) {
+		return nil, err
+	}
+	return s.SchemaOf(v), nil
+}
+
+// keyVersions returns one version for each schema of keys that a candidate may share, and a live one if possible. The lowest ID is
+// last, where a search prefers it.
+func (s *State) keyVersions(c *candidate) (versions []*Version) {
+	for stored := range s.digests.under("") {
+		var found *Version
+		for v := range s.Uses(stored.ID) {
+			if isKey(v.Subject) {
+				if found = v; !v.Deleted {
+					break
+				}
+			}
+		}
+		if found != nil && c.mayShare(stored) {
+			versions = append(versions, found)
+		}
+	}
+	slices.SortFunc(versions, func(a, b *Version) int { return cmp.Compare(b.ID, a.ID) })
+	return versions
+}
+
+// mayShare spares a registration from parsing the keys of all other topics. A schema that has inlined its references stays separate
+// from the referencing one, as in Confluent.
+func (c *candidate) mayShare(stored *Schema) bool {
+	if stored.Type != c.Type || stored.Unparsed {
+		return false
+	}
+	if c.Type == schema.Protobuf {
+		return c.search.writer.MayHaveNames(stored.Text) && c.search.mayFit(stored)
+	}
+	return slices.Equal(c.References, stored.References) && schema.MayBeEqual(c.Text, stored.Text)
+}
+
+// suitsNewVersion reports whether a new version can have the schema of a version that a candidate has matched.
+func (s *State) suitsNewVersion(sub *Submission, c *candidate, v *Version) bool {
+	stored := s.SchemaOf(v)
+	for _, r := range stored.References { // an import can have another version than in the candidate
+		if _, err := s.referenced(r, Live, sub.Guard); err != nil {
+			return false
+		}
+	}
+	if c.search == nil || stored.digest == c.digest() {
+		return true
+	}
+	parsed := s.parseProtobuf(stored, false)
+	if parsed == nil || v.Deleted && (parsed.Ambiguous() || !s.HasForeignGUID(stored)) {
+		return false // operators soft-delete a version to replace an ambiguous text, or one that release 0.4.0 has altered
+	}
+	// The file of another subject does not prove where this writer has its maps.
+	return !c.search.writer.HidesOrder() || parsed.Ambiguous() || parsed.Guarded()
+}
