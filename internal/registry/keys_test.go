@@ -100,3 +100,20 @@ func TestAKeyThatIsDeletedDuringARegistrationIsNotShared(t *testing.T) {
 	r.want(register("b-key", keyWithOneof, typeProtobuf), `{"id":2}`)
 	r.want("GET /schemas/ids/1", 40403)
 }
+
+func TestAKeyPrefersTheIDOfItsExactSpelling(t *testing.T) {
+	for _, c := range []struct{ kind, first, second string }{
+		{"AVRO", `{"type":"fixed","name":"K","size":1,"a":1,"b":2}`, `{"type":"fixed","name":"K","size":1,"b":2,"a":1}`},
+		{"JSON", `{"type":"string","title":"K"}`, `{"title":"K","type":"string"}`},
+	} {
+		kind := fmt.Sprintf(`"schemaType":%q`, c.kind)
+		script(t,
+			`PUT /mode {"mode":"IMPORT"}`, `{}`,
+			register("a-key", c.first, kind, `"id":1,"copied":true`), `{"id":1}`,
+			register("b-key", c.second, kind, `"id":2,"copied":true`), `{"id":2}`,
+			`PUT /mode {"mode":"READWRITE"}`, `{}`,
+			register("a-repartition-key", c.first, kind), `{"id":1}`,
+			register("b-repartition-key", c.second, kind), `{"id":2}`,
+		)
+	}
+}
