@@ -264,9 +264,15 @@ func TestCheckReportsTheEndOfTheMetadataLog(t *testing.T) {
 }
 
 func TestCheckReportsATransactionThatWasOpenAtAnElection(t *testing.T) {
-	for epochs, want := range map[string]bool{"0\n1\n1 0\n": false, "0\n2\n1 0\n2 2\n": true} {
+	for epochs, want := range map[string]bool{
+		"0\n1\n1 0\n": false, "0\n2\n1 0\n2 2\n": true,
+		"0\n1\n1 1\n": false, "0\n2\n1 1\n2 2\n": true, // DeleteRecords has moved the start of the first epoch
+	} {
 		f := newFixture(t)
 		f.segment(0, batch(0, inTransaction(7)))
+		if strings.Contains(epochs, "\n1 1\n") {
+			f.checkpoint(logStartsName, 1)
+		}
 		f.write("orders-0/"+leaderEpochsName, epochs)
 		found := f.check(Quick).Findings
 		if strings.Contains(fmt.Sprint(found), "find-hanging") != want || found.Err() != nil {

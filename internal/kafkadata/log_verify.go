@@ -69,8 +69,14 @@ func (r *logReader) verifySegments(ctx context.Context) (hasOpen bool, err error
 		}
 	}
 	first := txns.firstOpen(segment.NoEnd)
+	began := int32(-1) // the transaction's leader epoch, whose start DeleteRecords may have moved in Kafka's file
+	for _, e := range r.Epochs {
+		if e.Start <= first {
+			began = e.Epoch
+		}
+	}
 	for _, e := range slices.Concat(r.Epochs, r.saved) { // only Kafka's file has an epoch without records
-		r.openAtElection = r.openAtElection || first < e.Start
+		r.openAtElection = r.openAtElection || first < e.Start && e.Epoch > began
 	}
 	return len(txns.open) > 0, nil
 }
