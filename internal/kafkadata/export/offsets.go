@@ -116,7 +116,8 @@ func (n *Node) checkDeletedTopics(r *report, g group.Stored, image *kraft.Image)
 		}
 		if _, exists := image.Topics[c.TopicID]; !exists && c.TopicID != (kraft.UUID{}) {
 			r.block("group "+g.ID, "it has offsets of the deleted topic "+c.Topic+", so in Kafka it would skip records of a new topic with that name",
-				"start Chronik with -o offsets.retention.check.interval.ms=1000, and let it run for a minute after 'chronik-server cluster status' is healthy")
+				"start Chronik with -o offsets.retention.check.interval.ms=1000, and let it run for a minute after 'chronik-server cluster status' is healthy; "+
+					"if 'chronik-server txn list' shows an open transaction with those offsets, it must end first")
 		}
 	}
 }

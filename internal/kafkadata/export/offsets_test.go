@@ -114,6 +114,16 @@ func TestAnOffsetOfADeletedTopicBlocks(t *testing.T) {
 	}
 }
 
+func TestTheRemedyForADeletedTopicCoversOpenTransactions(t *testing.T) {
+	var r report
+	pending := group.Committed{TopicPartition: group.TopicPartition{Topic: "t"}, TopicID: kraft.UUID{3}}
+	n := &Node{Metadata: &Metadata{Image: metadata.Empty()}}
+	n.checkDeletedTopics(&r, group.Stored{ID: "g", Offsets: []group.Committed{pending}}, kraft.NewImage())
+	if err := Blocked(r.findings()); !strings.Contains(fmt.Sprint(err), "txn list") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestKafkasOffsetOfADeletedTopicBlocks(t *testing.T) {
 	for _, c := range []struct {
 		importEpochs []int32
