@@ -31,6 +31,8 @@ type Deleted Written
 type ClusterLoss struct {
 	// Changes describes the changes to topics, configurations, ACLs, quotas and users.
 	Changes []string
+	// DeletedTopics has the IDs of Kafka's topics that were deleted since the import.
+	DeletedTopics [][16]byte
 	// Approximate means that the node's copy of Kafka's metadata was behind, so Changes can include Kafka's last ones.
 	Approximate bool
 	// OtherBrokers have run since the import, so they may have new records. An export of those records needs all
@@ -156,12 +158,10 @@ func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
 		return lost, err
 	}
 	if j.phase == datadir.Imported {
-		incomplete, err := j.checkSizes(o.AcceptIncomplete)
-		if err != nil {
-			return lost, err
-		}
 		lost = j.loss(o)
-		lost.Incomplete = incomplete
+		if lost.Incomplete, err = j.checkSizes(o.AcceptIncomplete, lost.DeletedTopics); err != nil {
+			return Loss{}, err
+		}
 		if len(lost.ReplacedBrokers) > 0 && !o.AcceptIncomplete {
 			return lost, fmt.Errorf("the disk of broker %d was replaced since the import, so it lacks Kafka's original files, and Kafka could "+
 				"elect it and erase the other replicas; use 'chronik-server kafka export' on all nodes; "+

@@ -112,13 +112,13 @@ func (j *journal) recordSizes() error {
 }
 
 // checkSizes returns the originals that were lost or corrupted since the import. They are an error unless they are accepted.
-func (j *journal) checkSizes(accepted bool) ([]string, error) {
+func (j *journal) checkSizes(accepted bool, deletedTopics [][16]byte) ([]string, error) {
 	find := j.changedOriginals
 	if len(j.Sizes) != len(j.dirs().All()) {
 		find = j.inconsistentOriginals
 	}
 	incomplete, err := find()
-	incomplete = append(incomplete, j.corruptSegments()...)
+	incomplete = append(incomplete, j.corruptSegments(deletedTopics)...)
 	slices.Sort(incomplete)
 	incomplete = slices.Compact(incomplete)
 	if err != nil || len(incomplete) == 0 || accepted {

@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
+	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 func TestUndoRejectsOriginalsThatLostFiles(t *testing.T) {
@@ -136,15 +137,15 @@ func TestUndoWithoutChecksumsReadsTheMetadataLog(t *testing.T) {
 }
 
 func TestUndoRejectsAnOriginalThatTheNodeHasRepaired(t *testing.T) {
-	segment, original := ordersFile(0, logSuffix), "kafka.original/"+ordersFile(0, logSuffix)
-	for field, pos := range map[string]int64{"base offset": 1, "records": 65} {
+	name, original := ordersFile(0, logSuffix), "kafka.original/"+ordersFile(0, logSuffix)
+	for field, pos := range map[string]int64{"base offset": 1, "leader epoch": 14, "records": 65} {
 		t.Run(field, func(t *testing.T) {
 			f := newFixture(t)
 			f.segment(0, batch(0), batch(2))
 			f.mustImport()
-			intact := f.read(segment)
-			f.corrupt(segment, pos)
-			f.write(segment, intact) // a repair replaces the file
+			intact := f.read(name)
+			f.corrupt(name, pos)
+			f.write(name, intact) // a repair replaces the file
 			_, err := Undo(f.fs, f.dirs, accepted)
 			f.wantError(err, original)
 			f.write(original, intact)
@@ -165,6 +166,78 @@ func TestUndoRejectsACorruptOriginalOfAMovedLog(t *testing.T) {
 	f.wantError(err, original)
 	f.write(original, intact)
 	must(Undo(f.fs, f.dirs, accepted))
+}
+
+func TestUndoRejectsAWrongEpochInTheLastRepairedBatch(t *testing.T) {
+	for _, pos := range []int64{14, 15} { // raised and lowered
+		f := newFixture(t)
+		f.segment(0, batch(0), batch(2))
+		f.mustImport()
+		name := ordersFile(0, logSuffix)
+		intact := f.read(name)
+		f.corrupt(name, int64(len(batch(0)))+pos)
+		f.write(name, intact)
+		_, err := Undo(f.fs, f.dirs, accepted)
+		f.wantError(err, "kafka.original/"+name)
+	}
+}
+
+// retireOrders removes the log as a running node does, which keeps its links for a while.
+func (f *fixture) retireOrders() {
+	f.ok(f.fs.Rename(f.path("orders-0"), f.path("orders-0.0123456789abcdef0123456789abcdef-delete")))
+	f.remove("recovery-point")
+	f.write(raftLogName+"/log", "")
+}
+
+func TestUndoRejectsACorruptOriginalOfAReassignedReplica(t *testing.T) {
+	for _, deleted := range []bool{false, true} {
+		f := newFixture(t)
+		f.segment(0, batch(0), batch(2))
+		f.mustImport()
+		f.retireOrders()
+		original := "kafka.original/" + ordersFile(0, logSuffix)
+		f.corrupt(original, 65)
+		var loss ClusterLoss
+		if deleted {
+			loss.DeletedTopics = [][16]byte{ordersID}
+		}
+		_, err := Undo(f.fs, f.dirs, UndoOptions{Accept: true, ReadClusterLoss: func(Dirs) (ClusterLoss, error) { return loss, nil }})
+		if deleted { // no node has a better copy
+			f.ok(err)
+		} else {
+			f.wantError(err, original)
+		}
+	}
+}
+
+func TestUndoRejectsATimeIndexThatWouldExpireItsSegmentEarly(t *testing.T) {
+	for _, replaced := range []string{logSuffix, timeIndexSuffix} {
+		t.Run(replaced, func(t *testing.T) {
+			f := newFixture(t)
+			f.segment(0, batches(0, 6)...)
+			f.mustImport()
+			f.write(ordersFile(0, replaced), f.read(ordersFile(0, replaced)))
+			must(Undo(f.fs, f.dirs, UndoOptions{DryRun: true}))
+
+			original := "kafka.original/" + ordersFile(0, timeIndexSuffix)
+			entries := segment.DecodeTimeEntries([]byte(f.read(original)))
+			entries[len(entries)-1].Timestamp = firstTime - 1
+			f.write(original, string(segment.EncodeTimeEntries(entries)))
+			_, err := Undo(f.fs, f.dirs, accepted)
+			f.wantError(err, original)
+			f.remove("kafka.original/" + ordersFile(0, indexSuffix)) // Kafka then rebuilds both
+			must(Undo(f.fs, f.dirs, accepted))
+		})
+	}
+}
+
+func TestUndoAcceptsAPreallocatedTimeIndex(t *testing.T) {
+	f := newFixture(t)
+	f.segment(0, batches(0, 6)...)
+	f.write(ordersFile(0, timeIndexSuffix), f.read(ordersFile(0, timeIndexSuffix))+zeros(120))
+	f.killed(0)
+	f.mustImport()
+	must(Undo(f.fs, f.dirs, UndoOptions{}))
 }
 
 func TestUndoAcceptsAnOriginalThatKafkaLeftTorn(t *testing.T) {

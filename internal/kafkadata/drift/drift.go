@@ -38,6 +38,11 @@ func Since(imported, current *metadata.Image, node int32, static kafkadata.Defau
 			loss.RemovedBrokers = append(loss.RemovedBrokers, b.ID)
 		}
 	}
+	for t := range imported.Topics() {
+		if current.TopicByID(t.ID) == nil {
+			loss.DeletedTopics = append(loss.DeletedTopics, t.ID)
+		}
+	}
 	loss.Approximate = metadata.CompareKafkaPositions(imported.KafkaOrigin().GetMetadataEnd(), current.KafkaOrigin().GetMetadataEnd()) < 0
 	before, after := describe(imported), describe(current)
 	for _, name := range slices.Sorted(maps.Keys(before)) {

@@ -61,6 +61,12 @@ func TestARecreatedTopicIsListedAsDeletedAndCreated(t *testing.T) {
 		})
 		return img
 	}
+	if got := Since(with(1), with(2), 1, static).DeletedTopics; !slices.Equal(got, [][16]byte{{1}}) {
+		t.Errorf("the deleted topics are %v", got)
+	}
+	if got := Since(with(1), with(1), 1, static).DeletedTopics; got != nil {
+		t.Errorf("without a change, the deleted topics are %v", got)
+	}
 	want := []string{"deleted topic t", "created topic t"}
 	if got := Since(with(1), with(2), 1, static).Changes; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
