@@ -400,3 +400,27 @@ func TestAPromotedSubjectGainsTheVersionsOfItsMirroredAlias(t *testing.T) {
 		}
 	}
 }
+
+func TestANewVersionAvoidsADisplacedID(t *testing.T) {
+	primary, standby := newSites(t)
+	subjects := []string{"orders-key", "refunds-key", "refunds-value"}
+	for _, subject := range subjects {
+		primary.register(subject, "first")
+	}
+	standby.mirror(primary, SourceClaim, false)
+	var lost int32
+	for _, subject := range subjects {
+		lost = primary.register(subject, "second")
+	}
+	repeated := standby.register("orders-key", "second")
+	primary.mirror(standby, SourceClaim, true)
+
+	for _, c := range []struct {
+		subject string
+		want    int32
+	}{{"payments-shop.Key", repeated}, {"payments-key", repeated}, {"refunds-key", repeated}, {"refunds-value", lost}} {
+		if id := primary.register(c.subject, "second"); id != c.want {
+			t.Errorf("subject %s gets ID %d, want %d", c.subject, id, c.want)
+		}
+	}
+}

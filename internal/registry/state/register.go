@@ -327,7 +327,7 @@ func (r *Registration) holdsIn(s *State) bool {
 // identifyIn is identify, except that a key keeps the ID that it shares, although others can have the same content.
 func (r *Registration) identifyIn(s *State) (*Schema, []coordinator.Record, error) {
 	if r.shared == nil {
-		return s.identify(r.schema, r.IDFloor)
+		return s.identify(r.version.Subject, r.schema, r.IDFloor)
 	}
 	if s.Schema(r.shared.ID) != r.shared {
 		return nil, nil, ErrChanged
@@ -336,7 +336,7 @@ func (r *Registration) identifyIn(s *State) (*Schema, []coordinator.Record, erro
 }
 
 // identify returns the stored schema for a content, and the records that add it if it is new.
-func (s *State) identify(wanted Schema, floor int32) (*Schema, []coordinator.Record, error) {
+func (s *State) identify(subject string, wanted Schema, floor int32) (*Schema, []coordinator.Record, error) {
 	var skip []coordinator.Record
 	if wanted.ID != 0 {
 		if err := s.checkImport(&wanted); err != nil {
@@ -346,7 +346,7 @@ func (s *State) identify(wanted Schema, floor int32) (*Schema, []coordinator.Rec
 			return stored, nil, nil
 		}
 	} else {
-		if stored := first(s.digests.under(wanted.digest)); stored != nil {
+		if stored := s.reusable(subject, wanted.digest); stored != nil {
 			return stored, nil, nil
 		}
 		lastID := max(s.Floor(0), floor)
@@ -364,6 +364,31 @@ func (s *State) identify(wanted Schema, floor int32) (*Schema, []coordinator.Rec
 		records = append(records, Key{Kind: KindCounter}.record(counterValue{LastID: wanted.ID}))
 	}
 	return &wanted, append(records, skip...), nil
+}
+
+// reusable returns the stored schema whose ID a new version gets, or nil. If both clusters of a mirror have assigned an ID to
+// it, the ID that is not displaced wins, because equal keys need equal IDs. Other subjects regain their displaced IDs, which
+// the records that a failback has saved need.
+func (s *State) reusable(subject, digest string) *Schema {
+	var inUse *Schema
+	for stored := range s.digests.under(digest) {
+		if !isKey(subject) && first(s.uses.under(number(stored.ID)+name(displacedSubject(&Version{Subject: subject, ID: stored.ID})))) != nil {
+			return stored
+		}
+		if inUse == nil && !s.isOnlyDisplaced(stored.ID) {
+			inUse = stored
+		}
+	}
+	return cmp.Or(inUse, first(s.digests.under(digest)))
+}
+
+func (s *State) isOnlyDisplaced(id int32) bool {
+	for v := range s.Uses(id) {
+		if Undisplaced(v.Subject) == v.Subject {
+			return false
+		}
+	}
+	return true
 }
 
 // newGUID returns the GUID for a schema with a new ID. A schema that this registry has lost, or has not received from
