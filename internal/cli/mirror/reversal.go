@@ -51,7 +51,7 @@ type reversal struct {
 	Deletions []string `json:"deletions"`
 	// ConfigChanges describes the topic properties, quotas and group properties that the other cluster's replace.
 	ConfigChanges []string `json:"configChanges"`
-	// SchemaChanges describes the versions that leave their subjects or return to them, and the replaced settings.
+	// SchemaChanges describes the conflicts, the versions that leave their subjects or return to them, and the replaced settings.
 	SchemaChanges []string `json:"schemaChanges"`
 	// RevertsSchemas means that an undo without topics lets the subjects follow the source again.
 	RevertsSchemas bool `json:"revertsSchemas"`

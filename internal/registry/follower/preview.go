@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/registry/state"
@@ -14,8 +15,8 @@ import (
 // maxPreviewBytes is a quarter of the largest message between nodes, and suffices for about 20,000 changes.
 const maxPreviewBytes = 4 << 20
 
-// Preview returns the versions that leave their subjects or return to them, and the settings that are replaced, if some
-// topics become copies again. It changes nothing, and succeeds only on the registry's leader.
+// Preview returns the conflicts, the versions that leave their subjects or return to them, and the settings that are
+// replaced, if some topics become copies again. It changes nothing, and succeeds only on the registry's leader.
 func (f *Follower) Preview(ctx context.Context, req *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error) {
 	img := f.image.Load()
 	if requireLevels(img) != nil {
@@ -25,23 +26,50 @@ func (f *Follower) Preview(ctx context.Context, req *mirrorv1.PreviewSchemasRequ
 	if err != nil {
 		return nil, fmt.Errorf("cannot read this cluster's registry: %w", err)
 	}
-	source, err := f.readSource(ctx, &clusterv1.Mirror{Name: req.GetMirror(), SourceClusterId: req.GetSourceClusterId()}, local)
+	source, omitted, err := f.readSource(ctx, &clusterv1.Mirror{Name: req.GetMirror(), SourceClusterId: req.GetSourceClusterId()}, local)
 	if err != nil {
 		return nil, err
 	}
-	var changes []string
-	for more := source != nil; more; {
-		merge, err := local.Merge(source, relationAfterReversal(img, req.GetSourceClusterId(), req.GetTopics()...))
+	if source == nil {
+		return &mirrorv1.PreviewSchemasResponse{}, nil
+	}
+	changes, conflicts, err := simulate(local, source, relationAfterReversal(img, req.GetSourceClusterId(), req.GetTopics()...))
+	if err != nil {
+		return nil, err
+	}
+	lines := slices.Concat(conflictLines(slices.Concat(conflicts, omitted.Conflicts)), changes)
+	return &mirrorv1.PreviewSchemasResponse{Changes: previewLines(lines)}, nil
+}
+
+// simulate merges in memory until nothing changes, as a worker does. Only the last merge has the lasting conflicts.
+func simulate(local, source *state.State, o state.MergeOptions) (changes, conflicts []string, _ error) {
+	for complete := false; ; {
+		merge, err := local.Merge(source, o)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
+		}
+		if !complete { // later merges would repeat the versions and subjects that stay
+			changes, complete = append(changes, merge.Changes...), !merge.More
+		}
+		if len(merge.Records) == 0 {
+			return changes, merge.Conflicts, nil
 		}
 		local, err = local.Apply(merge.Records...)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		changes, more = append(changes, merge.Changes...), merge.More
 	}
-	return &mirrorv1.PreviewSchemasResponse{Changes: previewLines(changes)}, nil
+}
+
+func conflictLines(conflicts []string) (lines []string) {
+	if len(conflicts) == 0 {
+		return nil
+	}
+	for _, text := range findings(conflicts) {
+		lines = append(lines, "conflict: "+string(text))
+	}
+	return append(lines, `a promotion waits until you follow "Resolve conflicts" in docs/operations/mirrored-schemas.md; `+
+		"that can delete the schemas of saved records, so decode those records first")
 }
 
 // previewLines omits changes only if they do not fit into a response, because the operator accepts all of them.
@@ -59,25 +87,24 @@ func previewLines(changes []string) (lines [][]byte) {
 }
 
 // readSource returns the current state of a source's registry, or nil if the source has none.
-func (f *Follower) readSource(ctx context.Context, m *clusterv1.Mirror, local *state.State) (*state.State, error) {
+func (f *Follower) readSource(ctx context.Context, m *clusterv1.Mirror, local *state.State) (_ *state.State, omitted state.Omissions, _ error) {
 	w, reader := newWorker(f, m, nil), f.o.Open(m)
 	defer reader.Close()
 	for {
 		chunk, err := reader.Read(ctx)
 		switch {
 		case err != nil:
-			return nil, err
+			return nil, omitted, err
 		case chunk.Topic == "" && chunk.Skipped != "":
-			return nil, errors.New(chunk.Skipped)
+			return nil, omitted, errors.New(chunk.Skipped)
 		case chunk.Topic == "":
-			return nil, w.checkUnread(chunk, local)
+			return nil, omitted, w.checkUnread(chunk, local)
 		}
 		if err := w.apply(chunk); err != nil {
-			return nil, err
+			return nil, omitted, err
 		}
 		if chunk.Last {
-			source, _, err := w.result(local)
-			return source, err
+			return w.result(local)
 		}
 	}
 }

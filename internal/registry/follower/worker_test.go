@@ -71,13 +71,13 @@ func TestAPreviewFailsIfCopiedSchemasAreNoLongerReadable(t *testing.T) {
 		Store: store, MaxBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler),
 		Open: func(*clusterv1.Mirror) Reader { return fixedReader{Obstacle: "denied"} },
 	})
-	if _, err := f.readSource(t.Context(), m, store.current); err != nil {
+	if _, _, err := f.readSource(t.Context(), m, store.current); err != nil {
 		t.Fatalf("a source that may have no schemas: %v", err)
 	}
 	if _, err := newWorker(f, m, nil).step(t.Context(), fixedReader{Topic: "_schemas", First: true, Last: true}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.readSource(t.Context(), m, store.current); err == nil {
+	if _, _, err := f.readSource(t.Context(), m, store.current); err == nil {
 		t.Error("the preview shows no displaced versions, although they are unknown")
 	}
 }
@@ -97,7 +97,7 @@ func TestATopicThatHasBecomeEmptyIsAnError(t *testing.T) {
 	if _, err := w.step(t.Context(), empty); err == nil {
 		t.Error("the mirror has followed the empty topic")
 	}
-	if _, err := f.readSource(t.Context(), m, store.current); err == nil {
+	if _, _, err := f.readSource(t.Context(), m, store.current); err == nil {
 		t.Error("the preview accepts the empty topic")
 	}
 	if _, err := w.step(t.Context(), filled); err != nil {

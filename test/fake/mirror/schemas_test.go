@@ -192,6 +192,40 @@ func TestAnUndoRevertsTheSchemasOfADeletedTopicsDrill(t *testing.T) {
 	})
 }
 
+func TestAFailbackPreviewsSchemaConflicts(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, withRegistry(), withRegistry())
+		src.CreateTopic("orders", 1, -1)
+		src.Produce("orders", 0, "a")
+		src.registerSchema("shared", "first")
+		dst.mirrorAll()
+		dst.awaitSchema("/schemas/ids/1", "first")
+		awaitCopied(src, dst, "orders")
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		dst.awaitSchemaSummary("paused")
+		time.Sleep(time.Second) // the last fetch ends
+		registerReferrer := func(c *cluster, field string) {
+			wantText(t, c.registerSchema("shared", field), `"version":2,`)
+			body := fmt.Sprintf(`{"schema":%q,"references":[{"name":"R","subject":"shared","version":2}]}`,
+				`{"type":"record","name":"Order","fields":[{"name":"r","type":"R"}]}`)
+			wantText(t, c.callRegistry(http.MethodPost, "/subjects/orders-value/versions", body), `"version":1,`)
+		}
+		registerReferrer(src, "lost")
+		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		dst.awaitWritable("orders")
+		registerReferrer(dst, "kept")
+
+		plan, err := src.reverse(false)
+		testcluster.Must(t, err)
+		changes := mirrors.Texts(plan.GetSchemaChanges())
+		wantText(t, changes, `^\[conflict: version 1 of subject "orders-value" \(ID \d+\) is not copied: it references version 2 of subject "shared"`)
+		wantText(t, changes, "a promotion waits until")
+		if len(slices.Compact(slices.Sorted(slices.Values(changes)))) != len(changes) {
+			t.Errorf("the preview repeats a line: %q", changes)
+		}
+	})
+}
+
 func TestSchemasOfAnotherRegistry(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, withRegistry())
