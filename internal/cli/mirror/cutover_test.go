@@ -31,6 +31,27 @@ func TestAFailoverNamesTheIncompleteCopies(t *testing.T) {
 	}
 }
 
+func TestAFailoverWarnsOfCachedSchemas(t *testing.T) {
+	copied := &mirrors.Schemas{Topic: "_schemas", LagMillis: new(int64(0))}
+	for _, c := range []struct {
+		name, state string
+		schemas     *mirrors.Schemas
+		want        bool
+	}{
+		{"failover", mirrors.FailedOver, copied, true},
+		{"failover without a complete copy", mirrors.FailedOver, &mirrors.Schemas{}, true},
+		{"failover without schemas", mirrors.FailedOver, &mirrors.Schemas{LagMillis: new(int64(0))}, false},
+		{"promotion", mirrors.Promoted, copied, false},
+	} {
+		var out strings.Builder
+		m := mirrors.Mirror{Topics: []mirrors.Topic{{Name: "t", State: c.state}}, Schemas: c.schemas}
+		err := command.Result{Table: func(t *command.Table) { cutoverTable(t, m) }}.Print(&out, "table")
+		if err != nil || strings.Contains(out.String(), "restart the applications that use schemas") != c.want {
+			t.Errorf("%s: the report is\n%s, with the error %v; want a warning: %t", c.name, out.String(), err, c.want)
+		}
+	}
+}
+
 func TestAFailoverNamesTheTopicsOfADrill(t *testing.T) {
 	mirror := func(in, out string) mirrors.Mirror {
 		return mirrors.Mirror{
