@@ -63,7 +63,7 @@ var known = []property{
 	{name: "sasl.username", also: []string{"user"}, group: account},
 	{name: "sasl.password", also: []string{"pass"}, secret: true},
 	{name: saslEndpoint},
-	{name: "sasl.oauthbearer.client.credentials.client.id", also: []string{"sasl.oauthbearer.client.id"}, group: account},
+	{name: saslClientID, also: []string{"sasl.oauthbearer.client.id"}, group: account},
 	{name: "sasl.oauthbearer.client.credentials.client.secret", also: []string{"sasl.oauthbearer.client.secret"}, secret: true},
 	{name: "sasl.oauthbearer.scope"},
 	{name: "sasl.oauthbearer.extensions"},

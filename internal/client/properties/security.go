@@ -171,7 +171,7 @@ func (p *Properties) account() (*credentials, error) {
 			}
 		}
 	}
-	a.user = cmp.Or(a.user, p.get("sasl.oauthbearer.client.credentials.client.id"))
+	a.user = cmp.Or(a.user, p.get(saslClientID))
 	switch m := strings.ToUpper(p.get("sasl.mechanism")); {
 	case slices.Contains([]string{byPlain, byScram256, byScram512, ByToken, ByKerberos}, m):
 		a.mechanisms = []string{m}
@@ -179,7 +179,7 @@ func (p *Properties) account() (*credentials, error) {
 		return nil, p.wrong("sasl.mechanism", "is not supported", "use SCRAM-SHA-256, SCRAM-SHA-512, PLAIN, OAUTHBEARER or GSSAPI")
 	case strings.HasSuffix(a.class, ".PlainLoginModule"):
 		a.mechanisms = []string{byPlain}
-	case strings.HasSuffix(a.class, ".OAuthBearerLoginModule"), p.has(saslEndpoint, "sasl.oauthbearer.client.credentials.client.id"):
+	case strings.HasSuffix(a.class, ".OAuthBearerLoginModule"), p.has(saslEndpoint, saslClientID):
 		a.mechanisms = []string{ByToken}
 	case a.user == "" && (a.class == jaas.Kerberos || p.has(kerberosService, kerberosKeytab)): // the default of Java and librdkafka
 		a.mechanisms = []string{ByKerberos}

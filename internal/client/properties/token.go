@@ -24,7 +24,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/certs"
 )
 
-const saslEndpoint = "sasl.oauthbearer.token.endpoint.url"
+const (
+	saslEndpoint = "sasl.oauthbearer.token.endpoint.url"
+	saslClientID = "sasl.oauthbearer.client.credentials.client.id"
+)
 
 const (
 	// tokenTimeout is how long an identity provider has for its answer.
@@ -154,7 +157,7 @@ func (p *Properties) saslIssuer(a *credentials) issuer {
 	return issuer{
 		endpoint: saslEndpoint, id: a.user, scope: a.scope, options: a.options,
 		secret: cmp.Or(p.get("sasl.oauthbearer.client.credentials.client.secret"), a.password),
-		incomplete: p.wrong("sasl.oauthbearer.client.credentials.client.id", "the client id or client secret is missing",
+		incomplete: p.wrong(saslClientID, "the client id or client secret is missing",
 			"set clientId and clientSecret in sasl.jaas.config, or sasl.oauthbearer.client.credentials.client.id and .secret; "+
 				"client assertions are not supported"),
 	}
