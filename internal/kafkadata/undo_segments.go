@@ -141,10 +141,12 @@ func (s originalSegment) scan(mode segment.Mode) (newest int64, intact bool) {
 		if h.BaseOffset() < next || b.NextOffset() > s.end {
 			return newest, false
 		}
-		if next = b.NextOffset(); h.Count() == 0 {
+		next = b.NextOffset()
+		if h.Count() == 0 {
 			continue
 		}
-		if newest = max(newest, h.MaxTimestamp()); h.LeaderEpoch() == noEpoch {
+		newest = max(newest, h.MaxTimestamp())
+		if h.LeaderEpoch() == noEpoch {
 			continue
 		}
 		if h.LeaderEpoch() < epoch || h.LeaderEpoch() > s.lastEpoch {

@@ -21,7 +21,8 @@ type failingLeader struct {
 
 func (l *failingLeader) Invoke(context.Context, string, any, any, ...grpc.CallOption) error {
 	err := l.errs[0]
-	if l.errs = l.errs[1:]; len(l.errs) == 0 {
+	l.errs = l.errs[1:]
+	if len(l.errs) == 0 {
 		l.end()
 	}
 	return err

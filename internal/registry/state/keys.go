@@ -37,7 +37,8 @@ func (s *State) keyVersions(c *candidate) (versions []*Version) {
 		var found *Version
 		for v := range s.Uses(stored.ID) {
 			if isKey(v.Subject) {
-				if found = v; !v.Deleted {
+				found = v
+				if !v.Deleted {
 					break
 				}
 			}
