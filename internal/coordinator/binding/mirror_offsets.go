@@ -256,7 +256,8 @@ func (g *Groups) submitToShard(partition int32, run func(*group.Machine, coordin
 }
 
 // RewindOffsets lowers the committed offsets and the share state of the partitions that a failback is truncating to their
-// points. It covers the groups in some partitions of __consumer_offsets, which this broker must lead.
+// points, and removes the members that consume them. It covers the groups in some partitions of __consumer_offsets, which this
+// broker must lead.
 func (g *Groups) RewindOffsets(ctx context.Context, partitions []int32) error {
 	if err := g.o.Quorum.Sync(ctx); err != nil { // the image must have the caller's failbacks
 		return err
@@ -275,6 +276,12 @@ func (g *Groups) rewindShard(ctx context.Context, partition int32) error {
 			return m.Rewind(done)
 		})
 	}
+	if err != nil {
+		return err
+	}
+	_, err = Await(ctx, g.submitToShard, partition, func(m *group.Machine, _ coordinator.Now, done func(struct{}, error)) coordinator.Result {
+		return m.RemoveFailbackMembers(func(err error) { done(struct{}{}, err) })
+	})
 	if err != nil {
 		return err
 	}

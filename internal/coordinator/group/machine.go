@@ -76,6 +76,7 @@ type Machine struct {
 	lastRetentionCheck coordinator.Now                   // the last search for expired offsets
 	deleted            []DeletedTopic                    // that may still have offsets, until the deletionTimer
 	stateEpoch         int32                             // the highest epoch of any share group's ledger so far
+	failbacks          map[string]int32                  // by topic, the truncated epoch of the last failback that has removed members
 }
 
 var _ coordinator.Machine = (*Machine)(nil)
@@ -83,7 +84,9 @@ var _ coordinator.Machine = (*Machine)(nil)
 // New returns the state of an empty partition.
 func New(o Options) *Machine {
 	o.setDefaults()
-	return &Machine{o: o, groups: map[string]*group{}, transactions: map[int64]map[pendingKey]struct{}{}, loading: true}
+	return &Machine{
+		o: o, groups: map[string]*group{}, transactions: map[int64]map[pendingKey]struct{}{}, failbacks: map[string]int32{}, loading: true,
+	}
 }
 
 func (o *Options) setDefaults() {

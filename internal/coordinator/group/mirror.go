@@ -356,7 +356,7 @@ func copyReply(g *group, offsets []CopiedOffset, used map[string]bool, kept bool
 	}
 	var missing []consumer.TopicID
 	for _, o := range offsets {
-		// A former source restores the members that it had before its outage, until their sessions expire.
+		// A member that has stayed on a former source does not replace the progress in the other cluster.
 		if _, ok := consumed[o.Topic]; !ok || o.Reversed && !used[o.Topic] {
 			missing = append(missing, o.TopicID)
 		}

@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -81,7 +82,7 @@ func TestAFailoverBeforeTheFirstFetchOfAFailbackExceedsTheOtherEpochs(t *testing
 	})
 }
 
-func TestAPromotionAfterAFailbackWaitsForTheMembersOfBefore(t *testing.T) {
+func TestAPromotionAfterAFailbackWaitsForTheMembersThatStayed(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
 		a.CreateTopic("orders", 1, -1)
@@ -89,7 +90,8 @@ func TestAPromotionAfterAFailbackWaitsForTheMembersOfBefore(t *testing.T) {
 		a.commitOffset("billing", "orders", 0)
 		b.mirrorAll()
 		awaitCopied(a, b, "orders")
-		stale := a.joinGroup("billing", "orders") // like a restored member, it commits nothing
+		stale := a.joinGroup("billing", "orders") // it commits nothing
+		before, _ := stale.GroupMetadata()
 		b.failOver("orders")
 		b.Produce("orders", 0, "new")
 		b.commitOffset("billing", "orders", 2)
@@ -97,6 +99,15 @@ func TestAPromotionAfterAFailbackWaitsForTheMembersOfBefore(t *testing.T) {
 		_, err := a.reverse(true)
 		testcluster.Must(t, err)
 		awaitCopied(b, a, "orders")
+		wait.For(t, "the member to rejoin", func() error {
+			member, generation := stale.GroupMetadata()
+			if member == before || member == "" || generation < 1 {
+				return fmt.Errorf("it is %q in generation %d", member, generation)
+			}
+			return nil
+		})
+		b.Produce("orders", 0, "newer")
+		b.commitOffset("billing", "orders", 3)
 		a.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
 		a.awaitSyncNote("its offsets are not copied: the group has members", true)
 		m := mirrors.Of(a.describe())
@@ -105,8 +116,86 @@ func TestAPromotionAfterAFailbackWaitsForTheMembersOfBefore(t *testing.T) {
 		}
 		stale.Close()
 		a.awaitWritable("orders")
-		a.awaitOffset("billing", "orders", 2)
+		a.awaitOffset("billing", "orders", 3)
 	})
+}
+
+func TestAFailbackRemovesTheMembersOfItsTopics(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{Properties: map[string]string{
+			"group.consumer.session.timeout.ms": "1800000", "group.consumer.max.session.timeout.ms": "1800000",
+		}}, testcluster.Options{})
+		a.CreateTopic("orders", 1, -1)
+		b.mirrorAll()
+		awaitCopied(a, b, "orders")
+		b.failOver("orders")
+		b.Produce("orders", 0, "new")
+		a.CreateTopic("local", 1, -1)
+		heartbeats := map[string]func() error{}
+		for _, topic := range []string{"orders", "local"} {
+			heartbeats["classic "+topic] = a.joinSilently("classic-"+topic, topic)
+			heartbeats["consumer "+topic] = a.joinModernSilently("consumer-"+topic, topic)
+		}
+
+		_, err := a.reverse(true)
+		testcluster.Must(t, err)
+		awaitCopied(b, a, "orders")
+		a.failOver("orders")
+		for name, heartbeat := range heartbeats {
+			var want error
+			if strings.HasSuffix(name, "orders") {
+				want = kerr.UnknownMemberID
+			}
+			if err := heartbeat(); !errors.Is(err, want) {
+				t.Errorf("%s: the heartbeat returns %v, want %v", name, err, want)
+			}
+		}
+	})
+}
+
+// joinSilently adds a static member to a classic group. It sends heartbeats only through the result.
+func (c *cluster) joinSilently(group, topic string) (heartbeat func() error) {
+	c.T.Helper()
+	c.awaitOffset(group, topic, -1) // loads the coordinator
+	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{topic}}
+	joined, err := (&kmsg.JoinGroupRequest{
+		Group: group, InstanceID: new("i"), SessionTimeoutMillis: 1_800_000, RebalanceTimeoutMillis: 60_000, ProtocolType: "consumer",
+		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}},
+	}).RequestWith(c.Ctx, c.Kafka)
+	c.Must(err)
+	c.Must(kerr.ErrorForCode(joined.ErrorCode))
+	synced, err := (&kmsg.SyncGroupRequest{
+		Group: group, Generation: joined.Generation, MemberID: joined.MemberID, InstanceID: new("i"),
+		ProtocolType: joined.ProtocolType, Protocol: joined.Protocol,
+	}).RequestWith(c.Ctx, c.Kafka)
+	c.Must(err)
+	c.Must(kerr.ErrorForCode(synced.ErrorCode))
+	return func() error {
+		resp, err := (&kmsg.HeartbeatRequest{
+			Group: group, Generation: joined.Generation, MemberID: joined.MemberID, InstanceID: new("i"),
+		}).RequestWith(c.Ctx, c.Kafka)
+		c.Must(err)
+		return kerr.ErrorForCode(resp.ErrorCode)
+	}
+}
+
+// joinModernSilently is joinSilently for a group of the type consumer.
+func (c *cluster) joinModernSilently(group, topic string) (heartbeat func() error) {
+	c.T.Helper()
+	c.awaitOffset(group, topic, -1)
+	joined, err := (&kmsg.ConsumerGroupHeartbeatRequest{
+		Group: group, MemberID: "m", RebalanceTimeoutMillis: 60_000, SubscribedTopicNames: []string{topic},
+		Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+	}).RequestWith(c.Ctx, c.Kafka)
+	c.Must(err)
+	c.Must(kerr.ErrorForCode(joined.ErrorCode))
+	return func() error {
+		resp, err := (&kmsg.ConsumerGroupHeartbeatRequest{
+			Group: group, MemberID: "m", MemberEpoch: joined.MemberEpoch, RebalanceTimeoutMillis: -1,
+		}).RequestWith(c.Ctx, c.Kafka)
+		c.Must(err)
+		return kerr.ErrorForCode(resp.ErrorCode)
+	}
 }
 
 func TestANewClusterReplacesALostPrimary(t *testing.T) {
