@@ -174,14 +174,14 @@ func (i *Image) DeletedAfterCutover(mirror, topic string, sourceID []byte) bool 
 }
 
 // HasOnlyDeletedCutovers reports whether all topics that were cut over from a source are deleted, and no undo or failback has
-// followed. Their applications may still run here.
-func (i *Image) HasOnlyDeletedCutovers(source string) bool {
+// followed. Their applications may still run here. The revived topics count as copied again.
+func (i *Image) HasOnlyDeletedCutovers(source string, revived ...string) bool {
 	hasDeleted := func(m *clusterv1.Mirror) bool {
 		if m.GetSourceClusterId() != source || !m.GetDeletedSinceReversal() {
 			return false
 		}
 		for e := range i.MirrorEntries(m.GetName()) {
-			if e.Topic != "" {
+			if e.Topic != "" && !slices.Contains(revived, e.Topic) {
 				return true
 			}
 		}

@@ -42,6 +42,8 @@ type APIOptions struct {
 	Shadowed func(ctx context.Context, state *state.State, id int32, subject string) bool
 	// Writable returns an error if a subject accepts no changes, because a mirror copies it.
 	Writable func(state *state.State, subject string) error
+	// FailedOver is state.Submission.FailedOver.
+	FailedOver func(source string) (state.Pair, bool)
 	// Denied records a missing permission.
 	Denied func(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string)
 }

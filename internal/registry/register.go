@@ -48,7 +48,7 @@ func (c *call) submissionTo(subject string) (*state.Submission, error) {
 	return &state.Submission{
 		Subject: subject, Content: body.Content, Normalize: c.flag("normalize"), Version: body.Version, Guard: c.guard,
 		Java: c.flag(javaParameter), NullProperties: sent.Metadata.nullProperties(), PropagateTags: body.KeepsTags,
-		JavaScript: c.flag(javaScriptParameter),
+		JavaScript: c.flag(javaScriptParameter), FailedOver: c.o.FailedOver,
 		FirstLevel: c.o.RequireLevel("placeholders in Protobuf schemas") != nil,
 		ID:         max(body.ID, 0), GUID: body.GUID, Millis: body.Millis, Deleted: body.Deleted, Copied: body.Copied, EmptyValues: body.EmptyValues,
 	}, nil

@@ -22,6 +22,7 @@ type Mirrors interface {
 	PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error)
 	PrepareUndo(ctx context.Context, req *adminv1.UndoCutoverRequest, plan *adminv1.ReverseMirrorResponse) error
 	PlanResync(ctx context.Context, req *adminv1.ResyncMirrorRequest) (*clusterv1.Command, error)
+	PreviewResync(ctx context.Context, name string, topics []string) (*adminv1.ResyncMirrorResponse, error)
 	Describe(ctx context.Context, name string) ([]*adminv1.MirrorDescription, error)
 	Origins(name string) ([]*adminv1.MirrorDescription, error)
 	Cutovers(ctx context.Context, req *adminv1.DescribeCutoversRequest) (*adminv1.DescribeCutoversResponse, error)
@@ -72,14 +73,26 @@ func (s *Server) changeMirror(c *call, req *adminv1.Request) (*adminv1.Response,
 
 func (s *Server) resyncMirror(c *call, req *adminv1.Request) (*adminv1.Response, error) {
 	r := req.GetResyncMirror()
-	if err := c.Authorize(acl.Describe, acl.Topic, r.GetTopic()); err != nil {
-		return nil, err
+	for _, topic := range append([]string{r.GetTopic()}, r.GetPreviewTopics()...) {
+		if err := c.Authorize(acl.Describe, acl.Topic, topic); err != nil {
+			return nil, err
+		}
 	}
 	cmd, err := s.Mirrors.PlanResync(c.ctx, r)
-	if err == nil && r.GetAccept() {
-		err = c.submitAll(cmd)
+	if err != nil {
+		return nil, err
 	}
-	return &adminv1.Response{}, err
+	if r.GetAccept() {
+		return &adminv1.Response{}, c.submitAll(cmd)
+	}
+	result, err := s.Mirrors.PreviewResync(c.ctx, r.GetMirror(), r.GetPreviewTopics())
+	if err != nil {
+		return nil, err
+	}
+	if c.hidesTopic(metadata.SchemaRegistryTopic) {
+		result.SchemaChanges = hideSubjects(result.SchemaChanges)
+	}
+	return &adminv1.Response{Result: &adminv1.Response_ResyncMirror{ResyncMirror: result}}, nil
 }
 
 func (s *Server) reverseMirror(c *call, req *adminv1.Request) (*adminv1.Response, error) {

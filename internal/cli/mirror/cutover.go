@@ -506,7 +506,7 @@ func cutoverTable(t *command.Table, m mirrors.Mirror) {
 	if slices.ContainsFunc(m.Topics, func(t mirrors.Topic) bool { return t.State == mirrors.FailedOver }) {
 		t.Line("Writes that the source accepted within the lag time before the failover may be missing, even if the lag is 0.")
 		t.Line("Restart the consumers that assign partitions manually: they keep their position, and skip the input of lost results.")
-		if m.Schemas.Exist() { // a lost ID is never reused, but a lost version number is
+		if m.Schemas.Exist() { // a lost ID is never reused, but the number of a lost version can be
 			t.Line("If a schema may be lost, restart the applications that use schemas: they cache lost versions, and can misread new records.")
 		}
 	}

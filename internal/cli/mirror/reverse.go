@@ -66,7 +66,8 @@ func (c *connection) resync() *cobra.Command {
 		Long: "Replaces stopped topics with new copies of the source's. Records that the source no longer has are lost, and\n" +
 			"consumers see a recreated topic. To keep the records instead, use 'mirror failover'. The command also copies a topic\n" +
 			"that you have deleted after its cutover, or that a closed mirror lacks. That reopens the mirror.\n\n" +
-			"Without --accept, the command only checks that the source has the topics, and shows why they have stopped.",
+			"Without --accept, the command only checks that the source has the topics, and shows why they have stopped\n" +
+			"and which schemas change.",
 		Example: "  chronik-server mirror resync legacy orders --accept",
 		Args:    command.RangeArgs(2, 0, "the name of a mirror and its stopped topics"),
 	}
@@ -97,6 +98,14 @@ func (c *connection) resyncTopics(ctx context.Context, name string, topics []str
 	if err := c.checkReopening(ctx, name, names, accept); err != nil {
 		return err
 	}
+	var schemaChanges []string
+	err = c.request(ctx, func(ctx context.Context) (err error) {
+		schemaChanges, err = mirrors.PreviewResync(ctx, c.Kafka, name, names)
+		return err
+	})
+	if err != nil {
+		return err
+	}
 	reopened := false
 	for i := 0; accept && i < len(names); i++ {
 		// The first topic reopens a closed mirror, which then copies the others that it has left out.
@@ -111,7 +120,7 @@ func (c *connection) resyncTopics(ctx context.Context, name string, topics []str
 			return err
 		}
 	}
-	result := map[string]any{"name": name, "accepted": accept, "topics": m.Topics}
+	result := map[string]any{"name": name, "accepted": accept, "topics": m.Topics, "schemaChanges": schemaChanges}
 	return c.Print(command.Result{Value: result, Names: names, Table: func(t *command.Table) {
 		for _, topic := range m.Topics {
 			if accept {
@@ -130,6 +139,9 @@ func (c *connection) resyncTopics(ctx context.Context, name string, topics []str
 			default:
 				t.Line("topic %s has no copy; --accept reopens the mirror, and copies the source's topic", topic)
 			}
+		}
+		for _, line := range schemaChanges {
+			t.Line("schemas: %s", line)
 		}
 		if !accept && len(m.Topics) > 0 {
 			t.Line("Nothing was changed. With --accept, this deletes %s, including records that the source no longer has.", client.Plural(len(m.Topics), "topic"))

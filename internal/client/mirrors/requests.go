@@ -103,6 +103,13 @@ func Undo(ctx context.Context, cl kmsg.Requestor, req *adminv1.UndoCutoverReques
 	return resp.GetReverseMirror(), err
 }
 
+// PreviewResync describes the schema changes that the resync of some topics causes.
+func PreviewResync(ctx context.Context, cl kmsg.Requestor, name string, topics []string) ([]string, error) {
+	req := &adminv1.ResyncMirrorRequest{Mirror: name, Topic: topics[0], PreviewTopics: topics, TimeoutMs: timeout(ctx)}
+	resp, err := client.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_ResyncMirror{ResyncMirror: req}})
+	return Texts(resp.GetResyncMirror().GetSchemaChanges()), err
+}
+
 // Resync deletes a stopped topic and copies it again. Without accept, it only checks that this is possible.
 func Resync(ctx context.Context, cl kmsg.Requestor, name, topic string, accept bool) error {
 	req := &adminv1.ResyncMirrorRequest{Mirror: name, Topic: topic, Accept: accept, TimeoutMs: timeout(ctx)}

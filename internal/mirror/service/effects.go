@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/metasync"
@@ -343,64 +342,6 @@ func (s *Service) addFormerlyCompacted(ctx context.Context, img *metadata.Image,
 			if p := img.Partition(img.TopicByName(log.GetTopic()).ID, log.GetPartition()); p != nil && p.Leader == node {
 				shown.FormerlyCompacted = append(shown.FormerlyCompacted, p.Index)
 			}
-		}
-	}
-	return nil
-}
-
-// addSchemaChanges reports a failure as a change, because a registry that is unavailable must not prevent a failback.
-func (s *Service) addSchemaChanges(ctx context.Context, from *source.Client, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) {
-	reader := schemaReader(img, plan)
-	if reader == nil || len(plan.GetTopics()) == 0 && !plan.GetRevertsSchemas() || img.TopicByName(metadata.SchemaRegistryTopic) == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(client.MillisLeft(ctx))*time.Millisecond)
-	defer cancel()
-	resp, err := s.previewSchemas(ctx, from, img, plan, reader)
-	plan.SchemaChanges = resp.GetChanges()
-	if err != nil {
-		plan.SchemaChanges = [][]byte{fmt.Appendf(nil, "the displaced schema versions are unknown: %s", status.Convert(err).Message())}
-	}
-}
-
-func (s *Service) previewSchemas(
-	ctx context.Context, from *source.Client, img *metadata.Image, plan *adminv1.ReverseMirrorResponse, reader *clusterv1.Mirror,
-) (*mirrorv1.PreviewSchemasResponse, error) {
-	selection, err := mirror.NewSelection(plan.GetMirror())
-	if err != nil {
-		return nil, err
-	}
-	listed, err := selectedTopics(ctx, from, selection)
-	if err != nil {
-		return nil, err
-	}
-	return s.o.PreviewSchemas(ctx, img, &mirrorv1.PreviewSchemasRequest{
-		Mirror: reader.GetName(), SourceClusterId: plan.GetSourceClusterId(), Topics: futureCopies(img, plan, listed),
-	})
-}
-
-// futureCopies returns the topics of a plan, and the source's listed topics that the reopened mirror will create.
-func futureCopies(img *metadata.Image, plan *adminv1.ReverseMirrorResponse, listed map[string]metadata.ID) []string {
-	names := topicNames(plan.GetTopics())
-	for name, id := range listed {
-		if img.TopicByName(name) == nil && !img.DeletedAfterCutover(plan.GetMirror().GetName(), name, id[:]) {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
-// schemaReader returns a mirror that copies the source's schemas after a plan, or nil. One mirror does that for all of a source.
-func schemaReader(img *metadata.Image, plan *adminv1.ReverseMirrorResponse) *clusterv1.Mirror {
-	candidates := []*clusterv1.Mirror{plan.GetMirror()}
-	for _, m := range img.Mirrors() {
-		if m.GetName() != plan.GetMirror().GetName() && m.GetSourceClusterId() == plan.GetSourceClusterId() && !img.MirrorIsComplete(m) {
-			candidates = append(candidates, m)
-		}
-	}
-	for _, m := range candidates {
-		if selection, err := mirror.NewSelection(m); err == nil && selection.Schemas() {
-			return m
 		}
 	}
 	return nil

@@ -57,12 +57,11 @@ func TestTheSchemaPreviewCoversNewTopicsAndOtherMirrors(t *testing.T) {
 		metadata.MirrorClaimRecord("a", metadata.TopicEntry("deleted", nil), metadata.ClaimShared),
 		metadata.TopicRecord(metadata.ID{1}, "local"),
 	})
-	plan := &adminv1.ReverseMirrorResponse{Mirror: excluding, SourceClusterId: "source", Topics: []*adminv1.ReverseMirrorResponse_Topic{{Name: "t"}}}
-	if got := schemaReader(img, plan).GetName(); got != "c" {
+	if got := schemaReader(img, excluding, "source").GetName(); got != "c" {
 		t.Errorf("the schemas are read by mirror %q", got)
 	}
 	listed := map[string]metadata.ID{"local": {2}, "deleted": {3}, "new": {4}}
-	if got := strings.Join(futureCopies(img, plan, listed), " "); got != "t new" {
+	if got := strings.Join(newCopies(img, excluding, listed), " "); got != "new" {
 		t.Errorf("the copies are %q", got)
 	}
 }

@@ -12,20 +12,27 @@ import (
 
 // relation derives from the topics which cluster's applications use each subject.
 func relation(img *metadata.Image, source string) state.MergeOptions {
-	if img.HasOnlyDeletedCutovers(source) {
-		return relationWith(img, source, state.SharedClaim, nil)
+	return relationAfterResync(img, source)
+}
+
+// relationAfterResync treats some topics that do not exist as copies of the source.
+func relationAfterResync(img *metadata.Image, source string, revived ...string) state.MergeOptions {
+	if img.HasOnlyDeletedCutovers(source, revived...) {
+		return relationWith(img, source, state.SharedClaim, revived)
 	}
-	return relationWith(img, source, state.Unclaimed, nil)
+	return relationWith(img, source, state.Unclaimed, revived)
 }
 
 // relationAfterReversal treats some topics as copies of the source, even if they do not exist yet.
 func relationAfterReversal(img *metadata.Image, source string, reversed ...string) state.MergeOptions {
-	return relationWith(img, source, state.Unclaimed, reversed)
+	o := relationWith(img, source, state.Unclaimed, reversed)
+	o.Failback = o.Failback || len(reversed) > 0
+	return o
 }
 
 // relationWith gives the subjects without a topic the claim others, unless a topic of the source is writable.
 func relationWith(img *metadata.Image, source string, others state.Claim, reversed []string) state.MergeOptions {
-	o := state.MergeOptions{Pair: state.Pair{Cluster: img.ClusterID(), Source: source}, Failback: len(reversed) > 0}
+	o := state.MergeOptions{Pair: state.Pair{Cluster: img.ClusterID(), Source: source}}
 	isReversed := map[string]bool{}
 	for _, name := range reversed {
 		isReversed[name] = true
@@ -116,6 +123,17 @@ func (f *Follower) IDFloor(current *state.State, floor int32) int32 {
 		return pair.Spread(current.FloorBeside(pair, floor))
 	}
 	return floor
+}
+
+// FailedOver implements state.Submission.FailedOver.
+func (f *Follower) FailedOver(source string) (state.Pair, bool) {
+	img := f.image.Load()
+	for t := range img.Topics() {
+		if t.Mirror.GetSourceClusterId() == source && t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER {
+			return state.Pair{Cluster: img.ClusterID(), Source: source}, true
+		}
+	}
+	return state.Pair{}, false
 }
 
 func anySource(img *metadata.Image) string {

@@ -33,7 +33,11 @@ func (f *Follower) Preview(ctx context.Context, req *mirrorv1.PreviewSchemasRequ
 	if source == nil {
 		return &mirrorv1.PreviewSchemasResponse{}, nil
 	}
-	changes, conflicts, err := simulate(local, source, relationAfterReversal(img, req.GetSourceClusterId(), req.GetTopics()...))
+	relationAfter := relationAfterReversal
+	if req.GetResync() {
+		relationAfter = relationAfterResync
+	}
+	changes, conflicts, err := simulate(local, source, relationAfter(img, req.GetSourceClusterId(), req.GetTopics()...))
 	if err != nil {
 		return nil, err
 	}

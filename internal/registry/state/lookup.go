@@ -35,6 +35,8 @@ type Submission struct {
 	// FirstLevel means that the cluster may have nodes whose lookups do not know the placeholders of Protobuf texts,
 	// and find a null property only as an empty value.
 	FirstLevel bool
+	// FailedOver, unless it is nil, reports whether this cluster has taken over from a source without its latest schemas.
+	FailedOver func(source string) (Pair, bool)
 
 	// An ID makes the submission an import. The other fields are optional, and apply only to imports.
 	ID      int32

@@ -90,6 +90,7 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 		m.diverged[subject] = !m.follows[subject] && slices.ContainsFunc(m.local.Versions(subject, All), m.isSeparate)
 	}
 	referenced := m.removeVersions()
+	m.hideSkipped(referenced)
 	m.addVersions()
 	m.noteReused()
 	for _, subject := range subjects {

@@ -21,6 +21,7 @@ type site struct {
 	now     int64
 
 	ofOtherTopic, replaced bool // the results of those MergeOptions
+	failedOver             bool // the result of Submission.FailedOver
 }
 
 func newSites(t *testing.T) (a, b *site) {
@@ -55,8 +56,17 @@ func (s *site) register(subject, field string) int32 {
 
 func (s *site) submit(subject string, content Content) int32 {
 	s.t.Helper()
-	r, err := s.Prepare(s.t.Context(), &Submission{Subject: subject, Content: content})
+	return s.send(Submission{Subject: subject, Content: content})
+}
+
+func (s *site) send(sub Submission) int32 {
+	s.t.Helper()
+	sub.FailedOver = func(source string) (Pair, bool) { return Pair{s.cluster, source}, s.failedOver }
+	r, err := s.Prepare(s.t.Context(), &sub)
 	s.write(nil, err)
+	if r.Existing != nil {
+		return r.Existing.ID
+	}
 	if s.source != "" {
 		r.IDFloor = s.FloorBeside(Pair{s.cluster, s.source}, 0)
 	}

@@ -100,6 +100,23 @@ func (m *merger) replaceWithTwin(v *Version) bool {
 	return true
 }
 
+// hideSkipped soft-deletes the referenced versions that a gap separates from the source's. One of them would otherwise remain the
+// latest version while the source fills that gap.
+func (m *merger) hideSkipped(versions []*Version) {
+	for _, v := range versions {
+		theirs := last(m.from.Versions(v.Subject, All))
+		if v.Deleted || theirs == nil || v.Number <= theirs.Number || m.awaitsImport(v) {
+			continue
+		}
+		if m.local.versions.get(versionKey(v.Subject, theirs.Number+1)) != nil {
+			continue
+		}
+		hidden := *v
+		hidden.Deleted = true
+		m.write(hidden.record())
+	}
+}
+
 // noteReferenced reports versions before they cause a conflict, which happens once the source assigns their numbers.
 func (m *merger) noteReferenced(versions []*Version) {
 	for _, v := range versions {
@@ -107,9 +124,15 @@ func (m *merger) noteReferenced(versions []*Version) {
 		if m.More || referrer == nil || !m.from.has(v.Subject) || m.awaitsImport(v) || m.from.Schema(referrer.ID) != nil {
 			continue
 		}
-		text := fmt.Sprintf("version %d of subject %q (ID %d) stays although the other cluster lacks it, because schema %d references it; "+
-			"schemas that reference the other cluster's version %[1]d cannot be copied, so delete schema %[4]d permanently once no record needs it",
-			v.Number, v.Subject, v.ID, referrer.ID)
+		state, risk := "", ""
+		if m.local.versions.get(v.key()).Deleted {
+			state = " soft-deleted"
+		}
+		if theirs := last(m.from.Versions(v.Subject, All)); theirs == nil || theirs.Number < v.Number || m.from.versions.get(v.key()) != nil {
+			risk = fmt.Sprintf("schemas that reference the other cluster's version %d cannot be copied, so ", v.Number)
+		}
+		text := fmt.Sprintf("version %d of subject %q (ID %d) stays%s although the other cluster lacks it, because schema %d references it; "+
+			"%sdelete schema %[5]d permanently once no record needs it", v.Number, v.Subject, v.ID, state, referrer.ID, risk)
 		m.Changes, m.Notes = append(m.Changes, text), append(m.Notes, text)
 	}
 }
@@ -321,7 +344,7 @@ func (m *merger) recordCopied(subject string) {
 	next := *mark
 	next.settingMarks = m.copiedSettings(subject)
 	if m.follows[subject] {
-		next.Version, next.Readable = 0, 0
+		next.Version, next.Readable, next.Floor = 0, 0, 0
 	}
 	for _, v := range m.from.Versions(subject, All) {
 		if ours := m.local.versions.get(v.key()); ours != nil && ours.ID == v.ID {

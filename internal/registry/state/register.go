@@ -5,7 +5,6 @@ import (
 	"context"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
@@ -30,6 +29,7 @@ type Registration struct {
 	schema  Schema  // its ID is 0 unless it is imported
 	version Version // likewise
 	shared  *Schema // the result of sharedKey, which schema repeats
+	floor   int32   // the result of numberFloor
 }
 
 // Prepare parses a submission and checks its compatibility. It may take long.
@@ -169,7 +169,8 @@ func (s *State) prepareVersion(ctx context.Context, sub *Submission, c *candidat
 	} else {
 		s.adoptSortedKey(sub.Subject, c)
 	}
-	next, err := s.assignVersion(sub, c)
+	floor := s.numberFloor(sub)
+	next, err := s.assignVersion(sub, c, floor)
 	if err != nil {
 		return nil, err
 	}
@@ -188,6 +189,7 @@ func (s *State) prepareVersion(ctx context.Context, sub *Submission, c *candidat
 		Irregular: c.parsed.Irregular(),
 		base:      s,
 		shared:    shared,
+		floor:     floor,
 		schema:    Schema{Content: c.Content, GUID: c.guid(), digest: c.digest()},
 		version:   Version{Subject: sub.Subject, Number: next, EmptyMetadata: sub.hasEmptyMetadata(), EmptyValues: sub.origin().of(c.Metadata)},
 	}, nil
@@ -246,38 +248,6 @@ func (s *State) contractsToKeep(sub *Submission, sent, completed *candidate) []*
 	return candidates
 }
 
-// assignVersion returns the number for a candidate, and stores it in the metadata if the client uses versionProperty.
-func (s *State) assignVersion(sub *Submission, c *candidate) (int32, error) {
-	if sub.Version == 0 && c.Metadata.property(versionProperty) == "" {
-		digest := c.digest()
-		return s.nextVersion(sub.Subject, func(int32) string { return digest })
-	}
-	numbered := func(n int32) *Content {
-		content := c.Content
-		content.Metadata = c.Metadata.withVersion(strconv.Itoa(int(n)))
-		return &content
-	}
-	next, err := s.nextVersion(sub.Subject, func(n int32) string { return numbered(n).digest() })
-	c.Content = *numbered(next)
-	return next, err
-}
-
-// nextVersion returns the number for a new version, whose digest may depend on that number. It skips the numbers that unparsed
-// or retired schemas reference, because another schema there would change their meaning.
-func (s *State) nextVersion(subject string, digest func(n int32) string) (int32, error) {
-	var n int32
-	if v := last(s.Versions(subject, All)); v != nil {
-		n = v.Number
-	}
-	for n < math.MaxInt32 {
-		n++
-		if !s.isReferenced(subject, n) && !s.contradictsPin(subject, n, digest(n)) {
-			return n, nil
-		}
-	}
-	return 0, Errorf(CodeNotPermitted, "Subject '%s' has reached the highest version number; use another subject.", subject)
-}
-
 // Number returns the number of the version that Commit adds.
 func (r *Registration) Number() int32 { return r.version.Number }
 
@@ -307,6 +277,8 @@ func (r *Registration) Commit(s *State, nowMillis int64) (*Version, *Schema, []c
 	}
 	if mark := s.copies.get(v.Subject); mark != nil && mark.Missing { // the subject now has a separate history
 		records = append(records, Key{Kind: KindCopy, Subject: v.Subject}.tombstone())
+	} else {
+		records = append(records, s.recordNumberFloor(v.Subject, r.floor)...)
 	}
 	v.ID = stored.ID
 	if v.Millis == 0 {

@@ -617,6 +617,7 @@ type Response struct {
 	//	*Response_DescribeMirrors
 	//	*Response_DescribeCutovers
 	//	*Response_ReverseMirror
+	//	*Response_ResyncMirror
 	//	*Response_InspectSource
 	//	*Response_ReadSource
 	Result        isResponse_Result `protobuf_oneof:"result"`
@@ -819,6 +820,15 @@ func (x *Response) GetReverseMirror() *ReverseMirrorResponse {
 	return nil
 }
 
+func (x *Response) GetResyncMirror() *ResyncMirrorResponse {
+	if x != nil {
+		if x, ok := x.Result.(*Response_ResyncMirror); ok {
+			return x.ResyncMirror
+		}
+	}
+	return nil
+}
+
 func (x *Response) GetInspectSource() *InspectSourceResponse {
 	if x != nil {
 		if x, ok := x.Result.(*Response_InspectSource); ok {
@@ -905,6 +915,10 @@ type Response_ReverseMirror struct {
 	ReverseMirror *ReverseMirrorResponse `protobuf:"bytes,116,opt,name=reverse_mirror,json=reverseMirror,proto3,oneof"`
 }
 
+type Response_ResyncMirror struct {
+	ResyncMirror *ResyncMirrorResponse `protobuf:"bytes,117,opt,name=resync_mirror,json=resyncMirror,proto3,oneof"`
+}
+
 type Response_InspectSource struct {
 	InspectSource *InspectSourceResponse `protobuf:"bytes,118,opt,name=inspect_source,json=inspectSource,proto3,oneof"`
 }
@@ -944,6 +958,8 @@ func (*Response_DescribeMirrors) isResponse_Result() {}
 func (*Response_DescribeCutovers) isResponse_Result() {}
 
 func (*Response_ReverseMirror) isResponse_Result() {}
+
+func (*Response_ResyncMirror) isResponse_Result() {}
 
 func (*Response_InspectSource) isResponse_Result() {}
 
@@ -2117,7 +2133,7 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\vread_source\x18w \x01(\v2#.chronik.admin.v1.ReadSourceRequestH\x00R\n" +
 	"readSource\x12I\n" +
 	"\fundo_cutover\x18( \x01(\v2$.chronik.admin.v1.UndoCutoverRequestH\x00R\vundoCutoverB\v\n" +
-	"\toperation\"\xa1\f\n" +
+	"\toperation\"\xf0\f\n" +
 	"\bResponse\x12\x1d\n" +
 	"\n" +
 	"error_code\x18\x01 \x01(\x05R\terrorCode\x12#\n" +
@@ -2138,7 +2154,8 @@ const file_chronik_admin_v1_admin_proto_rawDesc = "" +
 	"\rcreate_mirror\x18n \x01(\v2&.chronik.admin.v1.CreateMirrorResponseH\x00R\fcreateMirror\x12V\n" +
 	"\x10describe_mirrors\x18r \x01(\v2).chronik.admin.v1.DescribeMirrorsResponseH\x00R\x0fdescribeMirrors\x12Y\n" +
 	"\x11describe_cutovers\x18s \x01(\v2*.chronik.admin.v1.DescribeCutoversResponseH\x00R\x10describeCutovers\x12P\n" +
-	"\x0ereverse_mirror\x18t \x01(\v2'.chronik.admin.v1.ReverseMirrorResponseH\x00R\rreverseMirror\x12P\n" +
+	"\x0ereverse_mirror\x18t \x01(\v2'.chronik.admin.v1.ReverseMirrorResponseH\x00R\rreverseMirror\x12M\n" +
+	"\rresync_mirror\x18u \x01(\v2&.chronik.admin.v1.ResyncMirrorResponseH\x00R\fresyncMirror\x12P\n" +
 	"\x0einspect_source\x18v \x01(\v2'.chronik.admin.v1.InspectSourceResponseH\x00R\rinspectSource\x12G\n" +
 	"\vread_source\x18w \x01(\v2$.chronik.admin.v1.ReadSourceResponseH\x00R\n" +
 	"readSourceB\b\n" +
@@ -2319,8 +2336,9 @@ var file_chronik_admin_v1_admin_proto_goTypes = []any{
 	(*DescribeMirrorsResponse)(nil),        // 52: chronik.admin.v1.DescribeMirrorsResponse
 	(*DescribeCutoversResponse)(nil),       // 53: chronik.admin.v1.DescribeCutoversResponse
 	(*ReverseMirrorResponse)(nil),          // 54: chronik.admin.v1.ReverseMirrorResponse
-	(*InspectSourceResponse)(nil),          // 55: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceResponse)(nil),             // 56: chronik.admin.v1.ReadSourceResponse
+	(*ResyncMirrorResponse)(nil),           // 55: chronik.admin.v1.ResyncMirrorResponse
+	(*InspectSourceResponse)(nil),          // 56: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceResponse)(nil),             // 57: chronik.admin.v1.ReadSourceResponse
 }
 var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	3,  // 0: chronik.admin.v1.Request.list_problems:type_name -> chronik.admin.v1.ListProblemsRequest
@@ -2368,23 +2386,24 @@ var file_chronik_admin_v1_admin_proto_depIdxs = []int32{
 	52, // 42: chronik.admin.v1.Response.describe_mirrors:type_name -> chronik.admin.v1.DescribeMirrorsResponse
 	53, // 43: chronik.admin.v1.Response.describe_cutovers:type_name -> chronik.admin.v1.DescribeCutoversResponse
 	54, // 44: chronik.admin.v1.Response.reverse_mirror:type_name -> chronik.admin.v1.ReverseMirrorResponse
-	55, // 45: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
-	56, // 46: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
-	8,  // 47: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
-	19, // 48: chronik.admin.v1.ListProblemsResponse.uniform_settings:type_name -> chronik.admin.v1.ListProblemsResponse.UniformSettingsEntry
-	11, // 49: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
-	20, // 50: chronik.admin.v1.ListNeededLogsResponse.replicas:type_name -> chronik.admin.v1.ListNeededLogsResponse.Replica
-	21, // 51: chronik.admin.v1.ListNeededLogsResponse.listed_paths:type_name -> chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
-	22, // 52: chronik.admin.v1.ListNeededLogsResponse.devices:type_name -> chronik.admin.v1.ListNeededLogsResponse.DevicesEntry
-	0,  // 53: chronik.admin.v1.SetDirectoryStateRequest.state:type_name -> chronik.admin.v1.SetDirectoryStateRequest.State
-	23, // 54: chronik.admin.v1.ReplaceDiskResponse.new_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse.Disk
-	3,  // 55: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
-	4,  // 56: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
-	56, // [56:57] is the sub-list for method output_type
-	55, // [55:56] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	55, // 45: chronik.admin.v1.Response.resync_mirror:type_name -> chronik.admin.v1.ResyncMirrorResponse
+	56, // 46: chronik.admin.v1.Response.inspect_source:type_name -> chronik.admin.v1.InspectSourceResponse
+	57, // 47: chronik.admin.v1.Response.read_source:type_name -> chronik.admin.v1.ReadSourceResponse
+	8,  // 48: chronik.admin.v1.ListProblemsResponse.problems:type_name -> chronik.admin.v1.Problem
+	19, // 49: chronik.admin.v1.ListProblemsResponse.uniform_settings:type_name -> chronik.admin.v1.ListProblemsResponse.UniformSettingsEntry
+	11, // 50: chronik.admin.v1.DescribeTierResponse.partitions:type_name -> chronik.admin.v1.TierUsage
+	20, // 51: chronik.admin.v1.ListNeededLogsResponse.replicas:type_name -> chronik.admin.v1.ListNeededLogsResponse.Replica
+	21, // 52: chronik.admin.v1.ListNeededLogsResponse.listed_paths:type_name -> chronik.admin.v1.ListNeededLogsResponse.ListedPathsEntry
+	22, // 53: chronik.admin.v1.ListNeededLogsResponse.devices:type_name -> chronik.admin.v1.ListNeededLogsResponse.DevicesEntry
+	0,  // 54: chronik.admin.v1.SetDirectoryStateRequest.state:type_name -> chronik.admin.v1.SetDirectoryStateRequest.State
+	23, // 55: chronik.admin.v1.ReplaceDiskResponse.new_disk:type_name -> chronik.admin.v1.ReplaceDiskResponse.Disk
+	3,  // 56: chronik.admin.v1.Relay.ListProblems:input_type -> chronik.admin.v1.ListProblemsRequest
+	4,  // 57: chronik.admin.v1.Relay.ListProblems:output_type -> chronik.admin.v1.ListProblemsResponse
+	57, // [57:58] is the sub-list for method output_type
+	56, // [56:57] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_admin_proto_init() }
@@ -2443,6 +2462,7 @@ func file_chronik_admin_v1_admin_proto_init() {
 		(*Response_DescribeMirrors)(nil),
 		(*Response_DescribeCutovers)(nil),
 		(*Response_ReverseMirror)(nil),
+		(*Response_ResyncMirror)(nil),
 		(*Response_InspectSource)(nil),
 		(*Response_ReadSource)(nil),
 	}

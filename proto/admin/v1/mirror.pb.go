@@ -1504,14 +1504,16 @@ func (x *UndoCutoverRequest) GetRevertGroups() [][]byte {
 	return nil
 }
 
-// ResyncMirrorRequest deletes a stopped topic and copies it again. It has no result.
+// ResyncMirrorRequest deletes a stopped topic and copies it again.
 type ResyncMirrorRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Mirror string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
 	Topic  string                 `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
 	// Without it, the request is only checked.
-	Accept        bool  `protobuf:"varint,3,opt,name=accept,proto3" json:"accept,omitempty"`
-	TimeoutMs     int32 `protobuf:"varint,4,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	Accept    bool  `protobuf:"varint,3,opt,name=accept,proto3" json:"accept,omitempty"`
+	TimeoutMs int32 `protobuf:"varint,4,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	// Without accept, the response describes the resync of these topics together.
+	PreviewTopics []string `protobuf:"bytes,5,rep,name=preview_topics,json=previewTopics,proto3" json:"preview_topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1574,6 +1576,58 @@ func (x *ResyncMirrorRequest) GetTimeoutMs() int32 {
 	return 0
 }
 
+func (x *ResyncMirrorRequest) GetPreviewTopics() []string {
+	if x != nil {
+		return x.PreviewTopics
+	}
+	return nil
+}
+
+type ResyncMirrorResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in ReverseMirrorResponse.
+	SchemaChanges [][]byte `protobuf:"bytes,1,rep,name=schema_changes,json=schemaChanges,proto3" json:"schema_changes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResyncMirrorResponse) Reset() {
+	*x = ResyncMirrorResponse{}
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResyncMirrorResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResyncMirrorResponse) ProtoMessage() {}
+
+func (x *ResyncMirrorResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResyncMirrorResponse.ProtoReflect.Descriptor instead.
+func (*ResyncMirrorResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ResyncMirrorResponse) GetSchemaChanges() [][]byte {
+	if x != nil {
+		return x.SchemaChanges
+	}
+	return nil
+}
+
 // InspectSourceRequest reads the source's metadata, so that a client can compare it without the source's
 // credentials. Without topics and groups, the response has only the names of the selected ones.
 type InspectSourceRequest struct {
@@ -1590,7 +1644,7 @@ type InspectSourceRequest struct {
 
 func (x *InspectSourceRequest) Reset() {
 	*x = InspectSourceRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[20]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1602,7 +1656,7 @@ func (x *InspectSourceRequest) String() string {
 func (*InspectSourceRequest) ProtoMessage() {}
 
 func (x *InspectSourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[20]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1615,7 +1669,7 @@ func (x *InspectSourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceRequest.ProtoReflect.Descriptor instead.
 func (*InspectSourceRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{20}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *InspectSourceRequest) GetMirror() string {
@@ -1658,7 +1712,7 @@ type InspectSourceResponse struct {
 
 func (x *InspectSourceResponse) Reset() {
 	*x = InspectSourceResponse{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1670,7 +1724,7 @@ func (x *InspectSourceResponse) String() string {
 func (*InspectSourceResponse) ProtoMessage() {}
 
 func (x *InspectSourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1683,7 +1737,7 @@ func (x *InspectSourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceResponse.ProtoReflect.Descriptor instead.
 func (*InspectSourceResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{21}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *InspectSourceResponse) GetTopics() []*InspectSourceResponse_Topic {
@@ -1726,7 +1780,7 @@ type ReadSourceRequest struct {
 
 func (x *ReadSourceRequest) Reset() {
 	*x = ReadSourceRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1738,7 +1792,7 @@ func (x *ReadSourceRequest) String() string {
 func (*ReadSourceRequest) ProtoMessage() {}
 
 func (x *ReadSourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1751,7 +1805,7 @@ func (x *ReadSourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSourceRequest.ProtoReflect.Descriptor instead.
 func (*ReadSourceRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{22}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReadSourceRequest) GetMirror() string {
@@ -1823,7 +1877,7 @@ type ReadSourceResponse struct {
 
 func (x *ReadSourceResponse) Reset() {
 	*x = ReadSourceResponse{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[23]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1835,7 +1889,7 @@ func (x *ReadSourceResponse) String() string {
 func (*ReadSourceResponse) ProtoMessage() {}
 
 func (x *ReadSourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[23]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1848,7 +1902,7 @@ func (x *ReadSourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSourceResponse.ProtoReflect.Descriptor instead.
 func (*ReadSourceResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{23}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReadSourceResponse) GetBatches() []byte {
@@ -1889,7 +1943,7 @@ type ProbeSourceRequest_Log struct {
 
 func (x *ProbeSourceRequest_Log) Reset() {
 	*x = ProbeSourceRequest_Log{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[24]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1901,7 +1955,7 @@ func (x *ProbeSourceRequest_Log) String() string {
 func (*ProbeSourceRequest_Log) ProtoMessage() {}
 
 func (x *ProbeSourceRequest_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[24]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1941,7 +1995,7 @@ type DescribeCutoversResponse_Originals struct {
 
 func (x *DescribeCutoversResponse_Originals) Reset() {
 	*x = DescribeCutoversResponse_Originals{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[27]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1953,7 +2007,7 @@ func (x *DescribeCutoversResponse_Originals) String() string {
 func (*DescribeCutoversResponse_Originals) ProtoMessage() {}
 
 func (x *DescribeCutoversResponse_Originals) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[27]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2057,7 @@ type ReverseMirrorResponse_Topic struct {
 
 func (x *ReverseMirrorResponse_Topic) Reset() {
 	*x = ReverseMirrorResponse_Topic{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2015,7 +2069,7 @@ func (x *ReverseMirrorResponse_Topic) String() string {
 func (*ReverseMirrorResponse_Topic) ProtoMessage() {}
 
 func (x *ReverseMirrorResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2111,7 +2165,7 @@ type ReverseMirrorResponse_EntryChange struct {
 
 func (x *ReverseMirrorResponse_EntryChange) Reset() {
 	*x = ReverseMirrorResponse_EntryChange{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2123,7 +2177,7 @@ func (x *ReverseMirrorResponse_EntryChange) String() string {
 func (*ReverseMirrorResponse_EntryChange) ProtoMessage() {}
 
 func (x *ReverseMirrorResponse_EntryChange) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2169,7 +2223,7 @@ type InspectSourceResponse_Topic struct {
 
 func (x *InspectSourceResponse_Topic) Reset() {
 	*x = InspectSourceResponse_Topic{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2181,7 +2235,7 @@ func (x *InspectSourceResponse_Topic) String() string {
 func (*InspectSourceResponse_Topic) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2194,7 +2248,7 @@ func (x *InspectSourceResponse_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceResponse_Topic.ProtoReflect.Descriptor instead.
 func (*InspectSourceResponse_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{21, 0}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{22, 0}
 }
 
 func (x *InspectSourceResponse_Topic) GetName() string {
@@ -2244,7 +2298,7 @@ type InspectSourceResponse_Offset struct {
 
 func (x *InspectSourceResponse_Offset) Reset() {
 	*x = InspectSourceResponse_Offset{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2256,7 +2310,7 @@ func (x *InspectSourceResponse_Offset) String() string {
 func (*InspectSourceResponse_Offset) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2269,7 +2323,7 @@ func (x *InspectSourceResponse_Offset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceResponse_Offset.ProtoReflect.Descriptor instead.
 func (*InspectSourceResponse_Offset) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{21, 1}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{22, 1}
 }
 
 func (x *InspectSourceResponse_Offset) GetTopic() string {
@@ -2313,7 +2367,7 @@ type InspectSourceResponse_Group struct {
 
 func (x *InspectSourceResponse_Group) Reset() {
 	*x = InspectSourceResponse_Group{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[33]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2325,7 +2379,7 @@ func (x *InspectSourceResponse_Group) String() string {
 func (*InspectSourceResponse_Group) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[33]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2338,7 +2392,7 @@ func (x *InspectSourceResponse_Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceResponse_Group.ProtoReflect.Descriptor instead.
 func (*InspectSourceResponse_Group) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{21, 2}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{22, 2}
 }
 
 func (x *InspectSourceResponse_Group) GetName() []byte {
@@ -2372,7 +2426,7 @@ type ReadSourceResponse_Aborted struct {
 
 func (x *ReadSourceResponse_Aborted) Reset() {
 	*x = ReadSourceResponse_Aborted{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[34]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2384,7 +2438,7 @@ func (x *ReadSourceResponse_Aborted) String() string {
 func (*ReadSourceResponse_Aborted) ProtoMessage() {}
 
 func (x *ReadSourceResponse_Aborted) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[34]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2397,7 +2451,7 @@ func (x *ReadSourceResponse_Aborted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSourceResponse_Aborted.ProtoReflect.Descriptor instead.
 func (*ReadSourceResponse_Aborted) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{23, 0}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{24, 0}
 }
 
 func (x *ReadSourceResponse_Aborted) GetProducerId() int64 {
@@ -2581,13 +2635,16 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\x12\x1f\n" +
 	"\vkeep_groups\x18\x05 \x03(\fR\n" +
 	"keepGroups\x12#\n" +
-	"\rrevert_groups\x18\x06 \x03(\fR\frevertGroups\"z\n" +
+	"\rrevert_groups\x18\x06 \x03(\fR\frevertGroups\"\xa1\x01\n" +
 	"\x13ResyncMirrorRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x16\n" +
 	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"}\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\x12%\n" +
+	"\x0epreview_topics\x18\x05 \x03(\tR\rpreviewTopics\"=\n" +
+	"\x14ResyncMirrorResponse\x12%\n" +
+	"\x0eschema_changes\x18\x01 \x03(\fR\rschemaChanges\"}\n" +
 	"\x14InspectSourceRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
@@ -2649,7 +2706,7 @@ func file_chronik_admin_v1_mirror_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_mirror_proto_rawDescData
 }
 
-var file_chronik_admin_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_chronik_admin_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_chronik_admin_v1_mirror_proto_goTypes = []any{
 	(*ProbeSourceRequest)(nil),                 // 0: chronik.admin.v1.ProbeSourceRequest
 	(*ProbeSourceResponse)(nil),                // 1: chronik.admin.v1.ProbeSourceResponse
@@ -2671,70 +2728,71 @@ var file_chronik_admin_v1_mirror_proto_goTypes = []any{
 	(*ReverseMirrorResponse)(nil),              // 17: chronik.admin.v1.ReverseMirrorResponse
 	(*UndoCutoverRequest)(nil),                 // 18: chronik.admin.v1.UndoCutoverRequest
 	(*ResyncMirrorRequest)(nil),                // 19: chronik.admin.v1.ResyncMirrorRequest
-	(*InspectSourceRequest)(nil),               // 20: chronik.admin.v1.InspectSourceRequest
-	(*InspectSourceResponse)(nil),              // 21: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceRequest)(nil),                  // 22: chronik.admin.v1.ReadSourceRequest
-	(*ReadSourceResponse)(nil),                 // 23: chronik.admin.v1.ReadSourceResponse
-	(*ProbeSourceRequest_Log)(nil),             // 24: chronik.admin.v1.ProbeSourceRequest.Log
-	nil,                                        // 25: chronik.admin.v1.CreateMirrorResponse.ConflictRemediesEntry
-	nil,                                        // 26: chronik.admin.v1.MirrorSpace.TopicBytesEntry
-	(*DescribeCutoversResponse_Originals)(nil), // 27: chronik.admin.v1.DescribeCutoversResponse.Originals
-	(*ReverseMirrorResponse_Topic)(nil),        // 28: chronik.admin.v1.ReverseMirrorResponse.Topic
-	nil,                                        // 29: chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	(*ReverseMirrorResponse_EntryChange)(nil),  // 30: chronik.admin.v1.ReverseMirrorResponse.EntryChange
-	(*InspectSourceResponse_Topic)(nil),        // 31: chronik.admin.v1.InspectSourceResponse.Topic
-	(*InspectSourceResponse_Offset)(nil),       // 32: chronik.admin.v1.InspectSourceResponse.Offset
-	(*InspectSourceResponse_Group)(nil),        // 33: chronik.admin.v1.InspectSourceResponse.Group
-	(*ReadSourceResponse_Aborted)(nil),         // 34: chronik.admin.v1.ReadSourceResponse.Aborted
-	(*v1.Mirror)(nil),                          // 35: chronik.cluster.v1.Mirror
-	(v1.ChangeMirror_Action)(0),                // 36: chronik.cluster.v1.ChangeMirror.Action
-	(*v11.SyncStatus)(nil),                     // 37: chronik.mirror.v1.SyncStatus
-	(*v11.SchemaStatus)(nil),                   // 38: chronik.mirror.v1.SchemaStatus
-	(*v1.MirrorTopic)(nil),                     // 39: chronik.cluster.v1.MirrorTopic
-	(*v1.MirrorPartition)(nil),                 // 40: chronik.cluster.v1.MirrorPartition
-	(*v11.PartitionStatus)(nil),                // 41: chronik.mirror.v1.PartitionStatus
-	(*v1.MirrorEntry)(nil),                     // 42: chronik.cluster.v1.MirrorEntry
-	(*v1.MirrorPoint)(nil),                     // 43: chronik.cluster.v1.MirrorPoint
-	(*v1.MirrorSourceTopic)(nil),               // 44: chronik.cluster.v1.MirrorSourceTopic
+	(*ResyncMirrorResponse)(nil),               // 20: chronik.admin.v1.ResyncMirrorResponse
+	(*InspectSourceRequest)(nil),               // 21: chronik.admin.v1.InspectSourceRequest
+	(*InspectSourceResponse)(nil),              // 22: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceRequest)(nil),                  // 23: chronik.admin.v1.ReadSourceRequest
+	(*ReadSourceResponse)(nil),                 // 24: chronik.admin.v1.ReadSourceResponse
+	(*ProbeSourceRequest_Log)(nil),             // 25: chronik.admin.v1.ProbeSourceRequest.Log
+	nil,                                        // 26: chronik.admin.v1.CreateMirrorResponse.ConflictRemediesEntry
+	nil,                                        // 27: chronik.admin.v1.MirrorSpace.TopicBytesEntry
+	(*DescribeCutoversResponse_Originals)(nil), // 28: chronik.admin.v1.DescribeCutoversResponse.Originals
+	(*ReverseMirrorResponse_Topic)(nil),        // 29: chronik.admin.v1.ReverseMirrorResponse.Topic
+	nil,                                        // 30: chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	(*ReverseMirrorResponse_EntryChange)(nil),  // 31: chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	(*InspectSourceResponse_Topic)(nil),        // 32: chronik.admin.v1.InspectSourceResponse.Topic
+	(*InspectSourceResponse_Offset)(nil),       // 33: chronik.admin.v1.InspectSourceResponse.Offset
+	(*InspectSourceResponse_Group)(nil),        // 34: chronik.admin.v1.InspectSourceResponse.Group
+	(*ReadSourceResponse_Aborted)(nil),         // 35: chronik.admin.v1.ReadSourceResponse.Aborted
+	(*v1.Mirror)(nil),                          // 36: chronik.cluster.v1.Mirror
+	(v1.ChangeMirror_Action)(0),                // 37: chronik.cluster.v1.ChangeMirror.Action
+	(*v11.SyncStatus)(nil),                     // 38: chronik.mirror.v1.SyncStatus
+	(*v11.SchemaStatus)(nil),                   // 39: chronik.mirror.v1.SchemaStatus
+	(*v1.MirrorTopic)(nil),                     // 40: chronik.cluster.v1.MirrorTopic
+	(*v1.MirrorPartition)(nil),                 // 41: chronik.cluster.v1.MirrorPartition
+	(*v11.PartitionStatus)(nil),                // 42: chronik.mirror.v1.PartitionStatus
+	(*v1.MirrorEntry)(nil),                     // 43: chronik.cluster.v1.MirrorEntry
+	(*v1.MirrorPoint)(nil),                     // 44: chronik.cluster.v1.MirrorPoint
+	(*v1.MirrorSourceTopic)(nil),               // 45: chronik.cluster.v1.MirrorSourceTopic
 }
 var file_chronik_admin_v1_mirror_proto_depIdxs = []int32{
-	24, // 0: chronik.admin.v1.ProbeSourceRequest.logs:type_name -> chronik.admin.v1.ProbeSourceRequest.Log
-	35, // 1: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	25, // 2: chronik.admin.v1.CreateMirrorResponse.conflict_remedies:type_name -> chronik.admin.v1.CreateMirrorResponse.ConflictRemediesEntry
+	25, // 0: chronik.admin.v1.ProbeSourceRequest.logs:type_name -> chronik.admin.v1.ProbeSourceRequest.Log
+	36, // 1: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	26, // 2: chronik.admin.v1.CreateMirrorResponse.conflict_remedies:type_name -> chronik.admin.v1.CreateMirrorResponse.ConflictRemediesEntry
 	4,  // 3: chronik.admin.v1.CreateMirrorResponse.space:type_name -> chronik.admin.v1.MirrorSpace
 	5,  // 4: chronik.admin.v1.CreateMirrorResponse.risks:type_name -> chronik.admin.v1.MirrorRisk
-	26, // 5: chronik.admin.v1.MirrorSpace.topic_bytes:type_name -> chronik.admin.v1.MirrorSpace.TopicBytesEntry
-	35, // 6: chronik.admin.v1.AlterMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	36, // 7: chronik.admin.v1.ChangeMirrorRequest.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
+	27, // 5: chronik.admin.v1.MirrorSpace.topic_bytes:type_name -> chronik.admin.v1.MirrorSpace.TopicBytesEntry
+	36, // 6: chronik.admin.v1.AlterMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	37, // 7: chronik.admin.v1.ChangeMirrorRequest.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
 	11, // 8: chronik.admin.v1.DescribeMirrorsResponse.mirrors:type_name -> chronik.admin.v1.MirrorDescription
-	35, // 9: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
+	36, // 9: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
 	12, // 10: chronik.admin.v1.MirrorDescription.topics:type_name -> chronik.admin.v1.MirroredTopic
-	37, // 11: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
-	38, // 12: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
-	39, // 13: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
+	38, // 11: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
+	39, // 12: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
+	40, // 13: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
 	13, // 14: chronik.admin.v1.MirroredTopic.partitions:type_name -> chronik.admin.v1.MirroredPartition
-	40, // 15: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
-	41, // 16: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
+	41, // 15: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	42, // 16: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
 	12, // 17: chronik.admin.v1.DescribeCutoversResponse.topics:type_name -> chronik.admin.v1.MirroredTopic
-	35, // 18: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
-	42, // 19: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	42, // 20: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
-	27, // 21: chronik.admin.v1.DescribeCutoversResponse.originals:type_name -> chronik.admin.v1.DescribeCutoversResponse.Originals
-	35, // 22: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	35, // 23: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
-	28, // 24: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	29, // 25: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	30, // 26: chronik.admin.v1.ReverseMirrorResponse.deletions:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
-	28, // 27: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	30, // 28: chronik.admin.v1.ReverseMirrorResponse.entry_changes:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
-	31, // 29: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
-	33, // 30: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
-	34, // 31: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
-	42, // 32: chronik.admin.v1.DescribeCutoversResponse.Originals.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	43, // 33: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	42, // 34: chronik.admin.v1.ReverseMirrorResponse.EntryChange.entry:type_name -> chronik.cluster.v1.MirrorEntry
-	44, // 35: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	32, // 36: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
+	36, // 18: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
+	43, // 19: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	43, // 20: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
+	28, // 21: chronik.admin.v1.DescribeCutoversResponse.originals:type_name -> chronik.admin.v1.DescribeCutoversResponse.Originals
+	36, // 22: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	36, // 23: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
+	29, // 24: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	30, // 25: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	31, // 26: chronik.admin.v1.ReverseMirrorResponse.deletions:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	29, // 27: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	31, // 28: chronik.admin.v1.ReverseMirrorResponse.entry_changes:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	32, // 29: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
+	34, // 30: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
+	35, // 31: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
+	43, // 32: chronik.admin.v1.DescribeCutoversResponse.Originals.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	44, // 33: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	43, // 34: chronik.admin.v1.ReverseMirrorResponse.EntryChange.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	45, // 35: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	33, // 36: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
 	0,  // 37: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
 	1,  // 38: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
 	38, // [38:39] is the sub-list for method output_type
@@ -2757,7 +2815,7 @@ func file_chronik_admin_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_mirror_proto_rawDesc), len(file_chronik_admin_v1_mirror_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   35,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

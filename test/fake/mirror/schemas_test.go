@@ -192,6 +192,46 @@ func TestAnUndoRevertsTheSchemasOfADeletedTopicsDrill(t *testing.T) {
 	})
 }
 
+func TestAResyncPreviewsTheSchemasThatItDisplaces(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, withRegistry(), withRegistry())
+		topics := []string{"orders", "payments"}
+		for _, topic := range topics {
+			src.CreateTopic(topic, 1, -1)
+			src.Produce(topic, 0, "a")
+		}
+		src.registerSchema("orders-value", "first")
+		src.registerSchema("shop.Order", "first")
+		dst.mirrorAll()
+		dst.awaitSchema("/subjects/shop.Order/versions/1", "first")
+		for _, topic := range topics {
+			awaitCopied(src, dst, topic)
+		}
+		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER, topics...)
+		for _, topic := range topics {
+			dst.awaitWritable(topic)
+		}
+		dst.registerSchema("orders-value", "drill")
+		dst.registerSchema("shop.Order", "drill")
+		_, err := dst.Admin.DeleteTopics(dst.Ctx, topics...)
+		testcluster.Must(t, err)
+
+		const moves = `version 2 of subject "%s" \(ID \d+\) moves to [^,]+, because the other cluster lacks it`
+		changes, err := mirrors.PreviewResync(dst.Ctx, dst.Kafka, mirrorName, topics[:1])
+		testcluster.Must(t, err)
+		wantText(t, changes, fmt.Sprintf(`^\[`+moves+`\]$`, "orders-value"))
+		changes, err = mirrors.PreviewResync(dst.Ctx, dst.Kafka, mirrorName, topics)
+		testcluster.Must(t, err)
+		wantText(t, changes, fmt.Sprintf(`^\[`+moves+" "+moves+`\]$`, "shop.Order", "orders-value"))
+
+		dst.Must(mirrors.Resync(dst.Ctx, dst.Kafka, mirrorName, "orders", true))
+		dst.awaitSchema("/subjects/orders-value/versions/latest", "first")
+		dst.awaitSchema("/subjects/shop.Order/versions/latest", "drill")
+		dst.Must(mirrors.Resync(dst.Ctx, dst.Kafka, mirrorName, "payments", true))
+		dst.awaitSchema("/subjects/shop.Order/versions/latest", "first")
+	})
+}
+
 func TestAFailbackPreviewsSchemaConflicts(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, withRegistry(), withRegistry())
@@ -222,6 +262,44 @@ func TestAFailbackPreviewsSchemaConflicts(t *testing.T) {
 		wantText(t, changes, "a promotion waits until")
 		if len(slices.Compact(slices.Sorted(slices.Values(changes)))) != len(changes) {
 			t.Errorf("the preview repeats a line: %q", changes)
+		}
+	})
+}
+
+func TestAFailoverDoesNotReuseTheNumberOfAReferencedVersion(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, withRegistry(), withRegistry())
+		src.CreateTopic("orders", 1, -1)
+		registerReferrer := func(c *cluster, field string) (version int) {
+			var shared struct{ Version int }
+			response := c.registerSchema("shared", field)
+			c.Must(json.Unmarshal([]byte(response[strings.Index(response, "{"):]), &shared))
+			body := fmt.Sprintf(`{"schema":%q,"references":[{"name":"R","subject":"shared","version":%d}]}`,
+				`{"type":"record","name":"Order","fields":[{"name":"r","type":"R"}]}`, shared.Version)
+			wantText(t, c.callRegistry(http.MethodPost, "/subjects/orders-value/versions", body), `"id":`)
+			return shared.Version
+		}
+		registerReferrer(src, "first")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "orders")
+		dst.awaitSchemaSummary("2 read-only subjects")
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		dst.awaitSchemaSummary("paused")
+		time.Sleep(time.Second) // the last fetch ends
+		lost := registerReferrer(src, "lost")
+		dst.failOver("orders")
+		kept := registerReferrer(dst, "kept")
+		if lost != 2 || kept != 101 && kept != 201 {
+			t.Fatalf("the lost version is %d and the next one %d, want 2 and the start of a range", lost, kept)
+		}
+
+		_, err := src.reverse(true)
+		testcluster.Must(t, err)
+		awaitCopied(dst, src, "orders")
+		src.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		src.awaitWritable("orders")
+		if next := registerReferrer(src, "next"); next != kept+1 {
+			t.Errorf("after a promotion, version %d follows %d", next, kept)
 		}
 	})
 }

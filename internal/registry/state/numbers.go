@@ -1,0 +1,96 @@
+package state
+
+import (
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/chronik-stream/chronik/internal/coordinator"
+)
+
+// Clients cache a referenced version by its number. If a failover has lost that version and another schema got its number, they
+// would encode and decode with the wrong schema. A referenced subject therefore continues in a range of numbers that the source
+// does not reach. As with IDs, each cycle has one range for either cluster of a pair.
+const (
+	numberCycle = 200
+	// numberRoom is how many more versions a source can add to a subject unseen.
+	numberRoom = 50
+)
+
+// numberFloor returns the start of this cluster's first range that leaves room above a version number, or 0 if there is none.
+func (p Pair) numberFloor(highest int32) int32 {
+	if highest > math.MaxInt32-2*numberCycle {
+		return 0
+	}
+	start := int32(0)
+	if p.Cluster < p.Source {
+		start = numberCycle / 2
+	}
+	return (highest+numberRoom-start+numberCycle-1)/numberCycle*numberCycle + start
+}
+
+// numberFloor returns the number that a subject's new version must exceed because of a failover, or 0. A client that names
+// a lower number replaces a lost version on purpose.
+func (s *State) numberFloor(sub *Submission) int32 {
+	mark := s.copies.get(sub.Subject)
+	if mark == nil || mark.Missing {
+		return 0
+	}
+	floor := mark.Floor
+	if floor == 0 && sub.FailedOver != nil {
+		versions := s.Versions(sub.Subject, All)
+		isReferenced := func(v *Version) bool { return s.isReferenced(v.Subject, v.Number) }
+		if slices.ContainsFunc(versions, isReferenced) {
+			if pair, failedOver := sub.FailedOver(mark.Source); failedOver {
+				floor = pair.numberFloor(last(versions).Number)
+			}
+		}
+	}
+	if sub.Version > 0 && sub.Version <= floor {
+		return 0
+	}
+	return floor
+}
+
+// recordNumberFloor returns the record that makes a subject skip its numbers only once for each failover, if any.
+func (s *State) recordNumberFloor(subject string, floor int32) []coordinator.Record {
+	mark := s.copies.get(subject)
+	if mark == nil || mark.Floor >= floor {
+		return nil
+	}
+	next := *mark
+	next.Floor = floor
+	return []coordinator.Record{Key{Kind: KindCopy, Subject: subject}.record(next)}
+}
+
+// assignVersion returns the number for a candidate, and stores it in the metadata if the client uses versionProperty.
+func (s *State) assignVersion(sub *Submission, c *candidate, floor int32) (int32, error) {
+	if sub.Version == 0 && c.Metadata.property(versionProperty) == "" {
+		digest := c.digest()
+		return s.nextVersion(sub.Subject, floor, func(int32) string { return digest })
+	}
+	numbered := func(n int32) *Content {
+		content := c.Content
+		content.Metadata = c.Metadata.withVersion(strconv.Itoa(int(n)))
+		return &content
+	}
+	next, err := s.nextVersion(sub.Subject, floor, func(n int32) string { return numbered(n).digest() })
+	c.Content = *numbered(next)
+	return next, err
+}
+
+// nextVersion returns the number above floor for a new version, whose digest may depend on that number. It skips the numbers that
+// unparsed or retired schemas reference, because another schema there would change their meaning.
+func (s *State) nextVersion(subject string, floor int32, digest func(n int32) string) (int32, error) {
+	n := floor
+	if v := last(s.Versions(subject, All)); v != nil {
+		n = max(n, v.Number)
+	}
+	for n < math.MaxInt32 {
+		n++
+		if !s.isReferenced(subject, n) && !s.contradictsPin(subject, n, digest(n)) {
+			return n, nil
+		}
+	}
+	return 0, Errorf(CodeNotPermitted, "Subject '%s' has reached the highest version number; use another subject.", subject)
+}
