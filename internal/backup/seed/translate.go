@@ -143,7 +143,11 @@ func (t *translator) topic(from *metadata.Topic) error {
 		t.origin.Dropped = append(t.origin.Dropped, from.Name)
 		return nil
 	}
-	t.emit(metadata.TopicRecord(from.ID, from.Name))
+	importEpochs := from.ImportEpochs // they show to which topics Kafka's committed offsets belong
+	if from.Name == metadata.TransactionStateTopic {
+		importEpochs = nil // the restore ends Kafka's transactions like any others
+	}
+	t.emit(metadata.TopicRecord(from.ID, from.Name, importEpochs...))
 	t.emit(metadata.ConfigRecord(from.Name, portable(from.Configs)))
 	t.emit(metadata.RestoreRecord(from.ID, metadata.Restore{Point: t.name, Source: from.ID, WholeCluster: true}))
 	if from.Mirror != nil {

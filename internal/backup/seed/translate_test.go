@@ -36,6 +36,22 @@ func seedWith(t *testing.T, records []*metadata.Record, logs ...*point.Log) *met
 	return seed
 }
 
+func TestKafkasOffsetsDoNotApplyToARecreatedTopic(t *testing.T) {
+	offsets, recreated := metadata.ID{2}, metadata.ID{3}
+	p := &metadata.Partition{Leader: metadata.NoLeader, Replicas: []int32{1}, ISR: []int32{1}, Directories: make([]metadata.ID, 1)}
+	seed := seedWith(t, []*metadata.Record{
+		metadata.TopicRecord(topicID, "imported", 4), metadata.PartitionRecord(topicID, p),
+		metadata.TopicRecord(offsets, metadata.OffsetsTopic, 4), metadata.PartitionRecord(offsets, p),
+		metadata.TopicRecord(recreated, "recreated"), metadata.PartitionRecord(recreated, p),
+	}, &point.Log{Topic: topicID}, &point.Log{Topic: offsets}, &point.Log{Topic: recreated})
+	if got := seed.ImportedID("imported"); got != topicID {
+		t.Errorf("the offsets of the imported topic belong to %v", got)
+	}
+	if got := seed.ImportedID("recreated"); got == recreated || got == (metadata.ID{}) {
+		t.Errorf("the offsets of the deleted topic belong to %v", got)
+	}
+}
+
 // Tiering was disabled while the partition was offline. Nothing would ever copy or clear its pointer.
 func TestAnUntieredTopicGetsNoPointer(t *testing.T) {
 	pointer := metadata.TierPointer{Version: 1, Manifest: metadata.ObjectName{Cluster: "source", Version: 1}, End: 5, UploadedEnd: 5}
