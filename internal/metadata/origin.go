@@ -36,11 +36,11 @@ func (i *Image) KafkaOrigin() *metadatav1.KafkaOrigin { return i.kafkaOrigin }
 // goneTopic stands for an imported topic that was deleted. No topic has this ID.
 var goneTopic = ID{0: 0xff, 15: 0xff}
 
-// ImportedID returns the ID of the topic to which Kafka's committed offsets with this name belong. If that topic was
+// ImportedID returns the ID of the topic to which Kafka's offsets and transactions with this name belong. If that topic was
 // deleted, it returns an ID that no topic has. It returns zero if the metadata does not show which topics were imported.
 func (i *Image) ImportedID(topic string) ID {
 	isImported := func(t *Topic) bool { return t != nil && len(t.ImportEpochs) > 0 }
-	if !isImported(i.TopicByName(OffsetsTopic)) {
+	if !isImported(i.TopicByName(OffsetsTopic)) && !isImported(i.TopicByName(TransactionStateTopic)) {
 		return ID{}
 	}
 	if t := i.TopicByName(topic); isImported(t) {

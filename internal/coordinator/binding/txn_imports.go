@@ -103,7 +103,7 @@ func (t *Transactions) checkRecords(ctx context.Context, of txn.Transaction, unc
 	img := t.Image()
 	byLeader := map[int32][]*txnv1.Partition{}
 	for _, at := range unchecked.Partitions {
-		topic := img.TopicByName(at.Topic)
+		topic := importedTopic(img, at.Topic)
 		if topic == nil || img.Partition(topic.ID, at.Index) == nil {
 			continue // deleted
 		}
@@ -137,6 +137,15 @@ func (t *Transactions) checkRecords(ctx context.Context, of txn.Transaction, unc
 		}
 	}
 	return nil
+}
+
+// importedTopic returns the topic that Kafka had under a name, or nil if it was deleted. An earlier import has not recorded which
+// topics came from Kafka, so any topic of that name counts then.
+func importedTopic(img *metadata.Image, name string) *metadata.Topic {
+	if id := img.ImportedID(name); id != (metadata.ID{}) {
+		return img.TopicByID(id)
+	}
+	return img.TopicByName(name)
 }
 
 // findRecords serves one partition of a FindRecords request.
