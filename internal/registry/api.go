@@ -73,6 +73,8 @@ type call struct {
 	startupLevel  schema.Level
 
 	hasTurn bool
+	// unwritable is the error of each change, or nil.
+	unwritable error
 }
 
 // Serve handles a request. A rejection is a response. An error means that the request may be sent to the leader again.
@@ -102,10 +104,38 @@ func (c *call) serve(req *registryv1.Request) (any, error) {
 	if c.query, err = url.ParseQuery(string(req.GetQuery())); err != nil {
 		return nil, state.Errorf(http.StatusBadRequest, "Invalid query: %.100s.", err.Error())
 	}
-	if c.state, err = c.o.Store.Read(c.ctx); err != nil {
+	c.state, err = c.o.Store.Read(c.ctx)
+	if unsettled, ok := errors.AsType[*state.UnsettledError](err); ok {
+		return c.serveUnsettled(r, unsettled)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return r.handle(c)
+}
+
+// serveUnsettled serves a request that changes nothing, and that succeeds with the same result in both states. Consumers can then
+// decode records while the partition is below its min ISR.
+func (c *call) serveUnsettled(r *route, unsettled *state.UnsettledError) (any, error) {
+	c.unwritable = unsettled
+	var bodies [2][]byte
+	for i, s := range []*state.State{unsettled.With, unsettled.Without} {
+		c.state = s
+		result, err := r.handle(c)
+		if denial, ok := errors.AsType[*state.Error](err); ok && denial.Code == codeForbidden && s == unsettled.With {
+			return nil, denial // each retry would be audited
+		}
+		if err == nil {
+			bodies[i], err = encode(result)
+		}
+		if err != nil {
+			return nil, unsettled
+		}
+	}
+	if !bytes.Equal(bodies[0], bodies[1]) {
+		return nil, unsettled
+	}
+	return verbatim(bodies[0]), nil
 }
 
 // takeTurn precedes slow work. The turn lasts until the request waits for the log, or has its response.
@@ -140,6 +170,9 @@ func (c *call) update(action, subject string, change state.Change, details ...st
 
 // updateLocal is update for state that no mirror copies.
 func (c *call) updateLocal(action, subject string, change state.Change, details ...string) error {
+	if c.unwritable != nil {
+		return c.unwritable
+	}
 	c.giveTurn()
 	on := "subject " + subject
 	if subject == state.Global {

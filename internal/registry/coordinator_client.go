@@ -120,9 +120,12 @@ func (l localSchemas) Call(ctx context.Context, req *registryv1.Request) (*regis
 
 // Resolve implements schemarpc.Service.
 func (l localSchemas) Resolve(ctx context.Context, key schema.Key) (*state.Resolved, error) {
-	state, err := l.s.Read(ctx)
+	current, err := l.s.Read(ctx)
+	if unsettled, ok := errors.AsType[*state.UnsettledError](err); ok {
+		return unsettled.Resolve(key)
+	}
 	if err != nil {
 		return nil, err
 	}
-	return state.Resolve(key)
+	return current.Resolve(key)
 }

@@ -3,6 +3,8 @@ package state
 import (
 	"cmp"
 	"context"
+	"errors"
+	"reflect"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
@@ -35,9 +37,11 @@ type Machine struct {
 	newest    *State
 	committed *State
 	pending   []pendingState // ordered by position
-	reused    reusedVersions
-	loaded    bool
-	corrupt   error
+	// uninherited is the state before the inherited records, until they commit. It is nil if compaction has left it incomplete.
+	uninherited *State
+	reused      reusedVersions
+	loaded      bool
+	corrupt     error
 }
 
 // pendingState is the state after the records of a position that has not committed.
@@ -52,16 +56,47 @@ func New(o Options) *Machine {
 	return &Machine{o: o, newest: empty, committed: empty, reused: reusedVersions{}}
 }
 
+// UnsettledError is the error of a read while the log cannot commit the records of an earlier leader, which may have acknowledged
+// them. A result that is the same in both states does not depend on those records.
+type UnsettledError struct {
+	Without, With *State
+	cause         error
+}
+
+func (e *UnsettledError) Error() string { return e.cause.Error() }
+
+func (e *UnsettledError) Unwrap() error { return e.cause }
+
+// Resolve is State.Resolve for a schema that is the same in both states. Otherwise it returns e.
+func (e *UnsettledError) Resolve(key schema.Key) (*Resolved, error) {
+	without, _ := e.Without.Resolve(key)
+	with, _ := e.With.Resolve(key)
+	if with == nil || !reflect.DeepEqual(without, with) {
+		return nil, e
+	}
+	return with, nil
+}
+
 // Read returns a state that has every acknowledged write and no uncommitted one. It does not wait for writes in
 // progress, so it works below the min ISR.
 func (m *Machine) Read(done func(*State, error)) coordinator.Result {
 	// An earlier leader may have acknowledged inherited records, so the reply must wait for their commit.
-	state, inherited := m.committed, len(m.pending) > 0 && m.pending[0].position == coordinator.Inherited
+	state, inherited := m.committed, m.hasInherited()
 	if inherited {
 		state = m.newest
 	}
-	corrupt := m.corrupt
-	return coordinator.Result{NoWait: !inherited, Replies: []coordinator.Reply{func(err error) { done(state, cmp.Or(err, corrupt)) }}}
+	corrupt, without := m.corrupt, m.uninherited
+	reply := func(err error) {
+		if errors.Is(err, coordinator.ErrUncommitted) && without != nil && corrupt == nil {
+			err = &UnsettledError{Without: without, With: state, cause: err}
+		}
+		done(state, cmp.Or(err, corrupt))
+	}
+	return coordinator.Result{Reads: inherited, NoWait: !inherited, Replies: []coordinator.Reply{reply}}
+}
+
+func (m *Machine) hasInherited() bool {
+	return len(m.pending) > 0 && m.pending[0].position == coordinator.Inherited
 }
 
 // Update applies a change. done learns whether it wrote records: with an error, those may still commit.
@@ -120,7 +155,7 @@ func (m *Machine) Apply(r coordinator.Record) error {
 // Committed implements coordinator.Machine.
 func (m *Machine) Committed(upTo coordinator.Position) {
 	for len(m.pending) > 0 && m.pending[0].position <= upTo {
-		m.committed = m.pending[0].state
+		m.committed, m.uninherited = m.pending[0].state, nil
 		m.pending = slices.Delete(m.pending, 0, 1)
 	}
 	if m.loaded {
@@ -131,6 +166,9 @@ func (m *Machine) Committed(upTo coordinator.Position) {
 // Loaded implements coordinator.Machine.
 func (m *Machine) Loaded(coordinator.Now) coordinator.Result {
 	m.loaded, m.corrupt = true, m.newest.verify()
+	if m.hasInherited() && m.committed.verify() == nil {
+		m.uninherited = m.committed
+	}
 	m.o.Publish(m.committed, m.corrupt)
 	return coordinator.Result{}
 }

@@ -3,6 +3,7 @@ package state
 import (
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -75,6 +76,30 @@ func TestReadsWaitForInheritedWrites(t *testing.T) {
 	m := loaded(t, coordinator.Inherited, registration(t, new(State), "a", `"int"`))
 	if s, waits, _ := read(m); s.Schema(1) == nil || !waits {
 		t.Errorf("a read misses a schema that the previous leader may have acknowledged, or does not wait for its commit (%t)", waits)
+	}
+}
+
+func TestASchemaResolvesWhileInheritedWritesCannotCommit(t *testing.T) {
+	m := New(Options{MaxBytes: 1 << 20, Publish: func(*State, error) {}})
+	for _, position := range []coordinator.Position{coordinator.Committed, coordinator.Inherited} {
+		for _, r := range registration(t, m.newest, "a", recordSchema("f"+strconv.Itoa(int(m.newest.lastID)))) {
+			r.Position = position
+			if err := m.Apply(r); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	m.Loaded(coordinator.Now{})
+	var err error
+	m.Read(func(_ *State, e error) { err = e }).Replies[0](coordinator.ErrUncommitted)
+	unsettled, ok := errors.AsType[*UnsettledError](err)
+	if !ok {
+		t.Fatalf("the read returns %v", err)
+	}
+	for id, want := range map[int32]error{1: nil, 2: coordinator.ErrUncommitted, 3: coordinator.ErrUncommitted} {
+		if _, err := unsettled.Resolve(schema.Key{ID: id}); !errors.Is(err, want) {
+			t.Errorf("ID %d: the error is %v, want %v", id, err, want)
+		}
 	}
 }
 

@@ -436,9 +436,19 @@ func TestRegistryReadsBelowTheMinISR(t *testing.T) {
 			r.t.Fatal(err)
 		}
 		leader, follower := r.roles()
-		follower.Kill()
+		r.cutOff(follower) // the leader appends the registration before the ISR shrinks
 		r.want(leader, registerFixed("a", "2"), "503 ")
 		r.want(leader, "GET /subjects/a/versions", "200 [1]")
 		r.want(leader, registerFixed("a", "1"), `"id":1,`) // what a serializer sends when it starts
+
+		testcluster.Must(r.t, leader.Stop()) // any leader then inherits the uncommitted registration
+		leader.Start()
+		r.want(leader, "GET /schemas/ids/1", "200 ")
+		r.want(leader, registerFixed("a", "1"), `"id":1,`)
+		r.want(leader, "GET /subjects/a/versions", "503 ")
+		r.want(leader, "GET /schemas/ids/2", "503 ")
+		r.want(leader, registerFixed("b", "3"), "503 ")
+		r.recover()
+		r.want(leader, "GET /subjects/a/versions", "200 [1,2]")
 	})
 }
