@@ -110,10 +110,12 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	}
 	from.warnOfUnlistedIDs(ctx, source, isKarapace)
 	from.warnOfAssociations(ctx, source)
+	from.warnOfWritableSubjects()
 	p, err := prepare(ctx, from, func(int) bool { return isKarapace }, destination)
 	if err != nil {
 		return nil, err
 	}
+	p.warnOfStaleSettings()
 	p.warnOfOwnSource(ctx, destination, "--from", source.ClusterID)
 	return p, nil
 }
@@ -152,6 +154,7 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 		}
 	}
 	p := newPlan(from, to)
+	p.warnOfStaleVersions()
 	err = p.checkRelease(ctx, destination)
 	if errors.Is(err, errOldDestination) {
 		return nil, fmt.Errorf("%w; upgrade all nodes, run 'chronik-server cluster upgrade', and repeat the copy", err)

@@ -116,6 +116,10 @@ func (p *Plan) omitDependent(v subjects.Entry) bool {
 			p.omitVersion(v, fmt.Errorf(`it references %v, which is %s in the source, and %s in the destination; `+conflictAdvice,
 				wanted, describeID(used.ID), describeID(served)))
 			return true
+		case !exists && p.from.trimmed && schema.Type(v.Type) == schema.Protobuf:
+			// It would stay unparsed text even once the reference arrives, and its producers would get another ID.
+			p.omitVersion(v, fmt.Errorf(`it references %v, which the topic lacks; follow "Trimmed topic" in docs/migration/schemas.md`, wanted))
+			return true
 		case !exists && alias != "" && alias != p.from.aliases[wanted.subject]: // a later copy could add that version to the target
 			p.omitVersion(v, fmt.Errorf(`it references the missing %v, which is an alias of %q only in the destination; `+conflictAdvice, wanted, alias))
 			return true

@@ -61,6 +61,8 @@ type snapshot struct {
 	endsInReservation bool
 	// fromTopic means that the destination has succeeded this registry, so that its own changes take precedence.
 	fromTopic bool
+	// trimmed means that the topic does not start at offset 0.
+	trimmed bool
 	// repeatsMode means that a running registry may report its global mode as the mode of each subject. Karapace always does, and
 	// Confluent does for an override.
 	repeatsMode bool

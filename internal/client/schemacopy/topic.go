@@ -110,9 +110,9 @@ func ReadRecords(ctx context.Context, cl *kgo.Client, topic string, trimmed *int
 // only the subjects that have conflicts. guid returns a schema's GUID, or "" if the destination derives it.
 func PrepareFromLog(ctx context.Context, log *schemalog.Log, guid func(*schemalog.Schema) string, destination *subjects.Client) (*Plan, error) {
 	from := newSnapshot()
-	from.fromTopic, from.holes = true, log.Holes
+	from.fromTopic, from.trimmed, from.holes = true, log.Trimmed > 0, log.Holes
 	from.maxID, from.skipped, from.warnings = int(log.HighestID()), slices.Sorted(maps.Keys(log.Foreign)), log.Warnings()
-	if log.Trimmed > 0 {
+	if from.trimmed {
 		from.omitted = append(from.omitted, errors.New("any schemas that retention or a deletion has removed: the topic does not "+
 			`start at offset 0; keep the old registry running, and follow "Trimmed topic" in docs/migration/schemas.md`))
 	}

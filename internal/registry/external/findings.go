@@ -201,9 +201,17 @@ func (g *Guard) describe(t *metadata.Topic, f *findings) string {
 	}
 	if len(f.missing) > 0 {
 		problems = append(problems, fmt.Sprintf("the schema registry lacks %s of topic %s, whose subjects accept no new versions; %s",
-			describeIDs(f.missing), g.o.Topic, remedy(t)))
+			describeIDs(f.missing), g.o.Topic, f.remedy(t)))
 	}
 	return strings.Join(problems, "; ")
+}
+
+// remedy returns how to add the missing IDs. A trimmed topic may lack the schemas that they reference, so it is not the first choice.
+func (f *findings) remedy(t *metadata.Topic) string {
+	if f.trimmed {
+		return `copy them as in "Trimmed topic" in ` + manualPage
+	}
+	return remedy(t)
 }
 
 func describeIDs(ids []int32) string {

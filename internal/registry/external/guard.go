@@ -100,7 +100,7 @@ func (g *Guard) Admit(ctx context.Context, current *state.State, subject string)
 	}
 	if f.incomplete[subject] && lacksID(f) {
 		return 0, state.Errorf(state.CodeNotPermitted, "Subject '%s' has schemas in topic %s that this registry lacks; %s.",
-			subject, t.Name, remedy(t))
+			subject, t.Name, f.remedy(t))
 	}
 	return schema.RoomAbove(f.maxID), nil
 }

@@ -307,3 +307,15 @@ func TestTheIDsOfADeletedTopicAreAvoidedBeforeTheirReservation(t *testing.T) {
 		t.Errorf("got the floor %d and %v", floor, err)
 	}
 }
+
+func TestATrimmedTopicIsNotTheAdvisedSourceOfACopy(t *testing.T) {
+	current := state.Empty("")
+	g, topic := watch(t, &leader{subjects: []string{"a"}}, current)
+	g.replay.log.Trimmed, g.findings.outdated = 1, true
+	_, err := g.Admit(t.Context(), current, "a")
+	for _, text := range []string{fmt.Sprint(err), g.describe(topic, g.findings)} {
+		if strings.Contains(text, "--from-topic") || !strings.Contains(text, `"Trimmed topic"`) {
+			t.Errorf("the remedy is %q", text)
+		}
+	}
+}
