@@ -110,11 +110,17 @@ func (c *Client) Close() {
 
 func (n node) closeIdle() { n.api.OptValue(sr.HTTPClient).(*http.Client).CloseIdleConnections() }
 
+// tokenError lets node.do remove the prefix that package sr adds to an error of Access.Token.
+type tokenError struct{ error }
+
 func (a Access) authenticate(r *http.Request) error {
 	if a.Token != nil {
 		token, err := a.Token(r.Context())
+		if err != nil {
+			return tokenError{err}
+		}
 		r.Header.Set("Authorization", "Bearer "+token)
-		return err
+		return nil
 	}
 	if a.User != "" || a.Password != "" {
 		r.SetBasicAuth(a.User, a.Password)
@@ -147,6 +153,10 @@ func (n node) do(ctx context.Context, method, path string, body, result any, que
 	}
 	var content []byte
 	err := n.api.Do(sr.WithParams(ctx, sr.RawParams(values)), method, path, body, &content)
+	failedToken, lacksToken := errors.AsType[tokenError](err)
+	if lacksToken {
+		err = failedToken.error
+	}
 	if response, ok := errors.AsType[*sr.ResponseError](err); ok { // its own text may be a proxy's whole page
 		return &Error{response.StatusCode, response.ErrorCode, response.Message}
 	}

@@ -319,3 +319,15 @@ func TestKarapaceIsRecognizedWithoutItsHealthCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailedTokenRequestKeepsItsMessage(t *testing.T) {
+	failure := errors.New("cannot get a token")
+	c, err := New(startNode(t, status(http.StatusOK)).url, Access{Token: func(context.Context) (string, error) { return "", failure }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = c.Subjects(t.Context(), false)
+	if !errors.Is(err, failure) || err.Error() != failure.Error() {
+		t.Errorf("got %v, want %v", err, failure)
+	}
+}

@@ -77,7 +77,7 @@ type Line struct {
 	Text   string
 }
 
-// Difference compares the texts and the details of two schemas. It returns nothing if they are equal.
+// Difference compares the types, the texts and the details of two schemas. It returns nothing if they are equal.
 func Difference(from, to Schema) (lines []Line) {
 	const headerLines = 3
 	changes := map[byte]Change{' ': Kept, '+': Added, '-': Removed, '@': Gap}
@@ -85,5 +85,9 @@ func Difference(from, to Schema) (lines []Line) {
 	for line := range strings.Lines(string(unified)) {
 		lines = append(lines, Line{changes[line[0]], strings.TrimRight(line, "\r\n")})
 	}
-	return lines[min(headerLines, len(lines)):]
+	lines = lines[min(headerLines, len(lines)):]
+	if from.Type != to.Type { // one text can be both an Avro schema and a JSON schema
+		lines = append([]Line{{Removed, "-schemaType: " + from.Type}, {Added, "+schemaType: " + to.Type}}, lines...)
+	}
+	return lines
 }
