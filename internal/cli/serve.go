@@ -6,12 +6,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math"
 	"os"
 	"os/signal"
-	"runtime/debug"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -96,7 +93,7 @@ func (g *globals) serve(cmd *cobra.Command, mode config.Mode) error {
 	}
 	about := []any{
 		"version", g.program.Version, "mode", cfg.Mode().String(), "node", cfg.NodeID, "data_dir", strings.Join(cfg.LogDirs, ","),
-		"memory_limit", limitMemory(cfg.MemoryLimit, g.program.Environ),
+		"memory_limit", command.LimitMemory(cfg.MemoryLimit, g.program.Environ),
 	}
 	if err := vfs.PinProgram(); err != nil { // normal under the default ulimit of most systems, so not a line of its own
 		about = append(about, "memlock_error", err,
@@ -219,17 +216,6 @@ func (p *Program) abandon(logger *slog.Logger, out *logging.Writer, err error) {
 	logger.Error("exiting without a clean shutdown", "error", command.OneLine(err))
 	out.Flush(flushTimeout)
 	os.Exit(command.ExitFailed)
-}
-
-// limitMemory sets the memory limit of the garbage collector, unless the environment has, and returns the limit.
-func limitMemory(bytes int64, environ []string) string {
-	if !slices.ContainsFunc(environ, func(s string) bool { return strings.HasPrefix(s, "GOMEMLIMIT=") && s != "GOMEMLIMIT=" }) && bytes > 0 {
-		debug.SetMemoryLimit(bytes)
-	}
-	if n := debug.SetMemoryLimit(-1); n < math.MaxInt64 {
-		return strconv.FormatInt(n, 10)
-	}
-	return "none"
 }
 
 // newLogger makes the log of the process: text for people or JSON for collectors, one line an event. Whoever reads it may stand still.

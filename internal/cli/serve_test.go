@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/cli/command"
 )
 
 func TestDurationsInLogsHaveAUnit(t *testing.T) {
@@ -36,7 +38,7 @@ func TestLimitMemory(t *testing.T) {
 		{8 << 30, []string{"PATH=/bin"}, "8589934592"},
 		{0, nil, "8589934592"},
 	} {
-		if got := limitMemory(x.bytes, x.environ); got != x.want {
+		if got := command.LimitMemory(x.bytes, x.environ); got != x.want {
 			t.Errorf("%d with %v: %s, want %s", x.bytes, x.environ, got, x.want)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -80,6 +81,7 @@ func exportCommand(g *command.Globals) *cobra.Command {
 		if e.writeTo != "" && !e.listenerGiven && export.HasDynamicQuorum(cfg) {
 			return command.Usagef("the configuration has a dynamic quorum; add --controller-listener with the first of controller.listener.names")
 		}
+		command.LimitMemory(cfg.MemoryLimit, g.Environ) // the command may run in the node's container
 		return e.run(cmd.Context(), cfg)
 	}
 	return cmd
@@ -113,10 +115,10 @@ func (e *exporter) run(ctx context.Context, cfg *config.Config) (err error) {
 	}
 	cfg.NodeID = node.ID // selects the dynamic settings; the command does not require node.id
 	node.SkipSpaceCheck = e.skipSpaceCheck
-	node.EncodeSchemas = func(records []coordinator.Record, leaderEpoch int32) ([]byte, export.SchemaDifferences, error) {
+	node.EncodeSchemas = func(w io.Writer, records []coordinator.Record, leaderEpoch int32) (export.SchemaDifferences, error) {
 		level, _ := schema.ParseLevel(cfg.RegistryCompatibility) // the configuration has checked it
-		content, differences, err := confluent.Encode(records, leaderEpoch, level)
-		return content, export.SchemaDifferences(differences), err
+		differences, err := confluent.Encode(w, records, leaderEpoch, level)
+		return export.SchemaDifferences(differences), err
 	}
 	snapshot, err := e.snapshot(node, cfg)
 	if err != nil {

@@ -59,12 +59,12 @@ type Node struct {
 	Checksum    uint32      // of the other fields
 	// Metadata is nil if an earlier export has started to convert the directory.
 	Metadata *Metadata `json:"-"`
-	// EncodeSchemas returns the content of the file of schemas. The caller of Open sets it.
+	// EncodeSchemas writes the content of the file of schemas. The caller of Open sets it.
 	EncodeSchemas SchemaEncoder `json:"-"`
 	// SkipSpaceCheck lets the caller of Open override the estimate of the required space.
 	SkipSpaceCheck bool `json:"-"`
 
-	schemaBytes int    // the size of the file of schemas, from checkSchemas
+	schemaBytes int64  // the size of the file of schemas, from checkSchemas
 	createdDir  string // the first directory that Convert has created on the path of the metadata directory
 
 	fs    vfs.FS

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -25,7 +26,15 @@ const lossMarker = "schemas-lost"
 const registryLog = metadata.SchemaRegistryTopic + "-0"
 
 // SchemaEncoder converts all records of the registry's topic, whose partition is in a leader epoch.
-type SchemaEncoder func(records []coordinator.Record, leaderEpoch int32) ([]byte, SchemaDifferences, error)
+type SchemaEncoder func(w io.Writer, records []coordinator.Record, leaderEpoch int32) (SchemaDifferences, error)
+
+// byteCounter discards what it counts.
+type byteCounter int64
+
+func (c *byteCounter) Write(p []byte) (int, error) {
+	*c += byteCounter(len(p))
+	return len(p), nil
+}
 
 // SchemaDifferences lists the subjects in which Confluent's registry treats producers differently; see checkSchemas.
 type SchemaDifferences struct {
@@ -111,8 +120,9 @@ func (n *Node) checkSchemas(r *report, image *kraft.Image) {
 		r.add(kafkadata.Translated, subject, fmt.Sprintf("Kafka has none, so node %d writes the schemas to %s in its data directory", id, schemasName),
 			"load it into a new topic for Confluent's registry, as in docs/migration/export.md")
 	}
-	content, differences, err := n.schemas(image)
-	n.schemaBytes = len(content)
+	var size byteCounter
+	differences, err := n.encodeSchemas(&size, image)
+	n.schemaBytes = int64(size)
 	for _, name := range differences.Placeholders {
 		r.add(kafkadata.Changed, "subject "+name, "a version has placeholder messages, so Confluent can reject the producers' file as incompatible",
 			"after the load, soft-delete the versions that contain MapEntryPlaceholder, and register the file; their records stay decodable")
@@ -153,18 +163,20 @@ func (r *report) earlierRegistry(topic string, image *kraft.Image) {
 }
 
 func (n *Node) writeSchemas(image *kraft.Image) error {
-	content, _, err := n.schemas(image)
-	if content == nil || err != nil {
-		return err
+	if !slices.Contains(registryPartition(image).ISR, n.ID) {
+		return nil
 	}
-	return replaceProtected(n.fs, n.path(schemasName), content)
+	return replaceProtected(n.fs, n.path(schemasName), func(w io.Writer) error {
+		_, err := n.encodeSchemas(w, image)
+		return err
+	})
 }
 
-// schemas returns nil unless this node has the replica of the registry's topic that is sure to be complete.
-func (n *Node) schemas(image *kraft.Image) ([]byte, SchemaDifferences, error) {
+// encodeSchemas writes nothing unless this node has the replica of the registry's topic that is sure to be complete.
+func (n *Node) encodeSchemas(w io.Writer, image *kraft.Image) (SchemaDifferences, error) {
 	p := registryPartition(image)
 	if !slices.Contains(p.ISR, n.ID) {
-		return nil, SchemaDifferences{}, nil
+		return SchemaDifferences{}, nil
 	}
 	var records []coordinator.Record
 	// A topic from lostRegistry has no log yet. checkLogs rejects a log that is missing.
@@ -173,7 +185,7 @@ func (n *Node) schemas(image *kraft.Image) ([]byte, SchemaDifferences, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, SchemaDifferences{}, err
+		return SchemaDifferences{}, err
 	}
-	return n.EncodeSchemas(records, p.LeaderEpoch)
+	return n.EncodeSchemas(w, records, p.LeaderEpoch)
 }

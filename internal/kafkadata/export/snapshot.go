@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"path/filepath"
 
@@ -126,17 +127,19 @@ func (s *Snapshot) write(fsys vfs.FS, name string, image *kraft.Image) error {
 	if err != nil {
 		return fmt.Errorf("encode the snapshot: %w", err)
 	}
-	return replaceProtected(fsys, name, p)
+	return replaceProtected(fsys, name, func(w io.Writer) error {
+		_, err := w.Write(p)
+		return err
+	})
 }
 
 // replaceProtected is replace for a file that only its owner may read.
-func replaceProtected(fsys vfs.FS, name string, p []byte) error {
+func replaceProtected(fsys vfs.FS, name string, fill func(io.Writer) error) error {
 	return replace(fsys, name, func(f vfs.File) error {
 		if err := fsys.Protect(f.Name()); err != nil {
 			return err
 		}
-		_, err := f.WriteAt(p, 0)
-		return err
+		return fill(io.NewOffsetWriter(f, 0))
 	})
 }
 

@@ -162,7 +162,7 @@ func (n *Node) addMetadata(g *growth, s *Snapshot) error {
 	fields, fieldsErr := json.Marshal(s)
 	image, imageErr := s.Image.EncodeSnapshot(0, s.Millis)
 	g.initial = int64(len(manifest) + len(fields) + len(image))
-	g.bytes += g.initial + int64(n.schemaBytes)
+	g.bytes += g.initial + n.schemaBytes
 	if !n.dirs.Separate() {
 		g.bytes += int64(len(image))
 	}

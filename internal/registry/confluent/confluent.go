@@ -3,10 +3,12 @@
 package confluent
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"io"
 	"maps"
 	"math"
 	"slices"
@@ -46,13 +48,14 @@ type modeValue struct {
 }
 
 // Encode converts all records of the registry's topic, whose partition is in a leader epoch. level applies unless the
-// records set one. Each line of the result is a key, a tab and a value, as kafka-console-producer.sh reads them.
-func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level) ([]byte, Differences, error) {
+// records set one. Each line is a key, a tab and a value, as kafka-console-producer.sh reads them. Every version repeats the
+// text of its schema, so the output can be far larger than the registry.
+func Encode(w io.Writer, records []coordinator.Record, leaderEpoch int32, level schema.Level) (Differences, error) {
 	s, err := state.Replay(records, metadata.SchemaIDFloor(leaderEpoch), level)
 	if err != nil {
-		return nil, Differences{}, err
+		return Differences{}, err
 	}
-	var out lines
+	out := lines{bufio.NewWriter(w)}
 	var highest int32
 	emptyMetadata, affected := versionsWithEmptyMetadata(s)
 	respelled := map[int32]bool{}
@@ -80,10 +83,10 @@ func Encode(records []coordinator.Record, leaderEpoch int32, level schema.Level)
 	for _, subject := range s.ConfiguredSubjects() {
 		out.settings(s, &subject)
 	}
-	return out.Bytes(), Differences{
+	return Differences{
 		Unnormalized: unnormalizedSubjects(s), Placeholders: subjectsWithPlaceholders(s), EmptyMetadata: affected,
 		Respelled: slices.Sorted(maps.Keys(respelled)), Unprotected: unprotectedSubjects(s),
-	}, nil
+	}, out.Flush()
 }
 
 // valueOf returns the record of a version, and whether its ID belongs in Differences.Respelled.
@@ -104,7 +107,8 @@ func valueOf(s *state.State, v *state.Version, emptyMetadata bool) (_ schemaValu
 	return value, !isOriginal && s.HasForeignGUID(stored)
 }
 
-type lines struct{ bytes.Buffer }
+// lines keeps the first write error until Flush.
+type lines struct{ *bufio.Writer }
 
 func (l *lines) schema(v schemaValue) {
 	l.add(key{Type: "SCHEMA", Subject: &v.Subject, Version: v.Version, Magic: 1}, v)

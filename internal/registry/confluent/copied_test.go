@@ -42,7 +42,7 @@ func exportWith(t *testing.T, config string, submissions ...state.Submission) (c
 		}
 		log, versions = append(log, added...), append(versions, fmt.Sprint(v.Subject, v.Number))
 	}
-	file, differences, err := Encode(append(log, records("config/0/ "+config)...), 0, "")
+	file, differences, err := encode(append(log, records("config/0/ "+config)...), 0, "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package migration
 import (
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"path"
@@ -89,8 +90,9 @@ func (s stopped) export(fsys vfs.FS, snapshot *export.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	n.EncodeSchemas = func(records []coordinator.Record, leaderEpoch int32) ([]byte, export.SchemaDifferences, error) {
-		return fmt.Appendf(nil, "%d records, IDs above %d", len(records), metadata.SchemaIDFloor(leaderEpoch)), export.SchemaDifferences{}, nil
+	n.EncodeSchemas = func(w io.Writer, records []coordinator.Record, leaderEpoch int32) (export.SchemaDifferences, error) {
+		_, err := fmt.Fprintf(w, "%d records, IDs above %d", len(records), metadata.SchemaIDFloor(leaderEpoch))
+		return export.SchemaDifferences{}, err
 	}
 	if findings, _ := n.Check(snapshot); n.Metadata != nil && export.Blocked(findings) == nil { // Convert repeats the check
 		defects, err := n.Verify(s.Context())
