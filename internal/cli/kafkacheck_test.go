@@ -325,3 +325,9 @@ func TestAnImportLeavesTheDirectoryOfARunningControllerUnchanged(t *testing.T) {
 		t.Errorf("the directory has %v, error %v; want only Kafka's two entries", entries, err)
 	}
 }
+
+func TestKafkaCheckAssumesTheSettingThatEnablesTheImport(t *testing.T) {
+	const plaintext = "listener.security.protocol.map=IN:PLAINTEXT,CTL:PLAINTEXT"
+	newKafkaNode(t, 1, plaintext, "restore.from=file:///backups").want(1, []string{"check"}, "cannot be combined with kafka.import=true")
+	newKafkaNode(t, 1, plaintext, "kafka.import=true").want(0, []string{"check", "-o", "kafka.import=true"}, "can be imported")
+}

@@ -64,6 +64,10 @@ func check(g *command.Globals, cmd *cobra.Command, depth kafkadata.Depth) (kafka
 	if err != nil {
 		return nil, err
 	}
+	// The node will start with this setting, which conflicts with others.
+	const enable = "kafka.import"
+	sources.Flags = slices.DeleteFunc(sources.Flags, func(s config.Setting) bool { return s.Name == enable })
+	sources.Flags = append(sources.Flags, config.Setting{Name: enable, Value: "true", Flag: "-o"})
 	loaded := kafkaconf.Salvage(sources)
 	var findings kafkadata.Findings
 	for _, err := range loaded.Errors { // these messages include their remedies
