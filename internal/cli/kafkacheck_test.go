@@ -331,3 +331,15 @@ func TestKafkaCheckAssumesTheSettingThatEnablesTheImport(t *testing.T) {
 	newKafkaNode(t, 1, plaintext, "restore.from=file:///backups").want(1, []string{"check"}, "cannot be combined with kafka.import=true")
 	newKafkaNode(t, 1, plaintext, "kafka.import=true").want(0, []string{"check", "-o", "kafka.import=true"}, "can be imported")
 }
+
+func TestKafkaCheckNamesTheInitialUsersThatTheImportCreates(t *testing.T) {
+	const plaintext = "listener.security.protocol.map=IN:PLAINTEXT,CTL:PLAINTEXT"
+	const users = "initial.users=SCRAM-SHA-256=[name=admin,password=first],SCRAM-SHA-512=[name=admin,password=first]"
+	newKafkaNode(t, 1, plaintext, users).want(0, []string{"check"}, `the import creates ["admin"]`)
+	for _, node := range []kafkaNode{newKafkaNode(t, 1, plaintext), newKafkaNode(t, 2, plaintext, users)} {
+		out := node.want(0, []string{"check"}, "can be imported")
+		if strings.Contains(out, "the import creates") {
+			t.Errorf("the check reports users that this node does not create:\n%s", out)
+		}
+	}
+}

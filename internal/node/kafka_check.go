@@ -58,11 +58,33 @@ func checkKafka(ctx context.Context, cfg *config.Config, env Env, depth kafkadat
 	plan.Findings = slices.Concat(plan.Findings, blockers(errs), n.unusableCAs(), n.joinedCAs(), n.unusableDynamicStores(img),
 		strandedBrokers(cfg, img), metadataAboveLimit(cfg, img),
 		offsetsAboveLimit(cfg, plan.StateBytes[metadata.OffsetsTopic]), stateAboveLimit(cfg, plan.StateBytes),
-		producersAboveLimit(cfg, plan.Producers()), changedHosts(ctx, cfg, *env.Machine, img), n.competingKeys())
+		producersAboveLimit(cfg, plan.Producers()), changedHosts(ctx, cfg, *env.Machine, img), n.competingKeys(), n.createdUsers(img))
 	if plan.Metadata != nil {
 		plan.Findings = append(plan.Findings, translate.RaftHost(ctx, cfg, *env.Machine, plan.Metadata)...)
 	}
 	return plan, nil
+}
+
+// createdUsers reports the initial users that an import adds. Kafka's metadata does not show deleted users, so a setting from
+// before an export can restore one with its first password. img may be nil.
+func (n *Node) createdUsers(img *metadata.Image) kafkadata.Findings {
+	if img == nil || len(img.ScramCredentials()) > 0 || hasBitnamiUsers(n.cfg) || !n.cfg.HasRole(config.RoleController) {
+		return nil
+	}
+	users, _ := n.namedUsers() // rehearse reports the error
+	var names []string
+	for _, u := range users {
+		names = append(names, u.Name)
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	slices.Sort(names)
+	return kafkadata.Findings{{
+		Outcome: kafkadata.Changed, Subject: "initial users",
+		Detail: fmt.Sprintf("Kafka has no SCRAM users, so the import creates %q with the configured passwords, even if they were deleted", slices.Compact(names)),
+		Remedy: "unless you want these users, remove initial.users and initial.users.file on all nodes",
+	}}
 }
 
 // competingKeys reports the key stores from which Java may select another certificate, because it orders them by a hash.
