@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/text"
 	"github.com/chronik-stream/chronik/internal/storage/datadir"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -292,6 +293,10 @@ func (t *translation) access() {
 			"upgrade those clients before you convert a node")
 	}
 	for _, c := range t.from.ScramCredentials() {
+		if !text.IsASCII(c.User) {
+			t.add(kafkadata.Changed, "user "+c.User, "Kafka's SCRAM mechanisms reject names outside ASCII",
+				"before you convert a node, give its clients a user with an ASCII name and the same ACLs and quotas")
+		}
 		t.apply(kraft.UserScramCredential{
 			Name: c.User, Mechanism: int8(c.Mechanism), Salt: c.Salt, StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: c.Iterations,
 		})

@@ -123,3 +123,14 @@ func TestADeadNodeWithTheLastCompleteReplicaBlocksTheExport(t *testing.T) {
 		}
 	}
 }
+
+func TestTheReportNamesTheUsersThatKafkasSCRAMRejects(t *testing.T) {
+	key := make([]byte, 32)
+	for name, want := range map[string]bool{"jürgen": true, "a=b, c": false} {
+		user := metadata.ScramCredential{User: name, Mechanism: 1, Salt: key, StoredKey: key, ServerKey: key, Iterations: 4096}
+		findings := fmt.Sprint(translate(t, user.Record()).Findings)
+		if strings.Contains(findings, "user "+name) != want {
+			t.Errorf("user %s: %s", name, findings)
+		}
+	}
+}
