@@ -2,10 +2,12 @@ package cluster
 
 import (
 	"context"
+	"slices"
 
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/controller/loop"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/rpc"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -20,9 +22,17 @@ func (c *Cluster) newLoop() *loop.Loop {
 			UncleanElection: o.UncleanElection, MinInsyncReplicas: o.MinInsyncReplicas, AutoBalance: o.AutoBalance,
 			Limits: controller.Limits{EntryBytes: o.Limits.EntryBytes}, TopicDefaults: o.TopicDefaults, DeletionDisabled: o.DeletionDisabled,
 		},
-		FixedReplication: o.FixedReplication, Imbalance: max(o.Limits.Imbalance, 0),
+		FixedReplication: o.FixedReplication, Imbalance: max(o.Limits.Imbalance, 0), MayLoseSchemas: c.mayLoseSchemas,
 		Beat: o.Timing.Beat, Session: o.Timing.Session, LogEndsWait: o.Timing.LogEnds, LeaderCheck: o.Timing.LeaderCheck,
 		Quotas: o.Quotas, Clock: o.Clock, Logger: o.Logger, Registerer: o.Registerer,
+	})
+}
+
+// mayLoseSchemas implements loop.Options.MayLoseSchemas. A leader has loaded the records before they became corrupt.
+func (c *Cluster) mayLoseSchemas(ctx context.Context, leader int32) bool {
+	problems, err := c.ProblemsOf(ctx, leader)
+	return err != nil || slices.ContainsFunc(problems, func(p problem.Problem) bool {
+		return p.Kind == problem.Records && p.Topic == metadata.SchemaRegistryTopic
 	})
 }
 

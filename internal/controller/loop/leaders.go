@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/controller"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -48,7 +49,7 @@ func (l *Loop) placeLeaders(ctx context.Context) {
 	}
 	var due []partitionName
 	for name := range l.misplaced() {
-		if _, before := first[name]; before {
+		if _, before := first[name]; before && !l.mayLoseSchemas(ctx, name) {
 			due = append(due, name)
 		}
 	}
@@ -74,6 +75,15 @@ func (l *Loop) placeLeaders(ctx context.Context) {
 			return
 		}
 	}
+}
+
+func (l *Loop) mayLoseSchemas(ctx context.Context, name partitionName) bool {
+	img := l.Image()
+	if name.topic != metadata.SchemaRegistryTopic || l.opts.MayLoseSchemas == nil || img == nil {
+		return false
+	}
+	t := img.TopicByName(name.topic)
+	return t != nil && l.opts.MayLoseSchemas(ctx, t.Partitions[0].Leader)
 }
 
 type partitionName struct {

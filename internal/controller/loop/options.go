@@ -72,6 +72,9 @@ type Options struct {
 	FixedReplication []string
 	// Imbalance is the tolerated percentage of a broker's preferred partitions that have another leader.
 	Imbalance int
+	// MayLoseSchemas reports whether the registry's leader may have schemas only in its memory. The periodic election then leaves
+	// that leader in place. It may be nil.
+	MayLoseSchemas func(ctx context.Context, leader int32) bool
 
 	Beat        time.Duration // interval of the brokers' heartbeats
 	Session     time.Duration // how long a broker may be silent before it is fenced

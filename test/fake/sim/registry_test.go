@@ -425,6 +425,63 @@ func TestALeaderWithoutRegistryListeners(t *testing.T) {
 	})
 }
 
+func TestAPreferredElectionKeepsTheLastCopyOfTheSchemas(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		r.want(r.Nodes[0], registerFixed("a", "1"), `"id":1,`)
+		r.want(r.Nodes[0], registerFixed("b", "2"), `"id":2,`)
+		r.recover()
+		preferred, other := r.roles()
+		for _, n := range r.Nodes {
+			if n != preferred { // the next leader must not serve the consumer from its cache
+				testcluster.Must(r.t, n.Stop())
+				r.recover()
+			}
+		}
+		testcluster.Must(r.t, preferred.Stop())
+		r.want(other, "GET /schemas/ids/1", "200 ")
+		for _, n := range r.Nodes {
+			f, err := n.Files().OpenReadWrite(testcluster.DataDir + "/" + metadata.SchemaRegistryTopic + "-0/00000000000000000000.log")
+			testcluster.Must(r.t, err)
+			_, err = f.WriteAt([]byte("corrupt"), 80)
+			testcluster.Must(r.t, errors.Join(err, f.Close()))
+		}
+		k := r.Client(clientHost, kgo.ConsumeTopics(metadata.SchemaRegistryTopic))
+		defer k.Close()
+		q := &jobQueue{r.t, r.t.Context(), r.Cluster, k}
+		wait.For(r.t, "the consumer to meet the corruption", func() error {
+			status, err := q.status()
+			if err == nil && !strings.Contains(fmt.Sprint(status.Problems), "corrupt records") {
+				err = fmt.Errorf("the problems are %q", status.Problems)
+			}
+			return err
+		})
+		leader, _ := r.roles()
+
+		r.recover()
+		time.Sleep(time.Minute) // for several elections, on the fake clock
+		if now, _ := r.roles(); now != leader || leader == preferred {
+			r.t.Fatalf("%s leads, want %s instead of the preferred %s", now.Name, leader.Name, preferred.Name)
+		}
+		r.want(other, "GET /schemas/ids/1", "200 ")
+	})
+}
+
+func TestTheRegistryReturnsToItsPreferredLeader(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		r.want(r.Nodes[0], registerFixed("a", "1"), `"id":1,`)
+		r.recover()
+		preferred, _ := r.roles()
+		testcluster.Must(r.t, preferred.Stop())
+		r.recover()
+		wait.For(r.t, "the preferred election", func() error {
+			if leader, _ := r.roles(); leader != preferred {
+				return fmt.Errorf("%s leads", leader.Name)
+			}
+			return nil
+		})
+	})
+}
+
 func TestRegistryReadsBelowTheMinISR(t *testing.T) {
 	withRegistryNodes(t, 3, func(r registryNodes) {
 		r.want(r.Nodes[0], registerFixed("a", "1"), "200 ")
