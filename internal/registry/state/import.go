@@ -58,7 +58,7 @@ func (s *State) prepareImport(sub *Submission) (*Registration, error) {
 		r.version.Number, r.version.Millis = old.Number, cmp.Or(sub.Millis, old.Millis)
 		r.version.EmptyValues = old.EmptyValues
 	case sub.Version <= 0:
-		r.version.Number, err = s.nextVersion(sub.Subject, 0, func(int32) string { return r.schema.digest })
+		r.version.Number, err = s.nextVersion(sub.Subject, s.highestNumber(sub.Subject), func(int32) string { return r.schema.digest })
 	}
 	return r, err
 }

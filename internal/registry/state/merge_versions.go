@@ -22,6 +22,16 @@ func (m *merger) hasTwoMeanings(v *Version) bool {
 	return ours != nil && !m.sameMeaning(ours, m.from.SchemaOf(v), map[[2]int32]bool{})
 }
 
+// sameExceptForNumber reports whether two schemas with separate IDs differ at most in versionProperty, which a schema gains if a
+// client names the number of a lost version.
+func sameExceptForNumber(a, b *Schema) bool {
+	digest := func(c Content) string {
+		c.Metadata = c.Metadata.withVersion("")
+		return c.digest()
+	}
+	return a.ID != b.ID && digest(a.Content) == digest(b.Content)
+}
+
 // sameMeaning is sameSchema, also for the versions that both schemas reference. Unrelated registries can have one text under one
 // ID, and different schemas in those versions.
 func (m *merger) sameMeaning(ours, theirs *Schema, visited map[[2]int32]bool) bool {
@@ -29,7 +39,7 @@ func (m *merger) sameMeaning(ours, theirs *Schema, visited map[[2]int32]bool) bo
 	if visited[pair] {
 		return true
 	}
-	if !sameSchema(ours, theirs) {
+	if !sameSchema(ours, theirs) && !sameExceptForNumber(ours, theirs) {
 		return false
 	}
 	visited[pair] = true
@@ -100,15 +110,15 @@ func (m *merger) replaceWithTwin(v *Version) bool {
 	return true
 }
 
-// hideSkipped soft-deletes the referenced versions that a gap separates from the source's. One of them would otherwise remain the
-// latest version while the source fills that gap.
+// hideSkipped soft-deletes the referenced versions for which this cluster has skipped numbers. One of them would otherwise remain the
+// latest version while the source fills that gap. Other versions stay live, so that their referrers can be registered again.
 func (m *merger) hideSkipped(versions []*Version) {
 	for _, v := range versions {
-		theirs := last(m.from.Versions(v.Subject, All))
-		if v.Deleted || theirs == nil || v.Number <= theirs.Number || m.awaitsImport(v) {
+		theirs, mark := last(m.from.Versions(v.Subject, All)), m.local.copies.get(v.Subject)
+		if v.Deleted || theirs == nil || mark == nil || m.awaitsImport(v) {
 			continue
 		}
-		if m.local.versions.get(versionKey(v.Subject, theirs.Number+1)) != nil {
+		if v.Number <= mark.Floor || theirs.Number > mark.Floor {
 			continue
 		}
 		hidden := *v
@@ -352,6 +362,9 @@ func (m *merger) recordCopied(subject string) {
 		} else if m.local.Schema(v.ID) != nil {
 			next.Readable = max(next.Readable, v.Number)
 		}
+	}
+	if next.Version > next.Floor { // the source continues in this range, so the next failover can lose its numbers
+		next.Floor = 0
 	}
 	if next != *mark {
 		m.write(Key{Kind: KindCopy, Subject: subject}.record(next))

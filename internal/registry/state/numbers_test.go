@@ -82,3 +82,88 @@ func TestAReferencedVersionOfADrillDoesNotStayTheLatest(t *testing.T) {
 	wantFindings(t, merge.Conflicts)
 	wantFindings(t, merge.Notes, "differs", "stays soft-deleted", "keeps a version")
 }
+
+func TestADrillsVersionIsHiddenBehindALostOne(t *testing.T) {
+	a, b := failedOverSites(t)
+	a.mirror(b, Unclaimed, true)
+	a.failedOver = true
+	a.register("base", "drill")
+	a.refer(101)
+	a.mirror(b, Unclaimed, true)
+	if latest := last(a.Versions("base", Live)).Number; latest != 2 {
+		t.Errorf("the latest version is %d after the undo, want 2", latest)
+	}
+}
+
+func TestALostReferrerRegainsItsIDAfterAFailback(t *testing.T) {
+	a, b := newSites(t)
+	a.register("base", "x")
+	a.refer(1)
+	b.mirror(a, Unclaimed, false)
+	a.register("base", "unreferenced")
+	a.register("base", "lost")
+	id := a.refer(3)
+	a.mirror(b, Unclaimed, true)
+	if again := a.refer(3); again != id {
+		t.Errorf("the lost schema has ID %d, want %d", again, id)
+	}
+}
+
+func TestASubjectThatStaysWritableSkipsNumbersInTheNextFailover(t *testing.T) {
+	a, b := failedOverSites(t)
+	b.register("base", "y")
+	a.mirror(b, Unclaimed, true)
+	a.register("base", "z")
+	b.mirror(a, SharedClaim, true)
+	a.register("base", "w") // lost
+	b.register("base", "v")
+	if ours, theirs := last(b.Versions("base", All)).Number, last(a.Versions("base", All)).Number; ours != 401 || theirs != 203 {
+		t.Errorf("the last versions are %d and %d, want 401 and 203", ours, theirs)
+	}
+}
+
+// lostVersion returns the ways in which a client names the number of the version that failedOverSites has lost.
+func lostVersion() map[string]Submission {
+	text := recordSchema("lost")
+	return map[string]Submission{
+		"field":    {Subject: "base", Version: 2, Content: Content{Text: text}},
+		"metadata": {Subject: "base", Content: Content{Text: text, Metadata: (*Metadata)(nil).withVersion("2")}},
+	}
+}
+
+func TestANamedLostVersionCausesNoConflictInTheFailback(t *testing.T) {
+	for name, sub := range lostVersion() {
+		t.Run(name, func(t *testing.T) {
+			a, b := failedOverSites(t)
+			b.send(sub)
+			b.send(sub)
+			b.refer(2)
+			b.want("*base/1=1 *base/2=60001 *user/1=2 *user/2=60002")
+			wantFindings(t, a.mirror(b, Unclaimed, true).Conflicts)
+		})
+	}
+}
+
+func TestAClientCanNameANumberBelowTheVersionsOfADrill(t *testing.T) {
+	for name, sub := range lostVersion() {
+		t.Run(name, func(t *testing.T) {
+			a, b := newSites(t)
+			a.register("base", "x")
+			a.refer(1)
+			b.mirror(a, Unclaimed, false)
+			b.failedOver = true
+			b.register("base", "drill")
+			b.refer(201)
+			b.mirror(a, Unclaimed, true)
+			b.send(sub)
+			b.register("base", "y")
+			b.want("*base/1=1 *base/2=60003 *base/201=60001- *base/401=60004 *user/1=2 user.displaced-60002/1=60002")
+		})
+	}
+}
+
+func TestAnInheritedNumberInTheMetadataDoesNotPreventTheSkip(t *testing.T) {
+	_, b := failedOverSites(t)
+	b.submit("base", Content{Text: recordSchema("edited"), Metadata: (*Metadata)(nil).withVersion("1")})
+	b.want("*base/1=1 *base/201=60001 *user/1=2")
+}

@@ -27,7 +27,8 @@ type copyValue struct {
 	Missing bool `json:"missing,omitempty"`
 	// Local means that the subject is no copy, because it has other settings or versions here. It only gains the source's versions.
 	Local bool `json:"local,omitempty"`
-	// Floor is the number above which the subject has continued after a failover, or 0. It ends when the subject follows again.
+	// Floor is the number above which the subject has continued after a failover, or 0. It ends when the subject follows again,
+	// or when the source has a version above it too.
 	Floor int32 `json:"floor,omitempty"`
 	settingMarks
 

@@ -169,8 +169,8 @@ func (s *State) prepareVersion(ctx context.Context, sub *Submission, c *candidat
 	} else {
 		s.adoptSortedKey(sub.Subject, c)
 	}
-	floor := s.numberFloor(sub)
-	next, err := s.assignVersion(sub, c, floor)
+	after, floor := s.numbering(sub)
+	next, err := s.assignVersion(sub, c, after)
 	if err != nil {
 		return nil, err
 	}
