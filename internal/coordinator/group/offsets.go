@@ -157,6 +157,9 @@ type DeletedTopic struct {
 // Offsets that name another topic id belong to a later topic of that name and stay.
 func (m *Machine) TopicsDeleted(_ coordinator.Now, topics ...DeletedTopic) coordinator.Result {
 	res := coordinator.Result{Then: m.settleShareGroups()} // an empty group does not watch its topics
+	for _, t := range topics {
+		delete(m.failbacks, t.Name) // a new topic of that name repeats the epochs
+	}
 	m.forget(topics, &res)
 	return res
 }

@@ -153,6 +153,37 @@ func TestAFailbackRemovesTheMembersOfItsTopics(t *testing.T) {
 	})
 }
 
+func TestAFailbackRemovesTheMembersOfARecreatedTopic(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{Properties: map[string]string{
+			"group.consumer.session.timeout.ms": "1800000", "group.consumer.max.session.timeout.ms": "1800000",
+		}}, testcluster.Options{})
+		a.CreateTopic("orders", 1, -1)
+		b.mirrorAll()
+		for round := range 2 { // both failbacks truncate in the same leader epoch
+			a.Produce("orders", 0, "old")
+			awaitCopied(a, b, "orders")
+			b.failOver("orders")
+			b.Produce("orders", 0, "new")
+			heartbeat := a.joinModernSilently("billing", "orders")
+			_, err := a.reverse(true)
+			testcluster.Must(t, err)
+			awaitCopied(b, a, "orders")
+			a.failOver("orders")
+			if err := heartbeat(); !errors.Is(err, kerr.UnknownMemberID) {
+				t.Fatalf("the heartbeat returns %v after failback %d, want %v", err, round+1, kerr.UnknownMemberID)
+			}
+			for _, c := range []*cluster{a, b} {
+				_, err := c.Admin.DeleteTopics(c.Ctx, "orders")
+				testcluster.Must(t, err)
+				c.Kafka.PurgeTopicsFromClient("orders")
+			}
+			a.CreateTopic("orders", 1, -1)
+			b.Must(mirrors.Resync(b.Ctx, b.Kafka, mirrorName, "orders", true))
+		}
+	})
+}
+
 // joinSilently adds a static member to a classic group. It sends heartbeats only through the result.
 func (c *cluster) joinSilently(group, topic string) (heartbeat func() error) {
 	c.T.Helper()
