@@ -75,8 +75,10 @@ func (s *State) numberFloor(sub *Submission) int32 {
 	floor := mark.Floor
 	if floor == 0 && sub.FailedOver != nil {
 		versions := s.Versions(sub.Subject, All)
-		isReferenced := func(v *Version) bool { return s.isReferenced(v.Subject, v.Number) }
-		if slices.ContainsFunc(versions, isReferenced) {
+		wasReferenced := func(v *Version) bool {
+			return s.isReferenced(v.Subject, v.Number) || first(s.pins.under(v.key())) != nil
+		}
+		if slices.ContainsFunc(versions, wasReferenced) {
 			if pair, failedOver := sub.FailedOver(mark.Source); failedOver {
 				floor = pair.numberFloor(last(versions).Number)
 			}

@@ -35,6 +35,13 @@ func TestOnlyAReferencedSubjectSkipsNumbersAfterAFailover(t *testing.T) {
 	b.want("*base/1=1 *base/202=60004 new/1=60001 *user/1=2")
 }
 
+func TestASubjectSkipsNumbersAfterItsReferrersAreDeleted(t *testing.T) {
+	_, b := failedOverSites(t)
+	b.remove("user", 1, false, true)
+	b.register("base", "y")
+	b.want("*base/1=1 *base/201=60001")
+}
+
 func TestAPromotionSkipsNoNumbers(t *testing.T) {
 	_, b := failedOverSites(t)
 	b.failedOver = false
