@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -87,8 +88,14 @@ func (r *report) saslSettings(c *config.Config, inKafkasForm map[config.Origin]b
 			}
 		}
 		hasHandler := c.Given(prefix+tokenHandler) || c.Given(tokenHandler)
-		if !hasHandler && c.ForTokens(l.Name, "sasl.oauthbearer.jwks.endpoint.url").Text != "" {
+		keys := c.ForTokens(l.Name, "sasl.oauthbearer.jwks.endpoint.url").Text
+		if !hasHandler && keys != "" {
 			r.changedDefault("by default, Kafka accepts unsigned OAUTHBEARER tokens for any user", prefix+tokenHandler, tokenValidator)
+		}
+		parsed, err := url.Parse(keys)
+		if err == nil && parsed.User != nil {
+			r.add(kafkadata.Changed, "listener "+l.Name, "Kafka does not send the credentials in its JWKS URL, and does not start without the keys",
+				"give Kafka a URL that needs no credentials, or a file:/// URL of a copy that you keep current")
 		}
 	}
 }

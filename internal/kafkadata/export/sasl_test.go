@@ -28,6 +28,7 @@ func TestLinesHaveKafkasForm(t *testing.T) {
 			"sasl.oauthbearer.expected.issuer: i\noauthbearer.sasl.oauthbearer.expected.audience: a\n"
 		provider   = oauth + "oauthbearer.sasl.jaas.config: " + jaas.OAuthBearer + ` required ssl.truststore.location="/ca"`
 		handler    = "oauthbearer.sasl.server.callback.handler.class"
+		keys       = "sasl.oauthbearer.jwks.endpoint.url"
 		reauth     = "gssapi.connections.max.reauth.ms"
 		moduleLine = add + config.KerberosModule + "=" + jaas.Kerberos + ` required "keyTab"="/k" "principal"="bus/h@R" "storeKey"="true" "useKeyTab"="true";`
 	)
@@ -56,6 +57,8 @@ func TestLinesHaveKafkasForm(t *testing.T) {
 		{"yaml", oauth, "", add + handler + "=org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler ", "Kerberos"},
 		{"yaml", oauth, "", add + "oauthbearer.sasl.oauthbearer.expected.audience=a ", "add oauthbearer."},
 		{"yaml", oauth, "", add + "oauthbearer.sasl.jaas.config=", "unsecuredLogin"},
+		{"yaml", oauth + prefix + keys + ": https://name:hidden@localhost/j", "", "does not send the credentials", "hidden"},
+		{"yaml", oauth + prefix + keys + ": https://localhost/j", "", add + handler, "does not send the credentials"},
 		{"yaml", provider + " ssl.truststore.type=PEM;", "", `unsecuredLoginStringClaim_sub="unused"`, "ssl.truststore.type"},
 		{"yaml", provider + " unsecuredLoginStringClaim_sub=a;", "", `ssl.truststore.type="PEM"`, "unsecuredLogin"},
 		{"properties", prefix + complete + "sasl.enabled.mechanisms=GSSAPI,SCRAM-SHA-256", "", add + "sasl.kerberos.service.name=bus ", moduleLine},
