@@ -57,6 +57,9 @@ func scoped(name string) *Property {
 // bareName returns the name of a property without a listener and a mechanism.
 func (p *Property) bareName() string { return cmp.Or(p.bare, p.Name) }
 
+// LacksListener reports whether a property has the prefix of a SASL mechanism, but not of a listener. Kafka ignores such a name.
+func (p *Property) LacksListener() bool { return p.bare != "" && p.listener == "" }
+
 // admissionProperties decide which clients a listener admits, and as which user.
 var admissionProperties = []string{
 	"sasl.enabled.mechanisms", KerberosRules, "ssl.client.auth", "ssl.enabled.protocols", "ssl.cipher.suites", "ssl.endpoint.identification.algorithm",

@@ -34,6 +34,9 @@ func Settings(cfg *config.Config, log *kraft.Log, image *metadata.Image) kafkada
 		case n.Name == "plain.sasl.jaas.config" && n.Outcome != config.Ignored && n.Outcome != config.Overridden:
 			r.add(kafkadata.Changed, n.Name, "Kafka ignores it without a listener's prefix, but in Chronik its users replace those of a JAAS file; "+
 				"remove it unless you want that")
+		case lacksListener(n):
+			r.add(kafkadata.Changed, n.Name, "Kafka ignores it without a listener's prefix, but Chronik applies it to all listeners; "+
+				"remove it unless you want that")
 		case n.Outcome == config.Translated:
 			r.add(kafkadata.Translated, n.Name, "%s", cmp.Or(n.Detail, "replaced by Chronik's properties"))
 		case n.Outcome == config.Ignored:
@@ -57,11 +60,18 @@ func Settings(cfg *config.Config, log *kraft.Log, image *metadata.Image) kafkada
 	r.decompressionLimit(effective, image)
 	r.plainListeners(effective, image)
 	r.unsignedTokens(effective)
+	r.unverifiedAudience(effective, release)
 	if n := image.ACLs().Len(); n > 0 && cfg.Rights() == nil && cfg.HasRole(config.RoleBroker) {
 		r.add(kafkadata.Changed, "authorizer.class.name", "it is not set, so this broker enforces none of the %d ACLs; set it if Kafka "+
 			"has an authorizer on the controllers, or gets one from --override", n)
 	}
 	return r.findings
+}
+
+// lacksListener reports whether a mechanism's setting takes effect only in Chronik.
+func lacksListener(n config.Note) bool {
+	p := config.Lookup(n.Name)
+	return p != nil && p.LacksListener() && n.Outcome != config.Ignored && n.Outcome != config.Overridden
 }
 
 // oldClients reports the protocol versions that only Kafka 3 accepts (KIP-896). The data does not show whether a client uses them.
@@ -115,6 +125,23 @@ func (r *report) unsignedTokens(cfg *config.Config) {
 		if l.Protocol.SASL() && slices.Contains(mechanisms, "OAUTHBEARER") && !cfg.Given(handler) {
 			r.add(kafkadata.Changed, "listener "+l.Name, "without %s, Kafka accepts only unsigned OAUTHBEARER tokens, which Chronik rejects; "+
 				"give its clients tokens from the identity provider", handler)
+		}
+	}
+}
+
+// unverifiedAudience reports the OAUTHBEARER listeners that admit the tokens of other applications. The operator may have allowed
+// that only because the configuration is invalid without an audience.
+func (r *report) unverifiedAudience(cfg *config.Config, release int16) {
+	if release >= newestLevel {
+		return
+	}
+	for _, l := range cfg.Listeners() {
+		mechanisms := config.Items(strings.ToUpper(cfg.ForListener(l.Name, "sasl.enabled.mechanisms").Text))
+		audience := cfg.ForTokens(l.Name, "sasl.oauthbearer.expected.audience").Text
+		if l.Protocol.SASL() && slices.Contains(mechanisms, "OAUTHBEARER") && audience == "" {
+			r.add(kafkadata.Changed, "listener "+l.Name, "it accepts tokens for any audience, whereas Kafka releases without "+
+				"sasl.oauthbearer.allow.unverified.audience reject every token that has one; to exclude the tokens of other applications, "+
+				"let the identity provider add an audience, and set sasl.oauthbearer.expected.audience")
 		}
 	}
 }

@@ -15,7 +15,8 @@ func TestChangesOfAccessAreReported(t *testing.T) {
 		plain = sasl + "sasl.enabled.mechanisms=PLAIN\n"
 		oauth = sasl + "sasl.enabled.mechanisms=OAUTHBEARER\nsasl.oauthbearer.jwks.endpoint.url=file:///keys\n" +
 			"sasl.oauthbearer.expected.issuer=i\nsasl.oauthbearer.expected.audience=a\n"
-		handler = "sasl.server.callback.handler.class=org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler"
+		anyAudience = oauth + "sasl.oauthbearer.expected.audience=\nsasl.oauthbearer.allow.unverified.audience=true\n"
+		handler     = "sasl.server.callback.handler.class=org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler"
 	)
 	scram := kraft.UserScramCredential{
 		Name: "carol", Mechanism: 1, Salt: []byte("salt"), StoredKey: make([]byte, 32), ServerKey: make([]byte, 32), Iterations: 4096,
@@ -38,6 +39,14 @@ func TestChangesOfAccessAreReported(t *testing.T) {
 		{oauth + "listener.name.in." + handler, nil, "unsigned", true},
 		{oauth + "listener.name.in.oauthbearer." + handler, nil, "unsigned", false},
 		{plain + users, nil, "unsigned", false},
+		{oauth + "oauthbearer.sasl.oauthbearer.sub.claim.name=email", nil, "without a listener's prefix", true},
+		{oauth + "oauthbearer.connections.max.reauth.ms=5000", nil, "without a listener's prefix", true},
+		{oauth + "listener.name.in.oauthbearer.sasl.oauthbearer.sub.claim.name=email", nil, "without a listener's prefix", false},
+		{oauth + "sasl.oauthbearer.sub.claim.name=email", nil, "without a listener's prefix", false},
+		{anyAudience, nil, "any audience", true},
+		{anyAudience, []any{kraft.FeatureLevel{Name: "metadata.version", FeatureLevel: newestLevel}}, "any audience", false},
+		{anyAudience + "listener.name.in.sasl.oauthbearer.expected.audience=a", nil, "any audience", false},
+		{plain + users, nil, "any audience", false},
 	} {
 		log := replayed(t, c.records...)
 		image, _ := Metadata(log, nil)
