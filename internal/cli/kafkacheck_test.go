@@ -2,8 +2,13 @@ package cli
 
 import (
 	"crypto/x509"
+	"encoding/pem"
 	"fmt"
+	"io"
+	"log"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -342,4 +347,34 @@ func TestKafkaCheckNamesTheInitialUsersThatTheImportCreates(t *testing.T) {
 			t.Errorf("the check reports users that this node does not create:\n%s", out)
 		}
 	}
+}
+
+func TestKafkaCheckFetchesTheKeysOfTheIdentityProvider(t *testing.T) {
+	provider := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"keys":[{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}`)
+	}))
+	provider.Config.ErrorLog = log.New(io.Discard, "", 0)
+	provider.StartTLS()
+	defer provider.Close()
+	const keys, scoped = "\nsasl.oauthbearer.jwks.endpoint.url=", "\nlistener.name.ext."
+	check := []string{"check"}
+	n := newKafkaNode(t, 2, "listeners=IN://127.0.0.1:9092,EXT://127.0.0.1:9094",
+		"listener.security.protocol.map=IN:PLAINTEXT,CTL:PLAINTEXT,EXT:SASL_PLAINTEXT",
+		"sasl.oauthbearer.expected.issuer=i", "sasl.oauthbearer.expected.audience=a")
+	n.config += keys + strings.Replace(provider.URL, "//", "//name:hidden@", 1)
+	n.want(0, check, "can be imported") // no listener enables OAUTHBEARER
+
+	n.config += scoped + "sasl.enabled.mechanisms=OAUTHBEARER"
+	out := n.want(1, check, "cannot load the JWKS", "add ssl.truststore.location to listener.name.ext.oauthbearer.sasl.jaas.config")
+	if strings.Contains(out, "hidden") {
+		t.Errorf("the check prints the password:\n%s", out)
+	}
+
+	ca := n.write("provider.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: provider.Certificate().Raw}))
+	n.config += scoped + "oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required " +
+		`ssl.truststore.location="` + filepath.ToSlash(ca) + `";`
+	n.want(0, check, "can be imported")
+
+	n.config += keys + "file:///" + strings.TrimPrefix(filepath.ToSlash(filepath.Join(n.dir, "missing.json")), "/")
+	n.want(1, check, "cannot load the JWKS", "missing.json")
 }

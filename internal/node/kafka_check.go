@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -31,7 +32,8 @@ func CheckKafka(ctx context.Context, fsys vfs.FS, cfg *config.Config, depth kafk
 	if err != nil {
 		return nil, err
 	}
-	plan.Findings = append(plan.Findings, blockers(newNode(cfg, env).probePorts(ctx))...)
+	n := newNode(cfg, env)
+	plan.Findings = slices.Concat(plan.Findings, blockers(n.probePorts(ctx)), n.probeProviders(ctx))
 	plan.ProbePermissions()
 	return plan, nil
 }
@@ -385,6 +387,33 @@ func (n *Node) probePorts(ctx context.Context) (results []error) {
 		results = append(results, probe("schema registry", l.Addr(), "registry.listeners"))
 	}
 	return results
+}
+
+// probeProviders blocks on the OAUTHBEARER listeners that would get no signing keys. Kafka may reach its identity provider
+// through a trust store or a proxy of the JVM. A start omits this, so that a provider's outage does not prolong the cluster's.
+func (n *Node) probeProviders(ctx context.Context) (findings kafkadata.Findings) {
+	for _, l := range n.cfg.Listeners() {
+		mechanisms := config.Items(n.cfg.ForListener(l.Name, "sasl.enabled.mechanisms").Text)
+		tokens, _ := n.newTokens(&l) // rehearse reports the error
+		if tokens == nil || !slices.Contains(mechanisms, "OAUTHBEARER") {
+			continue
+		}
+		err := tokens.Probe(ctx)
+		if err == nil {
+			continue
+		}
+		remedy := "make it available to this node; instead of Java's proxy options, set HTTPS_PROXY"
+		if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+			remedy = "Chronik does not read Java's trust store, so add ssl.truststore.location to " +
+				kafkaconf.Scoped(l.Name, "oauthbearer.sasl.jaas.config")
+		}
+		findings = append(findings, kafkadata.Finding{
+			Outcome: kafkadata.Blocking, Subject: "listener " + l.Name,
+			Detail: fmt.Sprintf("cannot load the JWKS, so no OAUTHBEARER client could authenticate: %v", err),
+			Remedy: remedy + "; see 'OAuth' in docs/migration/access-settings.md",
+		})
+	}
+	return findings
 }
 
 // isNotLocal reports whether a bind failed because of its host.

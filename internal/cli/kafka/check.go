@@ -31,7 +31,8 @@ func checkCommand(g *command.Globals) *cobra.Command {
 			"loads the keys, certificates and other files that the configuration names. The command changes nothing, so Kafka may be\n" +
 			"running; it then reads the active segments in full. Run it on each node, with the configuration and the user that\n" +
 			"Chronik will have. The exit code is 1 if anything is blocking.\n\n" +
-			"If the cluster has used transactions, the check reads all batch headers, to find lost transaction indexes.",
+			"If the cluster has used transactions, the check reads all batch headers, to find lost transaction indexes.\n" +
+			"For each OAUTHBEARER listener, it fetches the identity provider's keys.",
 		Example: "  chronik-server kafka check --config /etc/kafka/server.properties\n  chronik-server kafka check --kafka-env",
 		Args:    command.NoArgs,
 	}

@@ -192,6 +192,12 @@ func (c *Checker) fetch(ctx context.Context) error {
 	return err
 }
 
+// Probe reports whether the provider has usable keys. It must not run concurrently with Run.
+func (c *Checker) Probe(ctx context.Context) error {
+	_, err := c.read(ctx)
+	return err
+}
+
 func (c *Checker) read(ctx context.Context) (keySet, error) {
 	content, err := c.content(ctx)
 	if err != nil {
