@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/metasync"
@@ -243,6 +244,7 @@ func (s *Service) addConfigChanges(ctx context.Context, client *source.Client, i
 				copied[name] = *value
 			}
 		}
+		maps.Copy(copied, config.FitLocalRetention(s.o.Resolve(copied))) // as the controller does with the mirror's changes
 		factor := len(t.Partitions[0].Replicas)
 		after := s.o.Describe(copied, factor)
 		for i, before := range s.o.Describe(t.Configs, factor) {
