@@ -44,9 +44,10 @@ func (c *connection) verify() *cobra.Command {
 			}
 			r, err := verify.Run(ctx, c.Kafka, m, o)
 			progress.Erase()
-			// The explanation of a Kafka error or a timeout omits its context.
 			if failed, ok := errors.AsType[*verify.TopicError](err); ok && ctx.Err() == nil {
-				c.Notef("chronik-server: cannot compare topic %s; to skip it, name the other topics", failed.Topic)
+				note, cause := explainTopicError(failed)
+				c.Notef("chronik-server: %s", note)
+				return cause
 			}
 			if err != nil {
 				return err
@@ -61,6 +62,22 @@ func (c *connection) verify() *cobra.Command {
 		}, kgo.BrokerMaxReadBytes(maxResponse))
 	}
 	return cmd
+}
+
+// explainTopicError returns the context separately, because the explanation of a Kafka error or a timeout omits it.
+func explainTopicError(failed *verify.TopicError) (note string, cause error) {
+	note = "cannot compare topic " + failed.Topic
+	if read, ok := errors.AsType[*verify.ReadError](failed); ok {
+		side := "in this cluster"
+		if read.AtSource {
+			side = "at the source"
+		}
+		note += fmt.Sprintf(", because a read of partition %d from offset %d has failed %s", read.Partition, read.Offset, side)
+	}
+	if unreadable(failed) { // the usual remedy for a storage error names only the disk
+		return note, errors.New(unreadableRemedy)
+	}
+	return note + "; to skip it, name the other topics", failed
 }
 
 func verifyTable(t *command.Table, r *verify.Report) {

@@ -1,8 +1,13 @@
 package mirror_test
 
 import (
+	"errors"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/client/mirrors/verify"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
@@ -31,5 +36,29 @@ func TestAPreviewShowsTheLocalRetentionThatFollowsAShorterRetention(t *testing.T
 			configs := img.TopicByName("t").Configs
 			return configs["local.retention.ms"] == "-2" && configs["remote.copy.lag.ms"] == "-1"
 		})
+	})
+}
+
+func TestVerifyNamesTheSideThatHasLostAnObject(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		store := storetest.NewMem()
+		src, dst := startPair(t, testcluster.Options{}, withTiering(store, 1, 0))
+		src.CreateTopic("t", 1, -1)
+		src.Produce("t", 0, "lost")
+		dst.mirrorAll()
+		awaitSameOffsets(src, dst, "t")
+		dst.setTopic("t", "remote.storage.enable", "true")
+		dst.setTopic("t", "local.retention.bytes", "0")
+		dst.awaitEvicted("t", 1)
+		for info, err := range store.List(dst.Ctx, "") {
+			dst.Must(err)
+			if strings.HasSuffix(info.Key, ".data") {
+				dst.Must(store.Delete(dst.Ctx, info.Key))
+			}
+		}
+		_, err := verify.Run(dst.Ctx, dst.Kafka, mirrors.Of(dst.describe()), verify.Options{Timeout: 10 * time.Second, Progress: func(*verify.Report) {}})
+		if read, ok := errors.AsType[*verify.ReadError](err); !ok || read.AtSource {
+			t.Fatalf("got %v, want a failed read of the copy", err)
+		}
 	})
 }

@@ -93,6 +93,18 @@ func (e *TopicError) Error() string { return fmt.Sprintf("topic %s: %v", e.Topic
 
 func (e *TopicError) Unwrap() error { return e.Err }
 
+// ReadError is a failure to read records on one side.
+type ReadError struct {
+	Partition int32
+	Offset    int64
+	AtSource  bool
+	Err       error
+}
+
+func (e *ReadError) Error() string { return fmt.Sprintf("at offset %d: %v", e.Offset, e.Err) }
+
+func (e *ReadError) Unwrap() error { return e.Err }
+
 type verifier struct {
 	Options
 	kafka   *kgo.Client
@@ -378,7 +390,10 @@ func (v *verifier) sourceReader(topic string, partition int32) mirrors.Reader {
 		resp, err := mirrors.Read(ctx, v.kafka, req)
 		v.report.Bytes += int64(len(resp.GetBatches()))
 		v.Progress(v.report)
-		return resp, err
+		if err != nil {
+			return nil, &ReadError{Partition: partition, Offset: offset, AtSource: true, Err: err}
+		}
+		return resp, nil
 	}
 }
 
@@ -386,6 +401,10 @@ func (v *verifier) copyReader(topic string, partition int32) mirrors.Reader {
 	return func(ctx context.Context, offset int64, committed bool) (*adminv1.ReadSourceResponse, error) {
 		ctx, cancel := context.WithTimeout(ctx, v.Timeout)
 		defer cancel()
-		return v.fetcher.Fetch(ctx, v.kafka, mirrors.Log{Topic: topic, Partition: partition}, offset, committed)
+		resp, err := v.fetcher.Fetch(ctx, v.kafka, mirrors.Log{Topic: topic, Partition: partition}, offset, committed)
+		if err != nil {
+			return nil, &ReadError{Partition: partition, Offset: offset, Err: err}
+		}
+		return resp, nil
 	}
 }
