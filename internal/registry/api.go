@@ -114,30 +114,6 @@ func (c *call) serve(req *registryv1.Request) (any, error) {
 	return r.handle(c)
 }
 
-// serveUnsettled serves a request that changes nothing, and that succeeds with the same result in both states. Consumers can then
-// decode records while the partition is below its min ISR.
-func (c *call) serveUnsettled(r *route, unsettled *state.UnsettledError) (any, error) {
-	c.unwritable = unsettled
-	var bodies [2][]byte
-	for i, s := range []*state.State{unsettled.With, unsettled.Without} {
-		c.state = s
-		result, err := r.handle(c)
-		if denial, ok := errors.AsType[*state.Error](err); ok && denial.Code == codeForbidden && s == unsettled.With {
-			return nil, denial // each retry would be audited
-		}
-		if err == nil {
-			bodies[i], err = encode(result)
-		}
-		if err != nil {
-			return nil, unsettled
-		}
-	}
-	if !bytes.Equal(bodies[0], bodies[1]) {
-		return nil, unsettled
-	}
-	return verbatim(bodies[0]), nil
-}
-
 // takeTurn precedes slow work. The turn lasts until the request waits for the log, or has its response.
 func (c *call) takeTurn() error {
 	if c.hasTurn {

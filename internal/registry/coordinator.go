@@ -163,7 +163,7 @@ func (s *Schemas) Problems() []problem.Problem {
 func (s *Schemas) sizeWarnings(used int64) (warnings []problem.Problem) {
 	if limit := s.settings.MaxBytes; used > limit-limit/10 {
 		warnings = append(warnings, problem.Problem{Kind: problem.Registry, Warning: true, Message: fmt.Sprintf(
-			"the schema registry uses %d bytes of registry.max.bytes=%d; raise the limit, or delete subjects permanently", used, limit)})
+			"the schema registry uses %d bytes of registry.max.bytes=%d; raise the limit. %s", used, limit, state.DeletionAdvice)})
 	}
 	if limit := s.settings.MemoryLimit; limit > 0 && used > limit/4 {
 		warnings = append(warnings, problem.Problem{Kind: problem.Registry, Warning: true, Message: fmt.Sprintf(

@@ -44,11 +44,13 @@ func (s *Schemas) follow(img *metadata.Image) {
 func (s *Schemas) Resolve(ctx context.Context, key schema.Key) (r *state.Resolved, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, s.options.Topic.WriteTimeout)
 	defer cancel()
-	err := s.retry(ctx, func(ctx context.Context, leader rpc.Service) (err error) {
-		if r, err = leader.Resolve(ctx, key); errors.Is(err, state.ErrNotFound) {
-			return nil
-		}
-		return err
+	err := retry(ctx, func() error {
+		return s.attempt(ctx, func(ctx context.Context, leader rpc.Service) (err error) {
+			if r, err = leader.Resolve(ctx, key); errors.Is(err, state.ErrNotFound) {
+				return nil
+			}
+			return err
+		})
 	})
 	if r == nil && err == nil {
 		err = state.ErrNotFound
@@ -56,27 +58,32 @@ func (s *Schemas) Resolve(ctx context.Context, key schema.Key) (r *state.Resolve
 	return r, err
 }
 
+// A Gate runs one attempt of a request when it has its turn, or returns why it cannot.
+type Gate func(attempt func() error) error
+
 // Call has the leader serve an API request, and waits out a failover until ctx ends. After an error, the outcome is unknown.
-func (s *Schemas) Call(ctx context.Context, req *registryv1.Request) (resp *registryv1.Response, _ error) {
+// Each attempt passes the gate, so a request that keeps failing does not block the others.
+func (s *Schemas) Call(ctx context.Context, req *registryv1.Request, gate Gate) (resp *registryv1.Response, _ error) {
 	call := func(ctx context.Context, leader rpc.Service) (err error) {
 		resp, err = leader.Call(ctx, req)
 		return err
 	}
+	attempt := func() error { return gate(func() error { return s.attempt(ctx, call) }) }
 	if req.GetMethod() != http.MethodDelete {
-		err := s.retry(ctx, call)
+		err := retry(ctx, attempt)
 		return resp, err
 	}
 	// A repeated deletion of the latest version would delete another one, so only the wait for a leader is retried.
 	if _, err := s.Resolve(ctx, schema.Key{}); err != nil && !errors.Is(err, state.ErrNotFound) {
 		return nil, err
 	}
-	err := s.attempt(ctx, call)
+	err := attempt()
 	return resp, err
 }
 
-func (s *Schemas) retry(ctx context.Context, call func(context.Context, rpc.Service) error) (cause error) {
+func retry(ctx context.Context, attempt func() error) (cause error) {
 	for began := time.Now(); ; {
-		err := s.attempt(ctx, call)
+		err := attempt()
 		if err == nil {
 			return nil
 		}

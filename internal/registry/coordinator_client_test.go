@@ -41,7 +41,7 @@ func TestAForwardedRequestReportsWhyTheLeaderFailed(t *testing.T) {
 		leader := &failingLeader{errs: errs, end: cancel}
 		s := &Schemas{settings: SchemaOptions{Peers: func(int32) grpc.ClientConnInterface { return leader }}}
 		s.term.Store(newSchemaTerm(2, 0))
-		if _, err := s.Call(ctx, &registryv1.Request{Method: "POST"}); err == nil || err.Error() != want {
+		if _, err := s.Call(ctx, &registryv1.Request{Method: "POST"}, openGate); err == nil || err.Error() != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}

@@ -107,19 +107,27 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request) (*registryv1.Re
 			return nil, err
 		}
 	}
+	return s.o.Call(ctx, req, s.gateOf(r, caller.GetAddress()))
+}
+
+// gateOf bounds the concurrent calls to the leader, and shares them among the clients' addresses.
+func (s *Server) gateOf(r *http.Request, address string) Gate {
 	calls := s.writes
 	if isRead(r) {
 		calls = s.reads
 	}
-	if _, err := calls.Take(ctx, caller.GetAddress()); err != nil {
-		return nil, errBusy
+	return func(attempt func() error) error {
+		if _, err := calls.Take(r.Context(), address); err != nil {
+			return errBusy
+		}
+		defer calls.Give()
+		// After a stall of this node, the client may have repeated its change elsewhere, and made later ones. Package http cancels
+		// the context too late.
+		if conn, ok := r.Context().Value(connKey{}).(net.Conn); ok && !isRead(r) && socket.PeerClosed(conn) {
+			return errors.New("the client has closed its connection")
+		}
+		return attempt()
 	}
-	defer calls.Give()
-	// After a stall of this node, the client may have repeated its change elsewhere, and made later ones. Package http cancels ctx too late.
-	if conn, ok := ctx.Value(connKey{}).(net.Conn); ok && calls == s.writes && socket.PeerClosed(conn) {
-		return nil, errors.New("the client has closed its connection")
-	}
-	return s.o.Call(ctx, req)
 }
 
 // javaParameter requests Protobuf texts that Confluent's Java client can parse. No text of an edition suits all clients: Java

@@ -23,7 +23,7 @@ func TestOnlyAQuickReadOutlastsTheEndOfTheClientsData(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			server, w := newRig(t).server, httptest.NewRecorder()
-			server.o.Call = func(ctx context.Context, _ *registryv1.Request) (*registryv1.Response, error) {
+			server.o.Call = func(ctx context.Context, _ *registryv1.Request, _ Gate) (*registryv1.Response, error) {
 				select {
 				case <-ctx.Done():
 					return nil, ctx.Err()

@@ -20,6 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
+	registryv1 "github.com/chronik-stream/chronik/proto/registry/v1"
 )
 
 // compactedStore runs the state machine on a log that commits and compacts immediately. test/fake/sim has the real log.
@@ -107,7 +108,7 @@ func newRig(t testing.TB) *rig {
 	ready := make(chan struct{})
 	close(ready)
 	r.server = NewServer(Options{
-		Call: api.Serve, Ready: ready, Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry(),
+		Call: serveOnce(api), Ready: ready, Timeout: time.Minute, Logger: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry(),
 		Authorization: &acl.Settings{SuperUsers: []string{"User:admin"}},
 		Authenticate: func(_ *http.Request, who *audit.Who) error {
 			who.User = r.user
@@ -209,3 +210,16 @@ const (
 	holder    = `{"type":"record","name":"Holder","fields":[{"name":"r","type":"R"}]}`
 	holderRef = `"references":[{"name":"R","subject":"r","version":1}]`
 )
+
+// serveOnce is Options.Call without a leader and without retries.
+func serveOnce(api *API) func(context.Context, *registryv1.Request, Gate) (*registryv1.Response, error) {
+	return func(ctx context.Context, req *registryv1.Request, gate Gate) (resp *registryv1.Response, _ error) {
+		err := gate(func() (err error) {
+			resp, err = api.Serve(ctx, req)
+			return err
+		})
+		return resp, err
+	}
+}
+
+func openGate(attempt func() error) error { return attempt() }

@@ -128,7 +128,7 @@ func FuzzRequest(f *testing.F) {
 		r := filledRig(t)
 		resp, err := r.server.o.Call(t.Context(), &registryv1.Request{
 			Method: method, Path: []byte(path), Query: []byte(query), Body: []byte(body), Caller: &registryv1.Caller{NoAuthorizer: true},
-		})
+		}, openGate)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -27,7 +27,7 @@ var ErrUnauthenticated = errors.New("authenticate with a user name and password,
 // Options are what a Server needs from its node.
 type Options struct {
 	// Call has the leader serve a request. It retries until ctx ends.
-	Call func(ctx context.Context, req *registryv1.Request) (*registryv1.Response, error)
+	Call func(ctx context.Context, req *registryv1.Request, gate Gate) (*registryv1.Response, error)
 	// Authenticate sets who.User. It is nil if the node authenticates no client.
 	Authenticate func(r *http.Request, who *audit.Who) error
 	// Authorization is nil without an authorizer.

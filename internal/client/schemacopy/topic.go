@@ -90,7 +90,8 @@ func ReadRecords(ctx context.Context, cl *kgo.Client, topic string, trimmed *int
 		return err
 	}
 	if len(unavailable) > 0 {
-		return fmt.Errorf("cannot read partition %d of topic %s; check that it has a leader, and that you may read it", unavailable[0], topic)
+		return fmt.Errorf("cannot read partition %d of topic %s; check that it has a leader and min.insync.replicas in-sync replicas, "+
+			"and that you may read it", unavailable[0], topic)
 	}
 	for _, span := range ranges {
 		*trimmed += span.Start

@@ -87,11 +87,14 @@ func (s *State) Resolve(key schema.Key) (*Resolved, error) {
 	if err != nil && !found[0].Unparsed { // its references may be missing
 		return nil, err
 	}
-	r := &Resolved{ID: found[0].ID, Type: found[0].Type, Text: found[0].Text, Dependencies: dependencies}
+	return &Resolved{ID: found[0].ID, Type: found[0].Type, Text: found[0].Text, Dependencies: dependencies, Subjects: memberships(live)}, nil
+}
+
+func memberships(live map[string]bool) (all []Membership) {
 	for _, subject := range slices.Sorted(maps.Keys(live)) {
-		r.Subjects = append(r.Subjects, Membership{Subject: subject, Deleted: !live[subject]})
+		all = append(all, Membership{Subject: subject, Deleted: !live[subject]})
 	}
-	return r, nil
+	return all
 }
 
 // Guard returns an error if a request may not read a version, which is nil if the subject lacks it. A nil Guard allows all.

@@ -67,11 +67,24 @@ func (e *UnsettledError) Error() string { return e.cause.Error() }
 
 func (e *UnsettledError) Unwrap() error { return e.cause }
 
-// Resolve is State.Resolve for a schema that is the same in both states. Otherwise it returns e.
+// Resolve is State.Resolve for a schema that is the same in both states, or missing from both. Otherwise it returns e. The result
+// has the subjects of both states, so validation rejects a record only if both would.
 func (e *UnsettledError) Resolve(key schema.Key) (*Resolved, error) {
-	without, _ := e.Without.Resolve(key)
-	with, _ := e.With.Resolve(key)
-	if with == nil || !reflect.DeepEqual(without, with) {
+	without, errWithout := e.Without.Resolve(key)
+	with, errWith := e.With.Resolve(key)
+	if errors.Is(errWithout, ErrNotFound) && errors.Is(errWith, ErrNotFound) {
+		return nil, ErrNotFound
+	}
+	if with == nil || without == nil {
+		return nil, e
+	}
+	live := map[string]bool{}
+	for _, m := range slices.Concat(without.Subjects, with.Subjects) {
+		live[m.Subject] = live[m.Subject] || !m.Deleted
+	}
+	subjects := memberships(live)
+	without.Subjects, with.Subjects = subjects, subjects
+	if !reflect.DeepEqual(without, with) {
 		return nil, e
 	}
 	return with, nil
@@ -108,6 +121,9 @@ func (m *Machine) Update(now coordinator.Now, change Change, done func(wrote boo
 	return coordinator.Result{Records: records, Replies: []coordinator.Reply{func(err error) { done(len(records) > 0, cmp.Or(err, rejection)) }}}
 }
 
+// DeletionAdvice is the second remedy for a full registry.
+const DeletionAdvice = "Deleting subjects permanently frees their texts, but each deleted ID keeps about 900 bytes"
+
 func (m *Machine) decide(now coordinator.Now, change Change) ([]coordinator.Record, error) {
 	if m.corrupt != nil {
 		return nil, m.corrupt
@@ -123,7 +139,7 @@ func (m *Machine) decide(now coordinator.Now, change Change) ([]coordinator.Reco
 	// A permanent deletion is the remedy at the limit, although the pins of a schema with many references can exceed its former size.
 	deletes := next.versions.len() < m.newest.versions.len() && next.digests.len() <= m.newest.digests.len()
 	if next.bytes > max(m.o.MaxBytes, m.newest.bytes) && !deletes { // schema copy recognizes the start of this message
-		return nil, Errorf(CodeNotPermitted, "The registry has reached registry.max.bytes=%d; raise it, or delete subjects permanently.", m.o.MaxBytes)
+		return nil, Errorf(CodeNotPermitted, "The registry has reached registry.max.bytes=%d; raise it. %s.", m.o.MaxBytes, DeletionAdvice)
 	}
 	if len(records) > 0 && m.o.Reserved != nil {
 		if err := m.o.Reserved(next.Reach()); err != nil {
@@ -166,7 +182,7 @@ func (m *Machine) Committed(upTo coordinator.Position) {
 // Loaded implements coordinator.Machine.
 func (m *Machine) Loaded(coordinator.Now) coordinator.Result {
 	m.loaded, m.corrupt = true, m.newest.verify()
-	if m.hasInherited() && m.committed.verify() == nil {
+	if m.hasInherited() && m.committed.verifySchemas() == nil { // compaction may have left only an inherited counter
 		m.uninherited = m.committed
 	}
 	m.o.Publish(m.committed, m.corrupt)

@@ -3,7 +3,6 @@ package state
 import (
 	"errors"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -79,14 +78,17 @@ func TestReadsWaitForInheritedWrites(t *testing.T) {
 	}
 }
 
-func TestASchemaResolvesWhileInheritedWritesCannotCommit(t *testing.T) {
+// inheriting returns the error of a read after a new leader has loaded records, of which the last ones cannot commit.
+func inheriting(t *testing.T, committed, inherited []coordinator.Record) *UnsettledError {
+	t.Helper()
 	m := New(Options{MaxBytes: 1 << 20, Publish: func(*State, error) {}})
-	for _, position := range []coordinator.Position{coordinator.Committed, coordinator.Inherited} {
-		for _, r := range registration(t, m.newest, "a", recordSchema("f"+strconv.Itoa(int(m.newest.lastID)))) {
-			r.Position = position
-			if err := m.Apply(r); err != nil {
-				t.Fatal(err)
-			}
+	for i, r := range slices.Concat(committed, inherited) {
+		r.Position = coordinator.Committed
+		if i >= len(committed) {
+			r.Position = coordinator.Inherited
+		}
+		if err := m.Apply(r); err != nil {
+			t.Fatal(err)
 		}
 	}
 	m.Loaded(coordinator.Now{})
@@ -96,9 +98,26 @@ func TestASchemaResolvesWhileInheritedWritesCannotCommit(t *testing.T) {
 	if !ok {
 		t.Fatalf("the read returns %v", err)
 	}
-	for id, want := range map[int32]error{1: nil, 2: coordinator.ErrUncommitted, 3: coordinator.ErrUncommitted} {
-		if _, err := unsettled.Resolve(schema.Key{ID: id}); !errors.Is(err, want) {
-			t.Errorf("ID %d: the error is %v, want %v", id, err, want)
+	return unsettled
+}
+
+func TestASchemaResolvesWhileInheritedWritesCannotCommit(t *testing.T) {
+	first := registration(t, new(State), "a", `"int"`)
+	s := loaded(t, coordinator.Committed, first).newest
+	second, shared := registration(t, s, "b", `"long"`), registration(t, s, "c", `"int"`)
+	for name, committed := range map[string][]coordinator.Record{
+		"a complete log":            first,
+		"an old counter, compacted": slices.Delete(slices.Clone(first), 1, 2),
+	} {
+		unsettled := inheriting(t, committed, slices.Concat(second, shared))
+		for id, want := range map[int32]error{1: nil, 2: coordinator.ErrUncommitted, 3: ErrNotFound} {
+			if _, err := unsettled.Resolve(schema.Key{ID: id}); !errors.Is(err, want) {
+				t.Errorf("%s, ID %d: the error is %v, want %v", name, id, err, want)
+			}
+		}
+		r, _ := unsettled.Resolve(schema.Key{ID: 1})
+		if want := []Membership{{Subject: "a"}, {Subject: "c"}}; r == nil || !slices.Equal(r.Subjects, want) {
+			t.Errorf("%s: ID 1 is %+v, want the subjects %v", name, r, want)
 		}
 	}
 }

@@ -216,17 +216,26 @@ func (s *State) applyMode(key Key, value []byte) error {
 	return nil
 }
 
+const lossAdvice = `follow "Recover lost schemas" in docs/applications/schemas.md`
+
 // verify returns an error if the log has lost records that others depend on.
 func (s *State) verify() error {
-	const advice = `follow "Recover lost schemas" in docs/applications/schemas.md`
-	for v := range s.versions.under("") {
-		if s.Schema(v.ID) == nil {
-			return Errorf(CodeStore, "The registry has lost schema %d, which version %d of subject '%s' uses; %s.", v.ID, v.Number, v.Subject, advice)
-		}
+	if err := s.verifySchemas(); err != nil {
+		return err
 	}
 	for stored := range s.schemas.under("") {
 		if stored.ID > s.lastID {
-			return Errorf(CodeStore, "The registry has lost its ID counter, and could assign an ID twice; %s.", advice)
+			return Errorf(CodeStore, "The registry has lost its ID counter, and could assign an ID twice; %s.", lossAdvice)
+		}
+	}
+	return nil
+}
+
+// verifySchemas returns an error if a version lacks its schema.
+func (s *State) verifySchemas() error {
+	for v := range s.versions.under("") {
+		if s.Schema(v.ID) == nil {
+			return Errorf(CodeStore, "The registry has lost schema %d, which version %d of subject '%s' uses; %s.", v.ID, v.Number, v.Subject, lossAdvice)
 		}
 	}
 	return nil

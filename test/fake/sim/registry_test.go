@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -482,19 +483,25 @@ func TestTheRegistryReturnsToItsPreferredLeader(t *testing.T) {
 	})
 }
 
+// failBelowTheMinISR leaves a request in the log of the leader, which it returns, without a commit.
+func (r registryNodes) failBelowTheMinISR(request string) *testcluster.Node {
+	r.recover()
+	k := r.Client("client")
+	defer k.Close()
+	all := []kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("3")}}
+	if _, err := kadm.NewClient(k).AlterTopicConfigs(r.t.Context(), all, metadata.SchemaRegistryTopic); err != nil {
+		r.t.Fatal(err)
+	}
+	leader, follower := r.roles()
+	r.cutOff(follower) // the leader appends the record before the ISR shrinks
+	r.want(leader, request, "503 ")
+	return leader
+}
+
 func TestRegistryReadsBelowTheMinISR(t *testing.T) {
 	withRegistryNodes(t, 3, func(r registryNodes) {
 		r.want(r.Nodes[0], registerFixed("a", "1"), "200 ")
-		r.recover()
-		k := r.Client("client")
-		defer k.Close()
-		all := []kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("3")}}
-		if _, err := kadm.NewClient(k).AlterTopicConfigs(r.t.Context(), all, metadata.SchemaRegistryTopic); err != nil {
-			r.t.Fatal(err)
-		}
-		leader, follower := r.roles()
-		r.cutOff(follower) // the leader appends the registration before the ISR shrinks
-		r.want(leader, registerFixed("a", "2"), "503 ")
+		leader := r.failBelowTheMinISR(registerFixed("a", "2"))
 		r.want(leader, "GET /subjects/a/versions", "200 [1]")
 		r.want(leader, registerFixed("a", "1"), `"id":1,`) // what a serializer sends when it starts
 
@@ -502,10 +509,46 @@ func TestRegistryReadsBelowTheMinISR(t *testing.T) {
 		leader.Start()
 		r.want(leader, "GET /schemas/ids/1", "200 ")
 		r.want(leader, registerFixed("a", "1"), `"id":1,`)
+		r.want(leader, "GET /schemas/ids/3", "404 ")
+		r.want(leader, "GET /config/a", "404 ")
+		r.want(leader, `POST /subjects/a/versions {"schema":"{"}`, "422 ")
 		r.want(leader, "GET /subjects/a/versions", "503 ")
 		r.want(leader, "GET /schemas/ids/2", "503 ")
 		r.want(leader, registerFixed("b", "3"), "503 ")
 		r.recover()
 		r.want(leader, "GET /subjects/a/versions", "200 [1,2]")
+	})
+}
+
+func TestASchemaIsServedWhileAFurtherSubjectCannotCommit(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		const text = `/versions {"schema":"\"int\""}`
+		r.want(r.Nodes[0], "POST /subjects/b"+text, `"id":1,`)
+		leader := r.failBelowTheMinISR("POST /subjects/a" + text)
+		testcluster.Must(r.t, leader.Stop())
+		leader.Start()
+		r.want(leader, "GET /schemas/ids/1", `200 {"subject":"b"`)
+		r.want(leader, "GET /schemas/ids/1/subjects", "503 ")
+	})
+}
+
+func TestFailingRegistrationsDoNotBlockSerializers(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		r.want(r.Nodes[0], registerFixed("a", "1"), "200 ")
+		leader := r.failBelowTheMinISR(registerFixed("a", "2"))
+		var failing sync.WaitGroup
+		var failed atomic.Int32
+		for i := range 80 {
+			failing.Go(func() {
+				r.send(leader, registerFixed(fmt.Sprint("new", i), "3"))
+				failed.Add(1)
+			})
+		}
+		time.Sleep(time.Second) // simulated; the registrations have arrived
+		r.want(leader, registerFixed("a", "1"), `"id":1,`)
+		if n := failed.Load(); n > 0 {
+			r.t.Errorf("the serializer has waited until %d registrations timed out", n)
+		}
+		failing.Wait()
 	})
 }
