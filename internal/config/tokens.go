@@ -65,13 +65,19 @@ func (c *Config) checkTokens(l *Listener) *Error {
 	if err := CheckKeysURL(v.Text); err != nil {
 		return &Error{Name: v.Property.Name, Value: v.Shown(), Why: err.Error()}
 	}
+	var missing *Error
 	for _, claim := range []struct{ name, others string }{{"audience", "for"}, {"issuer", "from"}} {
-		if anyone := prefix + "allow.unverified." + claim.name; !set(prefix+"expected."+claim.name) && c.ForTokens(l.Name, anyone).Text != "true" {
-			return &Error{
-				Name: prefix + "expected." + claim.name, Why: "is missing: listener " + l.Name + " would accept tokens " + claim.others + " any " + claim.name,
+		expected, anyone := prefix+"expected."+claim.name, prefix+"allow.unverified."+claim.name
+		switch {
+		case set(expected) || c.ForTokens(l.Name, anyone).Text == "true":
+		case missing != nil:
+			missing.Hint += "; also set " + expected + ", or " + anyone + "=true"
+		default:
+			missing = &Error{
+				Name: expected, Why: "is missing: listener " + l.Name + " would accept tokens " + claim.others + " any " + claim.name,
 				Hint: "set it, or set " + anyone + "=true",
 			}
 		}
 	}
-	return nil
+	return missing
 }

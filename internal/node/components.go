@@ -99,7 +99,7 @@ func (n *Node) build(ctx context.Context) (err error) {
 			{name: "groups", stage: recovered, run: n.groups.Run, images: n.groups, problems: n.groups.Problems},
 			{name: "transactions", stage: recovered, run: n.txns.Run, images: n.txns, problems: n.txns.Problems},
 		},
-		n.registry.components(),
+		n.registry.components(n.cfg.NodeID),
 		[]component{
 			{images: n.unclean},
 			{name: "Kafka originals", stage: reconciled, run: originals.Run, images: originals, problems: originals.Problems},
@@ -191,7 +191,7 @@ func (n *Node) portComponents() (list []component) {
 	for _, p := range n.net.ports {
 		list = append(list, component{name: "kafka port", run: p.early.Run})
 		if p.tokens != nil {
-			list = append(list, component{name: "OAuth key refresh", run: p.tokens.Run})
+			list = append(list, keysComponent(p.tokens, p.Name, n.cfg.NodeID))
 		}
 		if p.kerberos != nil {
 			list = append(list, n.keytabComponent(p))

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/broker"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/listener"
+	"github.com/chronik-stream/chronik/internal/platform/problem"
 	"github.com/chronik-stream/chronik/internal/sasl"
 	"github.com/chronik-stream/chronik/internal/security/certs"
 	"github.com/chronik-stream/chronik/internal/security/jaas"
@@ -78,6 +80,12 @@ func (n *Node) checkToken(c *listener.Client, tokens *oauth.Checker) func(string
 		}
 		return t.User, t.Ends, err
 	}
+}
+
+// keysComponent refreshes the signing keys of a listener, and reports if that fails.
+func keysComponent(tokens *oauth.Checker, listener string, node int32) component {
+	place := fmt.Sprintf("listener %s of node %d", listener, node)
+	return component{name: "OAuth key refresh", run: tokens.Run, problems: func() []problem.Problem { return tokens.Problems(place) }}
 }
 
 // newTokens returns what checks the tokens at a listener, nil if that knows no identity provider.

@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
 )
 
 // client connects to the n-th listener, and logs in if m is not nil.
@@ -167,6 +168,35 @@ func TestTokens(t *testing.T) {
 			t.Errorf("a token for somebody else: %v", err)
 		}
 	}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestAMissingJWKSIsReported(t *testing.T) {
+	file, _ := identityProvider(t)
+	cfg := settings(t, "kafka.port", "", "listeners", "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms", "OAUTHBEARER",
+		"sasl.oauthbearer.jwks.endpoint.url", "file://"+file+".later", "sasl.oauthbearer.jwks.endpoint.refresh.ms", "1000",
+		"sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", "100", "sasl.oauthbearer.expected.issuer", "me", "sasl.oauthbearer.expected.audience", "chronik")
+	err := runUntilReady(t, cfg, func(n *Node) {
+		awaitReport := func(want string) {
+			wait.For(t, "the report "+want, func() error {
+				if got := fmt.Sprint(n.problems()); !strings.Contains(got, want) {
+					return errors.New(got)
+				}
+				return nil
+			})
+		}
+		awaitReport("cannot fetch the JWKS, and admits no OAuth token")
+		if err := os.Rename(file, file+".later"); err != nil {
+			t.Fatal(err)
+		}
+		awaitReport("[]")
+		if err := os.Remove(file + ".later"); err != nil {
+			t.Fatal(err)
+		}
+		awaitReport("cannot fetch the JWKS, and keeps its previous keys")
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 }

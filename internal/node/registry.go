@@ -198,7 +198,7 @@ func (n *Node) requireRegistryLevel(what string) error {
 }
 
 // components serves the listeners from the first stage on. Requests wait until the node is ready.
-func (r *schemaRegistry) components() []component {
+func (r *schemaRegistry) components(node int32) []component {
 	list := []component{
 		{name: "schemas", stage: recovered, run: r.schemas.Run, images: r.schemas, problems: r.schemas.Problems},
 		{name: "external schemas", stage: recovered, run: r.external.Run, images: r.external, problems: r.external.Problems},
@@ -206,7 +206,7 @@ func (r *schemaRegistry) components() []component {
 		{name: "schema validation", stage: recovered, run: r.validator.Run},
 	}
 	if r.tokens != nil {
-		list = append(list, component{name: "OAuth key refresh", run: r.tokens.Run})
+		list = append(list, keysComponent(r.tokens, config.RegistryListener, node))
 	}
 	if r.server != nil {
 		list = append(list, component{name: "schema registry", run: func(ctx context.Context) error { return r.server.Run(ctx, r.listeners...) }})

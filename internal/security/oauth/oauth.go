@@ -65,7 +65,7 @@ type Checker struct {
 	next    chan struct{} // closed when the next fetch that begins has ended
 	asked   time.Time     // when an unknown key was last asked for
 	pending bool          // and no fetch has begun since
-	failed  bool          // the last fetch has failed, so that newer keys may not be known
+	failure error         // of the last fetch; newer keys may then be unknown
 }
 
 // New returns a Checker without keys.
@@ -121,7 +121,7 @@ func (c *Checker) Check(ctx context.Context, token string, inTurn func(func()) e
 func (c *Checker) unknownKey(err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.failed || len(c.keys.usable) == 0 {
+	if c.failure != nil || len(c.keys.usable) == 0 {
 		return fmt.Errorf("%w: the JWKS has not been fetched", ErrUndecided)
 	}
 	return err
@@ -183,7 +183,8 @@ func (c *Checker) fetch(ctx context.Context) error {
 	keys, err := c.read(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.failed = err != nil; !c.failed {
+	c.failure = err
+	if err == nil {
 		c.keys = keys
 	}
 	c.fetches++
