@@ -155,6 +155,10 @@ func (s *Schema) Reprints(other *Schema, sent string) bool {
 	case s.kind == JSON:
 		return EqualJSON(s.Text(), other.Text())
 	}
+	// An import keeps the message indexes. Only release 0.4.0 has shifted them, and its result is ambiguous.
+	if p := s.Protobuf(); !p.Ambiguous() && p.ShiftsForJava(p.Text(), other.Protobuf(), sent) {
+		return false
+	}
 	w := protobuf.NewWriter(other.Protobuf(), sent, false)
 	w.Java = true // Confluent's registry prints like its client
 	fits := func(p *protobuf.Schema) bool { return w.Fit(p) != protobuf.Unfit || w.MayReprint() && w.Reprints(p) }

@@ -143,6 +143,7 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 	from.warnOfHoles(to)
 	from.pinReferences(to)
 	from.adaptKarapace(byKarapace)
+	from.warnOfShiftedIndexes(to)
 	if to.retired != nil && from.retired == nil {
 		from.replaceEntries(byKarapace)
 		from.keepSpellings(to)

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/schema"
@@ -51,4 +53,30 @@ func (p *Plan) recheckRelease(ctx context.Context, destination *subjects.Client)
 		return nil
 	}
 	return err
+}
+
+// warnOfShiftedIndexes names the IDs that both registries have with the same Protobuf file, but with other message indexes, as
+// after a copy to release 0.4.0. They are no conflicts, because most files have only records of top-level messages.
+func (s *snapshot) warnOfShiftedIndexes(to *snapshot) {
+	unchecked, shifted := map[int]subjects.Entry{}, map[int]bool{}
+	for _, v := range to.versions {
+		unchecked[v.ID] = v
+	}
+	for _, v := range s.versions {
+		existing, found := unchecked[v.ID]
+		delete(unchecked, v.ID)
+		mayShift := schema.Type(v.Type) == schema.Protobuf && (strings.Contains(v.Text, "map") || strings.Contains(v.Text, "group"))
+		if !found || !mayShift || v.Text == existing.Text || !sameContent(s, v, to, existing) {
+			continue
+		}
+		source, errSource := s.parse(v)
+		destination, errDestination := to.parse(existing)
+		if errSource == nil && errDestination == nil && source.Protobuf().ShiftsForJava(v.Text, destination.Protobuf(), existing.Text) {
+			shifted[v.ID] = true
+		}
+	}
+	if len(shifted) > 0 { // the operator must handle each one, so the list is complete
+		s.warnf("the schema IDs %v have other indexes for nested messages in the destination, so Java consumers there can read a record "+
+			`of such a message as another type; see "Replace an ambiguous version" in docs/applications/protobuf.md`, slices.Sorted(maps.Keys(shifted)))
+	}
 }

@@ -57,3 +57,37 @@ func TestLevelsThatRelease040MayInheritStayInherited(t *testing.T) {
 		t.Errorf("settings %v, warnings %q", plan.Settings, plan.Warnings)
 	}
 }
+
+func TestAnIDWithOtherMessageIndexesIsReported(t *testing.T) {
+	const (
+		nested       = "  message A {\n    int64 a = 1;\n  }\n}\n"
+		ambiguous    = "syntax = \"proto3\";\nmessage M {\n  map<string, string> m = 1;\n" + nested
+		printed      = "syntax = \"proto3\";\n\nmessage M {\n  map<string, string> m = 1;\n\n" + nested
+		placeholders = `syntax = "proto3"; message M { message MapEntryPlaceholder0 {} message A { int64 a = 1; } map<string, string> m = 1; }`
+		declared     = `syntax = "proto3"; message M { repeated MEntry m = 1;
+			message MEntry { option map_entry = true; string key = 1; string value = 2; } message A { int64 a = 1; } }`
+	)
+	registry := func(text string, responses map[string]any) *subjects.Client {
+		v := avroVersion("a", 1, text)
+		v.Type, responses["/subjects"] = "PROTOBUF", []string{"a"}
+		return fixedRegistry(t, responses, v)
+	}
+	for name, c := range map[string]struct {
+		source, destination string
+		warns, conflicts    bool
+	}{
+		"copied":                     {source: declared, destination: placeholders},
+		"copied with map fields":     {source: printed, destination: ambiguous},
+		"copied by release 0.4.0":    {source: declared, destination: ambiguous, warns: true},
+		"registered in another form": {source: printed, destination: placeholders, conflicts: true},
+	} {
+		plan, err := Prepare(t.Context(), registry(c.source, map[string]any{}), registry(c.destination, map[string]any{"/chronik/retired-ids": []int{}}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		warns := strings.Contains(strings.Join(plan.Warnings, "\n"), "IDs [1] have other indexes")
+		if warns != c.warns || len(plan.Conflicts) > 0 != c.conflicts {
+			t.Errorf("%s: warnings %q, conflicts %q", name, plan.Warnings, plan.Conflicts)
+		}
+	}
+}

@@ -76,6 +76,23 @@ func (s *Schema) ImportedText(sent string) (string, error) {
 	return skipsEntriesComment + s.text, nil
 }
 
+// ShiftsForJava reports whether Java's deserializer gives a message another index if a registry serves text, which s was parsed
+// from, than if it serves otherText. The deserializer counts a map only if the text declares its entry.
+func (s *Schema) ShiftsForJava(text string, other *Schema, otherText string) bool {
+	theirs := other.numberingAsServed(otherText)
+	for name, index := range s.numberingAsServed(text) {
+		if their, found := theirs[name]; found && their != index {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *Schema) numberingAsServed(text string) numbering {
+	form := formOf(text)
+	return s.numbering(form == declaredText || form == descriptorForm)
+}
+
 // Writer is a client that registers or looks up a schema, and then writes message indexes.
 type Writer struct {
 	// Java means that the request comes from a Java client.
