@@ -42,7 +42,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if rejection, final := errors.AsType[*state.Error](err); final {
 		resp = rejected(rejection)
 	} else if err != nil {
-		message := "The schema registry is unavailable: " + err.Error() + ". Retry later. If that fails too, check 'chronik-server cluster status'."
+		message := "The schema registry is unavailable: " + err.Error() + ". " + retryAdvice(r)
 		resp = rejected(&state.Error{Code: state.CodeUnavailable, Message: message})
 	}
 	s.requests.WithLabelValues(strconv.Itoa(int(resp.GetStatus()))).Inc()
@@ -58,6 +58,20 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(int(resp.GetStatus()))
 	_, _ = w.Write(resp.GetBody()) // the client has left
 }
+
+// retryAdvice returns what to do after a request with an unknown outcome.
+func retryAdvice(r *http.Request) string {
+	_, vars, _ := match(r.Method, pathOf(r)) // an unknown path has no variables
+	if n, err := parseVersion(vars["version"]); r.Method == http.MethodDelete && err == nil && n == state.Latest {
+		return "The deletion may still take effect, and repeating it would then delete another version. " +
+			"Check 'chronik-server cluster status', and then delete the version by its number."
+	}
+	return "Retry later. If that fails too, check 'chronik-server cluster status'."
+}
+
+// pathOf returns the escaped path. EscapedPath alone would turn %2F into a slash if the path also has a character that should have
+// been escaped.
+func pathOf(r *http.Request) string { return cmp.Or(r.URL.RawPath, r.URL.EscapedPath()) }
 
 func isRead(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
 
@@ -88,8 +102,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request) (*registryv1.Re
 	if err != nil {
 		return nil, err
 	}
-	// EscapedPath alone would turn %2F into a slash if the path also has a character that should have been escaped.
-	path := cmp.Or(r.URL.RawPath, r.URL.EscapedPath())
+	path := pathOf(r)
 	if _, _, err := match(r.Method, path); err != nil {
 		return nil, err // also without a leader, because serializers probe for paths
 	}

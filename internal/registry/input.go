@@ -95,8 +95,10 @@ func (c *call) subjectPrefix() string {
 }
 
 // versionNumber returns the version in the path.
-func (c *call) versionNumber() (int32, error) {
-	version := strings.TrimSpace(c.vars["version"])
+func (c *call) versionNumber() (int32, error) { return parseVersion(c.vars["version"]) }
+
+func parseVersion(version string) (int32, error) {
+	version = strings.TrimSpace(version)
 	if strings.EqualFold(version, "latest") {
 		return state.Latest, nil
 	}

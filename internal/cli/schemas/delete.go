@@ -47,6 +47,10 @@ func (c connection) delete() *cobra.Command {
 		}
 		if err == nil {
 			err = d.apply(ctx, registry, version == 0)
+			status := subjects.Status(err)
+			if mayTakeEffect := status == 0 || status >= http.StatusInternalServerError; err != nil && mayTakeEffect && int(version) == subjects.Latest {
+				err = fmt.Errorf("%w; the deletion may still take effect, so repeat it with --version %d, not with latest", err, d.Versions[0])
+			}
 		}
 		if err != nil {
 			return err
