@@ -25,8 +25,9 @@ type catalog struct {
 
 	dirty       bool // extents were added since the last commit
 	saved       time.Time
-	marked      bool        // the cluster's marker exists in the store
-	unpublished *point.Root // committed, but not in the store yet
+	marked      bool          // the cluster's marker exists in the store
+	origin      *point.Origin // nil until the first root is published
+	unpublished *point.Root   // committed, but not in the store yet
 }
 
 type entries map[manifest.Partition]*entry

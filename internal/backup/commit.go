@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/backup/archive"
+	"github.com/chronik-stream/chronik/internal/backup/lineage"
 	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -214,8 +215,18 @@ func (m *Manager) putMarker(ctx context.Context, cluster string) error {
 	return m.putBytes(ctx, key, nil)
 }
 
-func (m *Manager) writer() *point.Writer {
-	return &point.Writer{Origin: point.OriginOf(m.o.Cluster.Image()), Scheduled: m.Enabled(), Defaults: point.RetentionOf(m.o.Resolve(nil))}
+// origin returns the point that this cluster was restored from. An export to Kafka removes it from the metadata, so an
+// imported cluster takes it from its earlier points. Without it, a restore of the source would overlook this cluster's records.
+func (m *Manager) origin(ctx context.Context) (point.Origin, error) {
+	img := m.o.Cluster.Image()
+	if img.RestoreOrigin() != nil || img.KafkaOrigin() == nil {
+		return point.OriginOf(img), nil
+	}
+	return lineage.StoredOrigin(ctx, archive.New(m.store, img.ClusterID()))
+}
+
+func (m *Manager) writer(origin point.Origin) *point.Writer {
+	return &point.Writer{Origin: origin, Scheduled: m.Enabled(), Defaults: point.RetentionOf(m.o.Resolve(nil))}
 }
 
 // publishPending writes the root of the newest point, if the store lacks it. That must precede the next commit: the
@@ -231,8 +242,15 @@ func (c *coordinator) publishPending(ctx context.Context) error {
 		}
 		cat.marked = true
 	}
+	if cat.origin == nil {
+		origin, err := c.origin(ctx)
+		if err != nil {
+			return err
+		}
+		cat.origin = &origin
+	}
 	if cat.unpublished.Writer == nil { // a retry must have the same content
-		cat.unpublished.Writer = c.writer()
+		cat.unpublished.Writer = c.writer(*cat.origin)
 	}
 	content, err := cat.unpublished.Encode()
 	if err == nil {

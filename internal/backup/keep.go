@@ -102,8 +102,12 @@ func (m *Manager) replaceRoot(ctx context.Context, p metadata.BackupPoint) error
 	if err != nil {
 		return err
 	}
+	origin, err := m.origin(ctx)
+	if err != nil {
+		return err
+	}
 	root := x.Root(p)
-	root.Writer = m.writer()
+	root.Writer = m.writer(origin)
 	content, err := root.Encode()
 	if err != nil {
 		return err

@@ -65,6 +65,21 @@ func Describe(ctx context.Context, store objectstore.Store, ids ...string) (clus
 	return clusters, ctx.Err()
 }
 
+// StoredOrigin returns the origin in a cluster's newest intact point. It is zero if the cluster has no such point.
+func StoredOrigin(ctx context.Context, a *archive.Archive) (point.Origin, error) {
+	points, err := a.Points(ctx)
+	if err != nil {
+		return point.Origin{}, err
+	}
+	for _, p := range slices.Backward(points) {
+		origin, err := readOrigin(ctx, a, p)
+		if !archive.IsFault(err) {
+			return origin, err
+		}
+	}
+	return point.Origin{}, nil
+}
+
 // readOrigin falls back to the index, which is much larger, for the roots of release 0.4.0.
 func readOrigin(ctx context.Context, a *archive.Archive, p metadata.BackupPoint) (point.Origin, error) {
 	root, err := a.Root(ctx, p)

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -37,6 +38,7 @@ const (
 // rig is a cluster whose disks hold the directories of a cleanly stopped Kafka.
 type rig struct {
 	*testcluster.Fixture
+	store   objectstore.Store
 	a, b, c int32 // the brokers
 	log     []any // the records of Kafka's metadata log
 }
@@ -48,9 +50,9 @@ func run(t *testing.T, layout int, test func(*rig)) {
 
 func newRig(t *testing.T, layout int) *rig {
 	last := int32(layout)
-	r := &rig{a: last - 2, b: last - 1, c: last}
+	r := &rig{a: last - 2, b: last - 1, c: last, store: storetest.NewMem()}
 	r.Fixture = testcluster.NewFixture(t, testcluster.Options{
-		Nodes: layout, InitialVoters: 3, Flush: time.Millisecond, RaftWrite: time.Millisecond, Store: storetest.NewMem(),
+		Nodes: layout, InitialVoters: 3, Flush: time.Millisecond, RaftWrite: time.Millisecond, Store: r.store,
 		Properties: map[string]string{
 			"kafka.import": "true", "peers": "1@node1:5001,2@node2:5001,3@node3:5001", "join": "", "log.retention.check.interval.ms": "100",
 		},

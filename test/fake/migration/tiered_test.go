@@ -14,9 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/backup/lineage"
+	"github.com/chronik-stream/chronik/internal/backup/point"
 	"github.com/chronik-stream/chronik/internal/client/backups"
 	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/client/restores"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
@@ -176,6 +180,35 @@ func TestASecondImportContinuesTheRestorePoints(t *testing.T) {
 			if got := r.letters(r.Image().TopicByName(want).Partitions[0].Leader, want, 0); got != want {
 				r.T.Errorf("point %d has %q, want %q", id, got, want)
 			}
+		}
+	})
+}
+
+// The origin keeps a restore from selecting the source's point, which lacks this cluster's records.
+func TestASecondImportKeepsTheOriginOfARestoredCluster(t *testing.T) {
+	run(t, combined, func(r *rig) {
+		ctx, cancel := context.WithTimeout(r.T.Context(), time.Hour)
+		defer cancel()
+		r.writeMetadata(1, r.log, r.Nodes...)
+		for _, n := range r.Nodes {
+			n.Properties["remote.storage.url"] = "file:///store"
+		}
+		r.start(1, 2, 3)
+		k := r.client()
+		defer k.Close()
+		cluster := r.Image().ClusterID()
+		origin := point.Origin{Store: "file:///source", Cluster: "source", ID: 7, Time: 1000}
+		earlier := metadata.BackupPoint{Cluster: cluster, ID: 1, Time: time.Now().UnixMilli(), Nonce: 1}
+		root, err := point.Root{BackupPoint: earlier, Writer: &point.Writer{Origin: origin}}.Encode()
+		r.Must(err)
+		r.Must(objectstore.PutBytes(ctx, r.store, point.RootKey(earlier), root))
+
+		created, err := backups.Create(ctx, k, func(*adminv1.BackupStatusResponse) {})
+		r.Must(err)
+		clusters, err := lineage.Describe(ctx, r.store, cluster)
+		r.Must(err)
+		if len(clusters) != 1 || clusters[0].Newest.ID != created.ID || clusters[0].Origin != origin {
+			r.T.Errorf("after point %d, the store has %v", created.ID, clusters)
 		}
 	})
 }
