@@ -230,9 +230,14 @@ func (n *Node) usesDirectory(image *kraft.Image, id kraft.UUID) bool {
 	return false
 }
 
-// CheckPaths reports where Kafka's metadata log is, if Kafka would look elsewhere with this configuration.
+// CheckPaths reports where Kafka's metadata log is, if Kafka would look elsewhere with this configuration. It also reports several
+// log directories, because the configuration from before an import omits those that were added since.
 func (n *Node) CheckPaths(c *config.Config) kafkadata.Findings {
 	var r report
+	if len(c.LogDirs) > 1 {
+		r.add(kafkadata.Changed, "log.dirs", "Kafka creates the logs of an omitted directory empty, and can truncate their other replicas",
+			"check that Kafka's log.dirs lists all of "+strings.Join(c.LogDirs, ", "))
+	}
 	if !n.dirs.Separate() && !datadir.SamePath(n.dirs.Data, c.MetadataDir) {
 		r.changedDefault("the metadata log is not in the directory that the configuration implies", "metadata.log.dir", n.dirs.Data)
 	}
