@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -122,6 +123,8 @@ func (t *translator) accepts(subject string, of kraft.Resource, name, value stri
 				"which needs disk space for the topic's whole history on every replica")
 	case p.Type == config.Class && p.Change == config.PerBroker && invalid != nil: // Kafka has loaded it, and it decides who a user is
 		t.block(subject, invalid.Error(), "move its users to a built-in class, and "+deleteSetting)
+	case name == metadata.CordonedLogDirs && t.isStaleCordon(of.Name, value):
+		t.add(kafkadata.Dropped, subject, "%s=%s does not list the broker's only online directory, but would cordon the whole node", name, value)
 	case p.NoEffect != "" && (static || invalid != nil):
 		t.add(kafkadata.Dropped, subject, "%s has no effect in Chronik", name)
 	case mayBeOfAddedListener(p, t.from.Configs[of]):
@@ -143,6 +146,16 @@ func (t *translator) accepts(subject string, of kraft.Resource, name, value stri
 		return true
 	}
 	return false
+}
+
+// isStaleCordon reports whether a value of cordoned.log.dirs has left a broker's only directory open, as after the removal of
+// a cordoned disk. Kafka ignores unknown paths, but in Chronik, any value cordons a node with one directory. The metadata has no
+// paths, so the broker's own report decides. That is nil until its first heartbeat.
+func (t *translator) isStaleCordon(broker, value string) bool {
+	id, err := strconv.ParseInt(broker, 10, 32)
+	b, paths := t.from.Brokers[int32(id)], config.Items(value)
+	return err == nil && len(paths) > 0 && !slices.Contains(paths, "*") &&
+		len(b.LogDirs) == 1 && b.CordonedLogDirs != nil && !slices.Contains(b.CordonedLogDirs, b.LogDirs[0])
 }
 
 // mayBeOfAddedListener reports whether Kafka may have read a listener's access setting when it opened that listener at

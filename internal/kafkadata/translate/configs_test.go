@@ -153,3 +153,27 @@ func TestTimestampDifferenceOfKafka3(t *testing.T) {
 		}
 	}
 }
+
+func TestCordonOfARemovedDirectoryIsDropped(t *testing.T) {
+	a, b := kraft.UUID{1, 1}, kraft.UUID{2, 2}
+	for name, c := range map[string]struct {
+		value            string
+		online, cordoned []kraft.UUID
+		kept             bool
+	}{
+		"removed directory":   {"/b", []kraft.UUID{a}, []kraft.UUID{}, false},
+		"offline directory":   {"/b", []kraft.UUID{a}, []kraft.UUID{b}, false},
+		"the only directory":  {"/a", []kraft.UUID{a}, []kraft.UUID{a}, true},
+		"before a heartbeat":  {"/a", []kraft.UUID{a}, nil, true},
+		"wildcard":            {"*", []kraft.UUID{a}, []kraft.UUID{}, true},
+		"several directories": {"/c", []kraft.UUID{a, b}, []kraft.UUID{}, true},
+	} {
+		broker := running(1, 5, newestLevel)
+		broker.LogDirs, broker.CordonedLogDirs = c.online, c.cordoned
+		image, findings := Metadata(replayed(t, broker, setting(config.KindBroker, "1", metadata.CordonedLogDirs+"="+c.value)), nil)
+		_, kept := image.Config(metadata.ResourceBroker, "1")[metadata.CordonedLogDirs]
+		if kept != c.kept || has(findings, kafkadata.Dropped, "would cordon the whole node") == c.kept {
+			t.Errorf("%s: kept is %v, with the findings %v", name, kept, findings)
+		}
+	}
+}
