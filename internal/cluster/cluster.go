@@ -404,7 +404,13 @@ func (c *Cluster) setMembers(conf raft.Configuration) error {
 		}
 		members[node] = dir
 	}
-	if dir, ok := members[c.opts.NodeID]; (!ok || dir != c.opts.DirectoryID) && !c.identity().Joined { // a node that joined may have only part of the log
+	switch dir, listed := members[c.opts.NodeID]; {
+	case c.identity().Joined: // it may have only part of the log
+	case !listed && len(members) > 0:
+		return fatalf(ReasonUnwanted, "node %d was removed from cluster %s according to its metadata log, so its data directory is obsolete; "+
+			"to add the node again, empty all its data directories and start it with --join; "+
+			"if it was not removed, the log is from another directory, so restore the whole directory", c.opts.NodeID, c.ClusterID())
+	case !listed || dir != c.opts.DirectoryID:
 		return fatalf(ReasonNotMember, "the metadata log in this directory lists node %d as %s, but this directory's id is %s: "+
 			"the log was copied from another directory; restore the whole directory", c.opts.NodeID, c.describeMember(members), rpc.FormatUUID(c.opts.DirectoryID))
 	}

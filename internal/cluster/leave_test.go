@@ -1,9 +1,12 @@
 package cluster
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -52,4 +55,19 @@ func TestARemovedNodeStaysOut(t *testing.T) {
 	if removals == 0 {
 		t.Error("no removal has succeeded: the test shows nothing")
 	}
+}
+
+func TestInitialVoterFindsItsRemovalInItsOwnLog(t *testing.T) {
+	bubble(t, []int32{1, 2, 3}, func(t *testing.T, w *world) {
+		w.startAll()
+		w.awaitReady(3 * time.Second)
+		c := w.nodes[3].c
+		conf := c.configuration()
+		own := *serverOf(conf, 3)
+		remaining := slices.DeleteFunc(slices.Clone(conf.Servers), func(s raft.Server) bool { return s == own })
+		err := c.setMembers(raft.Configuration{Servers: remaining})
+		if err == nil || !strings.Contains(err.Error(), "node 3 was removed from cluster") {
+			t.Errorf("got %v", err)
+		}
+	})
 }
