@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -26,17 +27,19 @@ type findings struct {
 	// mirrored is set if a mirror copies the topic.
 	mirrored bool
 
-	maxID      int32
-	ids        map[string][]int32 // by subject
-	contexts   bool               // the topic has schemas in named contexts
-	trimmed    bool               // the topic has lost its first records
-	misplaced  bool               // see schemalog.Log.Misplaced
-	shadowed   map[int32][]string // the IDs that have another schema in a named context, with the names of its subjects
-	conflicts  []int32            // the IDs with two meanings
-	contested  []versionKey       // the versions with two IDs
-	missing    []int32            // the IDs that a copy would add
-	stranded   []int32            // the IDs that a copy would skip
-	incomplete map[string]bool    // the subjects with missing IDs, and their aliases
+	maxID     int32
+	ids       map[string][]int32 // by subject
+	contexts  bool               // the topic has schemas in named contexts
+	trimmed   bool               // the topic has lost its first records
+	misplaced bool               // see schemalog.Log.Misplaced
+	shadowed  map[int32][]string // the IDs that have another schema in a named context, with the names of its subjects
+	conflicts []int32            // the IDs with two meanings
+	contested []versionKey       // the versions with two IDs
+	missing   []int32            // the IDs that a copy would add
+	stranded  []int32            // the IDs that a copy would skip
+	late      []versionKey       // the versions that a copy would add, although the registry has their IDs
+	// awaited has the versions that a copy would add, by their subject and by its aliases.
+	awaited map[string][]awaitedVersion
 }
 
 type versionKey struct {
@@ -46,9 +49,23 @@ type versionKey struct {
 
 func keyOf(v *schemalog.Version) versionKey { return versionKey{v.Subject, v.Number} }
 
+type awaitedVersion struct {
+	versionKey
+	id int32
+}
+
+// awaits reports whether a subject still waits for a copy, in a state that may be newer than the findings.
+func (f *findings) awaits(current *state.State, subject string) bool {
+	return slices.ContainsFunc(f.awaited[subject], func(v awaitedVersion) bool {
+		_, absent := current.Version(v.subject, v.number, state.All)
+		assigned := current.Assigned(v.id)
+		return absent != nil && (assigned == nil || assigned.Retired == "")
+	})
+}
+
 // find follows the rules of a copy, so that a subject waits only for a copy that can add to it.
 func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
-	f := &findings{topic: topic, state: current, maxID: g.replay.log.HighestID(), ids: map[string][]int32{}, incomplete: map[string]bool{}}
+	f := &findings{topic: topic, state: current, maxID: g.replay.log.HighestID(), ids: map[string][]int32{}, awaited: map[string][]awaitedVersion{}}
 	f.trimmed, f.shadowed = g.replay.log.Trimmed > 0, g.findShadowed(current)
 	f.misplaced, f.contexts = g.replay.log.Misplaced() > 0, len(g.replay.log.ForeignVersions()) > 0
 	f.maxID = max(f.maxID, g.orphaned.Load())
@@ -83,27 +100,48 @@ func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 		skipped[keyOf(v)] = conflicting[v.Subject] || isAlias || g.omitsAlias(current, v.Subject) || !g.fits(v.Schema)
 	}
 	g.skipDependents(current, versions, skipped)
+	copied := copiedUntil(current, versions)
 	for _, v := range absent {
+		hasID := current.Assigned(v.ID) != nil
 		switch {
-		case current.Assigned(v.ID) != nil:
+		case hasID && (skipped[keyOf(v)] || v.Millis <= copied):
+			continue
+		case hasID:
+			f.late = append(f.late, keyOf(v))
 		case skipped[keyOf(v)]:
 			f.stranded = append(f.stranded, v.ID)
+			continue
 		default:
 			f.missing = append(f.missing, v.ID)
-			f.incomplete[v.Subject] = true
 		}
+		f.awaited[v.Subject] = append(f.awaited[v.Subject], awaitedVersion{keyOf(v), v.ID})
 	}
 	g.addAliases(current, f)
 	return f
 }
 
+// copiedUntil returns the time up to which the registry may have had the topic's versions. A permanent deletion leaves no trace of
+// a version whose ID is still in use, so only a later version is known to need a copy.
+func copiedUntil(current *state.State, versions []*schemalog.Version) int64 {
+	until := current.LastImportMillis()
+	if until == 0 { // a mirror or a client has added the versions
+		return math.MaxInt64
+	}
+	for _, v := range versions {
+		if ours, _ := current.Version(v.Subject, v.Number, state.All); ours != nil && ours.ID == v.ID && !v.Deleted {
+			until = max(until, v.Millis) // a soft deletion renews the timestamp
+		}
+	}
+	return until
+}
+
 // addAliases lets an alias wait for the copy of its target. A version under its name would bypass the target's compatibility
 // check, and keep the copy from setting the alias.
 func (g *Guard) addAliases(current *state.State, f *findings) {
-	targets := maps.Clone(f.incomplete) // aliases do not chain
+	targets := maps.Clone(f.awaited) // aliases do not chain
 	for name := range g.replay.log.Configs {
-		if target := g.replay.log.Alias(name); targets[target] && !g.omitsAlias(current, name) {
-			f.incomplete[name], f.ids[name] = true, append(f.ids[name], f.ids[target]...)
+		if target := g.replay.log.Alias(name); len(targets[target]) > 0 && !g.omitsAlias(current, name) {
+			f.awaited[name], f.ids[name] = slices.Concat(targets[name], targets[target]), append(f.ids[name], f.ids[target]...)
 		}
 	}
 }
@@ -188,12 +226,8 @@ func (g *Guard) describe(t *metadata.Topic, f *findings) string {
 			`with the wrong one; follow "Resolve conflicting IDs" in %s`, g.o.Topic, describeIDs(f.conflicts), manualPage))
 	}
 	if len(f.contested) > 0 {
-		versions := fmt.Sprintf("version %d of subject %q", f.contested[0].number, f.contested[0].subject)
-		if len(f.contested) > 1 {
-			versions += fmt.Sprintf(" and %d more", len(f.contested)-1)
-		}
 		problems = append(problems, fmt.Sprintf("the schema registry and topic %s have different IDs for %s; "+
-			`follow "Resolve conflicting versions" in %s`, g.o.Topic, versions, manualPage))
+			`follow "Resolve conflicting versions" in %s`, g.o.Topic, describeVersions(f.contested), manualPage))
 	}
 	if len(f.stranded) > 0 {
 		problems = append(problems, fmt.Sprintf("the schema registry cannot import %s of topic %s; "+
@@ -202,6 +236,9 @@ func (g *Guard) describe(t *metadata.Topic, f *findings) string {
 	if len(f.missing) > 0 {
 		problems = append(problems, fmt.Sprintf("the schema registry lacks %s of topic %s, whose subjects accept no new versions; %s",
 			describeIDs(f.missing), g.o.Topic, f.remedy(t)))
+	} else if len(f.late) > 0 {
+		problems = append(problems, fmt.Sprintf("the schema registry lacks %s, which topic %s has gained since its copy; "+
+			"such subjects accept no new versions; %s", describeVersions(f.late), g.o.Topic, f.remedy(t)))
 	}
 	return strings.Join(problems, "; ")
 }
@@ -212,6 +249,14 @@ func (f *findings) remedy(t *metadata.Topic) string {
 		return `copy them as in "Trimmed topic" in ` + manualPage
 	}
 	return remedy(t)
+}
+
+func describeVersions(keys []versionKey) string {
+	text := fmt.Sprintf("version %d of subject %q", keys[0].number, keys[0].subject)
+	if len(keys) > 1 {
+		text += fmt.Sprintf(" and %d more", len(keys)-1)
+	}
+	return text
 }
 
 func describeIDs(ids []int32) string {

@@ -91,14 +91,15 @@ func (g *Guard) Admit(ctx context.Context, current *state.State, subject string)
 	if t == nil {
 		return roomAbove(g.orphaned.Load()), nil
 	}
-	lacksID := func(f *findings) bool {
-		return slices.ContainsFunc(f.ids[subject], func(id int32) bool { return current.Assigned(id) == nil })
+	mayWait := func(f *findings) bool {
+		lacksID := slices.ContainsFunc(f.ids[subject], func(id int32) bool { return current.Assigned(id) == nil })
+		return lacksID || f.awaits(current, subject)
 	}
-	f, err := g.compare(ctx, t, current, lacksID)
+	f, err := g.compare(ctx, t, current, mayWait)
 	if err != nil {
 		return 0, fmt.Errorf("cannot read the schema IDs in topic %s (registry.external.topic): %w", t.Name, err)
 	}
-	if f.incomplete[subject] && lacksID(f) {
+	if f.awaits(current, subject) {
 		return 0, state.Errorf(state.CodeNotPermitted, "Subject '%s' has schemas in topic %s that this registry lacks; %s.",
 			subject, t.Name, f.remedy(t))
 	}
@@ -195,7 +196,7 @@ func (g *Guard) reportFailure(t *metadata.Topic, err error) {
 // reportFindings gives a mirror time to add new schemas, because it copies the topic and the registry separately.
 func (g *Guard) reportFindings(t *metadata.Topic) {
 	switch {
-	case !t.Mirroring() || len(g.findings.missing) == 0:
+	case !t.Mirroring() || len(g.findings.awaited) == 0:
 		g.behindSince = time.Time{}
 	case g.behindSince.IsZero():
 		g.behindSince = time.Now()
@@ -213,7 +214,7 @@ func (g *Guard) isStale(ctx context.Context, t *metadata.Topic) bool {
 		return false
 	}
 	g.recheckedAt = time.Now()
-	return g.replay.missesRecords(ctx, g.o.Source, t) || len(g.findings.missing) > 0 && g.replay.outlivesRecords(ctx, g.o.Source, t)
+	return g.replay.missesRecords(ctx, g.o.Source, t) || len(g.findings.awaited) > 0 && g.replay.outlivesRecords(ctx, g.o.Source, t)
 }
 
 func (g *Guard) same(state *state.State, ours *state.Schema, theirs *schemalog.Schema) bool {

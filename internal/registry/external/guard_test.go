@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/registry/state"
@@ -102,6 +103,66 @@ func TestAnAliasWaitsForTheCopyOfItsTarget(t *testing.T) {
 		if _, err := g.Admit(t.Context(), current, "alias"); state.IsRejection(err) != waits {
 			t.Errorf("with a version of %q, a registration in the alias returns %v", local, err)
 		}
+	}
+}
+
+const copiedAt = 100
+
+// copyVersion imports version 1 of a subject with the ID 1, at the time copiedAt.
+func copyVersion(t *testing.T, s *state.State, subject string) *state.State {
+	t.Helper()
+	apply := func(records []coordinator.Record, err error) {
+		if err == nil {
+			s, err = s.Apply(records...)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	apply(s.SetMode(subject, state.Import, true))
+	r, err := s.Prepare(t.Context(), &state.Submission{Subject: subject, Content: state.Content{Text: `"int"`}, ID: 1, Version: 1, Millis: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _, records, err := r.Commit(s, copiedAt)
+	apply(records, err)
+	return s
+}
+
+func TestAVersionWithACopiedIDWaitsIfItIsNewerThanTheCopy(t *testing.T) {
+	for name, test := range map[string]struct {
+		first, second int64 // the timestamps of the copied and the absent version
+		mirrored      bool
+		waits         bool
+	}{
+		"added after the copy":                  {first: 1, second: copiedAt + 1, waits: true},
+		"deleted after the copy":                {first: 1, second: copiedAt},
+		"deleted after an export to that topic": {first: copiedAt + 2, second: copiedAt + 1},
+		"deleted after a cutover":               {first: 1, second: copiedAt + 1, mirrored: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			current := copyVersion(t, state.Empty(""), "a")
+			if test.mirrored {
+				current = registryWith(t, "a", `"int"`)
+			}
+			g, topic := watch(t, &leader{subjects: []string{"-unused"}}, current)
+			for subject, millis := range map[string]int64{"a": test.first, "b": test.second} {
+				key := fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1}`, subject)
+				g.replay.log.Apply(schemalog.Record{Millis: millis, Key: key, Value: []byte(`{"id":1,"schema":"\"int\""}`)})
+			}
+			g.findings.outdated = true
+			if _, err := g.Admit(t.Context(), current, "b"); state.IsRejection(err) != test.waits {
+				t.Errorf("a registration returns %v", err)
+			}
+			const want = `the schema registry lacks version 1 of subject "b"`
+			if got := g.Problems(); test.waits != (len(got) > 0) || test.waits && !strings.HasPrefix(got[0].Message, want) {
+				t.Errorf("the problems are %v", got)
+			}
+			topic.Partitions[0].Leader = metadata.NoLeader
+			if _, err := g.Admit(t.Context(), copyVersion(t, current, "b"), "b"); err != nil {
+				t.Errorf("after another copy: %v", err)
+			}
+		})
 	}
 }
 

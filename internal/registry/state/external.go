@@ -18,6 +18,14 @@ func (s *State) Assigned(id int32) *Schema {
 	return stored
 }
 
+// LastImportMillis returns the time of the newest import that has kept a version's timestamp, as a copy does, or 0.
+func (s *State) LastImportMillis() (millis int64) {
+	for v := range s.versions.under("") {
+		millis = max(millis, v.ImportMillis)
+	}
+	return millis
+}
+
 // contentOf converts another registry's schema, with one spelling of its references.
 func contentOf(theirs *schemalog.Schema, references []schema.Reference) Content {
 	content := Content{Type: theirs.Type, Text: theirs.Text}
