@@ -65,6 +65,11 @@ func TestTranslations(t *testing.T) {
 			"", "log.message.timestamp.before.max.ms=5 log.message.timestamp.after.max.ms=7",
 		},
 		{"values of Kafka 3", "log.segment.bytes=14\nlog.retention.bytes=-2", "", "log.segment.bytes=1048576 log.retention.bytes=-1"},
+		{"default pool size of Kafka 3.9", "remote.log.manager.expiration.thread.pool.size=-1", "", "remote.log.manager.expiration.thread.pool.size=10"},
+		{
+			"common pool size of Kafka 3.9", "remote.log.manager.copier.thread.pool.size=-1\nremote.log.manager.thread.pool.size=4",
+			"", "remote.log.manager.copier.thread.pool.size=4",
+		},
 		{"negative retention", "log.retention.hours=-5\nlog.retention.minutes=-2", "", "log.retention.hours=-1 log.retention.minutes=-1"},
 		{"threads of a listener", oneVoter + "listener.name.in.num.network.threads=4", "", "listener.name.in.num.network.threads=4"},
 		{"metadata directory", "log.dirs=/d\nmetadata.log.dir=/m", "", "data.dir=/d kafka.metadata.dir=/m"},

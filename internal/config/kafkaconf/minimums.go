@@ -1,8 +1,11 @@
 package kafkaconf
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
+
+	"github.com/chronik-stream/chronik/internal/config"
 )
 
 // minimums has the topic and broker properties for which Kafka 3 accepts lower values. The minimum either has the
@@ -28,6 +31,11 @@ func (s *Set) raiseToMinimums() {
 	for name := range minimums {
 		if !s.isOwn(s.inputs[name]) {
 			s.replace(name, RaiseToMinimum(name, s.Text(name)))
+		}
+	}
+	for _, name := range []string{"remote.log.manager.copier.thread.pool.size", "remote.log.manager.expiration.thread.pool.size"} {
+		if !s.isOwn(s.inputs[name]) && strings.TrimSpace(s.Text(name)) == "-1" { // in Kafka 3.9, that selects the common size
+			s.replace(name, cmp.Or(s.Text("remote.log.manager.thread.pool.size"), config.Lookup(name).Default))
 		}
 	}
 }
