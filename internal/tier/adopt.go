@@ -38,7 +38,8 @@ func (m *Manager) Adopt(ctx context.Context, prefer metadata.Preference, deleteU
 	succeedsImport := maySucceedImport(m.o.Cluster.Image(), err)
 	foreign := succeedsImport || errors.Is(err, errForeign) || errors.Is(err, ErrCorruptOwner)
 	if errors.Is(err, errOtherImport) && !succeedsImport {
-		return false, metadata.Errorf(metadata.CodeInvalidRequest, "the object store was not adopted, because a topic is tiered, and %v", err)
+		return false, metadata.Errorf(metadata.CodeInvalidRequest, "the object store was not adopted, because topic %q is tiered, and %v",
+			firstTieredTopic(m.o.Cluster.Image()), err)
 	}
 	if err != nil && !foreign {
 		return false, err

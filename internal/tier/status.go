@@ -174,13 +174,16 @@ func Disagreement(img *metadata.Image) []problem.Problem {
 	return nil
 }
 
-func hasTieredTopic(img *metadata.Image) bool {
+func hasTieredTopic(img *metadata.Image) bool { return firstTieredTopic(img) != "" }
+
+// firstTieredTopic returns the name of a tiered topic, or "".
+func firstTieredTopic(img *metadata.Image) string {
 	for t := range img.Topics() {
 		if t.Tiered() {
-			return true
+			return t.Name
 		}
 	}
-	return false
+	return ""
 }
 
 // Usage is the size of a tiered partition on its leader. Uploaded segments that are still on disk count twice.

@@ -63,7 +63,7 @@ func TestOnlyTheSameImportResumesTieredTopics(t *testing.T) {
 		}
 		kafka, imported := backUpAndRun(), backUpAndRun()
 		r.Must(adoptFrom(imported))
-		if err := adoptFrom(kafka); !errors.Is(err, kerr.InvalidRequest) || !strings.Contains(err.Error(), "not this import") {
+		if err := adoptFrom(kafka); !errors.Is(err, kerr.InvalidRequest) || !strings.Contains(err.Error(), `topic "tiered" is tiered`) {
 			r.T.Errorf("a second import adopts with error %v", err)
 		}
 	})
