@@ -63,7 +63,32 @@ func Since(imported, current *metadata.Image, node int32, static kafkadata.Defau
 		}
 		loss.Changes = append(loss.Changes, "created "+name)
 	}
+	loss.Changes = append(loss.Changes, reassignments(imported, current)...)
 	return loss
+}
+
+// reassignments describes the topics with a partition that has left all of its imported replicas. No node then has both Kafka's
+// log and the current one, so none can list the records that were deleted.
+func reassignments(imported, current *metadata.Image) (changes []string) {
+	for before := range imported.Topics() {
+		after := current.TopicByID(before.ID)
+		if after == nil {
+			continue
+		}
+		moved := 0
+		for i, p := range before.Partitions[:min(len(before.Partitions), len(after.Partitions))] { // Kafka's last change may be uncommitted
+			stays := func(id int32) bool { return slices.Contains(after.Partitions[i].Replicas, id) }
+			if !slices.ContainsFunc(p.Replicas, stays) {
+				moved++
+			}
+		}
+		if moved > 0 {
+			changes = append(changes, fmt.Sprintf("reassigned all replicas of topic %s in %d of %d partitions; "+
+				"an undo brings back their deleted records, which no node can list", before.Name, moved, len(before.Partitions)))
+		}
+	}
+	slices.Sort(changes)
+	return changes
 }
 
 // Electable returns those of some brokers that Kafka may elect after an undo, whether or not they still have their logs.

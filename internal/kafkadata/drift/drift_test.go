@@ -2,6 +2,7 @@ package drift
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -69,6 +70,29 @@ func TestARecreatedTopicIsListedAsDeletedAndCreated(t *testing.T) {
 	}
 	want := []string{"deleted topic t", "created topic t"}
 	if got := Since(with(1), with(2), 1, static).Changes; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestAPartitionWithoutAnImportedReplicaIsListed(t *testing.T) {
+	on := func(replicas ...int32) *metadata.Image {
+		id := metadata.ID{1}
+		records := []*metadata.Record{
+			metadata.FeatureRecord(metadata.MetadataVersion, metadata.LevelUsers), metadata.KafkaOriginRecord(&metadatav1.KafkaOrigin{}),
+		}
+		for broker := range int32(4) {
+			records = append(records, metadata.BrokerRecord(&metadata.Broker{ID: broker + 1, Epoch: 1}))
+		}
+		img, _ := metadata.Empty().Apply(1, append(records, metadata.TopicRecord(id, "t"), metadata.PartitionRecord(id, &metadata.Partition{
+			Leader: replicas[0], Replicas: replicas, ISR: replicas, Directories: []metadata.ID{{1, 1}, {1, 2}},
+		})))
+		return img
+	}
+	if got := Since(on(1, 2), on(3, 2), 1, static).Changes; got != nil {
+		t.Errorf("with an imported replica, the changes are %q", got)
+	}
+	const want = "reassigned all replicas of topic t in 1 of 1 partitions;"
+	if got := Since(on(1, 2), on(3, 4), 1, static).Changes; len(got) != 1 || !strings.HasPrefix(got[0], want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
