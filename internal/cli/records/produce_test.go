@@ -54,7 +54,7 @@ func TestProduceTellsTheBrokersError(t *testing.T) {
 			if code != command.ExitFailed || !strings.Contains(log.String(), want.Message) {
 				t.Errorf("exit code %d: %s%s", code, &out, &log)
 			}
-			if want == kerr.KafkaStorageError && !strings.Contains(log.String(), "check its log and 'chronik-server cluster disk'") {
+			if want == kerr.KafkaStorageError && !strings.Contains(log.String(), "check 'chronik-server cluster status' and 'chronik-server cluster disk'") {
 				t.Errorf("it does not say what to do: %s", &log)
 			}
 		})
