@@ -57,6 +57,11 @@ type Survivor struct {
 	LastIndex uint64
 	// ConfigIndex is an upper bound of the last entry after which a broker may have had other settings.
 	ConfigIndex uint64
+	// ConfigMillis is the time of that entry.
+	ConfigMillis int64
+	// OutOfSync has the time since which each replica has been outside the ISR, by the name of its log. The time is 0 if it
+	// precedes the snapshot.
+	OutOfSync map[string]map[int32]int64
 	// Divergent has the replicas that may have missed an unclean election, by the name of their log. They have not been in sync
 	// since such an election, or since the snapshot, before which the elections are unknown.
 	Divergent map[string][]int32
@@ -108,10 +113,11 @@ func (s *Survivor) read() error {
 	}
 	members := snapshot.Configuration
 	s.Image, s.LastTerm, s.LastIndex, s.ConfigIndex = image, snapshot.Term, snapshot.Index, snapshot.Index
-	s.Divergent = map[string][]int32{}
+	s.ConfigMillis, s.Divergent, s.OutOfSync = image.NowMillis(), map[string][]int32{}, map[string]map[int32]int64{}
 	for t := range image.Topics() {
 		for _, p := range t.Partitions {
 			s.trackDivergent(t.Name, p, true)
+			s.trackOutOfSync(t.Name, p, 0)
 		}
 	}
 	last, err := s.stores.Log.LastIndex()
@@ -136,7 +142,7 @@ func (s *Survivor) read() error {
 				s.apply(l.Index, e)
 			}
 			if slices.ContainsFunc(e.GetRecords(), mayChangeSettings) {
-				s.ConfigIndex = l.Index
+				s.ConfigIndex, s.ConfigMillis = l.Index, s.Image.NowMillis()
 			}
 		}
 	}
@@ -154,6 +160,7 @@ func (s *Survivor) apply(index uint64, e *metadatav1.Envelope) {
 	for _, t := range delta.Topics() {
 		for p := range t.Partitions(image.TopicByID(t.ID)) {
 			s.trackDivergent(t.Name, p, p.Recovering)
+			s.trackOutOfSync(t.Name, p, image.NowMillis())
 		}
 	}
 }
@@ -180,6 +187,25 @@ func (s *Survivor) trackDivergent(topic string, p *metadata.Partition, unclean b
 	s.Divergent[name] = slices.DeleteFunc(replicas, func(id int32) bool { return slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id) })
 	if len(s.Divergent[name]) == 0 {
 		delete(s.Divergent, name)
+	}
+}
+
+// trackOutOfSync updates OutOfSync for the state that a partition has at a time.
+func (s *Survivor) trackOutOfSync(topic string, p *metadata.Partition, millis int64) {
+	name, replicas := fmt.Sprintf("%s-%d", topic, p.Index), map[int32]int64{}
+	for _, id := range p.Replicas {
+		since, found := s.OutOfSync[name][id]
+		switch {
+		case slices.Contains(p.ISR, id):
+		case found:
+			replicas[id] = since
+		default:
+			replicas[id] = millis
+		}
+	}
+	s.OutOfSync[name] = replicas
+	if len(replicas) == 0 {
+		delete(s.OutOfSync, name)
 	}
 }
 

@@ -228,6 +228,7 @@ func readMetadata(fsys vfs.FS, dataDir string) (*export.Metadata, error) {
 	}
 	return &export.Metadata{
 		Image: log.Image, Term: log.LastTerm, Index: log.LastIndex, ConfigIndex: log.ConfigIndex, Divergent: log.Divergent,
+		ConfigMillis: log.ConfigMillis, OutOfSync: log.OutOfSync,
 		Voters: log.Voters, Members: append(log.Others, log.Node), InitialVoters: meta.InitialVoters, Replaced: log.Replaced,
 	}, log.Close()
 }

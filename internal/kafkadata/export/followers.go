@@ -33,11 +33,17 @@ type Purges struct {
 	// Divergent comes from Metadata. Such a replica may have compacted a record in favor of one that Kafka will truncate.
 	// It may also have deleted offsets at which the leader has records, and would impose its log start when it leads.
 	Divergent map[string][]int32 `json:",omitempty"`
+	// ConfigMillis and OutOfSync come from Metadata. A node that has run without a log's leader has current metadata, but a stale log.
+	ConfigMillis int64                      `json:",omitempty"`
+	OutOfSync    map[string]map[int32]int64 `json:",omitempty"`
 }
 
 // Purges returns the value for Snapshot.Purges.
 func (n *Node) Purges(image *kraft.Image) *Purges {
-	purges := &Purges{Node: n.ID, Offsets: map[string]int64{}, ConfigIndex: n.Metadata.ConfigIndex, Divergent: n.Metadata.Divergent}
+	purges := &Purges{
+		Node: n.ID, Offsets: map[string]int64{}, ConfigIndex: n.Metadata.ConfigIndex, Divergent: n.Metadata.Divergent,
+		ConfigMillis: n.Metadata.ConfigMillis, OutOfSync: n.Metadata.OutOfSync,
+	}
 	for _, l := range n.Logs {
 		if image.TopicIDs[l.ID.Topic] != l.ID.TopicID {
 			continue
@@ -56,7 +62,7 @@ func (n *Node) Purges(image *kraft.Image) *Purges {
 }
 
 // PlanFollowers selects the logs that Convert sets aside, and reports them. If the snapshot is not from a partition's leader,
-// the node's absence decides too. A short one with unchanged settings is only reported, because a low delete.retention.ms
+// the replica's absence decides too. A short one with unchanged settings is only reported, because a low delete.retention.ms
 // elapses during any shutdown.
 func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 	var doubtful []string
@@ -67,7 +73,7 @@ func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 			continue
 		}
 		topic := c.Topic(s.Image.Configs[kraft.Resource{Type: int8(config.KindTopic), Name: l.ID.Topic}])
-		switch down := s.Millis - n.Millis; {
+		switch down, missedSetting := n.absence(s, name); {
 		case p.Directories != nil && n.assigned(p) == kraft.UUID{}:
 			// The log may be from an earlier assignment, which neither a mirror's truncation nor Divergent covers.
 			n.Stale = append(n.Stale, name)
@@ -76,7 +82,7 @@ func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 		case s.Stamps[name] > 0 && !l.HasStamp(n.fs, n.home(l.ID), s.Stamps[name]):
 			// Kafka compares only leader epochs, which do not reveal the records that a mirror has discarded.
 			n.Stale = append(n.Stale, name)
-		case l.Start > 0 && l.Start <= s.DisabledEnds[name] && s.Purges != nil && n.Position.Index < s.Purges.ConfigIndex:
+		case l.Start > 0 && l.Start <= s.DisabledEnds[name] && missedSetting:
 			// It may have been down when tiering was disabled, so the leader may still have the records that it has evicted or
 			// skipped. Kafka would delete them on all replicas as soon as this one leads.
 			n.Stale = append(n.Stale, name)
@@ -84,11 +90,11 @@ func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 		case s.Purges != nil && l.HighWatermark < s.Purges.Offsets[name]: // the records above the watermark may be divergent
 			n.Stale = append(n.Stale, name)
 		case s.Purges != nil && l.HighWatermark < s.Purges.Assumed[name] && n.Millis != 0 &&
-			(down > min(topic.DeleteRetentionMillis, longestShutdown.Milliseconds()) || n.Position.Index < s.Purges.ConfigIndex):
+			(down > min(topic.DeleteRetentionMillis, longestShutdown.Milliseconds()) || missedSetting):
 			// A follower that only stopped first also lags, so the absence decides whether it could have missed a purge.
 			n.Stale = append(n.Stale, name)
 		case s.Purges != nil && slices.Contains(p.ISR, s.Purges.Node), n.Millis == 0, !topic.Compacted() && !l.Compacted:
-		case down > longestShutdown.Milliseconds(), s.Purges != nil && n.Position.Index < s.Purges.ConfigIndex:
+		case down > longestShutdown.Milliseconds(), missedSetting:
 			n.Stale = append(n.Stale, name)
 		case down > topic.DeleteRetentionMillis:
 			doubtful = append(doubtful, name)
@@ -102,11 +108,25 @@ func (n *Node) PlanFollowers(s *Snapshot, c *config.Config) kafkadata.Findings {
 	}
 	if len(doubtful) > 0 {
 		r.add(kafkadata.Changed, fmt.Sprint("node ", n.ID),
-			"it was down for longer than delete.retention.ms, so its compacted logs may keep deleted keys and aborted records in Kafka",
+			"it was down or out of sync for longer than delete.retention.ms, so its compacted logs may keep deleted keys and "+
+				"aborted records in Kafka",
 			restartRemedy+"; or, when all nodes are exported and before you start Kafka, remove this node's cleaner-offset-checkpoint and "+
 				"its log directories "+strings.Join(doubtful, ", "))
 	}
 	return r.findings()
+}
+
+// absence returns for how long a follower's log has not followed its leader, and whether a setting may have changed meanwhile.
+func (n *Node) absence(s *Snapshot, log string) (millis int64, missedSetting bool) {
+	if s.Purges == nil {
+		return s.Millis - n.Millis, false
+	}
+	missedSetting = n.Position.Index < s.Purges.ConfigIndex
+	since, found := s.Purges.OutOfSync[log][n.ID]
+	if !found {
+		return s.Millis - n.Millis, missedSetting
+	}
+	return s.Millis - min(n.Millis, since), missedSetting || since < s.Purges.ConfigMillis
 }
 
 func (n *Node) isStale(id storage.LogID) bool { return slices.Contains(n.Stale, id.String()) }

@@ -29,6 +29,9 @@ func TestAFollowerThatMayHaveMissedTombstonesIsReported(t *testing.T) {
 		return (&Node{ID: 2, Metadata: &Metadata{}, Logs: []storage.ClosedLog{{ID: id, End: end, PurgesUnknown: true}}}).Purges(image)
 	}
 	divergent := &Purges{Node: 2, Divergent: map[string][]int32{"prices-0": {1}}}
+	lagging := func(d time.Duration) *Purges {
+		return &Purges{Node: 9, OutOfSync: map[string]map[int32]int64{"prices-0": {1: 1000 - d.Milliseconds()}}, ConfigMillis: -1 << 40}
+	}
 	for name, c := range map[string]struct {
 		policy     string
 		leader     int32
@@ -52,6 +55,9 @@ func TestAFollowerThatMayHaveMissedTombstonesIsReported(t *testing.T) {
 		"unknown purges":          {"compact", 2, 0, 5, 2 * time.Minute, unknown(9), kafkadata.Dropped},
 		"unknown, stopped first":  {"compact", 2, 0, 5, time.Second, unknown(9), ""},
 		"unknown, idle leader":    {"compact", 2, 0, 5, 48 * time.Hour, unknown(5), ""},
+		"lagging for two hours":   {"compact", 2, 0, 5, 0, lagging(2 * time.Hour), kafkadata.Dropped},
+		"lagging past retention":  {"compact", 2, 0, 5, 0, lagging(2 * time.Minute), kafkadata.Changed},
+		"lagging briefly":         {"compact", 2, 0, 5, 0, lagging(time.Second), ""},
 		"emptied":                 {"compact", 2, 5, 5, 48 * time.Hour, purged(2, 9), ""},
 	} {
 		id := storage.LogID{Topic: "prices", TopicID: [16]byte{1}}

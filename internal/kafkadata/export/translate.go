@@ -36,6 +36,10 @@ type Metadata struct {
 	Members     []int32 // the voters and the observers
 	// Divergent has the replicas that may have missed an unclean election, by log.
 	Divergent map[string][]int32
+	// ConfigMillis is the time of the entry at ConfigIndex.
+	ConfigMillis int64
+	// OutOfSync has the time since which each replica has been outside the ISR, by log, or 0 if that time is unknown.
+	OutOfSync map[string]map[int32]int64
 	// Replaced lists the nodes whose disks were replaced since the log was last compacted.
 	Replaced []int32
 	// InitialVoters are from the node's identity. Unlike the image, it keeps those that were removed.

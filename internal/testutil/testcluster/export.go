@@ -18,6 +18,7 @@ func (n *Node) ReadMetadata() (*export.Metadata, error) {
 	}
 	return &export.Metadata{
 		Image: s.Image, Term: s.LastTerm, Index: s.LastIndex, ConfigIndex: s.ConfigIndex, Divergent: s.Divergent,
+		ConfigMillis: s.ConfigMillis, OutOfSync: s.OutOfSync,
 		Voters: s.Voters, Members: append(s.Others, s.Node), InitialVoters: meta.InitialVoters,
 	}, s.Close()
 }

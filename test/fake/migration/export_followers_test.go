@@ -122,6 +122,40 @@ func stopAroundRetentions(t *testing.T, retentions []string) (follower, bystande
 	return follower, bystander
 }
 
+func TestAFollowerThatRestartedWithoutItsLeaderIsSetAside(t *testing.T) {
+	t.Parallel()
+	for rejoins, want := range map[bool][]string{false: {"prices-0"}, true: nil} {
+		follower, bystander := stopAfterFollowerRestart(t, rejoins)
+		if got := staleLogs(t, follower, bystander); !slices.Equal(got, want) {
+			t.Errorf("rejoins is %v: the stale logs are %v, want %v", rejoins, got, want)
+		}
+	}
+}
+
+// stopAfterFollowerRestart restarts a follower of "prices", so that its metadata is current. Unless it rejoins, its leader is down.
+func stopAfterFollowerRestart(t *testing.T, rejoins bool) (follower, bystander stopped) {
+	testcluster.Bubble(t, func(inner *testing.T) {
+		c := testcluster.StartFixture(inner, testcluster.Options{Nodes: 3})
+		createPrices(c)
+		produce := func() {
+			c.Must(c.Kafka.ProduceSync(c.Ctx, &kgo.Record{Topic: "prices", Key: []byte("tea")}).FirstErr())
+		}
+		produce()
+		c.Must(c.Nodes[0].Stop())
+		produce()
+		c.Kafka.Close()
+		time.Sleep(time.Second)
+		if !rejoins {
+			c.Must(c.Nodes[1].Stop())
+		}
+		c.StartNodes(c.Nodes[0])
+		time.Sleep(10 * time.Second) // with a leader, the follower joins the ISR
+		follower = stopNode(t, c, c.Nodes[0])
+		bystander = stopNode(t, c, c.Nodes[2])
+	})
+	return follower, bystander
+}
+
 // createPrices creates a compacted topic that node 2 leads and node 1 follows.
 func createPrices(c *testcluster.Fixture) {
 	create := kmsg.NewPtrCreateTopicsRequest()
