@@ -46,6 +46,11 @@ type ClusterLoss struct {
 	// ReplacedBrokers have lost their originals with their disks. Kafka may still elect them, and then truncates the other
 	// replicas. Undo fails without AcceptIncomplete.
 	ReplacedBrokers []int32
+	// LostVoters are a majority of Kafka's voters, and were removed or have had their disks replaced. If they are formatted again,
+	// they can elect an empty metadata log, and the brokers then discard all topics.
+	LostVoters []int32
+	// QuorumReplaced means that the replaced disks alone are a majority. Undo fails without AcceptIncomplete.
+	QuorumReplaced bool
 }
 
 // Loss is what an undo discards.
@@ -65,7 +70,7 @@ type Loss struct {
 
 // NeedsAccept reports whether the undo may lose anything.
 func (l Loss) NeedsAccept() bool {
-	brokers := len(l.OtherBrokers) + len(l.RemovedBrokers) + len(l.ReplacedBrokers)
+	brokers := len(l.OtherBrokers) + len(l.RemovedBrokers) + len(l.ReplacedBrokers) + len(l.LostVoters)
 	return len(l.Written)+len(l.Deleted)+len(l.Changes)+len(l.Incomplete)+brokers > 0 || l.Unlisted != nil
 }
 
@@ -166,6 +171,11 @@ func (j *journal) undo(o UndoOptions) (lost Loss, err error) {
 			return lost, fmt.Errorf("the disk of broker %d was replaced since the import, so it lacks Kafka's original files, and Kafka could "+
 				"elect it and erase the other replicas; use 'chronik-server kafka export' on all nodes; "+
 				"to undo the import without that disk, add --accept-incomplete", lost.ReplacedBrokers[0])
+		}
+		if lost.QuorumReplaced && !o.AcceptIncomplete {
+			return lost, fmt.Errorf("the disks of most of Kafka's controllers were replaced since the import, so they could start an empty "+
+				"metadata log, and the brokers would discard all topics; use 'chronik-server kafka export' on all nodes; "+
+				"to undo the import without the controllers %v, add --accept-incomplete", lost.LostVoters)
 		}
 	}
 	if j.phase == datadir.Converting { // the import may have finished on a copy of this directory

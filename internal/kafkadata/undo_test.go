@@ -392,3 +392,22 @@ func TestUndoIsRejectedIfAnotherBrokerHasLostItsOriginals(t *testing.T) {
 	must(Undo(f.fs, f.dirs, o))
 	f.wantTree(original)
 }
+
+func TestUndoIsRejectedIfMostControllersHaveLostTheirOriginals(t *testing.T) {
+	f := newFixture(t)
+	original := f.tree()
+	f.mustImport()
+	f.write(raftLogName+"/raft.db", "")
+	loss := ClusterLoss{LostVoters: []int32{7, 8}}
+	o := UndoOptions{ReadClusterLoss: func(Dirs) (ClusterLoss, error) { return loss, nil }}
+	before := f.tree()
+	_, err := Undo(f.fs, f.dirs, o)
+	f.wantError(err, ErrNotAccepted.Error())
+	o.Accept, loss.QuorumReplaced = true, true
+	_, err = Undo(f.fs, f.dirs, o)
+	f.wantError(err, "without the controllers [7 8]")
+	f.wantTree(before)
+	o.AcceptIncomplete = true
+	must(Undo(f.fs, f.dirs, o))
+	f.wantTree(original)
+}

@@ -31,6 +31,7 @@ type undoResult struct {
 	Incomplete     []string            `json:"incomplete,omitempty"`
 
 	ReplacedBrokers []int32 `json:"replacedBrokers,omitempty"`
+	LostVoters      []int32 `json:"lostVoters,omitempty"`
 }
 
 func undoCommand(g *command.Globals) *cobra.Command {
@@ -122,7 +123,7 @@ func describeLoss(lost kafkadata.Loss, restored bool) command.Result {
 		Restored: restored, NeedsAccept: lost.NeedsAccept(), Written: append([]kafkadata.Written{}, lost.Written...),
 		Deleted: append([]kafkadata.Deleted{}, lost.Deleted...), Changes: append([]string{}, lost.Changes...),
 		OtherBrokers: append([]int32{}, lost.OtherBrokers...), RemovedBrokers: append([]int32{}, lost.RemovedBrokers...),
-		Incomplete: lost.Incomplete, ReplacedBrokers: lost.ReplacedBrokers,
+		Incomplete: lost.Incomplete, ReplacedBrokers: lost.ReplacedBrokers, LostVoters: lost.LostVoters,
 	}}
 	for _, w := range lost.Written {
 		r.Names = append(r.Names, w.Log)
@@ -154,6 +155,10 @@ func describeLoss(lost kafkadata.Loss, restored bool) command.Result {
 			t.Line("broker %d has lost Kafka's files with its disk, and can erase the other replicas; before you start it in Kafka, "+
 				"start the others, and run kafka-leader-election.sh --election-type unclean", id)
 		}
+		for _, id := range lost.LostVoters {
+			t.Line("controller %d was removed or replaced since the import, and newly formatted controllers can discard all topics; undo the "+
+				"import on its original directory too or, if that no longer exists, use 'kafka export' instead; see docs/migration/directories.md", id)
+		}
 		for _, id := range lost.RemovedBrokers {
 			t.Line("broker %d was removed since the import, but Kafka needs its directories, which may have the only originals of some "+
 				"partitions; undo the import there too or, if they no longer exist, use 'kafka export' instead", id)
@@ -179,5 +184,6 @@ func readClusterLoss(dirs kafkadata.Dirs) (loss kafkadata.ClusterLoss, _ error) 
 	imported, _ := translate.Metadata(original, current.Voters) // the import has reported the findings
 	loss = drift.Since(imported, current.Image, meta.NodeID, origin.Defaults)
 	loss.ReplacedBrokers = drift.Electable(imported, current.Replaced)
+	loss.LostVoters, loss.QuorumReplaced = drift.LostQuorum(current.Image.KafkaOrigin().GetVoters(), current.Members, current.Replaced)
 	return loss, nil
 }

@@ -104,6 +104,24 @@ func Electable(imported *metadata.Image, brokers []int32) (electable []int32) {
 	return electable
 }
 
+// LostQuorum returns the voters of Kafka that are no longer members or whose disks were replaced, if they are a majority. It also
+// reports whether the replaced ones alone are a majority; a removed voter may still have its disk.
+func LostQuorum(voters, members, replaced []int32) (lost []int32, quorumReplaced bool) {
+	empty := 0
+	for _, id := range voters {
+		switch {
+		case slices.Contains(replaced, id):
+			lost, empty = append(lost, id), empty+1
+		case !slices.Contains(members, id):
+			lost = append(lost, id)
+		}
+	}
+	if len(lost) <= len(voters)/2 {
+		return nil, false
+	}
+	return lost, empty > len(voters)/2
+}
+
 // recreated reports whether an entry that describe lists for both images is another topic with the same name.
 func recreated(imported, current *metadata.Image, name string) bool {
 	topic, isTopic := strings.CutPrefix(name, "topic ")

@@ -216,3 +216,21 @@ func TestAStaleFollowerIsNotElectable(t *testing.T) {
 		t.Errorf("got %v, want only the ISR", got)
 	}
 }
+
+func TestLostQuorum(t *testing.T) {
+	for name, c := range map[string]struct {
+		members, replaced, lost []int32
+		quorumReplaced          bool
+	}{
+		"intact":               {[]int32{1, 7, 8, 9}, nil, nil, false},
+		"minority":             {[]int32{1, 7, 8, 9}, []int32{1, 7}, nil, false},
+		"replaced":             {[]int32{1, 7, 8, 9}, []int32{7, 8}, []int32{7, 8}, true},
+		"removed":              {[]int32{1, 9, 10, 11}, nil, []int32{7, 8}, false},
+		"removed and replaced": {[]int32{1, 8, 9}, []int32{8}, []int32{7, 8}, false},
+	} {
+		lost, quorumReplaced := LostQuorum([]int32{7, 8, 9}, c.members, c.replaced)
+		if !slices.Equal(lost, c.lost) || quorumReplaced != c.quorumReplaced {
+			t.Errorf("%s: got %v and %t, want %v and %t", name, lost, quorumReplaced, c.lost, c.quorumReplaced)
+		}
+	}
+}
