@@ -22,6 +22,7 @@ func Command(g *command.Globals) *cobra.Command {
 		Use: "schema", Aliases: []string{"schemas"},
 		Short: "Manage the subjects of a schema registry",
 		Long: "Manages a schema registry through Confluent's HTTP API. The ssl.* client properties apply to an HTTPS URL.\n" +
+			"With the prefix schema.registry., a key store or trust store applies only to the registry.\n" +
 			"Credentials come from the URL, basic.auth.user.info or the bearer.auth properties of Confluent's clients.\n" +
 			"With -X basic.auth.credentials.source=SASL_INHERIT, the registry gets the SASL credentials instead.",
 	}

@@ -37,7 +37,7 @@ const (
 // hostVerification is the one property whose empty value differs from no value: it disables the verification.
 const hostVerification = "ssl.endpoint.identification.algorithm"
 
-var known = []property{
+var known = withRegistryNames([]property{
 	{name: "bootstrap.servers", also: []string{"metadata.broker.list", "brokers"}},
 	{name: "security.protocol", group: encrypt},
 	{name: "tls.enabled", group: encrypt},
@@ -74,14 +74,14 @@ var known = []property{
 
 	{name: registryURL, secret: true},
 	{name: registrySource},
-	{name: registryUser, also: []string{"schema.registry.basic.auth.user.info"}, secret: true},
+	{name: registryUser, secret: true},
 	{name: registryToken, secret: true},
 	{name: bearerSource},
 	{name: bearerEndpoint},
 	{name: bearerID},
 	{name: bearerSecret, secret: true},
 	{name: bearerScope},
-}
+})
 
 // find returns the property that a name stands for, nil if it has no effect here.
 func find(name string) *property {
@@ -114,6 +114,7 @@ func IsSecurity(name string) bool {
 
 // elsewhere reports whether a name means something to clients or nodes, and nothing here.
 func elsewhere(name string) bool {
+	name = strings.TrimPrefix(name, registryPrefix)
 	return IsSecurity(name) && config.Lookup(name) != nil || slices.Contains(others, name)
 }
 

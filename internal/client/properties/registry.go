@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/security/certs"
@@ -22,6 +24,62 @@ const (
 	bearerScope    = "bearer.auth.scope"
 )
 
+// registryPrefix is optional before the credentials of Confluent's Java client, and required before its ssl.* properties.
+const registryPrefix = "schema.registry."
+
+// registryTLSFamilies has the TLS properties that the prefix can override. A password belongs to its store, so a family is
+// replaced as a whole.
+var registryTLSFamilies = [][]string{
+	{"ssl.truststore.location", "ssl.truststore.certificates", "ssl.truststore.password"},
+	{
+		"ssl.keystore.location", "ssl.keystore.certificate.chain", "ssl.keystore.key", "ssl.certificate.location", "ssl.key.location",
+		"ssl.keystore.password", "ssl.key.password",
+	},
+	{hostVerification},
+}
+
+// withRegistryNames adds the names with registryPrefix to a list.
+func withRegistryNames(list []property) []property {
+	for i, p := range slices.Clone(list) {
+		switch {
+		case strings.HasPrefix(p.name, "basic.auth.") || strings.HasPrefix(p.name, "bearer.auth."):
+			list[i].also = append(p.also, registryPrefix+p.name)
+		case slices.Contains(slices.Concat(registryTLSFamilies...), p.name):
+			prefixed := property{name: registryPrefix + p.name, secret: p.secret}
+			if p.group != "" {
+				prefixed.group = registryPrefix + p.group
+			}
+			list = append(list, prefixed)
+		}
+	}
+	return list
+}
+
+// forRegistry returns a copy in which the prefixed TLS properties replace the others, unless those come from a later source.
+func (p *Properties) forRegistry() *Properties {
+	own := *p
+	own.values = maps.Clone(p.values)
+	for _, family := range registryTLSFamilies {
+		var plain, prefixed int // the latest sources; a password alone selects no store
+		for _, name := range family {
+			if !strings.HasSuffix(name, ".password") {
+				plain = max(plain, p.values[find(name)].source)
+				prefixed = max(prefixed, p.values[find(registryPrefix+name)].source)
+			}
+		}
+		if prefixed == 0 || prefixed < plain {
+			continue
+		}
+		for _, name := range family {
+			delete(own.values, find(name))
+			if v, set := p.values[find(registryPrefix+name)]; set {
+				own.values[find(name)] = v
+			}
+		}
+	}
+	return &own
+}
+
 // RegistryURL returns the addresses in schema.registry.url, or "".
 func (p *Properties) RegistryURL() string { return p.get(registryURL) }
 
@@ -34,7 +92,7 @@ func (p *Properties) RegistryInheritsSASL() bool {
 // RegistryTLS returns the TLS configuration for a registry. It trusts the system's CAs beside the configured ones,
 // because a cluster with a private CA may use a hosted registry.
 func (p *Properties) RegistryTLS(host string) (*tls.Config, error) {
-	base, err := p.TLS()
+	base, err := p.forRegistry().TLS()
 	if err != nil {
 		return nil, err
 	}
@@ -64,9 +122,9 @@ func (p *Properties) RegistryCredentials(ask func(user string) (string, error)) 
 		return p.inheritedCredentials(ask)
 	case source != "" && source != "URL" && source != "USER_INFO":
 		return access, p.wrong(registrySource, "is not supported", "use URL, USER_INFO or SASL_INHERIT")
-	case p.has(registryToken):
+	case p.has(registryToken) && !p.selectsOther(registryToken):
 		access.Token = func(context.Context) (string, error) { return p.get(registryToken), nil }
-	case source != "URL" && p.has(registryUser):
+	case source != "URL" && p.has(registryUser) && !p.selectsOther(registryUser):
 		var ok bool
 		if access.User, access.Password, ok = strings.Cut(p.get(registryUser), ":"); !ok {
 			err = p.wrong(registryUser, "has no password", "use the form user:password")
@@ -75,6 +133,19 @@ func (p *Properties) RegistryCredentials(ask func(user string) (string, error)) 
 		access.Token, err = p.bearerTokens()
 	}
 	return access, err
+}
+
+// selectsOther reports whether a credentials source selects other credentials than registryToken or registryUser. Confluent's
+// clients then ignore that property. It still applies if it comes from a later source, such as the command line.
+func (p *Properties) selectsOther(name string) bool {
+	basic, bearer := strings.ToUpper(p.get(registrySource)), strings.ToUpper(p.get(bearerSource))
+	switch {
+	case name == registryUser:
+		return basic == "" && bearer != "" && !p.isLater(name, bearerSource)
+	case bearer == "":
+		return basic == "USER_INFO" && p.has(registryUser) && !p.isLater(name, registrySource)
+	}
+	return (bearer == "OAUTHBEARER" || bearer == "SASL_OAUTHBEARER_INHERIT") && !p.isLater(name, bearerSource)
 }
 
 // bearerTokens returns the tokens that bearer.auth.credentials.source selects. As in Confluent's clients, each bearer.auth

@@ -28,7 +28,6 @@ func TestTheBearerSourceSelectsTheRegistrysToken(t *testing.T) {
 		inherit + sasl:                                "/kafka k ks topics",
 		inherit + sasl + client:                       "/kafka r rs schemas",
 		inherit + sasl + issuer:                       "/registry k ks topics",
-		own + issuer + "bearer.auth.token=static":     "static",
 		own + issuer + sasl:                           "client secret is missing",
 		inherit + issuer + scram:                      "client secret is missing",
 		own + client + sasl:                           "bearer.auth.issuer.endpoint.url",
@@ -46,6 +45,69 @@ func TestTheBearerSourceSelectsTheRegistrysToken(t *testing.T) {
 		}
 		if got != want && !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %q, %v; want %q", options, got, err, want)
+		}
+	}
+}
+
+// registryProperties reads each list of options as a later source.
+func registryProperties(t *testing.T, sources string) *Properties {
+	t.Helper()
+	p := &Properties{}
+	for options := range strings.SplitSeq(sources, "|") {
+		if err := p.Options("-X", strings.Fields(options)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return p
+}
+
+func TestACredentialsSourceOverridesUnusedCredentials(t *testing.T) {
+	const (
+		user, token = " basic.auth.user.info=user:password ", " bearer.auth.token=token "
+		basic       = " basic.auth.credentials.source=USER_INFO "
+		static      = " bearer.auth.credentials.source=STATIC_TOKEN "
+		oauth       = " bearer.auth.credentials.source=OAUTHBEARER " // fails, because it has no issuer
+	)
+	for sources, want := range map[string]string{
+		user + token:                   "token",
+		basic + user + token:           "user",
+		basic + token:                  "token",
+		basic + user + "|" + token:     "token",
+		static + user + token:          "token",
+		oauth + token:                  "error",
+		oauth + user:                   "error",
+		oauth + "|" + token:            "token",
+		oauth + "|" + user:             "user",
+		"schema.registry." + token[1:]: "token",
+	} {
+		access, err := registryProperties(t, sources).RegistryCredentials(noTerminal)
+		got := access.User
+		if err == nil && access.Token != nil {
+			got, err = access.Token(t.Context())
+		}
+		if err != nil {
+			got = "error"
+		}
+		if got != want {
+			t.Errorf("%s: got %q, %v; want %q", sources, got, err, want)
+		}
+	}
+}
+
+func TestPrefixedStoresApplyOnlyToTheRegistry(t *testing.T) {
+	const kafka, registry = " ssl.truststore.location=kafka.pem ", " schema.registry.ssl.truststore.location=registry.pem "
+	for sources, want := range map[string]string{ // the file that is missing
+		kafka:                  "kafka.pem",
+		registry + kafka:       "registry.pem",
+		registry + "|" + kafka: "kafka.pem",
+		"schema.registry.ssl.keystore.type=PEM schema.registry.ssl.keystore.location=client.pem": "client.pem",
+	} {
+		p := registryProperties(t, sources)
+		if _, err := p.RegistryTLS("host"); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want an error for %s", sources, err, want)
+		}
+		if _, err := p.TLS(); (err != nil) != strings.Contains(sources, kafka) {
+			t.Errorf("%s: the brokers' configuration has the error %v", sources, err)
 		}
 	}
 }
