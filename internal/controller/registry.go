@@ -28,7 +28,10 @@ func (d *decision) announceRegistry(c *clusterv1.AnnounceRegistry) (*clusterv1.A
 
 func (d *decision) reserveSchemaIDs(c *clusterv1.ReserveSchemaIDs) *clusterv1.Answer {
 	if r := d.img.ReserveSchemaIDs(c.GetId()); r != nil {
-		d.emit(r)
+		d.emitAndApply(r)
+	}
+	if c.GetSkip() && metadata.SchemaIDFloor(d.img.RegistryEpoch()) < min(c.GetId(), metadata.MaxSchemaIDFloor) {
+		d.skipSchemaIDs()
 	}
 	return d.ok()
 }

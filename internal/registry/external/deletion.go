@@ -2,12 +2,17 @@ package external
 
 import (
 	"context"
+	"errors"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
+
+// reservePatience is how long the IDs of a deleted topic wait for the registry's log, before the metadata records them instead.
+const reservePatience = 5 * time.Second
 
 // roomAbove is schema.RoomAbove, except that it leaves no room if there is no ID.
 func roomAbove(highest int32) int32 {
@@ -28,23 +33,37 @@ func (g *Guard) noticeDeletion(img *metadata.Image) {
 	}
 }
 
-// reserveOrphaned stores the IDs of a deleted topic in the registry, because only the memory of this node may have them.
+// reserveOrphaned stores the IDs of a deleted topic, because only the memory of this node may have them.
 func (g *Guard) reserveOrphaned(ctx context.Context) {
 	highest := g.orphaned.Load()
-	if highest == 0 || g.o.Served() == nil {
+	if highest == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-	defer cancel()
-	wrote, err := g.o.Update(ctx, func(current *state.State, _ int64) ([]coordinator.Record, error) {
-		return current.Reserve(roomAbove(highest)), nil
-	})
+	if g.unreservedSince.IsZero() {
+		g.unreservedSince = time.Now()
+	}
+	wrote, err := g.reserveInLog(ctx, roomAbove(highest))
+	if err != nil && time.Since(g.unreservedSince) >= reservePatience { // as on a full disk, or below the min ISR
+		ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+		defer cancel()
+		wrote, err = g.o.Skip(ctx, roomAbove(highest))
+	}
 	if err != nil {
 		g.o.Logger.Debug("cannot reserve the schema ids of a deleted topic yet", "topic", g.o.Topic, "error", err)
 		return
 	}
+	g.unreservedSince = time.Time{}
 	g.orphaned.CompareAndSwap(highest, 0)
 	if wrote {
 		g.o.Logger.Warn("reserved the schema ids of a deleted topic", "topic", g.o.Topic, "highest", highest)
 	}
+}
+
+func (g *Guard) reserveInLog(ctx context.Context, id int32) (wrote bool, _ error) {
+	if g.o.Served() == nil {
+		return false, errors.New("this node does not serve the registry")
+	}
+	ctx, cancel := context.WithTimeout(ctx, reservePatience)
+	defer cancel()
+	return g.o.Update(ctx, func(current *state.State, _ int64) ([]coordinator.Record, error) { return current.Reserve(id), nil })
 }

@@ -49,6 +49,8 @@ type Options struct {
 	// Served returns the registry's state if this node serves its requests, and otherwise nil.
 	Served func() *state.State
 	Update state.Updater
+	// Skip makes new IDs exceed an ID while the registry accepts no writes. It reports whether that was necessary.
+	Skip   func(ctx context.Context, id int32) (bool, error)
 	Source Source
 	Logger *slog.Logger
 }
@@ -61,6 +63,8 @@ type Guard struct {
 	problems atomic.Pointer[[]problem.Problem]
 	latest   atomic.Pointer[findings] // for lookups that cannot wait for the turn
 	orphaned atomic.Int32             // the highest ID of a deleted topic, until the registry has reserved it
+
+	unreservedSince time.Time // since when Run has failed to reserve orphaned
 
 	turn         *semaphore.Weighted // guards the fields below, also while the topic is read
 	replay       *replay

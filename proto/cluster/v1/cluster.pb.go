@@ -2162,8 +2162,10 @@ func (x *AnnounceRegistry) GetBrokerEpoch() int64 {
 // ReserveSchemaIDs makes the schema registry continue above an ID after any later loss. It is sent once
 // no node runs release 0.4.0.
 type ReserveSchemaIDs struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            int32                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    int32                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// If set, new IDs continue above the ID immediately, as after a loss.
+	Skip          bool `protobuf:"varint,2,opt,name=skip,proto3" json:"skip,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2203,6 +2205,13 @@ func (x *ReserveSchemaIDs) GetId() int32 {
 		return x.Id
 	}
 	return 0
+}
+
+func (x *ReserveSchemaIDs) GetSkip() bool {
+	if x != nil {
+		return x.Skip
+	}
+	return false
 }
 
 type RegisterResponse struct {
@@ -9342,9 +9351,10 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x11transactions_lost\x18R \x01(\bR\x10transactionsLost\"R\n" +
 	"\x10AnnounceRegistry\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12!\n" +
-	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\"\"\n" +
+	"\fbroker_epoch\x18\x02 \x01(\x03R\vbrokerEpoch\"6\n" +
 	"\x10ReserveSchemaIDs\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x05R\x02id\"\x9a\x01\n" +
+	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x12\n" +
+	"\x04skip\x18\x02 \x01(\bR\x04skip\"\x9a\x01\n" +
 	"\x10RegisterResponse\x12!\n" +
 	"\fbroker_epoch\x18\x01 \x01(\x03R\vbrokerEpoch\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +

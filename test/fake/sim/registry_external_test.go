@@ -203,3 +203,34 @@ func TestTheIDsOfADeletedExternalTopicStayReserved(t *testing.T) {
 		r.want(n, registerFixed("b", "1"), `"id":100001,`)
 	})
 }
+
+func TestTheIDsOfADeletedExternalTopicStayReservedBelowTheMinISR(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		ctx, n, k := r.t.Context(), r.Nodes[0], r.Client(clientHost)
+		defer k.Close()
+		q, admin := &jobQueue{r.t, ctx, r.Cluster, k}, kadm.NewClient(k)
+		r.want(n, registerFixed("own", "own"), `"id":1,`)
+		q.create("_schemas", []int32{n.ID})
+		record := kgo.KeyStringRecord(`{"keytype":"SCHEMA","subject":"a","version":1}`, `{"id":2,"schema":"\"int\""}`)
+		record.Topic = "_schemas"
+		if err := k.ProduceSync(ctx, record).FirstErr(); err != nil {
+			r.t.Fatal(err)
+		}
+		minISR := []kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("3")}}
+		if _, err := admin.AlterTopicConfigs(ctx, minISR, "__schema_registry"); err != nil {
+			r.t.Fatal(err)
+		}
+		r.Nodes[2].Kill()
+		time.Sleep(time.Minute) // for the ISR to shrink, on the fake clock
+		r.want(n, registerFixed("a", "1"), "schema copy --from-topic _schemas")
+		if _, err := admin.DeleteTopic(ctx, "_schemas"); err != nil {
+			r.t.Fatal(err)
+		}
+		time.Sleep(15 * time.Second)
+		r.Nodes[0].Kill()
+		r.Nodes[1].Kill()
+		r.Start()
+		awaitAll(r.t, r.Cluster, "the restart")
+		r.want(n, registerFixed("b", "1"), `"id":1000001,`)
+	})
+}
