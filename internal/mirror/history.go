@@ -48,7 +48,8 @@ func truncated(end int64) Loss {
 
 // OlderEpoch describes a source whose leader is older than the copy's last record. It is no Loss, because it can be temporary.
 func OlderEpoch(source, copied int32) string {
-	return fmt.Sprintf("the source reports leader epoch %d, but the copy has records of epoch %d; %s", source, copied, olderEpoch)
+	return fmt.Sprintf("the source reports leader epoch %d, but the copy has records of epoch %d; %s or by 'kafka undo'; "+
+		`if this lasts, follow "Stalled topics" in docs/operations/emptied-source.md`, source, copied, olderEpoch)
 }
 
 // LacksCopiedRecords reports whether a topic's stop reason or a partition's error means that the source has gone back in time.

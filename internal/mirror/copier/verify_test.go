@@ -134,7 +134,7 @@ func TestAnOutageIsNoLoss(t *testing.T) {
 		{"no leader", func(s *sourceState) { s.topicErr = kerr.LeaderNotAvailable.Code }, "LEADER_NOT_AVAILABLE"},
 		{"a deposed leader with a shorter log", func(s *sourceState) {
 			s.epoch, s.logs[0] = 4, sourceLog{}
-		}, "stale metadata"},
+		}, `stale metadata, or it was restored from a backup or by 'kafka undo'; if this lasts, follow "Stalled topics"`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			mirroring(t, func(_ *testing.T, b *broker) {
