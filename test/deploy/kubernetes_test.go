@@ -58,7 +58,8 @@ func startControlPlane(t *testing.T) {
 		"--disable-admission-plugins=TaintNodesByCondition", "--feature-gates=PodTopologyLabelsAdmission=true,MaxUnavailableStatefulSet=true")
 	kubectl.await(t, "get", "--raw=/readyz")
 	shared := []string{"--kubeconfig=" + dir + "/kubeconfig", "--leader-elect=false", "--secure-port=0"}
-	command{"kube-scheduler"}.start(t, shared...)
+	// If the scheduler misses the binding of a pod's volume, it tries again only after five minutes by default.
+	command{"kube-scheduler", "--pod-max-in-unschedulable-pods-duration=10s"}.start(t, shared...)
 	command{
 		"kube-controller-manager", "--flex-volume-plugin-dir=" + dir,
 		"--controllers=statefulset,deployment,replicaset,job,garbagecollector,disruption,serviceaccount,persistentvolume-binder,pvc-protection",
