@@ -45,12 +45,24 @@ func (d *Disk) release() error {
 		return err
 	}
 	for began := time.Now(); ; time.Sleep(50 * time.Millisecond) {
-		f, err := os.OpenFile(d.device.name, os.O_RDONLY|os.O_EXCL, 0)
+		err := openExclusively(d.device.name)
 		if err == nil {
-			return f.Close()
+			return nil
 		}
 		if !errors.Is(err, syscall.EBUSY) || time.Since(began) > releaseTime {
 			return fmt.Errorf("the disk of %s is still in use: %w", d.Dir, err)
 		}
 	}
+}
+
+// openExclusively opens and closes a device, which fails while the device is in use. A process that was forked in between would
+// keep the device busy until its exec.
+func openExclusively(device string) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	f, err := os.OpenFile(device, os.O_RDONLY|os.O_EXCL, 0)
+	if err != nil {
+		return err
+	}
+	return f.Close()
 }
