@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/kafkadata"
 	"github.com/chronik-stream/chronik/internal/kafkadata/kraft"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -25,7 +26,7 @@ func (t *translator) acls() {
 		})
 		subject := "ACL " + binding.String()
 		if err := binding.Check(); err != nil {
-			t.block(subject, err.Error(), aclRemedy(from.Principal))
+			t.block(subject, err.Error(), aclRemedy(binding))
 			continue
 		}
 		if kraft.MatchingHost(from.Host) != from.Host {
@@ -46,8 +47,11 @@ func (t *translator) acls() {
 
 // aclRemedy returns how to delete an ACL. Older Kafka releases accept a principal without a type from the Admin API. The import
 // cannot drop such an ACL, because allow.everyone.if.no.acl.found could then open its resource.
-func aclRemedy(principal string) string {
-	if strings.Contains(principal, ":") {
+func aclRemedy(binding acl.Binding) string {
+	if binding.Resource == acl.Cluster && (binding.Name != acl.ClusterName || binding.Pattern != acl.Literal) { // as ZooKeeper can store
+		return "kafka-acls cannot select this resource, so delete the ACL with the Admin API"
+	}
+	if strings.Contains(binding.Principal, ":") {
 		return "delete it in Kafka with kafka-acls --remove"
 	}
 	return "kafka-acls rejects this principal, so delete the ACL with the Admin API; or run kafka-acls --remove without a principal, " +

@@ -78,6 +78,18 @@ func TestAPrincipalWithoutATypeGetsARemedyThatKafkaAccepts(t *testing.T) {
 	}
 }
 
+func TestAMisnamedClusterACLGetsARemedyThatKafkaAccepts(t *testing.T) {
+	for name, pattern := range map[string]int8{"*": 3, "kafka": 4} {
+		entry := kraft.AccessControlEntry{
+			ResourceType: 4, ResourceName: name, PatternType: pattern, Principal: "User:alice", Host: "*", Operation: 7, PermissionType: 3,
+		}
+		_, findings := Metadata(replayed(t, entry), nil)
+		if err := findings.Err(); !strings.Contains(fmt.Sprint(err), "Admin API") {
+			t.Errorf("kafka-acls cannot select the resource %q, but the remedy is: %v", name, err)
+		}
+	}
+}
+
 func TestTheRegistrySkipsTheIDsThatKafkaMayHaveLost(t *testing.T) {
 	id := kraft.UUID{2}
 	img, findings := Metadata(replayed(t, kraft.Topic{Name: metadata.SchemaRegistryTopic, TopicID: id},
