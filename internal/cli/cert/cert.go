@@ -106,13 +106,21 @@ func (m *maker) createCA() error {
 	if err := os.MkdirAll(filepath.Clean(m.dir), 0o755); err != nil {
 		return err
 	}
-	if err := create(m.path(caKeyFile), key, 0o600); err != nil {
-		return err
-	}
-	if err := create(m.path(caFile), issued.CertificatePEM(), 0o644); err != nil {
+	if err := m.writeCA(key, issued.CertificatePEM()); err != nil {
 		return err
 	}
 	return m.wrote(caFile, issued.Certificate, "CA certificate; keep its private key "+m.path(caKeyFile)+" secret")
+}
+
+// writeCA creates both files or neither, because a key without its certificate would block the next attempt.
+func (m *maker) writeCA(key, certificate []byte) error {
+	if err := create(m.path(caKeyFile), key, 0o600); err != nil {
+		return err
+	}
+	if err := create(m.path(caFile), certificate, 0o644); err != nil {
+		return errors.Join(err, os.Remove(m.path(caKeyFile)))
+	}
+	return nil
 }
 
 // wrote tells what a command has made.

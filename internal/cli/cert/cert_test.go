@@ -30,6 +30,17 @@ func TestANewCACreatesItsDirectory(t *testing.T) {
 	}
 }
 
+func TestAFailedCALeavesNoKey(t *testing.T) {
+	m := &maker{dir: t.TempDir()}
+	if err := os.Mkdir(m.path(caFile), 0o700); err != nil { // the second write fails, as on a full disk
+		t.Fatal(err)
+	}
+	err := m.writeCA([]byte("key"), []byte("certificate"))
+	if err == nil || m.has(caKeyFile) {
+		t.Errorf("error %v, key kept: %t", err, m.has(caKeyFile))
+	}
+}
+
 // An authority below another one, as a company has it for each department, signs certificates that who trusts the upper one accepts.
 func TestAnAuthorityBelowAnother(t *testing.T) {
 	root := certstest.New(t, "root")
