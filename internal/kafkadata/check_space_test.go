@@ -67,6 +67,15 @@ func TestUndoNeedsNoSpaceInAnUnclaimedDirectory(t *testing.T) {
 	f.wantTree(before)
 }
 
+func TestAnUndoOnAFullDiskNamesTheRemedy(t *testing.T) {
+	f := newFixture(t)
+	f.threeSegments()
+	f.mustImport()
+	f.faults().Inject(vfstest.Rule{Ops: vfstest.OpWrite, Path: metaName + ".tmp", Err: syscall.ENOSPC})
+	_, err := Undo(f.fs, f.dirs, UndoOptions{})
+	f.wantError(err, "repeat the command")
+}
+
 func TestATruncationStartsNoCopyThatCannotFit(t *testing.T) {
 	f := newFixture(t)
 	f.threeSegments()

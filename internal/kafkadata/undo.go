@@ -139,7 +139,11 @@ func Undo(fsys vfs.FS, d Dirs, o UndoOptions) (lost Loss, err error) {
 		return lost, cmp.Or[error](err, lockedError(d.Data))
 	}
 	if needed {
-		if lost, err = j.undo(o); err != nil {
+		lost, err = j.undo(o)
+		if vfs.OutOfSpace(err) {
+			err = fmt.Errorf("%w; enlarge the volume or delete other files on it, and repeat the command; do not delete the broker's files", err)
+		}
+		if err != nil {
 			return lost, err
 		}
 	}
