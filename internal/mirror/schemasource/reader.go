@@ -34,13 +34,22 @@ const (
 )
 
 // Node returns the node that copies the schemas of all mirrors: the leader of the registry or, until the registry has
-// its topic, the controller. It may be metadata.NoLeader.
+// its topic, the controller. A dedicated controller need not have the registry's settings, so an active broker replaces it.
+// The result may be metadata.NoLeader.
 func Node(img *metadata.Image) int32 {
 	if t := img.TopicByName(metadata.SchemaRegistryTopic); t != nil && img.HasRegistry() {
 		return t.Partitions[0].Leader
 	}
 	controller, _ := img.Controller()
-	return controller
+	if b := img.Broker(controller); b == nil || !b.ControllerOnly() {
+		return controller
+	}
+	for _, b := range img.DataBrokers() {
+		if !b.Fenced && !b.InControlledShutdown {
+			return b.ID
+		}
+	}
+	return metadata.NoLeader
 }
 
 // Options configure a Reader. All fields are required.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
+	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
 const testTopic = "_schemas"
@@ -126,6 +127,27 @@ func TestTheRegistryIsFoundBehindAGatewayThatRemovesFeatures(t *testing.T) {
 		r.identifiedAt = time.Time{}
 		if found, err := r.locate(t.Context()); err != nil || found.topic != want {
 			t.Errorf("internal=%t: found %+v, %v", internal, found, err)
+		}
+	}
+}
+
+func TestADedicatedControllerCopiesNoSchemas(t *testing.T) {
+	for name, c := range map[string]struct {
+		nodes []metadata.Broker // the first is the controller
+		want  int32
+	}{
+		"combined":         {[]metadata.Broker{{ID: 2}, {ID: 1}}, 2},
+		"dedicated":        {[]metadata.Broker{{ID: 1, Roles: metadata.ControllerOnly}, {ID: 2, Fenced: true}, {ID: 3}}, 3},
+		"no active broker": {[]metadata.Broker{{ID: 1, Roles: metadata.ControllerOnly}, {ID: 2, InControlledShutdown: true}}, metadata.NoLeader},
+	} {
+		active := &metadatav1.ControllerActive{Node: c.nodes[0].ID, Term: 1}
+		records := []*metadata.Record{{Kind: &metadatav1.Record_ControllerActive{ControllerActive: active}}}
+		for _, b := range c.nodes {
+			records = append(records, metadata.BrokerRecord(&b))
+		}
+		img, _ := metadata.Empty().Apply(1, records)
+		if got := Node(img); got != c.want {
+			t.Errorf("%s: node %d copies the schemas, want %d", name, got, c.want)
 		}
 	}
 }
