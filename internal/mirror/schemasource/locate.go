@@ -66,7 +66,10 @@ func (r *Reader) locate(ctx context.Context) (location, error) {
 		}
 	}
 	if r.o.ExternalTopic == "" {
-		return location{}, nil
+		if r.isChronik { // the mirror still watches for the topic of the source's own registry
+			return location{}, nil
+		}
+		return location{skipped: "registry.external.topic is empty"}, nil
 	}
 	t, err := r.describe(ctx, r.o.ExternalTopic)
 	switch {

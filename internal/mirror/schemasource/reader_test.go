@@ -151,3 +151,11 @@ func TestADedicatedControllerCopiesNoSchemas(t *testing.T) {
 		}
 	}
 }
+
+func TestADisabledCopyIsNotAnEmptySource(t *testing.T) {
+	r, _ := openEmpty(t)
+	r.o.ExternalTopic = ""
+	if chunk, err := r.Read(t.Context()); err != nil || chunk.Skipped == "" {
+		t.Errorf("got %+v, %v, want the reason for reading nothing", chunk, err)
+	}
+}
