@@ -22,10 +22,10 @@ func roomAbove(highest int32) int32 {
 	return schema.RoomAbove(highest)
 }
 
-// noticeDeletion remembers the IDs of a topic that an image lacks. A mirror reserves the IDs of its source itself.
+// noticeDeletion remembers the IDs of a topic that an image lacks.
 func (g *Guard) noticeDeletion(img *metadata.Image) {
 	f := g.latest.Load()
-	if f == nil || f.mirrored {
+	if f == nil || f.reservedByMirror {
 		return
 	}
 	if t := img.TopicByName(g.o.Topic); t == nil || t.ID != f.topic {

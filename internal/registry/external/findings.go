@@ -24,8 +24,8 @@ type findings struct {
 	outdated bool
 	// partial is set once a replay has stopped before the end of the topic. The unread records can have any ID.
 	partial bool
-	// mirrored is set if a mirror copies the topic.
-	mirrored bool
+	// reservedByMirror is set if a mirror copies the topic, and has reserved its IDs. It reserves none if it copies no schemas.
+	reservedByMirror bool
 
 	maxID     int32
 	ids       map[string][]int32 // by subject

@@ -380,3 +380,22 @@ func TestATrimmedTopicIsNotTheAdvisedSourceOfACopy(t *testing.T) {
 		}
 	}
 }
+
+func TestADeletedCopyKeepsTheIDsThatItsMirrorHasNotReserved(t *testing.T) {
+	for reserved, want := range map[int32]int32{0: 100_000, 1: 100_000, 30_000: 0} {
+		current := state.Empty("")
+		current, err := current.Apply(current.Reserve(reserved)...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		g, topic := watch(t, &leader{subjects: []string{"a", "b"}}, current)
+		mirrored := *topic
+		mirrored.Mirror = &clusterv1.MirrorTopic{State: clusterv1.MirrorState_MIRROR_STATE_MIRRORING}
+		g.findings.outdated = true
+		g.poll(t.Context(), &mirrored)
+		g.OnImage(metadata.Empty(), nil)
+		if floor, err := g.Admit(t.Context(), current, "other"); floor != want || err != nil {
+			t.Errorf("with the IDs up to %d reserved, the floor is %d, %v; want %d", reserved, floor, err, want)
+		}
+	}
+}
