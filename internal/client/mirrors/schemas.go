@@ -67,6 +67,11 @@ func (s *Schemas) Failures() []string {
 	return s.Conflicts
 }
 
+// Unknown reports whether a running copy has neither a failure nor a complete comparison, as while the registry is offline. s may be nil.
+func (s *Schemas) Unknown() bool {
+	return s != nil && s.State == schemasCopying && s.LagMillis == nil && len(s.Failures()) == 0
+}
+
 // Summary returns the state in one line, without the conflicts and notes.
 func (s *Schemas) Summary() string {
 	lag := "unknown"

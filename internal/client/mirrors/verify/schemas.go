@@ -10,7 +10,9 @@ func (v *verifier) schemas(s *mirrors.Schemas) {
 	if !s.Exist() {
 		return
 	}
-	if len(s.Failures()) == 0 {
+	if s.Unknown() {
+		v.differ(Finding{}, "schemas: %s; repeat the command, and if this persists, check the schema registry in 'chronik-server cluster status'", s.Summary())
+	} else if len(s.Failures()) == 0 {
 		v.note(Finding{}, "schemas: %s", s.Summary())
 	}
 	for _, note := range s.Notes {
