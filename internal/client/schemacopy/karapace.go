@@ -55,7 +55,7 @@ func (s *snapshot) adaptKarapace(byKarapace func(id int) bool) {
 
 func isJSON(v subjects.Entry) bool { return schema.Type(v.Type) == schema.JSON }
 
-// normalize returns an Avro or JSON version in normal form, unless it cannot be parsed.
+// normalize returns a version in normal form, unless it cannot be parsed.
 func (s *snapshot) normalize(v subjects.Entry) (_ subjects.Entry, ok bool) {
 	parsed, err := s.parse(v)
 	if err != nil {
@@ -69,10 +69,15 @@ func (s *snapshot) normalize(v subjects.Entry) (_ subjects.Entry, ok bool) {
 }
 
 // laterTwins returns the live Avro and JSON versions of a subject whose normal form an earlier one has under another ID.
-func (s *snapshot) laterTwins(name string) (twins []subjects.Entry) {
+func (s *snapshot) laterTwins(name string) []subjects.Entry {
+	return slices.DeleteFunc(s.respelled(name), func(v subjects.Entry) bool { return schema.Type(v.Type) == schema.Protobuf })
+}
+
+// respelled returns the live versions of a subject whose normal form an earlier one has under another ID.
+func (s *snapshot) respelled(name string) (twins []subjects.Entry) {
 	ids := map[[sha256.Size]byte]int{}
 	for _, v := range s.subjects[name].versions {
-		if v.Deleted || schema.Type(v.Type) == schema.Protobuf {
+		if v.Deleted {
 			continue
 		}
 		normalized, _ := s.normalize(v) // an unparsed text is compared as it is

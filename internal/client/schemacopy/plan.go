@@ -147,6 +147,7 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 	if to.retired != nil && from.retired == nil {
 		from.replaceEntries(byKarapace)
 		from.keepSpellings(to)
+		from.withholdNormalization()
 	}
 	from.omitted = append(from.omitted, from.omitDroppedRules(to)...)
 	if from.fromTopic {

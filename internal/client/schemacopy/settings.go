@@ -72,6 +72,19 @@ func (s *snapshot) spellOutInheritance() {
 	}
 }
 
+// withholdNormalization disables the global normalization for the subjects in which it would give two spellings of a schema one ID.
+// In Confluent, a subject with settings does not inherit it.
+func (s *snapshot) withholdNormalization() {
+	if s.subjects[subjects.Global].config[normalizeSetting] != true {
+		return
+	}
+	for _, name := range s.names {
+		if one := s.subjects[name]; len(one.config) > 0 && one.config[normalizeSetting] == nil && !one.isAlias() && len(s.respelled(name)) > 0 {
+			one.config[normalizeSetting] = false
+		}
+	}
+}
+
 // normalizesImports reports whether the destination would change the texts that a subject imports, as Confluent does.
 func (p *Plan) normalizesImports(name string) bool {
 	if p.to.retired != nil || len(p.from.subjects[name].versions) == 0 {

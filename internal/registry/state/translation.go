@@ -16,6 +16,7 @@ type Translation struct {
 	state   State
 	schemas map[int32]*schemalog.Schema // from which the schemas of state were translated
 	purged  map[int32]string            // the GUIDs of the IDs that the log has deleted permanently since the last update
+	normal  map[string]string           // the results of normalDigest, by the digest of the schema
 
 	// The remaining fields are valid during an update.
 	log     *schemalog.Log

@@ -29,10 +29,45 @@ func (t *Translation) updateSettings(sorted map[string]bool) {
 		if sorted[subject] {
 			config = cmp.Or(config, &Config{})
 			config.Normalize = new(true)
+		} else if t.mustNotInheritNormalization(subject, config) {
+			config.Normalize = new(false)
 		}
 		t.apply(Key{Kind: KindConfig, Subject: subject}.replace(t.state.configs.get(subject), config)...)
 		t.apply(Key{Kind: KindMode, Subject: subject}.replace(t.state.modes.get(subject), t.translateMode(subject))...)
 	}
+}
+
+// mustNotInheritNormalization reports whether the global normalization would give two spellings of a schema one ID. In Confluent, a
+// subject with settings does not inherit it.
+func (t *Translation) mustNotInheritNormalization(subject string, own *Config) bool {
+	if subject == Global || own == nil || own.Normalize != nil || own.Alias != "" || !enabled(t.state.Config(Global).Normalize) {
+		return false
+	}
+	ids := map[string]int32{} // by the digest of the normal form
+	for _, v := range t.state.Versions(subject, Live) {
+		digest := t.normalDigest(t.state.SchemaOf(v))
+		if id, found := ids[digest]; found && id != v.ID {
+			return true
+		}
+		ids[digest] = v.ID
+	}
+	return false
+}
+
+// normalDigest returns the digest of a schema's normal form, or its own if it cannot be parsed.
+func (t *Translation) normalDigest(stored *Schema) string {
+	if digest, found := t.normal[stored.digest]; found {
+		return digest
+	}
+	normal := stored.Content
+	if parsed, err := t.state.Parse(stored, nil); err == nil {
+		normal.Text = parsed.Normalized()
+	}
+	if t.normal == nil {
+		t.normal = map[string]string{}
+	}
+	t.normal[stored.digest] = normal.digest()
+	return t.normal[stored.digest]
 }
 
 // reviewTwins handles the subjects with several IDs for one normal form, as a copy does. If Confluent has continued Karapace's

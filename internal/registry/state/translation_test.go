@@ -187,3 +187,21 @@ func TestAMirrorOfKarapaceKeepsTheIDsOfKeysOrNotesThem(t *testing.T) {
 		t.Errorf("the settings are %+v for JSON, and %+v for Avro", b.Config("json-key"), b.Config("avro-key"))
 	}
 }
+
+func TestAMirrorKeepsTwoSpellingsApartUnderGlobalNormalization(t *testing.T) {
+	a, b := newOtherRegistry(t)
+	put := func(key, value string) { a.log.Apply(schemalog.Record{Key: []byte(key), Value: []byte(value)}) }
+	write := func(subject string, number, id int, text string) {
+		put(fmt.Sprintf(`{"keytype":"SCHEMA","subject":%q,"version":%d}`, subject, number), fmt.Sprintf(`{"id":%d,"schemaType":"JSON","schema":%q}`, id, text))
+	}
+	put(`{"keytype":"CONFIG"}`, `{"normalize":true}`)
+	for _, subject := range []string{"one", "two"} {
+		put(fmt.Sprintf(`{"keytype":"CONFIG","subject":%q}`, subject), `{"compatibilityLevel":"NONE"}`)
+		write(subject, 1, 1, `{"type":"object","properties":{"z":{},"a":{}}}`)
+	}
+	write("two", 2, 2, `{"type":"object","properties":{"a":{},"z":{}}}`)
+	wantFindings(t, a.sync().Notes)
+	if !enabled(b.Config("one").Normalize) || enabled(b.Config("two").Normalize) {
+		t.Errorf("the settings are %+v with one spelling, and %+v with two", b.Config("one"), b.Config("two"))
+	}
+}
