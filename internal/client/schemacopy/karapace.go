@@ -74,20 +74,12 @@ func (s *snapshot) laterTwins(name string) []subjects.Entry {
 }
 
 // respelled returns the live versions of a subject whose normal form an earlier one has under another ID.
-func (s *snapshot) respelled(name string) (twins []subjects.Entry) {
-	ids := map[[sha256.Size]byte]int{}
-	for _, v := range s.subjects[name].versions {
-		if v.Deleted {
-			continue
-		}
+func (s *snapshot) respelled(name string) []subjects.Entry {
+	live := slices.DeleteFunc(slices.Clone(s.subjects[name].versions), func(v subjects.Entry) bool { return v.Deleted })
+	return schema.LaterTwins(live, func(v subjects.Entry) (int, [sha256.Size]byte) {
 		normalized, _ := s.normalize(v) // an unparsed text is compared as it is
-		form := sha256.Sum256(fmt.Append(nil, v.Type, normalized.References, normalized.Text))
-		if id, found := ids[form]; found && id != v.ID {
-			twins = append(twins, v)
-		}
-		ids[form] = v.ID
-	}
-	return twins
+		return v.ID, sha256.Sum256(fmt.Append(nil, v.Type, normalized.References, normalized.Text))
+	})
 }
 
 // replaceEntries gives Karapace's Protobuf schemas their placeholders before the import. Karapace serves a declared map entry as an

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/schema"
-	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
 var errUnsupportedSetting = errors.New("it is not supported")
@@ -43,15 +42,16 @@ func (t *Translation) mustNotInheritNormalization(subject string, own *Config) b
 	if subject == Global || own == nil || own.Normalize != nil || own.Alias != "" || !enabled(t.state.Config(Global).Normalize) {
 		return false
 	}
-	ids := map[string]int32{} // by the digest of the normal form
-	for _, v := range t.state.Versions(subject, Live) {
-		digest := t.normalDigest(t.state.SchemaOf(v))
-		if id, found := ids[digest]; found && id != v.ID {
-			return true
-		}
-		ids[digest] = v.ID
+	return len(schema.LaterTwins(t.state.Versions(subject, Live), t.identify)) > 0
+}
+
+// identify returns a version's ID and the digest of its normal form.
+func (t *Translation) identify(v *Version) (int32, string) {
+	stored := t.state.SchemaOf(v)
+	if t.schemas[v.ID].Sorted { // the translation has normalized it
+		return v.ID, stored.digest
 	}
-	return false
+	return v.ID, t.normalDigest(stored)
 }
 
 // normalDigest returns the digest of a schema's normal form, or its own if it cannot be parsed.
@@ -77,9 +77,9 @@ func (t *Translation) reviewTwins(sorted map[string]bool) {
 		if !sorted[subject] {
 			continue
 		}
-		twins := t.laterTwins(subject)
+		twins := schema.LaterTwins(t.orderDependent(subject), t.identify)
 		switch {
-		case slices.ContainsFunc(twins, func(s *schemalog.Schema) bool { return !s.Sorted }):
+		case slices.ContainsFunc(twins, func(v *Version) bool { return !t.schemas[v.ID].Sorted }):
 			sorted[subject] = false
 			t.state.addUnset(Key{Kind: KindConfig, Subject: subject})
 		case len(twins) > 0 && !strings.HasSuffix(subject, "-value"):
@@ -89,28 +89,12 @@ func (t *Translation) reviewTwins(sorted map[string]bool) {
 	}
 }
 
-// laterTwins returns the schemas of a subject's live versions whose normal form an earlier one has under another ID.
-func (t *Translation) laterTwins(subject string) (twins []*schemalog.Schema) {
-	ids := map[string]int32{} // by the digest of the normal form
-	for _, v := range t.state.Versions(subject, Live) {
-		theirs, stored := t.schemas[v.ID], t.state.SchemaOf(v)
-		normal := stored.Content
-		if !theirs.Sorted {
-			if theirs.Type != schema.JSON { // only its lookups depend on the order of members
-				continue
-			}
-			parsed, err := t.state.Parse(stored, nil)
-			if err != nil {
-				continue
-			}
-			normal.Text = parsed.Normalized()
-		}
-		if id, found := ids[normal.digest()]; found && id != v.ID {
-			twins = append(twins, theirs)
-		}
-		ids[normal.digest()] = v.ID
-	}
-	return twins
+// orderDependent returns the live versions of a subject that Karapace has sorted, or whose lookups depend on the order of members.
+func (t *Translation) orderDependent(subject string) []*Version {
+	return slices.DeleteFunc(t.state.Versions(subject, Live), func(v *Version) bool {
+		theirs := t.schemas[v.ID]
+		return !theirs.Sorted && theirs.Type != schema.JSON
+	})
 }
 
 func (t *Translation) translateMode(subject string) *modeValue {
