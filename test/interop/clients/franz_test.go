@@ -109,7 +109,7 @@ func (f *franz) join(ctx context.Context, group, topic string, got func(record))
 		for ctx.Err() == nil {
 			fs := k.PollFetches(ctx)
 			fs.EachRecord(func(r *kgo.Record) { got(record{string(r.Key), string(r.Value)}) })
-			err := fs.Err()
+			err := pollError(fs)
 			if fs.NumRecords() > 0 { // a commit that fails is made up for by the next, or when leaving
 				err = errors.Join(err, m.commit(ctx))
 			}
@@ -122,12 +122,27 @@ func (f *franz) join(ctx context.Context, group, topic string, got func(record))
 	return m, nil
 }
 
-// commit tries again after a refused connection. franz-go gives up its lookup of the coordinator if it selects a stopped
-// broker twice in a row.
-func (m *franzMember) commit(ctx context.Context) error {
-	err := m.k.CommitUncommittedOffsets(ctx)
-	if errors.Is(err, syscall.ECONNREFUSED) {
-		return m.k.CommitUncommittedOffsets(ctx)
+// isAbandonedLookup reports whether franz-go has given up its lookup of the coordinator. It does so if it sends FindCoordinator
+// to a stopped broker twice in a row, once as a discovered broker and once as a seed. No broker can prevent that.
+func isAbandonedLookup(err error) bool { return errors.Is(err, syscall.ECONNREFUSED) }
+
+// pollError returns the errors of a poll, except an abandoned lookup, after which the member rejoins by itself.
+func pollError(fs kgo.Fetches) (all error) {
+	fs.EachError(func(_ string, _ int32, err error) {
+		if !errors.As(err, new(*kgo.ErrGroupSession)) || !isAbandonedLookup(err) {
+			all = errors.Join(all, err)
+		}
+	})
+	return all
+}
+
+// commit repeats an abandoned lookup, but not indefinitely, because all brokers may be stopped.
+func (m *franzMember) commit(ctx context.Context) (err error) {
+	for range 5 {
+		err = m.k.CommitUncommittedOffsets(ctx)
+		if !isAbandonedLookup(err) {
+			break
+		}
 	}
 	return err
 }
@@ -135,7 +150,7 @@ func (m *franzMember) commit(ctx context.Context) error {
 func (m *franzMember) leave() error {
 	m.cancel()
 	<-m.done
-	err := m.k.CommitUncommittedOffsets(context.Background())
+	err := m.commit(context.Background())
 	m.k.CloseAllowingRebalance()
 	return err
 }
