@@ -311,6 +311,9 @@ func obstacle(img *metadata.Image, local *metadata.Topic, remote *adminv1.Mirror
 	switch {
 	case local == nil:
 		return "it does not exist here; a mirror that selects it revives it with all of its records, unless you exclude it"
+	case len(remote.GetOrigin().GetSourceTopicId()) == 0:
+		return "the other cluster has mirrored it without its topic ID, as through a gateway, so all of its records count as lost, " +
+			"although that cluster may have most of them; save them with --save, and replay only the missing ones; " + deleteObsolete
 	case !bytes.Equal(local.ID[:], remote.GetOrigin().GetSourceTopicId()):
 		return "it was recreated here after it was mirrored; " + deleteObsolete
 	case local.ReadOnly():
