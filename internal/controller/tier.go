@@ -173,7 +173,24 @@ func (d *decision) adoptStore(c *clusterv1.AdoptStore) (*clusterv1.Answer, *meta
 		d.emit(metadata.BackupState{Cluster: old.Cluster, Sequence: old.Sequence + 1}.Record())
 	}
 	owner.Sequence, owner.Token, owner.Adoption = c.GetSequence(), c.GetToken(), c.GetSequence()
-	return d.replaceStoreOwner(owner, follows)
+	answer, err := d.replaceStoreOwner(owner, follows)
+	if err == nil {
+		d.exemptFromAdoption()
+	}
+	return answer, err
+}
+
+// exemptFromAdoption repeats the tier pointers of the partitions that must not resume from the store. That removes the mark
+// that the adoption's record, which img lacks, gives them.
+func (d *decision) exemptFromAdoption() {
+	for t := range d.img.Topics() {
+		if !t.Tiered() || d.img.MayAdopt(t) {
+			continue
+		}
+		for _, p := range t.Partitions {
+			d.emit(metadata.TierRecord(t.ID, p.Index, p.Tier()))
+		}
+	}
 }
 
 func (d *decision) replaceStoreOwner(next metadata.StoreOwner, follows bool) (*clusterv1.Answer, *metadata.Error) {

@@ -247,6 +247,13 @@ func (d *Draft) setStoreOwner(r *metadatav1.StoreOwner) {
 	d.delta.Cluster = true
 }
 
+// MayAdopt reports whether an adoption of the store may continue a topic with the objects under its ID. If the cluster has never
+// owned the store, a mirrored topic shares only its ID with them. They belong to an earlier cluster, and may have records that a
+// failover has lost.
+func (i *Image) MayAdopt(t *Topic) bool {
+	return t.Tiered() && (t.Mirror == nil || i.storeOwner.Sequence > 0)
+}
+
 // markAdopting marks the partitions that are tiered now. One that is tiered or added later must not adopt a manifest,
 // because the sweeper may be deleting its objects.
 func (d *Draft) markAdopting() {

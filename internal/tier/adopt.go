@@ -138,7 +138,7 @@ func (m *Manager) checkUnknownPartitions(ctx context.Context) error {
 	img := m.o.Cluster.Image()
 	var prefixes []string
 	for id := range stored.partitions {
-		if img.Partition(id.Topic, id.Index) == nil || !img.TopicByID(id.Topic).Tiered() {
+		if img.Partition(id.Topic, id.Index) == nil || !img.MayAdopt(img.TopicByID(id.Topic)) {
 			prefixes = append(prefixes, id.Prefix(img.ClusterID()))
 		}
 	}
