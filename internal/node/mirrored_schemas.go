@@ -16,20 +16,39 @@ import (
 func (n *Node) newSchemaFollower() *follower.Follower {
 	return follower.New(follower.Options{
 		NodeID: n.cfg.NodeID, Store: n.registry.schemas, MaxBytes: n.cfg.RegistryMaxBytes, Node: schemasource.Node,
-		Selects: func(m *clusterv1.Mirror) bool {
-			selection, err := mirror.NewSelection(m)
-			return err == nil && selection.Schemas()
-		},
+		Selects: selectsSchemas,
 		Open: func(m *clusterv1.Mirror) follower.Reader {
 			return schemasource.New(schemasource.Options{
 				ClusterID: m.GetSourceClusterId(), ExternalTopic: n.cfg.RegistryExternalTopic,
-				Client:         func() (*source.Client, error) { return n.mirrors.sources.Client(m.GetName()) },
+				Client:         n.sourceOf(m),
 				ServesRegistry: func() bool { return n.cluster.Image().ServesRegistry() },
 				Promoting:      func() bool { return n.promotesFrom(m.GetSourceClusterId()) },
+				Siblings:       func() []schemasource.Sibling { return n.siblingsOf(m) },
 			})
 		},
 		Logger: n.loggers.Logger("mirror"),
 	})
+}
+
+func selectsSchemas(m *clusterv1.Mirror) bool {
+	selection, err := mirror.NewSelection(m)
+	return err == nil && selection.Schemas()
+}
+
+func (n *Node) sourceOf(m *clusterv1.Mirror) func() (*source.Client, error) {
+	return func() (*source.Client, error) { return n.mirrors.sources.Client(m.GetName()) }
+}
+
+// siblingsOf implements schemasource.Options.Siblings.
+func (n *Node) siblingsOf(m *clusterv1.Mirror) (siblings []schemasource.Sibling) {
+	img := n.cluster.Image()
+	for _, other := range img.Mirrors() {
+		related := other.GetName() != m.GetName() && other.GetSourceClusterId() == m.GetSourceClusterId()
+		if related && !other.GetPaused() && !img.MirrorIsComplete(other) && selectsSchemas(other) {
+			siblings = append(siblings, schemasource.Sibling{Name: other.GetName(), Client: n.sourceOf(other)})
+		}
+	}
+	return siblings
 }
 
 // promotesFrom covers all mirrors of a source cluster, because they share the copy of its schemas.

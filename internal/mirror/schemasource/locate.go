@@ -43,6 +43,9 @@ func (r *Reader) relocate(ctx context.Context) error {
 	if err != nil {
 		return source.Explain(err)
 	}
+	if err := r.checkSiblings(ctx, found); err != nil {
+		return err
+	}
 	if found != r.location {
 		r.location, r.readAt = found, time.Time{}
 	}

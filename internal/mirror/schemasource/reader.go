@@ -63,6 +63,8 @@ type Options struct {
 	ServesRegistry func() bool
 	// Promoting reports whether a topic of the source waits for its promotion.
 	Promoting func() bool
+	// Siblings returns the other running mirrors that copy the schemas of this cluster ID.
+	Siblings func() []Sibling
 }
 
 // Reader follows the schemas of one source. It is not safe for concurrent use.
@@ -76,6 +78,7 @@ type Reader struct {
 	featureless  bool // the source lists no features, as behind a gateway that removes them
 	identifiedAt time.Time
 	deniedAt     map[string]time.Time // by topic
+	sightings    map[string]sighting  // by mirror
 
 	location  location
 	locatedAt time.Time
@@ -85,7 +88,9 @@ type Reader struct {
 }
 
 // New returns a Reader, which the caller must close.
-func New(o Options) *Reader { return &Reader{o: o, deniedAt: map[string]time.Time{}} }
+func New(o Options) *Reader {
+	return &Reader{o: o, deniedAt: map[string]time.Time{}, sightings: map[string]sighting{}}
+}
 
 // Close closes the reader's connections.
 func (r *Reader) Close() {

@@ -35,6 +35,7 @@ func openEmpty(t *testing.T) (*Reader, *kfake.Cluster) {
 	r := New(Options{
 		ClusterID: "source", ExternalTopic: testTopic, Promoting: func() bool { return false },
 		Client: func() (*source.Client, error) { return client, nil }, ServesRegistry: func() bool { return true },
+		Siblings: func() []Sibling { return nil },
 	})
 	t.Cleanup(r.Close)
 	return r, cluster
