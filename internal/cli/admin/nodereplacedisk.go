@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/groups"
+	"github.com/chronik-stream/chronik/internal/client/health"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/client/restores"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -312,6 +313,9 @@ func (r replacedDisk) adviseCoordinators(t *command.Table) {
 	}
 	if emptied(metadata.SchemaRegistryTopic) {
 		t.Line("%s", registryRisk)
+	}
+	if emptied(health.ExternalRegistryTopic) {
+		t.Line("%s", health.ExternalRegistryLossWarning)
 	}
 }
 

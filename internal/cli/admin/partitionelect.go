@@ -241,6 +241,8 @@ func lossAdvice(list []election) (lines []string) {
 	for _, e := range list {
 		switch {
 		case len(e.MayLose) == 0, e.Topic == metadata.SchemaRegistryTopic: // the registry has a separate warning
+		case e.Topic == health.ExternalRegistryTopic:
+			lines = append(lines, health.ExternalRegistryLossWarning)
 		case e.Topic == metadata.OffsetsTopic:
 			groups, transactions = true, true
 		case e.Topic == metadata.ShareGroupStateTopic:

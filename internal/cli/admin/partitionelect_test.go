@@ -52,16 +52,17 @@ func TestElectBesideAFailedLog(t *testing.T) {
 }
 
 func TestTheAdviceOfAnUncleanElectionFitsTheTopic(t *testing.T) {
-	const offsets, positions, hanging = "keep their offsets", "earlier positions", "txn find-hanging"
+	const offsets, positions, hanging, schemas = "keep their offsets", "earlier positions", "txn find-hanging", "Repaired topic"
 	for topic, want := range map[string]map[string]bool{
 		"orders":              {offsets: true, hanging: true},
 		"__consumer_offsets":  {positions: true, hanging: true},
 		"__share_group_state": {positions: true},
 		"__transaction_state": {hanging: true},
 		"__schema_registry":   {},
+		"_schemas":            {schemas: true},
 	} {
 		got := strings.Join(lossAdvice([]election{{Topic: topic, MayLose: []int32{2}}, {Topic: "complete"}}), "\n")
-		for _, text := range []string{offsets, positions, hanging} {
+		for _, text := range []string{offsets, positions, hanging, schemas} {
 			if strings.Contains(got, text) != want[text] {
 				t.Errorf("%s: got %q; want %q: %t", topic, got, text, want[text])
 			}

@@ -114,6 +114,13 @@ func Advice(list []Leaderless, running ...int32) (lines []string) {
 const RegistryLossWarning = "if " + metadata.SchemaRegistryTopic + " loses records, consumers cannot decode the records of the lost schemas; " +
 	`before an unclean election, follow "Recover lost schemas" in docs/applications/schemas.md`
 
+// ExternalRegistryTopic is the usual topic of Confluent Schema Registry and Karapace.
+const ExternalRegistryTopic = "_schemas"
+
+// ExternalRegistryLossWarning states what a loss of records costs those registries.
+const ExternalRegistryLossWarning = "if " + ExternalRegistryTopic + " loses records, a registry can assign the IDs of the lost schemas again; " +
+	`follow "Repaired topic" in docs/operations/schema-recovery.md`
+
 // ScopeOf writes partitions as commands take them. Where there are many, it names their topic alone, unless that would
 // include more of all, which has every partition that the command could affect.
 func ScopeOf(list, all []Leaderless) string {

@@ -33,7 +33,14 @@ func (g *Guard) noticeDeletion(img *metadata.Image) {
 	}
 }
 
-// reserveOrphaned stores the IDs of a deleted topic, because only the memory of this node may have them.
+// noticeTruncation remembers the IDs that the topic has lost since the last findings, as in an unclean election.
+func (g *Guard) noticeTruncation() {
+	if f := g.findings; f != nil && !f.reservedByMirror && roomAbove(g.replay.log.HighestID()) < roomAbove(f.topicMaxID) {
+		g.orphaned.Store(max(g.orphaned.Load(), f.topicMaxID))
+	}
+}
+
+// reserveOrphaned stores the IDs that the topic has lost, because only the memory of this node may have them.
 func (g *Guard) reserveOrphaned(ctx context.Context) {
 	highest := g.orphaned.Load()
 	if highest == 0 {
@@ -49,13 +56,13 @@ func (g *Guard) reserveOrphaned(ctx context.Context) {
 		wrote, err = g.o.Skip(ctx, roomAbove(highest))
 	}
 	if err != nil {
-		g.o.Logger.Debug("cannot reserve the schema ids of a deleted topic yet", "topic", g.o.Topic, "error", err)
+		g.o.Logger.Debug("cannot reserve the schema ids of a deleted or truncated topic yet", "topic", g.o.Topic, "error", err)
 		return
 	}
 	g.unreservedSince = time.Time{}
 	g.orphaned.CompareAndSwap(highest, 0)
 	if wrote {
-		g.o.Logger.Warn("reserved the schema ids of a deleted topic", "topic", g.o.Topic, "highest", highest)
+		g.o.Logger.Warn("reserved the schema ids of a deleted or truncated topic", "topic", g.o.Topic, "highest", highest)
 	}
 }
 

@@ -62,7 +62,7 @@ type Guard struct {
 	wake     chan struct{}
 	problems atomic.Pointer[[]problem.Problem]
 	latest   atomic.Pointer[findings] // for lookups that cannot wait for the turn
-	orphaned atomic.Int32             // the highest ID of a deleted topic, until the registry has reserved it
+	orphaned atomic.Int32             // the highest ID of a deleted or truncated topic, until the registry has reserved it
 
 	unreservedSince time.Time // since when Run has failed to reserve orphaned
 
@@ -154,6 +154,7 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 	switch {
 	case err == nil:
 		if g.findings == nil || g.findings.outdated || g.findings.state != state && stateMatters(g.findings) {
+			g.noticeTruncation()
 			g.findings = g.find(t.ID, state)
 			g.findings.reservedByMirror = t.Mirroring() && state.Floor(0) >= g.findings.maxID
 			g.latest.Store(g.findings)

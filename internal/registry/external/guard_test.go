@@ -369,6 +369,30 @@ func TestTheIDsOfADeletedTopicAreAvoidedBeforeTheirReservation(t *testing.T) {
 	}
 }
 
+func TestTheIDsThatAnUncleanElectionLosesAreReserved(t *testing.T) {
+	current := state.Empty("")
+	source := &leader{subjects: []string{"a"}}
+	g, topic := watch(t, source, current)
+	g.o.Update = func(_ context.Context, change state.Change) (bool, error) {
+		records, err := change(current, 0)
+		if err == nil {
+			current, err = current.Apply(records...)
+		}
+		return true, err
+	}
+	for epoch, want := range []int32{0, 100_000} { // only the second election loses the schema
+		elected := *topic
+		elected.Partitions = []*metadata.Partition{{Leader: 1, LeaderEpoch: int32(epoch + 1)}}
+		g.findings.outdated = true
+		g.poll(t.Context(), &elected)
+		g.reserveOrphaned(t.Context())
+		if got := current.Floor(0); got != want {
+			t.Errorf("after election %d, the stored floor is %d, want %d", epoch+1, got, want)
+		}
+		source.subjects = nil
+	}
+}
+
 func TestATrimmedTopicIsNotTheAdvisedSourceOfACopy(t *testing.T) {
 	current := state.Empty("")
 	g, topic := watch(t, &leader{subjects: []string{"a"}}, current)
