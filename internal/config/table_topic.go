@@ -18,7 +18,7 @@ func topicRecordProperties() []Property {
 			Name: "write.caching", Type: Boolean, Own: true, Synonyms: []string{"write.caching"},
 			Doc: "With false, a write is acknowledged and readable once it is on disk. With true, that happens once it is in " +
 				"the page cache; it reaches the leader's disk within 256 KiB or 100 ms and a follower's within 4 MiB or 100 " +
-				"ms, and is lost if the power fails first.",
+				"ms, and is lost if the power fails first. __schema_registry is always flushed.",
 			topic: func(t *Topic) any { return &t.WriteCaching }, from: func(s *Settings) any { return &s.WriteCaching },
 		},
 		{

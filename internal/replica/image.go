@@ -56,6 +56,9 @@ func (m *Manager) resolve(t *metadata.Topic) *config.Topic {
 	if t.Restore.Active() || t.ReadOnly() { // the ISR must flush the copied records before the partition accepts writes
 		c.WriteCaching = false
 	}
+	if t.Name == metadata.SchemaRegistryTopic { // nothing would show a loss of acknowledged schemas, so their IDs would be assigned again
+		c.WriteCaching = false
+	}
 	return &c
 }
 
