@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/schemasource"
@@ -69,7 +70,10 @@ func (n *Node) admitSchema(ctx context.Context, current *state.State, subject st
 	}
 	floor = current.Floor(max(floor, n.lostSchemaIDs()))
 	beside := func(floor int32) int32 { return n.registry.follower.IDFloor(current, floor) }
-	if img := n.cluster.Image(); img.RestoreOrigin() != nil {
+	switch img := n.cluster.Image(); {
+	case img.Generation() > 1: // each quorum recovery has its own generation
+		return state.FloorAfterRestore(fmt.Sprint(img.ClusterID(), "/", img.Generation()), floor, beside), nil
+	case img.RestoreOrigin() != nil:
 		return state.FloorAfterRestore(img.ClusterID(), floor, beside), nil
 	}
 	return beside(floor), nil

@@ -54,15 +54,15 @@ func (s *State) Reach() int32 {
 	return min(s.Floor(0), metadata.MaxSchemaIDFloor) + lossRoom
 }
 
-// FloorAfterRestore is the floor of a restored cluster. Nothing in a backup shows which ranges its source, or an earlier restore
-// of it, has used since. The cluster therefore enters a range at one of 70,000 positions, which its ID selects. beside raises a
-// floor as FloorBeside does, if the cluster has a source.
-func FloorAfterRestore(cluster string, floor int32, beside func(floor int32) int32) int32 {
+// FloorAfterRestore is the floor after a cluster restore or a quorum recovery. Nothing in the metadata shows which ranges were used
+// since, also by an earlier restore or recovery of it. The cluster therefore enters a range at one of 70,000 positions, which the
+// identity of that event selects. beside raises a floor as FloorBeside does, if the cluster has a source.
+func FloorAfterRestore(identity string, floor int32, beside func(floor int32) int32) int32 {
 	if floor == 0 || floor%metadata.SchemaIDRange != 0 {
 		return beside(floor)
 	}
 	const cycles = (metadata.SchemaIDRange - lossRoom) / idCycle // so that the next skip reaches the next range
-	sum := sha256.Sum256([]byte(cluster))
+	sum := sha256.Sum256([]byte(identity))
 	position := int32(binary.BigEndian.Uint32(sum[:]) % (cycles * idRoom))
 	return beside(floor+position/idRoom*idCycle) + position%idRoom
 }

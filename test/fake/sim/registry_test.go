@@ -2,12 +2,14 @@ package sim
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -281,7 +283,7 @@ func TestAQuorumRecoveryReusesNoSchemaID(t *testing.T) {
 					r.recover()
 				}
 				r.loseQuorum(registerFixed("b", "2"))
-				r.want(survivor, registerFixed("c", "3"), `"id":1000001,`)
+				r.registerInMillion(survivor, registerFixed("c", "3"), 1)
 			})
 		})
 	}
@@ -300,9 +302,65 @@ func TestRepeatedQuorumRecoveriesReuseNoSchemaID(t *testing.T) {
 		}
 		r.Start()
 		awaitAll(r.t, r.Cluster, "the second recovery")
-		r.want(r.Nodes[0], registerFixed("a", "2"), `"id":2000001,`)
+		r.registerInMillion(r.Nodes[0], registerFixed("a", "2"), 2)
 		r.deleteTopic()
-		r.want(r.Nodes[0], registerFixed("a", "3"), `"id":3000001,`)
+		r.registerInMillion(r.Nodes[0], registerFixed("a", "3"), 3)
+	})
+}
+
+func TestQuorumRecoveriesFromTwoSurvivorsAssignDifferentIDs(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		recoverFrom := func(survivor *testcluster.Node, doc string) (id int) {
+			survivor.RecoverCluster()
+			r.Start()
+			awaitAll(r.t, r.Cluster, "the recovery")
+			defer r.Kill()
+			return r.registerInMillion(survivor, registerFixed("a", doc), 1)
+		}
+		r.want(r.Nodes[0], registerFixed("a", "0"), `"id":1,`)
+		r.recover()
+		r.Kill()
+		regainDisk := r.Nodes[1].LoseDisk()
+		r.Nodes[2].LoseDisk()
+		first := recoverFrom(r.Nodes[0], "1")
+
+		regainDisk()
+		r.Nodes[0].LoseDisk()
+		r.Nodes[2].LoseDisk()
+		if second := recoverFrom(r.Nodes[1], "2"); second == first {
+			r.t.Errorf("two schemas have the ID %d", first)
+		}
+	})
+}
+
+// registerInMillion returns the ID of a new schema, which must be in some million.
+func (r registryNodes) registerInMillion(n *testcluster.Node, request string, million int) int {
+	r.t.Helper()
+	got := r.send(n, request)
+	var version struct{ ID int }
+	if err := json.Unmarshal([]byte(strings.TrimPrefix(got, "200 ")), &version); err != nil || version.ID/1_000_000 != million {
+		r.t.Fatalf("got %s, want an ID in million %d", got, million)
+	}
+	return version.ID
+}
+
+func TestTheRegistryIsFlushedDespiteWriteCaching(t *testing.T) {
+	withRegistryNodes(t, 3, func(r registryNodes) {
+		r.want(r.Nodes[0], registerFixed("a", "1"), `"id":1,`)
+		k := r.Client("client")
+		defer k.Close()
+		caching := []kadm.AlterConfig{{Name: "write.caching", Value: new("true")}}
+		altered, err := kadm.NewClient(k).AlterTopicConfigs(r.t.Context(), caching, metadata.SchemaRegistryTopic)
+		if err != nil || altered[0].Err != nil {
+			r.t.Fatal(err, altered)
+		}
+		r.recover()
+		for id := 2; id < 6; id++ { // a power loss keeps a random part of the unflushed data
+			r.want(r.Nodes[0], registerFixed("a", strconv.Itoa(id)), fmt.Sprintf(`"id":%d,`, id))
+			r.PowerLoss()
+			r.recover()
+			r.want(r.Nodes[0], fmt.Sprint("GET /schemas/ids/", id), "200 ")
+		}
 	})
 }
 
