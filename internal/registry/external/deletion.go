@@ -22,6 +22,18 @@ func roomAbove(highest int32) int32 {
 	return schema.RoomAbove(highest)
 }
 
+// reserveKnown stores the IDs that the topic has had, before an unclean election can lose them together with this node's memory.
+// A mirror reserves the IDs of its copy itself. t may be nil.
+func (g *Guard) reserveKnown(ctx context.Context, t *metadata.Topic) {
+	f, current := g.latest.Load(), g.o.Served()
+	if t == nil || t.Mirroring() || f == nil || current == nil || current.Floor(0) >= roomAbove(f.maxID) {
+		return
+	}
+	if _, err := g.reserveInLog(ctx, roomAbove(f.maxID)); err != nil {
+		g.o.Logger.Debug("cannot reserve the schema ids of a topic yet", "topic", g.o.Topic, "error", err)
+	}
+}
+
 // noticeDeletion remembers the IDs of a topic that an image lacks.
 func (g *Guard) noticeDeletion(img *metadata.Image) {
 	f := g.latest.Load()
@@ -33,14 +45,7 @@ func (g *Guard) noticeDeletion(img *metadata.Image) {
 	}
 }
 
-// noticeTruncation remembers the IDs that the topic has lost since the last findings, as in an unclean election.
-func (g *Guard) noticeTruncation() {
-	if f := g.findings; f != nil && !f.reservedByMirror && roomAbove(g.replay.log.HighestID()) < roomAbove(f.topicMaxID) {
-		g.orphaned.Store(max(g.orphaned.Load(), f.topicMaxID))
-	}
-}
-
-// reserveOrphaned stores the IDs that the topic has lost, because only the memory of this node may have them.
+// reserveOrphaned stores the IDs of a deleted topic, because only the memory of this node may have them.
 func (g *Guard) reserveOrphaned(ctx context.Context) {
 	highest := g.orphaned.Load()
 	if highest == 0 {
@@ -56,13 +61,13 @@ func (g *Guard) reserveOrphaned(ctx context.Context) {
 		wrote, err = g.o.Skip(ctx, roomAbove(highest))
 	}
 	if err != nil {
-		g.o.Logger.Debug("cannot reserve the schema ids of a deleted or truncated topic yet", "topic", g.o.Topic, "error", err)
+		g.o.Logger.Debug("cannot reserve the schema ids of a deleted topic yet", "topic", g.o.Topic, "error", err)
 		return
 	}
 	g.unreservedSince = time.Time{}
 	g.orphaned.CompareAndSwap(highest, 0)
 	if wrote {
-		g.o.Logger.Warn("reserved the schema ids of a deleted or truncated topic", "topic", g.o.Topic, "highest", highest)
+		g.o.Logger.Warn("reserved the schema ids of a deleted topic", "topic", g.o.Topic, "highest", highest)
 	}
 }
 

@@ -27,18 +27,17 @@ type findings struct {
 	// reservedByMirror is set if a mirror copies the topic, and has reserved its IDs. It reserves none if it copies no schemas.
 	reservedByMirror bool
 
-	topicMaxID int32              // the highest ID in the topic
-	maxID      int32              // also covers the IDs that the topic has lost
-	ids        map[string][]int32 // by subject
-	contexts   bool               // the topic has schemas in named contexts
-	trimmed    bool               // the topic has lost its first records
-	misplaced  bool               // see schemalog.Log.Misplaced
-	shadowed   map[int32][]string // the IDs that have another schema in a named context, with the names of its subjects
-	conflicts  []int32            // the IDs with two meanings
-	contested  []versionKey       // the versions with two IDs
-	missing    []int32            // the IDs that a copy would add
-	stranded   []int32            // the IDs that a copy would skip
-	late       []versionKey       // the versions that a copy would add, although the registry has their IDs
+	maxID     int32
+	ids       map[string][]int32 // by subject
+	contexts  bool               // the topic has schemas in named contexts
+	trimmed   bool               // the topic has lost its first records
+	misplaced bool               // see schemalog.Log.Misplaced
+	shadowed  map[int32][]string // the IDs that have another schema in a named context, with the names of its subjects
+	conflicts []int32            // the IDs with two meanings
+	contested []versionKey       // the versions with two IDs
+	missing   []int32            // the IDs that a copy would add
+	stranded  []int32            // the IDs that a copy would skip
+	late      []versionKey       // the versions that a copy would add, although the registry has their IDs
 	// awaited has the versions that a copy would add, by their subject and by its aliases.
 	awaited map[string][]awaitedVersion
 }
@@ -66,10 +65,10 @@ func (f *findings) awaits(current *state.State, subject string) bool {
 
 // find follows the rules of a copy, so that a subject waits only for a copy that can add to it.
 func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
-	f := &findings{topic: topic, state: current, topicMaxID: g.replay.log.HighestID(), ids: map[string][]int32{}, awaited: map[string][]awaitedVersion{}}
+	f := &findings{topic: topic, state: current, maxID: g.replay.log.HighestID(), ids: map[string][]int32{}, awaited: map[string][]awaitedVersion{}}
 	f.trimmed, f.shadowed = g.replay.log.Trimmed > 0, g.findShadowed(current)
 	f.misplaced, f.contexts = g.replay.log.Misplaced() > 0, len(g.replay.log.ForeignVersions()) > 0
-	f.maxID = max(f.topicMaxID, g.orphaned.Load())
+	f.maxID = max(f.maxID, g.orphaned.Load())
 	if g.findings != nil { // records keep the IDs that the topic has lost
 		f.maxID = max(f.maxID, g.findings.maxID)
 	}

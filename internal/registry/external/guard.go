@@ -3,8 +3,8 @@
 //
 // The node that serves the registry replays that topic. While it exists, new IDs start far above its highest one, because the
 // other registry or a mirror may still add to it. A subject whose schemas are only in the topic accepts no new version, so
-// that "schema copy --from-topic" can still import them under their numbers. If the topic is deleted, the registry
-// reserves its IDs, because records still have them.
+// that "schema copy --from-topic" can still import them under their numbers. The registry also stores a
+// reservation of the topic's IDs, because records still have them if the topic is deleted or loses its data.
 package external
 
 import (
@@ -62,7 +62,7 @@ type Guard struct {
 	wake     chan struct{}
 	problems atomic.Pointer[[]problem.Problem]
 	latest   atomic.Pointer[findings] // for lookups that cannot wait for the turn
-	orphaned atomic.Int32             // the highest ID of a deleted or truncated topic, until the registry has reserved it
+	orphaned atomic.Int32             // the highest ID of a deleted topic, until the registry has reserved it
 
 	unreservedSince time.Time // since when Run has failed to reserve orphaned
 
@@ -154,7 +154,6 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 	switch {
 	case err == nil:
 		if g.findings == nil || g.findings.outdated || g.findings.state != state && stateMatters(g.findings) {
-			g.noticeTruncation()
 			g.findings = g.find(t.ID, state)
 			g.findings.reservedByMirror = t.Mirroring() && state.Floor(0) >= g.findings.maxID
 			g.latest.Store(g.findings)
@@ -286,6 +285,7 @@ func (g *Guard) Run(ctx context.Context) error {
 		g.poll(ctx, t)
 		var tick <-chan time.Time
 		wake := g.wake
+		g.reserveKnown(ctx, t)
 		g.reserveOrphaned(ctx)
 		if t != nil || g.orphaned.Load() > 0 {
 			tick, wake = time.After(pollInterval), nil

@@ -369,27 +369,22 @@ func TestTheIDsOfADeletedTopicAreAvoidedBeforeTheirReservation(t *testing.T) {
 	}
 }
 
-func TestTheIDsThatAnUncleanElectionLosesAreReserved(t *testing.T) {
-	current := state.Empty("")
-	source := &leader{subjects: []string{"a"}}
-	g, topic := watch(t, source, current)
+func TestTheIDsOfTheTopicAreStoredBeforeItLosesThem(t *testing.T) {
+	current, writes := state.Empty(""), 0
+	g, topic := watch(t, &leader{subjects: []string{"a"}}, current)
+	g.o.Served = func() *state.State { return current }
 	g.o.Update = func(_ context.Context, change state.Change) (bool, error) {
+		writes++
 		records, err := change(current, 0)
 		if err == nil {
 			current, err = current.Apply(records...)
 		}
 		return true, err
 	}
-	for epoch, want := range []int32{0, 100_000} { // only the second election loses the schema
-		elected := *topic
-		elected.Partitions = []*metadata.Partition{{Leader: 1, LeaderEpoch: int32(epoch + 1)}}
-		g.findings.outdated = true
-		g.poll(t.Context(), &elected)
-		g.reserveOrphaned(t.Context())
-		if got := current.Floor(0); got != want {
-			t.Errorf("after election %d, the stored floor is %d, want %d", epoch+1, got, want)
-		}
-		source.subjects = nil
+	g.reserveKnown(t.Context(), topic)
+	g.reserveKnown(t.Context(), topic)
+	if got := current.Floor(0); got != 100_000 || writes != 1 {
+		t.Errorf("the stored floor is %d after %d writes, want 100000 after one", got, writes)
 	}
 }
 
