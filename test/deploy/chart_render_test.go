@@ -184,6 +184,23 @@ func TestChartAppliesClientAuthUnderConfig(t *testing.T) {
 	}
 }
 
+func TestChartLetsTheRegistryAcceptTheCertificatesOfAListener(t *testing.T) {
+	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
+	const internal, external = `config.listener\.name\.internal\.ssl\.client\.auth=`, `config.listener\.name\.external\.ssl\.client\.auth=`
+	for values, want := range map[string]string{
+		internal + "required":                         "requested",
+		internal + "requested":                        "requested",
+		internal + "NONE":                             "none",
+		internal + "required,sasl.secretName=s":       "none",
+		internal + "required,tls.clientAuth=required": "required",
+		external + "required":                         "none",
+		external + "required,external.enabled=true":   "requested",
+	} {
+		config, _ := renderNode(t, "--set=tls.secretName=s,schemaRegistry.enabled=true,"+values)
+		contains(t, config, "listener.name.registry.ssl.client.auth: "+want)
+	}
+}
+
 func TestChartWarnsOfReplacedSuperUsers(t *testing.T) {
 	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
 	notes := helm.run(t, "install", "--dry-run=client", "chronik", chart, imageValues, `--set=sasl.secretName=s,config.super\.users=User:ops`)

@@ -116,7 +116,7 @@ kerberos.default.realm: {{ quote .Values.kerberos.realm }}
 {{- if (.Values.schemaRegistry).enabled }}
 registry.listeners: {{ include "chronik.registryScheme" . }}://:8081
 {{- if .Values.tls.secretName }}
-listener.name.registry.ssl.client.auth: {{ include "chronik.clientAuth" . }}
+listener.name.registry.ssl.client.auth: {{ include "chronik.registryClientAuth" . }}
 {{- end }}
 {{- end }}
 {{- with (.Values.tieredStorage).url }}
@@ -176,4 +176,19 @@ required
 {{- else -}}
 {{ .Values.tls.clientAuth }}
 {{- end -}}
+{{- end }}
+
+{{/*
+If config enables client certificates on a Kafka listener, the registry requires credentials. Without SASL, clients have only
+those certificates, so the registry must request them.
+*/}}
+{{- define "chronik.registryClientAuth" -}}
+{{- $auth := include "chronik.clientAuth" . -}}
+{{- range .Values.external.enabled | ternary (list "internal" "external") (list "internal") -}}
+{{- $configured := printf "listener.name.%s.ssl.client.auth" . | get ($.Values.config | default dict) | toString | lower -}}
+{{- if and (eq $auth "none") (not $.Values.sasl.secretName) (has $configured (list "requested" "required")) -}}
+{{- $auth = "requested" -}}
+{{- end -}}
+{{- end -}}
+{{ $auth }}
 {{- end }}
