@@ -71,6 +71,9 @@ func (m *Machine) Initialize(now coordinator.Now, key Key, stateEpoch int32, sta
 			s.StartOffset = delivery.NoOffset
 		}
 		switch mirror, mirrored := m.o.Mirror(key); {
+		case mirrored && !mirror.Copying && !found && start.StartOffset == 0:
+			// The partition was added while the group was idle. After an undo, its reset policy could skip the records.
+			s.Replaced = &Replaced{StartOffset: 0, LeaderEpoch: mirror.LeaderEpoch}
 		case mirrored && !mirror.Copying:
 			s.keepCopied(mirror)
 		case mirrored && !s.Replaced.Since(mirror.TruncatedEpoch): // the mirror copies a start offset

@@ -305,3 +305,15 @@ func TestTheCopiedStartOffsetIsKept(t *testing.T) {
 	r.expect(nil, r.m.Read(now, key, 12, r.done))
 	wantReplaced(Replaced{StartOffset: 40, LeaderEpoch: 12})
 }
+
+// Kafka gives an idle group no state in an added partition, so the mirror has nothing to copy.
+func TestADrillRemembersThatAnAddedPartitionStartsAtZero(t *testing.T) {
+	for _, start := range []int64{0, delivery.NoOffset} {
+		r := newRig(t)
+		r.mirror = Mirror{LeaderEpoch: 2}
+		r.expect(nil, r.m.Initialize(now, key, 1, at(start), r.done))
+		if got := r.state.Replaced; got == nil || got.StartOffset != start {
+			t.Errorf("a partition that starts at %d has replaced %+v", start, got)
+		}
+	}
+}
