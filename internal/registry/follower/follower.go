@@ -151,6 +151,10 @@ func requireLevels(img *metadata.Image) *metadata.Error {
 	return img.RequireFeature("mirrored schemas", metadata.RegistryVersion, metadata.LevelUnparsedSchemas)
 }
 
+// unserved also covers the failback to a cluster whose applications have used another registry.
+const unserved = "no broker here has registry.listeners, so applications cannot read the copied schemas; " +
+	"set it, and use that registry instead of any other"
+
 // Status returns the state of a mirror's schemas, or nil if this node does not copy them.
 func (f *Follower) Status(mirror string) *mirrorv1.SchemaStatus {
 	img := f.image.Load()
@@ -173,6 +177,9 @@ func (f *Follower) Status(mirror string) *mirrorv1.SchemaStatus {
 		status.State = mirrorv1.SchemaStatus_STATE_CUT_OVER
 	case m.GetPaused():
 		status.State = mirrorv1.SchemaStatus_STATE_PAUSED
+	}
+	if status.GetTopic() != "" && !img.ServesRegistry() {
+		status.Notes = slices.Concat([][]byte{[]byte(unserved)}, status.Notes)
 	}
 	if len(status.GetReason()) > 0 && reader != mirror {
 		status.Reason = fmt.Appendf(status.Reason, " (mirror %s reads the schemas for all mirrors of this source)", reader)

@@ -28,6 +28,23 @@ func TestAFailureNamesTheMirrorThatReadsTheSchemas(t *testing.T) {
 	}
 }
 
+func TestSchemasThatNoBrokerServesAreNoted(t *testing.T) {
+	img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.FeatureRecord(metadata.MirrorVersion, metadata.LevelStandby),
+		metadata.FeatureRecord(metadata.RegistryVersion, metadata.LevelUnparsedSchemas),
+		metadata.MirrorRecord(&clusterv1.Mirror{Name: "a", SourceClusterId: "source"}),
+	})
+	f := New(Options{NodeID: 1, Node: func(*metadata.Image) int32 { return 1 }, Selects: func(*clusterv1.Mirror) bool { return true }})
+	f.image.Store(img)
+	f.workers["source"] = &worker{mirror: img.Mirror("a")}
+	for topic, want := range map[string]int{"": 0, state.Topic: 1} {
+		f.workers["source"].progress.Store(&progress{topic: topic})
+		if notes := f.Status("a").GetNotes(); len(notes) != want {
+			t.Errorf("the source's topic %q has the notes %q", topic, notes)
+		}
+	}
+}
+
 func TestTwoStandbysOfOneSourceStartAtDifferentIDs(t *testing.T) {
 	starts := map[int32]bool{}
 	for _, cluster := range []string{"a", "b", "c"} {
