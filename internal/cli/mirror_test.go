@@ -314,6 +314,7 @@ func TestMirrorFailoverAndFailback(t *testing.T) {
 	b.expect(1, "dr.properties does not exist", "mirror create dr --producers-restarted")
 	b.setSource("dr", b.at["PLAINTEXT"])
 	b.expect(1, "cannot mirror itself", "mirror create dr --producers-restarted")
+	b.expect(1, "with a different cluster.id", "mirror create dr --producers-restarted")
 	b.setSource("dr", a.at["PLAINTEXT"])
 	b.await(0, "nothing was changed\n1 topic to copy:\n  orders \\(.*B\\)\nconflict: .* taken", "mirror create dr --dry-run")
 	b.expect(3, `mirror "dr" does not exist`, "mirror describe dr")

@@ -91,8 +91,8 @@ func (s *Service) probeAll(ctx context.Context, img *metadata.Image, mirror stri
 	nodes, results, unchecked := s.probeNodes(ctx, img, mirror)
 	clusterID, err = agreedSource(mirror, nodes, results)
 	if err == nil && clusterID == img.ClusterID() {
-		err = invalidf("the source of mirror %s is this cluster (%s); a cluster cannot mirror itself, so correct bootstrap.servers in its properties file",
-			mirror, clusterID)
+		err = invalidf("the source of mirror %s has this cluster's ID %s; a cluster cannot mirror itself, so correct bootstrap.servers in "+
+			"its properties file; if the source is another cluster, mirror it into a new one with a different cluster.id", mirror, clusterID)
 	}
 	return clusterID, unchecked, err
 }
