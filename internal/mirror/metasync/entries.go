@@ -104,7 +104,8 @@ func (p *pass) syncACLs(ctx context.Context) error {
 		}
 	}
 	if len(listed) > 0 && !p.o.EnforcesACLs {
-		p.notCopied("the copied ACLs have no effect, because this cluster has no authorizer; set authorizer.class.name")
+		p.notCopied(fmt.Sprintf("the copied ACLs have no effect on node %d, because it has no authorizer; "+
+			"set authorizer.class.name on all nodes", p.o.NodeID))
 	}
 	img, conflicts := p.img.Load(), map[string]bool{}
 	for _, n := range p.notes.byKind[kindConflict] {

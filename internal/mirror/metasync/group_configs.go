@@ -109,7 +109,7 @@ func (p *pass) noteDeadLetters() {
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
 		if err := p.o.CheckDeadLetters(img, name); err != nil {
 			p.notes.add(note{kind: kindNotCopied, group: name, message: fmt.Sprintf("it cannot use its dead-letter topic here (%v), "+
-				"so it stalls after a failed record; mirror that topic, and give this cluster the source's errors.deadletterqueue.* settings", err)})
+				"so it stalls after a failed record; mirror that topic, and give all nodes the source's errors.deadletterqueue.* settings", err)})
 		}
 	}
 }

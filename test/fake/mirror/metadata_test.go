@@ -107,7 +107,7 @@ func TestTopicsAndConfigurationsFollowTheSource(t *testing.T) {
 		m.Acls, m.Quotas = true, true
 		testcluster.Must(t, mirrors.Alter(dst.Ctx, dst.Kafka, m))
 		dst.AwaitImage("the ACL and the quota", func(img *metadata.Image) bool { return img.ACLs().Len() == 1 && len(img.ClientQuotas()) == 1 })
-		dst.awaitSyncNote("this cluster has no authorizer", true)
+		dst.awaitSyncNote("set authorizer.class.name on all nodes", true)
 
 		src.CreateTopic("later", 1, -1)
 		_, err = src.Admin.UpdatePartitions(src.Ctx, 3, "orders")
