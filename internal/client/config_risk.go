@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
 )
 
 // configRisk describes which changes of a configuration discard data or lower redundancy.
@@ -84,6 +86,9 @@ func (change ConfigChange) Risk(kind kmsg.ConfigResourceType, name string, curre
 	risk, ok := configRisks[strings.TrimPrefix(change.Name, "log.")]
 	at := slices.IndexFunc(current, func(k ConfigEntry) bool { return k.Name == change.Name })
 	if !ok || at < 0 || change.isTopicRetention() && slices.ContainsFunc(current, disablesRetention) {
+		return ""
+	}
+	if name == metadata.SchemaRegistryTopic && change.Name == "write.caching" { // that topic is always flushed
 		return ""
 	}
 	before, after := change.effect(kind, name == "", current[at])

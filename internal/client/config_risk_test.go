@@ -33,6 +33,15 @@ func TestConfigRisks(t *testing.T) {
 	}
 }
 
+func TestWriteCachingIsNoRiskForTheRegistry(t *testing.T) {
+	change := ConfigChange{Op: kmsg.IncrementalAlterConfigOpSet, Name: "write.caching", Value: new("true")}
+	for topic, want := range map[string]bool{"orders": true, "__schema_registry": false} {
+		if got := change.Risk(kmsg.ConfigResourceTypeTopic, topic, []ConfigEntry{{Name: change.Name, Value: new("false")}}); (got != "") != want {
+			t.Errorf("%s: got the risk %q", topic, got)
+		}
+	}
+}
+
 func TestRetentionIsRiskyOnlyWithTheDeletePolicy(t *testing.T) {
 	change := ConfigChange{Op: kmsg.IncrementalAlterConfigOpSet, Name: "retention.ms", Value: new("1")}
 	for policy, want := range map[string]bool{"compact": false, "delete": true, "compact,delete": true} {
