@@ -17,18 +17,22 @@ import (
 func (n *Node) newSchemaFollower() *follower.Follower {
 	return follower.New(follower.Options{
 		NodeID: n.cfg.NodeID, Store: n.registry.schemas, MaxBytes: n.cfg.RegistryMaxBytes, Node: schemasource.Node,
-		Selects: selectsSchemas,
-		Open: func(m *clusterv1.Mirror) follower.Reader {
-			return schemasource.New(schemasource.Options{
-				ClusterID: m.GetSourceClusterId(), ExternalTopic: n.cfg.RegistryExternalTopic,
-				Client:         n.sourceOf(m),
-				ServesRegistry: func() bool { return n.cluster.Image().ServesRegistry() },
-				Promoting:      func() bool { return n.promotesFrom(m.GetSourceClusterId()) },
-				Siblings:       func() []schemasource.Sibling { return n.siblingsOf(m) },
-			})
-		},
-		Logger: n.loggers.Logger("mirror"),
+		Selects:       selectsSchemas,
+		Open:          func(m *clusterv1.Mirror) follower.Reader { return schemasource.New(n.schemaSource(m)) },
+		OpenExternal:  func(m *clusterv1.Mirror) follower.Reader { return schemasource.NewExternal(n.schemaSource(m)) },
+		ExternalTopic: n.cfg.RegistryExternalTopic,
+		Logger:        n.loggers.Logger("mirror"),
 	})
+}
+
+func (n *Node) schemaSource(m *clusterv1.Mirror) schemasource.Options {
+	return schemasource.Options{
+		ClusterID: m.GetSourceClusterId(), ExternalTopic: n.cfg.RegistryExternalTopic,
+		Client:         n.sourceOf(m),
+		ServesRegistry: func() bool { return n.cluster.Image().ServesRegistry() },
+		Promoting:      func() bool { return n.promotesFrom(m.GetSourceClusterId()) },
+		Siblings:       func() []schemasource.Sibling { return n.siblingsOf(m) },
+	}
 }
 
 func selectsSchemas(m *clusterv1.Mirror) bool {

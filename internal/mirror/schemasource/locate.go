@@ -54,6 +54,9 @@ func (r *Reader) relocate(ctx context.Context) error {
 }
 
 func (r *Reader) locate(ctx context.Context) (location, error) {
+	if r.onlyExternal {
+		return r.locateExternal(ctx)
+	}
 	if err := r.identify(ctx); err != nil {
 		return location{}, err
 	}
@@ -86,6 +89,28 @@ func (r *Reader) locate(ctx context.Context) (location, error) {
 		return found, nil
 	case !r.o.ServesRegistry(): // the operator runs that registry here too
 		return location{skipped: "the source has the topic " + r.o.ExternalTopic + ", but no broker here has registry.listeners"}, nil
+	}
+	return r.locationOf(t)
+}
+
+// locateExternal lists the topics first. Most sources have no such topic, and would log each request for it as a denial.
+func (r *Reader) locateExternal(ctx context.Context) (location, error) {
+	if !r.isRecent(r.listedAt) {
+		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, r.shared)
+		if err != nil {
+			return location{}, err
+		}
+		r.listedAt = time.Now()
+		r.listsExternal = slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool {
+			return t.Topic != nil && *t.Topic == r.o.ExternalTopic
+		})
+	}
+	if !r.listsExternal {
+		return location{}, nil
+	}
+	t, err := r.describe(ctx, r.o.ExternalTopic)
+	if t == nil {
+		return location{}, err
 	}
 	return r.locationOf(t)
 }

@@ -80,6 +80,10 @@ type Reader struct {
 	deniedAt     map[string]time.Time // by topic
 	sightings    map[string]sighting  // by mirror
 
+	onlyExternal  bool
+	listsExternal bool // the source's listing had ExternalTopic at listedAt
+	listedAt      time.Time
+
 	location  location
 	locatedAt time.Time
 	next      int64
@@ -90,6 +94,14 @@ type Reader struct {
 // New returns a Reader, which the caller must close.
 func New(o Options) *Reader {
 	return &Reader{o: o, deniedAt: map[string]time.Time{}, sightings: map[string]sighting{}}
+}
+
+// NewExternal returns a Reader of Options.ExternalTopic, which ignores the source's own registry.
+func NewExternal(o Options) *Reader {
+	o.Siblings = func() []Sibling { return nil }
+	r := New(o)
+	r.onlyExternal = true
+	return r
 }
 
 // Close closes the reader's connections.

@@ -8,7 +8,7 @@
 //
 // # Concurrency
 //
-// Run keeps one goroutine per source cluster. The other methods never block.
+// Run keeps two goroutines per source cluster. The other methods never block.
 package follower
 
 import (
@@ -55,7 +55,10 @@ type Options struct {
 	// Selects reports whether a mirror includes the schemas.
 	Selects func(*clusterv1.Mirror) bool
 	Open    func(*clusterv1.Mirror) Reader
-	Logger  *slog.Logger
+	// OpenExternal returns a reader of the source's ExternalTopic, also if the source has its own registry.
+	OpenExternal  func(*clusterv1.Mirror) Reader
+	ExternalTopic string // registry.external.topic
+	Logger        *slog.Logger
 }
 
 // Follower copies the schemas of all mirrors while its node leads the registry.
@@ -134,6 +137,7 @@ func (f *Follower) reconcile(ctx context.Context, running *sync.WaitGroup) {
 			}
 			f.workers[source] = w
 			running.Go(func() { w.run(ctx) })
+			running.Go(func() { w.watchSecondRegistry(ctx) })
 		}
 	}
 }
@@ -168,7 +172,7 @@ func (f *Follower) Status(mirror string) *mirrorv1.SchemaStatus {
 	if err := requireLevels(img); err != nil {
 		return off(err.Message)
 	}
-	last, reader := f.progressOf(m.GetSourceClusterId())
+	last, reader, unfollowed := f.progressOf(m.GetSourceClusterId())
 	status := last.status(time.Now())
 	switch {
 	case status.GetState() == mirrorv1.SchemaStatus_STATE_OFF:
@@ -177,6 +181,13 @@ func (f *Follower) Status(mirror string) *mirrorv1.SchemaStatus {
 		status.State = mirrorv1.SchemaStatus_STATE_CUT_OVER
 	case m.GetPaused():
 		status.State = mirrorv1.SchemaStatus_STATE_PAUSED
+	}
+	switch {
+	case unfollowed == nil:
+	case status.GetState() == mirrorv1.SchemaStatus_STATE_COPYING && len(status.GetReason()) == 0:
+		status.Reason = []byte(*unfollowed)
+	default:
+		status.Notes = slices.Concat([][]byte{[]byte(*unfollowed)}, status.Notes)
 	}
 	if status.GetTopic() != "" && !img.ServesRegistry() {
 		status.Notes = slices.Concat([][]byte{[]byte(unserved)}, status.Notes)
@@ -187,14 +198,14 @@ func (f *Follower) Status(mirror string) *mirrorv1.SchemaStatus {
 	return status
 }
 
-// progressOf also returns the mirror whose properties file the worker uses.
-func (f *Follower) progressOf(source string) (_ *progress, mirror string) {
+// progressOf also returns the mirror whose properties file the worker uses, and worker.unfollowed.
+func (f *Follower) progressOf(source string) (_ *progress, mirror string, unfollowed *string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if w := f.workers[source]; w != nil {
-		return w.progress.Load(), w.mirror.GetName()
+		return w.progress.Load(), w.mirror.GetName(), w.unfollowed.Load()
 	}
-	return &progress{}, ""
+	return &progress{}, "", nil
 }
 
 func lastCutover(img *metadata.Image, m *clusterv1.Mirror) time.Time {

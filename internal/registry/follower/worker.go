@@ -36,6 +36,8 @@ type worker struct {
 	stop     context.CancelFunc
 	stopped  bool // guarded by Follower.mu
 	progress atomic.Pointer[progress]
+	// unfollowed describes the schemas that the source has only in a second registry. It may be nil.
+	unfollowed atomic.Pointer[string]
 
 	// The remaining fields belong to the worker's goroutine.
 	replay       replay
