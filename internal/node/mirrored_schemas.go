@@ -49,8 +49,8 @@ func (n *Node) siblingsOf(m *clusterv1.Mirror) (siblings []schemasource.Sibling)
 	img := n.cluster.Image()
 	for _, other := range img.Mirrors() {
 		related := other.GetName() != m.GetName() && other.GetSourceClusterId() == m.GetSourceClusterId()
-		if related && !other.GetPaused() && !img.MirrorIsComplete(other) && selectsSchemas(other) {
-			siblings = append(siblings, schemasource.Sibling{Name: other.GetName(), Client: n.sourceOf(other)})
+		if related && !img.MirrorIsComplete(other) && selectsSchemas(other) {
+			siblings = append(siblings, schemasource.Sibling{Name: other.GetName(), Paused: other.GetPaused(), Client: n.sourceOf(other)})
 		}
 	}
 	return siblings

@@ -63,7 +63,7 @@ type Options struct {
 	ServesRegistry func() bool
 	// Promoting reports whether a topic of the source waits for its promotion.
 	Promoting func() bool
-	// Siblings returns the other running mirrors that copy the schemas of this cluster ID.
+	// Siblings returns the other mirrors that copy the schemas of this cluster ID.
 	Siblings func() []Sibling
 }
 

@@ -18,6 +18,7 @@ const siblingTimeout = 2 * time.Second
 // Sibling is another mirror that relies on a Reader's schemas.
 type Sibling struct {
 	Name   string
+	Paused bool // its source gets no requests, so the last sighting applies
 	Client func() (*source.Client, error)
 }
 
@@ -36,7 +37,7 @@ func (r *Reader) checkSiblings(ctx context.Context, own location) error {
 	defer cancel()
 	for _, s := range r.o.Siblings() {
 		seen := r.sightings[s.Name]
-		if !r.isRecent(seen.at) || seen.contradicts(own) {
+		if !s.Paused && (!r.isRecent(seen.at) || seen.contradicts(own)) {
 			found, err := r.locateThrough(ctx, s)
 			if err == nil { // otherwise, the sibling's own status reports that it does not reach its source
 				seen.location = found

@@ -3,6 +3,7 @@ package mirror_test
 import (
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/health"
@@ -46,8 +47,15 @@ func TestTheSchemasOfASecondSourceWithTheSameClusterIDAreReported(t *testing.T) 
 				dst.awaitSchemaSummary("mirror second has a source with the same cluster ID, but with another __schema_registry")
 				wantText(t, mirrors.Of(dst.describeAll()[1]).Schemas.Failures(), "only one of these mirrors can copy schemas")
 
+				_, err := client.Call(dst.Ctx, dst.Kafka, &adminv1.Request{Operation: &adminv1.Request_ChangeMirror{
+					ChangeMirror: &adminv1.ChangeMirrorRequest{Mirror: second.GetName(), Action: clusterv1.ChangeMirror_ACTION_PAUSE},
+				}})
+				testcluster.Must(t, err)
+				time.Sleep(time.Minute)
+				wantText(t, mirrors.Of(dst.describeAll()[1]).Schemas.Reason, "only one of these mirrors can copy schemas")
+
 				second.ExcludeTopics = []string{metadata.SchemaRegistryTopic}
-				_, err := client.Call(dst.Ctx, dst.Kafka, &adminv1.Request{Operation: &adminv1.Request_AlterMirror{
+				_, err = client.Call(dst.Ctx, dst.Kafka, &adminv1.Request{Operation: &adminv1.Request_AlterMirror{
 					AlterMirror: &adminv1.AlterMirrorRequest{Mirror: second},
 				}})
 				testcluster.Must(t, err)
