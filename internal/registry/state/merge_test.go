@@ -408,6 +408,24 @@ func TestALargeRegistryNeedsSeveralBatches(t *testing.T) {
 	b.want("*0/1=1 *1/1=2 *2/1=3 *3/1=4")
 }
 
+// The topic of another registry makes the middle cluster start a later range than it has recorded.
+func TestIDsAvoidTheRangeThatASourceStartsBesideAnotherRegistry(t *testing.T) {
+	for _, names := range []string{"abc", "acb", "bac", "bca", "cab", "cba"} {
+		for _, reserved := range []int32{0, schema.RoomAbove(1)} {
+			named := func(i int) *site { return &site{State: new(State), t: t, cluster: names[i : i+1]} }
+			first, middle, last := named(0), named(1), named(2)
+			first.register("orders", "a")
+			middle.mirror(first, Unclaimed, false)
+			middle.write(middle.Reserve(reserved), nil)
+			last.mirror(middle, Unclaimed, false)
+			theirs := middle.FloorBeside(Pair{middle.cluster, first.cluster}, schema.RoomAbove(1))
+			if ours := last.FloorBeside(Pair{last.cluster, middle.cluster}, 0); ours == theirs {
+				t.Errorf("chain %s with %d reserved IDs: two clusters start at %d", names, reserved, ours)
+			}
+		}
+	}
+}
+
 func TestAMirrorAvoidsTheIDsOfNamedContexts(t *testing.T) {
 	const foreignID = 250_000
 	a, b := newSites(t)

@@ -5,6 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"math"
+
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // The source of a mirror assigns IDs that this registry does not see in time, or never sees. A registry with a source
@@ -113,9 +115,23 @@ func (s *State) floorFor(p Pair, from *State) int32 {
 	}
 	// A source that has mirrored a third cluster may be about to start the same range.
 	for third := range from.sources.under("") {
-		if third.IDFloor == floor && third.cluster != p.Cluster {
-			floor = p.rangeAbove(floor)
+		if third.cluster == p.Cluster {
+			continue
+		}
+		for _, start := range from.nextRanges(Pair{Cluster: p.Source, Source: third.cluster}, third.IDFloor) {
+			if start == floor {
+				floor = p.rangeAbove(floor)
+			}
 		}
 	}
 	return floor
+}
+
+// nextRanges returns the ranges that the registry may start beside a source, in ascending order. It starts a later one than it has
+// recorded if its cluster has the topic of another registry, which its log need not show.
+func (s *State) nextRanges(p Pair, recorded int32) []int32 {
+	if p.inRange(s.lastID) {
+		return []int32{recorded}
+	}
+	return []int32{recorded, s.FloorBeside(p, 0), s.FloorBeside(p, schema.RoomAbove(s.lastID))}
 }
