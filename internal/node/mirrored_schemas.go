@@ -31,6 +31,7 @@ func (n *Node) schemaSource(m *clusterv1.Mirror) schemasource.Options {
 		Client:         n.sourceOf(m),
 		ServesRegistry: func() bool { return n.cluster.Image().ServesRegistry() },
 		Promoting:      func() bool { return n.promotesFrom(m.GetSourceClusterId()) },
+		IsReservation:  state.IsReservation,
 		Siblings:       func() []schemasource.Sibling { return n.siblingsOf(m) },
 	}
 }

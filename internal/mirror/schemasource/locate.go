@@ -66,11 +66,38 @@ func (r *Reader) locate(ctx context.Context) (location, error) {
 			return location{}, err
 		}
 		// Only Chronik marks that topic as internal. Kafka can have an outdated one after an export.
+		if t != nil && t.ErrorCode == 0 && !t.IsInternal && r.isChronik {
+			r.isChronik, r.identifiedAt = false, time.Time{}
+			if err := r.identify(ctx); err != nil {
+				return location{}, err
+			}
+		}
 		r.isChronik = r.isChronik || t != nil && t.IsInternal
 		if t != nil && r.isChronik {
-			return r.locationOf(t)
+			return r.locateBeside(ctx, t)
 		}
 	}
+	return r.locateOther(ctx)
+}
+
+// locateBeside returns the location of the source's own registry, unless only another registry is in use there.
+func (r *Reader) locateBeside(ctx context.Context, t *kmsg.MetadataResponseTopic) (location, error) {
+	own, err := r.locationOf(t)
+	if own.topic == "" || r.o.ExternalTopic == "" || !r.o.ServesRegistry() {
+		return own, err
+	}
+	if unused, err := r.isUnused(ctx, own); !unused {
+		return own, err
+	}
+	other, err := r.locateOther(ctx)
+	if other.topic == "" && other.obstacle == "" {
+		return own, err
+	}
+	return other, err
+}
+
+// locateOther returns the location of another registry's topic.
+func (r *Reader) locateOther(ctx context.Context) (location, error) {
 	if r.o.ExternalTopic == "" {
 		if r.isChronik { // the mirror still watches for the topic of the source's own registry
 			return location{}, nil
@@ -109,7 +136,7 @@ func (r *Reader) locateExternal(ctx context.Context) (location, error) {
 		return location{}, nil
 	}
 	t, err := r.describe(ctx, r.o.ExternalTopic)
-	if t == nil {
+	if t == nil || isDenied(t) {
 		return location{}, err
 	}
 	return r.locationOf(t)
@@ -122,7 +149,7 @@ func (r *Reader) unreadable(reason string) location {
 	return location{skipped: reason}
 }
 
-// identify finds out whether the source has Chronik's registry. An upgrade can add it, and nothing removes it.
+// identify finds out whether the source has Chronik's registry. An upgrade can add it. locate notices an export to Kafka.
 func (r *Reader) identify(ctx context.Context) error {
 	if r.isChronik || r.isRecent(r.identifiedAt) {
 		return nil

@@ -63,6 +63,8 @@ type Options struct {
 	ServesRegistry func() bool
 	// Promoting reports whether a topic of the source waits for its promotion.
 	Promoting func() bool
+	// IsReservation reports whether a key in the topic of a Chronik registry only reserves IDs.
+	IsReservation func(key []byte) bool
 	// Siblings returns the other mirrors that copy the schemas of this cluster ID.
 	Siblings func() []Sibling
 }
@@ -73,6 +75,8 @@ type Reader struct {
 	shared  *source.Client
 	own     *source.Client // has the settings of shared, whose fetches a waiting fetch would delay
 	fetcher mirrors.Fetcher
+	peeker  mirrors.Fetcher // for isUnused
+	usage   usage
 
 	isChronik    bool
 	featureless  bool // the source lists no features, as behind a gateway that removes them
@@ -124,8 +128,13 @@ func (r *Reader) Read(ctx context.Context) (schemalog.Chunk, error) {
 	}
 	chunk, err := r.fetch(ctx)
 	switch {
+	case errors.Is(err, kerr.TopicAuthorizationFailed) && r.onlyExternal: // like a topic that the listing omits
+		r.listsExternal, r.location = false, location{}
+		return schemalog.Chunk{}, nil
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		return r.denied(r.location.topic)
+	case errors.Is(err, kerr.OffsetOutOfRange) && r.next == 0 && r.onlyExternal: // retention has trimmed a retired topic
+		return schemalog.Chunk{}, nil
 	case errors.Is(err, kerr.OffsetOutOfRange) && r.next == 0:
 		return chunk, fmt.Errorf("the source has deleted the first records of %s; keep its registry running, and "+
 			`follow "Trimmed source topic" in docs/operations/mirrored-schemas.md`, r.location.topic)
@@ -138,12 +147,16 @@ func (r *Reader) Read(ctx context.Context) (schemalog.Chunk, error) {
 	return chunk, nil
 }
 
-func (r *Reader) fetch(ctx context.Context) (chunk schemalog.Chunk, err error) {
+func (r *Reader) connect() (err error) {
 	if r.own == nil {
 		r.own, err = r.shared.Dedicated()
-		if err != nil {
-			return chunk, err
-		}
+	}
+	return err
+}
+
+func (r *Reader) fetch(ctx context.Context) (chunk schemalog.Chunk, err error) {
+	if err := r.connect(); err != nil {
+		return chunk, err
 	}
 	chunk = schemalog.Chunk{Topic: r.location.topic, First: time.Since(r.readAt) > maxPause}
 	if chunk.First {

@@ -125,10 +125,21 @@ func TestTheRegistryIsFoundBehindAGatewayThatRemovesFeatures(t *testing.T) {
 			}
 			return resp, nil, true
 		})
-		r.identifiedAt = time.Time{}
+		r.identifiedAt, r.usage.known = time.Time{}, true // the registry is in use
 		if found, err := r.locate(t.Context()); err != nil || found.topic != want {
 			t.Errorf("internal=%t: found %+v, %v", internal, found, err)
 		}
+	}
+}
+
+func TestTheRegistryOfAnExportedSourceIsNoLongerFollowed(t *testing.T) {
+	r, cluster := openEmpty(t)
+	if err := cluster.CreateTopic(metadata.SchemaRegistryTopic, 1, nil); err != nil {
+		t.Fatal(err)
+	}
+	r.isChronik, r.identifiedAt = true, time.Now()
+	if chunk, err := r.Read(t.Context()); err != nil || chunk.Topic != testTopic {
+		t.Errorf("got %+v, %v", chunk, err)
 	}
 }
 

@@ -55,6 +55,7 @@ func (r *Reader) checkSiblings(ctx context.Context, own location) error {
 
 func (r *Reader) locateThrough(ctx context.Context, s Sibling) (_ location, err error) {
 	other := New(r.o)
+	defer other.Close()
 	other.shared, err = s.Client()
 	if err != nil {
 		return location{}, err

@@ -3,7 +3,6 @@ package external
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
@@ -28,12 +27,6 @@ func roomAbove(highest int32) int32 {
 func (g *Guard) reserveKnown(ctx context.Context, t *metadata.Topic) {
 	f, current := g.latest.Load(), g.o.Served()
 	if t == nil || t.Mirroring() || f == nil || current == nil || current.Floor(0) >= roomAbove(f.maxID) {
-		return
-	}
-	// The first write creates the registry's topic, which the mirrors of this cluster then follow instead. It therefore
-	// waits until a loss threatens.
-	offline := slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Leader == metadata.NoLeader })
-	if g.image.Load().TopicByName(state.Topic) == nil && !f.shortened && !offline {
 		return
 	}
 	if _, err := g.reserveInLog(ctx, roomAbove(f.maxID)); err != nil {

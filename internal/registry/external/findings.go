@@ -28,7 +28,6 @@ type findings struct {
 	reservedByMirror bool
 
 	maxID     int32
-	shortened bool               // the topic has lost the schemas of its highest range of IDs
 	ids       map[string][]int32 // by subject
 	contexts  bool               // the topic has schemas in named contexts
 	trimmed   bool               // the topic has lost its first records
@@ -73,7 +72,6 @@ func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 	if g.findings != nil { // records keep the IDs that the topic has lost
 		f.maxID = max(f.maxID, g.findings.maxID)
 	}
-	f.shortened = roomAbove(g.replay.log.HighestID()) < roomAbove(f.maxID)
 	var absent []*schemalog.Version
 	skipped, conflicting := map[versionKey]bool{}, map[string]bool{}
 	versions := g.replay.log.Versions()

@@ -369,44 +369,22 @@ func TestTheIDsOfADeletedTopicAreAvoidedBeforeTheirReservation(t *testing.T) {
 	}
 }
 
-func TestTheIDsOfTheTopicAreStoredWithoutCreatingTheRegistryNeedlessly(t *testing.T) {
-	for name, c := range map[string]struct {
-		inUse, lost, offline bool
-		floor                int32
-	}{
-		"unused registry":  {},
-		"used registry":    {inUse: true, floor: 100_000},
-		"unclean election": {lost: true, floor: 100_000},
-		"offline topic":    {offline: true, floor: 100_000},
-	} {
-		current, source := state.Empty(""), &leader{subjects: []string{"a"}}
-		g, topic := watch(t, source, current)
-		g.o.Update = func(_ context.Context, change state.Change) (bool, error) {
-			records, err := change(current, 0)
-			if err == nil {
-				current, err = current.Apply(records...)
-			}
-			return true, err
+func TestTheIDsOfTheTopicAreStoredBeforeItLosesThem(t *testing.T) {
+	current, writes := state.Empty(""), 0
+	g, topic := watch(t, &leader{subjects: []string{"a"}}, current)
+	g.o.Served = func() *state.State { return current }
+	g.o.Update = func(_ context.Context, change state.Change) (bool, error) {
+		writes++
+		records, err := change(current, 0)
+		if err == nil {
+			current, err = current.Apply(records...)
 		}
-		if c.inUse {
-			img, _ := g.image.Load().Apply(2, []*metadata.Record{
-				metadata.TopicRecord(metadata.ID{3}, state.Topic),
-				metadata.PartitionRecord(metadata.ID{3}, topic.Partitions[0]),
-			})
-			g.OnImage(img, nil)
-		}
-		if c.lost {
-			elected := *topic
-			elected.Partitions, source.subjects = []*metadata.Partition{{Leader: 1, LeaderEpoch: 1}}, nil
-			g.poll(t.Context(), &elected)
-		}
-		if c.offline {
-			topic = &metadata.Topic{Partitions: []*metadata.Partition{{Leader: metadata.NoLeader}}}
-		}
-		g.reserveKnown(t.Context(), topic)
-		if got := current.Floor(0); got != c.floor {
-			t.Errorf("%s: the stored floor is %d, want %d", name, got, c.floor)
-		}
+		return true, err
+	}
+	g.reserveKnown(t.Context(), topic)
+	g.reserveKnown(t.Context(), topic)
+	if got := current.Floor(0); got != 100_000 || writes != 1 {
+		t.Errorf("the stored floor is %d after %d writes, want 100000 after one", got, writes)
 	}
 }
 

@@ -35,6 +35,12 @@ func (s *State) Reserve(id int32) []coordinator.Record {
 	return []coordinator.Record{Key{Kind: KindCounter}.record(counterValue{LastID: id})}
 }
 
+// IsReservation reports whether the record with a key only keeps the registry from assigning some IDs.
+func IsReservation(key []byte) bool {
+	k, known, err := ParseKey(key)
+	return err == nil && known && (k.Kind == KindCounter || k.Kind == KindFloor)
+}
+
 // MaxID returns the highest ID that this registry may have assigned, also in records that its log has lost.
 func (s *State) MaxID() int32 { return s.afterLosses(s.lastID) }
 
