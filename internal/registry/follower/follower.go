@@ -12,6 +12,7 @@
 package follower
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -134,6 +135,7 @@ func (f *Follower) reconcile(ctx context.Context, running *sync.WaitGroup) {
 			w := newWorker(f, m, stop)
 			if old != nil {
 				w.progress.Store(old.progress.Load())
+				w.unfollowed.Store(old.unfollowed.Load())
 			}
 			f.workers[source] = w
 			running.Go(func() { w.run(ctx) })
@@ -172,7 +174,7 @@ func (f *Follower) Status(mirror string) *mirrorv1.SchemaStatus {
 	if err := requireLevels(img); err != nil {
 		return off(err.Message)
 	}
-	last, reader, unfollowed := f.progressOf(m.GetSourceClusterId())
+	last, reader, second := f.progressOf(m.GetSourceClusterId())
 	status := last.status(time.Now())
 	switch {
 	case status.GetState() == mirrorv1.SchemaStatus_STATE_OFF:
@@ -182,12 +184,9 @@ func (f *Follower) Status(mirror string) *mirrorv1.SchemaStatus {
 	case m.GetPaused():
 		status.State = mirrorv1.SchemaStatus_STATE_PAUSED
 	}
-	switch {
-	case unfollowed == nil:
-	case status.GetState() == mirrorv1.SchemaStatus_STATE_COPYING && len(status.GetReason()) == 0:
-		status.Reason = []byte(*unfollowed)
-	default:
-		status.Notes = slices.Concat([][]byte{[]byte(*unfollowed)}, status.Notes)
+	if f.watchesSecondRegistry(img, last) {
+		t := img.TopicByName(f.o.ExternalTopic)
+		cmp.Or(second, &unfollowed{}).addTo(status, t != nil && t.Mirror.GetSourceClusterId() == m.GetSourceClusterId())
 	}
 	if status.GetTopic() != "" && !img.ServesRegistry() {
 		status.Notes = slices.Concat([][]byte{[]byte(unserved)}, status.Notes)
@@ -199,7 +198,7 @@ func (f *Follower) Status(mirror string) *mirrorv1.SchemaStatus {
 }
 
 // progressOf also returns the mirror whose properties file the worker uses, and worker.unfollowed.
-func (f *Follower) progressOf(source string) (_ *progress, mirror string, unfollowed *string) {
+func (f *Follower) progressOf(source string) (_ *progress, mirror string, _ *unfollowed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if w := f.workers[source]; w != nil {

@@ -31,13 +31,12 @@ const (
 // worker copies the schemas of one source cluster.
 type worker struct {
 	*Follower
-	mirror   *clusterv1.Mirror // whose properties file it uses
-	log      *slog.Logger
-	stop     context.CancelFunc
-	stopped  bool // guarded by Follower.mu
-	progress atomic.Pointer[progress]
-	// unfollowed describes the schemas that the source has only in a second registry. It may be nil.
-	unfollowed atomic.Pointer[string]
+	mirror     *clusterv1.Mirror // whose properties file it uses
+	log        *slog.Logger
+	stop       context.CancelFunc
+	stopped    bool // guarded by Follower.mu
+	progress   atomic.Pointer[progress]
+	unfollowed atomic.Pointer[unfollowed] // nil until the first comparison
 
 	// The remaining fields belong to the worker's goroutine.
 	replay       replay

@@ -367,36 +367,6 @@ func TestAPromotionSeesChangedACLsOfAnotherRegistry(t *testing.T) {
 	})
 }
 
-func TestSchemasInASecondRegistryOfTheSourceBlockAPromotion(t *testing.T) {
-	testcluster.RunLong(t, func(t *testing.T) {
-		src, dst := startPair(t, withRegistry(), withRegistry())
-		src.CreateTopic("orders", 1, -1)
-		wantText(t, src.registerSchema("orders-value", "first"), `"id":1,`)
-		src.CreateTopic("_schemas", 1, -1, "cleanup.policy=compact")
-		addExternal := func(id int, field string) {
-			testcluster.Must(t, src.Kafka.ProduceSync(src.Ctx, &kgo.Record{
-				Topic: "_schemas", Key: fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":"orders-value","version":%d}`, id),
-				Value: fmt.Appendf(nil, `{"id":%d,"schema":%q}`, id, schemaWith(field)),
-			}).FirstErr())
-		}
-		addExternal(1, "first")
-		m := everything()
-		m.Topics = []string{"orders"}
-		testcluster.Must(t, dst.tryCreate(m))
-		dst.awaitSchemaSummary("1 read-only subject")
-		time.Sleep(time.Minute)
-		wantText(t, mirrors.Of(dst.describe()).Schemas.Summary(), "^1 read-only subject")
-
-		addExternal(2, "second")
-		dst.awaitSchemaSummary("the source's _schemas has ID 2, which its __schema_registry lacks")
-		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE, "orders")
-		dst.awaitSyncNote("PROMOTION_BLOCKED orders: cannot copy the schemas: the source's _schemas has ID 2", true)
-		_, err := src.Admin.DeleteTopic(src.Ctx, "_schemas")
-		testcluster.Must(t, err)
-		dst.awaitWritable("orders")
-	})
-}
-
 func TestMissingSchemasBlockAPromotion(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		secured := withRegistry()

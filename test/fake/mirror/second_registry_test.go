@@ -1,0 +1,87 @@
+package mirror_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// addExternalSchema writes to _schemas as Confluent's registry does. The version has the number of its ID.
+func (c *cluster) addExternalSchema(id int, field string) {
+	c.T.Helper()
+	c.Must(c.Kafka.ProduceSync(c.Ctx, &kgo.Record{
+		Topic: "_schemas", Key: fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":"orders-value","version":%d}`, id),
+		Value: fmt.Appendf(nil, `{"id":%d,"schema":%q}`, id, schemaWith(field)),
+	}).FirstErr())
+}
+
+// startWithTwoRegistries mirrors a source whose _schemas has one of the two schemas of its own registry, the one with the ID 2.
+func startWithTwoRegistries(t *testing.T, topics string) (src, dst *cluster) {
+	src, dst = startPair(t, withRegistry(), withRegistry())
+	src.CreateTopic("orders", 1, -1)
+	wantText(t, src.registerSchema("orders-value", "first"), `"id":1,`)
+	wantText(t, src.registerSchema("orders-value", "second"), `"id":2,`)
+	src.CreateTopic("_schemas", 1, -1, "cleanup.policy=compact")
+	src.addExternalSchema(2, "second")
+	m := everything()
+	m.Topics = []string{topics}
+	testcluster.Must(t, dst.tryCreate(m))
+	dst.awaitSchemaSummary("1 read-only subject")
+	time.Sleep(time.Minute)
+	wantText(t, mirrors.Of(dst.describe()).Schemas.Summary(), "^1 read-only subject")
+	return src, dst
+}
+
+func TestSchemasInASecondRegistryOfTheSourceBlockAPromotion(t *testing.T) {
+	for _, id := range []int{1, 3} { // one has another schema here, and the other is missing
+		t.Run(fmt.Sprint("ID ", id), func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				src, dst := startWithTwoRegistries(t, "orders")
+				testcluster.Must(t, src.Stop()) // a failed comparison must not count as a successful one
+				time.Sleep(20 * time.Second)
+				src.StartAll()
+				src.addExternalSchema(id, "other")
+				dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE, "orders")
+				dst.awaitSyncNote(fmt.Sprintf("PROMOTION_BLOCKED orders: cannot copy the schemas: the source's _schemas has ID %d", id), true)
+				_, err := src.Admin.DeleteTopic(src.Ctx, "_schemas")
+				testcluster.Must(t, err)
+				dst.awaitWritable("orders")
+			})
+		})
+	}
+}
+
+func TestSchemasInAMirroredSecondRegistryAreOnlyNoted(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startWithTwoRegistries(t, ".*")
+		src.addExternalSchema(3, "other")
+		dst.Await("the note", func() bool { return len(mirrors.Of(dst.describe()).Schemas.Notes) > 0 })
+		wantText(t, mirrors.Of(dst.describe()).Schemas.Notes, "the source's _schemas has ID 3")
+		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE, "orders")
+		dst.awaitWritable("orders")
+	})
+}
+
+func TestAReservationInTheSourceDoesNotEndTheCopyOfItsOtherRegistry(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, withRegistry(), withRegistry())
+		src.CreateTopic("_schemas", 1, -1, "cleanup.policy=compact")
+		dst.mirrorAll()
+		src.addExternalSchema(1, "first")
+		src.AwaitImage("the reservation", func(img *metadata.Image) bool { return img.TopicByName(metadata.SchemaRegistryTopic) != nil })
+		time.Sleep(time.Minute)
+		src.addExternalSchema(2, "second")
+		dst.awaitSchema("/schemas/ids/2", "second")
+		dst.awaitSchemaSummary("from the source's _schemas")
+
+		wantText(t, src.registerSchema("other", "third"), `"id":100001,`)
+		dst.awaitSchema("/schemas/ids/100001", "third")
+	})
+}
