@@ -146,6 +146,9 @@ func TestEachProducerKeepsTheIDOfItsSpellingOfACopiedFile(t *testing.T) {
 				lookUpProtobuf("order-key", reformatted), ids[c.ofText],
 				register("order-key", reformatted, typeProtobuf), ids[c.ofText],
 				registerNormalized("order-key", reformatted), ids[normal],
+				registerNormalized("order-key", texts[0]), ids[normal],
+				registerNormalized("first-key", texts[0]), ids[normal],
+				registerNormalized("second-key", texts[1]), ids[normal],
 			)...)
 		}
 	}

@@ -308,7 +308,11 @@ func (s *State) byPreference(versions []*Version, sub *Submission, c *candidate)
 			others = append(others, v)
 		}
 	}
-	return slices.Concat(otherForm, others, canonical, verbatim)
+	preferred := slices.Concat(others, canonical, verbatim)
+	if c.search != nil && c.search.normalized { // the source has not stored the sent text for this request
+		preferred = c.search.bySpelling(preferred, sub.Text)
+	}
+	return append(otherForm, preferred...)
 }
 
 // findFirst returns the last version that has the first candidate, or else the next. It prefers live versions, unless
