@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"fmt"
 	"iter"
 	"slices"
 	"sync/atomic"
@@ -89,6 +90,10 @@ func (i *Image) ClusterID() string { return i.clusterID }
 
 // InitialVoters are the nodes that bootstrapped the cluster, sorted by id, without those that were removed.
 func (i *Image) InitialVoters() []InitialVoter { return i.initialVoters }
+
+// Fingerprint also distinguishes clusters with the same preset ID, by the random IDs of their first directories. It changes if an
+// initial voter is removed.
+func (i *Image) Fingerprint() string { return fmt.Sprint(i.clusterID, i.initialVoters) }
 
 // Generation rises when the cluster is recovered without a lost majority.
 func (i *Image) Generation() uint64 { return i.generation }

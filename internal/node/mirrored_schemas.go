@@ -79,7 +79,7 @@ func (n *Node) admitSchema(ctx context.Context, current *state.State, subject st
 	case img.Generation() > 1: // each quorum recovery has its own generation
 		return state.FloorAfterRestore(fmt.Sprint(img.ClusterID(), "/", img.Generation()), floor, beside), nil
 	case img.RestoreOrigin() != nil:
-		return state.FloorAfterRestore(img.ClusterID(), floor, beside), nil
+		return state.FloorAfterRestore(img.Fingerprint(), floor, beside), nil
 	}
 	return beside(floor), nil
 }

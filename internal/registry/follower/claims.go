@@ -120,7 +120,7 @@ func (f *Follower) IDFloor(current *state.State, floor int32) int32 {
 	img := f.image.Load()
 	if source := anySource(img); source != "" {
 		pair := state.Pair{Cluster: img.ClusterID(), Source: source}
-		return pair.Spread(current.FloorBeside(pair, floor))
+		return pair.Spread(img.Fingerprint(), current.FloorBeside(pair, floor))
 	}
 	return floor
 }

@@ -47,10 +47,10 @@ func TestSchemasThatNoBrokerServesAreNoted(t *testing.T) {
 
 func TestTwoStandbysOfOneSourceStartAtDifferentIDs(t *testing.T) {
 	starts := map[int32]bool{}
-	for _, cluster := range []string{"a", "b", "c"} {
-		img := metadata.Empty()
+	for i, cluster := range []string{"a", "b", "preset", "preset"} {
+		img, directory := metadata.Empty(), metadata.ID{byte(i + 1)}
 		records, _ := controller.Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_FormCluster{
-			FormCluster: &clusterv1.FormCluster{ClusterId: cluster},
+			FormCluster: &clusterv1.FormCluster{ClusterId: cluster, Founders: []*clusterv1.Founder{{NodeId: 1, DirectoryId: directory[:]}}},
 		}}, controller.Env{Intn: func(int) int { return 0 }})
 		img, _ = img.Apply(1, append(records, metadata.MirrorRecord(&clusterv1.Mirror{Name: "m", SourceClusterId: "source"})))
 		f := New(Options{})

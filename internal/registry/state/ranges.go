@@ -57,13 +57,13 @@ func (s *State) FloorBeside(p Pair, floor int32) int32 {
 	return p.rangeAbove(floor)
 }
 
-// Spread moves a floor from the start of a range to a position that the cluster's ID selects. Two standbys of one source can have the
-// same ranges without knowing each other, and one may mirror the other after a failover.
-func (p Pair) Spread(floor int32) int32 {
+// Spread moves a floor from the start of a range to a position that the cluster's fingerprint selects. Two standbys of one source can
+// have the same ranges without knowing each other, and one may mirror the other after a failover.
+func (p Pair) Spread(fingerprint string, floor int32) int32 {
 	if floor%idCycle != p.rangeStart() {
 		return floor
 	}
-	sum := sha256.Sum256([]byte("range " + p.Cluster)) // independent of the position after a restore
+	sum := sha256.Sum256([]byte("range " + fingerprint)) // independent of the position after a restore
 	return floor + int32(binary.BigEndian.Uint32(sum[:])%(rangeLength-idRoom))
 }
 

@@ -198,7 +198,7 @@ func (lost *lostCluster) checkRestore(t *testing.T, s setup) {
 	checkGroups(c)
 	c.wantSchemaID("second", 2)
 	// The source may have assigned 3, and another restore the first IDs of the next range.
-	floor := state.FloorAfterRestore(c.Image().ClusterID(), 1_000_000, func(floor int32) int32 { return floor })
+	floor := state.FloorAfterRestore(c.Image().Fingerprint(), 1_000_000, func(floor int32) int32 { return floor })
 	c.wantSchemaID("third", int(floor)+1)
 	c.wantSchemaID("fourth", int(floor)+2)
 
