@@ -251,6 +251,8 @@ func (p *Plan) reserve(highest int) {
 		p.Warnings = append(p.Warnings, "the destination is not Chronik's registry and lacks no version, so it may be the source itself, "+
 			"and gets no reserved IDs; to copy to Chronik, set --to to its URL from registry.listeners")
 		return
+	case p.hasReserved():
+		return
 	case from.endsInReservation && to.maxID > 0 && int(schema.RoomAbove(int32(to.maxID))) <= from.maxID:
 		return // the source has left room for the destination, and copies in both directions must not use up the IDs
 	case strings.HasPrefix(mode, subjects.ReadOnly) && from.maxID <= highest:
@@ -259,6 +261,17 @@ func (p *Plan) reserve(highest int) {
 		return
 	}
 	p.ReservedID = reserved
+}
+
+// hasReserved reports whether an earlier copy has moved another product beyond all IDs of the source, which continues far above.
+// Such a source watches or mirrors the destination's topic, so each further reservation would raise its highest ID again.
+func (p *Plan) hasReserved() bool {
+	const room = 10_000
+	from, to := p.from, p.to
+	if to.retired != nil || len(to.subjects[schema.ReservedSubject].versions) == 0 || from.idFloor-to.maxID < room {
+		return false
+	}
+	return !slices.ContainsFunc(slices.Collect(maps.Keys(from.retired)), func(id int) bool { return id > to.maxID })
 }
 
 // Empty reports whether the plan has no writes.
@@ -288,7 +301,7 @@ func (p *Plan) compare(v, existing subjects.Entry) {
 		p.conflictf(v.Subject, "%v (ID %d) is a different schema in the destination", keyOf(v), v.ID)
 	case p.differentGUIDs(v, existing):
 		p.conflictf(v.Subject, "%v has GUID %s in the source, and GUID %s in the destination", keyOf(v), v.GUID, existing.GUID)
-	case existing.Deleted && !v.Deleted:
+	case existing.Deleted && !v.Deleted && v.Subject != schema.ReservedSubject: // a mirror can miss the deletion of a reservation
 		p.conflictf(v.Subject, "%v is soft-deleted in the destination, but not in the source", keyOf(v))
 	case v.Deleted && !existing.Deleted && p.to.subjects[v.Subject].isAlias():
 		p.conflictf(v.Subject, "%v cannot be soft-deleted, because its subject is an alias in the destination", keyOf(v))

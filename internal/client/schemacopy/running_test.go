@@ -194,6 +194,45 @@ func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
 	}
 }
 
+func TestARepeatedCopyToAnotherProductReservesNoFurtherIDs(t *testing.T) {
+	const reserved = 300_000
+	live := avroVersion(schema.ReservedSubject, reserved, schema.Reservation(reserved))
+	a, versions := avroVersion("a", 7, `"int"`), "/subjects/"+live.Subject+"/versions"
+	responses := map[string]any{"/subjects": []string{"a", live.Subject}, versions + "?deleted=true": []int{1}}
+	confluent := fixedRegistry(t, responses, a, live)
+	responses[versions] = []int{} // the reservation is soft-deleted there
+	for name, c := range map[string]struct {
+		versions     []subjects.Version
+		retired      []subjects.Version
+		maxID, floor int
+		want         int
+	}{
+		"source that watches the topic": {versions: []subjects.Version{a}, maxID: 400_000, floor: 400_000},
+		"source that mirrors the topic": {versions: []subjects.Version{a, live}, maxID: reserved, floor: 360_000},
+		"source without room":           {versions: []subjects.Version{a}, maxID: reserved + 1, floor: reserved + 1, want: 500_000},
+		"higher deleted ID": {
+			versions: []subjects.Version{a}, retired: []subjects.Version{{ID: 400_001}}, maxID: 400_001, floor: 400_001, want: 600_000,
+		},
+	} {
+		var names []string
+		for _, v := range c.versions {
+			names = append(names, v.Subject)
+		}
+		chronik := fixedRegistry(t, map[string]any{
+			"/subjects": names, "/chronik/retired-ids": append([]subjects.Version{}, c.retired...),
+			"/chronik/id-floor":  map[string]int{"idFloor": c.floor},
+			"GET /schemas/ids/7": map[string]any{"schema": a.Text, "maxId": c.maxID},
+		}, c.versions...)
+		plan, err := Prepare(t.Context(), chronik, confluent)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if plan.ReservedID != c.want || len(plan.Conflicts) > 0 {
+			t.Errorf("%s: reserves %d, want %d; conflicts %q", name, plan.ReservedID, c.want, plan.Conflicts)
+		}
+	}
+}
+
 // A built-in registry beside the source assigns the IDs that follow the reservation.
 func TestACopyOfAnotherProductToItselfReservesNoIDs(t *testing.T) {
 	confluent := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}}, avroVersion("a", 1, `"int"`))
