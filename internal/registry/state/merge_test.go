@@ -411,7 +411,7 @@ func TestALargeRegistryNeedsSeveralBatches(t *testing.T) {
 // The topic of another registry makes the middle cluster start a later range than it has recorded.
 func TestIDsAvoidTheRangeThatASourceStartsBesideAnotherRegistry(t *testing.T) {
 	for _, names := range []string{"abc", "acb", "bac", "bca", "cab", "cba"} {
-		for _, reserved := range []int32{0, schema.RoomAbove(1)} {
+		for _, reserved := range []int32{0, 35_000, 65_000, schema.RoomAbove(1)} {
 			named := func(i int) *site { return &site{State: new(State), t: t, cluster: names[i : i+1]} }
 			first, middle, last := named(0), named(1), named(2)
 			first.register("orders", "a")

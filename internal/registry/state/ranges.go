@@ -130,8 +130,5 @@ func (s *State) floorFor(p Pair, from *State) int32 {
 // nextRanges returns the ranges that the registry may start beside a source, in ascending order. It starts a later one than it has
 // recorded if its cluster has the topic of another registry, which its log need not show.
 func (s *State) nextRanges(p Pair, recorded int32) []int32 {
-	if p.inRange(s.lastID) {
-		return []int32{recorded}
-	}
 	return []int32{recorded, s.FloorBeside(p, 0), s.FloorBeside(p, schema.RoomAbove(s.lastID))}
 }
