@@ -29,6 +29,10 @@ func (g *Guard) reserveKnown(ctx context.Context, t *metadata.Topic) {
 	if t == nil || t.Mirroring() || f == nil || current == nil || current.Floor(0) >= roomAbove(f.maxID) {
 		return
 	}
+	// A reservation is permanent, so a stray record must not use up the IDs. After a restore, the metadata already covers them.
+	if id := roomAbove(f.maxID); id >= metadata.MaxSchemaIDFloor || id <= metadata.SchemaIDFloor(g.image.Load().RegistryEpoch()) {
+		return
+	}
 	if _, err := g.reserveInLog(ctx, roomAbove(f.maxID)); err != nil {
 		g.o.Logger.Debug("cannot reserve the schema ids of a topic yet", "topic", g.o.Topic, "error", err)
 	}

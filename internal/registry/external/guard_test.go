@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"strings"
 	"sync"
 	"testing"
@@ -385,6 +386,25 @@ func TestTheIDsOfTheTopicAreStoredBeforeItLosesThem(t *testing.T) {
 	g.reserveKnown(t.Context(), topic)
 	if got := current.Floor(0); got != 100_000 || writes != 1 {
 		t.Errorf("the stored floor is %d after %d writes, want 100000 after one", got, writes)
+	}
+}
+
+func TestNeedlessAndExhaustingReservationsAreNotStored(t *testing.T) {
+	for name, prepare := range map[string]func(*Guard){
+		"the last ID": func(g *Guard) { g.findings.maxID = math.MaxInt32 },
+		"a lost registry": func(g *Guard) {
+			lost := metadata.RetiredTopic{ID: metadata.ID{3}, Name: state.Topic, Partitions: 1}
+			img, _ := g.image.Load().Apply(2, []*metadata.Record{lost.Record()})
+			g.OnImage(img, nil)
+		},
+	} {
+		g, topic := watch(t, &leader{subjects: []string{"a"}}, state.Empty(""))
+		g.o.Update = func(context.Context, state.Change) (bool, error) {
+			t.Errorf("%s: the guard stores a reservation", name)
+			return false, nil
+		}
+		prepare(g)
+		g.reserveKnown(t.Context(), topic)
 	}
 }
 
