@@ -59,6 +59,7 @@ type Options struct {
 	// OpenExternal returns a reader of the source's ExternalTopic, also if the source has its own registry.
 	OpenExternal  func(*clusterv1.Mirror) Reader
 	ExternalTopic string // registry.external.topic
+	EnforcesACLs  bool
 	Logger        *slog.Logger
 }
 

@@ -228,7 +228,7 @@ func (w *worker) mergeOnce(ctx context.Context, p *progress, update state.Update
 	w.merged = current
 	p.subjects, p.versions = merge.Subjects, merge.Versions
 	p.conflicts = findings(slices.Concat(merge.Conflicts, omitted.Conflicts))
-	p.notes = findings(slices.Concat(deletionNotes(img, sourceID), merge.Notes, omitted.Notes))
+	p.notes = findings(slices.Concat(w.accessNotes(p.topic, source), deletionNotes(img, sourceID), merge.Notes, omitted.Notes))
 	return true, nil
 }
 

@@ -367,6 +367,28 @@ func TestAPromotionSeesChangedACLsOfAnotherRegistry(t *testing.T) {
 	})
 }
 
+func TestSubjectsThatNeedSeparateACLsAreNoted(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		secured := withRegistry()
+		secured.Properties["authorizer.class.name"] = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+		secured.Properties["allow.everyone.if.no.acl.found"] = "true"
+		src, dst := startPair(t, testcluster.Options{}, secured)
+		src.CreateTopic("orders", 1, -1)
+		src.CreateTopic("_schemas", 1, -1, "cleanup.policy=compact")
+		notesAfter := func(id int, subject string) string {
+			testcluster.Must(t, src.Kafka.ProduceSync(src.Ctx, &kgo.Record{
+				Topic: "_schemas", Key: fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1}`, subject),
+				Value: fmt.Appendf(nil, `{"id":%d,"schema":%q}`, id, schemaWith(fmt.Sprint("field", id))),
+			}).FirstErr())
+			dst.awaitSchemaSummary(fmt.Sprintf("%d read-only subject", id))
+			return fmt.Sprint(mirrors.Of(dst.describe()).Schemas.Notes)
+		}
+		dst.mirrorAll()
+		wantText(t, notesAfter(1, "orders-value"), `^\[\]$`)
+		wantText(t, notesAfter(2, "com.example.Order"), `subjects such as "com.example.Order" need separate ACLs`)
+	})
+}
+
 func TestMissingSchemasBlockAPromotion(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		secured := withRegistry()
