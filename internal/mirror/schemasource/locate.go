@@ -80,7 +80,7 @@ func (r *Reader) locate(ctx context.Context) (location, error) {
 	return r.locateOther(ctx)
 }
 
-// locateBeside returns the location of the source's own registry, unless only another registry is in use there.
+// locateBeside returns the location of the source's own registry, unless that is unused.
 func (r *Reader) locateBeside(ctx context.Context, t *kmsg.MetadataResponseTopic) (location, error) {
 	own, err := r.locationOf(t)
 	if own.topic == "" || r.o.ExternalTopic == "" || !r.o.ServesRegistry() {
@@ -89,11 +89,7 @@ func (r *Reader) locateBeside(ctx context.Context, t *kmsg.MetadataResponseTopic
 	if unused, err := r.isUnused(ctx, own); !unused {
 		return own, err
 	}
-	other, err := r.locateOther(ctx)
-	if other.topic == "" && other.obstacle == "" {
-		return own, err
-	}
-	return other, err
+	return r.locateOther(ctx)
 }
 
 // locateOther returns the location of another registry's topic.

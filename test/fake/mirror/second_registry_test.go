@@ -69,6 +69,20 @@ func TestSchemasInAMirroredSecondRegistryAreOnlyNoted(t *testing.T) {
 	})
 }
 
+func TestAReservationInTheSourceDoesNotHideTheDeletionOfItsOtherRegistry(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, withRegistry(), withRegistry())
+		src.CreateTopic("_schemas", 1, -1, "cleanup.policy=compact")
+		src.addExternalSchema(1, "first")
+		src.AwaitImage("the reservation", func(img *metadata.Image) bool { return img.TopicByName(metadata.SchemaRegistryTopic) != nil })
+		dst.mirrorAll()
+		dst.awaitSchema("/schemas/ids/1", "first")
+		_, err := src.Admin.DeleteTopic(src.Ctx, "_schemas")
+		testcluster.Must(t, err)
+		dst.awaitSchemaSummary("the source no longer has the topic of its registry")
+	})
+}
+
 func TestAReservationInTheSourceDoesNotEndTheCopyOfItsOtherRegistry(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, withRegistry(), withRegistry())
