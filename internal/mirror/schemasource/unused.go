@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
-// A Chronik source creates the topic of its own registry to reserve the IDs of another one, also if no application uses the former.
+// A Chronik source creates __schema_registry to reserve the IDs of an external registry, even if no application uses the built-in one.
 
 // peekTimeout keeps a registry that is offline from delaying the copy of the other one.
 const peekTimeout = 2 * time.Second

@@ -22,7 +22,7 @@ func (c *cluster) addExternalSchema(id int, field string) {
 	}).FirstErr())
 }
 
-// startWithTwoRegistries mirrors a source whose _schemas has one of the two schemas of its own registry, the one with the ID 2.
+// startWithTwoRegistries mirrors a source whose built-in registry has the IDs 1 and 2, and whose _schemas has only the latter.
 func startWithTwoRegistries(t *testing.T, topics string) (src, dst *cluster) {
 	src, dst = startPair(t, withRegistry(), withRegistry())
 	src.CreateTopic("orders", 1, -1)
