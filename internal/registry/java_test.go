@@ -2,6 +2,8 @@ package registry
 
 import (
 	"encoding/base64"
+	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -30,6 +32,24 @@ func TestOnlyJavaGetsAnEditionAsProto2(t *testing.T) {
 		t.Errorf("java=false returns %s", got)
 	}
 	r.want(lookUpProtobuf("a", `message M { optional int32 a = 1; optional M m = 2; }`), 40403)
+}
+
+// Java's serializer registers an import, and looks up the text of the response to learn the version that it references.
+func TestJavaFindsTheCopiedVersionThatItHasRegistered(t *testing.T) {
+	const multiple, name = `option java_multiple_files = true; `, `option java_package = "a"; `
+	texts := []string{`syntax = "proto3"; ` + multiple + name + `message M {}`, `syntax = "proto3"; ` + name + multiple + `message M {}`}
+	r, steps := newRig(t), copyProtobuf("m.proto", texts...)
+	for i := 0; i < len(steps); i += 2 {
+		r.want(steps[i].(string), steps[i+1])
+	}
+	for i, text := range texts {
+		var registered entity
+		response := r.send(register("m.proto", text, typeProtobuf), "User-Agent", "Java/17")
+		if err := json.Unmarshal(response.Body.Bytes(), &registered); err != nil {
+			t.Fatal(err)
+		}
+		r.want(lookUpProtobuf("m.proto", registered.Text), fmt.Sprintf(`{"version":%d}`, i+1))
+	}
 }
 
 func TestJavaGetsNoOptionWithAnExpandedAny(t *testing.T) {

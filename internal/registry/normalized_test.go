@@ -76,7 +76,32 @@ func TestNormalizationFindsAFloatDefaultAsJavaHasPrintedIt(t *testing.T) {
 	}
 }
 
-// Go's serializer sends the reference of a public import twice.
+func TestANormalizingProducerKeepsTheIDOfTheDefaultThatConfluentHasCoerced(t *testing.T) {
+	withDefault := func(value string) string {
+		return `{"type":"record","name":"R","fields":[{"name":"f","type":"double","default":` + value + `}]}`
+	}
+	sent, coerced := withDefault("0"), withDefault("0.0")
+	for _, texts := range [][]string{{sent, coerced}, {coerced, sent}} {
+		ids := map[string]string{texts[0]: `{"id":1}`, texts[1]: `{"id":2}`}
+		script(t,
+			`PUT /mode {"mode":"IMPORT"}`, `{}`,
+			register("a-key", texts[0], `"id":1,"copied":true`), `{}`,
+			register("a-key", texts[1], `"id":2,"copied":true`), `{}`,
+			`PUT /mode {"mode":"READWRITE"}`, `{}`,
+			"POST /subjects/a-key?normalize=true "+body(sent), ids[coerced],
+			"POST /subjects/a-key/versions?normalize=true "+body(sent), ids[coerced],
+			"POST /subjects/b-key/versions?normalize=true "+body(sent), ids[coerced],
+			register("a-key", sent), ids[sent],
+		)
+	}
+	// Without a copy, the producer has had the first ID.
+	script(t,
+		"POST /subjects/a-key/versions?normalize=true "+body(sent), `{"id":1}`,
+		register("a-key", coerced), `{"id":2}`,
+		"POST /subjects/a-key/versions?normalize=true "+body(sent), `{"id":1}`,
+	)
+}
+
 func TestAJSONKeyKeepsTheIDOfASchemaThatKarapaceHasRounded(t *testing.T) {
 	const typeJSON, form = `"schemaType":"JSON"`, `{"maximum":%s,"type":"number"}`
 	for subject, want := range map[string]string{"price-key": `{"id":1,"version":1}`, "price-value": `{"id":2,"version":2}`} {
@@ -90,6 +115,7 @@ func TestAJSONKeyKeepsTheIDOfASchemaThatKarapaceHasRounded(t *testing.T) {
 	}
 }
 
+// Go's serializer sends the reference of a public import twice.
 func TestNormalizationIgnoresARepeatedReference(t *testing.T) {
 	const reference = `{"name":"A","subject":"a","version":1}`
 	once, twice := `"references":[`+reference+`]`, `"references":[`+reference+`,`+reference+`]`
@@ -125,6 +151,9 @@ func TestEachProducerKeepsTheIDOfItsSpellingOfACopiedFile(t *testing.T) {
 	file := func(options, kind string) string {
 		return `syntax = "proto3"; package shop; ` + options + ` message Key { ` + kind + ` part = 1; } message Part {}`
 	}
+	withFieldOptions := func(options string) string {
+		return `syntax = "proto3"; message Key { repeated int32 part = 1 [` + options + `]; }`
+	}
 	const javaOption, goOption = `option java_package = "a";`, `option go_package = "b";`
 	for _, c := range []struct {
 		ofDescriptor, ofText string
@@ -133,6 +162,7 @@ func TestEachProducerKeepsTheIDOfItsSpellingOfACopiedFile(t *testing.T) {
 		{file("", ".shop.Part"), file("", "Part"), false},
 		{file("", ".shop.Part"), file("", "shop.Part"), false},
 		{file(javaOption+goOption, "int32"), file(goOption+javaOption, "int32"), true},
+		{withFieldOptions("packed = false, deprecated = true"), withFieldOptions("deprecated = true, packed = false"), true},
 	} {
 		for _, texts := range [][]string{{c.ofDescriptor, c.ofText}, {c.ofText, c.ofDescriptor}} {
 			ids := map[string]string{texts[0]: `{"id":1}`, texts[1]: `{"id":2}`}

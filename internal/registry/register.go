@@ -112,17 +112,31 @@ func (c *call) tryRegister(sub *state.Submission, mayCommit func() bool) (*entit
 	case err != nil:
 		return nil, err
 	case r.Existing != nil:
-		return c.entityOf(r.Existing, c.state.SchemaOf(r.Existing))
+		return c.alreadyRegistered(r.Existing)
 	case !mayCommit():
 		return nil, errContended
 	}
 	e, err := c.commit(sub, r)
 	if r.Substitute != nil && state.IsRejection(err) && c.takeTurn() == nil {
 		if v := r.Substitute(c.ctx); v != nil {
-			return c.entityOf(v, c.state.SchemaOf(v))
+			return c.alreadyRegistered(v)
 		}
 	}
 	return e, err
+}
+
+// alreadyRegistered returns the response to a registration that a version satisfies. Java's serializer then looks up the text of
+// the response, so it gets the spelling of a copy's source. The canonical text may stand for several copied versions.
+func (c *call) alreadyRegistered(v *state.Version) (*entity, error) {
+	stored := c.state.SchemaOf(v)
+	e, err := c.entityOf(v, stored)
+	if err != nil || stored.Source == nil || !c.flag(javaParameter) {
+		return e, err
+	}
+	if copied, known := stored.AsCopied(); known {
+		e.Text = copied.Text
+	}
+	return e, nil
 }
 
 // commit adds the version of a registration, unless the feature level, a mirror, another registry or a limit prevents that.

@@ -257,30 +257,44 @@ func (s *State) findByContent(ctx context.Context, versions []*Version, sub *Sub
 		versions = slices.DeleteFunc(versions, func(v *Version) bool { return v.EmptyValues == emptyRegistered })
 	}
 	v, err := s.findFirst(ctx, versions, wanted, candidates)
-	if v != nil || err != nil || candidates[0].Type == schema.Protobuf {
+	mayPrecedeNormalization := v != nil && v.Copied && candidates[0].normalized && candidates[0].Type == schema.Avro
+	if v != nil && !mayPrecedeNormalization || err != nil || candidates[0].Type == schema.Protobuf {
 		return v, err
 	}
 	equal, identity := make([]*candidate, len(candidates)), candidates[0].parsed.AvroIdentity(false)
 	for i, c := range candidates {
 		equal[i] = &candidate{Content: c.Content, equal: true, identity: identity, java: sub.Java, normalized: c.normalized}
 	}
-	if candidates[0].normalized {
-		equal = withIdentity(equal, candidates[0].parsed.CoercedAvroIdentity())
+	coerced := coercedByConfluent(equal, candidates[0])
+	if v == nil {
+		return s.findFirst(ctx, versions, wanted, slices.Concat(equal, coerced))
 	}
-	return s.findFirst(ctx, versions, wanted, equal)
+	// If Confluent has stored both forms, its normalizing producers have the ID of the coerced one.
+	versions = slices.DeleteFunc(versions, func(other *Version) bool {
+		return !other.Copied || other.Deleted || s.HasForeignGUID(s.SchemaOf(other))
+	})
+	for _, c := range coerced {
+		c.normalized, c.java = false, false // these comparisons would accept both forms
+	}
+	normal, err := s.findFirst(ctx, versions, wanted, coerced)
+	return cmp.Or(normal, v), err
 }
 
-// withIdentity returns the candidates, and then a copy of each that matches the Avro schemas with another identity.
-func withIdentity(candidates []*candidate, identity string) []*candidate {
-	all := slices.Clone(candidates)
+// coercedByConfluent returns a copy of each candidate that matches what Confluent's normalization makes of a sent Avro schema.
+// It returns nil if that has the identity of the candidates.
+func coercedByConfluent(candidates []*candidate, sent *candidate) (coerced []*candidate) {
+	if !sent.normalized {
+		return nil
+	}
+	identity := sent.parsed.CoercedAvroIdentity()
 	for _, c := range candidates {
 		if c.identity != identity {
 			other := *c
 			other.Text, other.identity = identity, identity
-			all = append(all, &other)
+			coerced = append(coerced, &other)
 		}
 	}
-	return all
+	return coerced
 }
 
 // byPreference moves the versions with exactly the content of a candidate to the end, as Confluent prefers them. Otherwise, a later

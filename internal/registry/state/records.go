@@ -84,7 +84,7 @@ type Schema struct {
 	Content
 	// Unparsed marks an imported schema that is kept as text, because it could not be parsed.
 	Unparsed bool `json:"unparsed,omitempty"`
-	// Source is the Protobuf text as a copy has sent it, compressed by DEFLATE with Text as the dictionary. Only an export reads it.
+	// Source is the Protobuf text as a copy has sent it, compressed by DEFLATE with Text as the dictionary.
 	Source []byte `json:"source,omitempty"`
 	// Retired is the digest of a schema that no version uses anymore. It replaces Content, and keeps an import from
 	// giving the ID or the GUID another meaning.
@@ -116,6 +116,8 @@ type Version struct {
 	EmptyMetadata bool `json:"emptyMetadata,omitempty"`
 	// EmptyValues shows whether the empty metadata properties of the schema may stand for nulls. Release 0.4.0 ignores it.
 	EmptyValues EmptyValues `json:"emptyValues,omitempty"`
+	// Copied means that a copy, or a mirror of another product, has added the version. Release 0.4.0 ignores it.
+	Copied bool `json:"copied,omitempty"`
 }
 
 func (v *Version) key() string { return versionKey(v.Subject, v.Number) }

@@ -14,6 +14,8 @@ var (
 	// typeUse finds the type of a field, of the values of a map, and of a request or a response.
 	typeUse   = regexp.MustCompile(`([\w.]+)[\s>]+\w+\s*=\s*\d|(?:\brpc\s+\w+|\breturns)\s*\(\s*(?:stream\s+)?([\w.]+)`)
 	optionUse = regexp.MustCompile(`\boption\s+(\w+)\s*=`)
+	// fieldOptionUse finds an option in brackets, and what precedes it. The members of an aggregate value have no equals sign.
+	fieldOptionUse = regexp.MustCompile(`([\[,])\s*(?:\(\s*\.?([\w.]+)\s*\)|(\w+))[\w.()]*\s*=`)
 	// unnamed matches the scalar types, and the words that precede a name and a number without being a type.
 	unnamed = regexp.MustCompile(`^(?:[su]?int(?:32|64)|s?fixed(?:32|64)|float|double|bool|string|bytes|group|option)$`)
 )
@@ -22,6 +24,13 @@ var (
 type spelling struct {
 	types   []string // sorted, without duplicates
 	options []string // the standard options of the file, in their order
+	// fieldOptions has the option names of each field or enum value that has several, in their order.
+	fieldOptions [][]string
+}
+
+// fieldOptionsOfDescriptors is the order in which Confluent prints the options of a descriptor's field. Custom options follow.
+var fieldOptionsOfDescriptors = []string{
+	"ctype", "packed", "jstype", "deprecated", "debug_redact", "retention", "targets", "edition_defaults", "features", "feature_support",
 }
 
 func spellingOf(text string) (s spelling) {
@@ -43,7 +52,28 @@ func spellingOf(text string) (s spelling) {
 			s.options = append(s.options, name)
 		}
 	}
+	s.fieldOptions = fieldOptionsOf(code)
 	return s
+}
+
+// fieldOptionsOf omits the two options that Confluent always prints last.
+func fieldOptionsOf(code string) (lists [][]string) {
+	for _, match := range fieldOptionUse.FindAllStringSubmatch(code, -1) {
+		if match[1] == "[" || len(lists) == 0 {
+			lists = append(lists, nil)
+		}
+		if name := cmp.Or(match[2], match[3]); name != "default" && name != "json_name" {
+			lists[len(lists)-1] = append(lists[len(lists)-1], name)
+		}
+	}
+	return slices.DeleteFunc(lists, func(names []string) bool { return len(names) < 2 })
+}
+
+func placeOfFieldOption(name string) int {
+	if place := slices.Index(fieldOptionsOfDescriptors, name); place >= 0 {
+		return place
+	}
+	return len(fieldOptionsOfDescriptors)
 }
 
 // placeOfFileOption returns the position of an option in descriptor.proto, or -1.
@@ -61,16 +91,20 @@ func SpelledAs(sent string, normalized bool) func(stored string) bool {
 		want := spellingOf(sent)
 		return func(stored string) bool {
 			got := spellingOf(stored)
-			return slices.Equal(got.types, want.types) && slices.Equal(got.options, want.options)
+			return slices.Equal(got.types, want.types) && slices.Equal(got.options, want.options) &&
+				slices.EqualFunc(got.fieldOptions, want.fieldOptions, slices.Equal)
 		}
 	}
 	order := func(a, b string) int { return cmp.Compare(placeOfFileOption(a), placeOfFileOption(b)) }
+	fieldOrder := func(a, b string) int { return cmp.Compare(placeOfFieldOption(a), placeOfFieldOption(b)) }
 	if normalized {
-		order = strings.Compare
+		order, fieldOrder = strings.Compare, strings.Compare
 	}
+	isUnsorted := func(names []string) bool { return !slices.IsSortedFunc(names, fieldOrder) }
 	isRelative := func(name string) bool { return !strings.HasPrefix(name, ".") }
 	return func(stored string) bool {
 		got := spellingOf(stored)
-		return !slices.ContainsFunc(got.types, isRelative) && slices.IsSortedFunc(got.options, order)
+		return !slices.ContainsFunc(got.types, isRelative) && slices.IsSortedFunc(got.options, order) &&
+			!slices.ContainsFunc(got.fieldOptions, isUnsorted)
 	}
 }
