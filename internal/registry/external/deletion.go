@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
-// reservePatience is how long the IDs of a deleted topic wait for the registry's log, before the metadata records them instead.
+// reservePatience is how long the IDs of a deleted or truncated topic wait for the registry's log, before the metadata records them instead.
 const reservePatience = 5 * time.Second
 
 // roomAbove is schema.RoomAbove, except that it leaves no room if there is no ID.
@@ -26,14 +26,17 @@ func roomAbove(highest int32) int32 {
 // A mirror reserves the IDs of its copy itself. t may be nil.
 func (g *Guard) reserveKnown(ctx context.Context, t *metadata.Topic) {
 	f, current := g.latest.Load(), g.o.Served()
-	if t == nil || t.Mirroring() || f == nil || current == nil || current.Floor(0) >= roomAbove(f.maxID) {
+	if t == nil || t.Mirroring() || f == nil || current == nil || current.Floor(0) >= roomAbove(f.reservable) {
 		return
 	}
-	// A reservation is permanent, so a stray record must not use up the IDs. After a restore, the metadata already covers them.
-	if id := roomAbove(f.maxID); id >= metadata.MaxSchemaIDFloor || id <= metadata.SchemaIDFloor(g.image.Load().RegistryEpoch()) {
+	if roomAbove(f.reservable) <= metadata.SchemaIDFloor(g.image.Load().RegistryEpoch()) { // as after a restore
 		return
 	}
-	if _, err := g.reserveInLog(ctx, roomAbove(f.maxID)); err != nil {
+	reserve := g.reserveInLog
+	if f.shrunk {
+		reserve = g.reserveOrSkip
+	}
+	if _, err := reserve(ctx, roomAbove(f.reservable)); err != nil {
 		g.o.Logger.Debug("cannot reserve the schema ids of a topic yet", "topic", g.o.Topic, "error", err)
 	}
 }
@@ -45,7 +48,7 @@ func (g *Guard) noticeDeletion(img *metadata.Image) {
 		return
 	}
 	if t := img.TopicByName(g.o.Topic); t == nil || t.ID != f.topic {
-		g.orphaned.Store(max(g.orphaned.Load(), f.maxID))
+		g.orphaned.Store(max(g.orphaned.Load(), f.reservable))
 	}
 }
 
@@ -55,24 +58,32 @@ func (g *Guard) reserveOrphaned(ctx context.Context) {
 	if highest == 0 {
 		return
 	}
-	if g.unreservedSince.IsZero() {
-		g.unreservedSince = time.Now()
-	}
-	wrote, err := g.reserveInLog(ctx, roomAbove(highest))
-	if err != nil && time.Since(g.unreservedSince) >= reservePatience { // as on a full disk, or below the min ISR
-		ctx, cancel := context.WithTimeout(ctx, pollTimeout)
-		defer cancel()
-		wrote, err = g.o.Skip(ctx, roomAbove(highest))
-	}
+	wrote, err := g.reserveOrSkip(ctx, roomAbove(highest))
 	if err != nil {
 		g.o.Logger.Debug("cannot reserve the schema ids of a deleted topic yet", "topic", g.o.Topic, "error", err)
 		return
 	}
-	g.unreservedSince = time.Time{}
 	g.orphaned.CompareAndSwap(highest, 0)
 	if wrote {
 		g.o.Logger.Warn("reserved the schema ids of a deleted topic", "topic", g.o.Topic, "highest", highest)
 	}
+}
+
+// reserveOrSkip lets the metadata record the IDs if the registry's log accepts no writes, as on a full disk or below the min ISR.
+func (g *Guard) reserveOrSkip(ctx context.Context, id int32) (wrote bool, _ error) {
+	if g.unreservedSince.IsZero() {
+		g.unreservedSince = time.Now()
+	}
+	wrote, err := g.reserveInLog(ctx, id)
+	if err != nil && time.Since(g.unreservedSince) >= reservePatience {
+		ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+		defer cancel()
+		wrote, err = g.o.Skip(ctx, id)
+	}
+	if err == nil {
+		g.unreservedSince = time.Time{}
+	}
+	return wrote, err
 }
 
 func (g *Guard) reserveInLog(ctx context.Context, id int32) (wrote bool, _ error) {

@@ -27,6 +27,11 @@ type findings struct {
 	// reservedByMirror is set if a mirror copies the topic, and has reserved its IDs. It reserves none if it copies no schemas.
 	reservedByMirror bool
 
+	// reservable is maxID without the IDs that leave no room above them. A reservation is permanent, so a stray record must not use up the IDs.
+	reservable int32
+	// shrunk is set if the topic has lost records, whose IDs only these findings may still have.
+	shrunk bool
+
 	maxID     int32
 	ids       map[string][]int32 // by subject
 	contexts  bool               // the topic has schemas in named contexts
@@ -63,6 +68,12 @@ func (f *findings) awaits(current *state.State, subject string) bool {
 	})
 }
 
+func (f *findings) reserve(id int32) {
+	if roomAbove(id) < metadata.MaxSchemaIDFloor {
+		f.reservable = max(f.reservable, id)
+	}
+}
+
 // find follows the rules of a copy, so that a subject waits only for a copy that can add to it.
 func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 	f := &findings{topic: topic, state: current, maxID: g.replay.log.HighestID(), ids: map[string][]int32{}, awaited: map[string][]awaitedVersion{}}
@@ -70,13 +81,16 @@ func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 	f.misplaced, f.contexts = g.replay.log.Misplaced() > 0, len(g.replay.log.ForeignVersions()) > 0
 	f.maxID = max(f.maxID, g.orphaned.Load())
 	if g.findings != nil { // records keep the IDs that the topic has lost
-		f.maxID = max(f.maxID, g.findings.maxID)
+		f.maxID, f.reservable = max(f.maxID, g.findings.maxID), g.findings.reservable
 	}
+	f.reserve(f.maxID)
+	f.shrunk = f.trimmed || g.replay.log.HighestID() < f.maxID
 	var absent []*schemalog.Version
 	skipped, conflicting := map[versionKey]bool{}, map[string]bool{}
 	versions := g.replay.log.Versions()
 	for _, v := range versions {
 		f.ids[v.Subject] = append(f.ids[v.Subject], v.ID)
+		f.reserve(v.ID)
 		_, invalid := state.ParseSubject(v.Subject)
 		ours := current.Assigned(v.ID)
 		existing, _ := current.Version(v.Subject, v.Number, state.All) // nil if there is none

@@ -64,7 +64,7 @@ type Guard struct {
 	latest   atomic.Pointer[findings] // for lookups that cannot wait for the turn
 	orphaned atomic.Int32             // the highest ID of a deleted topic, until the registry has reserved it
 
-	unreservedSince time.Time // since when Run has failed to reserve orphaned
+	unreservedSince time.Time // since when reserveOrSkip has failed
 
 	turn         *semaphore.Weighted // guards the fields below, also while the topic is read
 	replay       *replay

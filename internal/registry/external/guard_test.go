@@ -370,6 +370,17 @@ func TestTheIDsOfADeletedTopicAreAvoidedBeforeTheirReservation(t *testing.T) {
 	}
 }
 
+func TestAStrayIDOfADeletedTopicIsNotReserved(t *testing.T) {
+	current := state.Empty("")
+	g, topic := watch(t, &leader{subjects: []string{"a"}}, current)
+	g.findings.maxID, g.findings.outdated = math.MaxInt32, true
+	g.poll(t.Context(), topic)
+	g.OnImage(metadata.Empty(), nil)
+	if floor, err := g.Admit(t.Context(), current, "a"); floor != 100_000 || err != nil {
+		t.Errorf("got the floor %d and %v", floor, err)
+	}
+}
+
 func TestTheIDsOfTheTopicAreStoredBeforeItLosesThem(t *testing.T) {
 	current, writes := state.Empty(""), 0
 	g, topic := watch(t, &leader{subjects: []string{"a"}}, current)
@@ -389,9 +400,31 @@ func TestTheIDsOfTheTopicAreStoredBeforeItLosesThem(t *testing.T) {
 	}
 }
 
+func TestTheMetadataRecordsTheIDsOfATruncatedTopicIfTheRegistryCannot(t *testing.T) {
+	for trimmed, want := range map[int64]int32{0: 0, 1: 100_000} {
+		g, topic := watch(t, &leader{subjects: []string{"a"}}, state.Empty(""))
+		var skipped int32
+		g.o.Update = func(context.Context, state.Change) (bool, error) { return false, errors.New("the disk is full") }
+		g.o.Skip = func(_ context.Context, id int32) (bool, error) {
+			skipped = id
+			return true, nil
+		}
+		g.replay.log.Trimmed, g.findings.outdated = trimmed, true
+		g.poll(t.Context(), topic)
+		g.unreservedSince = time.Now().Add(-reservePatience)
+		g.reserveKnown(t.Context(), topic)
+		if skipped != want {
+			t.Errorf("with %d records trimmed, the IDs up to %d are skipped, want %d", trimmed, skipped, want)
+		}
+	}
+}
+
 func TestNeedlessAndExhaustingReservationsAreNotStored(t *testing.T) {
 	for name, prepare := range map[string]func(*Guard){
-		"the last ID": func(g *Guard) { g.findings.maxID = math.MaxInt32 },
+		"the last ID": func(g *Guard) {
+			g.findings.maxID, g.findings.reservable = math.MaxInt32, 0
+			g.findings.reserve(math.MaxInt32)
+		},
 		"a lost registry": func(g *Guard) {
 			lost := metadata.RetiredTopic{ID: metadata.ID{3}, Name: state.Topic, Partitions: 1}
 			img, _ := g.image.Load().Apply(2, []*metadata.Record{lost.Record()})
