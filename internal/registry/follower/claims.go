@@ -1,6 +1,7 @@
 package follower
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"sync"
@@ -118,7 +119,7 @@ func (f *Follower) Writable(current *state.State, subject string) error {
 // includes a source whose schemas were never copied, and the source of a deleted mirror.
 func (f *Follower) IDFloor(current *state.State, floor int32) int32 {
 	img := f.image.Load()
-	if source := anySource(img); source != "" {
+	if source := latestSource(img, current); source != "" {
 		pair := state.Pair{Cluster: img.ClusterID(), Source: source}
 		return pair.Spread(img.Fingerprint(), current.FloorBeside(pair, floor))
 	}
@@ -136,9 +137,13 @@ func (f *Follower) FailedOver(source string) (state.Pair, bool) {
 	return state.Pair{}, false
 }
 
-func anySource(img *metadata.Image) string {
+// latestSource returns the source with the highest recorded floor, or "". That floor starts a range that the source avoids, while the
+// ranges beside another source may be those that the first one uses.
+func latestSource(img *metadata.Image, current *state.State) string {
 	if mirrors := img.Mirrors(); len(mirrors) > 0 {
-		return mirrors[0].GetSourceClusterId()
+		return slices.MaxFunc(mirrors, func(a, b *clusterv1.Mirror) int {
+			return cmp.Compare(current.FloorOf(a.GetSourceClusterId()), current.FloorOf(b.GetSourceClusterId()))
+		}).GetSourceClusterId()
 	}
 	for t := range img.Topics() {
 		if t.Mirror != nil {

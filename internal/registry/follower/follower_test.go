@@ -63,6 +63,31 @@ func TestTwoStandbysOfOneSourceStartAtDifferentIDs(t *testing.T) {
 	}
 }
 
+func TestAnEarlierMirrorDoesNotMoveNewIDsIntoTheRangeOfTheStandby(t *testing.T) {
+	const cluster, retired, standby = "m", "a", "z"
+	directory := metadata.ID{1}
+	records, _ := controller.Decide(metadata.Empty(), &clusterv1.Command{Kind: &clusterv1.Command_FormCluster{
+		FormCluster: &clusterv1.FormCluster{ClusterId: cluster, Founders: []*clusterv1.Founder{{NodeId: 1, DirectoryId: directory[:]}}},
+	}}, controller.Env{Intn: func(int) int { return 0 }})
+	img, _ := metadata.Empty().Apply(1, append(records,
+		metadata.MirrorRecord(&clusterv1.Mirror{Name: "kafka", SourceClusterId: retired, Closed: true}),
+		metadata.MirrorRecord(&clusterv1.Mirror{Name: "standby", SourceClusterId: standby}),
+	))
+	current := state.Empty("")
+	merge, err := current.Merge(state.Empty(""), relation(img, standby))
+	if err == nil {
+		current, err = current.Apply(merge.Records...)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := New(Options{})
+	f.image.Store(img)
+	if floor := f.IDFloor(current, 0); floor < 30_000 || floor >= 40_000 {
+		t.Errorf("new IDs follow %d, want the lower range", floor)
+	}
+}
+
 func TestSubjectsStaySharedAfterTheDeletionOfAPromotedTopic(t *testing.T) {
 	records := []*metadata.Record{
 		metadata.FeatureRecord(metadata.MirrorVersion, metadata.LevelStandby),

@@ -75,6 +75,11 @@ func (s *State) sourceFloor() (floor int32) {
 	return floor
 }
 
+// FloorOf returns the floor that was recorded for a source, or 0.
+func (s *State) FloorOf(source string) int32 {
+	return cmp.Or(s.sources.get(source), &sourceValue{}).IDFloor
+}
+
 // unusedRange returns the floor at which the registry will start a range, or 0.
 func (s *State) unusedRange() int32 {
 	if floor := s.sourceFloor(); floor >= s.lastID {
@@ -102,7 +107,7 @@ func (s *State) unusedBySources() (floor int32) {
 
 // floorFor returns the floor that leaves room for the IDs of a source in the state from.
 func (s *State) floorFor(p Pair, from *State) int32 {
-	floor := cmp.Or(s.sources.get(p.Source), &sourceValue{}).IDFloor
+	floor := s.FloorOf(p.Source)
 	// A source that mirrors this cluster has the IDs that were assigned here. Avoiding those would use a range for each.
 	returned := floor > 0 && p.inRange(from.lastID) && sameSchema(s.Assigned(from.lastID), from.Assigned(from.lastID))
 	// Producers may still use the last IDs of a lost cluster that this pair replaces. Only a new pair avoids them, or three
