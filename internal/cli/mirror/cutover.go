@@ -177,6 +177,15 @@ func streamsState(topics []string) []string {
 		"delete the state.dir of each instance before you next start it against this cluster", client.Some(topics))}
 }
 
+// externalSchemas returns a line if the topics include that of Confluent's registry, which derives its next ID from the records.
+func externalSchemas(topics []string) []string {
+	if !slices.Contains(topics, "_schemas") {
+		return nil
+	}
+	return []string{"a registry that uses _schemas in this cluster assigns the IDs of lost or discarded schemas again, so records can decode with " +
+		"another schema; unless the applications use the built-in registry, follow docs/operations/external-registry-failover.md"}
+}
+
 // expiringCopies returns a line about the stopped topics, whose source may have deleted their records.
 func expiringCopies(m mirrors.Mirror) []string {
 	topics := inStates(m, mirrors.Stopped)
@@ -218,8 +227,8 @@ func earlierFailovers(selected, all mirrors.Mirror) []string {
 // failoverRisks returns what the lag of the selected topics does not show.
 func failoverRisks(selected, all mirrors.Mirror) []string {
 	return slices.Concat(alreadyPromoted(selected), earlierFailovers(selected, all), unknownNotes(selected), outdatedMetadata(selected, time.Now()),
-		connectOffsets(selected), streamsState(copies(selected)), stopCauses(selected), expiringCopies(selected), unaudited(selected.Topics),
-		mirrors.Unreadable(selected.Topics))
+		connectOffsets(selected), streamsState(copies(selected)), externalSchemas(copies(selected)), stopCauses(selected), expiringCopies(selected),
+		unaudited(selected.Topics), mirrors.Unreadable(selected.Topics))
 }
 
 // leftoverOffsets returns a line about the groups whose offsets the mirror cannot replace, except those in warned, and adds them

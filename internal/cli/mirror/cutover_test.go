@@ -246,8 +246,9 @@ func TestAMirrorWithUnstoredOffsetsIsUnhealthy(t *testing.T) {
 func TestAFailoverWarnsOfApplicationStateInEveryCopy(t *testing.T) {
 	for state, want := range map[string]bool{mirrors.Mirroring: true, mirrors.Truncating: true, mirrors.Promoted: false} {
 		m := mirrors.Mirror{Topics: []mirrors.Topic{{Name: "app-counts-changelog", State: state}, {Name: "connect-offsets", State: state}}}
+		m.Topics = append(m.Topics, mirrors.Topic{Name: "_schemas", State: state})
 		risks := strings.Join(failoverRisks(m, m), "\n")
-		for _, warning := range []string{"state stores of app-counts-changelog can", "source connectors in connect-offsets can"} {
+		for _, warning := range []string{"state stores of app-counts-changelog can", "source connectors in connect-offsets can", "uses _schemas"} {
 			if strings.Contains(risks, warning) != want {
 				t.Errorf("topics that are %s have the warnings %q; want %q: %t", state, risks, warning, want)
 			}

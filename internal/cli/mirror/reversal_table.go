@@ -45,7 +45,7 @@ func (r *reversal) table(t *command.Table) {
 	for _, name := range r.LocalOnly {
 		t.Line("topic %s exists only here, and is unchanged: it was created too late to be copied, or deleted in the other cluster", name)
 	}
-	for _, line := range slices.Concat(r.ConfigChanges, r.Deletions, streamsState(r.shortened())) {
+	for _, line := range slices.Concat(r.ConfigChanges, r.Deletions, streamsState(r.shortened()), externalSchemas(r.shortened())) {
 		t.Line("%s", line)
 	}
 	for _, line := range r.SchemaChanges {

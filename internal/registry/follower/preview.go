@@ -42,7 +42,17 @@ func (f *Follower) Preview(ctx context.Context, req *mirrorv1.PreviewSchemasRequ
 		return nil, err
 	}
 	lines := slices.Concat(conflictLines(slices.Concat(conflicts, omitted.Conflicts)), changes)
+	if !req.GetResync() && f.usesOtherRegistry(img, local) {
+		lines = slices.Insert(lines, 0, fmt.Sprintf("this cluster's built-in registry is empty; a registry that uses %s does not get the other "+
+			"cluster's new schemas, so first follow docs/operations/external-registry-failover.md", f.o.ExternalTopic))
+	}
 	return &mirrorv1.PreviewSchemasResponse{Changes: previewLines(lines)}, nil
+}
+
+// usesOtherRegistry reports whether the applications of this cluster seem to have all of their schemas in the external topic.
+func (f *Follower) usesOtherRegistry(img *metadata.Image, local *state.State) bool {
+	t := img.TopicByName(f.o.ExternalTopic)
+	return t != nil && !t.Mirroring() && !local.HasVersions()
 }
 
 // simulate merges in memory until nothing changes, as a worker does. Only the last merge has the lasting conflicts.

@@ -117,3 +117,16 @@ func (s *State) HasCopiedVersions(source string) bool {
 	}
 	return false
 }
+
+// HasCopiedRegistrations is HasCopiedVersions for the versions that a client has registered in Chronik.
+func (s *State) HasCopiedRegistrations(source string) bool {
+	for v := range s.versions.under("") {
+		if !v.Copied && s.hasCopied(v, source) {
+			return true
+		}
+	}
+	return false
+}
+
+// HasVersions reports whether any subject has a version, even a soft-deleted one.
+func (s *State) HasVersions() bool { return first(s.versions.under("")) != nil }
