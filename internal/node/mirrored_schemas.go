@@ -33,8 +33,23 @@ func (n *Node) schemaSource(m *clusterv1.Mirror) schemasource.Options {
 		ServesRegistry: func() bool { return n.cluster.Image().ServesRegistry() },
 		Promoting:      func() bool { return n.promotesFrom(m.GetSourceClusterId()) },
 		IsReservation:  state.IsReservation,
-		Siblings:       func() []schemasource.Sibling { return n.siblingsOf(m) },
+		IsSchema:       state.IsSchema,
+		Copies: func(ctx context.Context) (schemasource.Copies, error) {
+			return n.schemasCopiedFrom(ctx, m.GetSourceClusterId())
+		},
+		Siblings: func() []schemasource.Sibling { return n.siblingsOf(m) },
 	}
+}
+
+func (n *Node) schemasCopiedFrom(ctx context.Context, cluster string) (_ schemasource.Copies, err error) {
+	local := n.registry.schemas.Served()
+	if local == nil {
+		local, err = n.registry.schemas.Read(ctx)
+	}
+	if err != nil {
+		return schemasource.Copies{}, err
+	}
+	return schemasource.Copies{Any: local.HasCopiedVersions(cluster), BuiltIn: local.HasCopiedRegistrations(cluster)}, nil
 }
 
 func selectsSchemas(m *clusterv1.Mirror) bool {

@@ -80,18 +80,6 @@ func (r *Reader) locate(ctx context.Context) (location, error) {
 	return r.locateOther(ctx)
 }
 
-// locateBeside returns the location of the source's own registry, unless that is unused.
-func (r *Reader) locateBeside(ctx context.Context, t *kmsg.MetadataResponseTopic) (location, error) {
-	own, err := r.locationOf(t)
-	if own.topic == "" || r.o.ExternalTopic == "" || !r.o.ServesRegistry() {
-		return own, err
-	}
-	if unused, err := r.isUnused(ctx, own); !unused {
-		return own, err
-	}
-	return r.locateOther(ctx)
-}
-
 // locateOther returns the location of another registry's topic.
 func (r *Reader) locateOther(ctx context.Context) (location, error) {
 	if r.o.ExternalTopic == "" {

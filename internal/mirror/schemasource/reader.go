@@ -65,18 +65,24 @@ type Options struct {
 	Promoting func() bool
 	// IsReservation reports whether a key in the topic of a Chronik registry only reserves IDs.
 	IsReservation func(key []byte) bool
+	// IsSchema reports whether such a key belongs to a schema or a version.
+	IsSchema func(key []byte) bool
+	// Copies reads this cluster's registry.
+	Copies func(context.Context) (Copies, error)
 	// Siblings returns the other mirrors that copy the schemas of this cluster ID.
 	Siblings func() []Sibling
 }
 
 // Reader follows the schemas of one source. It is not safe for concurrent use.
 type Reader struct {
-	o       Options
-	shared  *source.Client
-	own     *source.Client // has the settings of shared, whose fetches a waiting fetch would delay
-	fetcher mirrors.Fetcher
-	peeker  mirrors.Fetcher // for isUnused
-	usage   usage
+	o        Options
+	shared   *source.Client
+	own      *source.Client // has the settings of shared, whose fetches a waiting fetch would delay
+	fetcher  mirrors.Fetcher
+	peeker   mirrors.Fetcher // for currentUsage
+	usage    usage
+	usageOf  metadata.ID
+	peekedAt time.Time
 
 	isChronik    bool
 	featureless  bool // the source lists no features, as behind a gateway that removes them

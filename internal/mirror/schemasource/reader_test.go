@@ -1,6 +1,7 @@
 package schemasource
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"net"
@@ -125,7 +126,7 @@ func TestTheRegistryIsFoundBehindAGatewayThatRemovesFeatures(t *testing.T) {
 			}
 			return resp, nil, true
 		})
-		r.identifiedAt, r.usage.known = time.Time{}, true // the registry is in use
+		r.identifiedAt, r.usage = time.Time{}, hasSchemas
 		if found, err := r.locate(t.Context()); err != nil || found.topic != want {
 			t.Errorf("internal=%t: found %+v, %v", internal, found, err)
 		}
@@ -169,5 +170,24 @@ func TestADisabledCopyIsNotAnEmptySource(t *testing.T) {
 	r.o.ExternalTopic = ""
 	if chunk, err := r.Read(t.Context()); err != nil || chunk.Skipped == "" {
 		t.Errorf("got %+v, %v, want the reason for reading nothing", chunk, err)
+	}
+}
+
+func TestAnUnusedRegistryMustBeReadableAgainBeforeAPromotion(t *testing.T) {
+	r, cluster := openEmpty(t)
+	if err := r.relocate(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	own := location{topic: metadata.SchemaRegistryTopic}
+	r.usage, r.peekedAt = onlyReservations, time.Now()
+	cluster.Close()
+	if got, err := r.currentUsage(t.Context(), own); got != onlyReservations || err != nil {
+		t.Errorf("during a short outage, got %d, %v", got, err)
+	}
+	r.o.Promoting = func() bool { return true }
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if got, err := r.currentUsage(ctx, own); err == nil {
+		t.Errorf("got the outdated result %d", got)
 	}
 }

@@ -4,57 +4,109 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
-// A Chronik source creates __schema_registry to reserve the IDs of an external registry, even if no application uses the built-in one.
+// A Chronik source can have __schema_registry although its applications use another registry: the topic then has only settings,
+// or reserves the IDs of that registry.
 
-// peekTimeout keeps a registry that is offline from delaying the copy of the other one.
+// peekTimeout keeps a registry that is briefly offline from delaying the copy of the other one.
 const peekTimeout = 2 * time.Second
 
-// usage is the last result of isUnused.
-type usage struct {
-	topic  metadata.ID
-	known  bool
-	unused bool
+// Copies describes the versions that this cluster has copied from a source.
+type Copies struct {
+	Any bool
+	// BuiltIn means that a client has registered one of them in Chronik's registry.
+	BuiltIn bool
 }
 
-// isUnused reports whether the source's own registry has stored nothing but reservations.
-func (r *Reader) isUnused(ctx context.Context, own location) (bool, error) {
-	known := r.usage.known && r.usage.topic == own.id
-	if known && !r.usage.unused || metadata.SchemaIDFloor(own.leaderEpoch) > 0 { // a registry that has lost records can be empty
-		return false, nil
+// usage is what the source's own registry has stored.
+type usage int
+
+const (
+	unknownUsage usage = iota
+	onlyReservations
+	onlySettings
+	hasSchemas
+)
+
+// locateBeside returns the location of the source's own registry, unless the schemas are in the topic of another one.
+func (r *Reader) locateBeside(ctx context.Context, t *kmsg.MetadataResponseTopic) (location, error) {
+	own, err := r.locationOf(t)
+	if own.topic == "" || r.o.ExternalTopic == "" || !r.o.ServesRegistry() {
+		return own, err
 	}
-	unused, err := r.peek(ctx, own)
+	used, err := r.currentUsage(ctx, own)
+	if err != nil || used == hasSchemas {
+		return own, err
+	}
+	copies, err := r.o.Copies(ctx)
+	if err != nil {
+		return location{}, fmt.Errorf("cannot read this cluster's registry: %w", err)
+	}
+	mayHaveLost := metadata.SchemaIDFloor(own.leaderEpoch) > 0
+	if mayHaveLost && copies.BuiltIn { // the other topic would be outdated
+		return own, nil
+	}
+	other, err := r.locateOther(ctx)
+	if err == nil && other.topic == "" && !copies.Any && (mayHaveLost || used == onlySettings) {
+		return own, nil
+	}
+	return other, err
+}
+
+// currentUsage returns a recent result if the topic is unavailable.
+func (r *Reader) currentUsage(ctx context.Context, own location) (usage, error) {
+	if r.usageOf != own.id {
+		r.usage, r.usageOf, r.peekedAt = unknownUsage, own.id, time.Time{}
+	}
+	if r.usage == hasSchemas {
+		return hasSchemas, nil
+	}
+	hasFallback := r.isRecent(r.peekedAt)
+	if hasFallback {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, peekTimeout)
+		defer cancel()
+	}
+	found, err := r.peek(ctx, own)
 	switch {
 	case err == nil:
-		r.usage = usage{topic: own.id, known: true, unused: unused}
+		r.usage, r.peekedAt = found, time.Now()
 	case errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.OffsetOutOfRange):
-		return false, nil // Read explains these
-	case !known:
-		return false, fmt.Errorf("cannot read the source's %s: %w", own.topic, err)
+		return hasSchemas, nil // Read explains these
+	case !hasFallback:
+		return unknownUsage, fmt.Errorf("cannot read the source's %s: %w", own.topic, err)
 	}
-	return r.usage.unused, nil
+	return r.usage, nil
 }
 
-func (r *Reader) peek(ctx context.Context, own location) (unused bool, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
-	defer cancel()
+func (r *Reader) peek(ctx context.Context, own location) (usage, error) {
 	if err := r.connect(); err != nil {
-		return false, err
+		return unknownUsage, err
 	}
 	resp, err := r.peeker.Fetch(ctx, r.own, mirrors.Log{ClusterID: r.o.ClusterID, Topic: own.topic, TopicID: own.id[:]}, 0, false)
 	if err != nil {
-		return false, err
+		return unknownUsage, err
 	}
 	records, next, err := decode(resp.GetBatches(), 0)
-	isContent := func(record schemalog.Record) bool { return !r.o.IsReservation(record.Key) }
-	return next >= resp.GetHighWatermark() && !slices.ContainsFunc(records, isContent), err
+	if err != nil || next < resp.GetHighWatermark() {
+		return hasSchemas, err
+	}
+	found := onlyReservations
+	for _, record := range records {
+		if r.o.IsSchema(record.Key) {
+			return hasSchemas, nil
+		}
+		if !r.o.IsReservation(record.Key) {
+			found = onlySettings
+		}
+	}
+	return found, nil
 }

@@ -218,7 +218,9 @@ func (w *worker) mergeOnce(ctx context.Context, p *progress, update state.Update
 	// The image is read after the state, so it has the cutover that has permitted any registration in that state.
 	current := inputs{local, source, w.changes.Load()}
 	img, sourceID := w.image.Load(), w.mirror.GetSourceClusterId()
-	merge, err := local.Merge(source, relation(img, sourceID))
+	options := relation(img, sourceID)
+	options.BuiltIn = p.topic == state.Topic
+	merge, err := local.Merge(source, options)
 	if err != nil {
 		return false, err
 	}

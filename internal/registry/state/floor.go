@@ -41,6 +41,12 @@ func IsReservation(key []byte) bool {
 	return err == nil && known && (k.Kind == KindCounter || k.Kind == KindFloor)
 }
 
+// IsSchema reports whether the record with a key may have a schema or a version.
+func IsSchema(key []byte) bool {
+	k, known, err := ParseKey(key)
+	return err != nil || !known || k.Kind == KindSchema || k.Kind == KindVersion
+}
+
 // MaxID returns the highest ID that this registry may have assigned, also in records that its log has lost.
 func (s *State) MaxID() int32 { return s.afterLosses(s.lastID) }
 

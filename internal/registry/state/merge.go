@@ -39,6 +39,8 @@ type MergeOptions struct {
 	Claim func(subject string) Claim
 	// Failback means that the source has taken over from this cluster, so the subjects that it has copied from here are its own.
 	Failback bool
+	// BuiltIn means that the source's state is that of Chronik's registry, and not a translation.
+	BuiltIn bool
 	// OfOtherTopic reports whether a subject belongs to a topic here that does not come from the source. It may be nil.
 	OfOtherTopic func(subject string) bool
 	// Replaced reports whether neither a mirror nor a topic here refers to a former source. It may be nil.
@@ -379,6 +381,11 @@ func (m *merger) release(subject string, remaining []*Version) {
 	}
 	if m.follows[subject] {
 		m.write(key.record(copyValue{Source: m.Source, Missing: true, settingMarks: m.copiedSettings(subject)}))
+	}
+	if m.BuiltIn && slices.ContainsFunc(remaining, func(v *Version) bool { return v.Copied }) {
+		m.Notes = append(m.Notes, fmt.Sprintf("the source's built-in registry lacks subject %q, which is from another registry and is kept here; "+
+			"unless it was deleted on purpose, run 'chronik-server schema copy --from-topic' in the source", subject))
+		return
 	}
 	m.Notes = append(m.Notes, fmt.Sprintf("the source no longer has subject %q, which is kept here; if it was deleted on purpose, "+
 		"delete it permanently here too", subject))

@@ -2,6 +2,8 @@ package mirror_test
 
 import (
 	"fmt"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/registry/loss"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -97,5 +100,43 @@ func TestAReservationInTheSourceDoesNotEndTheCopyOfItsOtherRegistry(t *testing.T
 
 		wantText(t, src.registerSchema("other", "third"), `"id":100001,`)
 		dst.awaitSchema("/schemas/ids/100001", "third")
+		dst.Await("the note", func() bool { return len(mirrors.Of(dst.describe()).Schemas.Notes) > 0 })
+		wantText(t, mirrors.Of(dst.describe()).Schemas.Notes, `built-in registry lacks subject \S*orders-value`)
+	})
+}
+
+func TestASourceWithoutSchemasInItsOwnRegistryKeepsItsOtherRegistryFollowed(t *testing.T) {
+	for name, change := range map[string]func(*cluster){
+		"a setting": func(src *cluster) { src.callRegistry(http.MethodPut, "/config", `{"compatibility":"FULL"}`) },
+		"a loss": func(src *cluster) {
+			src.Kill()
+			src.Must(loss.Mark(src.Nodes[0].Files(), "/data"))
+			src.StartAll()
+			src.AwaitImage("the skipped IDs", func(img *metadata.Image) bool { return metadata.SchemaIDFloor(img.RegistryEpoch()) > 0 })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				src, dst := startPair(t, withRegistry(), withRegistry())
+				src.CreateTopic("_schemas", 1, -1, "cleanup.policy=compact")
+				src.addExternalSchema(1, "first")
+				src.AwaitImage("the reservation", func(img *metadata.Image) bool { return img.TopicByName(metadata.SchemaRegistryTopic) != nil })
+				dst.mirrorAll()
+				dst.awaitSchema("/schemas/ids/1", "first")
+				change(src)
+				time.Sleep(time.Minute)
+				src.addExternalSchema(2, "second")
+				dst.awaitSchema("/schemas/ids/2", "second")
+			})
+		})
+	}
+}
+
+func TestTheSettingsOfASourceWithoutSchemasAreCopied(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, withRegistry(), withRegistry())
+		wantText(t, src.callRegistry(http.MethodPut, "/config", `{"compatibility":"FULL"}`), "FULL")
+		dst.mirrorAll()
+		dst.Await("the setting", func() bool { return strings.Contains(dst.callRegistry(http.MethodGet, "/config", ""), "FULL") })
 	})
 }
