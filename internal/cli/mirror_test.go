@@ -319,6 +319,7 @@ func TestMirrorFailoverAndFailback(t *testing.T) {
 	b.await(0, "nothing was changed\n1 topic to copy:\n  orders \\(.*B\\)\nconflict: .* taken", "mirror create dr --dry-run")
 	b.expect(3, `mirror "dr" does not exist`, "mirror describe dr")
 	b.expect(0, "the source has no authorizer, so --acls copies nothing", "mirror create dr --dry-run --acls")
+	b.expect(0, "so no schemas are copied", "mirror create dr --dry-run --exclude-topics __.*")
 	b.expect(0, "^created mirror dr", "mirror create dr")
 	b.expect(1, "already exists", "mirror create dr --producers-restarted")
 

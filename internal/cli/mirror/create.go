@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -97,6 +100,7 @@ func (c *connection) createMirror(ctx context.Context, req *adminv1.CreateMirror
 	if resp.GetNoSourceAuthorizer() {
 		c.Warn("the source has no authorizer, so --acls copies nothing; create the ACLs in this cluster before the cutover")
 	}
+	c.warnOfExcludedSchemas(req.GetMirror())
 	if req.GetValidateOnly() && !req.GetProducersRestarted() && !resp.GetNoOldProducers() {
 		c.Warn(mirrors.OldProducerRisk + "; " + mirrors.OldProducerRemedy)
 	}
@@ -127,6 +131,15 @@ func (c *connection) createMirror(ctx context.Context, req *adminv1.CreateMirror
 	}})
 }
 
+// warnOfExcludedSchemas covers patterns such as __.*, which MirrorMaker excludes by default.
+func (c *connection) warnOfExcludedSchemas(m *clusterv1.Mirror) {
+	selection, err := mirror.NewSelection(m)
+	if err == nil && !selection.Schemas() && !slices.Contains(m.GetExcludeTopics(), metadata.SchemaRegistryTopic) {
+		c.Warn("a pattern of --exclude-topics matches " + metadata.SchemaRegistryTopic + ", so no schemas are copied; " +
+			"if the records use schemas, remove that pattern, because a mirror never copies internal topics")
+	}
+}
+
 func (c *connection) alter() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "alter NAME",
@@ -153,6 +166,9 @@ func (c *connection) alter() *cobra.Command {
 			}
 			if err := mirrors.Alter(ctx, c.Kafka, m); err != nil {
 				return err
+			}
+			if cmd.Flags().Changed("exclude-topics") {
+				c.warnOfExcludedSchemas(m)
 			}
 			s := mirrors.SettingsOf(m)
 			return c.Print(command.Result{Value: s, Names: args, Table: func(t *command.Table) {

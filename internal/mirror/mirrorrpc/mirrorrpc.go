@@ -13,6 +13,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -241,7 +243,11 @@ func eachCoordinator(img *metadata.Image, f func(node int32, partitions []int32)
 	var calls errgroup.Group
 	for node, partitions := range led {
 		calls.Go(func() error {
-			if err := f(node, partitions); err != nil {
+			err := f(node, partitions)
+			if remote, ok := status.FromError(err); ok && remote.Code() == codes.Unknown { // that code adds nothing to the message
+				err = errors.New(remote.Message())
+			}
+			if err != nil {
 				return fmt.Errorf("node %d: %w", node, err)
 			}
 			return nil
