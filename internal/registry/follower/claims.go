@@ -119,8 +119,8 @@ func (f *Follower) Writable(current *state.State, subject string) error {
 // includes a source whose schemas were never copied, and the source of a deleted mirror.
 func (f *Follower) IDFloor(current *state.State, floor int32) int32 {
 	img := f.image.Load()
-	if source := latestSource(img, current); source != "" {
-		pair := state.Pair{Cluster: img.ClusterID(), Source: source}
+	if source := anySource(img); source != "" {
+		pair := state.Pair{Cluster: img.ClusterID(), Source: cmp.Or(current.LatestSource(), source)}
 		return pair.Spread(img.Fingerprint(), current.FloorBeside(pair, floor))
 	}
 	return floor
@@ -137,13 +137,9 @@ func (f *Follower) FailedOver(source string) (state.Pair, bool) {
 	return state.Pair{}, false
 }
 
-// latestSource returns the source with the highest recorded floor, or "". That floor starts a range that the source avoids, while the
-// ranges beside another source may be those that the first one uses.
-func latestSource(img *metadata.Image, current *state.State) string {
+func anySource(img *metadata.Image) string {
 	if mirrors := img.Mirrors(); len(mirrors) > 0 {
-		return slices.MaxFunc(mirrors, func(a, b *clusterv1.Mirror) int {
-			return cmp.Compare(current.FloorOf(a.GetSourceClusterId()), current.FloorOf(b.GetSourceClusterId()))
-		}).GetSourceClusterId()
+		return mirrors[0].GetSourceClusterId()
 	}
 	for t := range img.Topics() {
 		if t.Mirror != nil {

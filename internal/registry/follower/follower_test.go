@@ -69,11 +69,8 @@ func TestAnEarlierMirrorDoesNotMoveNewIDsIntoTheRangeOfTheStandby(t *testing.T) 
 	records, _ := controller.Decide(metadata.Empty(), &clusterv1.Command{Kind: &clusterv1.Command_FormCluster{
 		FormCluster: &clusterv1.FormCluster{ClusterId: cluster, Founders: []*clusterv1.Founder{{NodeId: 1, DirectoryId: directory[:]}}},
 	}}, controller.Env{Intn: func(int) int { return 0 }})
-	img, _ := metadata.Empty().Apply(1, append(records,
-		metadata.MirrorRecord(&clusterv1.Mirror{Name: "kafka", SourceClusterId: retired, Closed: true}),
-		metadata.MirrorRecord(&clusterv1.Mirror{Name: "standby", SourceClusterId: standby}),
-	))
-	current := state.Empty("")
+	img, _ := metadata.Empty().Apply(1, append(records, metadata.MirrorRecord(&clusterv1.Mirror{Name: "kafka", SourceClusterId: retired})))
+	current := state.Empty("") // it keeps the floor of the failback's mirror, which was deleted since
 	merge, err := current.Merge(state.Empty(""), relation(img, standby))
 	if err == nil {
 		current, err = current.Apply(merge.Records...)

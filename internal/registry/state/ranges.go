@@ -75,9 +75,16 @@ func (s *State) sourceFloor() (floor int32) {
 	return floor
 }
 
-// FloorOf returns the floor that was recorded for a source, or 0.
-func (s *State) FloorOf(source string) int32 {
-	return cmp.Or(s.sources.get(source), &sourceValue{}).IDFloor
+// LatestSource returns the source with the highest floor, or "". That source avoids the range which starts there, while it may use
+// the ranges that this cluster has beside another one.
+func (s *State) LatestSource() (cluster string) {
+	floor := s.sourceFloor()
+	for source := range s.sources.under("") {
+		if source.IDFloor == floor {
+			return source.cluster
+		}
+	}
+	return ""
 }
 
 // unusedRange returns the floor at which the registry will start a range, or 0.
@@ -107,7 +114,7 @@ func (s *State) unusedBySources() (floor int32) {
 
 // floorFor returns the floor that leaves room for the IDs of a source in the state from.
 func (s *State) floorFor(p Pair, from *State) int32 {
-	floor := s.FloorOf(p.Source)
+	floor := cmp.Or(s.sources.get(p.Source), &sourceValue{}).IDFloor
 	// A source that mirrors this cluster has the IDs that were assigned here. Avoiding those would use a range for each.
 	returned := floor > 0 && p.inRange(from.lastID) && sameSchema(s.Assigned(from.lastID), from.Assigned(from.lastID))
 	// Producers may still use the last IDs of a lost cluster that this pair replaces. Only a new pair avoids them, or three
