@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/registry/state"
+	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
@@ -92,7 +93,7 @@ func (s *secondRegistry) firstMissing(local *state.State) *schemalog.Version {
 	}
 	for ; len(s.unchecked) > 0; s.unchecked = s.unchecked[1:] {
 		v := s.unchecked[0]
-		if s.copied[v.Schema] {
+		if s.copied[v.Schema] || v.Subject == schema.ReservedSubject {
 			continue
 		}
 		if ours := local.Assigned(v.ID); ours == nil || ours.Retired == "" && !local.Matches(ours, v.Schema) {

@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/registry/loss"
+	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -64,9 +65,13 @@ func TestSchemasInASecondRegistryOfTheSourceBlockAPromotion(t *testing.T) {
 func TestSchemasInAMirroredSecondRegistryAreOnlyNoted(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startWithTwoRegistries(t, ".*")
-		src.addExternalSchema(3, "other")
+		src.Must(src.Kafka.ProduceSync(src.Ctx, &kgo.Record{ // no record has the ID of a reservation
+			Topic: "_schemas", Key: fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1}`, schema.ReservedSubject),
+			Value: fmt.Appendf(nil, `{"id":3,"deleted":true,"schema":%q}`, schema.Reservation(3)),
+		}).FirstErr())
+		src.addExternalSchema(4, "other")
 		dst.Await("the note", func() bool { return len(mirrors.Of(dst.describe()).Schemas.Notes) > 0 })
-		wantText(t, mirrors.Of(dst.describe()).Schemas.Notes, "the source's _schemas has ID 3")
+		wantText(t, mirrors.Of(dst.describe()).Schemas.Notes, "the source's _schemas has ID 4")
 		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE, "orders")
 		dst.awaitWritable("orders")
 	})
