@@ -47,9 +47,9 @@ func (n *Node) schemasCopiedFrom(ctx context.Context, cluster string) (_ schemas
 		local, err = n.registry.schemas.Read(ctx)
 	}
 	if err != nil {
-		return schemasource.Copies{}, err
+		return schemasource.Copies{}, fmt.Errorf("cannot read this cluster's registry: %w", err)
 	}
-	return schemasource.Copies{Any: local.HasCopiedVersions(cluster), BuiltIn: local.HasCopiedRegistrations(cluster)}, nil
+	return schemasource.Copies{Any: local.HasCopiedVersions(cluster), BuiltIn: local.HasMergedBuiltIn(cluster)}, nil
 }
 
 func selectsSchemas(m *clusterv1.Mirror) bool {

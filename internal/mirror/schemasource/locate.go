@@ -76,6 +76,9 @@ func (r *Reader) locate(ctx context.Context) (location, error) {
 		if t != nil && r.isChronik {
 			return r.locateBeside(ctx, t)
 		}
+		if r.isChronik {
+			return r.locateWithoutOwn(ctx)
+		}
 	}
 	return r.locateOther(ctx)
 }

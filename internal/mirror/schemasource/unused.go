@@ -22,7 +22,7 @@ const peekTimeout = 2 * time.Second
 // Copies describes the versions that this cluster has copied from a source.
 type Copies struct {
 	Any bool
-	// BuiltIn means that a client has registered one of them in Chronik's registry.
+	// BuiltIn means that some were from the source's own registry. If that loses them, another registry's topic is no substitute.
 	BuiltIn bool
 }
 
@@ -47,18 +47,33 @@ func (r *Reader) locateBeside(ctx context.Context, t *kmsg.MetadataResponseTopic
 		return own, err
 	}
 	copies, err := r.o.Copies(ctx)
-	if err != nil {
-		return location{}, fmt.Errorf("cannot read this cluster's registry: %w", err)
+	if err != nil || copies.BuiltIn {
+		return own, err
 	}
 	mayHaveLost := metadata.SchemaIDFloor(own.leaderEpoch) > 0
-	if mayHaveLost && copies.BuiltIn { // the other topic would be outdated
-		return own, nil
-	}
 	other, err := r.locateOther(ctx)
 	if err == nil && other.topic == "" && !copies.Any && (mayHaveLost || used == onlySettings) {
 		return own, nil
 	}
 	return other, err
+}
+
+// locateWithoutOwn returns the location for a source that seems to be Chronik, but lacks the topic of its own registry.
+func (r *Reader) locateWithoutOwn(ctx context.Context) (location, error) {
+	if !r.o.ServesRegistry() {
+		return r.locateOther(ctx)
+	}
+	copies, err := r.o.Copies(ctx)
+	if err != nil {
+		return location{}, err
+	}
+	if copies.BuiltIn {
+		r.isChronik, r.identifiedAt = false, time.Time{} // the undo of an import also removes the topic
+		if err := r.identify(ctx); err != nil || r.isChronik {
+			return location{absent: true}, err
+		}
+	}
+	return r.locateOther(ctx)
 }
 
 // currentUsage returns a recent result if the topic is unavailable.

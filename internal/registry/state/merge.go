@@ -85,7 +85,9 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 		MergeOptions: o, local: s, from: &source,
 		follows: map[string]bool{}, diverged: map[string]bool{}, needed: map[*Version]bool{},
 	}
-	m.write(Key{Kind: KindSource, Subject: o.Source}.replace(s.sources.get(o.Source), &sourceValue{IDFloor: s.floorFor(o.Pair, from), Unused: s.unusedBy(o.Source, from)})...)
+	m.write(Key{Kind: KindSource, Subject: o.Source}.replace(s.sources.get(o.Source), &sourceValue{
+		IDFloor: s.floorFor(o.Pair, from), Unused: s.unusedBy(o.Source, from), BuiltIn: s.HasMergedBuiltIn(o.Source) || o.BuiltIn && from.HasVersions(),
+	})...)
 	subjects := m.subjects()
 	for _, subject := range subjects {
 		m.mark(subject, m.shouldFollow(subject))

@@ -12,6 +12,8 @@ type sourceValue struct {
 	IDFloor int32 `json:"idFloor"`
 	// Unused is the start of the source's own range, until an ID of that range is seen.
 	Unused int32 `json:"unused,omitempty"`
+	// BuiltIn means that the source's own registry has had versions, so the topic of any other registry there is outdated.
+	BuiltIn bool `json:"builtIn,omitempty"`
 
 	cluster string
 }
@@ -118,14 +120,10 @@ func (s *State) HasCopiedVersions(source string) bool {
 	return false
 }
 
-// HasCopiedRegistrations is HasCopiedVersions for the versions that a client has registered in Chronik.
-func (s *State) HasCopiedRegistrations(source string) bool {
-	for v := range s.versions.under("") {
-		if !v.Copied && s.hasCopied(v, source) {
-			return true
-		}
-	}
-	return false
+// HasMergedBuiltIn reports whether a mirror has ever seen a version in the own registry of a source cluster.
+func (s *State) HasMergedBuiltIn(source string) bool {
+	known := s.sources.get(source)
+	return known != nil && known.BuiltIn
 }
 
 // HasVersions reports whether any subject has a version, even a soft-deleted one.

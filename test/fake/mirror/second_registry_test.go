@@ -145,3 +145,27 @@ func TestTheSettingsOfASourceWithoutSchemasAreCopied(t *testing.T) {
 		dst.Await("the setting", func() bool { return strings.Contains(dst.callRegistry(http.MethodGet, "/config", ""), "FULL") })
 	})
 }
+
+func TestAMirrorDoesNotReturnToTheOutdatedRegistryOfItsSource(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, withRegistry())
+		restartSource := func(properties map[string]string) {
+			testcluster.Must(t, src.Stop())
+			for _, n := range src.Nodes {
+				n.Properties = properties
+			}
+			src.StartAll()
+		}
+		restartSource(withRegistry().Properties)
+		src.registerSchema("orders-value", "first")
+		src.CreateTopic("_schemas", 1, -1, "cleanup.policy=compact")
+		src.addExternalSchema(2, "second")
+		dst.mirrorAll()
+		dst.awaitSchema("/schemas/ids/1", "first")
+		restartSource(nil)
+		_, err := src.Admin.DeleteTopic(src.Ctx, metadata.SchemaRegistryTopic)
+		testcluster.Must(t, err)
+		dst.awaitSchemaSummary("the source no longer has the topic of its registry")
+		dst.awaitSchema("/subjects/orders-value/versions/1", "first")
+	})
+}
