@@ -22,7 +22,7 @@ type Sibling struct {
 	Client func() (*source.Client, error)
 }
 
-// sighting is where the source of a sibling stores its schemas.
+// sighting is where the source of a sibling stores its schemas, if that differed from the reader's location.
 type sighting struct {
 	location
 	at time.Time
@@ -39,8 +39,12 @@ func (r *Reader) checkSiblings(ctx context.Context, own location) error {
 		seen := r.sightings[s.Name]
 		if !s.Paused && (!r.isRecent(seen.at) || seen.contradicts(own)) {
 			found, err := r.locateThrough(ctx, s)
-			if err == nil { // otherwise, the sibling's own status reports that it does not reach its source
+			switch {
+			case err != nil: // the sibling's own status reports that it does not reach its source
+			case found.contradicts(own):
 				seen.location = found
+			default: // a shared location must not become a difference if the source moves its schemas during a pause
+				seen.location = location{}
 			}
 			seen.at = time.Now()
 			r.sightings[s.Name] = seen

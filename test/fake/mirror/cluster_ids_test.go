@@ -99,3 +99,23 @@ func TestAReplacedPrimaryAdoptsNoLostRecords(t *testing.T) {
 		primary.wantCommittedKeys("t", "copied", "new")
 	})
 }
+
+func TestAPausedMirrorOfTheSameSourceDoesNotStopTheCopyOfItsSchemas(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, withRegistry(), withRegistry())
+		src.CreateTopic("_schemas", 1, -1, "cleanup.policy=compact")
+		src.addExternalSchema(1, "first")
+		dst.mirrorAll()
+		second := &clusterv1.Mirror{Name: "second", Topics: []string{"payments"}}
+		dst.setSource(second.GetName(), src)
+		testcluster.Must(t, dst.tryCreate(second))
+		time.Sleep(time.Minute)
+		_, err := client.Call(dst.Ctx, dst.Kafka, &adminv1.Request{Operation: &adminv1.Request_ChangeMirror{
+			ChangeMirror: &adminv1.ChangeMirrorRequest{Mirror: second.GetName(), Action: clusterv1.ChangeMirror_ACTION_PAUSE},
+		}})
+		testcluster.Must(t, err)
+
+		wantText(t, src.registerSchema("other", "second"), `"id":100001,`) // the mirror now follows the built-in registry
+		dst.awaitSchema("/schemas/ids/100001", "second")
+	})
+}
