@@ -142,7 +142,7 @@ func (p *pass) unblocked(ctx context.Context, r *reading, topics []*metadata.Top
 	for _, n := range p.unreadGroups {
 		p.notes.add(n)
 	}
-	return p.blockUnreplicated(ctx, p.blockUpstream(ctx, ready, r.listed), ends), ends, nil
+	return p.blockUnreplicated(ctx, p.blockUpstream(ctx, ready, r), ends), ends, nil
 }
 
 // incomplete returns an error unless the reading shows the whole use of a topic's origin.

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
 // This file finds the source's topics that are themselves copies, and are behind their origin. Such a topic looks idle and
@@ -21,13 +22,17 @@ import (
 const behindOrigin = "the source's topic is itself a copy that is paused, stopped or behind, and the lag omits the records that it lacks; " +
 	"check 'chronik-server mirror describe' in the source"
 
+const lacksSchemas = "the source's topic is itself a copy whose schemas are not fully copied, so its records can lack a schema or decode " +
+	"with the wrong one; check 'chronik-server mirror describe' in the source"
+
 // upstream is the state of a copy in the source.
 type upstream struct {
-	stale   bool // it has not been complete within the quiet period
-	lagging bool // it lacks known records
+	stale         bool // it has not been complete within the quiet period
+	lagging       bool // it lacks known records
+	schemasBehind bool // the source's mirror has not copied all schemas
 }
 
-func upstreamOf(t *adminv1.MirroredTopic) (u upstream) {
+func upstreamOf(m *adminv1.MirrorDescription, t *adminv1.MirroredTopic) (u upstream) {
 	switch t.GetOrigin().GetState() {
 	case statePromoted, stateFailedOver:
 		return u
@@ -39,7 +44,13 @@ func upstreamOf(t *adminv1.MirroredTopic) (u upstream) {
 		u.stale = u.stale || p.GetLagMs() < 0 || p.GetLagMs() > mirror.QuietPeriod.Milliseconds()
 		u.lagging = u.lagging || p.GetLagRecords() != 0
 	}
+	u.schemasBehind = mirror.SchemasBehind(m.GetSchemas()) != nil
 	return u
+}
+
+// hidesSchemas reports whether the status of this cluster's schemas omits those that the source lacks.
+func (u upstream) hidesSchemas(status *mirrorv1.SchemaStatus) bool {
+	return u.schemasBehind && status.GetState() != mirrorv1.SchemaStatus_STATE_OFF
 }
 
 // readUpstream returns the source's copies by name. Most sources cannot respond, so only an outage counts as an error.
@@ -64,7 +75,7 @@ func (p *pass) readUpstream(ctx context.Context, topics []*metadata.Topic, liste
 	found := map[string]upstream{}
 	for _, m := range resp.GetDescribeMirrors().GetMirrors() {
 		for _, t := range m.GetTopics() {
-			found[t.GetName()] = upstreamOf(t)
+			found[t.GetName()] = upstreamOf(m, t)
 		}
 	}
 	return found, nil
@@ -78,22 +89,27 @@ func (p *pass) noteUpstream(ctx context.Context, r *reading) {
 	}
 	var notes []note
 	for _, t := range r.topics {
-		if found[t.Name].stale {
+		switch u := found[t.Name]; {
+		case u.stale:
 			notes = append(notes, note{kind: kindNotCopied, topic: t.Name, message: behindOrigin})
+		case u.hidesSchemas(r.schemas):
+			notes = append(notes, note{kind: kindNotCopied, topic: t.Name, message: lacksSchemas})
 		}
 	}
 	p.found(check{kind: checkUnreplicated}, notes...)
 }
 
-// blockUpstream returns those of some idle topics whose source has all records of its origin.
-func (p *pass) blockUpstream(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic) (ready []*metadata.Topic) {
-	found, err := p.readUpstream(ctx, topics, listed)
+// blockUpstream returns those of some idle topics whose source has all records and schemas of its origin.
+func (p *pass) blockUpstream(ctx context.Context, topics []*metadata.Topic, r *reading) (ready []*metadata.Topic) {
+	found, err := p.readUpstream(ctx, topics, r.listed)
 	for _, t := range topics {
 		switch u := found[t.Name]; {
 		case err != nil:
 			p.block(t, err.Error())
 		case u.stale || u.lagging:
 			p.block(t, behindOrigin)
+		case u.hidesSchemas(r.schemas):
+			p.block(t, lacksSchemas)
 		default:
 			ready = append(ready, t)
 		}

@@ -9,10 +9,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/client/mirrors/verify"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -145,5 +147,37 @@ func TestASourceThatIsAnOutdatedCopyIsReported(t *testing.T) {
 		b.change(clusterv1.ChangeMirror_ACTION_RESUME)
 		c.awaitWritable("t")
 		awaitCopied(a, c, "t")
+	})
+}
+
+func TestASourceThatLacksTheSchemasOfItsCopiesIsReported(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, withRegistry(), withRegistry())
+		o := withRegistry()
+		o.Prefix, o.Beside = "third", a.Cluster
+		c := newCluster(t, o)
+		c.setSource(mirrorName, b)
+		c.StartAll()
+		a.CreateTopic("t", 1, -1)
+		a.Produce("t", 0, "shared")
+		wantText(t, a.registerSchema("t-value", "payer"), `"id":1,`)
+		wantText(t, b.registerSchema("local", "payee"), `"id":1,`)
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		c.mirrorAll()
+		awaitCopied(a, c, "t")
+
+		const problem = "t: the source's topic is itself a copy whose schemas"
+		c.awaitSyncNote("NOT_COPIED "+problem, true)
+		c.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		c.awaitSyncNote("BLOCKED "+problem, true)
+
+		m := everything()
+		m.ExcludeTopics = []string{metadata.SchemaRegistryTopic}
+		_, err := client.Call(c.Ctx, c.Kafka, &adminv1.Request{Operation: &adminv1.Request_AlterMirror{
+			AlterMirror: &adminv1.AlterMirrorRequest{Mirror: m},
+		}})
+		testcluster.Must(t, err)
+		c.awaitWritable("t")
 	})
 }
