@@ -102,6 +102,30 @@ func TestANormalizingProducerKeepsTheIDOfTheDefaultThatConfluentHasCoerced(t *te
 	)
 }
 
+func TestAProducerThatConfluentHasNotNormalizedKeepsItsID(t *testing.T) {
+	const form = `{"type":"record","name":"R","fields":[{"name":"f","type":%s}]}`
+	number, union := [2]string{`"double","default":0.0`, `"double","default":0`}, [2]string{`["null","string"]`, `["null","string"],"default":"EU"`}
+	for _, c := range []struct {
+		types               [2]string
+		importQuery, config string
+	}{
+		{number, "?normalize=true", `{"normalize":true}`}, // from Karapace
+		{number, "", `{"compatibility":"NONE"}`},          // Confluent ignores the global setting
+		{union, "", `{"normalize":true}`},                 // from another Chronik registry
+	} {
+		other, sent := fmt.Sprintf(form, c.types[0]), fmt.Sprintf(form, c.types[1])
+		script(t,
+			`PUT /mode {"mode":"IMPORT"}`, `{}`,
+			"POST /subjects/a-key/versions"+c.importQuery+" "+body(other, `"id":1,"copied":true`), `{}`,
+			"POST /subjects/a-key/versions"+c.importQuery+" "+body(sent, `"id":2,"copied":true`), `{}`,
+			`PUT /mode {"mode":"READWRITE"}`, `{}`,
+			`PUT /config {"normalize":true}`, `{}`,
+			"PUT /config/a-key "+c.config, `{}`,
+			register("a-key", sent), `{"id":2}`,
+		)
+	}
+}
+
 func TestAJSONKeyKeepsTheIDOfASchemaThatKarapaceHasRounded(t *testing.T) {
 	const typeJSON, form = `"schemaType":"JSON"`, `{"maximum":%s,"type":"number"}`
 	for subject, want := range map[string]string{"price-key": `{"id":1,"version":1}`, "price-value": `{"id":2,"version":2}`} {

@@ -23,7 +23,7 @@ func (s *State) prepareImport(sub *Submission) (*Registration, error) {
 		version:   Version{Subject: sub.Subject, Number: sub.Version, ID: sub.ID, Millis: sub.Millis, Deleted: sub.Deleted},
 	}
 	r.version.EmptyMetadata, r.version.EmptyValues = sub.hasEmptyMetadata(), sub.origin().of(c.Metadata)
-	r.version.Copied = sub.Copied
+	r.version.Copied, r.version.Sorted = sub.Copied, sub.Copied && sub.Normalize
 	// Confluent derives the GUID from its own format of the text. HasCopiedPlaceholders also needs that GUID.
 	if sub.Copied || c.addsPlaceholders(sub) {
 		r.schema.GUID = sub.guid()
@@ -57,7 +57,7 @@ func (s *State) prepareImport(sub *Submission) (*Registration, error) {
 		return nil, conflict
 	case old != nil:
 		r.version.Number, r.version.Millis = old.Number, cmp.Or(sub.Millis, old.Millis)
-		r.version.EmptyValues, r.version.Copied = old.EmptyValues, old.Copied
+		r.version.EmptyValues, r.version.Copied, r.version.Sorted = old.EmptyValues, old.Copied, old.Sorted
 	case sub.Version <= 0:
 		r.version.Number, err = s.nextVersion(sub.Subject, s.highestNumber(sub.Subject), func(int32) string { return r.schema.digest })
 	}

@@ -257,7 +257,7 @@ func (s *State) findByContent(ctx context.Context, versions []*Version, sub *Sub
 		versions = slices.DeleteFunc(versions, func(v *Version) bool { return v.EmptyValues == emptyRegistered })
 	}
 	v, err := s.findFirst(ctx, versions, wanted, candidates)
-	mayPrecedeNormalization := v != nil && v.Copied && candidates[0].normalized && candidates[0].Type == schema.Avro
+	mayPrecedeNormalization := v != nil && v.Copied && !v.Sorted && candidates[0].Type == schema.Avro && s.confluentNormalizes(sub)
 	if v != nil && !mayPrecedeNormalization || err != nil || candidates[0].Type == schema.Protobuf {
 		return v, err
 	}
@@ -269,15 +269,24 @@ func (s *State) findByContent(ctx context.Context, versions []*Version, sub *Sub
 	if v == nil {
 		return s.findFirst(ctx, versions, wanted, slices.Concat(equal, coerced))
 	}
-	// If Confluent has stored both forms, its normalizing producers have the ID of the coerced one.
-	versions = slices.DeleteFunc(versions, func(other *Version) bool {
-		return !other.Copied || other.Deleted || s.HasForeignGUID(s.SchemaOf(other))
-	})
+	// If Confluent has stored both spellings of a number, its normalizing producers have the ID of the coerced one.
+	if len(coerced) == 0 || coerced[0].identity != candidates[0].parsed.RoundedAvroIdentity() {
+		return v, nil
+	}
+	versions = slices.DeleteFunc(versions, func(other *Version) bool { return !other.Copied || other.Sorted || other.Deleted })
 	for _, c := range coerced {
 		c.normalized, c.java = false, false // these comparisons would accept both forms
 	}
 	normal, err := s.findFirst(ctx, versions, wanted, coerced)
 	return cmp.Or(normal, v), err
+}
+
+// confluentNormalizes reports whether Confluent would normalize a submission. There, a subject with settings inherits none.
+func (s *State) confluentNormalizes(sub *Submission) bool {
+	if own := s.configs.get(sub.Subject); own != nil {
+		return sub.Normalize || enabled(own.Normalize)
+	}
+	return sub.Normalize || enabled(s.Config(Global).Normalize)
 }
 
 // coercedByConfluent returns a copy of each candidate that matches what Confluent's normalization makes of a sent Avro schema.

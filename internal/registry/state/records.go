@@ -118,6 +118,8 @@ type Version struct {
 	EmptyValues EmptyValues `json:"emptyValues,omitempty"`
 	// Copied means that a copy, or a mirror of another product, has added the version. Release 0.4.0 ignores it.
 	Copied bool `json:"copied,omitempty"`
+	// Sorted means that the copy has normalized the schema, as it does for Karapace. Release 0.4.0 ignores it.
+	Sorted bool `json:"sorted,omitempty"`
 }
 
 func (v *Version) key() string { return versionKey(v.Subject, v.Number) }

@@ -201,7 +201,7 @@ func (t *Translation) add(key string) {
 		content := contentOf(v.Schema, nil)
 		t.apply((&Version{
 			Subject: v.Subject, Number: v.Number, ID: v.ID, Millis: max(v.Millis, 0), Deleted: v.Deleted, EmptyMetadata: content.hasEmptyMetadata(),
-			EmptyValues: emptyImported.of(content.Metadata), Copied: true,
+			EmptyValues: emptyImported.of(content.Metadata), Copied: true, Sorted: v.Sorted,
 		}).record())
 	}
 }
