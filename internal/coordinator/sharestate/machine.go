@@ -211,6 +211,13 @@ func (m *Machine) sweepAfter(d time.Duration) []coordinator.Timer {
 	return []coordinator.Timer{{ID: "sweep", After: d}}
 }
 
+// awaitsCopy reports whether a state is from before a failback or an undo. A load would count as a delivery in this cluster,
+// so the mirror would no longer replace the state.
+func (m *Machine) awaitsCopy(key Key, s State) bool {
+	mirror, mirrored := m.o.Mirror(key)
+	return mirrored && mirror.Copying && s.LeaderEpoch <= mirror.TruncatedEpoch
+}
+
 // Expire implements coordinator.Machine. It sweeps all share partitions.
 //
 // A partition that does not exist was deleted: Initialize found it in this image or an older one, because the image
@@ -230,7 +237,9 @@ func (m *Machine) Expire(coordinator.Now, any) (res coordinator.Result) {
 				add(s.Record(key))
 			}
 		case exists && hasDeadLetters(s.Snapshot):
-			m.o.Resume(key)
+			if !m.awaitsCopy(key, s) {
+				m.o.Resume(key)
+			}
 			again = true
 		case exists:
 		case size < sweepBytes:
