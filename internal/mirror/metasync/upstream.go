@@ -25,11 +25,15 @@ const behindOrigin = "the source's topic is itself a copy that is paused, stoppe
 const lacksSchemas = "the source's topic is itself a copy whose schemas are not fully copied, so its records can lack a schema or decode " +
 	"with the wrong one; check 'chronik-server mirror describe' in the source"
 
+const holdsOffsets = "the source's topic is itself a copy whose group offsets are held back, so consumers can repeat or skip records; " +
+	"check 'chronik-server mirror describe' in the source"
+
 // upstream is the state of a copy in the source.
 type upstream struct {
 	stale         bool // it has not been complete within the quiet period
 	lagging       bool // it lacks known records
 	schemasBehind bool // the source's mirror has not copied all schemas
+	offsetsHeld   bool // the source's mirror stores no group offsets
 }
 
 func upstreamOf(m *adminv1.MirrorDescription, t *adminv1.MirroredTopic) (u upstream) {
@@ -45,6 +49,7 @@ func upstreamOf(m *adminv1.MirrorDescription, t *adminv1.MirroredTopic) (u upstr
 		u.lagging = u.lagging || p.GetLagRecords() != 0
 	}
 	u.schemasBehind = mirror.SchemasBehind(m.GetSchemas()) != nil
+	u.offsetsHeld = slices.ContainsFunc(m.GetSync().GetNotes(), func(n *mirrorv1.SyncStatus_Note) bool { return n.GetKind() == kindOffsetsHeld })
 	return u
 }
 
@@ -94,12 +99,14 @@ func (p *pass) noteUpstream(ctx context.Context, r *reading) {
 			notes = append(notes, note{kind: kindNotCopied, topic: t.Name, message: behindOrigin})
 		case u.hidesSchemas(r.schemas):
 			notes = append(notes, note{kind: kindNotCopied, topic: t.Name, message: lacksSchemas})
+		case u.offsetsHeld && len(p.mirror.GetGroups()) > 0:
+			notes = append(notes, note{kind: kindNotCopied, topic: t.Name, message: holdsOffsets})
 		}
 	}
 	p.found(check{kind: checkUnreplicated}, notes...)
 }
 
-// blockUpstream returns those of some idle topics whose source has all records and schemas of its origin.
+// blockUpstream returns those of some idle topics whose source has all records, schemas and group offsets of its origin.
 func (p *pass) blockUpstream(ctx context.Context, topics []*metadata.Topic, r *reading) (ready []*metadata.Topic) {
 	found, err := p.readUpstream(ctx, topics, r.listed)
 	for _, t := range topics {
@@ -110,6 +117,8 @@ func (p *pass) blockUpstream(ctx context.Context, topics []*metadata.Topic, r *r
 			p.block(t, behindOrigin)
 		case u.hidesSchemas(r.schemas):
 			p.block(t, lacksSchemas)
+		case u.offsetsHeld && len(p.mirror.GetGroups()) > 0:
+			p.block(t, holdsOffsets)
 		default:
 			ready = append(ready, t)
 		}

@@ -181,3 +181,35 @@ func TestASourceThatLacksTheSchemasOfItsCopiesIsReported(t *testing.T) {
 		c.awaitWritable("t")
 	})
 }
+
+func TestASourceThatHoldsBackTheOffsetsOfItsCopiesIsReported(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		c := newCluster(t, testcluster.Options{Prefix: "third", Beside: a.Cluster})
+		c.setSource(mirrorName, b)
+		c.StartAll()
+		a.CreateTopic("jobs", 1, -1)
+		a.CreateTopic("results", 1, -1)
+		a.Produce("jobs", 0, "first")
+		a.Produce("results", 0, "earlier")
+		b.mirrorAll()
+		awaitCopied(a, b, "jobs")
+		awaitCopied(a, b, "results")
+		c.mirrorAll()
+		awaitCopied(a, c, "jobs")
+		b.change(clusterv1.ChangeMirror_ACTION_PAUSE, "results")
+		time.Sleep(time.Minute) // for a fetch in flight, on the fake clock
+		a.Produce("results", 0, "done")
+		a.setOffsetReset("workers", "earliest")
+		a.receiveJob("first", kgo.AckAccept)
+
+		b.awaitSyncNote("OFFSETS_HELD results", true)
+		const problem = "jobs: the source's topic is itself a copy whose group offsets"
+		c.awaitSyncNote("NOT_COPIED "+problem, true)
+		c.change(clusterv1.ChangeMirror_ACTION_PROMOTE, "jobs")
+		c.awaitSyncNote("BLOCKED "+problem, true)
+		b.change(clusterv1.ChangeMirror_ACTION_RESUME, "results")
+		c.awaitWritable("jobs")
+		c.awaitShareStart(1)
+	})
+}
