@@ -228,3 +228,11 @@ func TestAnAvroKeyKeepsItsIDFromKarapaceInAFurtherSubject(t *testing.T) {
 		register("new-key", sent), `{"id":1,"version":1}`,
 	)...)
 }
+
+func TestALookupFindsAFileWhoseEmptyDefaultKarapaceHasDropped(t *testing.T) {
+	const form = `syntax = "proto2"; message Key { optional string s = 1%s; }`
+	script(t, append(copyProtobuf("order-key", fmt.Sprintf(form, "")),
+		lookUpProtobuf("order-key", fmt.Sprintf(form, ` [default = ""]`)), `{"id":1}`,
+		lookUpProtobuf("order-key", fmt.Sprintf(form, ` [default = "x"]`)), 40403,
+	)...)
+}

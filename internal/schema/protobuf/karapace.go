@@ -20,11 +20,12 @@ func (w *Writer) MayBeReduced() bool {
 		changes = changes || len(e.ReservedRange)+len(e.ReservedName) > 0
 	})
 	eachPart(w.schema.file.FileDescriptorProto(), func(m *descriptorpb.DescriptorProto) { changes = changes || len(m.Extension) > 0 })
+	eachPart(w.schema.file.FileDescriptorProto(), func(f *descriptorpb.FieldDescriptorProto) { changes = changes || hasEmptyDefault(f) })
 	return w.form == descriptorForm || changes && !w.HidesOrder()
 }
 
 // ReducedTo reports whether a stored schema is what Karapace keeps of the writer's. It has the same fields and message indexes,
-// but its enums reserve nothing. Of a descriptor, Karapace also drops the services and most options, so that map entries
+// but its enums reserve nothing, and it has no empty defaults. Of a descriptor, Karapace also drops the services and most options, so that map entries
 // become ordinary messages, and it prints optimize_for as a number. In a text, it puts quotes around all values within an
 // aggregate option. Both make the option invalid. It also moves nested extend blocks to the top level.
 func (w *Writer) ReducedTo(stored *Schema) bool {
@@ -56,6 +57,8 @@ func (w *Writer) reduce(sent, stored *Schema) (file, theirs *descriptorpb.FileDe
 	slices.SortFunc(file.Extension, byName)
 	slices.SortFunc(theirs.Extension, byName)
 	eachPart(file, func(e *descriptorpb.EnumDescriptorProto) { e.ReservedRange, e.ReservedName = nil, nil })
+	dropEmptyDefaults(file)
+	dropEmptyDefaults(theirs)
 	if w.form == descriptorForm && file.Edition == nil { // Karapace stores no edition, whose options can select an encoding
 		reduceDescriptor(file)
 		dropOptimizeFor(theirs)
@@ -88,6 +91,18 @@ func reduceDescriptor(file *descriptorpb.FileDescriptorProto) {
 		f.Options, f.JsonName = nil, new(defaultJSONName(f.GetName()))
 		// Readers need the default of an optional field, and Karapace cannot store a proto2 descriptor with such a field.
 		if f.OneofIndex != nil || f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REQUIRED {
+			f.DefaultValue = nil
+		}
+	})
+}
+
+func hasEmptyDefault(f *descriptorpb.FieldDescriptorProto) bool {
+	return f.DefaultValue != nil && f.GetDefaultValue() == ""
+}
+
+func dropEmptyDefaults(file *descriptorpb.FileDescriptorProto) {
+	eachPart(file, func(f *descriptorpb.FieldDescriptorProto) {
+		if hasEmptyDefault(f) {
 			f.DefaultValue = nil
 		}
 	})
