@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -56,6 +57,16 @@ var compatibilityLevels = []string{"NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "F
 func checkCompatibilityLevel(level string) error {
 	if !slices.Contains(compatibilityLevels, strings.ToUpper(level)) {
 		return errors.New("must be one of: " + strings.Join(compatibilityLevels, ", "))
+	}
+	return nil
+}
+
+var topicNameOrEmpty = regexp.MustCompile(`^[\w.-]*$`)
+
+// checkExternalTopic rejects a value that no topic can have, because it would silently disable the protection of the IDs.
+func checkExternalTopic(name string) error {
+	if !topicNameOrEmpty.MatchString(name) {
+		return fmt.Errorf("invalid topic name %q; set one name of letters, digits, '.', '_' and '-'", name)
 	}
 	return nil
 }

@@ -33,6 +33,7 @@ func TestRegistryListeners(t *testing.T) {
 	for want, settings := range map[string][]string{
 		"use http://host:port": {"registry.listeners=localhost:8081"},
 		"9092":                 {"registry.listeners=http://:9092"},
+		"invalid topic name":   {"registry.external.topic=_schemas,old"},
 		"rename that listener": append(sameName, "registry.listeners=http://:8081"),
 	} {
 		if _, err := Load(Sources{Mode: Standalone, Flags: set(settings...)}); err == nil || !strings.Contains(err.Error(), want) {

@@ -37,6 +37,7 @@ func registryProperties() []Property {
 		},
 		{
 			Name: "registry.external.topic", Type: String, Default: "_schemas", Own: true, emptyDisables: true,
+			Limit: checked("one topic name", checkExternalTopic),
 			Doc: "The topic of Confluent Schema Registry or Karapace. While it exists, the built-in registry assigns none of its IDs, " +
 				"and warns about schemas that were not copied. An empty value disables that. Set the same value on all brokers.",
 			field: func(s *Settings) any { return &s.RegistryExternalTopic },
