@@ -68,6 +68,18 @@ func (f *findings) awaits(current *state.State, subject string) bool {
 	})
 }
 
+// awaitsKeys reports whether a subject of keys still waits for a copy.
+func (f *findings) awaitsKeys(current *state.State) bool {
+	for subject := range f.awaited {
+		if isKey(subject) && f.awaits(current, subject) {
+			return true
+		}
+	}
+	return false
+}
+
+func isKey(subject string) bool { return strings.HasSuffix(subject, "-key") }
+
 func (f *findings) reserve(id int32) {
 	if roomAbove(id) < metadata.MaxSchemaIDFloor {
 		f.reservable = max(f.reservable, id)

@@ -107,6 +107,10 @@ func (g *Guard) Admit(ctx context.Context, current *state.State, subject string)
 		return 0, state.Errorf(state.CodeNotPermitted, "Subject '%s' has schemas in topic %s that this registry lacks; %s.",
 			subject, t.Name, f.remedy(t))
 	}
+	if isKey(subject) && f.awaitsKeys(current) { // a second ID would send equal keys to different partitions
+		return 0, state.Errorf(state.CodeNotPermitted, "Subject '%s' may need the ID of a key schema in topic %s that this registry lacks; %s.",
+			subject, t.Name, f.remedy(t))
+	}
 	return schema.RoomAbove(f.maxID), nil
 }
 

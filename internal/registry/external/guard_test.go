@@ -419,6 +419,19 @@ func TestTheMetadataRecordsTheIDsOfATruncatedTopicIfTheRegistryCannot(t *testing
 	}
 }
 
+func TestANewKeyWaitsForTheCopyOfOtherKeys(t *testing.T) {
+	for awaited, rejected := range map[string]bool{"orders-key": true, "orders-value": false} {
+		current := state.Empty("")
+		g, _ := watch(t, &leader{subjects: []string{awaited}}, current)
+		if _, err := g.Admit(t.Context(), current, "new-key"); (err != nil) != rejected {
+			t.Errorf("while %s waits, a new key gets %v", awaited, err)
+		}
+		if _, err := g.Admit(t.Context(), current, "new-value"); err != nil {
+			t.Errorf("while %s waits, a new value gets %v", awaited, err)
+		}
+	}
+}
+
 func TestNeedlessAndExhaustingReservationsAreNotStored(t *testing.T) {
 	for name, prepare := range map[string]func(*Guard){
 		"the last ID": func(g *Guard) {
