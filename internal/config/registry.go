@@ -73,8 +73,8 @@ func checkExternalTopic(name string) error {
 
 func checkOrigin(item string) error {
 	_, host, _ := strings.Cut(item, "://")
-	if item != "*" && (host == "" || strings.Contains(host, "/") || strings.Count(item, "*") > 1) {
-		return fmt.Errorf("invalid origin %q; use *, or a scheme and a host without a path, as in https://ui.example.com:8000", item)
+	if item != "*" && (host == "" || strings.Contains(host, "/") || strings.Count(item, "*") > 1 || strings.ContainsAny(item, `?|(\`)) {
+		return fmt.Errorf("invalid origin %q; use *, or a scheme and a host without a path or a regular expression, as in https://ui.example.com:8000", item)
 	}
 	return nil
 }

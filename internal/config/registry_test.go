@@ -33,6 +33,7 @@ func TestRegistryListeners(t *testing.T) {
 	for want, settings := range map[string][]string{
 		"use http://host:port": {"registry.listeners=localhost:8081"},
 		"9092":                 {"registry.listeners=http://:9092"},
+		"regular expression":   {"registry.access.control.allow.origin=https?://*.example.com"},
 		"invalid topic name":   {"registry.external.topic=_schemas,old"},
 		"rename that listener": append(sameName, "registry.listeners=http://:8081"),
 	} {
