@@ -197,6 +197,18 @@ func TestAReferenceRevealsNothingElse(t *testing.T) {
 	r.want("GET /subjects", `["t-value"]`)
 }
 
+func TestADuplicateDoesNotHideAReadableImport(t *testing.T) {
+	r := newRig(t)
+	const fixed = `{"type":"fixed","name":"F","size":1}`
+	r.want(`PUT /mode {"mode":"IMPORT"}`, `{}`)
+	r.want(register("F", fixed, `"id":1`), `{}`)
+	r.want(register("F", fixed, `"id":2`), `{}`)
+	r.want(register("t-value", `["F"]`, `"references":[{"name":"F","subject":"F","version":1}]`, `"id":3`), `{}`)
+	r.want("POST /subjects/F "+body(fixed), `{"version":2}`)
+	r.actAs("bob", permission{acl.Write, "t"})
+	r.want("POST /subjects/F "+body(fixed), `{"version":1}`)
+}
+
 func TestADenialWinsOverAReference(t *testing.T) {
 	r := importingRig(t)
 	r.actAs("bob", permission{acl.Read, "t"})

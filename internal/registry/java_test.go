@@ -183,7 +183,9 @@ func TestANormalizingClientFindsWhatConfluentHasNormalized(t *testing.T) {
 		`{"type":"fixed","name":"F","namespace":"","size":1}`: `{"type":"fixed","name":"F","size":1}`,
 	} {
 		script(t,
-			register("a", withType(kept)), `{"id":1}`,
+			`PUT /mode {"mode":"IMPORT"}`, `{}`,
+			register("a", withType(kept), `"id":1,"copied":true`), `{"id":1}`,
+			`PUT /mode {"mode":"READWRITE"}`, `{}`,
 			"POST /subjects/a?normalize=true "+body(withType(sent)), `{"id":1}`,
 			"POST /subjects/a/versions?normalize=true "+body(withType(sent)), `{"id":1}`,
 			"POST /subjects/a "+body(withType(sent)), 40403,

@@ -106,22 +106,40 @@ func TestAProducerThatConfluentHasNotNormalizedKeepsItsID(t *testing.T) {
 	const form = `{"type":"record","name":"R","fields":[{"name":"f","type":%s}]}`
 	number, union := [2]string{`"double","default":0.0`, `"double","default":0`}, [2]string{`["null","string"]`, `["null","string"],"default":"EU"`}
 	for _, c := range []struct {
-		types               [2]string
-		importQuery, config string
+		types          [2]string
+		member, config string
 	}{
-		{number, "?normalize=true", `{"normalize":true}`}, // from Karapace
-		{number, "", `{"compatibility":"NONE"}`},          // Confluent ignores the global setting
-		{union, "", `{"normalize":true}`},                 // from another Chronik registry
+		{number, `"sorted":true`, `{"normalize":true}`},        // from Karapace
+		{number, `"sorted":false`, `{"compatibility":"NONE"}`}, // Confluent ignores the global setting
+		{union, `"sorted":false`, `{"normalize":true}`},        // from another Chronik registry
 	} {
 		other, sent := fmt.Sprintf(form, c.types[0]), fmt.Sprintf(form, c.types[1])
 		script(t,
 			`PUT /mode {"mode":"IMPORT"}`, `{}`,
-			"POST /subjects/a-key/versions"+c.importQuery+" "+body(other, `"id":1,"copied":true`), `{}`,
-			"POST /subjects/a-key/versions"+c.importQuery+" "+body(sent, `"id":2,"copied":true`), `{}`,
+			register("a-key", other, `"id":1,"copied":true`, c.member), `{}`,
+			register("a-key", sent, `"id":2,"copied":true`, c.member), `{}`,
 			`PUT /mode {"mode":"READWRITE"}`, `{}`,
 			`PUT /config {"normalize":true}`, `{}`,
 			"PUT /config/a-key "+c.config, `{}`,
 			register("a-key", sent), `{"id":2}`,
+		)
+	}
+}
+
+func TestARevisionWithADefaultThatConfluentDropsGetsAVersionElsewhere(t *testing.T) {
+	const form = `{"type":"record","name":"R","fields":[{"name":"f","type":["null","string"]%s}]}`
+	for _, c := range []struct{ member, config, want string }{
+		{`"sorted":false`, `{"normalize":true}`, `{"id":1}`},
+		{`"sorted":true`, `{"normalize":true}`, `{"id":2}`},
+		{`"sorted":false`, `{"compatibility":"NONE"}`, `{"id":2}`},
+	} {
+		script(t,
+			`PUT /mode {"mode":"IMPORT"}`, `{}`,
+			register("a", fmt.Sprintf(form, ""), `"id":1,"copied":true`, c.member), `{}`,
+			`PUT /mode {"mode":"READWRITE"}`, `{}`,
+			`PUT /config {"normalize":true}`, `{}`,
+			"PUT /config/a "+c.config, `{}`,
+			register("a", fmt.Sprintf(form, `,"default":"EU"`)), c.want,
 		)
 	}
 }
@@ -163,7 +181,12 @@ func TestNormalizationIgnoresARepeatedReference(t *testing.T) {
 func TestANormalizingProducerKeepsTheIDOfAFileThatKarapaceHasNotSorted(t *testing.T) {
 	const unsorted = `syntax = "proto3"; message Key { int32 b = 2; int32 a = 1; } enum E { Z = 0; Y = 2; X = 1; }`
 	for _, sent := range []string{unsorted, descriptorOf(t, unsorted)} {
-		script(t, append(copyProtobuf("order-key", unsorted), registerNormalized("order-key", sent), `{"id":1,"version":1}`)...)
+		script(t, append(copyProtobuf("order-key", unsorted),
+			registerNormalized("order-key", sent), `{"id":1,"version":1}`,
+			registerNormalized("further-key", sent), `{"id":1,"version":1}`,
+			registerNormalized("further-key", sent), `{"id":1,"version":1}`,
+			lookUpProtobuf("further-key?normalize=true", sent), `{"id":1,"version":1}`,
+		)...)
 		script(t,
 			register("order-key", unsorted, typeProtobuf), `{"id":1}`,
 			registerNormalized("order-key", sent), `{"id":2}`, // as in Confluent

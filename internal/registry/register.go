@@ -28,6 +28,7 @@ func (c *call) submissionTo(subject string) (*state.Submission, error) {
 		Millis       int64             `json:"ts"`
 		Deleted      bool              `json:"deleted"`
 		Copied       bool              `json:"copied"`
+		Sorted       bool              `json:"sorted"`
 		EmptyValues  state.EmptyValues `json:"emptyValues"`
 		TagsToAdd    []json.RawMessage `json:"schemaTagsToAdd"`
 		TagsToRemove []json.RawMessage `json:"schemaTagsToRemove"`
@@ -51,6 +52,7 @@ func (c *call) submissionTo(subject string) (*state.Submission, error) {
 		JavaScript: c.flag(javaScriptParameter), FailedOver: c.o.FailedOver,
 		FirstLevel: c.o.RequireLevel("placeholders in Protobuf schemas") != nil,
 		ID:         max(body.ID, 0), GUID: body.GUID, Millis: body.Millis, Deleted: body.Deleted, Copied: body.Copied, EmptyValues: body.EmptyValues,
+		Sorted: body.Sorted,
 	}, nil
 }
 
@@ -61,6 +63,11 @@ func (c *call) lookup() (any, error) {
 			return nil, err
 		}
 		sub.ID = 0 // clients send back whole entities
+		v, err := c.state.Lookup(c.ctx, sub, c.filter())
+		if err != nil || c.readable(v) {
+			return v, err
+		}
+		sub.Among = c.readable // another producer's duplicate of an import must not hide the version that this one may read
 		return c.state.Lookup(c.ctx, sub, c.filter())
 	}))
 }

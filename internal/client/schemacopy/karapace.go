@@ -24,6 +24,7 @@ func (s *snapshot) adaptKarapace(byKarapace func(id int) bool) {
 			continue
 		}
 		if normalized, ok := s.normalize(v); ok { // otherwise, it is copied as text
+			normalized.Sorted = true
 			s.replace(normalized)
 			sorted[v.Subject] = true
 		}

@@ -12,6 +12,8 @@ import (
 type Entry struct {
 	Version
 	Deleted bool `json:"deleted,omitempty"`
+	// Sorted means that a copy has normalized the text.
+	Sorted bool `json:"-"`
 }
 
 // History returns the versions of a subject, oldest first, optionally with the soft-deleted ones.
@@ -28,7 +30,7 @@ func (c *Client) History(ctx context.Context, subject string, deleted bool) ([]E
 	return Each(ctx, numbers, func(ctx context.Context, number int) (Entry, error) {
 		v, err := c.Version(ctx, subject, number, deleted)
 		_, isLive := slices.BinarySearch(live, number)
-		return Entry{v, !isLive}, err
+		return Entry{Version: v, Deleted: !isLive}, err
 	})
 }
 
@@ -38,7 +40,7 @@ func (c *Client) Newest(ctx context.Context, names []string) ([]Entry, error) {
 	return Each(ctx, names, func(ctx context.Context, name string) (Entry, error) {
 		v, err := c.Version(ctx, name, Latest, false)
 		if IsNotFound(err) || Status(err) == http.StatusForbidden {
-			return Entry{Version{Subject: name}, IsNotFound(err)}, nil
+			return Entry{Version: Version{Subject: name}, Deleted: IsNotFound(err)}, nil
 		}
 		v.Subject = name // an alias returns the name of its target
 		return Entry{Version: v}, err

@@ -126,7 +126,8 @@ func (c *Client) Import(ctx context.Context, e Entry) error {
 	body := struct {
 		Entry
 		Copied bool `json:"copied"`
-	}{e, true}
+		Sorted bool `json:"sorted,omitempty"`
+	}{e, true, e.Sorted}
 	return c.do(ctx, http.MethodPost, path, body, withMember(new(struct{}), "id"))
 }
 

@@ -22,7 +22,11 @@ func (s *State) sharedKey(ctx context.Context, sub *Submission, c *candidate) (*
 	candidates := withSteps([]*candidate{c}, convertedByJava)
 	v, err := s.find(ctx, own, sub, candidates...)
 	if v == nil && err == nil {
-		v, err = s.find(ctx, s.keyVersions(c), sub, candidates...)
+		others := s.keyVersions(c)
+		v, err = s.find(ctx, others, sub, candidates...)
+		if v == nil && err == nil {
+			v, err = s.findUnsorted(ctx, others, sub, []*candidate{c})
+		}
 	}
 	if v == nil || err != nil || !s.suitsNewVersion(sub, c, v) {
 		return nil, err

@@ -26,6 +26,8 @@ type Submission struct {
 	Version int32
 	// Guard sees the versions that the schema references directly.
 	Guard Guard
+	// Among, unless it is nil, selects the versions that a lookup may find.
+	Among func(*Version) bool
 	// Java means that the client is written in Java, and so cannot send every schema as it is.
 	Java bool
 	// JavaScript means that the client may be Confluent's for JavaScript, which gives map entries no index.
@@ -45,6 +47,8 @@ type Submission struct {
 	Deleted bool
 	// Copied means that the content is exactly what another registry has stored, and may be incomplete or invalid.
 	Copied bool
+	// Sorted means that the copy has normalized the content.
+	Sorted bool
 	// EmptyValues is what another Chronik registry reports for the version.
 	EmptyValues EmptyValues
 }
@@ -198,7 +202,11 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 		uninherited.loose = c.normalized
 		candidates = append(candidates, uninherited)
 	}
-	v, err := s.find(ctx, s.Versions(sub.Subject, f), sub, withSteps(candidates, reducedByKarapace)...)
+	versions := s.Versions(sub.Subject, f)
+	if sub.Among != nil {
+		versions = slices.DeleteFunc(versions, func(v *Version) bool { return !sub.Among(v) })
+	}
+	v, err := s.find(ctx, versions, sub, withSteps(candidates, reducedByKarapace)...)
 	if v != nil || err != nil {
 		return v, err
 	}
@@ -256,54 +264,30 @@ func (s *State) findByContent(ctx context.Context, versions []*Version, sub *Sub
 	if sub.withoutNulls() != nil { // the caller searches these versions without the nulls
 		versions = slices.DeleteFunc(versions, func(v *Version) bool { return v.EmptyValues == emptyRegistered })
 	}
-	v, err := s.findFirst(ctx, versions, wanted, candidates)
-	mayPrecedeNormalization := v != nil && v.Copied && !v.Sorted && candidates[0].Type == schema.Avro && s.confluentNormalizes(sub)
-	if v != nil && !mayPrecedeNormalization || err != nil || candidates[0].Type == schema.Protobuf {
-		return v, err
+	exact, err := s.findFirst(ctx, versions, wanted, candidates)
+	if err != nil || candidates[0].Type == schema.Protobuf {
+		return exact, err
+	}
+	mayBeCoerced := candidates[0].Type == schema.Avro && candidates[0].normalized && s.confluentNormalizes(sub)
+	if exact != nil && (!mayBeCoerced || !exact.mayBeFromConfluent()) {
+		return exact, nil
 	}
 	equal, identity := make([]*candidate, len(candidates)), candidates[0].parsed.AvroIdentity(false)
 	for i, c := range candidates {
 		equal[i] = &candidate{Content: c.Content, equal: true, identity: identity, java: sub.Java, normalized: c.normalized}
 	}
-	coerced := coercedByConfluent(equal, candidates[0])
-	if v == nil {
-		return s.findFirst(ctx, versions, wanted, slices.Concat(equal, coerced))
+	if exact != nil {
+		return s.preferCoerced(ctx, versions, wanted, equal, candidates[0].parsed, exact)
 	}
-	// If Confluent has stored both spellings of a number, its normalizing producers have the ID of the coerced one.
-	if len(coerced) == 0 || coerced[0].identity != candidates[0].parsed.RoundedAvroIdentity() {
-		return v, nil
+	v, err := s.findFirst(ctx, versions, wanted, equal)
+	if v != nil && !v.Deleted || err != nil || !mayBeCoerced {
+		return v, err
 	}
-	versions = slices.DeleteFunc(versions, func(other *Version) bool { return !other.Copied || other.Sorted || other.Deleted })
-	for _, c := range coerced {
-		c.normalized, c.java = false, false // these comparisons would accept both forms
+	coerced, err := s.findCoerced(ctx, versions, wanted, equal, candidates[0].parsed)
+	if coerced != nil && !coerced.Deleted {
+		return coerced, nil
 	}
-	normal, err := s.findFirst(ctx, versions, wanted, coerced)
-	return cmp.Or(normal, v), err
-}
-
-// confluentNormalizes reports whether Confluent would normalize a submission. There, a subject with settings inherits none.
-func (s *State) confluentNormalizes(sub *Submission) bool {
-	if own := s.configs.get(sub.Subject); own != nil {
-		return sub.Normalize || enabled(own.Normalize)
-	}
-	return sub.Normalize || enabled(s.Config(Global).Normalize)
-}
-
-// coercedByConfluent returns a copy of each candidate that matches what Confluent's normalization makes of a sent Avro schema.
-// It returns nil if that has the identity of the candidates.
-func coercedByConfluent(candidates []*candidate, sent *candidate) (coerced []*candidate) {
-	if !sent.normalized {
-		return nil
-	}
-	identity := sent.parsed.CoercedAvroIdentity()
-	for _, c := range candidates {
-		if c.identity != identity {
-			other := *c
-			other.Text, other.identity = identity, identity
-			coerced = append(coerced, &other)
-		}
-	}
-	return coerced
+	return cmp.Or(v, coerced), err
 }
 
 // byPreference moves the versions with exactly the content of a candidate to the end, as Confluent prefers them. Otherwise, a later

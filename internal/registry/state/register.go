@@ -219,10 +219,18 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 		lastStep = reducedByKarapace
 	}
 	v, err := s.find(ctx, versions, sub, withSteps(candidates, lastStep)...)
-	if v != nil || err != nil || sent.search == nil || !sent.normalized || sent.rewritten || sent.parsed.Protobuf().Ambiguous() {
+	if v != nil || err != nil {
 		return v, err
 	}
-	// Karapace's normalization does not sort fields, enum values or imports, so a copy can have the file in its original order.
+	return s.findUnsorted(ctx, versions, sub, candidates)
+}
+
+// findUnsorted returns a copied version that has a normalized Protobuf file in its original order. Karapace's normalization does not
+// sort fields, enum values or imports.
+func (s *State) findUnsorted(ctx context.Context, versions []*Version, sub *Submission, candidates []*candidate) (*Version, error) {
+	if c := candidates[0]; c.search == nil || !c.normalized || c.rewritten || c.parsed.Protobuf().Ambiguous() {
+		return nil, nil
+	}
 	copied := slices.DeleteFunc(versions, func(v *Version) bool { return !s.HasForeignGUID(s.SchemaOf(v)) })
 	return s.find(ctx, copied, sub, withSteps(withLoose(candidates), resolves)...)
 }
