@@ -178,7 +178,7 @@ func (p *Plan) checkLog(ctx context.Context, name string, c logCopy, sole bool, 
 	switch err := r.read(ctx); {
 	case errors.Is(err, errOldFormat):
 		f.block(name, err.Error(), "let Kafka's retention or compaction remove those records, or copy the topic with MirrorMaker and delete it; "+
-			"in __consumer_offsets, commit or delete the old offsets first")
+			"in __consumer_offsets, commit or delete the old offsets first; keep the schemas of _schemas with 'chronik-server schema copy'")
 	case errors.Is(err, txnindex.ErrInvalid): // it was valid at the first read
 		return nil, changedError(name)
 	case errors.Is(err, errEpochOrder):

@@ -199,6 +199,9 @@ func (r *Reader) locationOf(t *kmsg.MetadataResponseTopic) (location, error) {
 		return location{skipped: chunk.Skipped}, err
 	case err != nil:
 		return location{}, fmt.Errorf("cannot describe the source's %s: %w", *t.Topic, err)
+	case len(t.Partitions) != 1 && r.o.ServesRegistry() && !r.onlyExternal: // Karapace spreads its records over them
+		return location{}, fmt.Errorf("the source's %s has %d partitions, but a mirror reads only one; add __schema_registry to "+
+			"--exclude-topics, and copy the schemas with 'chronik-server schema copy --from URL'", *t.Topic, len(t.Partitions))
 	case len(t.Partitions) != 1:
 		return r.unreadable(fmt.Sprintf("the source's %s has %d partitions, but a registry uses one", *t.Topic, len(t.Partitions))), nil
 	}

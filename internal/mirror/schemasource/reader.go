@@ -144,6 +144,9 @@ func (r *Reader) Read(ctx context.Context) (schemalog.Chunk, error) {
 	case errors.Is(err, kerr.OffsetOutOfRange) && r.next == 0:
 		return chunk, fmt.Errorf("the source has deleted the first records of %s; keep its registry running, and "+
 			`follow "Trimmed source topic" in docs/operations/mirrored-schemas.md`, r.location.topic)
+	case errors.Is(err, record.ErrUnsupportedMagic):
+		return chunk, fmt.Errorf("the source's %s has records in message format 0 or 1; add __schema_registry to --exclude-topics, "+
+			"and copy the schemas with 'chronik-server schema copy'", r.location.topic)
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		r.readAt = time.Time{}
 	}

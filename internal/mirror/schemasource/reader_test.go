@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -189,5 +190,16 @@ func TestAnUnusedRegistryMustBeReadableAgainBeforeAPromotion(t *testing.T) {
 	cancel()
 	if got, err := r.currentUsage(ctx, own); err == nil {
 		t.Errorf("got the outdated result %d", got)
+	}
+}
+
+func TestATopicThatCannotBeFollowedIsAnError(t *testing.T) {
+	r, cluster := openEmpty(t)
+	r.o.ExternalTopic = "spread"
+	if err := cluster.CreateTopic(r.o.ExternalTopic, 3, nil); err != nil {
+		t.Fatal(err)
+	}
+	if chunk, err := r.Read(t.Context()); err == nil || !strings.Contains(err.Error(), "schema copy") {
+		t.Errorf("got %+v, %v, want an error with the remedy", chunk, err)
 	}
 }
