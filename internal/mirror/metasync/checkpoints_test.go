@@ -1,6 +1,7 @@
 package metasync
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -278,5 +279,24 @@ func TestOffsetsWaitForTheNewPartitionsOfAPausedTopic(t *testing.T) {
 		p.commit("g", "in", 3)
 		p.wantNote(p.passes(), "OFFSETS_HELD out: the offsets of all groups wait for this topic, because partition 1 has records at the source")
 		p.want(p.copied(), "")
+	})
+}
+
+func TestASlowReadOfOffsetsDelaysNoOtherRequestToTheSource(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.process()
+		shared, err := p.w.o.Client("m")
+		p.must(err)
+		err = errOmitted
+		on(p.rig, func(*kmsg.OffsetFetchRequest) kmsg.Response {
+			p.source.SleepControl(func() {
+				ctx, cancel := context.WithTimeout(p.t.Context(), time.Second)
+				defer cancel()
+				_, err = kmsg.NewPtrMetadataRequest().RequestWith(ctx, shared)
+			})
+			return nil
+		})
+		p.pass()
+		p.must(err)
 	})
 }

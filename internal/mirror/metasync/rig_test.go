@@ -88,6 +88,7 @@ func onRig(t *testing.T, m *clusterv1.Mirror, test func(*rig), opts ...kfake.Opt
 			CheckGroup:       func(map[string]string) error { return nil },
 			DescribeTopic:    cfg.DescribeTopic,
 		}), m, 1, cancel)
+		defer func() { r.w.closeGroupClient() }()
 		r.apply(metadata.MirrorRecord(m), metadata.BrokerRecord(&metadata.Broker{
 			ID: 1, Epoch: 1, Directories: []metadata.ID{{1}}, Listeners: []metadata.Listener{{Host: "h", Port: 1}},
 		}))
@@ -109,6 +110,7 @@ func controllerRecord(term uint64) *metadata.Record {
 // electController replaces the worker with one that knows only the image.
 func (r *rig) electController() {
 	r.apply(controllerRecord(r.w.term + 1))
+	r.w.closeGroupClient()
 	r.w = newWorker(r.w.Syncer, r.image().Mirror("m"), r.w.term+1, r.w.stop)
 }
 

@@ -81,7 +81,7 @@ func (p *pass) readGroups(ctx context.Context, topics []*metadata.Topic, stable 
 	}
 	p.listGroups(ctx, s)
 	if len(topics) > 0 {
-		s.readOffsets(ctx, p.client, p.listed, stable)
+		s.readOffsets(ctx, p.groupClient, p.listed, stable)
 	}
 	return s
 }

@@ -85,6 +85,8 @@ type worker struct {
 	storeErrors []note
 	// upstreamNotBefore follows a denied request for the source's mirrors.
 	upstreamNotBefore time.Time
+	// groupClient reads the offsets of groups. That can take seconds, during which the copier's requests must not wait behind it.
+	groupClient *source.Client
 }
 
 func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelFunc) *worker {
@@ -103,6 +105,7 @@ func newWorker(s *Syncer, m *clusterv1.Mirror, term uint64, stop context.CancelF
 }
 
 func (w *worker) run(ctx context.Context) {
+	defer w.closeGroupClient()
 	// A source that hangs delays the first pass, and a failover needs the notes meanwhile.
 	first := &pass{worker: w, mirror: w.img.Load().Mirror(w.name)}
 	first.noteLocal(ctx)
@@ -231,7 +234,20 @@ func (p *pass) connect(ctx context.Context) (err error) {
 	if p.client, err = p.o.Client(p.name); err != nil {
 		return err
 	}
+	if !p.groupClient.Follows(p.client) {
+		p.closeGroupClient()
+		if p.groupClient, err = p.client.Dedicated(); err != nil {
+			return err
+		}
+	}
 	return p.checkSource(ctx)
+}
+
+func (w *worker) closeGroupClient() {
+	if w.groupClient != nil {
+		w.groupClient.Close()
+		w.groupClient = nil
+	}
 }
 
 // checkSource returns an error unless the client still reaches the mirror's source.
