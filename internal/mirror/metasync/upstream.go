@@ -25,8 +25,11 @@ const behindOrigin = "the source's topic is itself a copy that is paused, stoppe
 const lacksSchemas = "the source's topic is itself a copy whose schemas are not fully copied, so its records can lack a schema or decode " +
 	"with the wrong one; check 'chronik-server mirror describe' in the source"
 
-const holdsOffsets = "the source's topic is itself a copy whose group offsets are held back, so consumers can repeat or skip records; " +
+const lacksMetadata = "the source's topic is itself a copy whose group offsets, partitions or ACLs may be outdated; " +
 	"check 'chronik-server mirror describe' in the source"
+
+const missesLateWrites = "the source has cut this topic over, as in a drill, and lacks the records that its origin has received since; " +
+	"group offsets can be ahead of them, so check 'chronik-server mirror describe' in the source"
 
 // upstream is the state of a copy in the source.
 type upstream struct {
@@ -34,11 +37,16 @@ type upstream struct {
 	lagging       bool // it lacks known records
 	schemasBehind bool // the source's mirror has not copied all schemas
 	offsetsHeld   bool // the source's mirror stores no group offsets
+	failing       bool // its copy of the metadata has an error
+	lateWrites    bool // it is writable, but its origin has received records too
 }
 
 func upstreamOf(m *adminv1.MirrorDescription, t *adminv1.MirroredTopic) (u upstream) {
 	switch t.GetOrigin().GetState() {
 	case statePromoted, stateFailedOver:
+		u.lateWrites = slices.ContainsFunc(m.GetSync().GetNotes(), func(n *mirrorv1.SyncStatus_Note) bool {
+			return n.GetKind() == kindLateWrites && n.GetTopic() == t.GetName()
+		})
 		return u
 	case statePaused, stateStopped:
 		u.stale = true
@@ -48,9 +56,20 @@ func upstreamOf(m *adminv1.MirrorDescription, t *adminv1.MirroredTopic) (u upstr
 		u.stale = u.stale || p.GetLagMs() < 0 || p.GetLagMs() > mirror.QuietPeriod.Milliseconds()
 		u.lagging = u.lagging || p.GetLagRecords() != 0
 	}
-	u.schemasBehind = mirror.SchemasBehind(m.GetSchemas()) != nil
-	u.offsetsHeld = slices.ContainsFunc(m.GetSync().GetNotes(), func(n *mirrorv1.SyncStatus_Note) bool { return n.GetKind() == kindOffsetsHeld })
+	schemaErr := mirror.SchemasBehind(m.GetSchemas())
+	u.schemasBehind = schemaErr != nil
+	for _, n := range m.GetSync().GetNotes() {
+		u.stale = u.stale || n.GetTopic() == t.GetName() && isBeyondLag(n)
+		u.offsetsHeld = u.offsetsHeld || n.GetKind() == kindOffsetsHeld
+		isAboutSchemas := schemaErr != nil && string(n.GetMessage()) == schemaErr.Error() // hidesSchemas covers that
+		u.failing = u.failing || n.GetKind() == kindError && !isAboutSchemas
+	}
 	return u
+}
+
+// isBeyondLag reports whether a note of the source's mirror describes what its own lag omits.
+func isBeyondLag(n *mirrorv1.SyncStatus_Note) bool {
+	return slices.Contains([]string{unreplicatedRecords, behindOrigin, lacksSchemas, lacksMetadata}, string(n.GetMessage()))
 }
 
 // hidesSchemas reports whether the status of this cluster's schemas omits those that the source lacks.
@@ -97,16 +116,18 @@ func (p *pass) noteUpstream(ctx context.Context, r *reading) {
 		switch u := found[t.Name]; {
 		case u.stale:
 			notes = append(notes, note{kind: kindNotCopied, topic: t.Name, message: behindOrigin})
+		case u.lateWrites: // it blocks no promotion, because the cutover may be final
+			notes = append(notes, note{kind: kindNotCopied, topic: t.Name, message: missesLateWrites})
 		case u.hidesSchemas(r.schemas):
 			notes = append(notes, note{kind: kindNotCopied, topic: t.Name, message: lacksSchemas})
-		case u.offsetsHeld && len(p.mirror.GetGroups()) > 0:
-			notes = append(notes, note{kind: kindNotCopied, topic: t.Name, message: holdsOffsets})
+		case u.failing || u.offsetsHeld && len(p.mirror.GetGroups()) > 0:
+			notes = append(notes, note{kind: kindNotCopied, topic: t.Name, message: lacksMetadata})
 		}
 	}
 	p.found(check{kind: checkUnreplicated}, notes...)
 }
 
-// blockUpstream returns those of some idle topics whose source has all records, schemas and group offsets of its origin.
+// blockUpstream returns those of some idle topics whose source has all records, schemas and metadata of its origin.
 func (p *pass) blockUpstream(ctx context.Context, topics []*metadata.Topic, r *reading) (ready []*metadata.Topic) {
 	found, err := p.readUpstream(ctx, topics, r.listed)
 	for _, t := range topics {
@@ -117,8 +138,8 @@ func (p *pass) blockUpstream(ctx context.Context, topics []*metadata.Topic, r *r
 			p.block(t, behindOrigin)
 		case u.hidesSchemas(r.schemas):
 			p.block(t, lacksSchemas)
-		case u.offsetsHeld && len(p.mirror.GetGroups()) > 0:
-			p.block(t, holdsOffsets)
+		case u.failing || u.offsetsHeld && len(p.mirror.GetGroups()) > 0:
+			p.block(t, lacksMetadata)
 		default:
 			ready = append(ready, t)
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/client"
@@ -211,5 +212,66 @@ func TestASourceThatHoldsBackTheOffsetsOfItsCopiesIsReported(t *testing.T) {
 		b.change(clusterv1.ChangeMirror_ACTION_RESUME, "results")
 		c.awaitWritable("jobs")
 		c.awaitShareStart(1)
+	})
+}
+
+func TestRecordsAboveTheFirstClustersHighWatermarkAreReported(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{Nodes: 3}, testcluster.Options{})
+		c := newCluster(t, testcluster.Options{Prefix: "third", Beside: a.Cluster})
+		c.setSource(mirrorName, b)
+		c.StartAll()
+		a.CreateTopic("t", 1, 3, "min.insync.replicas=3")
+		a.Produce("t", 0, "shared")
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		c.mirrorAll()
+		awaitCopied(a, c, "t")
+		a.stopFollowerOf("t")
+		a.AwaitImage("the smaller ISR", func(img *metadata.Image) bool { return len(img.TopicByName("t").Partitions[0].ISR) == 2 })
+		a.ProduceWith(a.NewClient(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite()), "t", 0, "late")
+		b.awaitSyncNote("NOT_COPIED t: the source has records that too few", true)
+		c.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		c.awaitSyncNote("BLOCKED t: the source's topic is itself a copy", true)
+	})
+}
+
+func TestASourceThatCannotCreateAPartitionOfItsCopyIsReported(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3, Properties: map[string]string{"default.replication.factor": "3"}})
+		c := newCluster(t, testcluster.Options{Prefix: "third", Beside: a.Cluster})
+		c.setSource(mirrorName, b)
+		c.StartAll()
+		a.CreateTopic("t", 1, -1)
+		a.Produce("t", 0, "shared")
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		c.mirrorAll()
+		awaitCopied(a, c, "t")
+		_, err := b.Admin.AlterBrokerConfigs(b.Ctx, []kadm.AlterConfig{{Name: "cordoned.log.dirs", Value: new("*")}}, 3)
+		testcluster.Must(t, err)
+		_, err = a.Admin.UpdatePartitions(a.Ctx, 2, "t")
+		testcluster.Must(t, err)
+		b.awaitSyncNote("ERROR t: ", true)
+		c.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		c.awaitSyncNote("BLOCKED t: the source's topic is itself a copy whose group offsets, partitions", true)
+	})
+}
+
+func TestLateWritesDuringADrillInTheSourceAreReported(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		c := newCluster(t, testcluster.Options{Prefix: "third", Beside: a.Cluster})
+		c.setSource(mirrorName, b)
+		c.StartAll()
+		a.CreateTopic("t", 1, -1)
+		a.Produce("t", 0, "shared")
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		c.mirrorAll()
+		awaitCopied(a, c, "t")
+		b.failOver("t")
+		a.Produce("t", 0, "late")
+		c.awaitSyncNote("NOT_COPIED t: the source has cut this topic over", true)
 	})
 }
