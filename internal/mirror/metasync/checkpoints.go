@@ -30,6 +30,8 @@ type checkpoint struct {
 	ends   map[metadata.ID]*sourceEnds
 	// overtaken is set if a promotion has copied newer offsets, whose results may lie above the ends.
 	overtaken bool
+	// truncations is the result of pass.truncations when the checkpoint was read.
+	truncations int64
 }
 
 // obstacle is why the copy of a topic has not reached a checkpoint.
@@ -47,7 +49,10 @@ func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) {
 		p.findUncopiedGroups(r, nil)
 		return
 	}
-	current := &checkpoint{groups: r.groups, ends: p.readAllEnds(ctx, r)}
+	current := &checkpoint{groups: r.groups, truncations: p.truncations(), ends: p.readAllEnds(ctx, r)}
+	if p.held != nil && p.held.truncations != current.truncations {
+		p.held = nil // a failback may have discarded the results that its offsets cover
+	}
 	reached := p.advance(ctx, current, r)
 	if noOffsets { // the checkpoint only ends earlier warnings
 		p.waits = nil
@@ -63,6 +68,16 @@ func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) {
 	if err := p.reviseAhead(ctx, r, reached, failures); err != nil {
 		p.notes.fail(err)
 	}
+}
+
+// truncations returns a number that changes whenever a failback or an undo makes a topic a copy again.
+func (p *pass) truncations() (sum int64) {
+	for t := range p.img.Load().MirrorTopics(p.name) {
+		for _, partition := range t.Partitions {
+			sum += int64(partition.Mirror().GetTruncatedEpoch())
+		}
+	}
+	return sum
 }
 
 // advance returns the newest checkpoint that the topics have reached, or nil. Under steady load with some lag that is

@@ -216,6 +216,32 @@ func TestHeldOffsetsDoNotReplaceTheFinalOnesOfAPromotion(t *testing.T) {
 	})
 }
 
+func TestOffsetsFromBeforeAFailbackAreNeverStored(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.copyOutputUpTo(1)
+		p.process()
+		p.pass() // the checkpoint with offset 2 waits
+		p.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "out")
+		out := p.image().TopicByName("out")
+		p.command(&clusterv1.Command{Kind: &clusterv1.Command_ReportMirror{ReportMirror: &clusterv1.ReportMirror{
+			BrokerId: 1, Partitions: []*clusterv1.ReportMirror_Partition{{
+				TopicId: out.ID[:], LeaderEpoch: out.Partitions[0].LeaderEpoch,
+				Request: &clusterv1.ReportMirror_Partition_Sealed{Sealed: &clusterv1.MirrorPoint{Offset: 1}},
+			}},
+		}}})
+		p.command(&clusterv1.Command{Kind: &clusterv1.Command_ReverseMirrorTopic{ReverseMirrorTopic: &clusterv1.ReverseMirrorTopic{
+			Mirror: "m", TopicId: out.ID[:], SourceTopicId: out.Mirror.GetSourceTopicId(),
+		}}})
+
+		// Other records now have the offsets of the discarded results, and the copy lags again.
+		p.produce("out", 1)
+		p.commit("g", "in", 1)
+		p.copyOutputUpTo(2)
+		p.pass()
+		p.want(p.copied(), "")
+	})
+}
+
 func TestTheOffsetsOfADrillAreNotedUntilTheyAreReplaced(t *testing.T) {
 	onPipeline(t, func(p *pipeline) {
 		p.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "out")
