@@ -259,3 +259,17 @@ func TestALookupFindsAFileWhoseEmptyDefaultKarapaceHasDropped(t *testing.T) {
 		lookUpProtobuf("order-key", fmt.Sprintf(form, ` [default = "x"]`)), 40403,
 	)...)
 }
+
+func TestAProto2DescriptorKeepsItsIDBesideTheCopiedFile(t *testing.T) {
+	const printed = `message Key { optional int32 a = 1; }`
+	const file = `syntax = "proto2"; ` + printed
+	for _, texts := range [][]string{{printed, file}, {file, printed}} {
+		ids := map[string]string{texts[0]: `{"id":1}`, texts[1]: `{"id":2}`}
+		script(t, append(copyProtobuf("order-key", texts...),
+			register("order-key", descriptorOf(t, file), typeProtobuf), ids[printed],
+			registerNormalized("order-key", descriptorOf(t, file)), ids[printed],
+			registerNormalized("order-key", printed), ids[printed],
+			registerNormalized("order-key", file), ids[file],
+		)...)
+	}
+}

@@ -302,20 +302,27 @@ func (p *protobufSearch) wasCopiedInOtherForm(stored *Schema) bool {
 // The clients of that registry can have separate IDs for one canonical text.
 func (p *protobufSearch) bySpelling(versions []*Version, sent string) []*Version {
 	var spelledAs func(string) bool // most subjects never need it
-	var otherSpelling, rest []*Version
+	var declaresProto2 bool
+	var otherSpelling, otherSyntax, rest []*Version
 	for _, v := range versions {
-		if stored := p.state.SchemaOf(v); len(versions) > 1 && stored.Source != nil && p.mayFit(stored) {
-			if spelledAs == nil {
-				spelledAs = protobuf.SpelledAs(sent, p.normalized)
-			}
-			if copied, known := stored.AsCopied(); known && !spelledAs(copied.Text) {
-				otherSpelling = append(otherSpelling, v)
-				continue
-			}
+		stored := p.state.SchemaOf(v)
+		if len(versions) == 1 || stored.Source == nil && !v.Copied || !p.mayFit(stored) {
+			rest = append(rest, v)
+			continue
 		}
-		rest = append(rest, v)
+		if spelledAs == nil {
+			spelledAs, declaresProto2 = protobuf.SpelledAs(sent, p.normalized), protobuf.DeclaresProto2(sent)
+		}
+		switch copied, known := stored.AsCopied(); {
+		case known && stored.Source != nil && !spelledAs(copied.Text):
+			otherSpelling = append(otherSpelling, v)
+		case known && protobuf.DeclaresProto2(copied.Text) != declaresProto2:
+			otherSyntax = append(otherSyntax, v)
+		default:
+			rest = append(rest, v)
+		}
 	}
-	return append(otherSpelling, rest...)
+	return slices.Concat(otherSpelling, otherSyntax, rest)
 }
 
 func (p *protobufSearch) isReprint(stored *Schema, normalized bool) bool {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
@@ -16,6 +17,7 @@ var (
 	optionUse = regexp.MustCompile(`\boption\s+(\w+)\s*=`)
 	// fieldOptionUse finds an option in brackets, and what precedes it. The members of an aggregate value have no equals sign.
 	fieldOptionUse = regexp.MustCompile(`([\[,])\s*(?:\(\s*\.?([\w.]+)\s*\)|(\w+))[\w.()]*\s*=`)
+	proto2Use      = regexp.MustCompile(`\bsyntax\s*=\s*["']proto2["']`)
 	// unnamed matches the scalar types, and the words that precede a name and a number without being a type.
 	unnamed = regexp.MustCompile(`^(?:[su]?int(?:32|64)|s?fixed(?:32|64)|float|double|bool|string|bytes|group|option)$`)
 )
@@ -107,4 +109,14 @@ func SpelledAs(sent string, normalized bool) func(stored string) bool {
 		return !slices.ContainsFunc(got.types, isRelative) && slices.IsSortedFunc(got.options, order) &&
 			!slices.ContainsFunc(got.fieldOptions, isUnsorted)
 	}
+}
+
+// DeclaresProto2 reports whether a text or a descriptor names that syntax. Descriptors usually omit it, so Confluent prints them without
+// it, and assigns another ID than to the file.
+func DeclaresProto2(sent string) bool {
+	if serialized, isDescriptor := asDescriptor(sent); isDescriptor {
+		file := new(descriptorpb.FileDescriptorProto)
+		return proto.Unmarshal(serialized, file) == nil && file.GetSyntax() == "proto2"
+	}
+	return proto2Use.MatchString(sent)
 }
