@@ -247,6 +247,7 @@ func TestAnAvroKeyKeepsItsIDFromKarapaceInAFurtherSubject(t *testing.T) {
 		register("new-key", sent), `{"id":1,"version":1}`,
 		register("new-key", sent), `{"id":1,"version":1}`,
 		"POST /subjects/new-key "+body(sent), `{"id":1}`,
+		register("new-shop.Key", sent), `{"id":1,"version":1}`,
 		register("new-value", sent), `{"id":2}`,
 		register("new-key", sent), `{"id":1,"version":1}`,
 	)...)

@@ -133,6 +133,9 @@ func isImport(subject string) bool { return strings.HasSuffix(subject, ".proto")
 // isKey reports whether serializers use a subject for the keys of a topic.
 func isKey(subject string) bool { return strings.HasSuffix(subject, "-key") }
 
+// mayHaveKeys includes the subjects of the record name strategies.
+func mayHaveKeys(subject string) bool { return !strings.HasSuffix(subject, "-value") }
+
 // checkOrder rejects a new version whose text cannot keep an index. It also rejects one whose writer hides its order, if it is likely
 // to have records with unknown indexes; other such files get a guarded text. It accepts the imports that serializers register under
 // their paths.

@@ -110,7 +110,7 @@ func (s *State) findRejected(ctx context.Context, sub *Submission, rejection err
 // copy from Karapace stores its schemas. Joins need equal keys in equal partitions, and the ID is part of the key. Lookups ignore
 // the order of an Avro schema's members, also in Confluent, which does not hold for JSON Schema.
 func (s *State) adoptSortedKey(subject string, c *candidate) {
-	if c.Type != schema.Avro || c.normalized || !isKey(subject) || first(s.digests.under(c.digest())) != nil {
+	if c.Type != schema.Avro || c.normalized || !mayHaveKeys(subject) || first(s.digests.under(c.digest())) != nil {
 		return
 	}
 	sorted := c.Content
