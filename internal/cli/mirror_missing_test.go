@@ -227,6 +227,17 @@ func TestResyncCopiesTheTopicsThatAClosedMirrorLacks(t *testing.T) {
 	expectNewTopicsToFollow(a, b)
 }
 
+func TestResyncCopiesAllTopicsThatWereJustDeleted(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t)
+	a.expect(0, "", "topic create other")
+	b.await(0, "other +mirroring", "mirror describe dr other")
+	b.expect(0, "", "mirror failover dr --yes")
+	b.expect(0, "", "topic delete orders other --yes")
+	b.expect(0, "topic other is being copied again", "mirror resync dr orders other --accept")
+	b.await(0, "orders +mirroring.*\nother +mirroring", "mirror describe dr")
+}
+
 func TestACutoverAfterAFailbackNamesTheGroupsThatTheStandbyLacks(t *testing.T) {
 	t.Parallel()
 	for _, cutover := range []string{"mirror promote dr", "mirror failover dr --yes"} {

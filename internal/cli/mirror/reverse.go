@@ -2,11 +2,13 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
@@ -108,12 +110,14 @@ func (c *connection) resyncTopics(ctx context.Context, name string, topics []str
 	}
 	reopened := false
 	for i := 0; accept && i < len(names); i++ {
+		absent := !slices.Contains(existing, names[i])
+		err := resync(names[i], true)
 		// The first topic reopens a closed mirror, which then copies the others that it has left out.
-		if reopened && !slices.Contains(existing, names[i]) && !m.Deleted(names[i]) {
+		if err != nil && reopened && absent && (errors.Is(err, kerr.ResourceNotFound) || c.hasCopy(ctx, name, names[i])) {
 			continue
 		}
-		reopened = reopened || !slices.Contains(existing, names[i])
-		if err := resync(names[i], true); err != nil {
+		reopened = reopened || absent
+		if err != nil {
 			if i > 0 {
 				c.Notef("chronik-server: already replaced: %s", client.Some(names[:i]))
 			}
@@ -147,4 +151,9 @@ func (c *connection) resyncTopics(ctx context.Context, name string, topics []str
 			t.Line("Nothing was changed. With --accept, this deletes %s, including records that the source no longer has.", client.Plural(len(m.Topics), "topic"))
 		}
 	}})
+}
+
+func (c *connection) hasCopy(ctx context.Context, mirror, topic string) bool {
+	m, err := c.state(ctx, mirror, nil)
+	return err == nil && slices.Contains(copies(m), topic)
 }
