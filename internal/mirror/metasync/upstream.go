@@ -99,7 +99,10 @@ func (p *pass) readUpstream(ctx context.Context, topics []*metadata.Topic, liste
 	found := map[string]upstream{}
 	for _, m := range resp.GetDescribeMirrors().GetMirrors() {
 		for _, t := range m.GetTopics() {
-			found[t.GetName()] = upstreamOf(m, t)
+			u := upstreamOf(m, t)
+			// In a failback, the late writes were this cluster's, and the reversal has shown them.
+			u.lateWrites = u.lateWrites && m.GetMirror().GetSourceClusterId() != p.img.Load().ClusterID()
+			found[t.GetName()] = u
 		}
 	}
 	return found, nil

@@ -275,3 +275,21 @@ func TestLateWritesDuringADrillInTheSourceAreReported(t *testing.T) {
 		c.awaitSyncNote("NOT_COPIED t: the source has cut this topic over", true)
 	})
 }
+
+func TestAFailbackDoesNotReportItsOwnLateWritesAsTheSources(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		a.CreateTopic("t", 1, -1)
+		a.Produce("t", 0, "shared")
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		b.failOver("t")
+		a.Produce("t", 0, "late")
+		b.awaitSyncNote("LATE_WRITES t", true)
+		b.change(clusterv1.ChangeMirror_ACTION_PAUSE) // it keeps the note
+		_, err := a.reverse(true)
+		testcluster.Must(t, err)
+		time.Sleep(time.Minute) // for several passes, on the fake clock
+		a.awaitSyncNote("the source has cut this topic over", false)
+	})
+}
