@@ -326,3 +326,22 @@ func TestASlowReadOfOffsetsDelaysNoOtherRequestToTheSource(t *testing.T) {
 		p.must(err)
 	})
 }
+
+func TestAPassInFlightCopiesNothingThatWasExcludedMeanwhile(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.process()
+		_, err := p.admin.CreateTopic(p.t.Context(), 1, 1, nil, "new")
+		p.must(err)
+		on(p.rig, func(*kmsg.DescribeConfigsRequest) kmsg.Response {
+			m := proto.CloneOf(p.image().Mirror("m"))
+			m.ExcludeTopics, m.ExcludeGroups = []string{"new"}, []string{"g"}
+			p.apply(metadata.MirrorRecord(m))
+			return nil
+		})
+		p.pass()
+		p.want(p.copied(), "")
+		if p.image().TopicByName("new") != nil {
+			t.Error("the excluded topic is copied")
+		}
+	})
+}

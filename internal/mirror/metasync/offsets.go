@@ -152,8 +152,11 @@ func failAll(entries []*entry, err error) (failures []copyFailure) {
 // copyOffsets sends the offsets of a reading to their coordinators, which store those that differ.
 func (p *pass) copyOffsets(ctx context.Context, r *reading) []copyFailure {
 	var entries []*entry
+	selection := p.currentSelection()
 	for _, g := range r.groups.sorted() {
-		entries = append(entries, r.entries(g)...)
+		if selection.Group(g.id) {
+			entries = append(entries, r.entries(g)...)
+		}
 	}
 	if len(entries) == 0 {
 		return nil

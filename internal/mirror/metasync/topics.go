@@ -236,6 +236,13 @@ func (p *pass) accept(topic string, c sourceConfig, failed map[string]error) boo
 }
 
 func (p *pass) storeTopics(ctx context.Context, topics []*clusterv1.MirrorSourceTopic, failed map[string]error) {
+	img, selection := p.img.Load(), p.currentSelection()
+	topics = slices.DeleteFunc(slices.Clone(topics), func(t *clusterv1.MirrorSourceTopic) bool { // the operator may have acted during the pass
+		if local := img.TopicByName(t.GetName()); local != nil {
+			return local.Mirror.GetState() == statePaused
+		}
+		return !selection.Topic(t.GetName())
+	})
 	commands := make([]*clusterv1.Command, len(topics))
 	for i, t := range topics {
 		commands[i] = &clusterv1.Command{Kind: &clusterv1.Command_SyncMirrorTopic{SyncMirrorTopic: &clusterv1.SyncMirrorTopic{Mirror: p.name, Topic: t}}}

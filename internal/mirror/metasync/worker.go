@@ -243,6 +243,16 @@ func (p *pass) connect(ctx context.Context) (err error) {
 	return p.checkSource(ctx)
 }
 
+// currentSelection includes the changes since the start of the pass, which can take seconds.
+func (p *pass) currentSelection() mirror.Selection {
+	if m := p.img.Load().Mirror(p.name); m != nil && m != p.mirror {
+		if selection, err := mirror.NewSelection(m); err == nil {
+			return selection
+		}
+	}
+	return p.selection
+}
+
 func (w *worker) closeGroupClient() {
 	if w.groupClient != nil {
 		w.groupClient.Close()
