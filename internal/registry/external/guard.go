@@ -107,7 +107,8 @@ func (g *Guard) Admit(ctx context.Context, current *state.State, subject string)
 		return 0, state.Errorf(state.CodeNotPermitted, "Subject '%s' has schemas in topic %s that this registry lacks; %s.",
 			subject, t.Name, f.remedy(t))
 	}
-	if isKey(subject) && f.awaitsKeys(current) { // a second ID would send equal keys to different partitions
+	// A second ID would send equal keys to different partitions. After a partial cutover, a mirror omits some keys for good.
+	if isKey(subject) && !t.Mirroring() && f.awaitsKeys(current) {
 		return 0, state.Errorf(state.CodeNotPermitted, "Subject '%s' may need the ID of a key schema in topic %s that this registry lacks; %s.",
 			subject, t.Name, f.remedy(t))
 	}

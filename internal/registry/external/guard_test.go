@@ -422,12 +422,16 @@ func TestTheMetadataRecordsTheIDsOfATruncatedTopicIfTheRegistryCannot(t *testing
 func TestANewKeyWaitsForTheCopyOfOtherKeys(t *testing.T) {
 	for awaited, rejected := range map[string]bool{"orders-key": true, "orders-value": false} {
 		current := state.Empty("")
-		g, _ := watch(t, &leader{subjects: []string{awaited}}, current)
+		g, topic := watch(t, &leader{subjects: []string{awaited}}, current)
 		if _, err := g.Admit(t.Context(), current, "new-key"); (err != nil) != rejected {
 			t.Errorf("while %s waits, a new key gets %v", awaited, err)
 		}
 		if _, err := g.Admit(t.Context(), current, "new-value"); err != nil {
 			t.Errorf("while %s waits, a new value gets %v", awaited, err)
+		}
+		topic.Mirror = &clusterv1.MirrorTopic{State: clusterv1.MirrorState_MIRROR_STATE_MIRRORING}
+		if _, err := g.Admit(t.Context(), current, "new-key"); err != nil {
+			t.Errorf("while %s waits in a mirrored topic, a new key gets %v", awaited, err)
 		}
 	}
 }
