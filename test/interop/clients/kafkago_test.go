@@ -24,6 +24,13 @@ func newKafkaGo(t *testing.T, bootstrap []string) testClient {
 
 func (k *kafkaGo) createTopic(ctx context.Context, topic string, partitions int) error {
 	c := &kafka.Client{Addr: kafka.TCP(k.bootstrap...), Transport: k.transport, Timeout: time.Minute}
+	// MetadataTTL is also the timeout of each metadata request. Until one succeeds, kafka-go knows no controller.
+	for ctx.Err() == nil {
+		if _, err := c.Metadata(ctx, &kafka.MetadataRequest{}); !errors.Is(err, context.DeadlineExceeded) {
+			break
+		}
+		time.Sleep(k.transport.MetadataTTL)
+	}
 	resp, err := c.CreateTopics(ctx, &kafka.CreateTopicsRequest{
 		Topics: []kafka.TopicConfig{{Topic: topic, NumPartitions: partitions, ReplicationFactor: 1}},
 	})
