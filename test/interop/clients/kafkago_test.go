@@ -3,6 +3,7 @@ package clients
 import (
 	"context"
 	"errors"
+	"os"
 	"testing"
 	"time"
 
@@ -26,7 +27,8 @@ func (k *kafkaGo) createTopic(ctx context.Context, topic string, partitions int)
 	c := &kafka.Client{Addr: kafka.TCP(k.bootstrap...), Transport: k.transport, Timeout: time.Minute}
 	// MetadataTTL is also the timeout of each metadata request. Until one succeeds, kafka-go knows no controller.
 	for ctx.Err() == nil {
-		if _, err := c.Metadata(ctx, &kafka.MetadataRequest{}); !errors.Is(err, context.DeadlineExceeded) {
+		_, err := c.Metadata(ctx, &kafka.MetadataRequest{})
+		if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, os.ErrDeadlineExceeded) {
 			break
 		}
 		time.Sleep(k.transport.MetadataTTL)
