@@ -66,9 +66,12 @@ func TestTwoStandbysOfOneSourceStartAtDifferentIDs(t *testing.T) {
 func TestAnEarlierMirrorDoesNotMoveNewIDsIntoTheRangeOfTheStandby(t *testing.T) {
 	const cluster, retired, standby = "m", "a", "z"
 	directory := metadata.ID{1}
-	records, _ := controller.Decide(metadata.Empty(), &clusterv1.Command{Kind: &clusterv1.Command_FormCluster{
+	records, answer := controller.Decide(metadata.Empty(), &clusterv1.Command{Kind: &clusterv1.Command_FormCluster{
 		FormCluster: &clusterv1.FormCluster{ClusterId: cluster, Founders: []*clusterv1.Founder{{NodeId: 1, DirectoryId: directory[:]}}},
 	}}, controller.Env{Intn: func(int) int { return 0 }})
+	if err := metadata.AnswerError(answer); err != nil {
+		t.Fatal(err)
+	}
 	img, _ := metadata.Empty().Apply(1, append(records, metadata.MirrorRecord(&clusterv1.Mirror{Name: "kafka", SourceClusterId: retired})))
 	current := state.Empty("") // it keeps the floor of the failback's mirror, which was deleted since
 	merge, err := current.Merge(state.Empty(""), relation(img, standby))
