@@ -177,7 +177,7 @@ func streamsState(topics []string) []string {
 		"delete the state.dir of each instance before you next start it against this cluster", client.Some(topics))}
 }
 
-// externalSchemas returns a line if the topics include that of Confluent's registry, which derives its next ID from the records.
+// externalSchemas returns a line if the topics include _schemas, from whose records Confluent's registry derives its next ID.
 func externalSchemas(topics []string) []string {
 	if !slices.Contains(topics, "_schemas") {
 		return nil

@@ -58,7 +58,7 @@ func (r *Reader) locateBeside(ctx context.Context, t *kmsg.MetadataResponseTopic
 	return other, err
 }
 
-// locateWithoutOwn returns the location for a source that seems to be Chronik, but lacks the topic of its own registry.
+// locateWithoutOwn returns the location for a source that seems to be Chronik, but lacks __schema_registry.
 func (r *Reader) locateWithoutOwn(ctx context.Context) (location, error) {
 	if !r.o.ServesRegistry() {
 		return r.locateOther(ctx)

@@ -39,7 +39,7 @@ type MergeOptions struct {
 	Claim func(subject string) Claim
 	// Failback means that the source has taken over from this cluster, so the subjects that it has copied from here are its own.
 	Failback bool
-	// BuiltIn means that the source's state is that of Chronik's registry, and not a translation.
+	// BuiltIn means that the source's state comes from Chronik's registry, not from a translation.
 	BuiltIn bool
 	// OfOtherTopic reports whether a subject belongs to a topic here that does not come from the source. It may be nil.
 	OfOtherTopic func(subject string) bool
