@@ -126,6 +126,14 @@ func TestAProducerThatConfluentHasNotNormalizedKeepsItsID(t *testing.T) {
 	}
 }
 
+func TestAVersionTellsAFurtherCopyThatItIsSorted(t *testing.T) {
+	script(t,
+		`PUT /mode {"mode":"IMPORT"}`, `{}`,
+		register("a", `"int"`, `"id":1,"copied":true,"sorted":true`), `{}`,
+		"GET /subjects/a/versions/1", `{"id":1,"sorted":true}`,
+	)
+}
+
 func TestARevisionWithADefaultThatConfluentDropsGetsAVersionElsewhere(t *testing.T) {
 	const form = `{"type":"record","name":"R","fields":[{"name":"f","type":["null","string"]%s}]}`
 	for _, c := range []struct{ member, config, want string }{

@@ -27,13 +27,14 @@ type entity struct {
 	MaxID    int32    `json:"maxId,omitempty"`
 
 	EmptyValues state.EmptyValues `json:"emptyValues,omitempty"`
+	Sorted      bool              `json:"sorted,omitempty"`
 }
 
 // entityOf returns a version with a text that the client can parse.
 func (c *call) entityOf(v *state.Version, s *state.Schema) (*entity, error) {
 	e := &entity{
 		Subject: v.Subject, Version: v.Number, ID: s.ID, GUID: s.GUID, Content: s.Served(), Millis: v.Millis, Deleted: v.Deleted,
-		Unparsed: s.Unparsed, EmptyValues: v.EmptyValues.Reported(),
+		Unparsed: s.Unparsed, EmptyValues: v.EmptyValues.Reported(), Sorted: v.Sorted,
 	}
 	if c.flag(javaParameter) && s.JavaRejects() {
 		if err := c.takeTurn(); err != nil {

@@ -73,7 +73,7 @@ func builtInSubject(s *state.State, name string) schemacopy.BuiltInSubject {
 		}
 		one.Versions = append(one.Versions, subjects.Entry{Deleted: v.Deleted, Version: subjects.Version{
 			Subject: name, Number: int(v.Number), ID: int(v.ID), GUID: stored.GUID, Millis: v.Millis, Schema: content,
-			EmptyValues: string(v.EmptyValues.Reported()),
+			EmptyValues: string(v.EmptyValues.Reported()), Sorted: v.Sorted,
 		}})
 	}
 	return one

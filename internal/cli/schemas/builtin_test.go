@@ -26,15 +26,15 @@ func TestATopicThatHasLostRecordsYieldsItsOtherSchemas(t *testing.T) {
 	defer cl.Close()
 	check(cl.ProduceSync(t.Context(), // without the counter, schema 7 and the version of schema 3
 		kgo.KeyStringRecord("schema/1/", `{"guid":"095d71cf-1255-6b9d-5e33-0ad575b3df5d","schemaType":"AVRO","schema":"\"string\""}`),
-		kgo.KeyStringRecord("version/1/a", `{"id":1}`),
+		kgo.KeyStringRecord("version/1/a", `{"id":1,"copied":true,"sorted":true}`),
 		kgo.KeyStringRecord("version/2/a", `{"id":7,"deleted":true}`),
 		kgo.KeyStringRecord("schema/3/", `{"guid":"00000000-0000-0000-0000-000000000003","schemaType":"AVRO","schema":"\"int\""}`),
 	).FirstErr())
 
 	source, err := readBuiltIn(t.Context(), cl)
 	check(err)
-	if versions := source.Subjects["a"].Versions; len(versions) != 1 || versions[0].Text != `"string"` {
-		t.Errorf("got the versions %v; want only the first", versions)
+	if versions := source.Subjects["a"].Versions; len(versions) != 1 || versions[0].Text != `"string"` || !versions[0].Sorted {
+		t.Errorf("got the versions %v; want only the first, with its mark as sorted", versions)
 	}
 	if versions := source.Subjects["chronik-recovered-3"].Versions; len(versions) != 1 || versions[0].ID != 3 {
 		t.Errorf("got the versions %v for the schema that has lost its version; want one with ID 3", versions)

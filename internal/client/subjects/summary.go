@@ -12,8 +12,6 @@ import (
 type Entry struct {
 	Version
 	Deleted bool `json:"deleted,omitempty"`
-	// Sorted means that a copy has normalized the text.
-	Sorted bool `json:"-"`
 }
 
 // History returns the versions of a subject, oldest first, optionally with the soft-deleted ones.

@@ -38,6 +38,8 @@ type Version struct {
 	Unparsed bool `json:"unparsed,omitempty"`
 	// EmptyValues is set if Chronik knows that the empty metadata properties were no nulls. An import passes it on.
 	EmptyValues string `json:"emptyValues,omitempty"`
+	// Sorted means that a copy from Karapace has normalized the text. An import passes it on.
+	Sorted bool `json:"sorted,omitempty"`
 	Schema
 }
 
@@ -126,8 +128,7 @@ func (c *Client) Import(ctx context.Context, e Entry) error {
 	body := struct {
 		Entry
 		Copied bool `json:"copied"`
-		Sorted bool `json:"sorted,omitempty"`
-	}{e, true, e.Sorted}
+	}{e, true}
 	return c.do(ctx, http.MethodPost, path, body, withMember(new(struct{}), "id"))
 }
 
