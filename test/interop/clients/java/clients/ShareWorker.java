@@ -77,10 +77,28 @@ public final class ShareWorker implements Runnable {
         }
     }
 
-    /** Acknowledges the records, and prints the acknowledgements that the broker confirms. */
+    /**
+     * Commits renewals separately. The client completes them only if the last response of a commit is for a renewal,
+     * and otherwise never returns records again.
+     */
     private void acknowledge(ConsumerRecords<String, String> records) throws InterruptedException {
-        Map<ConsumerRecord<String, String>, AcknowledgeType> types = new HashMap<>();
-        records.forEach(r -> types.put(r, decide(r)));
+        Map<ConsumerRecord<String, String>, AcknowledgeType> renewals = new HashMap<>();
+        Map<ConsumerRecord<String, String>, AcknowledgeType> others = new HashMap<>();
+        for (ConsumerRecord<String, String> r : records) {
+            AcknowledgeType type = decide(r);
+            (type == AcknowledgeType.RENEW ? renewals : others).put(r, type);
+        }
+        if (!others.isEmpty()) {
+            commit(others);
+        }
+        if (!renewals.isEmpty()) {
+            commit(renewals);
+            Thread.sleep(100);
+        }
+    }
+
+    /** Sends acknowledgements, and prints those that the broker confirms. */
+    private void commit(Map<ConsumerRecord<String, String>, AcknowledgeType> types) {
         types.forEach(consumer::acknowledge);
         Map<Integer, Optional<KafkaException>> errors = new HashMap<>();
         consumer.commitSync().forEach((p, error) -> errors.put(p.partition(), error));
@@ -91,9 +109,6 @@ public final class ShareWorker implements Runnable {
                 renewingSince.remove(lockOf(r));
             }
         });
-        if (types.containsValue(AcknowledgeType.RENEW)) {
-            Thread.sleep(100);
-        }
     }
 
     private AcknowledgeType decide(ConsumerRecord<String, String> r) {
