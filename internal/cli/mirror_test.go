@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
@@ -148,6 +149,29 @@ func TestAReversalShowsTheReplacedConfigurations(t *testing.T) {
 		"mirror reverse dr")
 	b.expect(0, "-\ntopic orders: produce.validation changes from header to records\ntopic orders: retention.ms changes from 3600000 to -1\nNothing",
 		"mirror undo dr")
+}
+
+func TestAReversalReadsABatchAboveTheDefaultLimitOfClients(t *testing.T) {
+	t.Parallel()
+	const size, limit = 101 << 20, 110 << 20
+	a := startMirroring(t, "PLAINTEXT", "socket.request.max.bytes", fmt.Sprint(limit))
+	b := startMirroring(t, "PLAINTEXT")
+	a.expect(0, "", fmt.Sprint("topic create orders -c max.message.bytes=", limit))
+	b.setSource("dr", a.at["PLAINTEXT"])
+	a.setSource("dr", b.at["PLAINTEXT"])
+	b.expect(0, "", "mirror create dr")
+	b.await(0, "orders +mirroring", "mirror describe dr")
+	b.expect(0, "", "mirror failover dr --yes")
+	producer, err := kgo.NewClient(kgo.SeedBrokers(a.at["PLAINTEXT"]), kgo.BrokerMaxWriteBytes(limit),
+		kgo.ProducerBatchMaxBytes(limit), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer producer.Close()
+	if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: make([]byte, size)}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	a.expect(0, "loses 1 committed record", "mirror reverse dr --timeout 1m")
 }
 
 func TestTheRetentionOfAPausedOrStoppedTopicCanChange(t *testing.T) {

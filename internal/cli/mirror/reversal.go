@@ -152,7 +152,7 @@ func (r *reverser) execute(cmd *cobra.Command, name string, topics []string) err
 			return command.Exit(command.ExitUnhealthy)
 		}
 		return nil
-	})
+	}, kgo.BrokerMaxReadBytes(maxResponse))
 }
 
 func (r *reverser) preview(ctx context.Context, name string, topics []string) (*reversal, error) {
