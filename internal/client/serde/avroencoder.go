@@ -17,9 +17,8 @@ import (
 )
 
 // avroEncoding reads the JSON that the decoder writes, and also the wrapped unions of Avro's JSON encoding.
-func avroEncoding(text string, used []schema.Dependency, others history) (appendFunc, error) {
+func avroEncoding(text string, used []schema.Dependency) (appendFunc, error) {
 	parsed, err := avro.ParseLax(text, used)
-	known := map[unionBranch]rivals{}
 	return func(to, document []byte) ([]byte, error) {
 		v, err := input.ParseJSON(document)
 		if err != nil {
@@ -29,7 +28,7 @@ func avroEncoding(text string, used []schema.Dependency, others history) (append
 			return nil, err
 		}
 		// Defaults add work that the document does not pay for.
-		e := avroEncoder{out: to, steps: input.PayloadSteps(len(document)+len(text)) + 1<<20, others: others, rivals: known}
+		e := avroEncoder{out: to, steps: input.PayloadSteps(len(document)+len(text)) + 1<<20}
 		if err := e.value(parsed.Root(), v, 0); err != nil {
 			return nil, err
 		}
@@ -48,8 +47,6 @@ type avroEncoder struct {
 	steps      int  // that remain: nested unions and defaults can demand exponential work
 	inDefault  bool // defaults ignore logical types and unknown fields
 	selections map[unionValue]selection
-	others     history
-	rivals     map[unionBranch]rivals // a cache that all documents share
 }
 
 var errTooComplex = errors.New("the value is too complex or too deeply nested")

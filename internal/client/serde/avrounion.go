@@ -21,12 +21,6 @@ type unionValue struct {
 	value *input.Value
 }
 
-// unionBranch is a branch at one place of a schema.
-type unionBranch struct {
-	union *avro.Type
-	index int
-}
-
 // selection is the branch of a union for a value.
 type selection struct {
 	index   int          // -1 if no branch fits
@@ -37,7 +31,7 @@ type selection struct {
 // ambiguity reports a value that is valid, but fits several branches of a union.
 type ambiguity struct {
 	branches []*avro.Type
-	violated error // if not nil, why the value seems to belong to a further branch, which it does not fit
+	violated error // if not nil, why the value does not fit a further branch, which it seems to name
 }
 
 func (a *ambiguity) Error() string {
@@ -134,29 +128,12 @@ func (e *avroEncoder) selectBranch(of *avro.Type, v *input.Value, depth int) sel
 		case problem == errTooComplex:
 			return selection{index: -1, err: problem}
 		case len(fitting) == 1 && violated == nil:
-			return e.unlessRival(of, first)
+			return first
 		case len(fitting) > 0:
 			return selection{index: -1, err: &ambiguity{fitting, violated}}
 		}
 	}
 	return selection{index: -1, err: problem}
-}
-
-// unlessRival rejects the selection for an object that names no branch, if it can be another branch of another version.
-func (e *avroEncoder) unlessRival(of *avro.Type, selected selection) selection {
-	if len(e.others) == 0 || e.inDefault || selected.content.Kind() != input.Object {
-		return selected
-	}
-	place, branch := unionBranch{of, selected.index}, of.Branches[selected.index]
-	r, known := e.rivals[place]
-	if !known {
-		r = e.others.rivalsOf(branch.FullName(), avroChoice(of))
-		e.rivals[place] = r
-	}
-	if err := r.reject(selected.content); err != nil {
-		return selection{index: -1, err: &ambiguity{[]*avro.Type{branch}, err}}
-	}
-	return selected
 }
 
 // isLastChoice reports whether a branch applies only to a value that fits no other.

@@ -39,7 +39,7 @@ func TestFeaturesApplyInJavasProto2Text(t *testing.T) {
 		if err != nil {
 			t.Errorf("%s fails payload validation: %v", c.text, err)
 		}
-		encode, err := protobufEncoding(c.text, imports, "", nil)
+		encode, err := protobufEncoding(c.text, imports, "")
 		if err != nil {
 			t.Fatal(err)
 		}

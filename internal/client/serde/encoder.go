@@ -24,7 +24,7 @@ type Selection struct {
 	Message string // of a Protobuf schema; "" is the first
 }
 
-// Encoder converts JSON keys and values to Confluent's wire format. It is not safe for concurrent use.
+// Encoder converts JSON keys and values to Confluent's wire format.
 type Encoder struct {
 	key, value *partEncoder // nil leaves the part as it is
 }
@@ -68,12 +68,8 @@ func (s Selection) load(ctx context.Context, registry *subjects.Client) (*partEn
 	if conflict != "" {
 		err = client.Invalidf("%s; register a version that references only one of them", conflict)
 	}
-	var others history
-	if err == nil && s.Message == "" {
-		others, err = loadHistory(ctx, registry, s.Subject, v, used)
-	}
 	if err == nil {
-		e.append, err = compileEncoding(v.Schema, used, s.Message, others)
+		e.append, err = compileEncoding(v.Schema, used, s.Message)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot load the schema of subject %q: %w", s.Subject, err)
@@ -81,14 +77,14 @@ func (s Selection) load(ctx context.Context, registry *subjects.Client) (*partEn
 	return e, nil
 }
 
-func compileEncoding(s subjects.Schema, used []schema.Dependency, message string, others history) (appendFunc, error) {
+func compileEncoding(s subjects.Schema, used []schema.Dependency, message string) (appendFunc, error) {
 	switch kind := schema.Type(s.Type); {
 	case kind == schema.Protobuf:
-		return protobufEncoding(s.Text, used, message, others)
+		return protobufEncoding(s.Text, used, message)
 	case message != "":
 		return nil, client.Invalidf("its type is %s, and only Protobuf schemas have messages", kind)
 	case kind == schema.Avro:
-		return avroEncoding(s.Text, used, others)
+		return avroEncoding(s.Text, used)
 	}
 	parsed, err := schema.Parse(schema.Type(s.Type), s.Text, used)
 	return func(to, document []byte) ([]byte, error) {

@@ -83,7 +83,7 @@ func TestAvroEncoding(t *testing.T) {
 		{schema: timeAvro, document: `"1970-01-01T00:00:00.0001Z"`, problem: "precision"},
 		{schema: `{"type":"record","name":"R","fields":[{"name":"f","type":"R","default":{}}]}`, document: `{}`, problem: "too complex"},
 	} {
-		encode, err := avroEncoding(c.schema, nil, nil)
+		encode, err := avroEncoding(c.schema, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,7 +96,7 @@ func TestAvroEncoding(t *testing.T) {
 
 func TestProtobufEncodingRejectsDoubtfulInput(t *testing.T) {
 	encode, err := protobufEncoding(`syntax = "proto3"; message A { repeated Names names = 1; } message B { int32 other = 1; }
-		message Names { int32 a = 1 [json_name = "b"]; int32 b = 2 [json_name = "c"]; }`, nil, "", nil)
+		message Names { int32 a = 1 [json_name = "b"]; int32 b = 2 [json_name = "c"]; }`, nil, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +146,7 @@ func TestEncoder(t *testing.T) {
 
 func FuzzAvroEncoding(f *testing.F) {
 	f.Add(`{"next":{"Tree":{"size":12.34}},"at":"2026-01-31T15:04:05Z","tags":{"a":["b"]}}`)
-	encode, errEncoding := avroEncoding(treeAvro, nil, nil)
+	encode, errEncoding := avroEncoding(treeAvro, nil)
 	parsed, err := schema.Parse(schema.Avro, treeAvro, nil)
 	if err != nil || errEncoding != nil {
 		f.Fatal(err, errEncoding)

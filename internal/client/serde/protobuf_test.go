@@ -56,7 +56,7 @@ func TestProtobufKeepsTheBytesThatJavaWrites(t *testing.T) {
 		if p := decodeProtobuf(t, c.schema, c.payload); string(p.Data) != c.document || p.Warning != nil {
 			t.Errorf("%s: decoded %s, %v; want %s", name, p.Data, p.Warning, c.document)
 		}
-		encode, err := protobufEncoding(c.schema, nil, "", nil)
+		encode, err := protobufEncoding(c.schema, nil, "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +83,7 @@ func TestProtobufEncodingRejectsValuesThatReadersWouldNotGet(t *testing.T) {
 		{proto3 + `message K { string s = 1; }`, `{"@type":"K","s":"\ud83d"}`, "half of a surrogate pair"},
 		{proto3 + `message K { string s = 1; }`, `{"s":"\`, "EOF"},
 	} {
-		encode, err := protobufEncoding(c.schema, nil, "", nil)
+		encode, err := protobufEncoding(c.schema, nil, "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +94,7 @@ func TestProtobufEncodingRejectsValuesThatReadersWouldNotGet(t *testing.T) {
 }
 
 func TestTheNameOfAMessageDoesNotBecomeTheValueOfAField(t *testing.T) {
-	encode, err := protobufEncoding(proto3+`package p; message A { optional string kind = 1 [json_name = "@type"]; } message B { int32 b = 1; }`, nil, "", nil)
+	encode, err := protobufEncoding(proto3+`package p; message A { optional string kind = 1 [json_name = "@type"]; } message B { int32 b = 1; }`, nil, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +120,7 @@ func TestTheNameOfAMessageDoesNotBecomeTheValueOfAField(t *testing.T) {
 func TestADecimalDoesNotChangeTheMeaningOfTheTypeMember(t *testing.T) {
 	encode, err := protobufEncoding(proto3+`package p; import "confluent/type/decimal.proto";
 		message A { string kind = 1 [json_name = "@type"]; confluent.type.Decimal d = 2; }
-		message B { confluent.type.Decimal d = 1; int32 b = 2; }`, nil, "", nil)
+		message B { confluent.type.Decimal d = 1; int32 b = 2; }`, nil, "")
 	if err != nil {
 		t.Fatal(err)
 	}

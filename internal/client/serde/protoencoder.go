@@ -14,7 +14,7 @@ import (
 )
 
 // protobufEncoding reads the JSON that the decoder writes.
-func protobufEncoding(text string, used []schema.Dependency, message string, others history) (appendFunc, error) {
+func protobufEncoding(text string, used []schema.Dependency, message string) (appendFunc, error) {
 	file, err := protobuf.Compile("schema", text, protobuf.Imports(used))
 	if err != nil {
 		return nil, err
@@ -26,7 +26,6 @@ func protobufEncoding(text string, used []schema.Dependency, message string, oth
 	reader := newProtoReader(file)
 	contested := map[string]bool{}
 	addContestedNames(contested, map[protoreflect.FullName]bool{}, file.RecordTypes()...)
-	usualRivals := others.rivalsOf(string(descriptor.FullName()), protobufChoice(file))
 	return func(to, document []byte) ([]byte, error) {
 		if err := rejectLoneSurrogate(document); err != nil {
 			return nil, err
@@ -35,7 +34,7 @@ func protobufEncoding(text string, used []schema.Dependency, message string, oth
 		if err != nil {
 			return nil, reader.suggestMessage(document, err)
 		}
-		if err := cmp.Or(rejectMembers(document, contested), reader.rejectTypeAsField(document, m), rejectRivals(document, usualRivals)); err != nil {
+		if err := cmp.Or(rejectMembers(document, contested), reader.rejectTypeAsField(document, m)); err != nil {
 			return nil, err
 		}
 		if message != "" && m.Descriptor() != descriptor {
@@ -55,21 +54,6 @@ func protobufEncoding(text string, used []schema.Dependency, message string, oth
 		}
 		return append(file.AppendIndexes(to, m.Descriptor()), data...), nil
 	}, nil
-}
-
-// rejectRivals returns an error if a document names no message, and can be another message of another version.
-func rejectRivals(document []byte, r rivals) error {
-	if len(r.list) == 0 {
-		return nil
-	}
-	v, err := input.ParseJSON(document)
-	if err != nil || v.Kind() != input.Object {
-		return err
-	}
-	if err := r.reject(v); err != nil {
-		return fmt.Errorf("%w; select that message or %s, or name it in the member %q", err, r.selected, typeMember)
-	}
-	return nil
 }
 
 // suggestMessage extends the error for a document that fits another message of the file.

@@ -70,7 +70,7 @@ func TestProtobufTypesDoNotDependOnTheirFile(t *testing.T) {
 		if p := s.apply(nil, []byte(c.payload), true); string(p.Data) != c.document || p.Warning != nil {
 			t.Errorf("%s: decoded %s, %v, %v; want %s", name, p.Data, p.Err, p.Warning, c.document)
 		}
-		encode, err := protobufEncoding(c.schema, used, "", nil)
+		encode, err := protobufEncoding(c.schema, used, "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -85,7 +85,7 @@ func TestAKeyKeepsTheBytesOfItsDecimal(t *testing.T) {
 	if err := s.compileProtobuf("", protobuf.Imports(nil)); err != nil {
 		t.Fatal(err)
 	}
-	encode, err := protobufEncoding(withPrice, nil, "", nil)
+	encode, err := protobufEncoding(withPrice, nil, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestAWellKnownNameWithOtherFieldsIsReported(t *testing.T) {
 	if p := decodeProtobuf(t, source, "0a030a0178"); string(p.Data) != `{"t":{"@undecoded":"invalid google.protobuf.Timestamp","text":"x"}}` {
 		t.Errorf("decoded %s, %v", p.Data, p.Err)
 	}
-	encode, err := protobufEncoding(source, nil, "", nil)
+	encode, err := protobufEncoding(source, nil, "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -168,7 +168,7 @@ func TestGeneratedAvroValuesEncodeToTheSameBytes(t *testing.T) {
 			text = field(text)
 		}
 		parsed, errParse := avro.ParseLax(text, nil)
-		encode, err := avroEncoding(text, nil, nil)
+		encode, err := avroEncoding(text, nil)
 		if err != nil || errParse != nil {
 			t.Fatalf("seed %d: %s: %v, %v", seed, text, err, errParse)
 		}
@@ -217,9 +217,9 @@ func TestOnlyAmbiguousValuesNameTheirType(t *testing.T) {
 	} {
 		s := compile(t, c.schema)
 		p := s.apply(nil, []byte(c.body), true)
-		encode, err := avroEncoding(s.Source, nil, nil)
+		encode, err := avroEncoding(s.Source, nil)
 		if s.Format == Protobuf {
-			encode, err = protobufEncoding(s.Source, nil, "", nil)
+			encode, err = protobufEncoding(s.Source, nil, "")
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -231,7 +231,7 @@ func TestOnlyAmbiguousValuesNameTheirType(t *testing.T) {
 }
 
 func TestANamedMessageMustMatchTheSelection(t *testing.T) {
-	encode, err := protobufEncoding(`syntax = "proto3"; message A {} message B {}`, nil, "A", nil)
+	encode, err := protobufEncoding(`syntax = "proto3"; message A {} message B {}`, nil, "A")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -243,7 +243,7 @@ func TestANamedMessageMustMatchTheSelection(t *testing.T) {
 }
 
 func TestAMessageWithAmbiguousIndexesIsNotEncoded(t *testing.T) {
-	encode, err := protobufEncoding(`syntax = "proto3"; message M { message A {} map<string, string> tags = 1; message B { message C {} } }`, nil, "", nil)
+	encode, err := protobufEncoding(`syntax = "proto3"; message M { message A {} map<string, string> tags = 1; message B { message C {} } }`, nil, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -265,7 +265,7 @@ func TestWrappersAreOmittedForSearches(t *testing.T) {
 func TestNestedUnionsTakeLittleWork(t *testing.T) {
 	const depth = 60
 	encode, err := avroEncoding(`{"type":"record","name":"A","fields":[{"name":"next","type":["null","A",
-		{"type":"record","name":"B","fields":[{"name":"next","type":["null","A","B"]},{"name":"id","type":"string"}]}]},{"name":"id","type":"int"}]}`, nil, nil)
+		{"type":"record","name":"B","fields":[{"name":"next","type":["null","A","B"]},{"name":"id","type":"string"}]}]},{"name":"id","type":"int"}]}`, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -294,7 +294,7 @@ func TestTheFieldsOfOtherBranchesTakeNoWork(t *testing.T) {
 		fields = append(fields, fmt.Sprintf(`{"name":"f%d","type":"int"}`, i))
 	}
 	encode, err := avroEncoding(`{"type":"array","items":[{"type":"record","name":"Small","fields":[{"name":"f1","type":"int"}]},
-		{"type":"record","name":"Large","fields":[`+strings.Join(fields, ",")+`]}]}`, nil, nil)
+		{"type":"record","name":"Large","fields":[`+strings.Join(fields, ",")+`]}]}`, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
