@@ -139,6 +139,12 @@ func (s *Schema) CoercedAvroIdentity() string {
 	return ""
 }
 
+// ConfluentNormalizesFurther reports whether a schema is in normal form, but Confluent's normalization would change it. A producer that
+// normalizes then misses it there.
+func (s *Schema) ConfluentNormalizesFurther() bool {
+	return s.CoercedAvroIdentity() != s.AvroIdentity(false) && s.Normalized() == s.Text()
+}
+
 // Protobuf returns the compiled file of a Protobuf schema, and nil for the other formats.
 func (s *Schema) Protobuf() *protobuf.Schema {
 	p, _ := s.parsed.(*protobuf.Schema)

@@ -139,6 +139,7 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 	if leavesChronik(from, to) {
 		from.spellOutInheritance()
 		from.warnOfUnnormalized()
+		from.warnOfCoerced()
 	}
 	from.warnOfHoles(to)
 	from.pinReferences(to)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/subjects"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 const normalizeSetting, groupSetting = "normalize", "compatibilityGroup"
@@ -162,5 +163,21 @@ func (s *snapshot) warnOfUnnormalized() {
 	if len(names) > 0 {
 		s.warnf("the subjects %s have normalize=true, so Confluent's lookups can miss their versions that are not normalized; "+
 			"if producers have auto.register.schemas=false, register their schemas again", client.Some(names))
+	}
+}
+
+// warnOfCoerced reports the subjects in which Confluent's lookups miss a version that Chronik has normalized.
+func (s *snapshot) warnOfCoerced() {
+	isCoerced := func(v subjects.Entry) bool {
+		if v.Deleted || schema.Type(v.Type) != schema.Avro {
+			return false
+		}
+		parsed, err := s.parse(v)
+		return err == nil && parsed.ConfluentNormalizesFurther()
+	}
+	names := slices.DeleteFunc(slices.Clone(s.names), func(name string) bool { return !slices.ContainsFunc(s.subjects[name].versions, isCoerced) })
+	if len(names) > 0 {
+		s.warnf("Confluent normalizes Avro schemas of the subjects %s differently, so producers that normalize can get another ID there, "+
+			"and send their keys to other partitions; set use.schema.id and auto.register.schemas=false in their serializers", client.Some(names))
 	}
 }

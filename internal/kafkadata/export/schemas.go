@@ -38,9 +38,9 @@ func (c *byteCounter) Write(p []byte) (int, error) {
 
 // SchemaDifferences lists the subjects in which Confluent's registry treats producers differently; see checkSchemas.
 type SchemaDifferences struct {
-	Unnormalized, Placeholders, EmptyMetadata []string
-	Respelled                                 []int32 // schema IDs
-	Unprotected                               []string
+	Unnormalized, Coerced, Placeholders, EmptyMetadata []string
+	Respelled                                          []int32 // schema IDs
+	Unprotected                                        []string
 }
 
 // registryPartition returns the zero value, whose ISR is empty, if the registry was never used.
@@ -140,6 +140,10 @@ func (n *Node) checkSchemas(r *report, image *kraft.Image) {
 		r.add(kafkadata.Changed, "subject "+name, "Confluent overlooks a reference to it, because the referencing schema has a GUID that "+
 			"Confluent would not derive, so clients can soft-delete the referenced version",
 			"before you delete one of its versions, check the references in "+schemasName)
+	}
+	for _, name := range differences.Coerced {
+		r.add(kafkadata.Changed, "subject "+name, "Confluent normalizes one of its Avro schemas differently, so producers that normalize can get another ID there",
+			"set use.schema.id and auto.register.schemas=false in their serializers, so that keys keep their partitions")
 	}
 	for _, name := range differences.Unnormalized {
 		r.add(kafkadata.Changed, "subject "+name, "it has normalize=true, so Confluent's lookups miss any of its versions that is not normalized",

@@ -84,7 +84,7 @@ func Encode(w io.Writer, records []coordinator.Record, leaderEpoch int32, level 
 		out.settings(s, &subject)
 	}
 	return Differences{
-		Unnormalized: unnormalizedSubjects(s), Placeholders: subjectsWithPlaceholders(s), EmptyMetadata: affected,
+		Unnormalized: unnormalizedSubjects(s), Coerced: coercedSubjects(s), Placeholders: subjectsWithPlaceholders(s), EmptyMetadata: affected,
 		Respelled: slices.Sorted(maps.Keys(respelled)), Unprotected: unprotectedSubjects(s),
 	}, out.Flush()
 }

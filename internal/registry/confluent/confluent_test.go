@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
@@ -91,6 +92,17 @@ func TestUnnormalizedSubjects(t *testing.T) {
 	), 0, "")
 	if err != nil || !slices.Equal(got.Unnormalized, []string{"missed"}) {
 		t.Errorf("got %q, error %v", got, err)
+	}
+}
+
+func TestSubjectsThatConfluentNormalizesDifferently(t *testing.T) {
+	submit := func(subject, number string, normalize bool) state.Submission {
+		text := `{"type":"record","name":"` + subject + `","fields":[{"name":"f","type":"double","default":` + number + `,"b":1,"a":1}]}`
+		return state.Submission{Subject: subject, Normalize: normalize, Content: state.Content{Type: schema.Avro, Text: text}}
+	}
+	_, got := exportAfter(t, submit("missed", "0", true), submit("spelled", "0.0", true), submit("literal", "0", false))
+	if !slices.Equal(got.Coerced, []string{"missed"}) {
+		t.Errorf("got %q", got.Coerced)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 // Differences lists the subjects in which Confluent's registry treats producers differently.
 type Differences struct {
 	Unnormalized  []string // its lookups miss a version
+	Coerced       []string // it normalizes an Avro schema differently
 	Placeholders  []string // it can reject the producers' Protobuf file, which lacks a version's placeholder messages
 	EmptyMetadata []string // its lookups can miss a version or find another, because they distinguish empty metadata from none
 	// Respelled has the IDs whose GUID derives from another form of the schema. Confluent rejects that form in a further subject.
@@ -50,6 +51,23 @@ func subjectsWithPlaceholders(s *state.State) (subjects []string) {
 	}
 	for subject := range s.Subjects("", state.Live) {
 		if slices.ContainsFunc(s.Versions(subject, state.Live), hasPlaceholders) {
+			subjects = append(subjects, subject)
+		}
+	}
+	return subjects
+}
+
+func coercedSubjects(s *state.State) (subjects []string) {
+	isCoerced := func(v *state.Version) bool {
+		stored := s.SchemaOf(v)
+		if stored.Type != schema.Avro {
+			return false
+		}
+		parsed, err := s.Parse(stored, nil)
+		return err == nil && parsed.ConfluentNormalizesFurther()
+	}
+	for subject := range s.Subjects("", state.Live) {
+		if slices.ContainsFunc(s.Versions(subject, state.Live), isCoerced) {
 			subjects = append(subjects, subject)
 		}
 	}
