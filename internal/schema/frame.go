@@ -84,6 +84,11 @@ func AppendPrefix(to []byte, id int32) []byte {
 	return binary.BigEndian.AppendUint32(append(to, idMagic), uint32(id))
 }
 
+// AppendGUID appends the frame for a GUID. Protobuf's message indexes follow it.
+func AppendGUID(to []byte, guid GUID) []byte {
+	return append(append(to, guidMagic), guid[:]...)
+}
+
 // splitIndexes separates the message indexes of a Protobuf record from its payload.
 func (f Frame) splitIndexes(body []byte) (indexes protobuf.Indexes, payload []byte, err error) {
 	if !f.InHeader {

@@ -23,6 +23,7 @@ func (s *schemaEncoding) addFlags(cmd *cobra.Command) {
 		command.TextVar(flags, &selection.Subject, part+"-subject", "", "subject", "encode JSON "+part+"s with a schema of this subject")
 		flags.IntVar(&selection.Version, part+"-version", 0, "version `number` of --"+part+"-subject (default: the latest)")
 		command.TextVar(flags, &selection.Message, part+"-message", "", "name", "Protobuf message of --"+part+"-subject (default: the first)")
+		flags.BoolVar(&selection.InHeader, part+"-schema-header", false, "name the schema of --"+part+"-subject in a record header instead of a prefix")
 	}
 }
 
@@ -34,6 +35,9 @@ func (s *schemaEncoding) check(cmd *cobra.Command) error {
 		}
 		if (changed(part+"-version") || changed(part+"-message")) && !changed(part+"-subject") {
 			return command.Usagef("--%s-version and --%[1]s-message need --%[1]s-subject", part)
+		}
+		if changed(part+"-schema-header") && !changed(part+"-subject") {
+			return command.Usagef("--%s-schema-header needs --%[1]s-subject", part)
 		}
 	}
 	if changed("schema-registry") && !changed("key-subject") && !changed("value-subject") {

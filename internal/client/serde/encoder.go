@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -15,6 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 )
 
 // Selection names a registered schema. The zero value selects none.
@@ -22,6 +25,8 @@ type Selection struct {
 	Subject string
 	Version int    // 0 is the latest
 	Message string // of a Protobuf schema; "" is the first
+	// InHeader names the schema by its GUID in a record header instead of a prefix, as Confluent's HeaderSchemaIdSerializer does.
+	InHeader bool
 }
 
 // Encoder converts JSON keys and values to Confluent's wire format.
@@ -31,10 +36,12 @@ type Encoder struct {
 
 // partEncoder encodes with one schema.
 type partEncoder struct {
-	name   string
-	prefix []byte
-	append appendFunc
-	marked bool // whether the decoder of its format writes undecodedMember
+	name    string
+	prefix  []byte
+	guid    []byte // if not nil, the frame for the header, which replaces the prefix
+	indexed bool   // whether message indexes start the encoding
+	append  appendFunc
+	marked  bool // whether the decoder of its format writes undecodedMember
 }
 
 // undecodedPattern finds undecodedMember. A map or a Struct would accept it, and store the marker in place of the value.
@@ -56,7 +63,10 @@ func (s Selection) load(ctx context.Context, registry *subjects.Client) (*partEn
 	}
 	v, err := registry.Version(ctx, s.Subject, cmp.Or(s.Version, subjects.Latest), false)
 	e := &partEncoder{name: fmt.Sprintf("version %d of %q", v.Number, s.Subject), prefix: schema.AppendPrefix(nil, int32(v.ID))}
-	e.marked = schema.Type(v.Type) != schema.JSON
+	e.marked, e.indexed = schema.Type(v.Type) != schema.JSON, schema.Type(v.Type) == schema.Protobuf
+	if err == nil && s.InHeader {
+		e.guid, err = guidFrame(v.GUID)
+	}
 	var used []schema.Dependency
 	var conflict string
 	if err == nil {
@@ -75,6 +85,14 @@ func (s Selection) load(ctx context.Context, registry *subjects.Client) (*partEn
 		return nil, fmt.Errorf("cannot load the schema of subject %q: %w", s.Subject, err)
 	}
 	return e, nil
+}
+
+func guidFrame(text string) ([]byte, error) {
+	guid, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
+	if err != nil || len(guid) != len(schema.GUID{}) {
+		return nil, client.Invalidf("the registry returns no GUID, which a schema header requires")
+	}
+	return schema.AppendGUID(nil, schema.GUID(guid)), nil
 }
 
 func compileEncoding(s subjects.Schema, used []schema.Dependency, message string) (appendFunc, error) {
@@ -126,7 +144,20 @@ func (e *partEncoder) replace(part *[]byte, r *kgo.Record, header string) (err e
 		return errors.New(`it has the member "@undecoded", which consume prints for data that it cannot decode; ` +
 			`copy such a record without schemas, or write a real key of that name as "\u0040undecoded"`)
 	}
-	*part, err = e.append(slices.Clone(e.prefix), *part)
 	r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == header })
-	return err
+	if e.guid == nil {
+		*part, err = e.append(slices.Clone(e.prefix), *part)
+		return err
+	}
+	body, err := e.append([]byte{}, *part) // an empty encoding is not null
+	payload := body
+	if err == nil && e.indexed {
+		_, payload, err = protobuf.SplitIndexes(body)
+	}
+	if err != nil {
+		return err
+	}
+	frame := slices.Concat(e.guid, body[:len(body)-len(payload)])
+	*part, r.Headers = payload, append(slices.Clip(r.Headers), kgo.RecordHeader{Key: header, Value: frame})
+	return nil
 }

@@ -1,6 +1,7 @@
 package serde
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -141,6 +142,35 @@ func TestEncoder(t *testing.T) {
 		if _, err := NewEncoder(t.Context(), client, Selection{}, s); err == nil {
 			t.Errorf("%v was loaded", s)
 		}
+	}
+}
+
+func TestAHeaderReplacesThePrefixOnRequest(t *testing.T) {
+	guid := schema.GUID{1, 2, 3}
+	frame := "\x01" + string(guid[:])
+	for _, c := range []struct{ kind, text, document, wantKey, wantHeader string }{
+		{"AVRO", `"string"`, `"a"`, "\x02a", frame},
+		{"AVRO", `"null"`, `null`, "", frame},
+		{"JSON", `{}`, `1`, "1", frame},
+		{"PROTOBUF", proto3 + `message A {}`, `{}`, "", frame + "\x00"},
+		{"PROTOBUF", proto3 + `message A {} message B { int32 b = 1; }`, `{"@type":"B","b":5}`, "\x08\x05", frame + "\x02\x02"},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = fmt.Fprintf(w, `{"version":1,"id":7,"guid":"%s","schemaType":%q,"schema":%q}`, guid, c.kind, c.text)
+		}))
+		e, err := NewEncoder(t.Context(), withRegistry(t, server.URL).Registry.Client(), Selection{Subject: "a", InHeader: true}, Selection{})
+		server.Close()
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := &kgo.Record{Key: []byte(c.document), Headers: []kgo.RecordHeader{{Key: schema.KeyHeader, Value: []byte(framed(9, ""))}}}
+		err = e.Encode(r)
+		if err != nil || r.Key == nil || string(r.Key) != c.wantKey || len(r.Headers) != 1 || string(r.Headers[0].Value) != c.wantHeader {
+			t.Errorf("%s: got the key %q with %q, and error %v", c.document, r.Key, r.Headers, err)
+		}
+	}
+	if frame, err := guidFrame(""); err == nil {
+		t.Errorf("a version without a GUID has the header %q", frame)
 	}
 }
 
