@@ -2,8 +2,10 @@ package tier
 
 import (
 	"context"
+	"math"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
 	"github.com/chronik-stream/chronik/internal/tier/manifest"
 )
@@ -15,16 +17,16 @@ func (l *leader) cutForFailback(ctx context.Context) (worked bool, err error) {
 	if state == nil || !state.CutsTier() {
 		return false, nil
 	}
-	v, _, err := l.pointerView()
+	v, p, err := l.pointerView()
 	if err != nil {
 		return false, err
 	}
 	v.adoption = v.owner.Adoption // the other cluster decides the history, whatever an adopted store has
-	return true, v.cut(ctx, state.Mirror().GetTierLimit(), state.Mirror().GetPoint().GetLeaderEpoch())
+	return true, v.cut(ctx, p.LocalLog(), state.Mirror().GetTierLimit(), state.Mirror().GetPoint().GetLeaderEpoch())
 }
 
-// cut commits the result of manifestBelow, and abandons all other objects.
-func (v *view) cut(ctx context.Context, end int64, lastEpoch int32) error {
+// cut commits the result of manifestBelow, and abandons all other objects. The local log may be nil.
+func (v *view) cut(ctx context.Context, log *storage.Log, end int64, lastEpoch int32) error {
 	inv, err := v.takeInventory(ctx, v.cluster)
 	if err != nil {
 		return err
@@ -42,7 +44,33 @@ func (v *view) cut(ctx context.Context, end int64, lastEpoch int32) error {
 	if err != nil || root.Extent().End <= v.pointer.Start { // the next upload abandons the objects
 		return v.replacePointer(ctx, v.pointer.Cleared(v.pointer.Start))
 	}
+	if err := keepSpanning(root, log); err != nil {
+		v.m.o.Logger.Warn("cannot find the transactions that span the tiered end of a failback",
+			"topic", v.topic, "partition", v.id.Index, "error", err)
+	}
 	return v.commit(ctx, root)
+}
+
+// keepSpanning adds the transactions that are open at the end of a cut manifest, if the local log still has that offset
+// and their markers. A failover can precede the new copy of those markers, and the leader must then write them. Consumers
+// here would follow the footers, but in every mirror of this log the transactions would stay open.
+func keepSpanning(root *manifest.Root, log *storage.Log) error {
+	end := root.Extent().End
+	if log == nil || log.LocalStart() > end || log.LastStable(log.RetentionBound()) < end {
+		return nil
+	}
+	snap, err := log.Snapshot(end, end)
+	if err != nil {
+		return err
+	}
+	defer snap.Release()
+	state, err := producers.Decode(snap.EndProducers)
+	if err != nil || snap.End != end {
+		return err
+	}
+	state.Expire(math.MaxInt64)
+	root.Producers, root.Aborted = state.Encode(), abortedFrom(snap, end)
+	return nil
 }
 
 // KeptEnd returns where the objects would end after a failback with these limits. It changes nothing, and works on any broker.
@@ -72,7 +100,7 @@ func (m *Manager) manifestBelow(ctx context.Context, id manifest.Partition, p me
 	if err := root.Cut(end, pages); err != nil {
 		return nil, err
 	}
-	// The producer state is known only at the old end. The footers have the outcomes of the remaining transactions.
+	// The manifest has the producer state only at its old end. The footers have the outcomes of the remaining transactions.
 	root.Producers, root.Aborted = producers.New().Encode(), nil
 	return root, root.Cut(root.Extent().End, pages) // drops the epochs that start after the last object
 }

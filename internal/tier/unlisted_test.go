@@ -164,7 +164,7 @@ func TestDiscardedHistoriesAreAbandoned(t *testing.T) {
 		discard func(*view) error
 		want    []int
 	}{
-		"a cut": {func(v *view) error { return v.cut(t.Context(), 2, v.epoch) }, []int{2, 3}},
+		"a cut": {func(v *view) error { return v.cut(t.Context(), nil, 2, v.epoch) }, []int{2, 3}},
 		"a cleared pointer": {func(v *view) error {
 			v.pointer = v.pointer.Cleared(1)
 			return v.abandonAbove(t.Context(), &manifest.Root{}, 1)

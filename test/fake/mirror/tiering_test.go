@@ -327,6 +327,43 @@ func TestFailbackOfATieredTopic(t *testing.T) {
 	})
 }
 
+// The undo drops the object with the marker, and the failover precedes its new copy.
+func TestAFailoverEndsTheTransactionsWhoseMarkersAnUndoHasDropped(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, withTiering(storetest.NewMem(), 1, 0))
+		a.CreateTopic("t", 1, -1, "segment.bytes=1048576")
+		b.mirrorAll()
+		committed, aborted := a.beginTransaction("committed", "t", "0"), a.beginTransaction("aborted", "t", "1")
+		a.produceBulk("t", 2, 11)
+		a.Must(committed.EndTransaction(a.Ctx, kgo.TryCommit))
+		a.Must(aborted.EndTransaction(a.Ctx, kgo.TryAbort))
+		a.Await("the markers", func() bool { _, end := a.offsets("t"); return end == 13 })
+		awaitCopied(a, b, "t")
+		b.setTopic("t", "remote.storage.enable", "true")
+		b.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		b.awaitWritable("t")
+		b.produceBulk("t", 13, 22)
+		b.AwaitImage("an upload of the drill's records", func(img *metadata.Image) bool { return img.TopicByName("t").Partitions[0].Tier().End > 13 })
+
+		b.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		_, err := mirrors.Undo(b.Ctx, b.Kafka, &adminv1.UndoCutoverRequest{Mirror: mirrorName, Accept: true})
+		b.Must(err)
+		b.AwaitImage("the truncation", func(img *metadata.Image) bool {
+			return img.TopicByName("t").Partitions[0].Mirror().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_COPYING
+		})
+		b.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		b.awaitWritable("t")
+		b.Produce("t", 0, "new")
+
+		_, err = a.reverse(true)
+		a.Must(err)
+		awaitSameOffsets(b, a, "t")
+		for _, c := range []*cluster{b, a} {
+			c.wantCommittedKeys("t", strings.Fields("0 2 3 4 5 6 7 8 new")...)
+		}
+	})
+}
+
 // The former source loses a mirrored commit marker, and uploads the transaction as aborted. The failover knows nothing of it.
 func TestAFailbackDropsTheOutcomesOfAnUncleanElection(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
