@@ -81,7 +81,7 @@ func (w *worker) fetch(connects uint64) error {
 func (w *worker) takeAll(asked []*partition, stalled *partition, resp *fetchResponse, sent int64) error {
 	var outOfRange []*partition
 	yields := map[*partition]bool{}
-	gaps := newGapCheck(&w.peer, resp)
+	gaps := newGapCheck(w, asked, resp)
 	w.keep(asked, func(p *partition) error {
 		switch r := resp.partitions[p.atSource()]; {
 		case r == nil:
@@ -115,6 +115,10 @@ func (w *worker) takeAll(asked []*partition, stalled *partition, resp *fetchResp
 	return w.relocate(outOfRange)
 }
 
+func (p *partition) response(r *kmsg.FetchResponseTopicPartition, first bool) mirror.Response {
+	return mirror.Response{Records: r.RecordBatches, HighWatermark: r.HighWatermark, LeaderEpoch: p.sourceEpoch, First: first}
+}
+
 // take appends the batches of a response that was requested at a time, and follows the source's log start.
 func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent int64, gaps *gapCheck) error {
 	log := p.copy.State()
@@ -122,8 +126,7 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 		return fmt.Errorf("%w: the response for offset %d has log start offset %d and high watermark %d",
 			mirror.ErrCorrupt, log.End, r.LogStartOffset, r.HighWatermark)
 	}
-	response := mirror.Response{Records: r.RecordBatches, HighWatermark: r.HighWatermark, LeaderEpoch: p.sourceEpoch, First: first}
-	batches, invalid := response.Batches(log.Start, log.End)
+	batches, invalid := p.response(r, first).Batches(log.Start, log.End)
 	if p.window.full(log.HighWatermark) {
 		batches = nil
 	}
@@ -143,13 +146,10 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 	if sparse {
 		p.progress.PassGap(gap, log.HighWatermark)
 	}
-	firstCopy, filling := p.progress.FirstCopy(), p.progress.Filling()
+	filling := p.progress.Filling()
 	p.mu.Unlock()
 
-	var err error
-	if !firstCopy || !p.replica.Config().Compacted() { // otherwise nearly every response has gaps, and would take three fetches
-		err = gaps.peer.checkOrder(p, batches)
-	}
+	err := gaps.checkOrder(p, batches)
 	if err == nil && log.Start < log.End {
 		err = gaps.check(p, batches, log.End, lag)
 	}

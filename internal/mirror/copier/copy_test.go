@@ -313,6 +313,44 @@ func TestAWrongBaseOffsetIsNoGap(t *testing.T) {
 	}
 }
 
+func TestPartitionsShareTheFetchesThatConfirmTheirGaps(t *testing.T) {
+	for name, corrupt := range map[string]bool{"intact": false, "wrong offset": true} {
+		t.Run(name, func(t *testing.T) {
+			onBroker(t, func(t *testing.T, b *broker) {
+				b.source.produce(0, 1, 1)
+				b.source.produce(1, 1, 1)
+				b.mirrorTopic()
+				b.wantEnd(2)
+				b.source.takeFetches()
+				b.source.change(func(s *sourceState) {
+					for i := range s.logs {
+						s.produce(int32(i), 1, 1)
+						s.logs[i].cuts = true
+						if corrupt && i == 0 {
+							s.logs[i].batches[2].SetBaseOffset(0)
+						} else {
+							s.logs[i].batches = slices.Delete(s.logs[i].batches, 2, 3)
+						}
+					}
+				})
+				pass(15 * time.Second)
+				b.wantComplete(1)
+				if corrupt {
+					b.wantEnd(2)
+					b.wantError("the source sent corrupt records")
+					return
+				}
+				b.wantComplete(0)
+				for _, req := range b.source.takeFetches() {
+					if asked := req.Topics[0].Partitions; len(asked) < 2 {
+						t.Errorf("a fetch requests only %+v", asked)
+					}
+				}
+			})
+		})
+	}
+}
+
 func TestAnEmptyBatchThatTheSourceSkipsIsAGap(t *testing.T) {
 	onBroker(t, func(_ *testing.T, b *broker) {
 		b.source.produce(0, 2)

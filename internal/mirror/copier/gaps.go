@@ -25,10 +25,14 @@ type gapCheck struct {
 	// settings requests the configurations of the response's topics. The local ones may be outdated, above all after
 	// an outage.
 	settings func() (*kmsg.DescribeConfigsResponse, error)
+	// confirmed returns the result of confirmTogether.
+	confirmed func() map[partitionProbe]bool
 }
 
-func newGapCheck(b *peer, resp *fetchResponse) *gapCheck {
-	return &gapCheck{peer: b, settings: sync.OnceValues(func() (*kmsg.DescribeConfigsResponse, error) {
+func newGapCheck(w *worker, asked []*partition, resp *fetchResponse) *gapCheck {
+	b := &w.peer
+	confirmed := sync.OnceValue(func() map[partitionProbe]bool { return w.confirmTogether(asked, resp) })
+	return &gapCheck{peer: b, confirmed: confirmed, settings: sync.OnceValues(func() (*kmsg.DescribeConfigsResponse, error) {
 		req, listed := kmsg.NewPtrDescribeConfigsRequest(), map[string]bool{}
 		for id, r := range resp.partitions {
 			if len(r.RecordBatches) > 0 && !listed[id.topic] {
