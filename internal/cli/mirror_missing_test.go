@@ -238,6 +238,15 @@ func TestResyncCopiesAllTopicsThatWereJustDeleted(t *testing.T) {
 	b.await(0, "orders +mirroring.*\nother +mirroring", "mirror describe dr")
 }
 
+func TestResyncWarnsOfAPausedMirror(t *testing.T) {
+	t.Parallel()
+	_, b := startStandby(t)
+	b.expect(0, "", "mirror pause dr")
+	b.expect(0, "", "mirror failover dr --yes")
+	b.expect(0, "", "topic delete orders --yes")
+	b.expect(0, "mirror dr is paused, and copies nothing until", "mirror resync dr orders --accept")
+}
+
 func TestACutoverAfterAFailbackNamesTheGroupsThatTheStandbyLacks(t *testing.T) {
 	t.Parallel()
 	for _, cutover := range []string{"mirror promote dr", "mirror failover dr --yes"} {

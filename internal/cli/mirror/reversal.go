@@ -186,7 +186,7 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 			"patterns it could take; a mirror that reverses it inherits its patterns, and protects no new topics either; select them with --topics, or afterward with 'chronik-server mirror alter %[1]s --topics'", name))
 	}
 	if plan.GetMirror().GetPaused() {
-		r.Warn(fmt.Sprintf("mirror %s is paused, and copies nothing until 'chronik-server mirror resume'", name))
+		r.warnOfPause(name)
 	}
 	maps.Copy(result.Skipped, plan.GetSkipped())
 	progress, read := r.NewProgress(), int64(0)

@@ -108,6 +108,9 @@ func (c *connection) resyncTopics(ctx context.Context, name string, topics []str
 	if err != nil {
 		return err
 	}
+	if m.State == mirrors.Paused {
+		c.warnOfPause(name)
+	}
 	reopened := false
 	for i := 0; accept && i < len(names); i++ {
 		absent := !slices.Contains(existing, names[i])
@@ -156,4 +159,8 @@ func (c *connection) resyncTopics(ctx context.Context, name string, topics []str
 func (c *connection) hasCopy(ctx context.Context, mirror, topic string) bool {
 	m, err := c.state(ctx, mirror, nil)
 	return err == nil && slices.Contains(copies(m), topic)
+}
+
+func (c *connection) warnOfPause(name string) {
+	c.Warn(fmt.Sprintf("mirror %s is paused, and copies nothing until 'chronik-server mirror resume'", name))
 }
