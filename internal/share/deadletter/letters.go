@@ -65,10 +65,14 @@ func (l *letters) headers() (headers []record.Header, size int) {
 		{Key: "__dlq.errors.delivery.count", Value: strconv.AppendInt(nil, int64(l.rest[0].Deliveries), 10)},
 		{Key: "__dlq.errors.message", Value: []byte(l.message)},
 	}
+	return headers, sizeOf(headers) + recordOverhead
+}
+
+func sizeOf(headers []record.Header) (size int) {
 	for _, h := range headers {
 		size += len(h.Key) + len(h.Value) + headerOverhead
 	}
-	return headers, size + recordOverhead
+	return size
 }
 
 // batchLimit returns the size of the largest batch for a dead-letter topic.
@@ -105,7 +109,7 @@ func (w *Writer) build(ctx context.Context, l *letters, target config.Topic) (re
 			return nil, err
 		}
 		headers, size := l.headers()
-		size += b.Size() + len(r.key) + len(r.value)
+		size += b.Size() + len(r.key) + len(r.value) + sizeOf(r.schemas)
 		if b.Count() > 0 && size > min(limit, gatherBytes) {
 			break
 		}
@@ -120,7 +124,7 @@ func (w *Writer) build(ctx context.Context, l *letters, target config.Topic) (re
 			w.warnings.Warn(w.o.Logger, msg, msg,
 				"group", l.key.Group, "topic", l.topic, "partition", l.key.Partition, "offset", l.offset(), "cause", r.missing)
 		}
-		b.Add(now, r.key, r.value, headers...)
+		b.Add(now, r.key, r.value, append(headers, r.schemas...)...)
 	}
 	return b.Build()
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/replica"
+	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/storage"
 )
 
@@ -17,7 +18,8 @@ var errRemoved = errors.New("retention, compaction or DeleteRecords has removed 
 // original is the content of a source record.
 type original struct {
 	key, value []byte
-	missing    error // why the content can never be copied
+	schemas    []record.Header // without which consumers cannot decode the key and the value
+	missing    error           // why the content can never be copied
 }
 
 // source reads single records of a partition, and caches the batch of the last one.
@@ -56,10 +58,19 @@ func (s *source) load(offset int64) error {
 		if err != nil {
 			s.missing = err // the checksum is correct, so the producer sent the batch like this
 		} else if at := b.BaseOffset() + int64(r.OffsetDelta); s.from <= at && at < s.end {
-			s.records[at] = original{key: r.Key, value: r.Value}
+			s.records[at] = original{key: r.Key, value: r.Value, schemas: schemaHeaders(r)}
 		}
 	}
 	return nil
+}
+
+func schemaHeaders(r record.Record) (headers []record.Header) {
+	for _, name := range []string{schema.KeyHeader, schema.ValueHeader} {
+		if value := r.Headers.Last(name); value != nil {
+			headers = append(headers, record.Header{Key: name, Value: value})
+		}
+	}
+	return headers
 }
 
 // batchAt returns the first batch that ends at or after an offset, or nil if the log has none or starts later.

@@ -131,6 +131,22 @@ func TestDeadLetterHeaders(t *testing.T) {
 	})
 }
 
+func TestADeadLetterKeepsTheHeadersThatNameItsSchemas(t *testing.T) {
+	withJobQueue(t, 1, func(q *jobQueue) {
+		q.setGroup(deadLetterCopy, "true")
+		q.create(deadJobs, []int32{1}, deadLetterOptIn+"=true")
+		headers := []kgo.RecordHeader{
+			{Key: "trace", Value: []byte("t")}, {Key: "__key_schema_id", Value: []byte("k")}, {Key: "__value_schema_id", Value: []byte("v")},
+		}
+		q.must(q.k.ProduceSync(q.ctx, &kgo.Record{Topic: jobs, Key: []byte("a"), Value: []byte("b"), Headers: headers}).FirstErr())
+		q.acknowledge(1, kgo.AckReject)
+		copied := slices.DeleteFunc(q.letters(deadJobs, 1)[0].Headers, func(h kgo.RecordHeader) bool { return strings.HasPrefix(h.Key, "__dlq.") })
+		if got, want := fmt.Sprintf("%s", copied), fmt.Sprintf("%s", headers[1:]); got != want {
+			q.t.Errorf("got the headers %s, want %s", got, want)
+		}
+	})
+}
+
 func TestDeadLettersOfRecordsThatCannotBeCopied(t *testing.T) {
 	withJobQueue(t, 1, func(q *jobQueue) {
 		q.setGroup(deadLetterCopy, "true")
