@@ -139,9 +139,9 @@ func (c *schemaCheck) compareLogs(ctx context.Context, logs []*point.Log) error 
 		size += l.Bytes()
 	}
 	if size <= min(maxSearchBytes, int64(len(c.theirs.assigned))*bytesPerLookup) {
-		// Records that cannot be searched are no obstacle if the registries are equal.
+		// Records that cannot be searched are no obstacle if the registries are equal. A GUID can be unknown even then.
 		err := c.searchAll(ctx, logs)
-		if err == nil || !errors.Is(err, errLookup) && c.compareAll(ctx) == nil {
+		if err == nil || !errors.Is(err, errLookup) && !errors.Is(err, errUnknownSchema) && c.compareAll(ctx) == nil {
 			return nil
 		}
 		return err

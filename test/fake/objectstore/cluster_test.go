@@ -144,11 +144,21 @@ func addUserAndQuota(c *cluster) {
 // wantSchemaID registers a schema under a subject of the same name, unless it exists, and checks its id.
 func (c *cluster) wantSchemaID(name string, want int) {
 	c.T.Helper()
+	if id, _ := c.registerSchema(name, "null"); id != want {
+		c.T.Errorf("schema %s has id %d, want %d", name, id, want)
+	}
+}
+
+func (c *cluster) registerSchema(name, metadata string) (id int, guid string) {
+	c.T.Helper()
 	schema := fmt.Sprintf(`{"type":"fixed","name":%q,"size":1}`, name)
-	var registered struct{ ID int }
+	var registered struct {
+		ID   int
+		GUID string
+	}
 	wait.For(c.T, "the schema registry", func() error {
 		req, err := http.NewRequestWithContext(c.Ctx, http.MethodPost, c.Nodes[0].RegistryURL()+"/subjects/"+name+"/versions",
-			strings.NewReader(fmt.Sprintf(`{"schema":%q}`, schema)))
+			strings.NewReader(fmt.Sprintf(`{"schema":%q,"metadata":%s}`, schema, metadata)))
 		c.Must(err)
 		req.SetBasicAuth("admin", "secret")
 		req.Header.Set("Content-Type", "application/json")
@@ -162,9 +172,7 @@ func (c *cluster) wantSchemaID(name string, want int) {
 		}
 		return json.NewDecoder(resp.Body).Decode(&registered)
 	})
-	if registered.ID != want {
-		c.T.Errorf("schema %s has id %d, want %d", name, registered.ID, want)
-	}
+	return registered.ID, registered.GUID
 }
 
 // addGroups leaves three groups with a member each. All have consumed the first of two jobs.

@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"encoding/hex"
 	"fmt"
 	"maps"
 	"strings"
@@ -49,6 +50,29 @@ func TestARestoredTopicNeedsItsSchemas(t *testing.T) {
 		c.wantWarnings(&restoreRequest{Topic: "same", Cluster: "source"})
 		c.wantWarnings(&restoreRequest{Topic: "binary", Cluster: "source"})
 		c.wantWarnings(&restoreRequest{Topic: "conflicting", Cluster: "source", AllowSchemaMismatch: true})
+	})
+}
+
+func TestARestoredTopicNeedsItsGUIDsEvenIfAllIDsAgree(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		shared := newStore("shared")
+		startRegistry := func(id string) (_ *cluster, guid string) {
+			c := start(t, withProperties(setup{store: shared}, "cluster.id", id, "registry.listeners", testcluster.RegistryListener))
+			_, guid = c.registerSchema("orders", fmt.Sprintf(`{"properties":{"owner":%q}}`, id))
+			return c, guid
+		}
+		source, guid := startRegistry("source")
+		frame, err := hex.DecodeString("01" + strings.ReplaceAll(guid, "-", ""))
+		source.Must(err)
+		source.CreateTopic("orders", 1, 1)
+		source.Produce("orders", 0, string(frame))
+		source.backUp()
+		source.Kill()
+
+		c, _ := startRegistry("target")
+		if _, err := c.tryRestore(c.Kafka, &restoreRequest{Topic: "orders", Cluster: "source"}); !strings.Contains(fmt.Sprint(err), guid+" is unknown") {
+			t.Errorf("got %v, want a rejection that names the GUID", err)
+		}
 	})
 }
 
