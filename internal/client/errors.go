@@ -47,7 +47,7 @@ var remedies = map[*kerr.Error]string{
 	kerr.CoordinatorNotAvailable:   "; the coordinator is down; check 'chronik-server cluster status'",
 	kerr.CoordinatorLoadInProgress: "; the coordinator is still loading; try again",
 	kerr.KafkaStorageError:         "; the leader's disk is failing or full, or it cannot read tiered records; check 'chronik-server cluster status' and 'chronik-server cluster disk'",
-	kerr.InvalidRecord:             "; " + InvalidRecordCauses + "; set -k, -K, --key-subject or --value-subject",
+	kerr.InvalidRecord:             "; " + InvalidRecordCauses + "; with produce, set -k, -K, --key-subject or --value-subject",
 	kerr.InvalidTimestamp:          "; the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms limit how far a timestamp may be from now",
 	kerr.NotEnoughReplicas:         "; the ISR is smaller than the topic's min.insync.replicas, or the topic validates schemas and the registry is unavailable; check 'chronik-server cluster status'",
 	kerr.LeaderNotAvailable:        "; 'chronik-server cluster status' shows which node is down",

@@ -176,8 +176,13 @@ func (s *snapshot) warnOfCoerced() {
 		return err == nil && parsed.ConfluentNormalizesFurther()
 	}
 	names := slices.DeleteFunc(slices.Clone(s.names), func(name string) bool { return !slices.ContainsFunc(s.subjects[name].versions, isCoerced) })
+	isValue := func(name string) bool { return strings.HasSuffix(name, "-value") }
+	if keys := slices.DeleteFunc(slices.Clone(names), isValue); len(keys) > 0 { // the warning names only a few, and keys matter most
+		names = slices.Concat(keys, slices.DeleteFunc(names, func(name string) bool { return !isValue(name) }))
+	}
 	if len(names) > 0 {
 		s.warnf("Confluent normalizes Avro schemas of the subjects %s differently, so producers that normalize can get another ID there, "+
-			"and send their keys to other partitions; set use.schema.id and auto.register.schemas=false in their serializers", client.Some(names))
+			"and send their keys to other partitions; "+
+			"set auto.register.schemas=false in their serializers, with use.latest.version or, in Java, use.schema.id", client.Some(names))
 	}
 }

@@ -143,7 +143,7 @@ func (n *Node) checkSchemas(r *report, image *kraft.Image) {
 	}
 	for _, name := range differences.Coerced {
 		r.add(kafkadata.Changed, "subject "+name, "Confluent normalizes one of its Avro schemas differently, so producers that normalize can get another ID there",
-			"set use.schema.id and auto.register.schemas=false in their serializers, so that keys keep their partitions")
+			"set auto.register.schemas=false in their key serializers, with use.latest.version or, in Java, use.schema.id")
 	}
 	for _, name := range differences.Unnormalized {
 		r.add(kafkadata.Changed, "subject "+name, "it has normalize=true, so Confluent's lookups miss any of its versions that is not normalized",
