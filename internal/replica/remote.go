@@ -129,9 +129,11 @@ func (r *ReadResult) readRemote(p *Partition, log *storage.Log, q ReadRequest, b
 		r.Cold = errors.Is(err, ErrRemote)
 		return err
 	}
-	if rest, all := s.SkipEmpty(); !all {
+	switch rest, all := s.SkipEmpty(); {
+	case q.KeepEmpty && !q.Committed:
+	case !all:
 		s = rest
-	} else if s.Len > 0 && s.Next < below {
+	case s.Len > 0 && s.Next < below:
 		s.Release()
 		q.Offset = s.Next
 		return r.read(p, log, &q)
