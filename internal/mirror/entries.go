@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"strconv"
 
@@ -153,6 +154,11 @@ func compare(img *metadata.Image, mirror string, source Entries, inScope func(me
 			c.Changes = append(c.Changes, EntryChange{Entry: e, Remove: true})
 		}
 	}
+	for e := range idleSiblingsEntries(img, mirror) {
+		if unlisted(e) {
+			c.Leftovers = append(c.Leftovers, e)
+		}
+	}
 	if Reversed(img, mirror) { // the other cluster may have lost its record of a deletion, with its mirror
 		for _, e := range localEntries(img) {
 			if img.EntryClaimant(e) == "" && unlisted(e) {
@@ -164,6 +170,25 @@ func compare(img *metadata.Image, mirror string, source Entries, inScope func(me
 	slices.SortFunc(c.Overrides, func(a, b Override) int { return a.Entry.Compare(b.Entry) })
 	slices.SortFunc(c.Leftovers, metadata.MirrorEntry.Compare)
 	return c
+}
+
+// idleSiblingsEntries yields the existing entries that another mirror of the same source has claimed, and no longer updates.
+// An entry has only one claim, although the applications of both mirrors can depend on it.
+func idleSiblingsEntries(img *metadata.Image, mirror string) iter.Seq[metadata.MirrorEntry] {
+	source := img.Mirror(mirror).GetSourceClusterId()
+	return func(yield func(metadata.MirrorEntry) bool) {
+		for _, m := range img.Mirrors() {
+			if m.GetName() == mirror || source == "" || m.GetSourceClusterId() != source {
+				continue
+			}
+			idle := m.GetPaused() || img.MirrorIsComplete(m)
+			for e := range img.MirrorEntries(m.GetName()) {
+				if _, exists := img.Entry(e); exists && (idle || !img.CopiesEntry(m, e)) && !yield(e) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // addListed compares an entry that the source has.

@@ -63,6 +63,34 @@ func TestOnlyAnAdoptedACLOutlastsTheSelectionOfItsTopic(t *testing.T) {
 	}
 }
 
+func TestARevokedACLOfAnIdleMirrorOfTheSameSourceIsALeftover(t *testing.T) {
+	e := metadata.MirrorEntry{ACL: acl.Binding{
+		Resource: acl.Group, Pattern: acl.Literal, Name: "g", Principal: "User:u", Host: "*", Operation: acl.Read, Permission: acl.Allow,
+	}}
+	s, _ := NewSelection(&clusterv1.Mirror{Topics: []string{".*"}})
+	for name, c := range map[string]struct {
+		first  *clusterv1.Mirror
+		source Entries
+		want   []metadata.MirrorEntry
+	}{
+		"cut over":       {first: &clusterv1.Mirror{SourceClusterId: "a", Acls: true, Closed: true}, want: []metadata.MirrorEntry{e}},
+		"paused":         {first: &clusterv1.Mirror{SourceClusterId: "a", Acls: true, Paused: true}, want: []metadata.MirrorEntry{e}},
+		"without ACLs":   {first: &clusterv1.Mirror{SourceClusterId: "a"}, want: []metadata.MirrorEntry{e}},
+		"running":        {first: &clusterv1.Mirror{SourceClusterId: "a", Acls: true}},
+		"another source": {first: &clusterv1.Mirror{SourceClusterId: "b", Acls: true, Closed: true}},
+		"not revoked":    {first: &clusterv1.Mirror{SourceClusterId: "a", Acls: true, Closed: true}, source: Entries{e: {}}},
+	} {
+		c.first.Name = "first"
+		img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+			metadata.MirrorRecord(c.first), metadata.MirrorRecord(&clusterv1.Mirror{Name: "second", SourceClusterId: "a", Acls: true}),
+			metadata.ACLRecord(e.ACL), metadata.MirrorOwnerRecord("first", e),
+		})
+		if got := CompareACLs(img, "second", s, c.source); !slices.Equal(got.Leftovers, c.want) || len(got.Changes) > 0 {
+			t.Errorf("%s: got %+v, want the leftovers %v", name, got, c.want)
+		}
+	}
+}
+
 func TestACutoverExemptsTheGroupPropertiesThatTheSourceLacks(t *testing.T) {
 	id, e := metadata.ID{1}, metadata.MirrorEntry{Group: "queue", Property: "share.isolation.level"}
 	group := metadata.Resource{Configs: map[string]string{e.Property: "read_committed"}}
