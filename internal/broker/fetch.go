@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/listener"
-	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/quota"
 	"github.com/chronik-stream/chronik/internal/replica"
 	"github.com/chronik-stream/chronik/internal/security/acl"
@@ -93,7 +92,6 @@ type fetchCall struct {
 	maxBytes      int
 	minBytes      int
 	committed     bool   // the isolation level is read_committed
-	fromMirror    bool   // the client is a mirror, whose copy needs the empty batches that start leader epochs
 	rack          string // the consumer's rack; "" if it sent none, or one without brokers
 	endpoint      *listener.Endpoint
 	sessionID     int32
@@ -123,8 +121,7 @@ func (s *session) fetch(c *call, body []byte) (func(), error) {
 	fc := fetchCall{
 		version: c.version, correlationID: c.correlationID, start: c.start, queue: c.queue, local: -1,
 		maxBytes: min(int(max(q.MaxBytes, 0)), s.broker.settings.FetchMaxBytes), minBytes: int(q.MinBytes), committed: q.Isolation == 1, quota: c.quota,
-		fromMirror: c.clientID == metadata.MirrorClientID,
-		rack:       s.broker.rackOf(q), endpoint: s.client.Endpoint(),
+		rack: s.broker.rackOf(q), endpoint: s.client.Endpoint(),
 	}
 	if c.quota != nil {
 		// Limit the response to the remaining quota, but allow one second's worth. The client is throttled for
@@ -207,7 +204,7 @@ func (f *fetchPart) read(b *Broker, fc *fetchCall, maxBytes int, minOne bool) in
 		r, err = f.readRecords(b, fc, replica.ReadRequest{
 			Offset: f.want.Offset, LeaderEpoch: f.want.CurrentLeaderEpoch, LastFetchedEpoch: f.want.LastFetchedEpoch,
 			MaxBytes: min(max(int(f.want.MaxBytes), 0), max(maxBytes, 0)), MinOne: minOne, Committed: fc.committed,
-			NoWait: noWait, KeepEmpty: fc.fromMirror,
+			NoWait: noWait,
 		})
 		f.pending = r.Pending || noWait && r.Records.Len >= copyBelow
 		f.records, f.more, f.cold, f.result.Aborted = r.Records, r.More, r.Cold, r.Aborted

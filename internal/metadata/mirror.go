@@ -25,9 +25,6 @@ const MirrorHeadroom = 100
 // HasMirroring reports whether the cluster has reached level 1 of MirrorVersion.
 func (i *Image) HasMirroring() bool { return i.FeatureLevel(MirrorVersion) >= 1 }
 
-// MirrorClientID identifies a mirror to its source, and in that source's logs and quotas.
-const MirrorClientID = "chronik-mirror"
-
 // RequireMirroring is RequireFeature for level 1 of MirrorVersion.
 func (i *Image) RequireMirroring() *Error { return i.RequireFeature("mirrors", MirrorVersion, 1) }
 

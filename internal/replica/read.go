@@ -17,8 +17,6 @@ type ReadRequest struct {
 	MinOne           bool // return the first batch even if it exceeds MaxBytes
 	Committed        bool // read_committed: read below the last stable offset
 	NoWait           bool // do no I/O: return a Pending result instead
-	// KeepEmpty also returns leading batches without records, which show where a leader epoch starts. Committed overrides it.
-	KeepEmpty bool
 }
 
 // ReadResult is the result of a ReadRequest. The caller must release Records.
@@ -151,8 +149,6 @@ func (r *ReadResult) read(p *Partition, log *storage.Log, q *ReadRequest) (err e
 		r.Records, r.Pending = records, !ok
 	case q.Committed:
 		r.Records, r.Aborted, err = log.ReadCommitted(q.Offset, below, q.MaxBytes, q.MinOne)
-	case q.KeepEmpty:
-		r.Records, err = log.Read(q.Offset, below, q.MaxBytes, q.MinOne)
 	default:
 		r.Records, err = log.ReadRecords(q.Offset, below, q.MaxBytes, q.MinOne)
 	}

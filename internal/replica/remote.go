@@ -129,11 +129,9 @@ func (r *ReadResult) readRemote(p *Partition, log *storage.Log, q ReadRequest, b
 		r.Cold = errors.Is(err, ErrRemote)
 		return err
 	}
-	switch rest, all := s.SkipEmpty(); {
-	case q.KeepEmpty && !q.Committed:
-	case !all:
+	if rest, all := s.SkipEmpty(); !all {
 		s = rest
-	case s.Len > 0 && s.Next < below:
+	} else if s.Len > 0 && s.Next < below {
 		s.Release()
 		q.Offset = s.Next
 		return r.read(p, log, &q)

@@ -16,11 +16,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client/properties"
-	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/security/certs"
 )
 
 const (
+	// ClientID identifies a mirror in the logs and quotas of its source.
+	ClientID = "chronik-mirror"
+
 	connectTimeout = 10 * time.Second // including the TLS handshake
 	retryTimeout   = 5 * time.Second
 	// maxResponse is the library's maximum. A source returns the first batch of a fetch whatever its size.
@@ -67,7 +69,7 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 	c := &Client{observer: &observer{connects: map[int32]uint64{}}, kerberos: newKerberosState(security.Kerberos)}
 	c.expires, c.seeds.configured = certs.ClientExpires(security.TLS), addresses
 	c.options = []kgo.Opt{
-		kgo.ClientID(metadata.MirrorClientID),
+		kgo.ClientID(ClientID),
 		kgo.Dialer(security.WatchTickets(secured(dial, security.TLS))),
 		kgo.SASL(security.Logins...),
 		kgo.WithHooks(hooks{c.observer}, c.kerberos),
