@@ -75,7 +75,9 @@ func (m *Machine) ConsumerHeartbeat(now coordinator.Now, req ConsumerRequest, an
 			return reject(req.Group, fmt.Errorf("%w: use one of %s instead of %q", ErrUnsupportedAssignor, strings.Join(enabled, ", "), *req.Assignor), fail)
 		}
 	}
-	if c := m.consumerGroup(req.Group); c != nil {
+	c := m.consumerGroup(req.Group)
+	m.trackFenced(now, req.Group, req.MemberID, req.Epoch, c != nil && c.Member(req.MemberID) != nil)
+	if c != nil {
 		if res, rejected := c.rejectOversized(now, &req, fail); rejected {
 			return res
 		}

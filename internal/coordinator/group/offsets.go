@@ -22,6 +22,9 @@ func (m *Machine) commit(now coordinator.Now, req CommitRequest, res *coordinato
 	if err := m.mayCommit(g, req); err != nil {
 		return CommitAnswer{Err: err}
 	}
+	if m.isFenced(now, &req) {
+		return CommitAnswer{Err: ErrUnknownMember}
+	}
 	if g != nil {
 		if mb := g.members[req.MemberID]; mb != nil {
 			g.renewSession(now, mb, mb.session, res) // a commit renews the session as a heartbeat does

@@ -72,6 +72,7 @@ func (req *StreamsRequest) spec(old streams.Spec) (s streams.Spec, reassign bool
 // StreamsHeartbeat handles a valid StreamsGroupHeartbeat. A join creates the group, or converts an empty classic one.
 func (m *Machine) StreamsHeartbeat(now coordinator.Now, req StreamsRequest, answer func(StreamsAnswer)) coordinator.Result {
 	s := m.streamsGroup(req.Group)
+	m.trackFenced(now, req.Group, req.MemberID, req.Epoch, s != nil && s.Member(req.MemberID) != nil)
 	if s == nil || s.topology == nil {
 		return m.createStreamsGroup(now, req, answer)
 	}
