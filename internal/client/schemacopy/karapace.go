@@ -46,7 +46,7 @@ func (s *snapshot) adaptKarapace(byKarapace func(id int) bool) {
 	}
 	if len(ambiguous) > 0 {
 		s.warnf("Karapace has several IDs for one schema in the subjects %s, so a producer can get another ID, and send its keys to other "+
-			"partitions; set auto.register.schemas=false in their key serializers, with use.latest.version or, in Java, use.schema.id", client.Some(ambiguous))
+			"partitions; in Java and Python, set use.schema.id and auto.register.schemas=false in their key serializers; otherwise soft-delete the unused version", client.Some(ambiguous))
 	}
 	if len(jsonKeys) > 0 {
 		s.warnf("the JSON schemas of the subjects %s can get another ID in a further subject, so that joins miss equal keys; "+

@@ -84,7 +84,7 @@ func (t *Translation) reviewTwins(sorted map[string]bool) {
 			t.state.addUnset(Key{Kind: KindConfig, Subject: subject})
 		case len(twins) > 0 && !strings.HasSuffix(subject, "-value"):
 			t.notef("Karapace has several IDs for one schema in subject %q, so a producer can get another ID, and send its keys to other "+
-				"partitions; set auto.register.schemas=false in its key serializer, with use.latest.version or, in Java, use.schema.id", subject)
+				"partitions; in Java and Python, set use.schema.id and auto.register.schemas=false in its key serializer; otherwise soft-delete the unused version", subject)
 		}
 	}
 }
