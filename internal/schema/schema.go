@@ -5,6 +5,7 @@ package schema
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/schema/avro"
@@ -137,6 +138,14 @@ func (s *Schema) CoercedAvroIdentity() string {
 		return p.CoercedIdentity()
 	}
 	return ""
+}
+
+// coercibleText finds what Confluent can change in a normalized Avro text: a default other than null, an empty doc or namespace, an error.
+var coercibleText = regexp.MustCompile(`"default":[^n]|"doc":""|"namespace":""|"error"`)
+
+// ConfluentMayNormalizeFurther is a check of the text that spares most schemas the parsing for ConfluentNormalizesFurther.
+func ConfluentMayNormalizeFurther(t Type, text string) bool {
+	return t == Avro && coercibleText.MatchString(text)
 }
 
 // ConfluentNormalizesFurther reports whether a schema is in normal form, but Confluent's normalization would change it. A producer that

@@ -169,7 +169,7 @@ func (s *snapshot) warnOfUnnormalized() {
 // warnOfCoerced reports the subjects in which Confluent's lookups miss a version that Chronik has normalized.
 func (s *snapshot) warnOfCoerced() {
 	isCoerced := func(v subjects.Entry) bool {
-		if v.Deleted || schema.Type(v.Type) != schema.Avro {
+		if v.Deleted || !schema.ConfluentMayNormalizeFurther(schema.Type(v.Type), v.Text) {
 			return false
 		}
 		parsed, err := s.parse(v)

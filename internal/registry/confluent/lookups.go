@@ -60,7 +60,7 @@ func subjectsWithPlaceholders(s *state.State) (subjects []string) {
 func coercedSubjects(s *state.State) (subjects []string) {
 	isCoerced := func(v *state.Version) bool {
 		stored := s.SchemaOf(v)
-		if stored.Type != schema.Avro {
+		if !schema.ConfluentMayNormalizeFurther(stored.Type, stored.Text) {
 			return false
 		}
 		parsed, err := s.Parse(stored, nil)
