@@ -23,6 +23,9 @@ const (
 	// schema ids, and must not stop the lookups for other data.
 	maxFailures = 200
 	maxSchemas  = 1000
+	// maxTextBytes bounds the texts of the cached schemas, each with its references. A compiled schema takes about 25 times as much.
+	// The largest key schema and the largest value schema of the built-in registry fit together.
+	maxTextBytes = 8 << 20
 )
 
 // Registry is a caching client of a schema registry.
@@ -36,6 +39,7 @@ type Registry struct {
 
 	mu        sync.Mutex
 	schemas   map[cacheKey]*Schema
+	textBytes int // the sum of the schemas' textBytes
 	failures  map[cacheKey]error
 	misses    map[origin]int
 	retryAt   time.Time // when failures and misses expire
@@ -103,11 +107,21 @@ func (r *Registry) schema(ctx context.Context, id schema.Key, from origin) (*Sch
 	}
 	delete(r.failures, key)
 	clear(r.turns) // the missing ids may have arrived too
-	if len(r.schemas) >= maxSchemas {
-		clear(r.schemas)
+	r.store(key, s)
+	return s, nil
+}
+
+// store caches a schema, and evicts arbitrary others to make room. The caller holds mu.
+func (r *Registry) store(key cacheKey, s *Schema) {
+	r.textBytes += s.textBytes
+	for evicted, old := range r.schemas {
+		if len(r.schemas) < maxSchemas && r.textBytes <= maxTextBytes {
+			break
+		}
+		r.textBytes -= old.textBytes
+		delete(r.schemas, evicted)
 	}
 	r.schemas[key] = s
-	return s, nil
 }
 
 // hasWaitedFor reports whether a temporary error continues an outage, of the registry or of one schema.
@@ -196,13 +210,16 @@ func (r *Registry) fetchWithin(ctx context.Context, key cacheKey, timeout time.D
 	if err != nil {
 		return nil, requestError{err}
 	}
-	s, kind := &Schema{Name: "schema " + key.id.String(), Source: stored.Text}, schema.Type(stored.Type)
+	s, kind := &Schema{Name: "schema " + key.id.String(), Source: stored.Text, textBytes: len(stored.Text)}, schema.Type(stored.Type)
 	s.onlyForValues = sync.OnceValue(func() bool { return r.isOnlyForValues(key) })
 	if kind == schema.JSON {
 		s.Format, s.decode = JSONSchema, decodeJSON
 		return s, nil
 	}
 	used, conflict, err := dependencies(ctx, r.client, stored)
+	for _, d := range used {
+		s.textBytes += len(d.Text)
+	}
 	if conflict != "" {
 		s.doubt = fmt.Errorf("the values may be wrong: in %s, %s; decode them with the writer's schema, with --value-schema or --key-schema",
 			s.Name, conflict)

@@ -62,7 +62,8 @@ type Schema struct {
 	Format Format
 	Source string
 
-	doubt error // why each payload may have been written with another meaning of the schema
+	textBytes int   // of Source and its references, if it is from a registry
+	doubt     error // why each payload may have been written with another meaning of the schema
 	// onlyForValues may send a request. It is nil for a local schema.
 	onlyForValues func() bool
 

@@ -105,6 +105,25 @@ func TestTheSubjectSelectsAmongNamedContexts(t *testing.T) {
 	}
 }
 
+func TestTheCacheCountsTheTextsOfReferences(t *testing.T) {
+	const fitting = 8
+	registry := srfake.New()
+	defer registry.Close()
+	doc := strings.Repeat("a", maxTextBytes/fitting-1000)
+	registry.SeedSchema("large", 1, 100, sr.Schema{Schema: `{"type":"enum","name":"Large","symbols":["A"],"doc":"` + doc + `"}`})
+	d := withRegistry(t, registry.URL())
+	for id := 1; id <= 2*fitting; id++ {
+		registry.SeedSchema(strconv.Itoa(id), 1, id, sr.Schema{
+			Schema:     `{"type":"record","name":"R` + strconv.Itoa(id) + `","fields":[{"name":"f","type":"Large"}]}`,
+			References: []sr.SchemaReference{{Name: "Large", Subject: "large", Version: 1}},
+		})
+		expect(t, d, framed(uint32(id), "\x00"), `{"f":"A"}`)
+		if got, want := len(d.Registry.schemas), min(id, fitting); got != want {
+			t.Fatalf("after %d schemas, the cache has %d; want %d", id, got, want)
+		}
+	}
+}
+
 func TestFailedLookupsAreBoundedAndHideThePassword(t *testing.T) {
 	var lookups atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
