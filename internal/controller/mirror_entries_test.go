@@ -93,3 +93,24 @@ func TestAMirrorRemembersThatItHasAdoptedEntries(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailbackAdoptsTheACLsThatARunningMirrorHasCutOver(t *testing.T) {
+	e := metadata.MirrorEntry{ACL: acl.Binding{
+		Resource: acl.Topic, Pattern: acl.Literal, Name: "t", Principal: "User:u", Host: "*", Operation: acl.Read, Permission: acl.Allow,
+	}}
+	id := metadata.ID{1, 2}
+	for state, want := range map[clusterv1.MirrorState]string{mirroring: "legacy", promoted: "standby"} {
+		img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+			metadata.FeatureRecord(metadata.MirrorVersion, metadata.LevelStandby),
+			metadata.MirrorRecord(&clusterv1.Mirror{Name: "legacy"}), metadata.MirrorRecord(&clusterv1.Mirror{Name: "standby"}),
+			metadata.TopicRecord(id, "t"), metadata.MirrorTopicRecord(id, &clusterv1.MirrorTopic{Mirror: "legacy", State: state}),
+			metadata.ACLRecord(e.ACL), metadata.MirrorOwnerRecord("legacy", e),
+		})
+		adopt := &clusterv1.AdoptMirrorEntries{Mirror: "standby", Entries: []*clusterv1.MirrorEntry{e.Message()}}
+		records, _ := Decide(img, &clusterv1.Command{Kind: &clusterv1.Command_AdoptMirrorEntries{AdoptMirrorEntries: adopt}}, Env{})
+		img, _ = img.Apply(2, records)
+		if owner := img.EntryOwner(e); owner != want {
+			t.Errorf("in the state %v, the owner is %q, want %q", state, owner, want)
+		}
+	}
+}

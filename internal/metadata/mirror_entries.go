@@ -214,7 +214,14 @@ func (i *Image) MirrorIsComplete(m *clusterv1.Mirror) bool {
 // FollowsOtherMirror reports whether an entry follows a running mirror other than the named one.
 func (i *Image) FollowsOtherMirror(e MirrorEntry, mirror string) bool {
 	owner := i.Mirror(i.EntryOwner(e))
-	return owner != nil && owner.GetName() != mirror && !i.MirrorIsComplete(owner)
+	if owner == nil || owner.GetName() == mirror || i.MirrorIsComplete(owner) {
+		return false
+	}
+	if e.ACL.Resource != acl.Topic || e.ACL.Pattern != acl.Literal {
+		return true
+	}
+	t := i.TopicByName(e.ACL.Name) // the ACLs with its name are cut over with it
+	return t == nil || t.Mirror.GetMirror() != owner.GetName() || t.Mirroring()
 }
 
 // MirrorOwnerRecord returns the record that makes a mirror the owner of an entry.
