@@ -183,6 +183,8 @@ func (d *decision) phaseRecords(topic metadata.ID, p *metadata.Partition, state 
 	state.TruncatedEpoch = p.Mirror().GetTruncatedEpoch()
 	state.Stamps, state.Stamp = false, p.Mirror().GetStamp()
 	if state.GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
+		// The leap makes a mirror of this cluster audit its copy; see mirror.Progress.SourceLeaped.
+		n.LeaderEpoch = max(n.LeaderEpoch, p.LeaderEpoch+metadata.MirrorHeadroom)
 		state.TruncatedEpoch, state.Stamps = n.LeaderEpoch, d.img.FeatureLevel(metadata.MirrorVersion) >= metadata.LevelStandby
 		// Clear the producer barrier, the offset below which the log keeps no producer state. After the
 		// truncation, the barrier could lie above the start of the source's open transactions.

@@ -82,8 +82,9 @@ func Purged(offset, lagMillis int64) Loss {
 }
 
 // PurgedInFirstCopy is the loss of a first copy that has missed the tombstone or transaction marker for the record at
-// an offset. Without a longer retention, the next attempt would probably miss another.
+// an offset. Without a longer retention, the next attempt would probably miss another. The audit of a replaced log
+// reports it too.
 func PurgedInFirstCopy(offset int64) Loss {
-	return Loss(fmt.Sprintf("during the first copy, the source purged the tombstone or transaction marker for offset %d; "+
-		"raise delete.retention.ms at the source above the duration of the copy, and run 'chronik-server mirror resync'", offset))
+	return Loss(fmt.Sprintf("the source has discarded the record, or has purged the tombstone or transaction marker for offset %d; "+
+		"raise delete.retention.ms at the source above the duration of a first copy, and run 'chronik-server mirror resync'", offset))
 }

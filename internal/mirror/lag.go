@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
@@ -107,6 +108,13 @@ func (p *Progress) Refilling(end int64) bool { return p.Unaudited > 0 && end < p
 // there, or if it has lost its records and so has nothing to keep.
 func (p *Progress) MayMove(end, sourceStart int64) bool {
 	return sourceStart <= p.Began.Offset || end < p.lostEnd
+}
+
+// SourceLeaped reports whether the source may have replaced its log since the last observation. A failback, an undo and a
+// resync raise its leader epoch that far. They empty a compacted log, and the new one can continue this copy although it
+// lacks tombstones of any age, or the copy's last records.
+func (p *Progress) SourceLeaped(sourceEpoch int32) bool {
+	return p.SourceEpoch >= 0 && sourceEpoch-p.SourceEpoch >= metadata.MirrorHeadroom
 }
 
 // Observe records the source's high watermark, with the time at which it was requested.

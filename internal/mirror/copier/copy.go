@@ -138,6 +138,9 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 	}
 	p.progress.Commit(log.HighWatermark)
 	lag := p.m.o.Clock.NowMillis() - p.progress.CompleteMillis(log.End)
+	if compacted && p.progress.SourceLeaped(p.sourceEpoch) {
+		p.progress.Unaudited = log.End
+	}
 	p.progress.Observe(mirror.Observation{Offset: r.HighWatermark, Millis: sent}, p.sourceEpoch)
 	if compacted && p.fetched == 0 { // an earlier leader may have passed gaps since it stored the source's end
 		p.progress.PassGap(log.Start, log.HighWatermark)

@@ -118,6 +118,32 @@ func TestASlowFirstCopyOfACompactedTopicIsAudited(t *testing.T) {
 	}
 }
 
+func TestACompactedCopyIsAuditedIfItsSourceMayHaveReplacedItsLog(t *testing.T) {
+	for tail, stops := range map[string]bool{"-a b": true, "b a": false} {
+		t.Run(tail, func(t *testing.T) {
+			onBroker(t, func(t *testing.T, b *broker) {
+				b.source.change(func(s *sourceState) { s.write("a z") })
+				b.mirrorTopic("cleanup.policy=compact")
+				pass(3 * time.Second)
+				b.source.change(func(s *sourceState) {
+					s.write(tail + " b")
+					s.compact(0, 2)
+					s.epoch += metadata.MirrorHeadroom
+				})
+				pass(25 * time.Second)
+				if stops {
+					b.wantStopped("tombstone or transaction marker for offset 0")
+					return
+				}
+				b.wantNotStopped()
+				if s := b.status(0); s.GetUnaudited() || s.GetSyncedMs() == 0 {
+					t.Errorf("the audit has not ended: %v", s)
+				}
+			})
+		})
+	}
+}
+
 func TestACopyIsNotStableUntilItHasWhatReplacesCompactedRecords(t *testing.T) {
 	onBroker(t, func(t *testing.T, b *broker) {
 		b.limitRate(slowBatch)

@@ -564,3 +564,25 @@ func TestThePreviewReadsOnlyConfiguredSources(t *testing.T) {
 		wantText(t, err, "is invalid")
 	})
 }
+
+// A mirror of this cluster audits its compacted copies after such a leap.
+func TestAnUndoRaisesTheLeaderEpochByTheHeadroom(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.CreateTopic("t", 1, -1)
+		src.Produce("t", 0, "a")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "t")
+		dst.failOver("t")
+		var before int32
+		dst.AwaitImage("the leader epoch", func(img *metadata.Image) bool {
+			before = img.TopicByName("t").Partitions[0].LeaderEpoch
+			return true
+		})
+		_, err := dst.undo(true)
+		dst.Must(err)
+		dst.AwaitImage("the leap", func(img *metadata.Image) bool {
+			return img.TopicByName("t").Partitions[0].LeaderEpoch >= before+metadata.MirrorHeadroom
+		})
+	})
+}
