@@ -182,15 +182,25 @@ func (c *call) commit(sub *state.Submission, r *state.Registration) (_ *entity, 
 // checkStartupSettings rejects a new version if the leader would ignore a setting of the node that received the request. Any broker
 // can be the leader, and without the external topic it would reuse that topic's IDs. The error is temporary, as in a rolling restart.
 func (c *call) checkStartupSettings(subject string) error {
-	const format = "This node has %[1]s=%[2]s, but the leader of " + state.Topic + " has %[1]s=%[3]s; " +
-		"set the same value on all brokers, also on those without registry.listeners."
-	switch level := c.state.StartupLevel(); {
-	case c.externalTopic != "" && c.externalTopic != c.o.ExternalTopic:
-		return state.Errorf(state.CodeUnavailable, format, "registry.external.topic", c.externalTopic, c.o.ExternalTopic)
-	case c.startupLevel != "" && c.startupLevel != level && c.state.UsesStartupLevel(subject):
-		return state.Errorf(state.CodeUnavailable, format, "registry.compatibility.level", c.startupLevel, level)
+	if c.externalTopic != "" && c.externalTopic != c.o.ExternalTopic {
+		return otherStartupSetting("registry.external.topic", c.externalTopic, c.o.ExternalTopic)
+	}
+	if c.state.UsesStartupLevel(subject) {
+		return c.checkStartupLevel()
 	}
 	return nil
+}
+
+func (c *call) checkStartupLevel() error {
+	if level := c.state.StartupLevel(); c.startupLevel != "" && c.startupLevel != level {
+		return otherStartupSetting("registry.compatibility.level", string(c.startupLevel), string(level))
+	}
+	return nil
+}
+
+func otherStartupSetting(name, own, leaders string) error {
+	return state.Errorf(state.CodeUnavailable, "This node has %[1]s=%[2]s, but the leader of "+state.Topic+" has %[1]s=%[3]s; "+
+		"set the same value on all brokers, also on those without registry.listeners.", name, own, leaders)
 }
 
 func (c *call) importRetiredID() (any, error) {

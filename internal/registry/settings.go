@@ -46,8 +46,8 @@ func (c *call) getConfig() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.flag("startupLevel") {
-		return state.Config{Level: c.state.StartupLevel()}, nil
+	if c.flag("startupLevel") { // a copy stores this level in subjects
+		return state.Config{Level: c.state.StartupLevel()}, c.checkStartupLevel()
 	}
 	if c.flag("defaultToGlobal") {
 		return c.state.Config(subject), nil

@@ -296,6 +296,7 @@ func TestANewVersionRequiresALeaderWithTheStartupSettingsOfItsNode(t *testing.T)
 
 	r.server.o.ExternalTopic, r.server.o.Level = "", "FULL"
 	r.want("POST /subjects/new/versions"+body, 50301)
+	r.want("GET /config?startupLevel=true", 50301)
 	r.want("POST /subjects/configured/versions"+body, `{"id":1}`)
 
 	r.server.o.Level = "BACKWARD"
