@@ -15,7 +15,7 @@ import (
 // so only the fenced members are rejected.
 
 const (
-	// fencedFor far exceeds the default of max.poll.interval.ms. It ends because a fenced consumer may go on to assign partitions.
+	// fencedFor is longer than the default of max.poll.interval.ms. It is finite because a fenced consumer can later assign partitions manually.
 	fencedFor = time.Hour
 	maxFenced = 10_000
 )
