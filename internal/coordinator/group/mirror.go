@@ -257,9 +257,12 @@ func FindFailoverPoint(img *metadata.Image, tp TopicPartition) (_ FailoverPoint,
 }
 
 // Limits reports whether an offset was stored before the failover, and lies beyond the copy.
-func (p FailoverPoint) Limits(c *Committed) bool {
+func (p FailoverPoint) Limits(c *Committed) bool { return p.follows(c) && c.Offset > p.Offset }
+
+// follows reports whether an offset was stored before the failover.
+func (p FailoverPoint) follows(c *Committed) bool {
 	afterCutover := c.Replaced != nil && !c.Local && !c.rewound() // a client has committed it
-	return !afterCutover && c.CommitMillis < p.Millis && c.Offset > p.Offset
+	return !afterCutover && c.CommitMillis < p.Millis
 }
 
 // limitToFailover lowers an offset that was stored before a failover to the end of the copy. An unclean election may have

@@ -106,6 +106,8 @@ type CommitRequest struct {
 	Generation      int32 // or the member epoch
 	// ClassicOnly is set for request versions whose clients do not know member epochs.
 	ClassicOnly bool
+	// FromJava is set if the client names its software as Apache Kafka's Java client does.
+	FromJava bool
 	// RetentionMillis is how long the offsets are kept; -1: as the broker is configured.
 	RetentionMillis int64
 	Offsets         []Offset

@@ -235,48 +235,6 @@ func TestMembersOfTheSourceRejoin(t *testing.T) {
 	})
 }
 
-func TestAFencedMemberCannotCommitItsPositionOnTheSource(t *testing.T) {
-	testcluster.RunLong(t, func(t *testing.T) {
-		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
-		src.CreateTopic("orders", 1, -1)
-		src.Produce("orders", 0, "a", "b", "c")
-		src.commitOffset("billing", "orders", 1)
-		dst.mirrorAll()
-		awaitCopied(src, dst, "orders")
-		dst.awaitOffset("billing", "orders", 1)
-		dst.failOver("orders")
-		send := func(req kmsg.Request) kmsg.Response {
-			resp, err := dst.Kafka.Broker(1).Request(dst.Ctx, req)
-			dst.Must(err)
-			return resp
-		}
-		wantCommit := func(member string, offset int64, want error) {
-			t.Helper()
-			resp := send(&kmsg.OffsetCommitRequest{Group: "billing", MemberID: member, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
-				Topic: "orders", TopicID: dst.Image().TopicByName("orders").ID,
-				Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}},
-			}}}).(*kmsg.OffsetCommitResponse)
-			if err := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); !errors.Is(err, want) {
-				t.Errorf("the commit of %s: %v, want %v", member, err, want)
-			}
-		}
-		send(&kmsg.ConsumerGroupHeartbeatRequest{Group: "billing", MemberID: "consumer", MemberEpoch: 5})
-		send(&kmsg.StreamsGroupHeartbeatRequest{Group: "billing", MemberID: "streams", MemberEpoch: 5})
-		wantCommit("consumer", 3, kerr.UnknownMemberID)
-		wantCommit("streams", 3, kerr.UnknownMemberID)
-		dst.awaitOffset("billing", "orders", 1)
-		wantCommit("self-assigned", 2, nil)
-
-		for _, epoch := range []int32{0, -1} { // it rejoins and leaves
-			send(&kmsg.ConsumerGroupHeartbeatRequest{
-				Group: "billing", MemberID: "consumer", MemberEpoch: epoch, RebalanceTimeoutMillis: 1000,
-				SubscribedTopicNames: []string{"orders"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
-			})
-		}
-		wantCommit("consumer", 3, nil)
-	})
-}
-
 func TestPromotionWaitsForGroupsAndWatchesTheSource(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})

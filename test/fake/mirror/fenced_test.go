@@ -1,0 +1,67 @@
+package mirror_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+)
+
+func TestAFencedMemberCannotCommitItsPositionOnTheSource(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.CreateTopic("orders", 1, -1)
+		src.Produce("orders", 0, "a", "b", "c", "d", "e", "f")
+		src.commitOffset("billing", "orders", 1)
+		dst.mirrorAll()
+		awaitCopied(src, dst, "orders")
+		dst.awaitOffset("billing", "orders", 1)
+		dst.failOver("orders")
+		java, topicID := dst.Client("java", kgo.SoftwareNameAndVersion("apache-kafka-java", "4.4.0")), dst.Image().TopicByName("orders").ID
+		defer java.Close()
+		send := func(cl *kgo.Client, req kmsg.Request) kmsg.Response {
+			resp, err := cl.Broker(1).Request(dst.Ctx, req)
+			dst.Must(err)
+			return resp
+		}
+		wantCommit := func(cl *kgo.Client, member string, epoch int32, offset int64, want error) {
+			t.Helper()
+			resp := send(cl, &kmsg.OffsetCommitRequest{Group: "billing", MemberID: member, Generation: epoch, Topics: []kmsg.OffsetCommitRequestTopic{{
+				Topic: "orders", TopicID: topicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}},
+			}}}).(*kmsg.OffsetCommitResponse)
+			if err := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); !errors.Is(err, want) {
+				t.Errorf("the commit of offset %d by %q: %v, want %v", offset, member, err, want)
+			}
+		}
+		heartbeat := func(member string, epoch int32) int32 {
+			return send(java, &kmsg.ConsumerGroupHeartbeatRequest{
+				Group: "billing", MemberID: member, MemberEpoch: epoch, RebalanceTimeoutMillis: 5000,
+				SubscribedTopicNames: []string{"orders"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+			}).(*kmsg.ConsumerGroupHeartbeatResponse).MemberEpoch
+		}
+
+		wantCommit(java, "slow", -1, 6, kerr.UnknownMemberID) // it has left before the failover
+		wantCommit(java, "idle", -1, 1, nil)
+		wantCommit(java, "", -1, 2, nil)
+		wantCommit(dst.Kafka, "self-assigned", -1, 3, nil)
+
+		heartbeat("busy", 5)
+		wantCommit(java, "busy", -1, 6, kerr.UnknownMemberID)
+		epoch := heartbeat("busy", 0)
+		wantCommit(java, "busy", epoch, 6, kerr.UnknownMemberID)
+		dst.awaitOffset("billing", "orders", 3)
+		send(java, &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{{Group: "billing", MemberID: new("busy"), MemberEpoch: epoch}}})
+		wantCommit(java, "busy", epoch, 4, nil)
+
+		heartbeat("seeking", 5)
+		epoch = heartbeat("seeking", 0)
+		time.Sleep(5 * time.Second)
+		wantCommit(java, "seeking", epoch, 5, nil)
+		wantCommit(java, "new", heartbeat("new", 0), 6, nil)
+	})
+}
