@@ -90,6 +90,7 @@ func TestScripts(t *testing.T) {
 			"kfake":     startKfake,
 			"registry":  startRegistry,
 			"karapace":  disguiseAsKarapace,
+			"gateway":   startGateway,
 			"exitcode":  wantExitCode,
 			"signal":    sendSignal,
 			"waitready": waitReady,

@@ -74,3 +74,19 @@ func disguiseAsKarapace(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Defer(server.Close)
 	ts.Setenv("KARAPACE", server.Listener.Addr().String())
 }
+
+// startGateway sets $GATEWAY to a proxy of a registry that drops query parameters, or lacks Chronik's paths: gateway queries|paths HOST:PORT.
+func startGateway(ts *testscript.TestScript, _ bool, args []string) {
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: args[1]})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if args[0] == "queries" {
+			r.URL.RawQuery = ""
+		} else if strings.HasPrefix(r.URL.Path, "/chronik/") {
+			http.NotFound(w, r)
+			return
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	ts.Defer(server.Close)
+	ts.Setenv("GATEWAY", server.Listener.Addr().String())
+}

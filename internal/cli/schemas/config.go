@@ -134,6 +134,11 @@ func replaceConfig(ctx context.Context, registry *subjects.Client, subject strin
 
 // setMode always forces IMPORT, because otherwise the registry permanently deletes all soft-deleted versions.
 func setMode(ctx context.Context, registry *subjects.Client, subject, mode string) error {
+	if mode == subjects.Import {
+		if err := registry.CheckQueries(ctx); err != nil {
+			return err
+		}
+	}
 	err := registry.SetMode(ctx, subject, mode, mode == subjects.Import)
 	if subjects.Status(err) != http.StatusMethodNotAllowed {
 		return err

@@ -69,6 +69,12 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	if err != nil {
 		return nil, SourceError{err}
 	}
+	err = source.CheckQueries(ctx)
+	if errors.Is(err, subjects.ErrQueryDropped) {
+		from.warnf("not copying soft-deleted versions and aliases: %v, and repeat the copy", err)
+	} else if err != nil {
+		return nil, SourceError{err}
+	}
 	if len(from.names) == unpagedLimit {
 		from.warnf("the source lists exactly %d subjects; if that is its limit, as in Apicurio Registry, raise it, and repeat the copy", unpagedLimit)
 	}

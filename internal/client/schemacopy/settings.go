@@ -24,6 +24,9 @@ func readDestination(ctx context.Context, destination *subjects.Client, from *sn
 	if err != nil {
 		return nil, err
 	}
+	if err := destination.CheckQueries(ctx); err != nil { // the mode IMPORT would permanently delete soft-deleted versions
+		return nil, err
+	}
 	if to.retired == nil {
 		err = to.readUnlisted(ctx, destination, slices.AppendSeq(slices.Clone(from.names), maps.Keys(to.journal)))
 	}

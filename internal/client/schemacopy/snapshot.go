@@ -183,6 +183,9 @@ func (s *snapshot) load(ctx context.Context, c *subjects.Client) error {
 	}
 	retired, err := c.RetiredIDs(ctx)
 	s.setRetired(retired)
+	if err == nil && retired == nil {
+		return c.CheckForeign(ctx)
+	}
 	return err
 }
 
