@@ -17,6 +17,7 @@ import (
 // Positions in a batch.
 const (
 	lengthAt = 8
+	epochAt  = 12
 	crcAt    = 17
 )
 
@@ -52,6 +53,8 @@ func (p *plan) corrupt(a *testcluster.Node) event {
 					p.flip(n, s, crcAt, s.Len)
 					again, _ := log.ReadVerified(offset, to, 1, true)
 					again.Release()
+				case log.EpochAt(s.Next) > log.EpochAt(s.Next-1)+1: // recovery cannot detect an epoch that moves within a gap
+					whileDown = append(whileDown, func() { p.flip(n, s, lengthAt, epochAt) })
 				case log.Sparse(): // an offset that moves within a gap is undetectable
 					whileDown = append(whileDown, func() { p.flip(n, s, lengthAt, crcAt) })
 				default:

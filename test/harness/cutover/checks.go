@@ -47,7 +47,7 @@ func checkCompactedPrefix(source, mirror *log, below int64) error {
 				return violation("%s: offset %d has %q of epoch %d, and %q of epoch %d", compacted, r.Offset, r.Value, r.LeaderEpoch, other.Value, other.LeaderEpoch)
 			// The mirror may have fetched a range after the source's cleaner had used records that the mirror lacks yet.
 			case other == nil && !r.Attrs.IsTransactional() && !side.other.supersedes(string(r.Key), r.Offset) && !source.supersedes(string(r.Key), r.Offset):
-				return violation("%s: only the %s has %q at offset %d", compacted, side.name, r.Value, r.Offset)
+				return violation("%s: only the %s has %q at offset %d; the other log ends at %d", compacted, side.name, r.Value, r.Offset, side.other.end)
 			}
 		}
 	}

@@ -42,9 +42,14 @@ func (s *Site) fetchAll(ctx context.Context, p partition, level isolation) (*log
 	if err != nil {
 		return nil, err
 	}
-	start, err := logStart(ctx, leader, p)
+	start, err := listOffset(ctx, leader, p, earliest)
 	if err != nil {
 		return nil, err
+	}
+	if p.topic == compacted { // this fails while a new leader's high watermark is late, and can hide the keys' later records
+		if _, err := listOffset(ctx, leader, p, latest); err != nil {
+			return nil, err
+		}
 	}
 	l, opts := &log{start: start}, kgo.ProcessFetchPartitionOpts{Offset: start}
 	if level == readCommitted {
@@ -91,11 +96,16 @@ func (s *Site) leader(ctx context.Context, p partition) (*kgo.Broker, [16]byte, 
 	return nil, [16]byte{}, errors.New("no leader")
 }
 
-func logStart(ctx context.Context, leader *kgo.Broker, p partition) (int64, error) {
-	const earliest = -2
+// The special timestamps of ListOffsets.
+const (
+	latest   = -1
+	earliest = -2
+)
+
+func listOffset(ctx context.Context, leader *kgo.Broker, p partition, timestamp int64) (int64, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
-		{Partition: p.index, CurrentLeaderEpoch: -1, Timestamp: earliest},
+		{Partition: p.index, CurrentLeaderEpoch: -1, Timestamp: timestamp},
 	}}}
 	resp, err := req.RequestWith(ctx, leader)
 	if err != nil {
