@@ -76,7 +76,7 @@ func (m *Machine) ConsumerHeartbeat(now coordinator.Now, req ConsumerRequest, an
 		}
 	}
 	c := m.consumerGroup(req.Group)
-	m.trackFenced(now, &req.Sender, c != nil && c.Member(req.MemberID) != nil, req.RebalanceTimeout) // its time between polls
+	m.trackFence(now, &req.Sender, c != nil && c.Member(req.MemberID) != nil, len(req.Owned) > 0)
 	if c != nil {
 		if res, rejected := c.rejectOversized(now, &req, fail); rejected {
 			return res

@@ -13,63 +13,77 @@ import (
 // With the consumer and streams protocols, Java's client still commits the records that it is processing after it has lost its
 // membership. It sends no epoch then, which an empty group accepts, or the epoch of a rejoin in the background. After a failover,
 // such a commit would replace the copied offset with the position on the former source, and skip the input whose results were
-// lost. So a fenced member cannot commit until it has read its offsets here.
+// lost. So such a member cannot commit until it has acknowledged an assignment here. From version 4.3 on, it does that only
+// in a poll.
 
 const (
-	// fencedFor is longer than the default of max.poll.interval.ms. It is finite because a fenced consumer can later assign partitions manually.
+	// fencedFor is finite because a fenced consumer can later assign partitions manually.
 	fencedFor = time.Hour
-	maxFenced = 10_000
+	maxFences = 10_000
 )
 
-// fencedMembers has the end of each member's fence. The keys are digests, because clients choose the IDs.
-type fencedMembers map[[sha256.Size]byte]time.Time
+// fence is what a coordinator knows about the origin of a member's positions.
+type fence struct {
+	lifted       bool      // its positions are from this cluster
+	withEpoch    time.Time // the end for commits after a rejoin
+	withoutEpoch time.Time // the end for other commits; the first of them sets it
+}
 
-func fencedKey(group, member string) [sha256.Size]byte {
+// fenceKey is a digest, because clients choose the IDs.
+type fenceKey [sha256.Size]byte
+
+func fenceKeyOf(group, member string) fenceKey {
 	return sha256.Sum256(fmt.Appendf(nil, "%d %s%s", len(group), group, member))
 }
 
-func (m *Machine) fence(now coordinator.Now, key [sha256.Size]byte) {
-	if m.fenced == nil || len(m.fenced) >= maxFenced {
-		m.fenced = fencedMembers{}
+func (m *Machine) setFence(key fenceKey, f fence) {
+	if m.fences == nil || len(m.fences) >= maxFences {
+		m.fences = map[fenceKey]fence{}
 	}
-	m.fenced[key] = now.Time.Add(fencedFor)
+	m.fences[key] = f
 }
 
-// trackFenced is called for each heartbeat of a consumer or streams group. Without a mirror, groups behave as in Kafka.
-// A member that seeks never reads its offsets, so a fence also ends afterJoin after the rejoin.
-func (m *Machine) trackFenced(now coordinator.Now, s *Sender, isMember bool, afterJoin time.Duration) {
+// trackFence is called for each heartbeat of a consumer or streams group. polled is set if the heartbeat shows that the member
+// has dropped its old positions. Without a mirror, groups behave as in Kafka.
+func (m *Machine) trackFence(now coordinator.Now, s *Sender, isMember, polled bool) {
+	joins := s.Epoch == membership.JoinEpoch
+	if isMember && !joins && !polled || s.Epoch < 0 || m.o.Mirrored == nil || !m.o.Mirrored() {
+		return
+	}
+	key := fenceKeyOf(s.Group, s.MemberID)
+	f, known := m.fences[key]
 	switch {
-	case s.Epoch == membership.JoinEpoch:
-		key := fencedKey(s.Group, s.MemberID)
-		if now.Time.Before(m.fenced[key]) {
-			m.fenced[key] = now.Time.Add(afterJoin)
-		}
-	case s.Epoch > 0 && !isMember && m.o.Mirrored != nil && m.o.Mirrored():
-		m.fence(now, fencedKey(s.Group, s.MemberID))
+	case !joins && !isMember:
+		f = fence{}
+	case polled || !known:
+		f = fence{lifted: true}
+	default: // it leaves the group unless it polls within this time
+		f.withEpoch = now.Time.Add(s.RebalanceTimeout)
 	}
-}
-
-// liftFence is called when a member reads its offsets.
-func (m *Machine) liftFence(group, member string) {
-	if len(m.fenced) > 0 {
-		delete(m.fenced, fencedKey(group, member))
-	}
+	m.setFence(key, f)
 }
 
 // isFenced reports whether a commit may have a position from the former source. Other clients than Java's discard their
 // positions when they are fenced, and can send a member ID although they assign their partitions manually.
 func (m *Machine) isFenced(now coordinator.Now, req *CommitRequest) bool {
-	if !req.FromJava || req.ClassicOnly || req.MemberID == "" || req.Generation >= 0 && len(m.fenced) == 0 {
+	if !req.FromJava || req.ClassicOnly || req.MemberID == "" || req.Generation >= 0 && len(m.fences) == 0 {
 		return false
 	}
 	if !slices.ContainsFunc(req.Offsets, func(o Offset) bool { return m.advancesAfterFailover(now, req.Group, o) }) {
 		return false
 	}
-	key := fencedKey(req.Group, req.MemberID)
-	if _, known := m.fenced[key]; !known && req.Generation < 0 { // it has exceeded max.poll.interval.ms, or another coordinator has fenced it
-		m.fence(now, key)
+	key := fenceKeyOf(req.Group, req.MemberID)
+	f := m.fences[key]
+	switch {
+	case f.lifted:
+		return false
+	case req.Generation >= 0:
+		return now.Time.Before(f.withEpoch)
+	case f.withoutEpoch.IsZero(): // it is unknown if it has exceeded max.poll.interval.ms, or if the coordinator has changed
+		f.withoutEpoch = now.Time.Add(fencedFor)
+		m.setFence(key, f)
 	}
-	return now.Time.Before(m.fenced[key])
+	return now.Time.Before(f.withoutEpoch)
 }
 
 // advancesAfterFailover reports whether an offset advances a group in a partition that was failed over. That applies until

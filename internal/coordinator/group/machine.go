@@ -77,7 +77,7 @@ type Machine struct {
 	deleted            []DeletedTopic                    // that may still have offsets, until the deletionTimer
 	stateEpoch         int32                             // the highest epoch of any share group's ledger so far
 	failbacks          map[string]int32                  // by topic, the truncated epoch of the last failback that has removed members
-	fenced             fencedMembers
+	fences             map[fenceKey]fence
 }
 
 var _ coordinator.Machine = (*Machine)(nil)

@@ -106,7 +106,6 @@ func (m *Machine) Fetch(_ coordinator.Now, req FetchRequest, answer func(FetchAn
 		if err := state.mayFetch(*req.Member); err != nil {
 			return reject(req.Group, err, func(err error) { answer(FetchAnswer{Err: err}) })
 		}
-		m.liftFence(req.Group, req.Member.ID)
 	}
 	a := m.fetch(req, m.latestOffsets(req.Group))
 	reply := func(err error) {

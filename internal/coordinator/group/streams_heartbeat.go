@@ -72,7 +72,7 @@ func (req *StreamsRequest) spec(old streams.Spec) (s streams.Spec, reassign bool
 // StreamsHeartbeat handles a valid StreamsGroupHeartbeat. A join creates the group, or converts an empty classic one.
 func (m *Machine) StreamsHeartbeat(now coordinator.Now, req StreamsRequest, answer func(StreamsAnswer)) coordinator.Result {
 	s := m.streamsGroup(req.Group)
-	m.trackFenced(now, &req.Sender, s != nil && s.Member(req.MemberID) != nil, 0) // Streams drops its tasks before it rejoins
+	m.trackFence(now, &req.Sender, s != nil && s.Member(req.MemberID) != nil, req.Epoch == membership.JoinEpoch) // it closes its tasks first
 	if s == nil || s.topology == nil {
 		return m.createStreamsGroup(now, req, answer)
 	}

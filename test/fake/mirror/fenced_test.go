@@ -3,7 +3,6 @@ package mirror_test
 import (
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -38,10 +37,10 @@ func TestAFencedMemberCannotCommitItsPositionOnTheSource(t *testing.T) {
 				t.Errorf("the commit of offset %d by %q: %v, want %v", offset, member, err, want)
 			}
 		}
-		heartbeat := func(member string, epoch int32) int32 {
+		heartbeat := func(member string, epoch int32, owned ...kmsg.ConsumerGroupHeartbeatRequestTopic) int32 {
 			return send(java, &kmsg.ConsumerGroupHeartbeatRequest{
 				Group: "billing", MemberID: member, MemberEpoch: epoch, RebalanceTimeoutMillis: 5000,
-				SubscribedTopicNames: []string{"orders"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+				SubscribedTopicNames: []string{"orders"}, Topics: append([]kmsg.ConsumerGroupHeartbeatRequestTopic{}, owned...),
 			}).(*kmsg.ConsumerGroupHeartbeatResponse).MemberEpoch
 		}
 
@@ -54,14 +53,15 @@ func TestAFencedMemberCannotCommitItsPositionOnTheSource(t *testing.T) {
 		wantCommit(java, "busy", -1, 6, kerr.UnknownMemberID)
 		epoch := heartbeat("busy", 0)
 		wantCommit(java, "busy", epoch, 6, kerr.UnknownMemberID)
+		heartbeat("busy", -1)
+		wantCommit(java, "busy", -1, 6, kerr.UnknownMemberID)
 		dst.awaitOffset("billing", "orders", 3)
-		send(java, &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{{Group: "billing", MemberID: new("busy"), MemberEpoch: epoch}}})
+		epoch = heartbeat("busy", heartbeat("busy", 0), kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: topicID, Partitions: []int32{0}})
 		wantCommit(java, "busy", epoch, 4, nil)
+		heartbeat("busy", -1)
 
-		heartbeat("seeking", 5)
-		epoch = heartbeat("seeking", 0)
-		time.Sleep(5 * time.Second)
-		wantCommit(java, "seeking", epoch, 5, nil)
-		wantCommit(java, "new", heartbeat("new", 0), 6, nil)
+		wantCommit(java, "new", heartbeat("new", 0), 5, nil)
+		heartbeat("new", -1)
+		wantCommit(java, "new", -1, 6, nil)
 	})
 }
