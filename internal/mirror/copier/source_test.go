@@ -224,6 +224,8 @@ func (f *fakeSource) respond(req kmsg.Request, first bool) kmsg.Response {
 			described.Configs = append(described.Configs, kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value})
 		}
 		return &kmsg.DescribeConfigsResponse{Version: req.Version, Resources: []kmsg.DescribeConfigsResponseResource{described}}
+	case *kmsg.DescribeClusterRequest: // like Kafka, it ignores the envelope
+		return req.ResponseKind()
 	case *kmsg.ListOffsetsRequest:
 		return s.listOffsets(req)
 	case *kmsg.OffsetForLeaderEpochRequest:

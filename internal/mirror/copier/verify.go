@@ -49,6 +49,7 @@ func (w *worker) verify(partitions []*partition) error {
 	if err != nil {
 		return err
 	}
+	partitions = w.withoutRefilling(partitions)
 	var list []*comparison
 	comparisons := map[*partition]*comparison{}
 	for _, p := range partitions {

@@ -586,3 +586,50 @@ func TestAnUndoRaisesTheLeaderEpochByTheHeadroom(t *testing.T) {
 		})
 	})
 }
+
+func TestAMirrorWaitsForASourceThatIsCopiedAgain(t *testing.T) {
+	t.Run("beyond the copy", func(t *testing.T) { testRefill(t, false) })
+	t.Run("below the copy", func(t *testing.T) { testRefill(t, true) })
+}
+
+func testRefill(t *testing.T, bulkIsCopied bool) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{Properties: map[string]string{"log.cleaner.backoff.ms": "200"}}, testcluster.Options{})
+		c := newCluster(t, testcluster.Options{Prefix: "third", Beside: a.Cluster})
+		c.setSource(mirrorName, b)
+		c.StartAll()
+		a.CreateTopic("t", 1, -1, "cleanup.policy=compact", "segment.ms=500", "min.cleanable.dirty.ratio=0")
+		a.Produce("t", 0, "first", "updated", "last")
+		slow := everything()
+		slow.MaxBytesPerSecond = 100 << 10
+		b.Must(b.tryCreate(slow))
+		awaitCopied(a, b, "t")
+		c.mirrorAll()
+		awaitCopied(a, c, "t")
+
+		if !bulkIsCopied {
+			b.failOver("t")
+		}
+		uncompressed := a.NewClient(kgo.ProducerBatchCompression(kgo.NoCompression()))
+		for i := range 20 {
+			a.ProduceWith(uncompressed, "t", 0, fmt.Sprint(i, strings.Repeat("x", 50<<10)))
+		}
+		if bulkIsCopied {
+			awaitCopied(a, c, "t")
+			b.failOver("t")
+		}
+		a.Produce("t", 0, "updated")
+		wait.For(t, "the compaction", func() error {
+			time.Sleep(time.Second)
+			a.Produce("t", 0, "filler")
+			if key := a.committedKeys("t")[1]; key != "last" {
+				return fmt.Errorf("the second key is %q", key)
+			}
+			return nil
+		})
+		_, err := b.undo(true)
+		b.Must(err)
+		awaitCopied(a, b, "t")
+		awaitCopied(a, c, "t")
+	})
+}

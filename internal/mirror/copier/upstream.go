@@ -1,0 +1,69 @@
+package copier
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+const upstreamTimeout = 15 * time.Second
+
+var errRefilling = errors.New("the source is copying this compacted partition from the start, as after a failback; " +
+	"check 'chronik-server mirror describe' in the source")
+
+// withoutRefilling postpones the partitions whose source has emptied its log, until that copy is complete. Meanwhile it can lack
+// this copy's last records, or both a compacted value and its successor, which would look like losses.
+func (w *worker) withoutRefilling(partitions []*partition) []*partition {
+	if !slices.ContainsFunc(partitions, (*partition).sourceMayRefill) {
+		return partitions
+	}
+	refilling, err := findRefilling(w.ctx, w.client)
+	return w.keep(partitions, func(p *partition) error {
+		switch {
+		case !p.sourceMayRefill():
+			return nil
+		case refilling[p.atSource()]:
+			return errRefilling
+		}
+		return err
+	})
+}
+
+func (p *partition) sourceMayRefill() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.progress.SourceLeaped(p.sourceEpoch) && p.replica.Config().Compacted()
+}
+
+// findRefilling returns the source's partitions that are in a first copy. Many sources cannot respond, so only an outage is an error.
+func findRefilling(ctx context.Context, from *source.Client) (map[sourcePartition]bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, upstreamTimeout)
+	defer cancel()
+	describe := &adminv1.Request_DescribeMirrors{DescribeMirrors: &adminv1.DescribeMirrorsRequest{}}
+	resp, err := client.Call(ctx, from, &adminv1.Request{Operation: describe})
+	if source.NotConnected(err) || ctx.Err() != nil || errors.Is(err, kerr.RequestTimedOut) {
+		return nil, err
+	}
+	refilling := map[sourcePartition]bool{}
+	for _, m := range resp.GetDescribeMirrors().GetMirrors() {
+		for _, t := range m.GetTopics() {
+			state := t.GetOrigin().GetState()
+			if state == clusterv1.MirrorState_MIRROR_STATE_PROMOTED || state == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER {
+				continue
+			}
+			for i, p := range t.GetPartitions() {
+				truncating := p.GetState().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING
+				refilling[sourcePartition{t.GetName(), int32(i)}] = truncating || p.GetLagMs() < 0
+			}
+		}
+	}
+	return refilling, nil
+}
