@@ -81,7 +81,7 @@ func startGateway(ts *testscript.TestScript, _ bool, args []string) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if args[0] == "queries" {
 			r.URL.RawQuery = ""
-		} else if strings.HasPrefix(r.URL.Path, "/chronik/") {
+		} else if strings.HasPrefix(r.URL.Path, "/chronik/") || strings.HasPrefix(r.URL.Path, "/v1/") {
 			http.NotFound(w, r)
 			return
 		}

@@ -29,7 +29,7 @@ func fixedRegistry(t *testing.T, responses map[string]any, versions ...subjects.
 		if !found {
 			response, found = responses[r.URL.Path]
 		}
-		if !found {
+		if !found || r.URL.Query().Get("limit") == "none" {
 			w.WriteHeader(http.StatusNotFound)
 			response = map[string]any{"error_code": 40401, "message": "not found"}
 		}
