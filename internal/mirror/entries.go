@@ -64,6 +64,28 @@ func (c *Comparison) OmitGrants(img *metadata.Image, topics map[string]bool) {
 	})
 }
 
+// OmitDenials keeps the comparison from creating the DENY ACLs that name a topic of another mirror, if that topic is cut over or
+// has another source. Operators create them to keep late writers off the former source. It returns those for a topic of another source.
+func (c *Comparison) OmitDenials(img *metadata.Image, mirror string) (foreign []metadata.MirrorEntry) {
+	omitted := map[metadata.MirrorEntry]bool{}
+	for _, change := range c.Changes {
+		e := change.Entry
+		name, literal := literalTopic(e.ACL)
+		if change.Remove || !literal || e.ACL.Permission != acl.Deny || img.ACLs().Has(e.ACL) {
+			continue
+		}
+		switch t := img.TopicByName(name); {
+		case t == nil || t.Mirror == nil || t.Mirror.GetMirror() == mirror:
+		case t.Mirror.GetSourceClusterId() == img.Mirror(mirror).GetSourceClusterId():
+			omitted[e] = !t.Mirroring()
+		default:
+			omitted[e], foreign = true, append(foreign, e)
+		}
+	}
+	c.Omit(func(e metadata.MirrorEntry) bool { return omitted[e] })
+	return foreign
+}
+
 // CompareACLs returns the changes that give this cluster the source's ACLs. Their order never allows more than either
 // the old or the new ACLs do.
 func CompareACLs(img *metadata.Image, mirror string, s Selection, source Entries) Comparison {

@@ -1,0 +1,34 @@
+package mirror_test
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+func TestAnotherMirrorOmitsTheDenialsOfACutOverTopic(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, openUnlessDenied, openUnlessDenied)
+		dst.setSource("second", src)
+		src.CreateTopic("moved", 1, -1)
+		src.CreateTopic("copied", 1, -1)
+		src.CreateTopic("other", 1, -1)
+		dst.Must(dst.tryCreate(&clusterv1.Mirror{Name: mirrorName, Topics: []string{"moved", "copied"}}))
+		awaitCopied(src, dst, "moved", "copied")
+		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "moved")
+		dst.awaitWritable("moved")
+		src.deny(kadm.OpWrite, func() *kadm.ACLBuilder { return kadm.NewACLs().Topics("moved", "copied") })
+
+		dst.Must(dst.tryCreate(&clusterv1.Mirror{Name: "second", Topics: []string{"other"}, Acls: true}))
+		dst.AwaitImage("the ACLs", func(img *metadata.Image) bool { return img.ACLs().Len() > 0 })
+		for b := range dst.Image().ACLs().All() {
+			if b.Name != "copied" {
+				t.Errorf("the mirror has copied %v", b)
+			}
+		}
+	})
+}
