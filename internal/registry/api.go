@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/sysmon"
 	"github.com/chronik-stream/chronik/internal/platform/turns"
@@ -73,6 +74,7 @@ type call struct {
 	startupLevel  schema.Level
 
 	hasTurn bool
+	waited  time.Duration // for the last turn
 	// unwritable is the error of each change, or nil.
 	unwritable error
 }
@@ -119,10 +121,28 @@ func (c *call) takeTurn() error {
 	if c.hasTurn {
 		return nil
 	}
-	if _, err := c.work.Take(c.ctx, c.who.Address); err != nil {
+	waited, err := c.work.Take(c.ctx, c.who.Address)
+	if err != nil {
 		return errBusy
 	}
-	c.hasTurn = true
+	c.hasTurn, c.waited = true, waited
+	return nil
+}
+
+// staleAfter is the wait for a turn after which a newer state is worth another read.
+const staleAfter = 50 * time.Millisecond
+
+// takeTurnWithState is takeTurn, but reads the state again after a long wait.
+func (c *call) takeTurnWithState() error {
+	if err := c.takeTurn(); err != nil || c.waited < staleAfter || c.unwritable != nil {
+		return err
+	}
+	c.waited = 0
+	ctx, cancel := context.WithTimeout(c.ctx, time.Second) // the request holds a turn, and its state is still valid
+	defer cancel()
+	if newer, err := c.o.Store.Read(ctx); err == nil {
+		c.state = newer
+	}
 	return nil
 }
 

@@ -78,6 +78,7 @@ type rig struct {
 	t      testing.TB
 	store  *compactedStore
 	server *Server
+	api    *API
 	acls   *acl.Set
 	user   string
 	mixed  bool // the cluster is below metadata.LevelUnparsedSchemas
@@ -105,6 +106,7 @@ func newRig(t testing.TB) *rig {
 			log.Refused(who, op.String(), name, rule)
 		},
 	})
+	r.api = api
 	ready := make(chan struct{})
 	close(ready)
 	r.server = NewServer(Options{

@@ -106,7 +106,7 @@ func (c *call) retryRegister(sub *state.Submission, mayCommit bool) (e *entity, 
 
 // tryRegister checks a submission against the request's state, and commits it unless that has changed.
 func (c *call) tryRegister(sub *state.Submission, mayCommit func() bool) (*entity, error) {
-	if err := c.takeTurn(); err != nil {
+	if err := c.takeTurnWithState(); err != nil { // another producer may have registered the schema meanwhile
 		return nil, err
 	}
 	if sub.ID != 0 {
