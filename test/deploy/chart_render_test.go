@@ -201,6 +201,13 @@ func TestChartLetsTheRegistryAcceptTheCertificatesOfAListener(t *testing.T) {
 	}
 }
 
+func TestChartNamesTheRegistryForCommandsInAPod(t *testing.T) {
+	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
+	_, node := renderNode(t, "--set=tls.secretName=s,schemaRegistry.enabled=true")
+	environ := node.environ(map[string]string{"apps.kubernetes.io/pod-index": "1"})
+	contains(t, strings.Join(environ, "\n"), "CHRONIK_CLIENT_SCHEMA_REGISTRY_URL=https://chronik-1.chronik-nodes.")
+}
+
 func TestChartWarnsOfReplacedSuperUsers(t *testing.T) {
 	t.Setenv("KUBECONFIG", t.TempDir()+"/none")
 	notes := helm.run(t, "install", "--dry-run=client", "chronik", chart, imageValues, `--set=sasl.secretName=s,config.super\.users=User:ops`)

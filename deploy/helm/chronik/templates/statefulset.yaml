@@ -104,6 +104,10 @@ spec:
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
             - name: CHRONIK_BOOTSTRAP_SERVER
               value: {{ $name }}-$(CHRONIK_NODE_ID).{{ include "chronik.domain" . }}:9092
+            {{- if (.Values.schemaRegistry).enabled }}
+            - name: CHRONIK_CLIENT_SCHEMA_REGISTRY_URL
+              value: {{ include "chronik.registryScheme" . }}://{{ $name }}-$(CHRONIK_NODE_ID).{{ include "chronik.domain" . }}:8081
+            {{- end }}
             - name: CHRONIK_ADVERTISED_LISTENERS
               value: INTERNAL://$(CHRONIK_BOOTSTRAP_SERVER)
             {{- if .Values.rack.enabled }}
