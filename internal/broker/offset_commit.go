@@ -37,8 +37,7 @@ func (b *Broker) offsetCommit(c *call, req *kmsg.OffsetCommitRequest, r *reply) 
 	}
 	commit := group.CommitRequest{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation,
-		RetentionMillis: req.RetentionTimeMillis, Offsets: p.offsets, ClassicOnly: version < 9,
-		FromJava: c.session.softwareName == "apache-kafka-java",
+		RetentionMillis: req.RetentionTimeMillis, Offsets: p.offsets, ClassicOnly: version < 9, FromJava: c.session.isJava(),
 	}
 	b.opts.Groups.SubmitWrite(req.Group,
 		func(m *group.Machine, now coordinator.Now) coordinator.Result { return m.Commit(now, commit, response) },

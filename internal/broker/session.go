@@ -395,3 +395,5 @@ func (s *session) endWait(set *fetchSet) {
 	delete(s.waiting, set)
 	s.mu.Unlock()
 }
+
+func (s *session) isJava() bool { return s.softwareName == "apache-kafka-java" }

@@ -76,7 +76,7 @@ func (b *Broker) commitInTransaction(c *call, req *kmsg.TxnOffsetCommitRequest, 
 	}
 	commit := group.CommitRequest{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation,
-		RetentionMillis: -1, Offsets: offsets,
+		RetentionMillis: -1, Offsets: offsets, FromJava: c.session.isJava(),
 		Transaction: &coordinator.Transaction{
 			ProducerID: txn.ProducerID, ProducerEpoch: txn.ProducerEpoch,
 			Rules: producers.Rules{Guard: guard, Version2: txn.Version2, Unsequenced: true},

@@ -44,6 +44,11 @@ func TestAFencedMemberCannotCommitItsPositionOnTheSource(t *testing.T) {
 			}).(*kmsg.ConsumerGroupHeartbeatResponse).MemberEpoch
 		}
 
+		pid, err := (&kmsg.InitProducerIDRequest{
+			TransactionalID: new("copier"), TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1,
+		}).RequestWith(dst.Ctx, java)
+		dst.Must(err)
+
 		wantCommit(java, "slow", -1, 6, kerr.UnknownMemberID) // it has left before the failover
 		wantCommit(java, "idle", -1, 1, nil)
 		wantCommit(java, "", -1, 2, nil)
@@ -53,6 +58,13 @@ func TestAFencedMemberCannotCommitItsPositionOnTheSource(t *testing.T) {
 		wantCommit(java, "busy", -1, 6, kerr.UnknownMemberID)
 		epoch := heartbeat("busy", 0)
 		wantCommit(java, "busy", epoch, 6, kerr.UnknownMemberID)
+		inTransaction := send(java, &kmsg.TxnOffsetCommitRequest{
+			TransactionalID: "copier", ProducerID: pid.ProducerID, ProducerEpoch: pid.ProducerEpoch, Group: "billing", MemberID: "busy", Generation: epoch,
+			Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "orders", TopicID: topicID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: 6}}}},
+		}).(*kmsg.TxnOffsetCommitResponse)
+		if err := kerr.ErrorForCode(inTransaction.Topics[0].Partitions[0].ErrorCode); !errors.Is(err, kerr.UnknownMemberID) {
+			t.Errorf("the commit in a transaction: %v", err)
+		}
 		heartbeat("busy", -1)
 		wantCommit(java, "busy", -1, 6, kerr.UnknownMemberID)
 		dst.awaitOffset("billing", "orders", 3)
