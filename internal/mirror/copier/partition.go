@@ -58,6 +58,7 @@ type partition struct {
 	// These belong to the link or the worker that has the partition.
 	sourceID    metadata.ID // the topic's current ID at the source
 	sourceEpoch int32
+	refilled    time.Time // see checkRefilled
 	verified    bool
 	connects    uint64 // source.Client.Connects when the logs were compared
 	window      window

@@ -1,6 +1,7 @@
 package copier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -25,16 +26,31 @@ func (w *worker) withoutRefilling(partitions []*partition) []*partition {
 	if !slices.ContainsFunc(partitions, (*partition).sourceMayRefill) {
 		return partitions
 	}
-	refilling, err := findRefilling(w.ctx, w.client)
+	lags, err := readUpstreamLags(w.ctx, w.client)
 	return w.keep(partitions, func(p *partition) error {
-		switch {
-		case !p.sourceMayRefill():
+		if !p.sourceMayRefill() {
 			return nil
-		case refilling[p.atSource()]:
-			return errRefilling
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return p.checkRefilled(lags[p.atSource()])
 	})
+}
+
+// checkRefilled waits beyond the source's first copy, until it has what its origin had when that copy ended. The origin may have
+// compacted records meanwhile.
+func (p *partition) checkRefilled(lag time.Duration) error {
+	if lag < 0 {
+		p.refilled = time.Time{}
+		return errRefilling
+	}
+	p.refilled = cmp.Or(p.refilled, time.Now())
+	if lag > time.Since(p.refilled) {
+		return errRefilling
+	}
+	p.refilled = time.Time{}
+	return nil
 }
 
 func (p *partition) sourceMayRefill() bool {
@@ -43,8 +59,9 @@ func (p *partition) sourceMayRefill() bool {
 	return p.progress.SourceLeaped(p.sourceEpoch) && p.replica.Config().Compacted()
 }
 
-// findRefilling returns the source's partitions that are in a first copy. Many sources cannot respond, so only an outage is an error.
-func findRefilling(ctx context.Context, from *source.Client) (map[sourcePartition]bool, error) {
+// readUpstreamLags returns the lag times of the source's copies, which are negative in a first copy. Many sources cannot respond,
+// so only an outage is an error.
+func readUpstreamLags(ctx context.Context, from *source.Client) (map[sourcePartition]time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, upstreamTimeout)
 	defer cancel()
 	describe := &adminv1.Request_DescribeMirrors{DescribeMirrors: &adminv1.DescribeMirrorsRequest{}}
@@ -52,7 +69,7 @@ func findRefilling(ctx context.Context, from *source.Client) (map[sourcePartitio
 	if source.NotConnected(err) || ctx.Err() != nil || errors.Is(err, kerr.RequestTimedOut) {
 		return nil, err
 	}
-	refilling := map[sourcePartition]bool{}
+	lags := map[sourcePartition]time.Duration{}
 	for _, m := range resp.GetDescribeMirrors().GetMirrors() {
 		for _, t := range m.GetTopics() {
 			state := t.GetOrigin().GetState()
@@ -60,10 +77,13 @@ func findRefilling(ctx context.Context, from *source.Client) (map[sourcePartitio
 				continue
 			}
 			for i, p := range t.GetPartitions() {
-				truncating := p.GetState().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING
-				refilling[sourcePartition{t.GetName(), int32(i)}] = truncating || p.GetLagMs() < 0
+				lag := time.Duration(p.GetLagMs()) * time.Millisecond
+				if p.GetState().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
+					lag = -1
+				}
+				lags[sourcePartition{t.GetName(), int32(i)}] = lag
 			}
 		}
 	}
-	return refilling, nil
+	return lags, nil
 }
