@@ -68,7 +68,18 @@ func (c *Client) do(ctx context.Context, method, path string, body, result any, 
 // doOptional is do for a path that a registry may lack. Its status 404 is a result, so even that of the first request is confirmed.
 func (c *Client) doOptional(ctx context.Context, method, path string, body, result any, query ...string) error {
 	send := func() error { return c.tryNodes(ctx, method, path, body, result, query) }
-	return c.confirmMissingPath(ctx, path, c.retry(ctx, IsTemporary, send), send)
+	err := c.confirmMissingPath(ctx, path, c.retry(ctx, IsTemporary, send), send)
+	if method == http.MethodGet && strings.HasPrefix(path, "/chronik/") && isBlocked(err) {
+		return &Error{Status: http.StatusNotFound}
+	}
+	return err
+}
+
+// isBlocked reports a rejection without a registry's error code, as from a gateway that allows only some paths.
+func isBlocked(err error) bool {
+	rejection, ok := errors.AsType[*Error](err)
+	return ok && rejection.Code == 0 &&
+		slices.Contains([]int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden}, rejection.Status)
 }
 
 // retry repeats a request after temporary errors, if the registry has ever responded.
