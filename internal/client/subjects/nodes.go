@@ -67,12 +67,14 @@ func (c *Client) do(ctx context.Context, method, path string, body, result any, 
 
 // doOptional is do for a path that a registry may lack. Its status 404 is a result, so even that of the first request is confirmed.
 func (c *Client) doOptional(ctx context.Context, method, path string, body, result any, query ...string) error {
-	send := func() error { return c.tryNodes(ctx, method, path, body, result, query) }
-	err := c.confirmMissingPath(ctx, path, c.retry(ctx, IsTemporary, send), send)
-	if method == http.MethodGet && strings.HasPrefix(path, "/chronik/") && isBlocked(err) {
-		return &Error{Status: http.StatusNotFound}
+	send := func() error {
+		err := c.tryNodes(ctx, method, path, body, result, query)
+		if method == http.MethodGet && strings.HasPrefix(path, "/chronik/") && isBlocked(err) {
+			return &Error{Status: http.StatusNotFound}
+		}
+		return err
 	}
-	return err
+	return c.confirmMissingPath(ctx, path, c.retry(ctx, IsTemporary, send), send)
 }
 
 // isBlocked reports a rejection without a registry's error code, as from a gateway that allows only some paths.

@@ -211,6 +211,23 @@ func TestAGatewayWithoutARouteDoesNotHideAMode(t *testing.T) {
 	}
 }
 
+func TestOnlyARecurringDenialHidesAPath(t *testing.T) {
+	for denials, wantFloor := range map[int32]int{1: 7, 1000: 0} {
+		var requests atomic.Int32
+		client := newClient(t, startNode(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/config" && requests.Add(1) <= denials {
+				w.WriteHeader(http.StatusForbidden)
+				return
+			}
+			fmt.Fprint(w, `{"idFloor":7}`)
+		}).url)
+		client.RetryFor(time.Minute)
+		if floor, _, err := client.IDFloor(t.Context()); floor != wantFloor || err != nil {
+			t.Errorf("%d denials: got %d, error %v", denials, floor, err)
+		}
+	}
+}
+
 func TestAGatewaysPageIsNoSuccessfulImport(t *testing.T) {
 	gateway := startNode(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>maintenance</html>") })
 	err := newClient(t, gateway.url).Import(t.Context(), Entry{Version: Version{Subject: "s", ID: 1}})
