@@ -23,8 +23,12 @@ func (w *Writer) HidesOrder() bool {
 	return (w.form == goText || w.form == javaText) && w.countsEntries && w.schema.Ambiguous()
 }
 
-// MarkAsFile returns a text that the registry cannot mistake for the output of Go's serializer or Java's client.
+// MarkAsFile returns a text that the registry cannot mistake for the output of Go's serializer or Java's client. A file
+// that was downloaded from the registry can start with a comment about other writers than the code that is generated from it.
 func MarkAsFile(text string) string {
+	if rest, found := strings.CutPrefix(text, skipsEntriesComment); found && NeedsNormalizingWriters(rest) {
+		text = rest
+	}
 	if form := formOf(text); form != goText && form != javaText {
 		return text
 	}
