@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	fetchBytes = 4 << 20
+	// A fetch grows from the first size to the second. Kafka delays a client for as long as a response exceeds its quota.
+	firstFetchBytes, fetchBytes = 256 << 10, 4 << 20
 	// fetchWaitMillis gives a broker time to download tiered records.
 	fetchWaitMillis = 500
 	retryPause      = 100 * time.Millisecond
@@ -51,7 +52,10 @@ type Brokers interface {
 
 // Fetcher reads logs. It keeps the metadata of the last topic, because the client's cache copies all partitions for
 // each lookup. The zero value is ready for concurrent use.
-type Fetcher struct{ last atomic.Pointer[topicMetadata] }
+type Fetcher struct {
+	last atomic.Pointer[topicMetadata]
+	size atomic.Int32 // of the next fetch, unless that is below firstFetchBytes
+}
 
 type topicMetadata struct {
 	*kmsg.MetadataResponse
@@ -96,15 +100,19 @@ func (f *Fetcher) fetchOnce(
 	if err != nil {
 		return nil, err
 	}
+	size := max(f.size.Load(), firstFetchBytes)
 	partition := kmsg.NewFetchRequestTopicPartition()
-	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = l.Partition, offset, fetchBytes
+	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = l.Partition, offset, size
 	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.MinBytes, req.MaxBytes, req.MaxWaitMillis = -1, 1, fetchBytes, fetchWaitMillis
+	req.ReplicaID, req.MinBytes, req.MaxBytes, req.MaxWaitMillis = -1, 1, size, fetchWaitMillis
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: l.Topic, TopicID: topicID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 	if readCommitted {
 		req.IsolationLevel = 1
 	}
 	resp, err := fetchFromLeader(ctx, cl.Broker(int(leader)), req)
+	if req.MaxBytes < size || err == nil && resp.ThrottleMillis > 0 {
+		f.size.Store(0)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -112,6 +120,9 @@ func (f *Fetcher) fetchOnce(
 		return nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the fetch response lacks the partition"))
 	}
 	p := resp.Topics[0].Partitions[0]
+	if req.MaxBytes == size && resp.ThrottleMillis == 0 && len(p.RecordBatches) > int(size/2) {
+		f.size.Store(min(2*size, fetchBytes))
+	}
 	result := &adminv1.ReadSourceResponse{Batches: p.RecordBatches, HighWatermark: p.HighWatermark, LastStable: p.LastStableOffset}
 	for _, a := range p.AbortedTransactions {
 		result.Aborted = append(result.Aborted, &adminv1.ReadSourceResponse_Aborted{ProducerId: a.ProducerID, FirstOffset: a.FirstOffset})

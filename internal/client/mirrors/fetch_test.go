@@ -2,6 +2,7 @@ package mirrors
 
 import (
 	"errors"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -54,4 +55,41 @@ func TestAFetchOutlastsAFewClosedConnections(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFetchesGrowUntilTheyAreThrottled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var network kfake.VirtualNetwork
+		cluster, err := kfake.NewCluster(kfake.Ports(9001), kfake.SeedTopics(1, "t"), kfake.ListenFn(network.Listen))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer cluster.Close()
+		var kibibytes []int32
+		cluster.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
+			cluster.KeepControl()
+			req := r.(*kmsg.FetchRequest)
+			kibibytes = append(kibibytes, req.MaxBytes>>10)
+			resp := &kmsg.FetchResponse{Version: req.Version, ThrottleMillis: 1000}
+			if req.MaxBytes < 1<<20 {
+				partition := kmsg.FetchResponseTopicPartition{PreferredReadReplica: -1, RecordBatches: make([]byte, req.MaxBytes)}
+				resp.ThrottleMillis, resp.Topics = 0, []kmsg.FetchResponseTopic{{Partitions: []kmsg.FetchResponseTopicPartition{partition}}}
+			}
+			return resp, nil, true
+		})
+		client, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DisableClientMetrics(), kgo.Dialer(network.DialContext))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		var fetcher Fetcher
+		for range 4 {
+			if _, err := fetcher.Fetch(t.Context(), client, Log{Topic: "t"}, 0, false); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if want := []int32{256, 512, 1024, 256, 256}; !slices.Equal(kibibytes, want) {
+			t.Errorf("fetched %v KiB, want %v", kibibytes, want)
+		}
+	})
 }
