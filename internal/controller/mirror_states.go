@@ -189,9 +189,9 @@ func (d *decision) sealRecords(t *metadata.Topic, ends []*clusterv1.MirrorPoint,
 			end := ends[i].GetOffset()
 			progress = &clusterv1.MirrorProgress{SourceEnd: end, SourceEpoch: min(ends[i].GetLeaderEpoch(), maxSourceEpoch), SyncedOffset: end, SyncedMs: now}
 		}
-		state := &clusterv1.MirrorPartition{
-			Phase: clusterv1.MirrorPhase_MIRROR_PHASE_SEALING, Progress: progress, OwnEpoch: max(p.LeaderEpoch, progress.GetSourceEpoch()) + cutoverLeap,
-		}
+		// A quorum recovery raises the source's epoch by the leap too. Without the headroom, it would pass for a failback.
+		own := max(p.LeaderEpoch, progress.GetSourceEpoch()+metadata.MirrorHeadroom) + cutoverLeap
+		state := &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_SEALING, Progress: progress, OwnEpoch: own}
 		recs = append(recs, d.phaseRecords(t.ID, p, state, state.GetOwnEpoch())...)
 	}
 	return recs
