@@ -162,6 +162,7 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 			return nil, err
 		}
 	}
+	from.keepLevelOfUsed(to)
 	p := newPlan(from, to)
 	p.warnOfStaleVersions()
 	err = p.checkRelease(ctx, destination)

@@ -189,3 +189,14 @@ func (s *snapshot) warnOfCoerced() {
 			"set auto.register.schemas=false in their serializers, with use.latest.version or, in Java, use.schema.id", client.Some(names))
 	}
 }
+
+// keepLevelOfUsed protects a registry in use from an empty source, as with swapped URLs.
+func (s *snapshot) keepLevelOfUsed(to *snapshot) {
+	global := s.subjects[subjects.Global].config
+	level := global[levelSetting]
+	if len(s.versions) > 0 || len(to.versions) == 0 || level == nil || sameValue(level, to.subjects[subjects.Global].config[levelSetting]) {
+		return
+	}
+	s.warnf("not copying the global compatibility level, because only the destination has schemas; check the source and --to")
+	delete(global, levelSetting)
+}
