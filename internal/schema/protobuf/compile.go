@@ -53,14 +53,14 @@ type compiler struct {
 	read     func(name string) (string, error)
 	lenient  bool // accepts what only Confluent's parser accepts
 	symbols  linker.Symbols
-	imported map[string]linker.File // nil while the file is being compiled
-	missing  map[string]error       // the imports that a lenient compiler has replaced with empty files
+	imported map[string]*compiledImport // nil while the file is being compiled
+	missing  map[string]error           // the imports that a lenient compiler has replaced with empty files
 
 	appliesFeatures bool // also in proto2 files, which are then unfit for printing
 }
 
 func newCompiler(read func(name string) (string, error), lenient bool) *compiler {
-	return &compiler{read: read, lenient: lenient, imported: map[string]linker.File{}, missing: map[string]error{}}
+	return &compiler{read: read, lenient: lenient, imported: map[string]*compiledImport{}, missing: map[string]error{}}
 }
 
 func (c *compiler) compile(name, source string) (_ *File, err error) {
@@ -111,8 +111,8 @@ func importError(name string, err error) error {
 }
 
 func (c *compiler) load(name string) (linker.File, error) {
-	if file, seen := c.imported[name]; file != nil {
-		return file, nil
+	if compiled, seen := c.imported[name]; compiled != nil {
+		return compiled.file, nil
 	} else if seen {
 		return nil, errors.New("the imports form a cycle")
 	}
@@ -130,10 +130,10 @@ func (c *compiler) load(name string) (linker.File, error) {
 		source, c.missing[name] = `syntax = "proto3";`, err
 	}
 	c.imported[name] = nil
-	file, err := c.compile(name, source)
+	compiled, err := c.compileImport(name, source)
 	if err != nil {
 		return nil, err
 	}
-	c.imported[name] = file.Result
-	return file.Result, nil
+	c.imported[name] = compiled
+	return compiled.file, nil
 }

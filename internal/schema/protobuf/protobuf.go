@@ -32,6 +32,8 @@ type Schema struct {
 	read    func(name string) (string, error)
 	lenient bool
 	missing map[string]error
+	// imported keeps the imports available to other compilers.
+	imported map[string]*compiledImport
 }
 
 // Parse compiles a file, which is text or a FileDescriptorProto in base64. Imports from google/protobuf, google/type and
@@ -65,7 +67,7 @@ func compileAndPrint(text string, read func(name string) (string, error)) (*Sche
 	if text, err = format(file, false); err != nil {
 		return nil, fmt.Errorf("cannot format the schema: %w", err)
 	}
-	s := &Schema{file: file, text: text, read: read, lenient: c.lenient, missing: c.missing}
+	s := &Schema{file: file, text: text, read: read, lenient: c.lenient, missing: c.missing, imported: c.imported}
 	s.layouts = sync.OnceValue(s.newLayouts)
 	return s, nil
 }
