@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// A fetch grows from the first size to the second. Kafka delays a client for as long as a response exceeds its quota.
+	// A fetch grows in steps of the first size, because Kafka delays a client in proportion to the excess over its quota.
 	firstFetchBytes, fetchBytes = 256 << 10, 4 << 20
 	// fetchWaitMillis gives a broker time to download tiered records.
 	fetchWaitMillis = 500
@@ -121,7 +121,7 @@ func (f *Fetcher) fetchOnce(
 	}
 	p := resp.Topics[0].Partitions[0]
 	if req.MaxBytes == size && resp.ThrottleMillis == 0 && len(p.RecordBatches) > int(size/2) {
-		f.size.Store(min(2*size, fetchBytes))
+		f.size.Store(min(size+firstFetchBytes, fetchBytes))
 	}
 	result := &adminv1.ReadSourceResponse{Batches: p.RecordBatches, HighWatermark: p.HighWatermark, LastStable: p.LastStableOffset}
 	for _, a := range p.AbortedTransactions {

@@ -83,12 +83,12 @@ func TestFetchesGrowUntilTheyAreThrottled(t *testing.T) {
 		}
 		defer client.Close()
 		var fetcher Fetcher
-		for range 4 {
+		for range 5 {
 			if _, err := fetcher.Fetch(t.Context(), client, Log{Topic: "t"}, 0, false); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if want := []int32{256, 512, 1024, 256, 256}; !slices.Equal(kibibytes, want) {
+		if want := []int32{256, 512, 768, 1024, 256, 256}; !slices.Equal(kibibytes, want) {
 			t.Errorf("fetched %v KiB, want %v", kibibytes, want)
 		}
 	})

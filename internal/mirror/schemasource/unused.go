@@ -102,26 +102,38 @@ func (r *Reader) currentUsage(ctx context.Context, own location) (usage, error) 
 	return r.usage, nil
 }
 
+// maxPeekBytes is the size from which a topic is assumed to have schemas.
+const maxPeekBytes = 4 << 20
+
 func (r *Reader) peek(ctx context.Context, own location) (usage, error) {
 	if err := r.connect(); err != nil {
 		return unknownUsage, err
 	}
-	resp, err := r.peeker.Fetch(ctx, r.own, mirrors.Log{ClusterID: r.o.ClusterID, Topic: own.topic, TopicID: own.id[:]}, 0, false)
-	if err != nil {
-		return unknownUsage, err
-	}
-	records, next, err := decode(resp.GetBatches(), 0)
-	if err != nil || next < resp.GetHighWatermark() {
-		return hasSchemas, err
-	}
-	found := onlyReservations
-	for _, record := range records {
-		if r.o.IsSchema(record.Key) {
-			return hasSchemas, nil
+	found, log := onlyReservations, mirrors.Log{ClusterID: r.o.ClusterID, Topic: own.topic, TopicID: own.id[:]}
+	for offset, size := int64(0), 0; size < maxPeekBytes; {
+		resp, err := r.peeker.Fetch(ctx, r.own, log, offset, false)
+		if err != nil {
+			return unknownUsage, err
 		}
-		if !r.o.IsReservation(record.Key) {
-			found = onlySettings
+		records, next, err := decode(resp.GetBatches(), offset)
+		if err != nil {
+			return hasSchemas, err
 		}
+		for _, record := range records {
+			if r.o.IsSchema(record.Key) {
+				return hasSchemas, nil
+			}
+			if !r.o.IsReservation(record.Key) {
+				found = onlySettings
+			}
+		}
+		if next >= resp.GetHighWatermark() {
+			return found, nil
+		}
+		if next == offset {
+			break
+		}
+		offset, size = next, size+len(resp.GetBatches())
 	}
-	return found, nil
+	return hasSchemas, nil
 }
