@@ -126,8 +126,8 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, guid func(*schemalo
 			"if this topic is a copy with other offsets, use the original topic, or copy from the running registry with --from"))
 	}
 	for _, v := range log.WithoutID() {
-		from.omitted = append(from.omitted, fmt.Errorf("%v: its ID 0 is invalid; register its schema again, "+
-			"and restart its producers", key{v.Subject, int(v.Number)}))
+		from.omitted = append(from.omitted, fmt.Errorf("%v: its ID 0 is invalid; follow \"Add an old schema\" in "+
+			"docs/operations/schema-recovery.md, and restart its producers", key{v.Subject, int(v.Number)}))
 	}
 	for _, v := range log.ForeignVersions() {
 		from.foreign = append(from.foreign, entryOf(v))
