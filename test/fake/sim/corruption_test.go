@@ -16,9 +16,9 @@ import (
 
 // Positions in a batch.
 const (
-	lengthAt = 8
-	epochAt  = 12
-	crcAt    = 17
+	lengthAt      = 8
+	leaderEpochAt = 12
+	crcAt         = 17
 )
 
 // corrupt flips a bit in a different batch on each replica of some partitions. No batch is hit twice, so every
@@ -54,7 +54,7 @@ func (p *plan) corrupt(a *testcluster.Node) event {
 					again, _ := log.ReadVerified(offset, to, 1, true)
 					again.Release()
 				case log.EpochAt(s.Next) > log.EpochAt(s.Next-1)+1: // recovery cannot detect an epoch that moves within a gap
-					whileDown = append(whileDown, func() { p.flip(n, s, lengthAt, epochAt) })
+					whileDown = append(whileDown, func() { p.flip(n, s, lengthAt, leaderEpochAt) })
 				case log.Sparse(): // an offset that moves within a gap is undetectable
 					whileDown = append(whileDown, func() { p.flip(n, s, lengthAt, crcAt) })
 				default:
