@@ -75,13 +75,14 @@ func disguiseAsKarapace(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Setenv("KARAPACE", server.Listener.Addr().String())
 }
 
-// startGateway sets $GATEWAY to a proxy of a registry that drops query parameters, or rejects Chronik's paths: gateway queries|paths HOST:PORT.
+// startGateway sets $GATEWAY to a proxy of a registry that drops query parameters, or rejects the paths with a prefix:
+// gateway queries|PREFIX HOST:PORT.
 func startGateway(ts *testscript.TestScript, _ bool, args []string) {
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: args[1]})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if args[0] == "queries" {
 			r.URL.RawQuery = ""
-		} else if strings.HasPrefix(r.URL.Path, "/chronik/") || strings.HasPrefix(r.URL.Path, "/v1/") {
+		} else if strings.HasPrefix(r.URL.Path, args[0]) || strings.HasPrefix(r.URL.Path, "/v1/") {
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}

@@ -19,6 +19,9 @@ func (c *Client) Names(ctx context.Context) ([]string, error) {
 	var configured []string
 	err := c.doOptional(ctx, http.MethodGet, "/chronik/configured-subjects", nil, &configured)
 	if isUnsupported(err) {
+		if err := c.CheckForeign(ctx); err != nil {
+			return nil, err
+		}
 		configured, err = c.aliases(ctx)
 	}
 	names = append(names, configured...)
