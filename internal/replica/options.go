@@ -41,6 +41,10 @@ func (m *Manager) logOptions(name string, w *want) storage.LogOptions {
 		o.RetainUntil = img.PausedUntil(topic, m.opts.RestorePause())
 		o.PurgeAfter = o.RetainUntil // the restored groups may not have read the tombstones yet
 	}
+	if topic != nil && topic.Mirror != nil && !topic.Mirroring() { // the last copied tombstones can have the source's delete horizons
+		cutover := topic.Mirror.GetSinceMs()
+		o.PurgeAfter = max(o.PurgeAfter, cutover+min(t.DeleteRetentionMillis, math.MaxInt64-cutover))
+	}
 	if topic != nil && int(w.state.Index) < len(topic.ImportEpochs) {
 		o.ImportEpoch = topic.ImportEpochs[w.state.Index]
 	}

@@ -38,6 +38,9 @@ func (r *cleaning) purgeBelow() int64 {
 	if r.plan.now < r.plan.options.PurgeAfter {
 		return 0
 	}
+	if r.plan.options.Copied {
+		return min(r.log.purgeLimit(), r.log.settledEnd(r.plan.now, r.plan.options.DeleteRetentionMillis))
+	}
 	return r.log.purgeLimit()
 }
 

@@ -69,6 +69,9 @@ type Log struct {
 		inherited atomic.Int64 // a purge offset that was taken from a leader, or stored by a repair
 		repairs   atomic.Int64 // see PurgingRepairs
 		limit     atomic.Pointer[func() int64]
+		settled   atomic.Int64 // see settledEnd
+		arrived   atomic.Int64 // the log end at arrivedAt
+		arrivedAt atomic.Int64
 	}
 
 	importedEnd atomic.Int64 // Kafka may have written the segments below it; see imported.go

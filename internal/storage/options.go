@@ -66,7 +66,7 @@ type LogOptions struct {
 	// Tiered makes retention request the eviction of uploaded segments instead of deleting records; see
 	// eviction.go. RetentionMillis and RetentionBytes then hold local.retention.ms and local.retention.bytes.
 	Tiered bool
-	// Copied marks a log that is being copied from another cluster or a backup. See Directory.LimitCopies.
+	// Copied marks a log that is being copied from another cluster or a backup. See Directory.LimitCopies and Log.settledEnd.
 	Copied bool
 
 	// WriteCaching defers the flush of an append by up to 100 ms, or until 256 KiB (4 MiB on a follower) have

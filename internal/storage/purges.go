@@ -49,6 +49,19 @@ func (l *Log) purgeLimit() int64 {
 	return math.MaxInt64
 }
 
+// settledEnd returns an offset below which the records have been in this log for the retention of tombstones. A copy needs
+// it because its batches arrive with their source's delete horizons, so its own readers would get less time. Only the
+// cleaner calls it. After a restart, the wait begins again.
+func (l *Log) settledEnd(now, retentionMillis int64) int64 {
+	if c := &l.cleaning; c.arrivedAt.Load() == 0 || now-c.arrivedAt.Load() >= retentionMillis {
+		l.mu.Lock() // a truncation lowers both offsets
+		defer l.mu.Unlock()
+		c.settled.Store(c.arrived.Swap(l.End()))
+		c.arrivedAt.Store(now)
+	}
+	return l.cleaning.settled.Load()
+}
+
 // restorePurges sets the purge offset of a recovered log. known means that it had a recovery point.
 func (d *Directory) restorePurges(l *Log, known bool) {
 	purged := l.cleaning.point.Load()
@@ -71,11 +84,11 @@ func (d *Directory) restorePurges(l *Log, known bool) {
 	}
 }
 
-// lowerPurges caps the log's own and inherited purge offsets at end, the log end after a truncation or a
+// lowerPurges caps the purge offsets and those of settledEnd at end, the log end after a truncation or a
 // recovery. It does not write purge-offset-checkpoint: if that file keeps a higher offset, the only cost is
 // that a follower may copy the log again needlessly.
 func (l *Log) lowerPurges(end int64) {
-	for _, offset := range []*atomic.Int64{&l.cleaning.purged, &l.cleaning.inherited} {
+	for _, offset := range []*atomic.Int64{&l.cleaning.purged, &l.cleaning.inherited, &l.cleaning.settled, &l.cleaning.arrived} {
 		if offset.Load() > end {
 			offset.Store(end)
 		}

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
@@ -41,6 +42,27 @@ func TestPurgeOffset(t *testing.T) {
 	l.wants("2 b=1")
 	wantPurgeOffset(t, l.Log, 2)
 	wantPurgeOffset(t, afterPowerLoss(t, l.mem), l.cleaning.point.Load())
+}
+
+func TestACopyKeepsTombstonesAfterTheirArrival(t *testing.T) {
+	const retention = time.Minute
+	options := LogOptions{DeleteRetentionMillis: retention.Milliseconds()}
+	l := newCleanable(t, options, CleanerOptions{})
+	l.put("a")
+	l.put("b=1")
+	l.clean() // sets the horizon, as the source's cleaner does
+	l.clock.Add(retention)
+
+	options = l.Options()
+	options.Copied = true
+	l.SetOptions(options)
+	l.clean()
+	l.clock.Add(retention - time.Second)
+	l.clean()
+	l.wants("0 a, 1 b=1")
+	l.clock.Add(time.Second)
+	l.clean()
+	l.wants("1 b=1")
 }
 
 func TestPurgeOffsetOfALogFromAnotherDirectory(t *testing.T) {
