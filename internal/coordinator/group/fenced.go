@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -13,18 +14,21 @@ import (
 // With the consumer and streams protocols, Java's client still commits the records that it is processing after it has lost its
 // membership. It sends no epoch then, which an empty group accepts, or the epoch of a rejoin in the background. After a failover,
 // such a commit would replace the copied offset with the position on the former source, and skip the input whose results were
-// lost. So such a member cannot commit until it has acknowledged an assignment here. From version 4.3 on, it does that only
-// in a poll.
+// lost. So such a member cannot commit until it has acknowledged an assignment here, which happens only in a poll from version 4.3
+// on, and has read its offsets. Either step can come first.
 
 const (
 	// fencedFor is finite because a fenced consumer can later assign partitions manually.
 	fencedFor = time.Hour
-	maxFences = 10_000
+	// fetchWithin is the wait for the offsets to be read after an acknowledgment. A member that seeks never reads them.
+	fetchWithin = 5 * time.Second
+	maxFences   = 10_000
 )
 
 // fence is what a coordinator knows about the origin of a member's positions.
 type fence struct {
-	lifted       bool      // its positions are from this cluster
+	liftedAt     time.Time // from then on, its positions are from this cluster
+	fetched      bool      // it has read its offsets since its rejoin
 	withEpoch    time.Time // the end for commits after a rejoin
 	withoutEpoch time.Time // the end for other commits; the first of them sets it
 }
@@ -55,12 +59,31 @@ func (m *Machine) trackFence(now coordinator.Now, s *Sender, isMember, polled bo
 	switch {
 	case !joins && !isMember:
 		f = fence{}
-	case polled || !known:
-		f = fence{lifted: true}
+	case !known || polled && (f.fetched || joins):
+		f = fence{liftedAt: now.Time}
+	case polled:
+		f.liftedAt = cmp.Or(f.liftedAt, now.Time.Add(fetchWithin))
 	default: // it leaves the group unless it polls within this time
 		f.withEpoch = now.Time.Add(s.RebalanceTimeout)
 	}
 	m.setFence(key, f)
+}
+
+// trackFetch is called when a member reads its offsets.
+func (m *Machine) trackFetch(now coordinator.Now, group, member string) {
+	if len(m.fences) == 0 {
+		return
+	}
+	key := fenceKeyOf(group, member)
+	f, known := m.fences[key]
+	if !known {
+		return
+	}
+	f.fetched = true
+	if now.Time.Before(f.liftedAt) {
+		f.liftedAt = now.Time
+	}
+	m.fences[key] = f
 }
 
 // isFenced reports whether a commit may have a position from the former source. Other clients than Java's discard their
@@ -75,7 +98,7 @@ func (m *Machine) isFenced(now coordinator.Now, req *CommitRequest) bool {
 	key := fenceKeyOf(req.Group, req.MemberID)
 	f := m.fences[key]
 	switch {
-	case f.lifted:
+	case !f.liftedAt.IsZero() && !now.Time.Before(f.liftedAt):
 		return false
 	case req.Generation >= 0:
 		return now.Time.Before(f.withEpoch)

@@ -101,11 +101,12 @@ func (m *Machine) mayCommit(g *group, req CommitRequest) error {
 
 // Fetch handles an OffsetFetch of one group. A partition without a committed offset, or a group that does not exist,
 // gets offset -1. The response waits for the group's commits in flight, and omits them if they stall.
-func (m *Machine) Fetch(_ coordinator.Now, req FetchRequest, answer func(FetchAnswer)) coordinator.Result {
+func (m *Machine) Fetch(now coordinator.Now, req FetchRequest, answer func(FetchAnswer)) coordinator.Result {
 	if state := m.groups[req.Group].modern(); state != nil && req.Member != nil {
 		if err := state.mayFetch(*req.Member); err != nil {
 			return reject(req.Group, err, func(err error) { answer(FetchAnswer{Err: err}) })
 		}
+		m.trackFetch(now, req.Group, req.Member.ID)
 	}
 	a := m.fetch(req, m.latestOffsets(req.Group))
 	reply := func(err error) {

@@ -69,6 +69,8 @@ func TestAFencedMemberCannotCommitItsPositionOnTheSource(t *testing.T) {
 		wantCommit(java, "busy", -1, 6, kerr.UnknownMemberID)
 		dst.awaitOffset("billing", "orders", 3)
 		epoch = heartbeat("busy", heartbeat("busy", 0), kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: topicID, Partitions: []int32{0}})
+		wantCommit(java, "busy", epoch, 6, kerr.UnknownMemberID) // the application's own map of offsets
+		send(java, &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{{Group: "billing", MemberID: new("busy"), MemberEpoch: epoch}}})
 		wantCommit(java, "busy", epoch, 4, nil)
 		heartbeat("busy", -1)
 
