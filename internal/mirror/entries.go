@@ -64,9 +64,9 @@ func (c *Comparison) OmitGrants(img *metadata.Image, topics map[string]bool) {
 	})
 }
 
-// OmitDenials keeps the comparison from creating the DENY ACLs that name a topic of another mirror, if that topic is cut over or
-// has another source. Operators create them to keep late writers off the former source. It returns those for a topic of another source.
-func (c *Comparison) OmitDenials(img *metadata.Image, mirror string) (foreign []metadata.MirrorEntry) {
+// OmitDenials keeps the comparison from creating some DENY ACLs that name a topic of another mirror, and returns a note for each.
+// If that topic has the same source, it omits only denials of WRITE, with which operators keep late writers off the source.
+func (c *Comparison) OmitDenials(img *metadata.Image, mirror string) (notes []string) {
 	omitted := map[metadata.MirrorEntry]bool{}
 	for _, change := range c.Changes {
 		e := change.Entry
@@ -74,16 +74,22 @@ func (c *Comparison) OmitDenials(img *metadata.Image, mirror string) (foreign []
 		if change.Remove || !literal || e.ACL.Permission != acl.Deny || img.ACLs().Has(e.ACL) {
 			continue
 		}
+		var reason string
 		switch t := img.TopicByName(name); {
 		case t == nil || t.Mirror == nil || t.Mirror.GetMirror() == mirror:
-		case t.Mirror.GetSourceClusterId() == img.Mirror(mirror).GetSourceClusterId():
-			omitted[e] = !t.Mirroring()
+			continue
+		case t.Mirror.GetSourceClusterId() != img.Mirror(mirror).GetSourceClusterId():
+			reason = "the topic here has another source"
+		case e.ACL.Operation != acl.Write || t.Mirroring() && img.Mirror(t.Mirror.GetMirror()).GetAcls():
+			continue
 		default:
-			omitted[e], foreign = true, append(foreign, e)
+			reason = "the topic belongs to another mirror, and the ACL may only lock out writers at the source"
 		}
+		omitted[e] = true
+		notes = append(notes, fmt.Sprintf("the %v is not copied, because %s; create it here if it applies", e, reason))
 	}
 	c.Omit(func(e metadata.MirrorEntry) bool { return omitted[e] })
-	return foreign
+	return notes
 }
 
 // CompareACLs returns the changes that give this cluster the source's ACLs. Their order never allows more than either

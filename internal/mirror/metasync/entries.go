@@ -113,9 +113,7 @@ func (p *pass) syncACLs(ctx context.Context) error {
 	}
 	compared := mirror.CompareACLs(img, p.name, p.selection, listed)
 	compared.OmitGrants(img, conflicts) // the local topics of those names have other records
-	for _, e := range compared.OmitDenials(img, p.name) {
-		p.notCopied(fmt.Sprintf("the %v is not copied, because the topic here has another source; create it here if it applies", e))
-	}
+	p.notCopied(compared.OmitDenials(img, p.name)...)
 	return p.storeEntries(ctx, checkACLs, "acls", compared)
 }
 
