@@ -156,7 +156,8 @@ func (p *pass) noteTakenBack(ctx context.Context, topics []*metadata.Topic) {
 		}
 		if copies, _ := read(); copies.Topics != nil && !copies.Topics[t.Name] { // nil: the source has not responded
 			p.notes.add(note{kind: kindUnwatched, topic: t.Name, message: "the source has taken the topic back, and its new records are not copied; " +
-				"to protect it again, run 'chronik-server mirror reverse' here, or delete the mirror if you no longer need it"})
+				"to protect it again, run 'chronik-server mirror reverse' here, or 'mirror undo' if the source took it back from another cluster; " +
+				"delete the mirror if you no longer need it"})
 		}
 	}
 }
