@@ -75,6 +75,9 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	} else if err != nil {
 		return nil, SourceError{err}
 	}
+	if err := from.warnOfMissingPaths(ctx, source); err != nil {
+		return nil, SourceError{err}
+	}
 	if len(from.names) == unpagedLimit {
 		from.warnf("the source lists exactly %d subjects; if that is its limit, as in Apicurio Registry, raise it, and repeat the copy", unpagedLimit)
 	}
@@ -162,7 +165,7 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 			return nil, err
 		}
 	}
-	from.keepLevelOfUsed(to)
+	from.keepSettingsOfUsed(to)
 	p := newPlan(from, to)
 	p.warnOfStaleVersions()
 	err = p.checkRelease(ctx, destination)

@@ -16,6 +16,11 @@ import (
 
 // fixedRegistry responds to the given paths, and serves version 1 of each given subject.
 func fixedRegistry(t *testing.T, responses map[string]any, versions ...subjects.Version) *subjects.Client {
+	for path, response := range map[string]any{"/mode": map[string]string{"mode": "READWRITE"}, "/schemas": []string{}} {
+		if responses[path] == nil {
+			responses[path] = response
+		}
+	}
 	for _, v := range versions {
 		v.Number = 1
 		responses["/subjects/"+v.Subject+"/versions"], responses["/subjects/"+v.Subject+"/versions/1"] = []int{1}, v
@@ -63,6 +68,16 @@ func planned(t *testing.T, source *subjects.Client, retired ...subjects.Version)
 		names = append(names, v.Subject)
 	}
 	return plan, strings.Join(names, " ")
+}
+
+func TestAMissingPathOfTheSourceCausesAWarning(t *testing.T) {
+	for path, want := range map[string]string{"/mode": "not copying modes", "/schemas": "not copying aliases"} {
+		responses := map[string]any{"/subjects": []string{"a"}, path: subjects.Error{Status: http.StatusNotFound}}
+		plan, _ := planned(t, fixedRegistry(t, responses, avroVersion("a", 1, `"int"`)))
+		if len(plan.Warnings) != 1 || !strings.Contains(plan.Warnings[0], want) {
+			t.Errorf("without %s: warnings %q, want %q", path, plan.Warnings, want)
+		}
+	}
 }
 
 func TestACopyFindsAReferencedSubjectThatWasAddedMeanwhile(t *testing.T) {

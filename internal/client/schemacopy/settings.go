@@ -190,13 +190,42 @@ func (s *snapshot) warnOfCoerced() {
 	}
 }
 
-// keepLevelOfUsed protects a registry in use from an empty source, as with swapped URLs.
-func (s *snapshot) keepLevelOfUsed(to *snapshot) {
-	global := s.subjects[subjects.Global].config
-	level := global[levelSetting]
-	if len(s.versions) > 0 || len(to.versions) == 0 || level == nil || sameValue(level, to.subjects[subjects.Global].config[levelSetting]) {
+// keepSettingsOfUsed protects a registry in use from an empty source, as with swapped URLs.
+func (s *snapshot) keepSettingsOfUsed(to *snapshot) {
+	if s.hasSchemas() || !to.hasSchemas() {
 		return
 	}
-	s.warnf("not copying the global compatibility level, because only the destination has schemas; check the source and --to")
-	delete(global, levelSetting)
+	global, kept := s.subjects[subjects.Global].config, to.subjects[subjects.Global].config
+	for name, value := range global {
+		if !sameValue(value, kept[name]) {
+			s.warnf("not copying the global settings, because only the destination has schemas; check the source and --to")
+			clear(global)
+		}
+	}
+}
+
+// hasSchemas ignores the placeholders with which copies reserve IDs.
+func (s *snapshot) hasSchemas() bool {
+	for k := range s.versions {
+		if k.subject != schema.ReservedSubject {
+			return true
+		}
+	}
+	return false
+}
+
+// warnOfMissingPaths names the settings that a running source does not reveal. Older releases and other products lack them.
+func (s *snapshot) warnOfMissingPaths(ctx context.Context, source *subjects.Client) error {
+	const remedy = "if a gateway hides that path, repeat the copy with the URL of a node"
+	if s.subjects[subjects.Global].mode == "" {
+		s.warnf("not copying modes, because the source lacks /mode; %s", remedy)
+	}
+	if s.retired != nil { // Chronik lists its aliases elsewhere
+		return nil
+	}
+	listed, err := source.ListsSchemas(ctx)
+	if !listed {
+		s.warnf("not copying aliases, because the source lacks /schemas; %s", remedy)
+	}
+	return err
 }

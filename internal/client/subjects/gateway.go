@@ -44,6 +44,12 @@ func (c *Client) CheckForeign(ctx context.Context) error {
 	return err
 }
 
+// ListsSchemas reports whether a registry has the path /schemas, which alone reveals Confluent's aliases.
+func (c *Client) ListsSchemas(ctx context.Context) (bool, error) {
+	rejection, err := c.probe(ctx, "/schemas", "subjectPrefix", probeSubject, "limit", "1")
+	return rejection == nil || !isUnsupported(rejection), err
+}
+
 func (c *Client) sendInvalidLimit(ctx context.Context) (*Error, error) {
 	return c.probe(ctx, "/subjects", "limit", "none")
 }
