@@ -5,7 +5,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client"
@@ -115,6 +117,21 @@ func Resync(ctx context.Context, cl kmsg.Requestor, name, topic string, accept b
 	req := &adminv1.ResyncMirrorRequest{Mirror: name, Topic: topic, Accept: accept, TimeoutMs: timeout(ctx)}
 	_, err := client.Call(ctx, cl, &adminv1.Request{Operation: &adminv1.Request_ResyncMirror{ResyncMirror: req}})
 	return err
+}
+
+// maxThrottledAttempts covers the delay that follows a burst under Kafka's default quota window, several times.
+const maxThrottledAttempts = 10
+
+// WaitOutQuota sends a request for the source with a timeout, and repeats it while a quota of the source uses up that time.
+func WaitOutQuota[T any](ctx context.Context, limit time.Duration, send func(context.Context) (T, error)) (T, error) {
+	for attempt := 1; ; attempt++ {
+		limited, cancel := context.WithTimeout(ctx, limit)
+		result, err := send(limited)
+		cancel()
+		if !errors.Is(err, kerr.ThrottlingQuotaExceeded) || attempt == maxThrottledAttempts {
+			return result, err
+		}
+	}
 }
 
 // Inspect reads the source's metadata through a broker. It sets the request's timeout.

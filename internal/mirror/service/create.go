@@ -46,7 +46,7 @@ func (s *Service) PlanCreate(ctx context.Context, req *adminv1.CreateMirrorReque
 	result.NoSourceAuthorizer = m.GetAcls() && lacksAuthorizer(ctx, client)
 	ids, err := copiableTopics(ctx, client, selection, img.ClusterID())
 	if err != nil {
-		return nil, nil, sourceError(name, err)
+		return nil, nil, s.sourceError(name, err)
 	}
 	for _, topic := range slices.Sorted(maps.Keys(ids)) {
 		if img.TopicByName(topic) != nil || img.CollidingTopic(topic) != "" {

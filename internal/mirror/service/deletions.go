@@ -111,7 +111,7 @@ func (s *Service) planRevival(ctx context.Context, m *clusterv1.Mirror, name str
 		return nil, metadata.Errorf(metadata.CodeResourceNotFound, "the source of mirror %s has no topic %q", m.GetName(), name)
 	}
 	if err != nil {
-		return nil, sourceError(m.GetName(), err)
+		return nil, s.sourceError(m.GetName(), err)
 	}
 	copies, _ := metasync.ReadCopies(ctx, client, s.o.Cluster.Image().ClusterID()) // most sources cannot respond
 	if copies.Topics[name] {

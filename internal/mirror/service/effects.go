@@ -208,7 +208,7 @@ func (s *Service) lowerPoints(ctx context.Context, img *metadata.Image, plan *ad
 // addPreview adds the effects that a plan only shows.
 func (s *Service) addPreview(ctx context.Context, client *source.Client, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) error {
 	if err := s.addConfigChanges(ctx, client, img, plan.GetTopics()); err != nil {
-		return sourceError(plan.GetMirror().GetName(), err)
+		return s.sourceError(plan.GetMirror().GetName(), err)
 	}
 	if err := s.addRecopyStarts(ctx, img, plan.GetTopics()); err != nil {
 		return err
@@ -257,7 +257,7 @@ func (s *Service) addConfigChanges(ctx context.Context, client *source.Client, i
 }
 
 // addEntryChanges finds the quotas and group properties that a failback adopts, and whose values the other cluster's replace.
-func addEntryChanges(ctx context.Context, client *source.Client, img *metadata.Image, other *adminv1.DescribeCutoversResponse,
+func (s *Service) addEntryChanges(ctx context.Context, client *source.Client, img *metadata.Image, other *adminv1.DescribeCutoversResponse,
 	plan *adminv1.ReverseMirrorResponse,
 ) error {
 	m := plan.GetMirror()
@@ -274,7 +274,7 @@ func addEntryChanges(ctx context.Context, client *source.Client, img *metadata.I
 	}
 	values, err := metasync.ReadValues(ctx, client, adopted)
 	if err != nil {
-		return sourceError(m.GetName(), err)
+		return s.sourceError(m.GetName(), err)
 	}
 	for _, e := range adopted {
 		if change := mirror.Replacement(img, e, values); change != "" {

@@ -60,7 +60,7 @@ func (s *Service) Inspect(ctx context.Context, req *adminv1.InspectSourceRequest
 		})
 	}
 	if err != nil {
-		return nil, sourceError(m.GetName(), err)
+		return nil, s.sourceError(m.GetName(), err)
 	}
 	return result, nil
 }
@@ -160,14 +160,14 @@ func (s *Service) Read(ctx context.Context, req *adminv1.ReadSourceRequest) (*ad
 	defer func() { s.free <- slot }()
 	client, err := slot.readers.get(s.o.Sources, req.GetMirror())
 	if err != nil {
-		return nil, sourceError(req.GetMirror(), err)
+		return nil, s.sourceError(req.GetMirror(), err)
 	}
 	result, err := slot.fetcher.Fetch(ctx, client, log, req.GetOffset(), req.GetReadCommitted())
 	switch {
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return nil, metadata.Errorf(kerr.OffsetOutOfRange.Code, "the source has no offset %d", req.GetOffset())
 	case err != nil:
-		return nil, sourceError(req.GetMirror(), err)
+		return nil, s.sourceError(req.GetMirror(), err)
 	}
 	return result, nil
 }

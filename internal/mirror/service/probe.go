@@ -102,7 +102,7 @@ func (s *Service) connectProbed(ctx context.Context, mirror, probed string) (*so
 	client, id, err := s.identify(ctx, mirror)
 	switch {
 	case err != nil:
-		return nil, sourceError(mirror, err)
+		return nil, s.sourceError(mirror, err)
 	case id != probed:
 		return nil, invalidf("on node %d, the addresses of the source of mirror %s lead to both cluster %s and cluster %s; "+
 			"correct the source's advertised.listeners, or bootstrap.servers in the properties file", s.o.NodeID, mirror, probed, id)

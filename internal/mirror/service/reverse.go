@@ -56,7 +56,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err != nil {
 		return nil, nil, err
 	}
-	other, err := requestCutovers(ctx, client, name, img.ClusterID())
+	other, err := s.requestCutovers(ctx, client, name, img.ClusterID())
 	if err != nil {
 		return nil, nil, err
 	}
@@ -66,7 +66,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	}
 	shortened, err := findShortened(ctx, client, img, other, topics)
 	if err != nil {
-		return nil, nil, sourceError(name, err)
+		return nil, nil, s.sourceError(name, err)
 	}
 	var local []*metadata.Topic
 	for _, t := range topics {
@@ -74,7 +74,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	}
 	conflicts, err := tieringConflicts(ctx, client, img, local)
 	if err != nil {
-		return nil, nil, sourceError(name, err)
+		return nil, nil, s.sourceError(name, err)
 	}
 	commands, result, err := s.planReverse(img, req, other, topics, shortened, conflicts)
 	if err != nil {
@@ -85,13 +85,13 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 		return nil, nil, err
 	}
 	if len(req.GetTopics()) == 0 {
-		if err := addUnrelated(ctx, client, img, req.GetMirror(), other, result); err != nil {
+		if err := s.addUnrelated(ctx, client, img, req.GetMirror(), other, result); err != nil {
 			return nil, nil, err
 		}
 	}
 	related := slices.DeleteFunc(slices.Clone(result.Stranded), func(t *adminv1.ReverseMirrorResponse_Topic) bool { return !isRelated(t) })
 	if err := addSourceStarts(ctx, client, slices.Concat(result.Topics, related)); err != nil {
-		return nil, nil, sourceError(name, err)
+		return nil, nil, s.sourceError(name, err)
 	}
 	if err := s.checkCompaction(ctx, client, img, name, result.Topics); err != nil {
 		return nil, nil, err
@@ -99,7 +99,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if req.GetAccept() {
 		return commands, result, s.lowerPoints(ctx, img, result, commands)
 	}
-	if err := addEntryChanges(ctx, client, img, other, result); err != nil {
+	if err := s.addEntryChanges(ctx, client, img, other, result); err != nil {
 		return nil, nil, err
 	}
 	s.addLeftoverGroups(ctx, client, img, result)
@@ -120,12 +120,12 @@ func (s *Service) checkCompaction(ctx context.Context, client *source.Client, im
 	}
 	configs, err := metasync.ReadConfigs(ctx, client, img, kept)
 	if err != nil {
-		return sourceError(name, err)
+		return s.sourceError(name, err)
 	}
 	for _, topic := range kept {
 		switch c := configs[topic]; {
 		case c.Err != nil:
-			return sourceError(name, fmt.Errorf("the configuration of topic %s: %w", topic, c.Err))
+			return s.sourceError(name, fmt.Errorf("the configuration of topic %s: %w", topic, c.Err))
 		case strings.Contains(c.Settings["cleanup.policy"].Value, "compact"):
 			return invalidf("topic %s is compacted only on the other cluster; set the same cleanup.policy here, so that it is copied from the start", topic)
 		}
@@ -172,7 +172,7 @@ func noCutovers(mirror string) error {
 		"the tagged fields of DescribeCluster; if it is behind a gateway, bypass that in the mirror's properties file", mirror)
 }
 
-func requestCutovers(ctx context.Context, cl *source.Client, name, ownID string) (*adminv1.DescribeCutoversResponse, error) {
+func (s *Service) requestCutovers(ctx context.Context, cl *source.Client, name, ownID string) (*adminv1.DescribeCutoversResponse, error) {
 	cutovers, err := describeCutovers(ctx, cl, ownID)
 	switch {
 	case hasNoMirrors(err):
@@ -180,7 +180,7 @@ func requestCutovers(ctx context.Context, cl *source.Client, name, ownID string)
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
 		return nil, invalidf("the source of mirror %s denies access to its cutover points; grant DESCRIBE on that cluster to the mirror's user", name)
 	case err != nil:
-		return nil, sourceError(name, err)
+		return nil, s.sourceError(name, err)
 	}
 	return cutovers, nil
 }

@@ -116,7 +116,7 @@ func findTopic(img *metadata.Image, m *clusterv1.Mirror, name string) (*metadata
 func (s *Service) connect(ctx context.Context, m *clusterv1.Mirror) (*source.Client, error) {
 	client, id, err := s.identify(ctx, m.GetName())
 	if err != nil {
-		return nil, sourceError(m.GetName(), err)
+		return nil, s.sourceError(m.GetName(), err)
 	}
 	return client, checkSourceID(m, id)
 }
@@ -135,8 +135,12 @@ func invalidf(format string, args ...any) error {
 }
 
 // sourceError hides the source's error code, which the client would attribute to this cluster.
-func sourceError(mirror string, err error) error {
+func (s *Service) sourceError(mirror string, err error) error {
 	code := metadata.CodeInvalidRequest
+	if errors.Is(err, context.DeadlineExceeded) && s.o.Sources.Throttled(mirror) {
+		return metadata.Errorf(metadata.CodeThrottlingQuotaExceeded,
+			"the source of mirror %s throttles its requests for longer than the timeout; raise --timeout or the source's quota", mirror)
+	}
 	if errors.Is(err, errSilent) || source.Unreachable(err) {
 		code = metadata.CodeRequestTimedOut
 	}

@@ -37,7 +37,7 @@ func isRelated(t *adminv1.ReverseMirrorResponse_Topic) bool { return len(t.GetSo
 
 // addUnrelated adds the selected local topics that the other cluster has no copy of. They were created shortly
 // before the failover, or deleted there since.
-func addUnrelated(
+func (s *Service) addUnrelated(
 	ctx context.Context, client *source.Client, img *metadata.Image, requested *clusterv1.Mirror,
 	other *adminv1.DescribeCutoversResponse, result *adminv1.ReverseMirrorResponse,
 ) (err error) {
@@ -54,7 +54,7 @@ func addUnrelated(
 	}
 	listed, err := selectedTopics(ctx, client, selection)
 	if err != nil {
-		return sourceError(m.GetName(), err)
+		return s.sourceError(m.GetName(), err)
 	}
 	copied, deleted := map[string]bool{}, map[string]bool{}
 	for _, message := range other.GetDeletedEntries() {
@@ -85,7 +85,7 @@ func addUnrelated(
 		return nil
 	}
 	if err := skipDenied(ctx, client, result); err != nil {
-		return sourceError(m.GetName(), err)
+		return s.sourceError(m.GetName(), err)
 	}
 	return nil
 }

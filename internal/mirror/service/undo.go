@@ -47,7 +47,7 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 	}
 	origins, err := readOrigins(ctx, client, img.ClusterID(), topics)
 	if err != nil {
-		return nil, nil, sourceError(m.GetName(), err)
+		return nil, nil, s.sourceError(m.GetName(), err)
 	}
 	for _, e := range deleted {
 		original, listed := origins.topics[e.Topic]
@@ -58,7 +58,7 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 	}
 	conflicts, err := tieringConflicts(ctx, client, img, topics)
 	if err != nil {
-		return nil, nil, sourceError(m.GetName(), err)
+		return nil, nil, s.sourceError(m.GetName(), err)
 	}
 	var commands []*clusterv1.Command
 	for _, t := range topics {
@@ -77,7 +77,7 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 		commands = append(commands, reverseCommand(m.GetName(), t, shown, nil, s.o.Clock.NowMillis()))
 	}
 	if err := addSourceStarts(ctx, client, result.Topics); err != nil {
-		return nil, nil, sourceError(m.GetName(), err)
+		return nil, nil, s.sourceError(m.GetName(), err)
 	}
 	if err := s.checkCompaction(ctx, client, img, m.GetName(), result.Topics); err != nil {
 		return nil, nil, err

@@ -181,6 +181,8 @@ type observer struct {
 	active  atomic.Bool           // a response has arrived since Sources last looked
 	failure atomic.Pointer[error] // of the last connection attempt
 
+	throttledUntil atomic.Int64 // in Unix milliseconds
+
 	mu       sync.Mutex
 	connects map[int32]uint64
 }
@@ -207,6 +209,11 @@ func (h hooks) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.connects[broker.NodeID]++
+}
+
+// OnBrokerThrottle implements kgo.HookBrokerThrottle.
+func (h hooks) OnBrokerThrottle(_ kgo.BrokerMetadata, interval time.Duration, _ bool) {
+	h.throttledUntil.Store(max(h.throttledUntil.Load(), time.Now().Add(interval).UnixMilli()))
 }
 
 // OnBrokerRead implements kgo.HookBrokerRead.

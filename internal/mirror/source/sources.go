@@ -241,6 +241,12 @@ func (s *Sources) peek(mirror string) entry {
 // Broken returns why Client returned a client of earlier files, or nil.
 func (s *Sources) Broken(mirror string) error { return s.peek(mirror).broken }
 
+// Throttled reports whether a quota of the source delays a mirror's requests, or has done so a moment ago.
+func (s *Sources) Throttled(mirror string) bool {
+	client := s.peek(mirror).client
+	return client != nil && time.Since(time.UnixMilli(client.throttledUntil.Load())) < retryTimeout
+}
+
 // CertificateExpires returns when the client certificate that a mirror uses on this node expires, or the zero time.
 func (s *Sources) CertificateExpires(mirror string) time.Time {
 	if c := s.peek(mirror).client; c != nil {

@@ -2,6 +2,7 @@ package mirror_test
 
 import (
 	"bytes"
+	"context"
 	"cmp"
 	"errors"
 	"fmt"
@@ -62,6 +63,26 @@ func TestVerificationsReadAThrottlingOrRedirectingSource(t *testing.T) {
 			if err != nil || !bytes.Equal(resp.GetBatches(), log.batches[0]) {
 				t.Errorf("throttled %t: got %v and the error %v, want the source's batch", throttles, resp, err)
 			}
+		}
+	})
+}
+
+func TestAReadOutlastsAThrottleTimeAboveItsTimeout(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startScripted(t, 1, 13)
+		log := src.create("t", batch(0, 5, "a"))
+		dst.mirrorAll()
+		dst.awaitLog("t", 0, log.batches...)
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		time.Sleep(time.Second)
+		src.edit(func() { src.fetches, src.throttles = 1, true })
+		attempts := 0
+		resp, err := mirrors.WaitOutQuota(dst.Ctx, 900*time.Millisecond, func(ctx context.Context) (*adminv1.ReadSourceResponse, error) {
+			attempts++
+			return mirrors.Read(ctx, dst.Kafka, &adminv1.ReadSourceRequest{Mirror: mirrorName, Topic: "t"})
+		})
+		if err != nil || attempts < 2 || !bytes.Equal(resp.GetBatches(), log.batches[0]) {
+			t.Errorf("got %v and the error %v after %d attempts, want the source's batch after several", resp, err, attempts)
 		}
 	})
 }

@@ -75,11 +75,11 @@ func (c *Clusters) Partition(t *adminv1.ReverseMirrorResponse_Topic, d mirrors.D
 		return resp.GetBatches(), err
 	}
 	p.ReadOther = func(ctx context.Context, offset int64, committed bool) (*adminv1.ReadSourceResponse, error) {
-		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-		defer cancel()
-		resp, err := mirrors.Read(ctx, c.Kafka, &adminv1.ReadSourceRequest{
-			Mirror: c.Mirror, Topic: d.Topic, Partition: d.Partition, Offset: offset, ReadCommitted: committed,
-			SourceClusterId: c.OtherID, SourceTopicId: t.GetSourceTopicId(),
+		resp, err := mirrors.WaitOutQuota(ctx, c.Timeout, func(ctx context.Context) (*adminv1.ReadSourceResponse, error) {
+			return mirrors.Read(ctx, c.Kafka, &adminv1.ReadSourceRequest{
+				Mirror: c.Mirror, Topic: d.Topic, Partition: d.Partition, Offset: offset, ReadCommitted: committed,
+				SourceClusterId: c.OtherID, SourceTopicId: t.GetSourceTopicId(),
+			})
 		})
 		c.Progress(len(resp.GetBatches()))
 		return resp, err

@@ -156,10 +156,10 @@ func (v *verifier) note(f Finding, format string, args ...any) {
 }
 
 func (v *verifier) inspect(ctx context.Context, req *adminv1.InspectSourceRequest) (*adminv1.InspectSourceResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, v.Timeout)
-	defer cancel()
 	req.Mirror = v.mirror
-	return mirrors.Inspect(ctx, v.kafka, req)
+	return mirrors.WaitOutQuota(ctx, v.Timeout, func(ctx context.Context) (*adminv1.InspectSourceResponse, error) {
+		return mirrors.Inspect(ctx, v.kafka, req)
+	})
 }
 
 // addNotes repeats what only the mirror can know: deletions, and why it does not copy offsets.
@@ -384,10 +384,10 @@ func (v *verifier) commonStart(ctx context.Context, topic string, partition int3
 
 func (v *verifier) sourceReader(topic string, partition int32) mirrors.Reader {
 	return func(ctx context.Context, offset int64, committed bool) (*adminv1.ReadSourceResponse, error) {
-		ctx, cancel := context.WithTimeout(ctx, v.Timeout)
-		defer cancel()
 		req := &adminv1.ReadSourceRequest{Mirror: v.mirror, Topic: topic, Partition: partition, Offset: offset, ReadCommitted: committed}
-		resp, err := mirrors.Read(ctx, v.kafka, req)
+		resp, err := mirrors.WaitOutQuota(ctx, v.Timeout, func(ctx context.Context) (*adminv1.ReadSourceResponse, error) {
+			return mirrors.Read(ctx, v.kafka, req)
+		})
 		v.report.Bytes += int64(len(resp.GetBatches()))
 		v.Progress(v.report)
 		if err != nil {
