@@ -38,6 +38,14 @@ func TestACopiedKeyKeepsItsIDInFurtherSubjects(t *testing.T) {
 	}
 }
 
+func TestAKeyDoesNotAdoptTheVersionPropertyOfAnotherSubject(t *testing.T) {
+	script(t,
+		register("audit-key", `"int"`, `"version":1`), `{"id":1}`,
+		register("orders-key", `"int"`), `{"id":2}`,
+		register("payments-key", `"int"`), `{"id":2}`,
+	)
+}
+
 func TestEachSpellingOfACopiedKeyKeepsItsIDInFurtherSubjects(t *testing.T) {
 	const relative, full = keyStart + `E e = 1; } enum E { X = 0; }`, keyStart + `.shop.E e = 1; } enum E { X = 0; }`
 	script(t, append(copyProtobuf("old-key", relative, full),

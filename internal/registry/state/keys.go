@@ -56,9 +56,9 @@ func (s *State) keyVersions(c *candidate) (versions []*Version) {
 }
 
 // mayShare spares a registration from parsing the keys of all other topics. A schema that has inlined its references stays separate
-// from the referencing one, as in Confluent.
+// from the referencing one, as in Confluent. So does one with versionProperty, which later versions would inherit.
 func (c *candidate) mayShare(stored *Schema) bool {
-	if stored.Type != c.Type || stored.Unparsed {
+	if stored.Type != c.Type || stored.Unparsed || stored.Metadata.property(versionProperty) != "" {
 		return false
 	}
 	if c.Type == schema.Protobuf {
