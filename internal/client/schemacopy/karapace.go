@@ -1,7 +1,9 @@
 package schemacopy
 
 import (
+	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +15,43 @@ import (
 	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 )
+
+// isKarapace also recognizes Karapace behind a gateway that hides its health check.
+func (s *snapshot) isKarapace(ctx context.Context, source *subjects.Client) (bool, error) {
+	named, err := source.IsKarapace(ctx)
+	if named || err != nil || s.retired != nil || !s.hasSortedSchemas() {
+		return named, err
+	}
+	return source.RejectsUnknownSubjects(ctx)
+}
+
+// hasSortedSchemas reports whether the registry has Avro or JSON schemas with several members, and all of them have those in order.
+func (s *snapshot) hasSortedSchemas() (found bool) {
+	for _, v := range s.versions {
+		names := memberNames(v.Text)
+		if !slices.IsSorted(names) {
+			return false
+		}
+		found = found || len(names) > 1
+	}
+	return found
+}
+
+// memberNames returns the names in a JSON object, or nil for another text.
+func memberNames(text string) (names []string) {
+	decoder := json.NewDecoder(strings.NewReader(text))
+	if start, err := decoder.Token(); err != nil || start != json.Delim('{') {
+		return nil
+	}
+	for decoder.More() {
+		name, err := decoder.Token()
+		if err != nil || decoder.Decode(new(json.RawMessage)) != nil {
+			return nil
+		}
+		names = append(names, fmt.Sprint(name))
+	}
+	return names
+}
 
 // adaptKarapace normalizes the Avro and JSON schemas that Karapace has stored, and enables normalization for their subjects.
 // Karapace sorts the keys of a schema, and ignores their order in a lookup. Producers still send their original order, so

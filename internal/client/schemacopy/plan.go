@@ -113,7 +113,7 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 		from.warnf("not copying the modes of subjects, because the source's global mode READONLY_OVERRIDE hides them; " +
 			"if some subjects must stay read-only, set the source's global mode to READONLY, and repeat the copy")
 	}
-	isKarapace, err := source.IsKarapace(ctx)
+	isKarapace, err := from.isKarapace(ctx, source)
 	if err != nil {
 		return nil, fmt.Errorf("cannot identify the registry at %s: %w", source.Host(), err)
 	}

@@ -80,6 +80,23 @@ func TestAMissingPathOfTheSourceCausesAWarning(t *testing.T) {
 	}
 }
 
+func TestKarapaceIsRecognizedWithoutItsHealthCheck(t *testing.T) {
+	const sorted, unsorted = `{"items":"int","type":"array"}`, `{"type":"array","items":"int"}`
+	for _, c := range []struct {
+		text             string
+		inherits, wanted bool
+	}{{sorted, false, true}, {sorted, true, false}, {unsorted, false, false}} {
+		responses := map[string]any{"/subjects": []string{"a"}}
+		if c.inherits {
+			responses["/config/__chronik_probe"] = subjects.Config{"compatibilityLevel": "FULL"}
+		}
+		plan, _ := planned(t, fixedRegistry(t, responses, avroVersion("a", 1, c.text)))
+		if got := plan.Imports[0].Sorted; got != c.wanted {
+			t.Errorf("%+v: adapted as Karapace's: %t", c, got)
+		}
+	}
+}
+
 func TestACopyFindsAReferencedSubjectThatWasAddedMeanwhile(t *testing.T) {
 	plan, imports := planned(t, fixedRegistry(t, map[string]any{"/subjects": []string{"list"}},
 		avroVersion("list", 2, `{"type":"array","items":"M"}`, subjects.Reference{Name: "M", Subject: "m", Version: 1}),

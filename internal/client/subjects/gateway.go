@@ -8,6 +8,7 @@ import (
 )
 
 const (
+	codeNoSubject     = 40401
 	codeNoSubjectMode = 40409
 	// probeSubject is never written, so it has no mode.
 	probeSubject = "__chronik_probe"
@@ -48,6 +49,12 @@ func (c *Client) CheckForeign(ctx context.Context) error {
 func (c *Client) ListsSchemas(ctx context.Context) (bool, error) {
 	rejection, err := c.probe(ctx, "/schemas", "subjectPrefix", probeSubject, "limit", "1")
 	return rejection == nil || !isUnsupported(rejection), err
+}
+
+// RejectsUnknownSubjects reports whether a registry returns no inherited settings for a name without versions, as Karapace does.
+func (c *Client) RejectsUnknownSubjects(ctx context.Context) (bool, error) {
+	rejection, err := c.probe(ctx, subjectPath("/config", probeSubject), "defaultToGlobal", "true")
+	return rejection != nil && rejection.Code == codeNoSubject, err
 }
 
 func (c *Client) sendInvalidLimit(ctx context.Context) (*Error, error) {
