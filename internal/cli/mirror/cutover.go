@@ -514,8 +514,8 @@ func cutoverTable(t *command.Table, m mirrors.Mirror) {
 	}
 	if slices.ContainsFunc(m.Topics, func(t mirrors.Topic) bool { return t.State == mirrors.FailedOver }) {
 		t.Line("Writes that the source accepted within the lag time before the failover may be missing, even if the lag is 0.")
-		t.Line("Before you redirect the clients, stop the consumers that assign partitions manually, and Java consumers before 4.3 " +
-			"with group.protocol=consumer: they can commit their position on the source, and skip the input of lost results.")
+		t.Line("Before you redirect the clients, stop the consumers that assign partitions manually or keep offsets across a rebalance, " +
+			"and Java consumers before 4.3 with group.protocol=consumer: they can commit their position on the source, and skip the input of lost results.")
 		if m.Schemas.Exist() { // a lost ID is never reused, but the number of a lost version can be
 			t.Line("If a schema may be lost, restart the applications that use schemas: they cache lost versions, and can misread new records.")
 		}

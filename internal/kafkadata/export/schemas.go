@@ -118,7 +118,8 @@ func (n *Node) checkSchemas(r *report, image *kraft.Image) {
 	}
 	for _, id := range registryPartition(image).ISR {
 		r.add(kafkadata.Translated, subject, fmt.Sprintf("Kafka has none, so node %d writes the schemas to %s in its data directory", id, schemasName),
-			"load it into a new topic for Confluent's registry, as in docs/migration/export.md")
+			"load it into a new topic for Confluent's registry, as in docs/migration/export.md; "+
+				"if the node sets registry.compatibility.level, pass it to the export and to that registry")
 	}
 	var size byteCounter
 	differences, err := n.encodeSchemas(&size, image)

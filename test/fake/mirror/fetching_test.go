@@ -2,8 +2,8 @@ package mirror_test
 
 import (
 	"bytes"
-	"context"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
