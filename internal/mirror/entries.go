@@ -65,7 +65,7 @@ func (c *Comparison) OmitGrants(img *metadata.Image, topics map[string]bool) {
 }
 
 // OmitDenials keeps the comparison from creating some DENY ACLs that name a topic of another mirror, and returns a note for each.
-// If that topic has the same source, it omits only denials of WRITE, with which operators keep late writers off the source.
+// If that topic has the same source, it omits only denials that include WRITE, with which operators keep late writers off the source.
 func (c *Comparison) OmitDenials(img *metadata.Image, mirror string) (notes []string) {
 	omitted := map[metadata.MirrorEntry]bool{}
 	for _, change := range c.Changes {
@@ -80,7 +80,7 @@ func (c *Comparison) OmitDenials(img *metadata.Image, mirror string) (notes []st
 			continue
 		case t.Mirror.GetSourceClusterId() != img.Mirror(mirror).GetSourceClusterId():
 			reason = "the topic here has another source"
-		case e.ACL.Operation != acl.Write || t.Mirroring() && img.Mirror(t.Mirror.GetMirror()).GetAcls():
+		case e.ACL.Operation != acl.Write && e.ACL.Operation != acl.All, copiesACLs(img, t):
 			continue
 		default:
 			reason = "the topic belongs to another mirror, and the ACL may only lock out writers at the source"
@@ -90,6 +90,12 @@ func (c *Comparison) OmitDenials(img *metadata.Image, mirror string) (notes []st
 	}
 	c.Omit(func(e metadata.MirrorEntry) bool { return omitted[e] })
 	return notes
+}
+
+// copiesACLs reports whether the ACLs of a mirrored topic follow the source through the topic's own mirror.
+func copiesACLs(img *metadata.Image, t *metadata.Topic) bool {
+	m := img.Mirror(t.Mirror.GetMirror())
+	return t.Mirroring() && m.GetAcls() && !m.GetPaused()
 }
 
 // CompareACLs returns the changes that give this cluster the source's ACLs. Their order never allows more than either

@@ -27,6 +27,8 @@ func TestAnotherMirrorOmitsOnlyTheDenialsOfWrites(t *testing.T) {
 		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER, "moved")
 		dst.awaitWritable("moved")
 		src.deny(kadm.OpWrite, func() *kadm.ACLBuilder { return kadm.NewACLs().Topics("moved", "copied") })
+		_, err := src.Admin.CreateACLs(src.Ctx, kadm.NewACLs().Topics("moved").Deny("User:app").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll))
+		src.Must(err)
 		src.deny(kadm.OpAlter, func() *kadm.ACLBuilder { return kadm.NewACLs().Topics("moved") })
 
 		dst.Must(dst.tryCreate(&clusterv1.Mirror{Name: "second", Topics: []string{"other"}, Acls: true}))
@@ -37,7 +39,7 @@ func TestAnotherMirrorOmitsOnlyTheDenialsOfWrites(t *testing.T) {
 			}
 		}
 		wait.For(t, "a note for each omitted ACL", func() error {
-			if described := fmt.Sprint(dst.describeAll()); strings.Count(described, "belongs to another mirror") != 2 {
+			if described := fmt.Sprint(dst.describeAll()); strings.Count(described, "belongs to another mirror") != 3 {
 				return errors.New(described)
 			}
 			return nil
