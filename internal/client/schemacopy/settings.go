@@ -190,15 +190,17 @@ func (s *snapshot) warnOfCoerced() {
 	}
 }
 
-// keepSettingsOfUsed protects a registry in use from an empty source, as with swapped URLs.
+// keepSettingsOfUsed protects a registry in use from an empty source, as with swapped URLs. Such a source's default level replaces
+// no other level either.
 func (s *snapshot) keepSettingsOfUsed(to *snapshot) {
-	if s.hasSchemas() || !to.hasSchemas() {
+	global, kept := s.subjects[subjects.Global].config, to.subjects[subjects.Global].config
+	onlyDefault := len(global) == 1 && global[levelSetting] == "BACKWARD"
+	if s.hasSchemas() || !to.hasSchemas() && !onlyDefault {
 		return
 	}
-	global, kept := s.subjects[subjects.Global].config, to.subjects[subjects.Global].config
 	for name, value := range global {
 		if !sameValue(value, kept[name]) {
-			s.warnf("not copying the global settings, because only the destination has schemas; check the source and --to")
+			s.warnf("not copying the global settings, because the source has no schemas; check the source and --to")
 			clear(global)
 		}
 	}
