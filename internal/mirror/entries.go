@@ -232,7 +232,7 @@ func (c *Comparison) addListed(img *metadata.Image, mirror string, e metadata.Mi
 	switch {
 	case !exists:
 		c.Changes = append(c.Changes, change)
-		if img.EntryClaimant(e) == mirror {
+		if img.EntryClaimant(e) != "" { // also if another mirror has copied it first
 			c.Restored = append(c.Restored, e)
 		}
 	case img.EntryOwner(e) == mirror:

@@ -91,6 +91,24 @@ func TestARevokedACLOfAnIdleMirrorOfTheSameSourceIsALeftover(t *testing.T) {
 	}
 }
 
+func TestADeletedACLOfAnotherMirrorIsReportedAsRestored(t *testing.T) {
+	e := metadata.MirrorEntry{ACL: acl.Binding{
+		Resource: acl.Group, Pattern: acl.Literal, Name: "g", Principal: "User:u", Host: "*", Operation: acl.Read, Permission: acl.Allow,
+	}}
+	second := &clusterv1.Mirror{Name: "second", SourceClusterId: "a", Topics: []string{".*"}, Acls: true}
+	s, _ := NewSelection(second)
+	img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.MirrorRecord(&clusterv1.Mirror{Name: "first", SourceClusterId: "a", Acls: true, Closed: true}),
+		metadata.MirrorRecord(second), metadata.ACLRecord(e.ACL), metadata.MirrorOwnerRecord("first", e),
+	})
+	img, _ = img.Apply(2, []*metadata.Record{metadata.RemovedACLRecord(e.ACL), metadata.MirrorClaimRecord("first", e, metadata.ClaimShared)})
+
+	got := CompareACLs(img, "second", s, Entries{e: {}})
+	if !slices.Equal(got.Changes, []EntryChange{{Entry: e}}) || !slices.Equal(got.Restored, []metadata.MirrorEntry{e}) {
+		t.Errorf("got %+v, want the ACL copied and reported as restored", got)
+	}
+}
+
 func TestACutoverExemptsTheGroupPropertiesThatTheSourceLacks(t *testing.T) {
 	id, e := metadata.ID{1}, metadata.MirrorEntry{Group: "queue", Property: "share.isolation.level"}
 	group := metadata.Resource{Configs: map[string]string{e.Property: "read_committed"}}
