@@ -22,6 +22,7 @@ type selection struct {
 	schemas                   command.SchemaFlags
 	keyAs, valueAs, headersAs string
 	reproducible              bool // the output is an input of produce --json
+	typeNames                 bool
 
 	query   messages.Query
 	tally   messages.Tally
@@ -55,6 +56,7 @@ func (s *selection) compile(cmd *cobra.Command, c *connection) error {
 	}
 	c.Warn(filter.Warnings()...)
 	s.query.Filter, s.warn = filter, c.Notef
+	decoder.TypeNames = s.typeNames
 	s.query.Decoder, err = decoder.WithChoices(s.keyAs, s.valueAs, s.headersAs)
 	return err
 }

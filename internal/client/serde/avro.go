@@ -43,15 +43,24 @@ func decodeAvro(root *avro.Type, payload []byte, unwrapped bool) (p Payload, has
 	plain := transcodeAvro(root, payload, avroStyle{unwrapped: unwrapped})
 	p, hasWrapper = Payload{Data: plain.out, Warning: plain.warning}, plain.hasWrapper
 	if plain.err == nil && plain.hasReadable {
-		if readable := transcodeAvro(root, payload, avroStyle{readable: true, unwrapped: unwrapped}); readable.err == nil {
+		if readable := transcodeAvro(root, payload, avroStyle{readable: true, named: true, unwrapped: unwrapped}); readable.err == nil {
 			p.Readable, hasWrapper = readable.out, hasWrapper || readable.hasWrapper
+		}
+		p.named = func(p Payload) Payload {
+			named := transcodeAvro(root, payload, avroStyle{named: true, unwrapped: unwrapped})
+			if named.err != nil {
+				p.Warning = fmt.Errorf("cannot add the type names: %w", named.err)
+				return p
+			}
+			p.Data = named.out
+			return p
 		}
 	}
 	return p, hasWrapper, plain.err
 }
 
 // avroStyle selects a form of a Payload. The zero value is Data.
-type avroStyle struct{ readable, unwrapped bool }
+type avroStyle struct{ readable, named, unwrapped bool }
 
 // avroTranscoder converts Avro's binary encoding directly to JSON. Decoding to Go values first would lose the branch
 // of a union and the order of a map, and one bad field would fail the whole record.

@@ -26,7 +26,7 @@ func (t *avroTranscoder) union(of *avro.Type, depth int) {
 	isAmongRecords := acceptsTypeMember(branch) && hasSeveralRecords(of)
 	t.hasReadable = t.hasReadable || isAmongRecords
 	switch plain := slices.Clip(t.out[start:]); {
-	case isAmongRecords && t.readable:
+	case isAmongRecords && t.named:
 		t.insertType(start, branch.Name)
 	case t.selects(of, index, plain):
 	case acceptsTypeMember(branch):

@@ -18,6 +18,9 @@ type Decoder struct {
 	// Keys and Values hold local schemas by topic, which take precedence over the registry. The schema of "" applies
 	// to all other topics.
 	Keys, Values map[string]*Schema
+	// TypeNames names each Protobuf message that indexes select, and each Avro record among several in a union, so that the
+	// output keeps its type with any version of the schema.
+	TypeNames bool
 
 	keyAs, valueAs, headersAs choice
 }
@@ -27,7 +30,7 @@ func (d *Decoder) WithChoices(key, value, headers string) (*Decoder, error) {
 	keyAs, errKey := parseChoice(key)
 	valueAs, errValue := parseChoice(value)
 	headersAs, errHeaders := parseChoice(headers)
-	return &Decoder{d.Registry, d.Keys, d.Values, keyAs, valueAs, headersAs}, cmp.Or(errKey, errValue, errHeaders)
+	return &Decoder{d.Registry, d.Keys, d.Values, d.TypeNames, keyAs, valueAs, headersAs}, cmp.Or(errKey, errValue, errHeaders)
 }
 
 // Decoded is the content of a record after decoding.
@@ -69,7 +72,7 @@ func (d *Decoder) Key(ctx context.Context, r *kgo.Record) Payload {
 	if d.keyAs != "" {
 		return d.keyAs.apply(r.Key)
 	}
-	p := d.decode(ctx, d.Keys, origin{r.Topic, schema.KeyHeader}, r.Key, r.Headers)
+	p := d.withNames(d.decode(ctx, d.Keys, origin{r.Topic, schema.KeyHeader}, r.Key, r.Headers))
 	if p.exact != nil { // partitioning and compaction compare the bytes of keys
 		p.Data, p.Unwrapped = p.exact, &Payload{Data: p.Data}
 	}
@@ -81,7 +84,14 @@ func (d *Decoder) Value(ctx context.Context, r *kgo.Record) Payload {
 	if d.valueAs != "" {
 		return d.valueAs.apply(r.Value)
 	}
-	return d.decode(ctx, d.Values, origin{r.Topic, schema.ValueHeader}, r.Value, r.Headers)
+	return d.withNames(d.decode(ctx, d.Values, origin{r.Topic, schema.ValueHeader}, r.Value, r.Headers))
+}
+
+func (d *Decoder) withNames(p Payload) Payload {
+	if !d.TypeNames || p.named == nil {
+		return p
+	}
+	return p.named(p)
 }
 
 // origin identifies the keys or the values of a topic.

@@ -103,15 +103,19 @@ func (d protoDecoder) decodeNamed(payload []byte, descriptor protoreflect.Messag
 	if err != nil || p.Data[0] != '{' {
 		return p, err
 	}
+	named := func(p Payload) Payload {
+		p.Data, p.exact = withType(p.Data, descriptor), withType(p.exact, descriptor)
+		return p
+	}
 	for _, other := range d.recordTypes {
 		if other == descriptor || !mayFit(descriptor, other) {
 			continue
 		}
 		if _, err := d.read(p.Data, other); err == nil {
-			p.Data, p.exact = withType(p.Data, descriptor), withType(p.exact, descriptor)
-			break
+			return named(p), nil
 		}
 	}
+	p.named = named
 	return p, nil
 }
 

@@ -60,7 +60,7 @@ func protobufEncoding(text string, used []schema.Dependency, message string) (ap
 func (r protoReader) suggestMessage(document []byte, problem error) error {
 	for _, other := range r.file.RecordTypes() {
 		if _, err := r.readStandard(document, other); err == nil {
-			return fmt.Errorf("%w; the value fits %s, so select that message, or add the member %q: %q",
+			return fmt.Errorf("%w; the value fits %s, so select that message, or add the member %q: %q, as consume --type-names does",
 				problem, other.FullName(), typeMember, other.FullName())
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/chronik-stream/chronik/internal/schema/avro"
 )
 
@@ -176,7 +178,8 @@ func TestGeneratedAvroValuesEncodeToTheSameBytes(t *testing.T) {
 		for range 20 {
 			want := g.value(nil, parsed.Root())
 			p := s.apply(nil, want, true)
-			for _, printed := range [][]byte{p.Data, Unescape(p.Shown())} { // by consume, and by the console
+			named := (&Decoder{TypeNames: true}).withNames(p)
+			for _, printed := range [][]byte{p.Data, named.Data, Unescape(p.Shown())} { // by consume, and by the console
 				if got, err := encode(nil, printed); err != nil || !bytes.Equal(got, want) {
 					t.Fatalf("seed %d: %s\n%x is printed as %s (%v), and becomes %x (%v)", seed, text, want, printed, p.Err, got, err)
 				}
@@ -226,6 +229,38 @@ func TestOnlyAmbiguousValuesNameTheirType(t *testing.T) {
 		}
 		if got, err := encode(nil, p.Data); string(p.Data) != c.want || string(got) != c.body {
 			t.Errorf("%s: %q is printed as %s (%v), want %s; it becomes %q (%v)", c.schema, c.body, p.Data, p.Err, c.want, got, err)
+		}
+	}
+}
+
+func TestTypeNamesKeepTheTypeInEveryVersion(t *testing.T) {
+	const (
+		created = `{"type":"record","name":"Created","fields":[{"name":"id","type":"long"}]}`
+		paid    = `{"type":"record","name":"Paid","fields":[{"name":"at","type":` + timeAvro + `}]}`
+		file    = `message Created { int32 id = 1; } message Paid { int32 cents = 1; }`
+	)
+	for _, c := range []struct{ writer, latest, body, printed, want string }{
+		{file, file, "\x02\x02\x08\x07", `{"@type":"Paid","cents":7}`, "\x02\x02\x08\x07"},
+		{file, `message Refunded { int32 id = 1; } ` + file, "\x00\x08\x07", `{"@type":"Created","id":7}`, "\x02\x02\x08\x07"},
+		{twinEvents, twinEvents, "\x02\x0e", `{"@type":"Cancelled","id":7}`, "\x02\x0e"},
+		{
+			"[" + created + "," + paid + "]",
+			"[" + strings.Replace(created, `"id"`, `"at"`, 1) + "," + paid + "]",
+			"\x02\x0e", `{"@type":"Paid","at":7}`, "\x02\x0e",
+		},
+	} {
+		written, latest := compile(t, c.writer), compile(t, c.latest)
+		encode, err := avroEncoding(latest.Source, nil)
+		if latest.Format == Protobuf {
+			encode, err = protobufEncoding(latest.Source, nil, "")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		d, _ := (&Decoder{Values: map[string]*Schema{"": written}, TypeNames: true}).WithChoices("", "", "")
+		p := d.Value(t.Context(), &kgo.Record{Value: []byte(framed(1, c.body))})
+		if got, err := encode(nil, p.Data); string(p.Data) != c.printed || string(got) != c.want {
+			t.Errorf("%s: %q is printed as %s (%v), want %s; it becomes %q (%v)", c.writer, c.body, p.Data, p.Err, c.printed, got, err)
 		}
 	}
 }

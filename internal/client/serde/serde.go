@@ -86,6 +86,8 @@ type Payload struct {
 
 	chosen Format
 	exact  []byte // if not nil, a less readable form of Data that keeps the encoding of Protobuf decimals
+	// named returns the payload with the type names that its own schema makes unnecessary. It is nil if there are none.
+	named func(Payload) Payload
 }
 
 // Format returns the format of the original bytes.
