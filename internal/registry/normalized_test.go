@@ -102,6 +102,34 @@ func TestANormalizingProducerKeepsTheIDOfTheDefaultThatConfluentHasCoerced(t *te
 	)
 }
 
+func TestAProducerKeepsTheIDOfTheTextThatConfluentHasPrinted(t *testing.T) {
+	const (
+		numbers = `{"type":"record","name":"R","fields":[{"name":"a","type":"double","default":%s},{"name":"b","type":"double","default":%s}]}`
+		aliases = `{"type":"record","name":"R","namespace":"n","aliases":["%s"],"fields":[]}`
+		members = `{"properties":{"%s":{},"%s":{}}}`
+	)
+	for _, c := range []struct{ format, query, sent, stored, other string }{
+		{"AVRO", "?normalize=true", fmt.Sprintf(numbers, "0", "0.0001"), fmt.Sprintf(numbers, "0.0", "1.0E-4"), fmt.Sprintf(numbers, "0", "1.0E-4")},
+		{"AVRO", "?normalize=true", fmt.Sprintf(numbers, "0.0", "0.0001"), fmt.Sprintf(numbers, "0.0", "1.0E-4"), fmt.Sprintf(numbers, "0", "1.0E-4")},
+		{"AVRO", "", fmt.Sprintf(aliases, ".Old"), fmt.Sprintf(aliases, "Old"), fmt.Sprintf(aliases, "Older")},
+		{"JSON", "?normalize=true", fmt.Sprintf(members, "Ａ", "😀"), fmt.Sprintf(members, "😀", "Ａ"), fmt.Sprintf(members, "Ａ", "😀")},
+	} {
+		format := fmt.Sprintf(`"schemaType":%q`, c.format)
+		for _, texts := range [][]string{{c.stored, c.other}, {c.other, c.stored}} {
+			ids := map[string]string{texts[0]: `{"id":1}`, texts[1]: `{"id":2}`}
+			script(t,
+				`PUT /mode {"mode":"IMPORT"}`, `{}`,
+				register("a-key", texts[0], format, `"id":1,"copied":true`), `{}`,
+				register("a-key", texts[1], format, `"id":2,"copied":true`), `{}`,
+				`PUT /mode {"mode":"READWRITE"}`, `{}`,
+				"POST /subjects/a-key"+c.query+" "+body(c.sent, format), ids[c.stored],
+				"POST /subjects/a-key/versions"+c.query+" "+body(c.sent, format), ids[c.stored],
+				"POST /subjects/b-key/versions"+c.query+" "+body(c.sent, format), ids[c.stored],
+			)
+		}
+	}
+}
+
 func TestAProducerThatConfluentHasNotNormalizedKeepsItsID(t *testing.T) {
 	const form = `{"type":"record","name":"R","fields":[{"name":"f","type":%s}]}`
 	number, union := [2]string{`"double","default":0.0`, `"double","default":0`}, [2]string{`["null","string"]`, `["null","string"],"default":"EU"`}

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"hash/maphash"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf16"
 
 	"github.com/chronik-stream/chronik/internal/schema/input"
 )
@@ -23,6 +25,23 @@ func SameText(a, b string) bool {
 		return bytes.Equal(unifyFloats(valueA.Append(nil, true)), unifyFloats(valueB.Append(nil, true)))
 	}
 	return strings.Join(strings.Fields(a), " ") == strings.Join(strings.Fields(b), " ")
+}
+
+// InJavaOrder sorts the members of a normalized JSON schema by UTF-16 units, as Confluent does. Chronik sorts them by code points,
+// which differs only for characters that need two units.
+func InJavaOrder(normalized string) string {
+	if !strings.ContainsFunc(normalized, func(r rune) bool { return utf16.RuneLen(r) == 2 }) {
+		return normalized
+	}
+	v, err := input.ParseJSON([]byte(normalized))
+	if err != nil {
+		return normalized
+	}
+	return string(v.AppendOrdered(nil, func(members []input.Member) []input.Member {
+		return slices.SortedFunc(slices.Values(members), func(a, b input.Member) int {
+			return slices.Compare(utf16.Encode([]rune(a.Name)), utf16.Encode([]rune(b.Name)))
+		})
+	}))
 }
 
 // stringOrNumber matches a JSON string, or the sign, the whole part, the fraction and the exponent of a number.

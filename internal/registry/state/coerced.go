@@ -21,6 +21,29 @@ func (s *State) confluentNormalizes(sub *Submission) bool {
 
 func (v *Version) mayBeFromConfluent() bool { return v.Copied && !v.Sorted }
 
+func liveFromConfluent(versions []*Version) []*Version {
+	return slices.DeleteFunc(slices.Clone(versions), func(v *Version) bool { return !v.mayBeFromConfluent() || v.Deleted })
+}
+
+// findInJavaOrder returns the copied version of a normalized JSON schema whose members Confluent sorts in another order.
+func (s *State) findInJavaOrder(ctx context.Context, versions []*Version, sub *Submission, wanted string, candidates []*candidate) (*Version, error) {
+	first := candidates[0]
+	if first.Type != schema.JSON || !first.normalized || !s.confluentNormalizes(sub) {
+		return nil, nil
+	}
+	text := schema.InJavaOrder(first.Text)
+	if text == first.Text {
+		return nil, nil
+	}
+	var sorted []*candidate
+	for _, c := range candidates {
+		other := &candidate{Content: c.Content, equal: true}
+		other.Text = text
+		sorted = append(sorted, other)
+	}
+	return s.findFirst(ctx, liveFromConfluent(versions), wanted, sorted)
+}
+
 // onlyRespelled reports whether the coercion of a schema keeps all of its parts.
 func onlyRespelled(sent *schema.Schema) bool {
 	return sent.CoercedAvroIdentity() == sent.RoundedAvroIdentity()
@@ -35,19 +58,23 @@ func (s *State) findCoerced(ctx context.Context, versions []*Version, wanted str
 	return s.findFirst(ctx, versions, wanted, withIdentity(equal, sent.CoercedAvroIdentity()))
 }
 
-// preferCoerced returns the version with the coerced numbers if Confluent has stored both spellings, and otherwise exact.
-func (s *State) preferCoerced(ctx context.Context, versions []*Version, wanted string, equal []*candidate, sent *schema.Schema, exact *Version,
+// preferCoerced returns the version with the coerced numbers if Confluent has stored both spellings, and otherwise found.
+func (s *State) preferCoerced(ctx context.Context, versions []*Version, wanted string, equal []*candidate, sent *schema.Schema, found *Version,
 ) (*Version, error) {
 	if !onlyRespelled(sent) {
-		return exact, nil
+		return found, nil
 	}
-	coerced := withIdentity(equal, sent.CoercedAvroIdentity())
-	for _, c := range coerced {
-		c.normalized, c.java = false, false // these comparisons would accept both spellings
+	var coerced []*candidate
+	for _, c := range equal { // without normalized and java, whose comparisons would accept both spellings
+		other := &candidate{Content: c.Content, equal: true, identity: sent.CoercedAvroIdentity()}
+		other.Text = other.identity
+		coerced = append(coerced, other)
 	}
-	versions = slices.DeleteFunc(versions, func(v *Version) bool { return !v.mayBeFromConfluent() || v.Deleted })
-	v, err := s.findFirst(ctx, versions, wanted, coerced)
-	return cmp.Or(v, exact), err
+	if s.equalAvro(coerced[0], s.SchemaOf(found)) {
+		return found, nil
+	}
+	v, err := s.findFirst(ctx, liveFromConfluent(versions), wanted, coerced)
+	return cmp.Or(v, found), err
 }
 
 // withIdentity returns a copy of each candidate that matches the Avro schemas with another identity, unless it has that identity.

@@ -264,6 +264,9 @@ func (s *State) findByContent(ctx context.Context, versions []*Version, sub *Sub
 	if sub.withoutNulls() != nil { // the caller searches these versions without the nulls
 		versions = slices.DeleteFunc(versions, func(v *Version) bool { return v.EmptyValues == emptyRegistered })
 	}
+	if v, err := s.findInJavaOrder(ctx, versions, sub, wanted, candidates); v != nil || err != nil {
+		return v, err
+	}
 	exact, err := s.findFirst(ctx, versions, wanted, candidates)
 	if err != nil || candidates[0].Type == schema.Protobuf {
 		return exact, err
@@ -280,8 +283,16 @@ func (s *State) findByContent(ctx context.Context, versions []*Version, sub *Sub
 		return s.preferCoerced(ctx, versions, wanted, equal, candidates[0].parsed, exact)
 	}
 	v, err := s.findFirst(ctx, versions, wanted, equal)
-	if v != nil && !v.Deleted || err != nil || !mayBeCoerced {
+	if v == nil && err == nil { // Confluent stores the text that Java prints
+		v, err = s.findFirst(ctx, liveFromConfluent(versions), wanted, withIdentity(equal, candidates[0].parsed.JavaAvroIdentity(false)))
+	}
+	switch {
+	case err != nil || !mayBeCoerced:
 		return v, err
+	case v != nil && !v.Deleted && v.mayBeFromConfluent():
+		return s.preferCoerced(ctx, versions, wanted, equal, candidates[0].parsed, v)
+	case v != nil && !v.Deleted:
+		return v, nil
 	}
 	coerced, err := s.findCoerced(ctx, versions, wanted, equal, candidates[0].parsed)
 	if coerced != nil && !coerced.Deleted {

@@ -288,6 +288,14 @@ func BlankComments(text string) []byte {
 
 // Append appends the value without white space, and optionally with the members of all objects sorted by name.
 func (v *Value) Append(to []byte, sorted bool) []byte {
+	if sorted {
+		return v.AppendOrdered(to, SortMembers)
+	}
+	return v.AppendOrdered(to, nil)
+}
+
+// AppendOrdered is Append with a function that orders the members of each object, unless it is nil.
+func (v *Value) AppendOrdered(to []byte, order func([]Member) []Member) []byte {
 	switch v.kind {
 	case String:
 		return AppendString(to, v.text)
@@ -297,20 +305,20 @@ func (v *Value) Append(to []byte, sorted bool) []byte {
 			if i > 0 {
 				to = append(to, ',')
 			}
-			to = item.Append(to, sorted)
+			to = item.AppendOrdered(to, order)
 		}
 		return append(to, ']')
 	case Object:
 		members := v.members
-		if sorted {
-			members = SortMembers(members)
+		if order != nil {
+			members = order(members)
 		}
 		to = append(to, '{')
 		for i, m := range members {
 			if i > 0 {
 				to = append(to, ',')
 			}
-			to = m.Value.Append(append(AppendString(to, m.Name), ':'), sorted)
+			to = m.Value.AppendOrdered(append(AppendString(to, m.Name), ':'), order)
 		}
 		return append(to, '}')
 	}
