@@ -28,6 +28,7 @@ func (s *Schema) compileAvro(references []schema.Dependency) error {
 			payload = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
 		}
 		p, hasWrapper, err := decodeAvro(root, payload, false)
+		p.named = func(p Payload) Payload { return withAvroNames(p, root, payload) }
 		if err != nil || !hasWrapper {
 			return p, err
 		}
@@ -43,20 +44,25 @@ func decodeAvro(root *avro.Type, payload []byte, unwrapped bool) (p Payload, has
 	plain := transcodeAvro(root, payload, avroStyle{unwrapped: unwrapped})
 	p, hasWrapper = Payload{Data: plain.out, Warning: plain.warning}, plain.hasWrapper
 	if plain.err == nil && plain.hasReadable {
-		if readable := transcodeAvro(root, payload, avroStyle{readable: true, named: true, unwrapped: unwrapped}); readable.err == nil {
+		if readable := transcodeAvro(root, payload, avroStyle{readable: true, unwrapped: unwrapped}); readable.err == nil {
 			p.Readable, hasWrapper = readable.out, hasWrapper || readable.hasWrapper
-		}
-		p.named = func(p Payload) Payload {
-			named := transcodeAvro(root, payload, avroStyle{named: true, unwrapped: unwrapped})
-			if named.err != nil {
-				p.Warning = fmt.Errorf("cannot add the type names: %w", named.err)
-				return p
-			}
-			p.Data = named.out
-			return p
 		}
 	}
 	return p, hasWrapper, plain.err
+}
+
+// withAvroNames names each record, and each named type in a union. Another version of the schema can have further branches.
+func withAvroNames(p Payload, root *avro.Type, payload []byte) Payload {
+	named := transcodeAvro(root, payload, avroStyle{named: true})
+	if named.err != nil {
+		p.Warning = fmt.Errorf("cannot add the type names: %w", named.err)
+		return p
+	}
+	if p.Unwrapped == nil && named.hasWrapper {
+		p.Unwrapped = &Payload{Data: p.Data, Readable: p.Readable}
+	}
+	p.Data = named.out
+	return p
 }
 
 // avroStyle selects a form of a Payload. The zero value is Data.
@@ -168,6 +174,10 @@ func (t *avroTranscoder) value(of *avro.Type, depth int) {
 
 func (t *avroTranscoder) record(of *avro.Type, depth int) {
 	t.raw("{")
+	if t.named && acceptsTypeMember(of) {
+		t.key(typeMember)
+		t.string(of.Name)
+	}
 	for _, field := range of.Fields {
 		t.key(field.Name)
 		t.value(field.Type, depth+1)

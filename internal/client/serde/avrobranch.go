@@ -26,7 +26,10 @@ func (t *avroTranscoder) union(of *avro.Type, depth int) {
 	isAmongRecords := acceptsTypeMember(branch) && hasSeveralRecords(of)
 	t.hasReadable = t.hasReadable || isAmongRecords
 	switch plain := slices.Clip(t.out[start:]); {
-	case isAmongRecords && t.named:
+	case t.named && acceptsTypeMember(branch): // the record has its name
+	case t.named && branch.Name != "":
+		t.wrap(start, branch)
+	case isAmongRecords && t.readable:
 		t.insertType(start, branch.Name)
 	case t.selects(of, index, plain):
 	case acceptsTypeMember(branch):
@@ -34,11 +37,16 @@ func (t *avroTranscoder) union(of *avro.Type, depth int) {
 	case isFloat(branch) && isWholeNumber(plain) && t.selects(of, index, append(plain, ".0"...)):
 		t.raw(".0")
 	case !t.unwrapped:
-		t.hasWrapper = true
-		wrapper := jsonWriter{out: []byte("{")}
-		wrapper.key(branch.FullName())
-		t.out = append(slices.Insert(t.out, start, wrapper.out...), '}')
+		t.wrap(start, branch)
 	}
+}
+
+// wrap moves the value at an offset of the output into an object that names its branch.
+func (t *avroTranscoder) wrap(start int, branch *avro.Type) {
+	t.hasWrapper = true
+	wrapper := jsonWriter{out: []byte("{")}
+	wrapper.key(branch.FullName())
+	t.out = append(slices.Insert(t.out, start, wrapper.out...), '}')
 }
 
 func hasSeveralRecords(union *avro.Type) bool {

@@ -106,7 +106,8 @@ func (e *avroEncoder) selectBranch(of *avro.Type, v *input.Value, depth int) sel
 		if selected, fits := try(index, content); fits {
 			return selected
 		}
-		if isViolation(problem) {
+		hasTypeMember := content == v
+		if isViolation(problem) || hasTypeMember && slices.ContainsFunc(of.Branches, isMap) {
 			violated = problem
 		}
 	}
@@ -158,6 +159,8 @@ func namedBranch(of *avro.Type, v *input.Value) (index int, content *input.Value
 }
 
 func isInteger(of *avro.Type) bool { return of.Kind == avro.Int || of.Kind == avro.Long }
+
+func isMap(of *avro.Type) bool { return of.Kind == avro.Map }
 
 func isFloat(of *avro.Type) bool { return of.Kind == avro.Float || of.Kind == avro.Double }
 

@@ -97,26 +97,32 @@ func (d protoDecoder) decodeIndexed(payload []byte, index protobuf.Indexes) (Pay
 func (d protoDecoder) decodeNamed(payload []byte, descriptor protoreflect.MessageDescriptor) (Payload, error) {
 	p, err := d.decode(payload, descriptor)
 	if err == nil && hasSpecialForm(descriptor) {
-		p.Data = d.nameSpecial(p.Data, descriptor)
-		return p, nil
+		return d.name(p, descriptor), nil
 	}
 	if err != nil || p.Data[0] != '{' {
 		return p, err
-	}
-	named := func(p Payload) Payload {
-		p.Data, p.exact = withType(p.Data, descriptor), withType(p.exact, descriptor)
-		return p
 	}
 	for _, other := range d.recordTypes {
 		if other == descriptor || !mayFit(descriptor, other) {
 			continue
 		}
 		if _, err := d.read(p.Data, other); err == nil {
-			return named(p), nil
+			return d.name(p, descriptor), nil
 		}
 	}
-	p.named = named
 	return p, nil
+}
+
+// name adds the name of its message to a payload.
+func (d protoDecoder) name(p Payload, descriptor protoreflect.MessageDescriptor) Payload {
+	switch {
+	case hasSpecialForm(descriptor):
+		p.Data = d.nameSpecial(p.Data, descriptor)
+	case p.Data[0] == '{':
+		p.Data, p.exact = withType(p.Data, descriptor), withType(p.exact, descriptor)
+	}
+	p.named = nil
+	return p
 }
 
 // withType adds typeMember to an object, unless that is nil.
@@ -155,7 +161,12 @@ func (d protoDecoder) decode(payload []byte, descriptor protoreflect.MessageDesc
 	if w.inexact {
 		exact.message(m)
 	}
-	return Payload{Data: w.out, Warning: w.warning, exact: exact.out}, nil
+	p := Payload{Data: w.out, Warning: w.warning, exact: exact.out}
+	// The encoder expects the first message, and would take the name for its field.
+	if descriptor.Fields().ByJSONName(typeMember) == nil || descriptor != findMessage(d.file, "") {
+		p.named = func(p Payload) Payload { return d.name(p, descriptor) }
+	}
+	return p, nil
 }
 
 func (d protoDecoder) merge(data []byte, m protoreflect.Message) (err error) {

@@ -237,11 +237,17 @@ func TestTypeNamesKeepTheTypeInEveryVersion(t *testing.T) {
 	const (
 		created = `{"type":"record","name":"Created","fields":[{"name":"id","type":"long"}]}`
 		paid    = `{"type":"record","name":"Paid","fields":[{"name":"at","type":` + timeAvro + `}]}`
+		status  = `{"type":"enum","name":"Status","symbols":["A"]}`
+		jsonLD  = `message A { optional string kind = 1 [json_name = "@type"]; int32 id = 2; }`
 		file    = `message Created { int32 id = 1; } message Paid { int32 cents = 1; }`
 	)
 	for _, c := range []struct{ writer, latest, body, printed, want string }{
 		{file, file, "\x02\x02\x08\x07", `{"@type":"Paid","cents":7}`, "\x02\x02\x08\x07"},
 		{file, `message Refunded { int32 id = 1; } ` + file, "\x00\x08\x07", `{"@type":"Created","id":7}`, "\x02\x02\x08\x07"},
+		{`["null",` + created + `]`, twinEvents, "\x02\x0e", `{"@type":"Created","id":7}`, "\x00\x0e"},
+		{created, twinEvents, "\x0e", `{"@type":"Created","id":7}`, "\x00\x0e"},
+		{`["null",` + status + `]`, `["string",` + status + `]`, "\x02\x00", `{"Status":"A"}`, "\x02\x00"},
+		{jsonLD, jsonLD, "\x00\x10\x07", `{"id":7}`, "\x00\x10\x07"},
 		{twinEvents, twinEvents, "\x02\x0e", `{"@type":"Cancelled","id":7}`, "\x02\x0e"},
 		{
 			"[" + created + "," + paid + "]",
@@ -261,6 +267,19 @@ func TestTypeNamesKeepTheTypeInEveryVersion(t *testing.T) {
 		p := d.Value(t.Context(), &kgo.Record{Value: []byte(framed(1, c.body))})
 		if got, err := encode(nil, p.Data); string(p.Data) != c.printed || string(got) != c.want {
 			t.Errorf("%s: %q is printed as %s (%v), want %s; it becomes %q (%v)", c.writer, c.body, p.Data, p.Err, c.printed, got, err)
+		}
+	}
+}
+
+func TestTypeNamesApplyToASelectedMessage(t *testing.T) {
+	s := &Schema{Name: "local", Source: proto3 + `message Paid { int32 cents = 1; } message Refunded { int32 cents = 1; }`}
+	if err := s.compileProtobuf("Refunded", nil); err != nil {
+		t.Fatal(err)
+	}
+	d := Decoder{Values: map[string]*Schema{"": s}, TypeNames: true}
+	for _, value := range []string{"\x08\x05", framed(1, "\x00\x08\x05")} {
+		if p := d.Value(t.Context(), kgo.StringRecord(value)); string(p.Data) != `{"@type":"Refunded","cents":5}` {
+			t.Errorf("%q is printed as %s (%v)", value, p.Data, p.Err)
 		}
 	}
 }
