@@ -1,9 +1,12 @@
 package broker
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/group/consumer"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
@@ -14,17 +17,17 @@ import (
 // AlterShareGroupOffsets (key 91), version 0, at the group's coordinator: sets the start offsets of an empty share group,
 // and discards the delivery state of those partitions. It creates the group if necessary. With offset -1,
 // share.auto.offset.reset applies again.
-func (b *Broker) alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOffsetsRequest, r *reply) {
+func (b *Broker) alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOffsetsRequest) kmsg.Response {
+	defer c.awaited(time.Now())
 	resp, s := kmsg.NewPtrAlterShareGroupOffsetsResponse(), c.session
-	respond := func(err error) {
+	respond := func(err error) kmsg.Response {
 		if err != nil {
 			resp.ErrorCode, resp.ErrorMessage, resp.Topics = code(err), message(err), nil
 		}
-		r.send(resp)
+		return resp
 	}
 	if err := s.authorizeGroupOfType(group.Share, acl.Read, req.GroupID); err != nil {
-		respond(err)
-		return
+		return respond(err)
 	}
 	img, offsets := b.ctl.Image(), group.StartOffsets{}
 	for _, rt := range req.Topics {
@@ -36,18 +39,22 @@ func (b *Broker) alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOffset
 			action: "reset share offsets", name: req.GroupID, op: acl.Read, on: acl.Group, own: true, more: []string{"topic", img.TopicByID(id).Name},
 		}))
 	}
-	b.opts.Groups.SubmitWrite(req.GroupID, func(m *group.Machine, now coordinator.Now) coordinator.Result {
+	reset := func(m *group.Machine, now coordinator.Now, done func(struct{}, error)) coordinator.Result {
 		res := m.ResetShare(now, req.GroupID, offsets, func(err error) {
 			for _, note := range notes {
 				note(err)
 			}
-			respond(err)
+			done(struct{}{}, err)
 		})
 		if len(res.Records) == 0 {
 			notes = nil // the group wrote no records, so there is no change to audit
 		}
 		return res
-	}, respond)
+	}
+	if _, err := binding.Await(c.ctx, b.opts.Groups.SubmitWrite, req.GroupID, reset); err != nil {
+		return respond(err)
+	}
+	return respond(b.opts.Groups.KeepReset(c.ctx, req.GroupID, offsets))
 }
 
 // addStartOffsets adds the valid offsets of a topic to offsets, and returns the topic's response.

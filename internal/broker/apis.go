@@ -82,7 +82,7 @@ func apis() []row {
 		deferred(1, 1, groupCoordinator, (*Broker).shareGroupHeartbeat).needs(acl.Read, acl.Group).needs(acl.Describe, acl.Topic).since(metadata.ShareVersion, 1),
 		deferred(1, 1, groupCoordinator, (*Broker).shareGroupDescribe).needs(acl.Describe, acl.Group, acl.Topic).since(metadata.ShareVersion, 1),
 		blocking(0, 1, groupCoordinator, (*Broker).describeShareGroupOffsets).needs(acl.Describe, acl.Group, acl.Topic).since(metadata.ShareVersion, 1),
-		deferred(0, 0, groupCoordinator, (*Broker).alterShareGroupOffsets).needs(acl.Read, acl.Group, acl.Topic).since(metadata.ShareVersion, 1),
+		blocking(0, 0, groupCoordinator, (*Broker).alterShareGroupOffsets).needs(acl.Read, acl.Group, acl.Topic).since(metadata.ShareVersion, 1),
 		deferred(0, 0, groupCoordinator, (*Broker).deleteShareGroupOffsets).needs(acl.Delete, acl.Group).needs(acl.Read, acl.Topic).since(metadata.ShareVersion, 1),
 		blocking(0, 1, anyBroker, (*Broker).saslHandshake).free(),
 		immediate(0, 5, anyBroker, (*Broker).apiVersions).free(),

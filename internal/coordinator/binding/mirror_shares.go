@@ -3,6 +3,7 @@ package binding
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -191,4 +192,31 @@ func revertedStarts(progress []shareProgress) map[int32]int64 {
 		}
 	}
 	return offsets
+}
+
+// KeepReset stops mirrors from replacing the start offsets that a client has set. It reads their state as a leader does before its
+// first delivery, so that the group counts as moved. A retriable error means that the client must repeat its reset.
+func (g *Groups) KeepReset(ctx context.Context, groupID string, offsets group.StartOffsets) error {
+	img := g.Image()
+	var reads errgroup.Group
+	reads.SetLimit(maxStateChanges)
+	for topic, starts := range offsets {
+		for index, start := range starts {
+			p := img.Partition(topic, index)
+			if p == nil || p.Mirror().GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_COPYING {
+				continue
+			}
+			reads.Go(func() error {
+				stored, _, err := g.settings.ShareState.Read(ctx, sharestate.Key{Group: groupID, Topic: topic, Partition: index}, p.LeaderEpoch)
+				switch {
+				case errors.Is(err, sharestate.ErrFencedLeaderEpoch): // a later leader has read it
+					return nil
+				case err != nil || stored.StartOffset != start: // a copy may have come first
+					return coordinator.ErrLoading
+				}
+				return nil
+			})
+		}
+	}
+	return reads.Wait()
 }

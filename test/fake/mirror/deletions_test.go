@@ -219,6 +219,30 @@ func TestAShareGroupThatHasMovedKeepsItsProgress(t *testing.T) {
 	})
 }
 
+func TestAShareGroupKeepsAResetInTheStandby(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.CreateTopic("jobs", 1, -1)
+		src.setOffsetReset("workers", "earliest")
+		src.Produce("jobs", 0, "a")
+		src.work(0)
+		src.Produce("jobs", 0, "b")
+		dst.mirrorAll()
+		dst.awaitShareStart(1)
+
+		req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+		req.GroupID = "workers"
+		req.Topics = []kmsg.AlterShareGroupOffsetsRequestTopic{
+			{Topic: "jobs", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 2}}},
+		}
+		resp, err := req.RequestWith(dst.Ctx, dst.Kafka)
+		dst.Must(err)
+		dst.Must(kerr.ErrorForCode(resp.ErrorCode))
+		dst.awaitSyncNote("GROUP_SKIPPED workers: the group has consumed in this cluster", true)
+		dst.awaitShareStart(2)
+	})
+}
+
 // Kafka reports the start offset -1 while its share coordinator is unreachable.
 func TestAShareGroupKeepsAStartOffsetThatTheSourceLacks(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
