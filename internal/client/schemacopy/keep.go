@@ -27,7 +27,9 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 				s.purge(v)
 			}
 		} else if existing := to.versions[keyOf(v)]; existing.ID == v.ID || to.hasReplaced(v, s) {
-			copied[v.Subject] = true
+			if existing.ID != v.ID || sameContent(s, v, to, existing) { // both registries may have assigned the ID
+				copied[v.Subject] = true
+			}
 			if (existing.Deleted || existing.ID == 0) && !v.Deleted {
 				s.warnf("%v stays soft-deleted in the destination", keyOf(v))
 				v.Deleted = true

@@ -21,3 +21,27 @@ func TestASkippedSettingComesWithARemedyThatCanSetIt(t *testing.T) {
 		t.Errorf("warnings %q", s.warnings)
 	}
 }
+
+func TestAConflictingIDDoesNotMakeACopyARepetition(t *testing.T) {
+	for _, hasOtherSubject := range []bool{true, false} {
+		from, to := newSnapshot(), newSnapshot()
+		from.fromTopic = true
+		from.put(subject{name: subjects.Global, config: subjects.Config{levelSetting: "FULL"}})
+		putVersion(from, "a", 1, 1)
+		putVersion(to, "a", 1, 1)
+		local := to.versions[key{"a", 1}]
+		local.Text = `"boolean"`
+		to.replace(local)
+		if hasOtherSubject {
+			putVersion(from, "b", 1, 2)
+		}
+		if err := from.keepChanges(t.Context(), nil, to); err != nil {
+			t.Fatal(err)
+		}
+		plan := newPlan(from, to)
+		setsLevel := slices.ContainsFunc(plan.Settings, func(s Setting) bool { return s.Config[levelSetting] == "FULL" })
+		if len(plan.Conflicts) == 0 || setsLevel != hasOtherSubject {
+			t.Errorf("with another subject %v: conflicts %q, settings %v", hasOtherSubject, plan.Conflicts, plan.Settings)
+		}
+	}
+}

@@ -230,6 +230,12 @@ func (p *Plan) omitConflicting() {
 	for _, name := range slices.Sorted(maps.Keys(p.conflicting)) {
 		p.omit(name)
 	}
+	isIncluded := func(name string) bool { return len(p.from.subjects[name].versions) > 0 }
+	isGlobal := func(s Setting) bool { return s.Subject == subjects.Global }
+	if len(p.conflicting) > 0 && !slices.ContainsFunc(p.from.names, isIncluded) && slices.ContainsFunc(p.Settings, isGlobal) {
+		p.Settings = slices.DeleteFunc(p.Settings, isGlobal)
+		p.Warnings = append(p.Warnings, "not copying the global settings, because every subject has a conflict; check the source and --to")
+	}
 	for _, name := range p.to.names {
 		_, included := p.from.subjects[name]
 		isReservation := name == placeholder || name == schema.ReservedSubject // reserveID ends their mode

@@ -35,7 +35,8 @@ func ReadTopic(ctx context.Context, cl *kgo.Client, topic string) (*schemalog.Lo
 		return nil, err
 	}
 	if warnings := log.Warnings(); log.MaxID == 0 && len(warnings) > 0 {
-		return nil, fmt.Errorf("topic %s has no schemas (%s); name the registry's topic, which is usually _schemas", topic, warnings[0])
+		return nil, fmt.Errorf("topic %s has no schemas (%s); name the topic of Confluent's registry or Karapace, which is usually _schemas; "+
+			"a Chronik registry is read only from a topic named __schema_registry", topic, warnings[0])
 	}
 	for _, v := range log.Versions() {
 		ids = append(ids, v.ID)
