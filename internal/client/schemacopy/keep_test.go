@@ -40,8 +40,8 @@ func TestAConflictingIDDoesNotMakeACopyARepetition(t *testing.T) {
 		}
 		plan := newPlan(from, to)
 		setsLevel := slices.ContainsFunc(plan.Settings, func(s Setting) bool { return s.Config[levelSetting] == "FULL" })
-		if len(plan.Conflicts) == 0 || setsLevel != hasOtherSubject {
-			t.Errorf("with another subject %v: conflicts %q, settings %v", hasOtherSubject, plan.Conflicts, plan.Settings)
+		if len(plan.Omitted) == 0 || setsLevel != hasOtherSubject {
+			t.Errorf("with another subject %v: omitted %v, settings %v", hasOtherSubject, plan.Omitted, plan.Settings)
 		}
 	}
 }
