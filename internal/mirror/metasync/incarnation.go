@@ -85,8 +85,8 @@ func (all incarnations) remember(kind clusterv1.MirrorFindings_Check, listed map
 func (p *pass) mayBeEmptied(kind clusterv1.MirrorFindings_Check, listed map[string]*sourceTopic) bool {
 	// A mirror in the other direction can give the source its other topics back, with their IDs.
 	switch known, offsets := p.incarnations[kind], listed[metadata.OffsetsTopic].knownID(); {
-	case known.GetEmptied():
-		return true
+	case known.GetEmptied(): // unless the source has only hidden its topics
+		return offsets == nil || !bytes.Equal(known.GetOffsetsTopicId(), offsets) || len(p.topics(stateStopped)) > 0
 	case len(known.GetOffsetsTopicId()) > 0 && offsets != nil:
 		return !bytes.Equal(known.GetOffsetsTopicId(), offsets)
 	case known != nil:
@@ -177,7 +177,11 @@ func (p *pass) keepAfterLoss(ctx context.Context, kind clusterv1.MirrorFindings_
 		return nil // the next comparison identifies the source
 	}
 	if found.lasting {
-		p.incarnations[kind] = &clusterv1.MirrorFindings_Incarnation{Check: kind, Emptied: true}
+		emptied := &clusterv1.MirrorFindings_Incarnation{Check: kind, Emptied: true}
+		if listed[metadata.OffsetsTopic] == nil { // its return disproves the loss
+			emptied.OffsetsTopicId = p.incarnations[kind].GetOffsetsTopicId()
+		}
+		p.incarnations[kind] = emptied
 	}
 	compared.Leftovers = append(compared.Leftovers, compared.Exempt...)
 	for _, c := range compared.Changes {

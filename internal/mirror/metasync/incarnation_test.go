@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
@@ -137,6 +138,40 @@ func TestAnEmptiedSourceIsRecognizedAfterItRegainsATopicID(t *testing.T) {
 		r.wantNote(r.passes(), emptiedNote)
 		r.wantQuotas(1)
 	}, kfake.SeedTopics(1, "a"))
+}
+
+func TestDeletionsResumeWhenASourceShowsItsOffsetsTopicAgain(t *testing.T) {
+	for name, stops := range map[string]bool{"intact": false, "with a stopped topic": true} {
+		t.Run(name, func(t *testing.T) {
+			onRig(t, &clusterv1.Mirror{Quotas: true}, func(r *rig) {
+				r.setSourceQuota("alice", true)
+				r.pass()
+				r.setSourceQuota("alice", false)
+				on(r, func(req *kmsg.MetadataRequest) kmsg.Response {
+					if req.Topics != nil {
+						return nil
+					}
+					return &kmsg.MetadataResponse{
+						Version: req.Version, ClusterID: new("source"), Brokers: []kmsg.MetadataResponseBroker{{Host: "localhost", Port: 9092}},
+					}
+				})
+				r.wantNote(r.passes(), emptiedNote)
+				on[kmsg.Request](r, nil)
+				if stops {
+					topic := r.image().TopicByName("a")
+					origin := proto.CloneOf(topic.Mirror)
+					origin.State = stateStopped
+					r.apply(metadata.MirrorTopicRecord(topic.ID, origin))
+					r.wantNote(r.passes(), emptiedNote)
+					r.wantQuotas(1)
+					return
+				}
+				r.electController()
+				r.wantNoNote(r.passes(), emptiedNote)
+				r.wantQuotas(0)
+			}, kfake.SeedTopics(1, "a", metadata.OffsetsTopic))
+		})
+	}
 }
 
 func TestKeptEntriesAreAnErrorOnceAPromotionWouldOnlyCloseTheMirror(t *testing.T) {
