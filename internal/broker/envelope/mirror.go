@@ -251,7 +251,7 @@ func omitHiddenOfMirror(c *call, d *adminv1.MirrorDescription) {
 	visible := &mirrorv1.SyncStatus{SyncedMs: d.Sync.GetSyncedMs(), FailingSinceMs: d.Sync.GetFailingSinceMs()}
 	for _, n := range d.Sync.GetNotes() {
 		if hidden := n.GetTopic() != "" && c.hidesTopic(n.GetTopic()); hidden || len(n.GetGroup()) > 0 && c.hidesGroup(n.GetGroup()) {
-			anonymous := &mirrorv1.SyncStatus_Note{Kind: n.GetKind(), Message: []byte("a topic or group on which you lack DESCRIBE permission")}
+			anonymous := &mirrorv1.SyncStatus_Note{Kind: n.GetKind(), Message: []byte(hiddenNote)}
 			if !hidden {
 				anonymous.Topic = n.GetTopic()
 			}
@@ -261,6 +261,9 @@ func omitHiddenOfMirror(c *call, d *adminv1.MirrorDescription) {
 	}
 	d.Sync = visible
 }
+
+const hiddenNote = "this note is hidden, because it names a topic or group on which you lack DESCRIBE permission; " +
+	"it can warn of skipped or lost records, so get that permission, and run 'chronik-server mirror describe'"
 
 // withoutSubjects returns a copy of a status whose findings name no subject.
 func withoutSubjects(s *mirrorv1.SchemaStatus) *mirrorv1.SchemaStatus {

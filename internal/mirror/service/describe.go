@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
@@ -66,10 +68,25 @@ func (s *Service) describeOnce(ctx context.Context, name string) ([]*adminv1.Mir
 			if status.GetSync() == nil { // a failover also needs the notes while the controller changes
 				list[i].Sync = s.o.StoredStatus(m)
 			}
+			list[i].Sync = withoutUndoneWrites(img, m.GetName(), list[i].GetSync())
 		})
 	}
 	all.Wait()
 	return list, nil
+}
+
+// withoutUndoneWrites omits the late writes of the topics that an undo has turned into copies since the last pass. status may be nil.
+func withoutUndoneWrites(img *metadata.Image, name string, status *mirrorv1.SyncStatus) *mirrorv1.SyncStatus {
+	isUndone := func(n *mirrorv1.SyncStatus_Note) bool {
+		t := img.TopicByName(n.GetTopic())
+		return n.GetKind() == mirrorv1.SyncStatus_Note_KIND_LATE_WRITES && t != nil && t.Mirroring() && t.Mirror.GetMirror() == name
+	}
+	if !slices.ContainsFunc(status.GetNotes(), isUndone) {
+		return status
+	}
+	status = proto.CloneOf(status)
+	status.Notes = slices.DeleteFunc(status.Notes, isUndone)
+	return status
 }
 
 // Origins is Describe without the status. It waits for no other node.

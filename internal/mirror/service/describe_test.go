@@ -39,6 +39,23 @@ func TestUnknownLagIsNotZero(t *testing.T) {
 	}
 }
 
+func TestAnUndoEndsTheNoteOfLateWritesAtOnce(t *testing.T) {
+	late := &mirrorv1.SyncStatus{Notes: []*mirrorv1.SyncStatus_Note{{Kind: mirrorv1.SyncStatus_Note_KIND_LATE_WRITES, Topic: "a"}}}
+	for state, want := range map[clusterv1.MirrorState]int{
+		clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER: 1,
+		clusterv1.MirrorState_MIRROR_STATE_MIRRORING:   0,
+	} {
+		id := metadata.ID{1}
+		img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+			metadata.TopicRecord(id, "a"),
+			metadata.MirrorTopicRecord(id, &clusterv1.MirrorTopic{Mirror: "m", State: state}),
+		})
+		if got := withoutUndoneWrites(img, "m", late); len(got.GetNotes()) != want || len(late.GetNotes()) != 1 {
+			t.Errorf("%v: got %v of %v, want %d notes", state, got, late, want)
+		}
+	}
+}
+
 type fixedCluster struct {
 	Cluster
 	img *metadata.Image
