@@ -179,7 +179,7 @@ func (e *avroEncoder) record(of *avro.Type, v *input.Value, depth int) error {
 
 // checkMembers rejects an object of another record. Its work depends only on the object, because a union tries each of its records.
 func (e *avroEncoder) checkMembers(of *avro.Type, v *input.Value) error {
-	if name := v.Get(typeMember); name != nil && acceptsTypeMember(of) && name.Text() != of.Name {
+	if name := v.Get(typeMember); name != nil && acceptsTypeMember(of) && !readsName(of, name.Text()) {
 		return expected(of)
 	}
 	for _, m := range v.Members() {

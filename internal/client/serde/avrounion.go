@@ -102,11 +102,12 @@ func (e *avroEncoder) selectBranch(of *avro.Type, v *input.Value, depth int) sel
 		return selection{}, false
 	}
 	var violated error // of the named branch, whose invalid value must not become a map or another record
+	hasTypeMember := false
 	if index, content := namedBranch(of, v); index >= 0 && !e.inDefault {
 		if selected, fits := try(index, content); fits {
 			return selected
 		}
-		hasTypeMember := content == v
+		hasTypeMember = content == v
 		if isViolation(problem) || hasTypeMember && slices.ContainsFunc(of.Branches, isMap) {
 			violated = problem
 		}
@@ -115,7 +116,7 @@ func (e *avroEncoder) selectBranch(of *avro.Type, v *input.Value, depth int) sel
 		var first selection
 		var fitting []*avro.Type
 		for i, branch := range of.Branches {
-			if !admits(branch, v.Kind()) || e.isLastChoice(branch, v) != lastChoice {
+			if !admits(branch, v.Kind()) || e.isLastChoice(branch, v) != lastChoice || hasTypeMember && acceptsTypeMember(branch) {
 				continue
 			}
 			if len(fitting) > 0 && (e.inDefault || isInteger(fitting[0]) && !isInteger(branch) && v.Kind() == input.Number) {
@@ -155,7 +156,21 @@ func namedBranch(of *avro.Type, v *input.Value) (index int, content *input.Value
 		}
 	}
 	name := v.Get(typeMember).Text()
-	return slices.IndexFunc(of.Branches, func(branch *avro.Type) bool { return branch.Name == name && acceptsTypeMember(branch) }), v
+	index = slices.IndexFunc(of.Branches, func(branch *avro.Type) bool { return branch.Name == name && acceptsTypeMember(branch) })
+	if index >= 0 || name == "" {
+		return index, v
+	}
+	isRenamed := func(branch *avro.Type) bool { return acceptsTypeMember(branch) && readsName(branch, name) }
+	if index = slices.IndexFunc(of.Branches, isRenamed); slices.ContainsFunc(of.Branches[index+1:], isRenamed) {
+		return -1, v
+	}
+	return index, v
+}
+
+// readsName reports whether a record can be a later version of a named one. Avro ignores namespaces, and applies aliases.
+func readsName(record *avro.Type, name string) bool {
+	unqualified := func(full string) string { return full[strings.LastIndexByte(full, '.')+1:] }
+	return unqualified(record.Name) == unqualified(name) || slices.Contains(record.Aliases(), name)
 }
 
 func isInteger(of *avro.Type) bool { return of.Kind == avro.Int || of.Kind == avro.Long }

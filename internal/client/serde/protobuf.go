@@ -134,6 +134,17 @@ func withType(object []byte, descriptor protoreflect.MessageDescriptor) []byte {
 	return w.out
 }
 
+// withNull adds an unset field to an object, unless that is nil.
+func withNull(object []byte, field protoreflect.FieldDescriptor) []byte {
+	if object == nil {
+		return nil
+	}
+	w := jsonWriter{out: object[:len(object)-1]}
+	w.key(field.TextName())
+	w.raw("null}")
+	return w.out
+}
+
 // mayFit is false if another message lacks a field that every output of a message has. It is far cheaper than reading the output.
 func mayFit(m, other protoreflect.MessageDescriptor) bool {
 	for i := range m.Fields().Len() {
@@ -161,12 +172,13 @@ func (d protoDecoder) decode(payload []byte, descriptor protoreflect.MessageDesc
 	if w.inexact {
 		exact.message(m)
 	}
-	p := Payload{Data: w.out, Warning: w.warning, exact: exact.out}
-	// The encoder expects the first message, and would take the name for its field.
-	if descriptor.Fields().ByJSONName(typeMember) == nil || descriptor != findMessage(d.file, "") {
-		p.named = func(p Payload) Payload { return d.name(p, descriptor) }
+	named := func(p Payload) Payload {
+		if field := descriptor.Fields().ByJSONName(typeMember); field != nil && field.HasPresence() && !m.Has(field) {
+			p.Data, p.exact = withNull(p.Data, field), withNull(p.exact, field) // or the encoder would take the name for its value
+		}
+		return d.name(p, descriptor)
 	}
-	return p, nil
+	return Payload{Data: w.out, Warning: w.warning, exact: exact.out, named: named}, nil
 }
 
 func (d protoDecoder) merge(data []byte, m protoreflect.Message) (err error) {
