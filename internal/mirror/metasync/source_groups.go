@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,6 +25,8 @@ const (
 	typeShare    = "share"
 	typeStreams  = "streams"
 )
+
+const firstShareBatch = 16
 
 // sourceGroup is a selected group of the source.
 type sourceGroup struct {
@@ -105,8 +108,26 @@ func (s *sourceGroups) readOffsets(ctx context.Context, client kmsg.Requestor, l
 		s.checkRead(batch, s.readCommitted(ctx, client, batch, names, stable))
 	}
 	state := listed[metadata.ShareGroupStateTopic]
-	for batch := range slices.Chunk(shares, batchSize) {
-		s.checkRead(batch, s.readStarts(ctx, client, batch, state != nil && state.offline))
+	s.readShares(ctx, client, shares, state != nil && state.offline)
+}
+
+// readShares starts with small requests, because Kafka needs about a millisecond for each partition of each share group.
+func (s *sourceGroups) readShares(ctx context.Context, client kmsg.Requestor, groups []*sourceGroup, coordinatorOffline bool) {
+	size := firstShareBatch
+	if coordinatorOffline { // each request then waits
+		size = batchSize
+	}
+	for len(groups) > 0 {
+		batch, began := groups[:min(size, len(groups))], time.Now()
+		groups = groups[len(batch):]
+		err := s.readStarts(ctx, client, batch, coordinatorOffline)
+		s.checkRead(batch, err)
+		switch took := time.Since(began); {
+		case err != nil: // further small requests would only multiply the timeout
+			size = batchSize
+		case took < callTimeout/10:
+			size = min(2*size, batchSize)
+		}
 	}
 }
 

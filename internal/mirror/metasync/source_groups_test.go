@@ -3,15 +3,52 @@ package metasync
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
+
+// slowShares takes some time for each share group of a request.
+type slowShares struct {
+	perGroup time.Duration
+	requests int
+}
+
+func (s *slowShares) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	s.requests++
+	resp := &kmsg.DescribeShareGroupOffsetsResponse{}
+	for _, g := range req.(*kmsg.DescribeShareGroupOffsetsRequest).Groups {
+		if err := clock.Sleep(ctx, s.perGroup); err != nil {
+			return nil, err
+		}
+		resp.Groups = append(resp.Groups, kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID})
+	}
+	return resp, nil
+}
+
+func TestRequestsForShareGroupsFitTheSourcesSpeed(t *testing.T) {
+	for perGroup, want := range map[time.Duration]int{200 * time.Millisecond: 63, time.Millisecond: 7} {
+		synctest.Test(t, func(t *testing.T) {
+			s, source := &sourceGroups{byID: map[string]*sourceGroup{}}, &slowShares{perGroup: perGroup}
+			for i := range 1000 {
+				s.byID[fmt.Sprint(i)] = &sourceGroup{id: fmt.Sprint(i), typ: typeShare}
+			}
+			s.readOffsets(t.Context(), source, nil, false)
+			if len(s.errs) > 0 || source.requests != want {
+				t.Errorf("%v per group: %d requests, want %d; errors %v", perGroup, source.requests, want, s.errs)
+			}
+		})
+	}
+}
 
 // unnamedOffset responds with offset 7 in a topic whose name the library has failed to look up. It adds the error code.
 type unnamedOffset metadata.ID
