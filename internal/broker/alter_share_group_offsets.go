@@ -51,10 +51,10 @@ func (b *Broker) alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOffset
 		}
 		return res
 	}
-	if _, err := binding.Await(c.ctx, b.opts.Groups.SubmitWrite, req.GroupID, reset); err != nil {
-		return respond(err)
-	}
-	return respond(b.opts.Groups.KeepReset(c.ctx, req.GroupID, offsets))
+	return respond(b.opts.Groups.KeepReset(c.ctx, req.GroupID, offsets, func() error {
+		_, err := binding.Await(c.ctx, b.opts.Groups.SubmitWrite, req.GroupID, reset)
+		return err
+	}))
 }
 
 // addStartOffsets adds the valid offsets of a topic to offsets, and returns the topic's response.

@@ -3,7 +3,6 @@ package binding
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -194,29 +193,64 @@ func revertedStarts(progress []shareProgress) map[int32]int64 {
 	return offsets
 }
 
-// KeepReset stops mirrors from replacing the start offsets that a client has set. It reads their state as a leader does before its
-// first delivery, so that the group counts as moved. A retriable error means that the client must repeat its reset.
-func (g *Groups) KeepReset(ctx context.Context, groupID string, offsets group.StartOffsets) error {
+// KeepReset runs a client's reset of a share group, and stops mirrors from replacing those start offsets. It reads their state as
+// a leader does before its first delivery, so that the group counts as moved. After a retriable error, the client must repeat the reset.
+func (g *Groups) KeepReset(ctx context.Context, groupID string, offsets group.StartOffsets, reset func() error) error {
+	copies := g.copiedKeys(groupID, offsets)
+	if len(copies) == 0 {
+		return reset()
+	}
+	_, err := Await(ctx, g.SubmitWrite, groupID, func(m *group.Machine, now coordinator.Now, done func(struct{}, error)) coordinator.Result {
+		return m.ResetShare(now, groupID, nil, func(err error) { done(struct{}{}, err) }) // only checks the group
+	})
+	if err != nil {
+		return err
+	}
+	err = eachKey(copies, func(key sharestate.Key) error { // an undo returns to the start offset of the first read
+		s, err := g.settings.ShareState.Summary(ctx, key)
+		if err == nil && s.StartOffset >= 0 {
+			_, err = g.readAsLeader(ctx, key)
+		}
+		return err
+	})
+	if err != nil {
+		return coordinator.ErrLoading
+	}
+	if err := reset(); err != nil {
+		return err
+	}
+	return eachKey(copies, func(key sharestate.Key) error {
+		if start, err := g.readAsLeader(ctx, key); err != nil || start != offsets[key.Topic][key.Partition] { // a copy may have come first
+			return coordinator.ErrLoading
+		}
+		return nil
+	})
+}
+
+// copiedKeys returns the share partitions of a reset that a mirror is copying.
+func (g *Groups) copiedKeys(groupID string, offsets group.StartOffsets) (keys []sharestate.Key) {
 	img := g.Image()
-	var reads errgroup.Group
-	reads.SetLimit(maxStateChanges)
 	for topic, starts := range offsets {
-		for index, start := range starts {
-			p := img.Partition(topic, index)
-			if p == nil || p.Mirror().GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_COPYING {
-				continue
+		for index := range starts {
+			if p := img.Partition(topic, index); p != nil && p.Mirror().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_COPYING {
+				keys = append(keys, sharestate.Key{Group: groupID, Topic: topic, Partition: index})
 			}
-			reads.Go(func() error {
-				stored, _, err := g.settings.ShareState.Read(ctx, sharestate.Key{Group: groupID, Topic: topic, Partition: index}, p.LeaderEpoch)
-				switch {
-				case errors.Is(err, sharestate.ErrFencedLeaderEpoch): // a later leader has read it
-					return nil
-				case err != nil || stored.StartOffset != start: // a copy may have come first
-					return coordinator.ErrLoading
-				}
-				return nil
-			})
 		}
 	}
-	return reads.Wait()
+	return keys
+}
+
+func (g *Groups) readAsLeader(ctx context.Context, key sharestate.Key) (start int64, _ error) {
+	_, epoch := g.settings.ShareState.leadership(key)
+	stored, _, err := g.settings.ShareState.Read(ctx, key, epoch)
+	return stored.StartOffset, err
+}
+
+func eachKey(keys []sharestate.Key, run func(sharestate.Key) error) error {
+	var calls errgroup.Group
+	calls.SetLimit(maxStateChanges)
+	for _, key := range keys {
+		calls.Go(func() error { return run(key) })
+	}
+	return calls.Wait()
 }

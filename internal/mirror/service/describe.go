@@ -66,9 +66,8 @@ func (s *Service) describeOnce(ctx context.Context, name string) ([]*adminv1.Mir
 			list[i] = describe(img, m, status, s.o.Clock.NowMillis())
 			list[i].UnreachableNodes = unreachable
 			if status.GetSync() == nil { // a failover also needs the notes while the controller changes
-				list[i].Sync = s.o.StoredStatus(m)
+				list[i].Sync = withoutUndoneWrites(img, m.GetName(), s.o.StoredStatus(m))
 			}
-			list[i].Sync = withoutUndoneWrites(img, m.GetName(), list[i].GetSync())
 		})
 	}
 	all.Wait()
@@ -120,7 +119,7 @@ func describe(img *metadata.Image, m *clusterv1.Mirror, status *mirrorv1.StatusR
 	for _, p := range status.GetPartitions() {
 		reported[partitionKey{string(p.GetTopicId()), p.GetIndex()}] = p
 	}
-	d := &adminv1.MirrorDescription{Mirror: m, Sync: status.GetSync(), Schemas: status.GetSchemas()}
+	d := &adminv1.MirrorDescription{Mirror: m, Sync: withoutUndoneWrites(img, m.GetName(), status.GetSync()), Schemas: status.GetSchemas()}
 	for t := range img.MirrorTopics(m.GetName()) {
 		topic := mirroredTopic(t)
 		for i, p := range topic.Partitions {

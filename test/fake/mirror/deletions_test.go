@@ -240,6 +240,13 @@ func TestAShareGroupKeepsAResetInTheStandby(t *testing.T) {
 		dst.Must(kerr.ErrorForCode(resp.ErrorCode))
 		dst.awaitSyncNote("GROUP_SKIPPED workers: the group has consumed in this cluster", true)
 		dst.awaitShareStart(2)
+
+		awaitCopied(src, dst, "jobs")
+		dst.failOver("jobs")
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE) // so that the mirror replaces no offset
+		_, err = dst.undo(true)
+		dst.Must(err)
+		dst.awaitShareStart(1)
 	})
 }
 
