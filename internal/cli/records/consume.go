@@ -98,7 +98,7 @@ func ConsumeCommand(g *command.Globals) *cobra.Command {
 	flags.BoolVar(&s.committed, "read-committed", false, "skip aborted transactions, and end before the first open one")
 	flags.BoolVar(&s.share.enabled, "share", false, "join the group (-g) as a share group")
 	flags.BoolVar(&s.share.reject, "reject", false, "with --share, reject the printed records instead of accepting them")
-	flags.BoolVar(&s.selection.typeNames, "type-names", false, "name the type of each Protobuf key or value, Avro record and enum in a union, for produce")
+	flags.BoolVar(&s.selection.typeNames, "type-names", false, "add @type to each Protobuf key or value and each Avro record, so that produce keeps their types")
 	s.selection.addFlags(cmd)
 	s.kcatVars(cmd)
 	_ = cmd.RegisterFlagCompletionFunc("group", c.CompleteFlag(command.GroupNames))

@@ -51,7 +51,7 @@ func decodeAvro(root *avro.Type, payload []byte, unwrapped bool) (p Payload, has
 	return p, hasWrapper, plain.err
 }
 
-// withAvroNames names each record, and each named type in a union. Another version of the schema can have further branches.
+// withAvroNames names each record, and each map in a union. Another version of the schema can have further branches.
 func withAvroNames(p Payload, root *avro.Type, payload []byte) Payload {
 	named := transcodeAvro(root, payload, avroStyle{named: true})
 	if named.err != nil {

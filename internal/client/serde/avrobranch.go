@@ -27,8 +27,10 @@ func (t *avroTranscoder) union(of *avro.Type, depth int) {
 	t.hasReadable = t.hasReadable || isAmongRecords
 	switch plain := slices.Clip(t.out[start:]); {
 	case t.named && acceptsTypeMember(branch): // the record has its name
-	case t.named && branch.Name != "":
+	case t.named && isMap(branch): // a later version can have a record that it fits
 		t.wrap(start, branch)
+	case t.named && isFloat(branch) && isWholeNumber(plain) && t.selects(of, index, append(plain, ".0"...)):
+		t.raw(".0")
 	case isAmongRecords && t.readable:
 		t.insertType(start, branch.Name)
 	case t.selects(of, index, plain):

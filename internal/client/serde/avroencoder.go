@@ -179,7 +179,10 @@ func (e *avroEncoder) record(of *avro.Type, v *input.Value, depth int) error {
 
 // checkMembers rejects an object of another record. Its work depends only on the object, because a union tries each of its records.
 func (e *avroEncoder) checkMembers(of *avro.Type, v *input.Value) error {
-	if name := v.Get(typeMember); name != nil && acceptsTypeMember(of) && !readsName(of, name.Text()) {
+	if name := v.Get(typeMember); name != nil && acceptsTypeMember(of) && !hasName(of, name.Text()) && !hasAlias(of, name.Text()) {
+		if hasUnqualifiedName(of, name.Text()) {
+			return fmt.Errorf("its %s is %.200s, but the record is %s; correct that member, or add it as an alias", typeMember, name.Text(), of.Name)
+		}
 		return expected(of)
 	}
 	for _, m := range v.Members() {

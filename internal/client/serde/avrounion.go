@@ -156,21 +156,23 @@ func namedBranch(of *avro.Type, v *input.Value) (index int, content *input.Value
 		}
 	}
 	name := v.Get(typeMember).Text()
-	index = slices.IndexFunc(of.Branches, func(branch *avro.Type) bool { return branch.Name == name && acceptsTypeMember(branch) })
-	if index >= 0 || name == "" {
-		return index, v
-	}
-	isRenamed := func(branch *avro.Type) bool { return acceptsTypeMember(branch) && readsName(branch, name) }
-	if index = slices.IndexFunc(of.Branches, isRenamed); slices.ContainsFunc(of.Branches[index+1:], isRenamed) {
-		return -1, v
+	for _, matches := range []func(*avro.Type, string) bool{hasName, hasAlias, hasUnqualifiedName} {
+		index = slices.IndexFunc(of.Branches, func(branch *avro.Type) bool { return acceptsTypeMember(branch) && matches(branch, name) })
+		if index >= 0 {
+			break
+		}
 	}
 	return index, v
 }
 
-// readsName reports whether a record can be a later version of a named one. Avro ignores namespaces, and applies aliases.
-func readsName(record *avro.Type, name string) bool {
+func hasName(of *avro.Type, name string) bool { return of.Name == name }
+
+func hasAlias(of *avro.Type, name string) bool { return slices.Contains(of.Aliases(), name) }
+
+// hasUnqualifiedName selects a record only for its error, because the name can belong to another type in that namespace.
+func hasUnqualifiedName(of *avro.Type, name string) bool {
 	unqualified := func(full string) string { return full[strings.LastIndexByte(full, '.')+1:] }
-	return unqualified(record.Name) == unqualified(name) || slices.Contains(record.Aliases(), name)
+	return unqualified(of.Name) == unqualified(name)
 }
 
 func isInteger(of *avro.Type) bool { return of.Kind == avro.Int || of.Kind == avro.Long }

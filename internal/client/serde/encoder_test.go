@@ -63,6 +63,8 @@ func TestAvroEncoding(t *testing.T) {
 		{schema: nestedAmbiguity, document: `{"a":1,"b":1}`, problem: "branches R and map"},
 		{schema: `[` + field(`"string"`) + `,{"type":"map","values":"string"}]`, document: `{"@type":"R","g":""}`, problem: `R has no field "g"; if`},
 		{schema: `[` + field(`"string"`) + `,{"type":"record","name":"n.R","fields":[]}]`, document: `{"@type":"R"}`, problem: "missing"},
+		{schema: field(`"string"`), document: `{"@type":"n.R","f":""}`, problem: "its @type is n.R, but the record is R"},
+		{schema: `[` + field(`"string"`) + `,{"type":"map","values":"string"}]`, document: `{"@type":"n.R","f":""}`, problem: "but the record is R"},
 		{schema: nestedAmbiguity, document: `{"@type":"R","a":1,"b":1}`, problem: `field "a": the value is ambiguous`},
 		{schema: nestedAmbiguity, document: `{"a":1,"b":2147483648}`, want: "\x02\x04\x02a\x02\x02b\x80\x80\x80\x80\x10\x00"},
 		{schema: `["null",` + uuidAvro + `]`, document: `""`, problem: "expected string (uuid)"},

@@ -134,6 +134,12 @@ func withType(object []byte, descriptor protoreflect.MessageDescriptor) []byte {
 	return w.out
 }
 
+// acceptsNull reports whether null is a value of a field, instead of its absence.
+func acceptsNull(field protoreflect.FieldDescriptor) bool {
+	return field.Message() != nil && field.Message().FullName() == "google.protobuf.Value" ||
+		field.Enum() != nil && field.Enum().FullName() == "google.protobuf.NullValue"
+}
+
 // withNull adds an unset field to an object, unless that is nil.
 func withNull(object []byte, field protoreflect.FieldDescriptor) []byte {
 	if object == nil {
@@ -173,7 +179,7 @@ func (d protoDecoder) decode(payload []byte, descriptor protoreflect.MessageDesc
 		exact.message(m)
 	}
 	named := func(p Payload) Payload {
-		if field := descriptor.Fields().ByJSONName(typeMember); field != nil && field.HasPresence() && !m.Has(field) {
+		if field := descriptor.Fields().ByJSONName(typeMember); field != nil && field.HasPresence() && !m.Has(field) && !acceptsNull(field) {
 			p.Data, p.exact = withNull(p.Data, field), withNull(p.exact, field) // or the encoder would take the name for its value
 		}
 		return d.name(p, descriptor)

@@ -238,7 +238,7 @@ func TestTypeNamesKeepTheTypeInEveryVersion(t *testing.T) {
 		created = `{"type":"record","name":"Created","fields":[{"name":"id","type":"long"}]}`
 		paid    = `{"type":"record","name":"Paid","fields":[{"name":"at","type":` + timeAvro + `}]}`
 		renamed = `{"type":"record","name":"Opened","aliases":["Created"],"fields":[{"name":"id","type":"long"}]}`
-		status  = `{"type":"enum","name":"Status","symbols":["A"]}`
+		counts  = `{"type":"map","values":"long"}`
 		jsonLD  = `message A { optional string kind = 1 [json_name = "@type"]; int32 id = 2; }`
 		file    = `message Created { int32 id = 1; } message Paid { int32 cents = 1; }`
 	)
@@ -247,11 +247,12 @@ func TestTypeNamesKeepTheTypeInEveryVersion(t *testing.T) {
 		{file, `message Refunded { int32 id = 1; } ` + file, "\x00\x08\x07", `{"@type":"Created","id":7}`, "\x02\x02\x08\x07"},
 		{`["null",` + created + `]`, twinEvents, "\x02\x0e", `{"@type":"Created","id":7}`, "\x00\x0e"},
 		{created, twinEvents, "\x0e", `{"@type":"Created","id":7}`, "\x00\x0e"},
-		{`["null",` + status + `]`, `["string",` + status + `]`, "\x02\x00", `{"Status":"A"}`, "\x02\x00"},
+		{`["null",` + counts + `]`, `[` + created + `,` + counts + `]`, "\x02\x02\x04id\x0e\x00", `{"map":{"id":7}}`, "\x02\x02\x04id\x0e\x00"},
+		{`["null","double"]`, `["long","double"]`, "\x02\x00\x00\x00\x00\x00\x00\xf0\x3f", `1.0`, "\x02\x00\x00\x00\x00\x00\x00\xf0\x3f"},
 		{jsonLD, jsonLD, "\x00\x10\x07", `{"@type":"A","id":7,"kind":null}`, "\x00\x10\x07"},
 		{jsonLD, `message B { int32 id = 2; } ` + jsonLD, "\x00\x10\x07", `{"@type":"A","id":7,"kind":null}`, "\x02\x02\x10\x07"},
 		{created, renamed, "\x0e", `{"@type":"Created","id":7}`, "\x0e"},
-		{created, strings.Replace(created, "Created", "n.Created", 1), "\x0e", `{"@type":"Created","id":7}`, "\x0e"},
+		{created, `[` + strings.Replace(created, "Created", "n.Created", 1) + `,` + renamed + `]`, "\x0e", `{"@type":"Created","id":7}`, "\x02\x0e"},
 		{created, `[{"type":"map","values":["string","long"]},` + renamed + `]`, "\x0e", `{"@type":"Created","id":7}`, "\x02\x0e"},
 		{twinEvents, twinEvents, "\x02\x0e", `{"@type":"Cancelled","id":7}`, "\x02\x0e"},
 		{
