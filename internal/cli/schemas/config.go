@@ -140,6 +140,12 @@ func setMode(ctx context.Context, registry *subjects.Client, subject, mode strin
 		}
 	}
 	err := registry.SetMode(ctx, subject, mode, mode == subjects.Import)
+	isReadOnly := strings.HasPrefix(mode, subjects.ReadOnly)
+	if subjects.Status(err) == http.StatusUnprocessableEntity && isReadOnly {
+		if isKarapace, _ := registry.IsKarapace(ctx); isKarapace { // a release with the mode IMPORT
+			return missingInKarapace(mode)
+		}
+	}
 	if subjects.Status(err) != http.StatusMethodNotAllowed {
 		return err
 	}
@@ -149,7 +155,11 @@ func setMode(ctx context.Context, registry *subjects.Client, subject, mode strin
 	case mode == "" || mode == subjects.ReadWrite:
 		return nil
 	}
-	return fmt.Errorf("cannot set the mode %s, because Karapace has only the mode READWRITE; "+
+	return missingInKarapace(mode)
+}
+
+func missingInKarapace(mode string) error {
+	return fmt.Errorf("cannot set the mode %s, because Karapace lacks it; "+
 		"to stop changes, stop the clients that register schemas, or revoke their write permissions", mode)
 }
 

@@ -125,6 +125,18 @@ func TestAResetThatIsDeniedWithStatus404Fails(t *testing.T) {
 	}
 }
 
+func TestAKarapaceWithModesGetsTheAdviceForReadOnly(t *testing.T) {
+	paths := http.NewServeMux()
+	paths.HandleFunc("GET /_health", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"karapace_version":"6.2.4"}`) })
+	paths.HandleFunc("GET /mode", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"mode":"READWRITE"}`) })
+	paths.HandleFunc("PUT /mode", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"error_code":42204,"message":"Invalid mode"}`, http.StatusUnprocessableEntity)
+	})
+	if output, code := runAgainst(t.Context(), paths.ServeHTTP, "config --mode READONLY"); code == 0 || !strings.Contains(output, "Karapace lacks it") {
+		t.Errorf("exit code %d: %s", code, output)
+	}
+}
+
 func TestCommandsWithThePathsOfKarapace(t *testing.T) {
 	const karapace = `{"karapace_version":"6.0.0"}`
 	for _, c := range []struct {
@@ -133,7 +145,7 @@ func TestCommandsWithThePathsOfKarapace(t *testing.T) {
 	}{
 		{karapace, "config s --reset", "FULL", 0},
 		{karapace, "config s --mode READWRITE --compatibility FULL", "FULL", 0},
-		{karapace, "config s --mode READONLY", "Karapace has only the mode READWRITE", command.ExitFailed},
+		{karapace, "config s --mode READONLY", "Karapace lacks it", command.ExitFailed},
 		{"{}", "config s --reset", "HTTP 405", command.ExitFailed},
 		{karapace, "check s - --type avro", "--version latest", command.ExitFailed},
 	} {

@@ -117,6 +117,7 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	if err != nil {
 		return nil, fmt.Errorf("cannot identify the registry at %s: %w", source.Host(), err)
 	}
+	from.repeatsMode = from.repeatsMode || isKarapace
 	from.warnOfUnlistedIDs(ctx, source, isKarapace)
 	from.warnOfAssociations(ctx, source)
 	from.warnOfWritableSubjects()

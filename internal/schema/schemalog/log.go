@@ -331,8 +331,8 @@ func (l *Log) put(v *Version) {
 	l.bytes += int64(len(v.Subject) + entryBytes)
 }
 
-// purge applies the tombstone of a version. With a subject's last version, Karapace drops its settings, and writes no record
-// for that. It keeps serving the ID, until it restarts after a compaction.
+// purge applies the tombstone of a version. With a subject's last version, Karapace drops its settings and mode, and writes no
+// record for that. It keeps serving the ID, until it restarts after a compaction.
 func (l *Log) purge(subject string, number int32) {
 	v := l.subjects[subject][number]
 	l.removeDuplicate(subject, number)
@@ -340,8 +340,13 @@ func (l *Log) purge(subject string, number int32) {
 	if v != nil && v.byKarapace && l.schemas[v.ID] == nil {
 		l.lingering[v.ID] = true
 	}
+	if v == nil || len(l.subjects[subject]) > 0 {
+		return
+	}
+	if v.byKarapace && l.Modes[subject] != "" {
+		_ = l.applySetting(recordKey{Type: "MODE", Subject: subject}, nil, l.applyMode) // a tombstone is always valid
+	}
 	switch {
-	case v == nil || len(l.subjects[subject]) > 0:
 	case l.karapaceConfigs[subject]:
 		l.dropConfig(subject)
 	case l.Configs[subject] != nil:

@@ -174,6 +174,16 @@ func TestKarapaceAlsoDropsTheSettingsThatConfluentHasWritten(t *testing.T) {
 	}
 }
 
+func TestKarapaceDropsTheModeWithTheLastVersion(t *testing.T) {
+	const mode = `{"subject":"a","magic":0,"keytype":"MODE"} {"subject":"a","mode":"IMPORT"}`
+	for text, want := range map[string]string{`{"items":"int","type":"array"}`: "", `{"type":"array","items":"int"}`: "IMPORT"} {
+		records := []string{mode, version("a", 1, 1, text), version("a", 2, 1, text), tombstone("a", 1), tombstone("a", 2)}
+		if before, after := replay(records[:4]...).Modes["a"], replay(records...).Modes["a"]; before != "IMPORT" || after != want {
+			t.Errorf("%s: got %q, and then %q", text, before, after)
+		}
+	}
+}
+
 func TestTheHighestIDMayBeInANamedContext(t *testing.T) {
 	if got := replay(version(":.other:a", 1, 7, "x"), tombstone(":.other:a", 1), version("a", 1, 1, "y")).HighestID(); got != 7 {
 		t.Errorf("got %d", got)
