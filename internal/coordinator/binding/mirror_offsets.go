@@ -111,6 +111,10 @@ func (g *Groups) copyGroup(ctx context.Context, req *mirrorv1.CopyRequest, from 
 	}
 	store, err := (*group.Machine).CopyOffsets, error(nil)
 	if from.GetShare() {
+		if err := g.shareCopies.Acquire(ctx, 1); err != nil {
+			return group.CopyAnswer{Err: err}
+		}
+		defer g.shareCopies.Release(1)
 		store, err = (*group.Machine).CopyStartOffsets, g.markStored(ctx, id, offsets)
 	}
 	var a group.CopyAnswer

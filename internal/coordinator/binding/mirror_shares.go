@@ -4,13 +4,16 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"slices"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
 	"github.com/chronik-stream/chronik/internal/coordinator/group"
 	"github.com/chronik-stream/chronik/internal/coordinator/sharestate"
+	"github.com/chronik-stream/chronik/internal/coordinator/sharestate/delivery"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
@@ -193,38 +196,59 @@ func revertedStarts(progress []shareProgress) map[int32]int64 {
 	return offsets
 }
 
-// KeepReset runs a client's reset of a share group, and stops mirrors from replacing those start offsets. It reads their state as
-// a leader does before its first delivery, so that the group counts as moved. After a retriable error, the client must repeat the reset.
+const allShareCopies = math.MaxInt32
+
+// KeepReset runs a client's reset of a share group, and stops mirrors from replacing those start offsets. It first reads their state
+// as a leader does before its first delivery, so that the group counts as moved, and an undo knows the copied start offsets.
 func (g *Groups) KeepReset(ctx context.Context, groupID string, offsets group.StartOffsets, reset func() error) error {
-	copies := g.copiedKeys(groupID, offsets)
-	if len(copies) == 0 {
+	keys := g.copiedKeys(groupID, offsets)
+	if len(keys) == 0 {
 		return reset()
 	}
-	_, err := Await(ctx, g.SubmitWrite, groupID, func(m *group.Machine, now coordinator.Now, done func(struct{}, error)) coordinator.Result {
-		return m.ResetShare(now, groupID, nil, func(err error) { done(struct{}{}, err) }) // only checks the group
+	if err := g.shareCopies.Acquire(ctx, allShareCopies); err != nil {
+		return err
+	}
+	defer g.shareCopies.Release(allShareCopies)
+	unset, err := g.withoutStart(ctx, keys)
+	if err != nil {
+		return coordinator.ErrLoading
+	}
+	// This creates the missing state, and rejects a group with members.
+	_, err = Await(ctx, g.SubmitWrite, groupID, func(m *group.Machine, now coordinator.Now, done func(struct{}, error)) coordinator.Result {
+		return m.ResetShare(now, groupID, unset, func(err error) { done(struct{}{}, err) })
 	})
 	if err != nil {
 		return err
 	}
-	err = eachKey(copies, func(key sharestate.Key) error { // an undo returns to the start offset of the first read
-		s, err := g.settings.ShareState.Summary(ctx, key)
-		if err == nil && s.StartOffset >= 0 {
-			_, err = g.readAsLeader(ctx, key)
-		}
+	err = eachKey(keys, func(key sharestate.Key) error {
+		_, epoch := g.settings.ShareState.leadership(key)
+		_, _, err := g.settings.ShareState.Read(ctx, key, epoch)
 		return err
 	})
 	if err != nil {
 		return coordinator.ErrLoading
 	}
-	if err := reset(); err != nil {
-		return err
-	}
-	return eachKey(copies, func(key sharestate.Key) error {
-		if start, err := g.readAsLeader(ctx, key); err != nil || start != offsets[key.Topic][key.Partition] { // a copy may have come first
-			return coordinator.ErrLoading
+	return reset()
+}
+
+// withoutStart returns delivery.NoOffset for the share partitions that have no start offset.
+func (g *Groups) withoutStart(ctx context.Context, keys []sharestate.Key) (group.StartOffsets, error) {
+	var mu sync.Mutex
+	unset := group.StartOffsets{}
+	err := eachKey(keys, func(key sharestate.Key) error {
+		s, err := g.settings.ShareState.Summary(ctx, key)
+		if err != nil || s.StartOffset >= 0 {
+			return err
 		}
+		mu.Lock()
+		defer mu.Unlock()
+		if unset[key.Topic] == nil {
+			unset[key.Topic] = map[int32]int64{}
+		}
+		unset[key.Topic][key.Partition] = delivery.NoOffset
 		return nil
 	})
+	return unset, err
 }
 
 // copiedKeys returns the share partitions of a reset that a mirror is copying.
@@ -238,12 +262,6 @@ func (g *Groups) copiedKeys(groupID string, offsets group.StartOffsets) (keys []
 		}
 	}
 	return keys
-}
-
-func (g *Groups) readAsLeader(ctx context.Context, key sharestate.Key) (start int64, _ error) {
-	_, epoch := g.settings.ShareState.leadership(key)
-	stored, _, err := g.settings.ShareState.Read(ctx, key, epoch)
-	return stored.StartOffset, err
 }
 
 func eachKey(keys []sharestate.Key, run func(sharestate.Key) error) error {

@@ -219,6 +219,33 @@ func TestAShareGroupThatHasMovedKeepsItsProgress(t *testing.T) {
 	})
 }
 
+func resetWorkers(c *cluster, start int64) {
+	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+	req.GroupID = "workers"
+	req.Topics = []kmsg.AlterShareGroupOffsetsRequestTopic{
+		{Topic: "jobs", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: start}}},
+	}
+	resp, err := req.RequestWith(c.Ctx, c.Kafka)
+	c.Must(err)
+	c.Must(kerr.ErrorForCode(resp.ErrorCode))
+}
+
+func TestAnUndoKeepsAResetThatReplacedNoCopiedOffset(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.CreateTopic("jobs", 1, -1)
+		src.Produce("jobs", 0, "a")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "jobs")
+		resetWorkers(dst, 1)
+		dst.failOver("jobs")
+		plan, err := dst.undo(true)
+		dst.Must(err)
+		wantText(t, mirrors.Texts(plan.GetRevertedGroups()), `^\[\]$`)
+		dst.awaitShareStart(1)
+	})
+}
+
 func TestAShareGroupKeepsAResetInTheStandby(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
@@ -230,21 +257,14 @@ func TestAShareGroupKeepsAResetInTheStandby(t *testing.T) {
 		dst.mirrorAll()
 		dst.awaitShareStart(1)
 
-		req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
-		req.GroupID = "workers"
-		req.Topics = []kmsg.AlterShareGroupOffsetsRequestTopic{
-			{Topic: "jobs", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: 2}}},
-		}
-		resp, err := req.RequestWith(dst.Ctx, dst.Kafka)
-		dst.Must(err)
-		dst.Must(kerr.ErrorForCode(resp.ErrorCode))
+		resetWorkers(dst, 2)
 		dst.awaitSyncNote("GROUP_SKIPPED workers: the group has consumed in this cluster", true)
 		dst.awaitShareStart(2)
 
 		awaitCopied(src, dst, "jobs")
 		dst.failOver("jobs")
 		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE) // so that the mirror replaces no offset
-		_, err = dst.undo(true)
+		_, err := dst.undo(true)
 		dst.Must(err)
 		dst.awaitShareStart(1)
 	})
