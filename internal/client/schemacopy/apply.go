@@ -25,7 +25,10 @@ func (p *Plan) Apply(ctx context.Context, destination *subjects.Client) error {
 	if len(p.Conflicts) > 0 {
 		return errors.New("the plan has conflicts")
 	}
-	if err := p.reserveID(ctx, destination); err != nil {
+	switch err := p.reserveID(ctx, destination); {
+	case err != nil && p.ReservedID == 0:
+		return fmt.Errorf("cannot finish the ID reservation of an earlier copy: %w", err)
+	case err != nil:
 		return fmt.Errorf("cannot reserve ID %d: %w", p.ReservedID, err)
 	}
 	if p.Empty() {
