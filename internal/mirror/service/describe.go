@@ -74,11 +74,13 @@ func (s *Service) describeOnce(ctx context.Context, name string) ([]*adminv1.Mir
 	return list, nil
 }
 
-// withoutUndoneWrites omits the late writes of the topics that an undo has turned into copies since the last pass. status may be nil.
+// withoutUndoneWrites omits the notes about writes to a former source for the topics that have become copies since the last
+// pass. status may be nil.
 func withoutUndoneWrites(img *metadata.Image, name string, status *mirrorv1.SyncStatus) *mirrorv1.SyncStatus {
 	isUndone := func(n *mirrorv1.SyncStatus_Note) bool {
 		t := img.TopicByName(n.GetTopic())
-		return n.GetKind() == mirrorv1.SyncStatus_Note_KIND_LATE_WRITES && t != nil && t.Mirroring() && t.Mirror.GetMirror() == name
+		isAboutWrites := n.GetKind() == mirrorv1.SyncStatus_Note_KIND_LATE_WRITES || n.GetKind() == mirrorv1.SyncStatus_Note_KIND_UNWATCHED
+		return isAboutWrites && t != nil && t.Mirroring() && t.Mirror.GetMirror() == name
 	}
 	if !slices.ContainsFunc(status.GetNotes(), isUndone) {
 		return status

@@ -40,9 +40,11 @@ func TestUnknownLagIsNotZero(t *testing.T) {
 }
 
 func TestAnUndoEndsTheNoteOfLateWritesAtOnce(t *testing.T) {
-	late := &mirrorv1.SyncStatus{Notes: []*mirrorv1.SyncStatus_Note{{Kind: mirrorv1.SyncStatus_Note_KIND_LATE_WRITES, Topic: "a"}}}
+	late := &mirrorv1.SyncStatus{Notes: []*mirrorv1.SyncStatus_Note{
+		{Kind: mirrorv1.SyncStatus_Note_KIND_LATE_WRITES, Topic: "a"}, {Kind: mirrorv1.SyncStatus_Note_KIND_UNWATCHED, Topic: "a"},
+	}}
 	for state, want := range map[clusterv1.MirrorState]int{
-		clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER: 1,
+		clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER: 2,
 		clusterv1.MirrorState_MIRROR_STATE_MIRRORING:   0,
 	} {
 		id := metadata.ID{1}
@@ -50,7 +52,7 @@ func TestAnUndoEndsTheNoteOfLateWritesAtOnce(t *testing.T) {
 			metadata.TopicRecord(id, "a"),
 			metadata.MirrorTopicRecord(id, &clusterv1.MirrorTopic{Mirror: "m", State: state}),
 		})
-		if got := withoutUndoneWrites(img, "m", late); len(got.GetNotes()) != want || len(late.GetNotes()) != 1 {
+		if got := withoutUndoneWrites(img, "m", late); len(got.GetNotes()) != want || len(late.GetNotes()) != 2 {
 			t.Errorf("%v: got %v of %v, want %d notes", state, got, late, want)
 		}
 	}
