@@ -99,7 +99,7 @@ func (s *snapshot) omitDroppedRules(to *snapshot) []error {
 }
 
 var errDroppedSetting = errors.New("the destination has accepted it, but has not stored it; if its release does not have that setting, " +
-	"remove it in the source, and repeat the copy")
+	"remove it in the source once no producer uses that registry, and repeat the copy")
 
 // omitDroppedSettings removes the settings from the plan that the destination has accepted, but has not stored.
 func (p *Plan) omitDroppedSettings(to *snapshot) {
