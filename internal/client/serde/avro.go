@@ -51,15 +51,12 @@ func decodeAvro(root *avro.Type, payload []byte, unwrapped bool) (p Payload, has
 	return p, hasWrapper, plain.err
 }
 
-// withAvroNames names each record, and each map in a union. Another version of the schema can have further branches.
+// withAvroNames names each record, because another version of the schema can have it in a union.
 func withAvroNames(p Payload, root *avro.Type, payload []byte) Payload {
 	named := transcodeAvro(root, payload, avroStyle{named: true})
 	if named.err != nil {
 		p.Warning = fmt.Errorf("cannot add the type names: %w", named.err)
 		return p
-	}
-	if p.Unwrapped == nil && named.hasWrapper {
-		p.Unwrapped = &Payload{Data: p.Data, Readable: p.Readable}
 	}
 	p.Data = named.out
 	return p

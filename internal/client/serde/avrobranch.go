@@ -27,8 +27,6 @@ func (t *avroTranscoder) union(of *avro.Type, depth int) {
 	t.hasReadable = t.hasReadable || isAmongRecords
 	switch plain := slices.Clip(t.out[start:]); {
 	case t.named && acceptsTypeMember(branch): // the record has its name
-	case t.named && isMap(branch): // a later version can have a record that it fits
-		t.wrap(start, branch)
 	case t.named && isFloat(branch) && isWholeNumber(plain) && t.selects(of, index, append(plain, ".0"...)):
 		t.raw(".0")
 	case isAmongRecords && t.readable:
@@ -39,16 +37,11 @@ func (t *avroTranscoder) union(of *avro.Type, depth int) {
 	case isFloat(branch) && isWholeNumber(plain) && t.selects(of, index, append(plain, ".0"...)):
 		t.raw(".0")
 	case !t.unwrapped:
-		t.wrap(start, branch)
+		t.hasWrapper = true
+		wrapper := jsonWriter{out: []byte("{")}
+		wrapper.key(branch.FullName())
+		t.out = append(slices.Insert(t.out, start, wrapper.out...), '}')
 	}
-}
-
-// wrap moves the value at an offset of the output into an object that names its branch.
-func (t *avroTranscoder) wrap(start int, branch *avro.Type) {
-	t.hasWrapper = true
-	wrapper := jsonWriter{out: []byte("{")}
-	wrapper.key(branch.FullName())
-	t.out = append(slices.Insert(t.out, start, wrapper.out...), '}')
 }
 
 func hasSeveralRecords(union *avro.Type) bool {

@@ -18,8 +18,8 @@ type Decoder struct {
 	// Keys and Values hold local schemas by topic, which take precedence over the registry. The schema of "" applies
 	// to all other topics.
 	Keys, Values map[string]*Schema
-	// TypeNames names the Protobuf message of each payload, each Avro record, and each map in a union, so that the
-	// output keeps its types with any version of the schema.
+	// TypeNames names the Protobuf message of each payload and each Avro record, so that they keep their types in
+	// another version of the schema.
 	TypeNames bool
 
 	keyAs, valueAs, headersAs choice

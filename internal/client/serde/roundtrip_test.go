@@ -247,7 +247,7 @@ func TestTypeNamesKeepTheTypeInEveryVersion(t *testing.T) {
 		{file, `message Refunded { int32 id = 1; } ` + file, "\x00\x08\x07", `{"@type":"Created","id":7}`, "\x02\x02\x08\x07"},
 		{`["null",` + created + `]`, twinEvents, "\x02\x0e", `{"@type":"Created","id":7}`, "\x00\x0e"},
 		{created, twinEvents, "\x0e", `{"@type":"Created","id":7}`, "\x00\x0e"},
-		{`["null",` + counts + `]`, `[` + created + `,` + counts + `]`, "\x02\x02\x04id\x0e\x00", `{"map":{"id":7}}`, "\x02\x02\x04id\x0e\x00"},
+		{`["null",` + counts + `]`, counts, "\x02\x02\x04id\x0e\x00", `{"id":7}`, "\x02\x04id\x0e\x00"},
 		{`["null","double"]`, `["long","double"]`, "\x02\x00\x00\x00\x00\x00\x00\xf0\x3f", `1.0`, "\x02\x00\x00\x00\x00\x00\x00\xf0\x3f"},
 		{jsonLD, jsonLD, "\x00\x10\x07", `{"@type":"A","id":7,"kind":null}`, "\x00\x10\x07"},
 		{jsonLD, `message B { int32 id = 2; } ` + jsonLD, "\x00\x10\x07", `{"@type":"A","id":7,"kind":null}`, "\x02\x02\x10\x07"},
