@@ -123,6 +123,8 @@ func (s *sourceGroups) readShares(ctx context.Context, client kmsg.Requestor, gr
 		err := s.readStarts(ctx, client, batch, coordinatorOffline)
 		s.checkRead(batch, err)
 		switch took := time.Since(began); {
+		case err != nil && !slices.ContainsFunc(batch, func(g *sourceGroup) bool { return g.read }):
+			return // an overloaded Kafka keeps processing abandoned requests
 		case err != nil: // further small requests would only multiply the timeout
 			size = batchSize
 		case took < callTimeout/10:

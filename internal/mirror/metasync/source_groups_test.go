@@ -50,6 +50,19 @@ func TestRequestsForShareGroupsFitTheSourcesSpeed(t *testing.T) {
 	}
 }
 
+func TestAnOverloadedSourceGetsNoFurtherRequestsForShareGroups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, source := &sourceGroups{byID: map[string]*sourceGroup{}}, &slowShares{perGroup: time.Minute}
+		for i := range 1000 {
+			s.byID[fmt.Sprint(i)] = &sourceGroup{id: fmt.Sprint(i), typ: typeShare}
+		}
+		s.readOffsets(t.Context(), source, nil, false)
+		if len(s.errs) == 0 || source.requests != 1 {
+			t.Errorf("got %d requests, and the errors %v", source.requests, s.errs)
+		}
+	})
+}
+
 // unnamedOffset responds with offset 7 in a topic whose name the library has failed to look up. It adds the error code.
 type unnamedOffset metadata.ID
 
