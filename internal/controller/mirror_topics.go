@@ -231,7 +231,13 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 			point = knownPoint(c.GetPoints()[i])
 		}
 		state := &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING, Point: point, Unconfirmed: p.Replicas}
-		state.Failback = len(c.GetSourceEpochs()) > 0 && d.img.FeatureLevel(metadata.MirrorVersion) >= metadata.LevelStandby
+		switch {
+		case d.img.FeatureLevel(metadata.MirrorVersion) < metadata.LevelStandby:
+		case len(c.GetSourceEpochs()) > 0:
+			state.Failback = true
+		default:
+			state.Undone = &clusterv1.MirrorUndone{TruncatedEpoch: p.Mirror().GetTruncatedEpoch(), OwnEpoch: p.Mirror().GetOwnEpoch()}
+		}
 		stable := point.GetOffset()
 		if i < len(c.GetStableOffsets()) {
 			stable = min(stable, max(c.GetStableOffsets()[i], 0))

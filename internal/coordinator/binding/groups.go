@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/semaphore"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/coordinator"
@@ -55,15 +54,13 @@ type Groups struct {
 
 	mirrored atomic.Bool // an image had a mirror or a mirrored topic
 	copies   copyFence
-	// shareCopies keeps the reset of a client from coming between a copy's read of the share state and its write. Copies
-	// acquire 1, and resets allShareCopies.
-	shareCopies *semaphore.Weighted
+	// shareStarts keeps the reset of a client from coming between a copy's read of the share state and its write.
+	shareStarts groupLocks
 }
 
 // NewGroups returns a group coordinator without shards.
 func NewGroups(o Options, s GroupSettings) *Groups {
 	g := &Groups{settings: s, account: group.NewAccount(maxPendingMembers, s.MemberBytes, o.Registerer)}
-	g.shareCopies = semaphore.NewWeighted(allShareCopies)
 	g.assignable.Store(metadata.Empty())
 	machine := group.Options{
 		MinSessionTimeout:     s.MinSessionTimeout,

@@ -111,10 +111,11 @@ func (g *Groups) copyGroup(ctx context.Context, req *mirrorv1.CopyRequest, from 
 	}
 	store, err := (*group.Machine).CopyOffsets, error(nil)
 	if from.GetShare() {
-		if err := g.shareCopies.Acquire(ctx, 1); err != nil {
-			return group.CopyAnswer{Err: err}
+		unlock, lockErr := g.shareStarts.lock(ctx, id)
+		if lockErr != nil {
+			return group.CopyAnswer{Err: lockErr}
 		}
-		defer g.shareCopies.Release(1)
+		defer unlock()
 		store, err = (*group.Machine).CopyStartOffsets, g.markStored(ctx, id, offsets)
 	}
 	var a group.CopyAnswer
@@ -198,9 +199,14 @@ func (g *Groups) markStored(ctx context.Context, groupID string, offsets []group
 
 // delivered reports whether this cluster has served a share group since it began to mirror the partition. A leader
 // records its epoch before its first delivery, and a mirrored partition's epochs are above 0 and above its last failback's.
+// Progress that an undo has kept counts too.
 func delivered(img *metadata.Image, key sharestate.Key, s sharestate.Summary) bool {
 	p := img.Partition(key.Topic, key.Partition)
-	return p != nil && s.LeaderEpoch > p.Mirror().GetTruncatedEpoch()
+	if p == nil {
+		return false
+	}
+	truncated := p.Mirror().GetTruncatedEpoch()
+	return s.LeaderEpoch > truncated || s.Replaced.Since(truncated)
 }
 
 // ListCopied returns the groups that have offsets in the topics which a mirror is copying, except those that have only ever

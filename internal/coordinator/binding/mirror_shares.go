@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 
@@ -27,9 +26,11 @@ func shareMirror(img *metadata.Image, key sharestate.Key) (sharestate.Mirror, bo
 	if p == nil || img.Mirror(t.Mirror.GetMirror()) == nil && t.Mirror.GetState() != clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER {
 		return sharestate.Mirror{}, false
 	}
+	undone := p.Mirror().GetUndone()
 	return sharestate.Mirror{
 		Copying:     p.Mirror().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_COPYING || p.Truncating(),
 		LeaderEpoch: p.LeaderEpoch, TruncatedEpoch: p.Mirror().GetTruncatedEpoch(),
+		Undone: sharestate.Copy{TruncatedEpoch: undone.GetTruncatedEpoch(), OwnEpoch: undone.GetOwnEpoch()},
 	}, true
 }
 
@@ -79,7 +80,8 @@ func (p shareProgress) moved() bool {
 // delivery counts and pending dead letters. A group that the source lacks keeps its state, unless it has started after the
 // cutover.
 func (p shareProgress) drilled() bool {
-	return p.used() && (p.Replaced.StartOffset >= 0 || p.Replaced.LeaderEpoch >= p.partition.Mirror().GetOwnEpoch())
+	m := p.partition.Mirror()
+	return p.used() && !p.Replaced.Outlasts(sharestate.Copy{TruncatedEpoch: m.GetTruncatedEpoch(), OwnEpoch: m.GetOwnEpoch()})
 }
 
 // addShareState adds the copied start offsets of a share group with their topics, and marks it if it has moved here.
@@ -196,8 +198,6 @@ func revertedStarts(progress []shareProgress) map[int32]int64 {
 	return offsets
 }
 
-const allShareCopies = math.MaxInt32
-
 // KeepReset runs a client's reset of a share group, and stops mirrors from replacing those start offsets. It first reads their state
 // as a leader does before its first delivery, so that the group counts as moved, and an undo knows the copied start offsets.
 func (g *Groups) KeepReset(ctx context.Context, groupID string, offsets group.StartOffsets, reset func() error) error {
@@ -205,10 +205,11 @@ func (g *Groups) KeepReset(ctx context.Context, groupID string, offsets group.St
 	if len(keys) == 0 {
 		return reset()
 	}
-	if err := g.shareCopies.Acquire(ctx, allShareCopies); err != nil {
+	unlock, err := g.shareStarts.lock(ctx, groupID)
+	if err != nil {
 		return err
 	}
-	defer g.shareCopies.Release(allShareCopies)
+	defer unlock()
 	unset, err := g.withoutStart(ctx, keys)
 	if err != nil {
 		return coordinator.ErrLoading

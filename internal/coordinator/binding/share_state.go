@@ -127,6 +127,11 @@ func (s *ShareState) serve(ctx context.Context, r *shareRequest) *sharev1.Respon
 		return s.serveWaits(ctx, r)
 	case sharev1.Operation_OPERATION_RESTORE:
 		return r.response(sharestate.State{}, s.groups.restoreShareState(ctx, r.key))
+	case sharev1.Operation_OPERATION_READ:
+		// The read of an undo's truncation must find that undo in this node's metadata.
+		if mirror, mirrored := shareMirror(s.Image(), r.key); mirrored && mirror.LeaderEpoch < r.fence.LeaderEpoch {
+			return r.response(sharestate.State{}, shareUnavailable("the coordinator's metadata is older than the leader's"))
+		}
 	}
 	submit := s.SubmitWrite
 	if r.op == sharev1.Operation_OPERATION_SUMMARY {

@@ -215,7 +215,7 @@ func (m *Machine) sweepAfter(d time.Duration) []coordinator.Timer {
 // so the mirror would no longer replace the state.
 func (m *Machine) awaitsCopy(key Key, s State) bool {
 	mirror, mirrored := m.o.Mirror(key)
-	return mirrored && mirror.Copying && s.LeaderEpoch <= mirror.TruncatedEpoch
+	return mirrored && mirror.Copying && s.LeaderEpoch <= mirror.TruncatedEpoch && !s.Replaced.Since(mirror.TruncatedEpoch)
 }
 
 // Expire implements coordinator.Machine. It sweeps all share partitions.

@@ -71,12 +71,25 @@ type Mirror struct {
 	Copying bool // false after the cutover
 	// TruncatedEpoch is the leader epoch of its last undo or failback, which outdates a Replaced.
 	LeaderEpoch, TruncatedEpoch int32
+	// Undone is set while an undo truncates the partition.
+	Undone Copy
+}
+
+// Copy is the range of leader epochs in which a partition was a copy. It excludes both bounds.
+type Copy struct{ TruncatedEpoch, OwnEpoch int32 }
+
+// Outlasts reports whether the undo of a cutover keeps the state: the group has started in this cluster while the
+// partition was a copy, without a copied start offset. r may be nil.
+func (r *Replaced) Outlasts(c Copy) bool {
+	return r.Since(c.TruncatedEpoch) && r.LeaderEpoch < c.OwnEpoch && r.StartOffset == delivery.NoOffset
 }
 
 // keepCopied records the start offset, unless that has happened since the partition last became a copy.
 func (s *State) keepCopied(m Mirror) {
 	switch {
 	case s.Replaced.Since(m.TruncatedEpoch):
+	case s.Replaced.Outlasts(m.Undone): // the mirror must not replace the progress that the undo keeps
+		s.Replaced = &Replaced{StartOffset: delivery.NoOffset, LeaderEpoch: m.TruncatedEpoch + 1}
 	case m.LeaderEpoch <= m.TruncatedEpoch: // the truncation is cutting the state
 	case !m.Copying && s.StartOffset == 0 && s.End() == 0: // an undo may have restarted the partition, and the next one must too
 		s.Replaced = &Replaced{StartOffset: 0, LeaderEpoch: m.LeaderEpoch}

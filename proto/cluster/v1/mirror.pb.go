@@ -259,7 +259,7 @@ func (x ChangeMirror_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMirror_Action.Descriptor instead.
 func (ChangeMirror_Action) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{11, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{12, 0}
 }
 
 // The comparisons with the source. If there are too many notes, those of topic configurations are omitted first.
@@ -341,7 +341,7 @@ func (x MirrorFindings_Check) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorFindings_Check.Descriptor instead.
 func (MirrorFindings_Check) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15, 0}
 }
 
 // Mirror selects what is copied from a source cluster. The source's addresses and credentials are node settings.
@@ -881,7 +881,9 @@ type MirrorPartition struct {
 	Stamps bool `protobuf:"varint,152,opt,name=stamps,proto3" json:"stamps,omitempty"`
 	// The stamp of the last such truncation that has ended, or of a disk snapshot that has led since, or 0. A log with a
 	// lower stamp may have discarded records.
-	Stamp         int32 `protobuf:"varint,153,opt,name=stamp,proto3" json:"stamp,omitempty"`
+	Stamp int32 `protobuf:"varint,153,opt,name=stamp,proto3" json:"stamp,omitempty"`
+	// TRUNCATING: set in an undo. From chronik.mirror.version 2 on.
+	Undone        *MirrorUndone `protobuf:"bytes,154,opt,name=undone,proto3" json:"undone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1000,6 +1002,66 @@ func (x *MirrorPartition) GetStamp() int32 {
 	return 0
 }
 
+func (x *MirrorPartition) GetUndone() *MirrorUndone {
+	if x != nil {
+		return x.Undone
+	}
+	return nil
+}
+
+// MirrorUndone has the epochs of a MirrorPartition before an undo. The partition was a copy between them.
+type MirrorUndone struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	TruncatedEpoch int32                  `protobuf:"varint,1,opt,name=truncated_epoch,json=truncatedEpoch,proto3" json:"truncated_epoch,omitempty"`
+	OwnEpoch       int32                  `protobuf:"varint,2,opt,name=own_epoch,json=ownEpoch,proto3" json:"own_epoch,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *MirrorUndone) Reset() {
+	*x = MirrorUndone{}
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorUndone) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorUndone) ProtoMessage() {}
+
+func (x *MirrorUndone) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorUndone.ProtoReflect.Descriptor instead.
+func (*MirrorUndone) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *MirrorUndone) GetTruncatedEpoch() int32 {
+	if x != nil {
+		return x.TruncatedEpoch
+	}
+	return 0
+}
+
+func (x *MirrorUndone) GetOwnEpoch() int32 {
+	if x != nil {
+		return x.OwnEpoch
+	}
+	return 0
+}
+
 // PutMirror creates a mirror, or replaces the selection and the rate limit of an existing one.
 type PutMirror struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1011,7 +1073,7 @@ type PutMirror struct {
 
 func (x *PutMirror) Reset() {
 	*x = PutMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[7]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1023,7 +1085,7 @@ func (x *PutMirror) String() string {
 func (*PutMirror) ProtoMessage() {}
 
 func (x *PutMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[7]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1036,7 +1098,7 @@ func (x *PutMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutMirror.ProtoReflect.Descriptor instead.
 func (*PutMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{7}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PutMirror) GetMirror() *Mirror {
@@ -1063,7 +1125,7 @@ type DeleteMirror struct {
 
 func (x *DeleteMirror) Reset() {
 	*x = DeleteMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[8]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1075,7 +1137,7 @@ func (x *DeleteMirror) String() string {
 func (*DeleteMirror) ProtoMessage() {}
 
 func (x *DeleteMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[8]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1088,7 +1150,7 @@ func (x *DeleteMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMirror.ProtoReflect.Descriptor instead.
 func (*DeleteMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{8}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DeleteMirror) GetName() string {
@@ -1113,7 +1175,7 @@ type MirrorSourceTopic struct {
 
 func (x *MirrorSourceTopic) Reset() {
 	*x = MirrorSourceTopic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[9]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1125,7 +1187,7 @@ func (x *MirrorSourceTopic) String() string {
 func (*MirrorSourceTopic) ProtoMessage() {}
 
 func (x *MirrorSourceTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[9]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1138,7 +1200,7 @@ func (x *MirrorSourceTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorSourceTopic.ProtoReflect.Descriptor instead.
 func (*MirrorSourceTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{9}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *MirrorSourceTopic) GetName() string {
@@ -1185,7 +1247,7 @@ type SyncMirrorTopic struct {
 
 func (x *SyncMirrorTopic) Reset() {
 	*x = SyncMirrorTopic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[10]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1197,7 +1259,7 @@ func (x *SyncMirrorTopic) String() string {
 func (*SyncMirrorTopic) ProtoMessage() {}
 
 func (x *SyncMirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[10]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1210,7 +1272,7 @@ func (x *SyncMirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncMirrorTopic.ProtoReflect.Descriptor instead.
 func (*SyncMirrorTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{10}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SyncMirrorTopic) GetMirror() string {
@@ -1255,7 +1317,7 @@ type ChangeMirror struct {
 
 func (x *ChangeMirror) Reset() {
 	*x = ChangeMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[11]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1267,7 +1329,7 @@ func (x *ChangeMirror) String() string {
 func (*ChangeMirror) ProtoMessage() {}
 
 func (x *ChangeMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[11]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1280,7 +1342,7 @@ func (x *ChangeMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMirror.ProtoReflect.Descriptor instead.
 func (*ChangeMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{11}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ChangeMirror) GetMirror() string {
@@ -1326,7 +1388,7 @@ type FinishPromotion struct {
 
 func (x *FinishPromotion) Reset() {
 	*x = FinishPromotion{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[12]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1338,7 +1400,7 @@ func (x *FinishPromotion) String() string {
 func (*FinishPromotion) ProtoMessage() {}
 
 func (x *FinishPromotion) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[12]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1351,7 +1413,7 @@ func (x *FinishPromotion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishPromotion.ProtoReflect.Descriptor instead.
 func (*FinishPromotion) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{12}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FinishPromotion) GetTopicId() []byte {
@@ -1395,7 +1457,7 @@ type SetOffsetsAhead struct {
 
 func (x *SetOffsetsAhead) Reset() {
 	*x = SetOffsetsAhead{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1407,7 +1469,7 @@ func (x *SetOffsetsAhead) String() string {
 func (*SetOffsetsAhead) ProtoMessage() {}
 
 func (x *SetOffsetsAhead) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1420,7 +1482,7 @@ func (x *SetOffsetsAhead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOffsetsAhead.ProtoReflect.Descriptor instead.
 func (*SetOffsetsAhead) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{13}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SetOffsetsAhead) GetTerm() uint64 {
@@ -1451,7 +1513,7 @@ type MirrorFindings struct {
 
 func (x *MirrorFindings) Reset() {
 	*x = MirrorFindings{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1463,7 +1525,7 @@ func (x *MirrorFindings) String() string {
 func (*MirrorFindings) ProtoMessage() {}
 
 func (x *MirrorFindings) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1476,7 +1538,7 @@ func (x *MirrorFindings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings.ProtoReflect.Descriptor instead.
 func (*MirrorFindings) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *MirrorFindings) GetMirror() string {
@@ -1520,7 +1582,7 @@ type SetMirrorFindings struct {
 
 func (x *SetMirrorFindings) Reset() {
 	*x = SetMirrorFindings{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1594,7 @@ func (x *SetMirrorFindings) String() string {
 func (*SetMirrorFindings) ProtoMessage() {}
 
 func (x *SetMirrorFindings) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1607,7 @@ func (x *SetMirrorFindings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMirrorFindings.ProtoReflect.Descriptor instead.
 func (*SetMirrorFindings) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SetMirrorFindings) GetTerm() uint64 {
@@ -1581,7 +1643,7 @@ type ReverseMirrorTopic struct {
 
 func (x *ReverseMirrorTopic) Reset() {
 	*x = ReverseMirrorTopic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1593,7 +1655,7 @@ func (x *ReverseMirrorTopic) String() string {
 func (*ReverseMirrorTopic) ProtoMessage() {}
 
 func (x *ReverseMirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1606,7 +1668,7 @@ func (x *ReverseMirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReverseMirrorTopic.ProtoReflect.Descriptor instead.
 func (*ReverseMirrorTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReverseMirrorTopic) GetMirror() string {
@@ -1670,7 +1732,7 @@ type ReportMirror struct {
 
 func (x *ReportMirror) Reset() {
 	*x = ReportMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1682,7 +1744,7 @@ func (x *ReportMirror) String() string {
 func (*ReportMirror) ProtoMessage() {}
 
 func (x *ReportMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1695,7 +1757,7 @@ func (x *ReportMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror.ProtoReflect.Descriptor instead.
 func (*ReportMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReportMirror) GetBrokerId() int32 {
@@ -1730,7 +1792,7 @@ type MirrorSourceTopic_Config struct {
 
 func (x *MirrorSourceTopic_Config) Reset() {
 	*x = MirrorSourceTopic_Config{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1742,7 +1804,7 @@ func (x *MirrorSourceTopic_Config) String() string {
 func (*MirrorSourceTopic_Config) ProtoMessage() {}
 
 func (x *MirrorSourceTopic_Config) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1755,7 +1817,7 @@ func (x *MirrorSourceTopic_Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorSourceTopic_Config.ProtoReflect.Descriptor instead.
 func (*MirrorSourceTopic_Config) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{9, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{10, 0}
 }
 
 func (x *MirrorSourceTopic_Config) GetName() string {
@@ -1784,7 +1846,7 @@ type SetOffsetsAhead_Topic struct {
 
 func (x *SetOffsetsAhead_Topic) Reset() {
 	*x = SetOffsetsAhead_Topic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1796,7 +1858,7 @@ func (x *SetOffsetsAhead_Topic) String() string {
 func (*SetOffsetsAhead_Topic) ProtoMessage() {}
 
 func (x *SetOffsetsAhead_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1809,7 +1871,7 @@ func (x *SetOffsetsAhead_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOffsetsAhead_Topic.ProtoReflect.Descriptor instead.
 func (*SetOffsetsAhead_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{13, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14, 0}
 }
 
 func (x *SetOffsetsAhead_Topic) GetTopicId() []byte {
@@ -1847,7 +1909,7 @@ type MirrorFindings_Note struct {
 
 func (x *MirrorFindings_Note) Reset() {
 	*x = MirrorFindings_Note{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1859,7 +1921,7 @@ func (x *MirrorFindings_Note) String() string {
 func (*MirrorFindings_Note) ProtoMessage() {}
 
 func (x *MirrorFindings_Note) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1872,7 +1934,7 @@ func (x *MirrorFindings_Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings_Note.ProtoReflect.Descriptor instead.
 func (*MirrorFindings_Note) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15, 0}
 }
 
 func (x *MirrorFindings_Note) GetCheck() MirrorFindings_Check {
@@ -1930,7 +1992,7 @@ type MirrorFindings_LateWrites struct {
 
 func (x *MirrorFindings_LateWrites) Reset() {
 	*x = MirrorFindings_LateWrites{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1942,7 +2004,7 @@ func (x *MirrorFindings_LateWrites) String() string {
 func (*MirrorFindings_LateWrites) ProtoMessage() {}
 
 func (x *MirrorFindings_LateWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1955,7 +2017,7 @@ func (x *MirrorFindings_LateWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings_LateWrites.ProtoReflect.Descriptor instead.
 func (*MirrorFindings_LateWrites) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14, 1}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15, 1}
 }
 
 func (x *MirrorFindings_LateWrites) GetTopic() isMirrorFindings_LateWrites_Topic {
@@ -2045,7 +2107,7 @@ type MirrorFindings_Incarnation struct {
 
 func (x *MirrorFindings_Incarnation) Reset() {
 	*x = MirrorFindings_Incarnation{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2057,7 +2119,7 @@ func (x *MirrorFindings_Incarnation) String() string {
 func (*MirrorFindings_Incarnation) ProtoMessage() {}
 
 func (x *MirrorFindings_Incarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2070,7 +2132,7 @@ func (x *MirrorFindings_Incarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings_Incarnation.ProtoReflect.Descriptor instead.
 func (*MirrorFindings_Incarnation) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14, 2}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15, 2}
 }
 
 func (x *MirrorFindings_Incarnation) GetCheck() MirrorFindings_Check {
@@ -2124,7 +2186,7 @@ type ReportMirror_Partition struct {
 
 func (x *ReportMirror_Partition) Reset() {
 	*x = ReportMirror_Partition{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2136,7 +2198,7 @@ func (x *ReportMirror_Partition) String() string {
 func (*ReportMirror_Partition) ProtoMessage() {}
 
 func (x *ReportMirror_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2149,7 +2211,7 @@ func (x *ReportMirror_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror_Partition.ProtoReflect.Descriptor instead.
 func (*ReportMirror_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{18, 0}
 }
 
 func (x *ReportMirror_Partition) GetTopicId() []byte {
@@ -2288,7 +2350,7 @@ type ReportMirror_Aborting struct {
 
 func (x *ReportMirror_Aborting) Reset() {
 	*x = ReportMirror_Aborting{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2300,7 +2362,7 @@ func (x *ReportMirror_Aborting) String() string {
 func (*ReportMirror_Aborting) ProtoMessage() {}
 
 func (x *ReportMirror_Aborting) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2313,7 +2375,7 @@ func (x *ReportMirror_Aborting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror_Aborting.ProtoReflect.Descriptor instead.
 func (*ReportMirror_Aborting) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17, 1}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{18, 1}
 }
 
 func (x *ReportMirror_Aborting) GetTransactions() []*MirrorTransaction {
@@ -2383,7 +2445,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12%\n" +
 	"\x0eproducer_epoch\x18\x02 \x01(\x05R\rproducerEpoch\x12!\n" +
-	"\ffirst_offset\x18\x03 \x01(\x03R\vfirstOffset\"\x8f\x04\n" +
+	"\ffirst_offset\x18\x03 \x01(\x03R\vfirstOffset\"\xca\x04\n" +
 	"\x0fMirrorPartition\x125\n" +
 	"\x05phase\x18\x01 \x01(\x0e2\x1f.chronik.cluster.v1.MirrorPhaseR\x05phase\x12>\n" +
 	"\bprogress\x18\x02 \x01(\v2\".chronik.cluster.v1.MirrorProgressR\bprogress\x125\n" +
@@ -2397,8 +2459,12 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"tier_limit\x18\x96\x01 \x01(\x03H\x00R\ttierLimit\x88\x01\x01\x12\x1b\n" +
 	"\bfailback\x18\x97\x01 \x01(\bR\bfailback\x12\x17\n" +
 	"\x06stamps\x18\x98\x01 \x01(\bR\x06stamps\x12\x15\n" +
-	"\x05stamp\x18\x99\x01 \x01(\x05R\x05stampB\r\n" +
-	"\v_tier_limit\"W\n" +
+	"\x05stamp\x18\x99\x01 \x01(\x05R\x05stamp\x129\n" +
+	"\x06undone\x18\x9a\x01 \x01(\v2 .chronik.cluster.v1.MirrorUndoneR\x06undoneB\r\n" +
+	"\v_tier_limit\"T\n" +
+	"\fMirrorUndone\x12'\n" +
+	"\x0ftruncated_epoch\x18\x01 \x01(\x05R\x0etruncatedEpoch\x12\x1b\n" +
+	"\town_epoch\x18\x02 \x01(\x05R\bownEpoch\"W\n" +
 	"\tPutMirror\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12\x16\n" +
 	"\x06create\x18\x02 \x01(\bR\x06create\"\"\n" +
@@ -2545,7 +2611,7 @@ func file_chronik_cluster_v1_mirror_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_cluster_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_chronik_cluster_v1_mirror_proto_goTypes = []any{
 	(MirrorState)(0),                   // 0: chronik.cluster.v1.MirrorState
 	(MirrorPhase)(0),                   // 1: chronik.cluster.v1.MirrorPhase
@@ -2559,24 +2625,25 @@ var file_chronik_cluster_v1_mirror_proto_goTypes = []any{
 	(*MirrorProgress)(nil),             // 9: chronik.cluster.v1.MirrorProgress
 	(*MirrorTransaction)(nil),          // 10: chronik.cluster.v1.MirrorTransaction
 	(*MirrorPartition)(nil),            // 11: chronik.cluster.v1.MirrorPartition
-	(*PutMirror)(nil),                  // 12: chronik.cluster.v1.PutMirror
-	(*DeleteMirror)(nil),               // 13: chronik.cluster.v1.DeleteMirror
-	(*MirrorSourceTopic)(nil),          // 14: chronik.cluster.v1.MirrorSourceTopic
-	(*SyncMirrorTopic)(nil),            // 15: chronik.cluster.v1.SyncMirrorTopic
-	(*ChangeMirror)(nil),               // 16: chronik.cluster.v1.ChangeMirror
-	(*FinishPromotion)(nil),            // 17: chronik.cluster.v1.FinishPromotion
-	(*SetOffsetsAhead)(nil),            // 18: chronik.cluster.v1.SetOffsetsAhead
-	(*MirrorFindings)(nil),             // 19: chronik.cluster.v1.MirrorFindings
-	(*SetMirrorFindings)(nil),          // 20: chronik.cluster.v1.SetMirrorFindings
-	(*ReverseMirrorTopic)(nil),         // 21: chronik.cluster.v1.ReverseMirrorTopic
-	(*ReportMirror)(nil),               // 22: chronik.cluster.v1.ReportMirror
-	(*MirrorSourceTopic_Config)(nil),   // 23: chronik.cluster.v1.MirrorSourceTopic.Config
-	(*SetOffsetsAhead_Topic)(nil),      // 24: chronik.cluster.v1.SetOffsetsAhead.Topic
-	(*MirrorFindings_Note)(nil),        // 25: chronik.cluster.v1.MirrorFindings.Note
-	(*MirrorFindings_LateWrites)(nil),  // 26: chronik.cluster.v1.MirrorFindings.LateWrites
-	(*MirrorFindings_Incarnation)(nil), // 27: chronik.cluster.v1.MirrorFindings.Incarnation
-	(*ReportMirror_Partition)(nil),     // 28: chronik.cluster.v1.ReportMirror.Partition
-	(*ReportMirror_Aborting)(nil),      // 29: chronik.cluster.v1.ReportMirror.Aborting
+	(*MirrorUndone)(nil),               // 12: chronik.cluster.v1.MirrorUndone
+	(*PutMirror)(nil),                  // 13: chronik.cluster.v1.PutMirror
+	(*DeleteMirror)(nil),               // 14: chronik.cluster.v1.DeleteMirror
+	(*MirrorSourceTopic)(nil),          // 15: chronik.cluster.v1.MirrorSourceTopic
+	(*SyncMirrorTopic)(nil),            // 16: chronik.cluster.v1.SyncMirrorTopic
+	(*ChangeMirror)(nil),               // 17: chronik.cluster.v1.ChangeMirror
+	(*FinishPromotion)(nil),            // 18: chronik.cluster.v1.FinishPromotion
+	(*SetOffsetsAhead)(nil),            // 19: chronik.cluster.v1.SetOffsetsAhead
+	(*MirrorFindings)(nil),             // 20: chronik.cluster.v1.MirrorFindings
+	(*SetMirrorFindings)(nil),          // 21: chronik.cluster.v1.SetMirrorFindings
+	(*ReverseMirrorTopic)(nil),         // 22: chronik.cluster.v1.ReverseMirrorTopic
+	(*ReportMirror)(nil),               // 23: chronik.cluster.v1.ReportMirror
+	(*MirrorSourceTopic_Config)(nil),   // 24: chronik.cluster.v1.MirrorSourceTopic.Config
+	(*SetOffsetsAhead_Topic)(nil),      // 25: chronik.cluster.v1.SetOffsetsAhead.Topic
+	(*MirrorFindings_Note)(nil),        // 26: chronik.cluster.v1.MirrorFindings.Note
+	(*MirrorFindings_LateWrites)(nil),  // 27: chronik.cluster.v1.MirrorFindings.LateWrites
+	(*MirrorFindings_Incarnation)(nil), // 28: chronik.cluster.v1.MirrorFindings.Incarnation
+	(*ReportMirror_Partition)(nil),     // 29: chronik.cluster.v1.ReportMirror.Partition
+	(*ReportMirror_Aborting)(nil),      // 30: chronik.cluster.v1.ReportMirror.Aborting
 }
 var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	0,  // 0: chronik.cluster.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorState
@@ -2586,30 +2653,31 @@ var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	9,  // 4: chronik.cluster.v1.MirrorPartition.progress:type_name -> chronik.cluster.v1.MirrorProgress
 	8,  // 5: chronik.cluster.v1.MirrorPartition.point:type_name -> chronik.cluster.v1.MirrorPoint
 	10, // 6: chronik.cluster.v1.MirrorPartition.aborted:type_name -> chronik.cluster.v1.MirrorTransaction
-	5,  // 7: chronik.cluster.v1.PutMirror.mirror:type_name -> chronik.cluster.v1.Mirror
-	23, // 8: chronik.cluster.v1.MirrorSourceTopic.configs:type_name -> chronik.cluster.v1.MirrorSourceTopic.Config
-	14, // 9: chronik.cluster.v1.SyncMirrorTopic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	3,  // 10: chronik.cluster.v1.ChangeMirror.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
-	8,  // 11: chronik.cluster.v1.FinishPromotion.source_ends:type_name -> chronik.cluster.v1.MirrorPoint
-	24, // 12: chronik.cluster.v1.SetOffsetsAhead.topics:type_name -> chronik.cluster.v1.SetOffsetsAhead.Topic
-	25, // 13: chronik.cluster.v1.MirrorFindings.notes:type_name -> chronik.cluster.v1.MirrorFindings.Note
-	26, // 14: chronik.cluster.v1.MirrorFindings.late_writes:type_name -> chronik.cluster.v1.MirrorFindings.LateWrites
-	27, // 15: chronik.cluster.v1.MirrorFindings.incarnations:type_name -> chronik.cluster.v1.MirrorFindings.Incarnation
-	19, // 16: chronik.cluster.v1.SetMirrorFindings.findings:type_name -> chronik.cluster.v1.MirrorFindings
-	8,  // 17: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	28, // 18: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
-	7,  // 19: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
-	4,  // 20: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
-	4,  // 21: chronik.cluster.v1.MirrorFindings.Incarnation.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
-	9,  // 22: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
-	29, // 23: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
-	8,  // 24: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
-	10, // 25: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	12, // 7: chronik.cluster.v1.MirrorPartition.undone:type_name -> chronik.cluster.v1.MirrorUndone
+	5,  // 8: chronik.cluster.v1.PutMirror.mirror:type_name -> chronik.cluster.v1.Mirror
+	24, // 9: chronik.cluster.v1.MirrorSourceTopic.configs:type_name -> chronik.cluster.v1.MirrorSourceTopic.Config
+	15, // 10: chronik.cluster.v1.SyncMirrorTopic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	3,  // 11: chronik.cluster.v1.ChangeMirror.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
+	8,  // 12: chronik.cluster.v1.FinishPromotion.source_ends:type_name -> chronik.cluster.v1.MirrorPoint
+	25, // 13: chronik.cluster.v1.SetOffsetsAhead.topics:type_name -> chronik.cluster.v1.SetOffsetsAhead.Topic
+	26, // 14: chronik.cluster.v1.MirrorFindings.notes:type_name -> chronik.cluster.v1.MirrorFindings.Note
+	27, // 15: chronik.cluster.v1.MirrorFindings.late_writes:type_name -> chronik.cluster.v1.MirrorFindings.LateWrites
+	28, // 16: chronik.cluster.v1.MirrorFindings.incarnations:type_name -> chronik.cluster.v1.MirrorFindings.Incarnation
+	20, // 17: chronik.cluster.v1.SetMirrorFindings.findings:type_name -> chronik.cluster.v1.MirrorFindings
+	8,  // 18: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	29, // 19: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
+	7,  // 20: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
+	4,  // 21: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
+	4,  // 22: chronik.cluster.v1.MirrorFindings.Incarnation.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
+	9,  // 23: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	30, // 24: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
+	8,  // 25: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
+	10, // 26: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_mirror_proto_init() }
@@ -2618,12 +2686,12 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 		return
 	}
 	file_chronik_cluster_v1_mirror_proto_msgTypes[6].OneofWrappers = []any{}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[18].OneofWrappers = []any{}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[21].OneofWrappers = []any{
+	file_chronik_cluster_v1_mirror_proto_msgTypes[19].OneofWrappers = []any{}
+	file_chronik_cluster_v1_mirror_proto_msgTypes[22].OneofWrappers = []any{
 		(*MirrorFindings_LateWrites_TopicId)(nil),
 		(*MirrorFindings_LateWrites_Uncopied)(nil),
 	}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[23].OneofWrappers = []any{
+	file_chronik_cluster_v1_mirror_proto_msgTypes[24].OneofWrappers = []any{
 		(*ReportMirror_Partition_RaiseEpoch)(nil),
 		(*ReportMirror_Partition_Stop)(nil),
 		(*ReportMirror_Partition_Aborting)(nil),
@@ -2636,7 +2704,7 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_mirror_proto_rawDesc), len(file_chronik_cluster_v1_mirror_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

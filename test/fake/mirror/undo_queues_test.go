@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"strconv"
@@ -210,5 +211,63 @@ func TestAQueueReadsAnAddedPartitionFromItsStartAfterADrill(t *testing.T) {
 				return !slices.ContainsFunc(img.TopicByName("jobs").Partitions, (*metadata.Partition).Truncating)
 			})
 		}
+	})
+}
+
+// startMovedQueue returns clusters whose share group "workers" has acknowledged two records in the standby, and then one in the source.
+func startMovedQueue(t *testing.T) (src, dst *cluster) {
+	t.Helper()
+	src, dst = startPair(t, testcluster.Options{}, testcluster.Options{})
+	src.CreateTopic("jobs", 1, -1)
+	src.CreateTopic("t", 1, -1)
+	src.Produce("t", 0, "tick")
+	src.setOffsetReset("workers", "earliest")
+	dst.setOffsetReset("workers", "earliest")
+	dst.mirrorAll()
+	for _, value := range []string{"first", "second"} {
+		src.Produce("jobs", 0, value)
+		awaitCopied(src, dst, "jobs")
+		dst.receiveJob(value, kgo.AckAccept)
+		if value == "first" {
+			src.receiveJob(value, kgo.AckAccept)
+		}
+	}
+	awaitOffsetCopy(src, dst)
+	return src, dst
+}
+
+func TestTheMirrorLeavesTheProgressThatAnUndoHasKept(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startMovedQueue(t)
+		for range 2 { // the group is idle between the drills
+			dst.failOver("jobs", "t")
+			plan, err := dst.undo(true)
+			dst.Must(err)
+			if got := string(bytes.Join(plan.GetKeptGroups(), nil)); got != "workers" {
+				t.Fatalf("the undo keeps the groups %q, want workers", got)
+			}
+			awaitOffsetCopy(src, dst)
+		}
+		src.Produce("jobs", 0, "third")
+		awaitCopied(src, dst, "jobs")
+		dst.receiveJob("third", kgo.AckAccept)
+	})
+}
+
+func TestAFailbackReplacesTheProgressThatAnUndoWouldKeep(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startMovedQueue(t)
+		dst.failOver("jobs", "t")
+		_, err := src.reverse(true)
+		src.Must(err)
+		src.awaitShareStart(2)
+		src.Await("the copies", func() bool { return differences(dst, src, "t") == nil })
+		src.failOver("jobs", "t")
+		src.Produce("jobs", 0, "third")
+		src.receiveJob("third", kgo.AckAccept)
+
+		_, err = dst.reverse(true)
+		dst.Must(err)
+		dst.awaitShareStart(3)
 	})
 }
