@@ -58,6 +58,10 @@ func (s *selection) compile(cmd *cobra.Command, c *connection) error {
 	s.query.Filter, s.warn = filter, c.Notef
 	decoder.TypeNames = s.typeNames
 	s.query.Decoder, err = decoder.WithChoices(s.keyAs, s.valueAs, s.headersAs)
+	if err == nil && s.typeNames && !s.query.Decoder.UsesSchemas() {
+		return command.Usagef("--type-names needs a schema; add --schema-registry, --value-schema or --key-schema, " +
+			"and omit the --value-as or --key-as that overrides it")
+	}
 	return err
 }
 

@@ -5,6 +5,8 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -119,5 +121,37 @@ func TestAReplayDoesNotSkipRecordsThatItCannotFilter(t *testing.T) {
 	})
 	if code != 1 || !strings.Contains(log.String(), "cannot filter orders-0@0") {
 		t.Errorf("exit code %d: %s", code, &log)
+	}
+}
+
+func TestTypeNamesNeedASchema(t *testing.T) {
+	t.Parallel()
+	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	defer cluster.Close()
+	registry := httptest.NewServer(http.NotFoundHandler())
+	defer registry.Close()
+	file := filepath.Join(t.TempDir(), "order.avsc")
+	if err := os.WriteFile(file, []byte(`"int"`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		flags    []string
+		rejected bool
+	}{
+		{nil, true},
+		{[]string{"--schema-registry", registry.URL}, false},
+		{[]string{"--schema-registry", registry.URL, "--key-as", "int"}, false},
+		{[]string{"--schema-registry", registry.URL, "--key-as", "int", "--value-as", "hex"}, true},
+		{[]string{"--key-schema", file}, false},
+		{[]string{"--value-schema", file, "--value-as", "auto"}, false},
+		{[]string{"--value-schema", file, "--value-as", "hex"}, true},
+	} {
+		var log bytes.Buffer
+		env := command.Env{Out: &log, Err: &log}
+		args := append([]string{"orders", "--type-names", "-b", cluster.ListenAddrs()[0]}, c.flags...)
+		_, code := env.Execute(t.Context(), ConsumeCommand(&command.Globals{Env: &env}), args)
+		if (code != 0) != c.rejected || strings.Contains(log.String(), "--type-names needs") != c.rejected {
+			t.Errorf("%q: exit code %d: %s", c.flags, code, &log)
+		}
 	}
 }

@@ -33,6 +33,11 @@ func (d *Decoder) WithChoices(key, value, headers string) (*Decoder, error) {
 	return &Decoder{d.Registry, d.Keys, d.Values, d.TypeNames, keyAs, valueAs, headersAs}, cmp.Or(errKey, errValue, errHeaders)
 }
 
+// UsesSchemas reports whether a schema can apply to keys or to values.
+func (d *Decoder) UsesSchemas() bool {
+	return d.keyAs == "" && (d.Registry != nil || len(d.Keys) > 0) || d.valueAs == "" && (d.Registry != nil || len(d.Values) > 0)
+}
+
 // Decoded is the content of a record after decoding.
 type Decoded struct {
 	Key, Value Payload
