@@ -25,6 +25,16 @@ func (s *snapshot) isKarapace(ctx context.Context, source *subjects.Client) (boo
 	return source.RejectsUnknownSubjects(ctx)
 }
 
+// dropInheritedModes removes the modes that equal the global one, which Karapace reports for each subject without a mode.
+func (s *snapshot) dropInheritedModes() {
+	for _, name := range s.names {
+		if one := s.subjects[name]; one.mode == s.subjects[subjects.Global].mode {
+			one.mode = ""
+			s.subjects[name] = one
+		}
+	}
+}
+
 // hasSortedSchemas reports whether the registry has Avro or JSON schemas with several members, and all of them have those in order.
 func (s *snapshot) hasSortedSchemas() (found bool) {
 	for _, v := range s.versions {

@@ -117,7 +117,9 @@ func Prepare(ctx context.Context, source, destination *subjects.Client) (*Plan, 
 	if err != nil {
 		return nil, fmt.Errorf("cannot identify the registry at %s: %w", source.Host(), err)
 	}
-	from.repeatsMode = from.repeatsMode || isKarapace
+	if isKarapace {
+		from.dropInheritedModes()
+	}
 	from.warnOfUnlistedIDs(ctx, source, isKarapace)
 	from.warnOfAssociations(ctx, source)
 	from.warnOfWritableSubjects()

@@ -499,3 +499,13 @@ func TestACopyContinuesIfTheOnlySchemaIsDeletedMeanwhile(t *testing.T) {
 		t.Fatalf("got %+v, %v; want the highest ID 2", s, err)
 	}
 }
+
+func TestKarapacesGlobalModeIsNotCopiedToItsSubjects(t *testing.T) {
+	importing := map[string]string{"mode": subjects.Import}
+	plan, _ := planned(t, fixedRegistry(t, map[string]any{
+		"/subjects": []string{"a", "b"}, "/mode": importing, "/mode/a": importing, "/mode/b": map[string]string{"mode": subjects.ReadWrite},
+	}, avroVersion("a", 1, `{"items":"int","type":"array"}`), avroVersion("b", 2, `"long"`)))
+	if a, b := plan.finalMode("a"), plan.finalMode("b"); a != "" || b != subjects.ReadWrite {
+		t.Errorf("the modes are %q and %q, want none and READWRITE", a, b)
+	}
+}

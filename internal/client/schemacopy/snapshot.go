@@ -63,8 +63,8 @@ type snapshot struct {
 	fromTopic bool
 	// trimmed means that the topic does not start at offset 0.
 	trimmed bool
-	// repeatsMode means that a running registry may report its global mode as the mode of each subject. Karapace always does, and
-	// Confluent does for an override.
+	// repeatsMode means that a running registry may report its global mode as the mode of each subject, as Confluent does
+	// for an override.
 	repeatsMode bool
 	// yieldsLevel means that even the first copy keeps the global level of a Chronik destination, where an operator has set it.
 	yieldsLevel bool

@@ -28,7 +28,13 @@ func ReadTopic(ctx context.Context, cl *kgo.Client, topic string) (*schemalog.Lo
 	err := ReadRecords(ctx, cl, topic, &log.Trimmed, func(r messages.Record) error {
 		partitions[r.Partition] = true
 		records, offsets = records+1, max(offsets, r.Offset+1)
-		log.Apply(schemalog.Record{Offset: r.Offset, Millis: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value})
+		one := schemalog.Record{Offset: r.Offset, Millis: r.Timestamp.UnixMilli(), Key: r.Key, Value: r.Value}
+		for _, h := range r.Headers {
+			if h.Key == schemalog.WriterHeader {
+				one.Writer = string(h.Value)
+			}
+		}
+		log.Apply(one)
 		return nil
 	})
 	if err != nil {
@@ -150,7 +156,7 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, guid func(*schemalo
 	names = slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == journalName })
 	from.journal = journalOf(log.Configs[journalName])
 	for _, name := range names {
-		one := subject{name: name, config: subjects.ConfigOf(log.Configs[name]), mode: log.Modes[name], versions: versions[name]}
+		one := subject{name: name, config: subjects.ConfigOf(log.Config(name)), mode: log.Mode(name), versions: versions[name]}
 		if name == subjects.Global {
 			one.mode = cmp.Or(one.mode, subjects.ReadWrite)
 		}

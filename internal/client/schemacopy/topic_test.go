@@ -159,3 +159,65 @@ func TestACopyFromKarapaceKeepsTheIDsOfKeysOrWarns(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyOmitsTheSettingsThatKarapaceIgnores(t *testing.T) {
+	written := func(kind, subject, value string) *kgo.Record {
+		return kgo.KeyStringRecord(fmt.Sprintf(`{"keytype":%q,"subject":%q,"version":1}`, kind, subject), value)
+	}
+	byKarapace := func(kind, subject, value string) *kgo.Record {
+		r := written(kind, subject, value)
+		r.Headers = []kgo.RecordHeader{{Key: "X-Registry-Version", Value: []byte("karapace-6.2.4")}}
+		return r
+	}
+	const confluents = `[{ map[compatibility:FULL normalize:true] } {a map[compatibility:NONE compatibilityGroup:g] READONLY} ` +
+		`{alias map[alias:a] } {imports map[] IMPORT} {used map[alias:a] }]`
+	cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "_schemas"))
+	defer cluster.Close()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DefaultProduceTopic("_schemas"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	for i, step := range []struct {
+		records           []*kgo.Record
+		settings, warning string
+	}{
+		{records: []*kgo.Record{
+			written("SCHEMA", "a", `{"id":1,"schema":"{\"type\":\"fixed\",\"name\":\"A\",\"size\":1}"}`),
+			written("SCHEMA", "b", `{"id":2,"schema":"[\"A\"]","references":[{"name":"A","subject":"used","version":1}]}`),
+			written("CONFIG", "", `{"compatibilityLevel":"FULL","normalize":true}`),
+			written("CONFIG", "a", `{"subject":"a","compatibilityLevel":"NONE","compatibilityGroup":"g"}`),
+			written("CONFIG", "alias", `{"subject":"alias","alias":"a"}`),
+			written("CONFIG", "used", `{"subject":"used","alias":"a"}`),
+			written("MODE", "a", `{"subject":"a","mode":"READONLY"}`),
+			written("MODE", "imports", `{"subject":"imports","mode":"IMPORT"}`),
+		}, settings: confluents},
+		{
+			records:  []*kgo.Record{byKarapace("SCHEMA", "c", `{"id":3,"schema":"\"int\""}`)},
+			settings: `[{ map[compatibility:FULL] } {a map[compatibility:NONE] } {imports map[] IMPORT} {used map[alias:a] }]`,
+			warning:  `(4 in all): global normalize, compatibilityGroup of "a", mode READONLY of "a", alias of "alias";`,
+		},
+		{records: []*kgo.Record{kgo.KeyStringRecord(`{"keytype":"NOOP","magic":0}`, "")}, settings: confluents},
+	} {
+		if err := cl.ProduceSync(t.Context(), step.records...).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		log, err := ReadTopic(t.Context(), cl, "_schemas")
+		if err != nil {
+			t.Fatal(err)
+		}
+		plan, err := PrepareFromLog(t.Context(), log, func(*schemalog.Schema) string { return "" }, fixedRegistry(t, map[string]any{
+			"/subjects": []string{}, "/chronik/retired-ids": []string{}, "POST /chronik/retired-ids": struct{}{},
+			"/chronik/id-floor": map[string]int{"idFloor": 0},
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(plan.Settings); got != step.settings {
+			t.Errorf("step %d: the settings are %s, want %s", i, got, step.settings)
+		}
+		if got := fmt.Sprint(plan.Warnings); !strings.Contains(got, step.warning) || strings.Contains(got, "Karapace") != (step.warning != "") {
+			t.Errorf("step %d: the warnings are %q, want %q", i, got, step.warning)
+		}
+	}
+}

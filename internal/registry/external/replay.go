@@ -155,9 +155,11 @@ func (r *replay) apply(b record.Batch, partition int) {
 		switch at := (position{partition, b.BaseOffset() + int64(one.OffsetDelta)}); {
 		case at.offset < r.starts[partition]:
 		case !r.oversized:
-			r.log.Apply(schemalog.Record{Offset: at.offset, Millis: b.Timestamp(one), Key: one.Key, Value: one.Value}) // a deleted ID stays reserved
+			writer := string(one.Headers.Last(schemalog.WriterHeader))
+			// A deleted ID stays reserved.
+			r.log.Apply(schemalog.Record{Offset: at.offset, Millis: b.Timestamp(one), Key: one.Key, Value: one.Value, Writer: writer})
 			if r.tombstones.follow(one.Key, at) {
-				r.log.Apply(schemalog.Record{Offset: at.offset, Key: one.Key})
+				r.log.Apply(schemalog.Record{Offset: at.offset, Key: one.Key, Writer: writer})
 			}
 		case one.Value == nil:
 			r.tombstones.add(one.Key, at)

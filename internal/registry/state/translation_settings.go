@@ -98,22 +98,27 @@ func (t *Translation) orderDependent(subject string) []*Version {
 }
 
 func (t *Translation) translateMode(subject string) *modeValue {
-	stored := t.log.Modes[subject]
+	stored := t.log.Mode(subject)
 	mode, err := ParseMode(stored)
 	if err == nil {
 		return &modeValue{Mode: mode}
 	}
 	if stored != "" && subject != Global {
 		t.notef("the mode of subject %q is not copied: %v", subject, err)
-		t.state.addUnset(Key{Kind: KindMode, Subject: subject}) // it has replaced the copied mode
+	}
+	if t.log.Modes[subject] != "" && subject != Global {
+		t.state.addUnset(Key{Kind: KindMode, Subject: subject}) // the copied mode no longer applies
 	}
 	return nil
 }
 
 // translateConfig returns nil for a subject without settings. Like a copy, it omits only the settings that a request could not set.
 func (t *Translation) translateConfig(subject string) *Config {
-	stored := t.log.Configs[subject]
+	stored := t.log.Config(subject)
 	if stored == nil {
+		if t.log.Configs[subject] != nil { // the source ignores them, which a merge must not take for a loss
+			t.state.addUnset(Key{Kind: KindConfig, Subject: subject})
+		}
 		return nil
 	}
 	var config Config

@@ -205,3 +205,20 @@ func TestAMirrorKeepsTwoSpellingsApartUnderGlobalNormalization(t *testing.T) {
 		t.Errorf("the settings are %+v with one spelling, and %+v with two", b.Config("one"), b.Config("two"))
 	}
 }
+
+func TestAMirrorRemovesTheSettingsThatKarapaceIgnores(t *testing.T) {
+	a, b := newOtherRegistry(t)
+	a.add("s", 1, 1, recordSchema("x"), "")
+	a.put("CONFIG", Global, `{"normalize":true}`)
+	a.put("CONFIG", "alias", `{"alias":"s"}`)
+	a.put("MODE", "s", `{"mode":"READONLY"}`)
+	for _, writer := range []string{"", "karapace-6.2.4", ""} {
+		a.log.Apply(schemalog.Record{Key: []byte(`{"keytype":"CONFIG","subject":"t"}`), Value: []byte(`{"compatibilityLevel":"FULL"}`), Writer: writer})
+		wantFindings(t, a.sync().Notes)
+		applies := writer == ""
+		if (b.Target("alias") == "s") != applies || (b.Mode("s") == ReadOnly) != applies || enabled(b.Config(Global).Normalize) != applies {
+			t.Errorf("after a write of %q, the alias leads to %q, the mode is %s, and the global settings are %+v",
+				writer, b.Target("alias"), b.Mode("s"), b.Config(Global))
+		}
+	}
+}

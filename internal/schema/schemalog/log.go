@@ -48,9 +48,9 @@ const (
 
 // Log is the state of a registry's default context. It is not safe for concurrent use.
 type Log struct {
-	// Configs holds the settings of each subject, by the names under which the API returns them.
+	// Configs holds the settings of each subject, by the names under which the API returns them. See Config for those that apply.
 	Configs map[string]map[string]any
-	// Modes holds the mode of each subject that has one.
+	// Modes holds the mode of each subject that has one. See Mode for those that apply.
 	Modes map[string]string
 	// Foreign holds the subjects of named contexts, which have separate IDs.
 	Foreign map[string]bool
@@ -69,24 +69,25 @@ type Log struct {
 	// OnUnset, unless it is nil, receives each deletion of a subject's settings or mode, even if the log lacks them.
 	OnUnset func(subject string, isMode bool)
 
-	subjects        map[string]map[int32]*Version
-	schemas         map[int32]*Schema
-	withoutID       map[recordKey]*Version
-	foreign         map[recordKey]*Version
-	maxForeignID    int32
-	associations    map[schema.Association]bool
-	sharedConfig    map[string]any // of allContexts
-	hasGlobalConfig bool
-	duplicates      []*Version          // in the order of their records
-	karapaceConfigs map[string]bool     // the subjects whose settings Karapace has written
-	purgedConfigs   map[string]bool     // the subjects whose other settings have outlasted their last version
-	lingering       map[int32]bool      // the IDs without a version that Karapace still serves
-	settingBytes    map[recordKey]int64 // what each current CONFIG and MODE record adds to bytes
-	sequence        sequence
-	millis          int64 // of the record that is being applied
-	bytes           int64
-	warnings        []warning
-	omitted         int // warnings beyond maxWarnings
+	subjects         map[string]map[int32]*Version
+	schemas          map[int32]*Schema
+	withoutID        map[recordKey]*Version
+	foreign          map[recordKey]*Version
+	maxForeignID     int32
+	associations     map[schema.Association]bool
+	sharedConfig     map[string]any // of allContexts
+	hasGlobalConfig  bool
+	duplicates       []*Version          // in the order of their records
+	karapaceConfigs  map[string]bool     // the subjects whose settings Karapace has written
+	purgedConfigs    map[string]bool     // the subjects whose other settings have outlasted their last version
+	lingering        map[int32]bool      // the IDs without a version that Karapace still serves
+	settingBytes     map[recordKey]int64 // what each current CONFIG and MODE record adds to bytes
+	sequence         sequence
+	millis           int64 // of the record that is being applied
+	servedByKarapace bool  // Karapace has written the latest record of a registry
+	bytes            int64
+	warnings         []warning
+	omitted          int // warnings beyond maxWarnings
 }
 
 type warning struct {
@@ -150,6 +151,9 @@ func (l *Log) WarningsFor(has func(*Schema) bool) (all []string) {
 		all = append(all, fmt.Sprintf("Karapace may still serve permanently deleted IDs, which are not copied (%d in all): %v; if records "+
 			"have such an ID, import its schema from the topic", len(ids), ids[:min(len(ids), maxWarnings)]))
 	}
+	if text := l.describeIgnored(); text != "" {
+		all = append(all, text)
+	}
 	if n := l.Misplaced(); n > 0 {
 		all = append(all, fmt.Sprintf("skipped %d of Redpanda's writes, whose offsets exceed the seq in their keys", n))
 	}
@@ -181,6 +185,7 @@ func (l *Log) warn(w warning) {
 type Record struct {
 	Offset, Millis int64
 	Key, Value     []byte
+	Writer         string // the value of WriterHeader, or ""
 }
 
 type recordKey struct {
@@ -209,6 +214,7 @@ func (l *Log) apply(r Record) error {
 		return errors.New("its key is not that of a schema registry")
 	}
 	key := sequenced.recordKey
+	l.servedByKarapace = r.isByKarapace()
 	if sequenced.Seq != nil && len(r.Value) > 0 && !l.sequence.admits(*sequenced.Seq, r.Offset) {
 		l.reserveID(r.Value)
 		return nil
@@ -337,17 +343,21 @@ func (l *Log) purge(subject string, number int32) {
 	v := l.subjects[subject][number]
 	l.removeDuplicate(subject, number)
 	l.remove(subject, number, Purged)
-	if v != nil && v.byKarapace && l.schemas[v.ID] == nil {
-		l.lingering[v.ID] = true
-	}
-	if v == nil || len(l.subjects[subject]) > 0 {
+	if v == nil {
 		return
 	}
-	if v.byKarapace && l.Modes[subject] != "" {
+	byKarapace := l.servedByKarapace || v.byKarapace // a dump of the topic can lack the headers
+	if byKarapace && l.schemas[v.ID] == nil {
+		l.lingering[v.ID] = true
+	}
+	if len(l.subjects[subject]) > 0 {
+		return
+	}
+	if byKarapace && l.Modes[subject] != "" {
 		_ = l.applySetting(recordKey{Type: "MODE", Subject: subject}, nil, l.applyMode) // a tombstone is always valid
 	}
 	switch {
-	case l.karapaceConfigs[subject]:
+	case l.karapaceConfigs[subject], l.servedByKarapace && l.Configs[subject] != nil:
 		l.dropConfig(subject)
 	case l.Configs[subject] != nil:
 		l.purgedConfigs[subject] = true

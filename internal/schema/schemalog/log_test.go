@@ -184,6 +184,17 @@ func TestKarapaceDropsTheModeWithTheLastVersion(t *testing.T) {
 	}
 }
 
+func TestKarapacesTombstoneDropsTheSettingsOfAnySchema(t *testing.T) {
+	for writer, remains := range map[string]bool{"karapace-6.2.4": false, "": true} {
+		l := replay(`{"subject":"a","keytype":"MODE"} {"subject":"a","mode":"IMPORT"}`, version("a", 1, 1, `"int"`),
+			`{"subject":"a","keytype":"CONFIG"} {"subject":"a","compatibilityLevel":"NONE"}`)
+		l.Apply(Record{Key: []byte(tombstone("a", 1)), Value: []byte{}, Writer: writer})
+		if (l.Modes["a"] != "") != remains || (l.Configs["a"] != nil) != remains || (len(l.Warnings()) == 0) != remains {
+			t.Errorf("writer %q: modes %v, settings %v, warnings %q", writer, l.Modes, l.Configs, l.Warnings())
+		}
+	}
+}
+
 func TestTheHighestIDMayBeInANamedContext(t *testing.T) {
 	if got := replay(version(":.other:a", 1, 7, "x"), tombstone(":.other:a", 1), version("a", 1, 1, "y")).HighestID(); got != 7 {
 		t.Errorf("got %d", got)

@@ -47,7 +47,7 @@ func (l *Log) AsCopied(s *Schema) *Schema {
 
 // Alias returns the subject for which a name stands, or "".
 func (l *Log) Alias(subject string) string {
-	target, _ := l.Configs[subject]["alias"].(string) // a missing setting is no string
+	target, _ := l.Config(subject)[aliasSetting].(string) // a missing setting is no string
 	return unqualified(target)
 }
 
