@@ -128,6 +128,9 @@ func (g *Groups) copyGroup(ctx context.Context, req *mirrorv1.CopyRequest, from 
 				done(group.CopyAnswer{}, err)
 				return coordinator.Result{}
 			}
+			if orphaned := from.GetOrphanedTopicIds(); len(orphaned) > 0 {
+				return m.ExpireCopied(now, id, mirroringTopics(img, req.GetMirror(), orphaned), func(err error) { done(group.CopyAnswer{}, err) })
+			}
 			return store(m, now, id, stillMirrored(img, req.GetMirror(), offsets), func(a group.CopyAnswer) { done(a, nil) })
 		})
 	}
@@ -169,6 +172,19 @@ func stillMirrored(img *metadata.Image, mirror string, offsets []group.CopiedOff
 		}
 	}
 	return kept
+}
+
+// mirroringTopics returns the names of those topics that a mirror is still copying.
+func mirroringTopics(img *metadata.Image, mirror string, ids [][]byte) map[string]bool {
+	topics := map[string]bool{}
+	for _, b := range ids {
+		var id metadata.ID
+		copy(id[:], b)
+		if t := img.TopicByID(id); t != nil && t.Mirroring() && t.Mirror.GetMirror() == mirror {
+			topics[t.Name] = true
+		}
+	}
+	return topics
 }
 
 // markStored marks the start offsets that the share state already has, and the partitions that have delivered records here.

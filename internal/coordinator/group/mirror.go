@@ -82,6 +82,25 @@ func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOf
 	return res
 }
 
+// ExpireCopied deletes the offsets that a mirror has stored in some topics, if they are older than the retention. It leaves
+// a group that is in use.
+func (m *Machine) ExpireCopied(now coordinator.Now, id string, topics map[string]bool, answer func(error)) coordinator.Result {
+	res := coordinator.Result{Key: id, Replies: []coordinator.Reply{answer}}
+	g := m.groups[id]
+	if g == nil || !g.empty() || len(g.pending) > 0 {
+		return res
+	}
+	expired := func(c *Committed) bool {
+		return topics[c.Topic] && !c.Local && now.Millis-c.CommitMillis >= m.o.Retention.Milliseconds()
+	}
+	for _, c := range g.sortedOffsets(expired) {
+		res.Records = append(res.Records, offsetTombstone(id, c.TopicPartition))
+	}
+	res.Records = m.fitting(res.Records)
+	m.o.Metrics.expired.Add(float64(len(res.Records)))
+	return res
+}
+
 // hasExtraOffset reports whether a client has committed a partition that the source's offsets lack in one of their topics.
 // g may be nil.
 func (g *group) hasExtraOffset(offsets []CopiedOffset) bool {

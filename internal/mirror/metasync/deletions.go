@@ -136,11 +136,11 @@ func (p *pass) noteRestored() {
 	}
 }
 
-// noteDeletedOffsets notes the copied offsets that the source no longer has. They stay, because a source also omits
-// the groups that the mirror may not describe, and a consumer without offsets can skip records.
-func (p *pass) noteDeletedOffsets(ctx context.Context, r *reading) {
+// noteDeletedOffsets notes the copied offsets that the source no longer has, and returns those of whole topics. They stay
+// until they expire, because a consumer without offsets can skip records.
+func (p *pass) noteDeletedOffsets(ctx context.Context, r *reading) (orphans []groupTopic) {
 	if len(r.groups.errs) > 0 || len(p.mirror.GetGroups()) == 0 {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -150,6 +150,9 @@ func (p *pass) noteDeletedOffsets(ctx context.Context, r *reading) {
 		id := string(local.GetId())
 		g := r.groups.byID[id]
 		deleted := slices.DeleteFunc(local.GetTopics(), func(name string) bool { return !r.hasOffsetsOf(name) || g != nil && len(g.offsets[name]) > 0 })
+		for _, topic := range deleted {
+			orphans = append(orphans, groupTopic{id, topic})
+		}
 		if len(deleted) > 0 && p.selection.Group(id) {
 			p.notes.add(note{kind: kindDeleted, group: id, message: fmt.Sprintf(
 				"the source has no offsets of the group in %s, but they stay here; delete them unless the group needs them",
@@ -161,6 +164,7 @@ func (p *pass) noteDeletedOffsets(ctx context.Context, r *reading) {
 				client.Plural(n, "partition"))})
 		}
 	}
+	return orphans
 }
 
 type groupTopic struct{ group, topic string }

@@ -158,6 +158,11 @@ func (p *pass) copyOffsets(ctx context.Context, r *reading) []copyFailure {
 			entries = append(entries, r.entries(g)...)
 		}
 	}
+	return p.sendEntries(ctx, entries)
+}
+
+// sendEntries sends each entry to the coordinator of its group.
+func (p *pass) sendEntries(ctx context.Context, entries []*entry) []copyFailure {
 	if len(entries) == 0 {
 		return nil
 	}

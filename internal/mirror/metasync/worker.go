@@ -79,6 +79,7 @@ type worker struct {
 	unreplicated map[string]*unreplicated // by topic, from the last pass
 	doubted      map[metadata.ID]int64    // see awaitsComparison
 	localOffsets map[groupTopic]bool      // the copied offsets that the coordinators have listed
+	orphaned     map[groupTopic]time.Time // since when the source has lacked copied offsets, or their last attempt to expire
 	// unrelated has the topics that cannot have caused a note of a group, because every comparison that found it omitted them.
 	unrelated map[note][]string
 	// storeErrors are those of the last attempt to store offsets. A pass whose offsets wait for records makes no attempt.
@@ -329,7 +330,7 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 			p.notes.add(n)
 		}
 	}
-	p.noteDeletedOffsets(ctx, r)
+	p.expireOffsets(ctx, r, p.noteDeletedOffsets(ctx, r))
 	return p.promote(ctx, r)
 }
 

@@ -543,6 +543,8 @@ type Group struct {
 	// The leader epoch of the group's partition of __consumer_offsets.
 	CoordinatorEpoch int32     `protobuf:"varint,3,opt,name=coordinator_epoch,json=coordinatorEpoch,proto3" json:"coordinator_epoch,omitempty"`
 	Offsets          []*Offset `protobuf:"bytes,4,rep,name=offsets,proto3" json:"offsets,omitempty"`
+	// Instead of offsets: the topics in which the group's copied offsets no longer follow the source, and may expire.
+	OrphanedTopicIds [][]byte `protobuf:"bytes,5,rep,name=orphaned_topic_ids,json=orphanedTopicIds,proto3" json:"orphaned_topic_ids,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -601,6 +603,13 @@ func (x *Group) GetCoordinatorEpoch() int32 {
 func (x *Group) GetOffsets() []*Offset {
 	if x != nil {
 		return x.Offsets
+	}
+	return nil
+}
+
+func (x *Group) GetOrphanedTopicIds() [][]byte {
+	if x != nil {
+		return x.OrphanedTopicIds
 	}
 	return nil
 }
@@ -927,12 +936,13 @@ const file_chronik_mirror_v1_offsets_proto_rawDesc = "" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1a\n" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\x120\n" +
-	"\x06groups\x18\x04 \x03(\v2\x18.chronik.mirror.v1.GroupR\x06groups\"\x8f\x01\n" +
+	"\x06groups\x18\x04 \x03(\v2\x18.chronik.mirror.v1.GroupR\x06groups\"\xbd\x01\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x14\n" +
 	"\x05share\x18\x02 \x01(\bR\x05share\x12+\n" +
 	"\x11coordinator_epoch\x18\x03 \x01(\x05R\x10coordinatorEpoch\x123\n" +
-	"\aoffsets\x18\x04 \x03(\v2\x19.chronik.mirror.v1.OffsetR\aoffsets\"\x98\x01\n" +
+	"\aoffsets\x18\x04 \x03(\v2\x19.chronik.mirror.v1.OffsetR\aoffsets\x12,\n" +
+	"\x12orphaned_topic_ids\x18\x05 \x03(\fR\x10orphanedTopicIds\"\x98\x01\n" +
 	"\x06Offset\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +

@@ -3,6 +3,7 @@ package mirror_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -151,6 +152,38 @@ func TestGroupOffsetsFollowTheSourceUntilTheCutover(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		dst.awaitOffset("g", "orders", 2)
 		dst.awaitOffset("g", "orders", -1)
+	})
+}
+
+func TestCopiedOffsetsExpireOnceTheSourceLacksThem(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Properties: map[string]string{"offsets.retention.minutes": "15"}})
+		src.CreateTopic("orders", 1, -1)
+		src.Produce("orders", 0, "a", "b")
+		for _, id := range []string{"deleted", "idle", "moved"} {
+			src.commitOffset(id, "orders", 1)
+		}
+		dst.mirrorAll()
+		for _, id := range []string{"deleted", "idle", "moved"} {
+			dst.awaitOffset(id, "orders", 1)
+		}
+		dst.commitOffset("moved", "orders", 2)
+		_, err := src.Admin.DeleteGroups(src.Ctx, "deleted", "moved")
+		src.Must(err)
+
+		time.Sleep(14 * time.Minute) // the first attempt precedes the end of the retention
+		dst.awaitOffset("deleted", "orders", 1)
+		time.Sleep(7 * time.Minute)
+		dst.awaitOffset("deleted", "orders", -1)
+		dst.awaitSyncNote("deleted", false)
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE) // so that an expired offset is not copied again
+		dst.awaitOffset("idle", "orders", 1)
+		dst.awaitOffset("moved", "orders", 2)
+		groups, err := dst.Admin.ListGroups(dst.Ctx)
+		dst.Must(err)
+		if got := groups.Groups(); !slices.Equal(got, []string{"idle", "moved"}) {
+			t.Errorf("the groups are %q, want idle and moved", got)
+		}
 	})
 }
 
