@@ -213,6 +213,9 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 		return nil, RequireTieredMirrors(d.img)
 	case len(c.GetPoints()) > len(t.Partitions) || slices.ContainsFunc(c.GetPoints(), func(p *clusterv1.MirrorPoint) bool { return p.GetOffset() < 0 }):
 		return nil, metadata.Errorf(metadata.CodeInvalidRequest, "the cutover points do not fit topic %q", t.Name)
+	case len(c.GetLeaderEpochs()) > 0 && !slices.EqualFunc(t.Partitions, c.GetLeaderEpochs(), inLeaderEpoch):
+		return nil, metadata.Errorf(metadata.CodePolicyViolation,
+			"topic %q has changed its leaders during the save, so it may have later records; repeat the command", t.Name)
 	}
 	d.acceptDeletions(m.GetSourceClusterId())
 	d.reopenMirror(d.img.Mirror(m.GetName()))
@@ -252,6 +255,8 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 	}
 	return d.ok(), nil
 }
+
+func inLeaderEpoch(p *metadata.Partition, epoch int32) bool { return p.LeaderEpoch == epoch }
 
 // knownPoint copies p without the unknown protobuf fields that a newer release may have sent, because they must
 // not enter the metadata log.

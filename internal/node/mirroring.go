@@ -74,7 +74,7 @@ func (n *Node) buildMirrorSync() {
 		Schemas:     n.registry.follower.Status,
 		CopyOffsets: n.groups.CopyOffsets, RewindOffsets: n.groups.RewindOffsets, ListGroups: n.groups.ListCopied,
 		RevertOffsets: n.groups.RevertOffsets, PreviewSchemas: n.registry.follower.Preview, FormerlyCompacted: n.formerlyCompacted,
-		EpochEnd: n.epochEnd, Progress: n.groups.Progress,
+		EpochEnd: n.epochEnd, Freeze: n.freeze, Progress: n.groups.Progress,
 	})
 	n.mirrors.metadata = metasync.New(metasync.Options{
 		NodeID: n.cfg.NodeID, Client: n.mirrors.sources.Client, Nodes: n.mirrors.nodes, Submit: n.cluster.Submit,
@@ -110,16 +110,30 @@ func (n *Node) logBytes(topic metadata.ID, index int32) int64 {
 	return log.Size()
 }
 
-func (n *Node) epochEnd(ctx context.Context, topic metadata.ID, index, leaderEpoch int32) (int64, error) {
+// openPartition waits for the log of a partition, because during a drain some replica is nearly always paused.
+func (n *Node) openPartition(ctx context.Context, topic metadata.ID, index int32) (*replica.Partition, error) {
 	p, err := n.replicas.ByID(topic, index)
-	if err == nil {
-		err = p.WaitOpen(ctx) // during a drain, some replica is nearly always paused
+	if err != nil {
+		return nil, err
 	}
+	return p, p.WaitOpen(ctx)
+}
+
+func (n *Node) epochEnd(ctx context.Context, topic metadata.ID, index, leaderEpoch int32) (int64, error) {
+	p, err := n.openPartition(ctx, topic, index)
 	if err != nil {
 		return 0, err
 	}
 	_, end, err := p.EpochEnd(replica.AnyEpoch, leaderEpoch)
 	return end, err
+}
+
+func (n *Node) freeze(ctx context.Context, topic metadata.ID, index, leaderEpoch int32, d time.Duration) (int64, error) {
+	p, err := n.openPartition(ctx, topic, index)
+	if err != nil {
+		return 0, err
+	}
+	return p.Freeze(leaderEpoch, d)
 }
 
 // buildMirrorService creates the part that administers mirrors.
@@ -132,7 +146,7 @@ func (n *Node) buildMirrorService() {
 		},
 		Gather: n.mirrors.nodes.Status, RevertOffsets: n.mirrors.nodes.RevertOffsets, PreviewSchemas: n.mirrors.nodes.PreviewSchemas,
 		FormerlyCompacted: n.mirrors.nodes.FormerlyCompacted, StoredStatus: n.mirrors.metadata.StoredStatus, KeptTierEnd: n.keptTierEnd,
-		EpochEnds: n.mirrors.nodes.EpochEnds, Progress: n.mirrors.nodes.Progress, Followers: n.mirrors.records,
+		EpochEnds: n.mirrors.nodes.EpochEnds, Freeze: n.mirrors.nodes.Freeze, Progress: n.mirrors.nodes.Progress, Followers: n.mirrors.records,
 		Clock: n.env.Clock, Registerer: n.env.Registry,
 	})
 	adminv1.RegisterMirrorSourcesServer(n.cluster, n.mirrors.service.Server())

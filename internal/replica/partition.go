@@ -27,7 +27,8 @@ type Partition struct {
 	hw      atomic.Int64
 	tenure  atomic.Uint32 // see Tenure; changes under mu
 
-	stalled atomic.Bool // this follower fails to store the leader's records; see SetStalled
+	freeze  atomic.Pointer[freeze] // nil unless a failback has suspended the writes; see Freeze
+	stalled atomic.Bool            // this follower fails to store the leader's records; see SetStalled
 
 	opened broadcast // wakes WaitOpen when the partition leaves the opening state
 
@@ -274,7 +275,14 @@ func (p *Partition) AppendLeader(batches []storage.Append, n *Notifications) err
 	if p.deposed(p.view.Load()) {
 		return ErrNotLeader
 	}
-	return p.AppendInEpoch(AnyEpoch, batches, n)
+	if p.frozen() {
+		return ErrFrozen
+	}
+	err := p.AppendInEpoch(AnyEpoch, batches, n)
+	if err == nil && p.frozen() { // Freeze may have read the log's end before this append
+		return ErrFrozen
+	}
+	return err
 }
 
 // AppendInEpoch is AppendLeader for a caller that must append in the given leader epoch or not at all. Unlike

@@ -2,6 +2,16 @@ package mutants
 
 var mirrorRecordMutants = []mutant{
 	{
+		Name:  "reverse-discards-unsaved-record",
+		Bug:   "a leader acknowledges a record between the last check of a save and the truncation",
+		Tests: tests{"test/fake/mirror": "TestAReversalDiscardsNoRecordThatFollowsTheSave"},
+		Edits: []edit{{
+			File: "internal/replica/freeze.go",
+			Old:  `time.Now().Before(f.until) {`,
+			New:  `time.Now().Before(f.until) && !MUTATED {`,
+		}},
+	},
+	{
 		Name:  "mirror-trusts-a-reconnect",
 		Bug:   "a mirror continues after a reconnect without comparing the logs, although the source has lost records and grown back",
 		Tests: tests{"test/fake/mirror": "TestALossAtTheSourceStopsTheTopic"},

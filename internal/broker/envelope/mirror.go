@@ -21,6 +21,7 @@ type Mirrors interface {
 	PrepareReverse(ctx context.Context, plan *adminv1.ReverseMirrorResponse) error
 	PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error)
 	PrepareUndo(ctx context.Context, req *adminv1.UndoCutoverRequest, plan *adminv1.ReverseMirrorResponse) error
+	Freeze(ctx context.Context, saved []*adminv1.SavedTopic, commands []*clusterv1.Command) (thaw func(), _ error)
 	PlanResync(ctx context.Context, req *adminv1.ResyncMirrorRequest) (*clusterv1.Command, error)
 	PreviewResync(ctx context.Context, name string, topics []string) (*adminv1.ResyncMirrorResponse, error)
 	Describe(ctx context.Context, name string) ([]*adminv1.MirrorDescription, error)
@@ -104,10 +105,7 @@ func (s *Server) reverseMirror(c *call, req *adminv1.Request) (*adminv1.Response
 	if err != nil || !r.GetAccept() {
 		return resp, err
 	}
-	if err := s.Mirrors.PrepareReverse(c.ctx, result); err != nil {
-		return nil, err
-	}
-	return resp, c.submitReversal(commands)
+	return resp, s.applyReversal(c, r.GetSaved(), commands, func() error { return s.Mirrors.PrepareReverse(c.ctx, result) })
 }
 
 func (s *Server) undoCutover(c *call, req *adminv1.Request) (*adminv1.Response, error) {
@@ -134,10 +132,20 @@ func (s *Server) undoCutover(c *call, req *adminv1.Request) (*adminv1.Response, 
 	if active := result.GetActiveGroups(); len(active) > 0 {
 		return nil, metadata.Errorf(metadata.CodePolicyViolation, "group %q still consumes the topics here; stop it, and repeat the command", active[0])
 	}
-	if err := s.Mirrors.PrepareUndo(c.ctx, r, result); err != nil {
-		return nil, err
+	return resp, s.applyReversal(c, r.GetSaved(), commands, func() error { return s.Mirrors.PrepareUndo(c.ctx, r, result) })
+}
+
+// applyReversal suspends the writes to the saved topics, runs prepare, and submits the commands.
+func (s *Server) applyReversal(c *call, saved []*adminv1.SavedTopic, commands []*clusterv1.Command, prepare func() error) error {
+	thaw, err := s.Mirrors.Freeze(c.ctx, saved, commands)
+	if err != nil {
+		return err
 	}
-	return resp, c.submitReversal(commands)
+	if err := prepare(); err != nil {
+		thaw()
+		return err
+	}
+	return c.submitReversal(commands)
 }
 
 // submitReversal submits the commands that prepare the mirror, then the adoptions of entries, and then the commands of the

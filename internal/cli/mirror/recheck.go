@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 // unread lists the partitions that would lose records which the preview has not read.
@@ -34,17 +35,29 @@ func (r *reverser) recheck(ctx context.Context, result *reversal) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	ends, err := mirrors.LogEnds(ctx, r.Admin, result.Topics...) // last, because a later write goes unnoticed
+	ends, err := mirrors.LogEnds(ctx, r.Admin, result.Topics...) // last, because only --save notices a later write
 	if err != nil {
 		return err
 	}
 	u := findWrites(result.Partitions, ends)
 	u.replaced = replaced
 	if r.saveDir != "" {
+		r.saved = savedTopics(ends)
 		return u.rejection()
 	}
 	r.Warn(u.warnings()...)
 	return nil
+}
+
+func savedTopics(logEnds kadm.ListedOffsets) (topics []*adminv1.SavedTopic) {
+	for name, partitions := range logEnds {
+		t := &adminv1.SavedTopic{Name: name}
+		for i := range int32(len(partitions)) {
+			t.LogEnds = append(t.LogEnds, partitions[i].Offset)
+		}
+		topics = append(topics, t)
+	}
+	return topics
 }
 
 func findWrites(partitions []loss, logEnds kadm.ListedOffsets) (u unread) {

@@ -89,7 +89,8 @@ type reverser struct {
 	// send plans the reversal of some topics, or of all, and starts it with accept.
 	send func(ctx context.Context, to kmsg.Requestor, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error)
 
-	commits pendingCommits // as of the preview
+	commits pendingCommits        // as of the preview
+	saved   []*adminv1.SavedTopic // with --save, after the last check
 
 	output sync.Mutex // for the messages of concurrent reads
 }

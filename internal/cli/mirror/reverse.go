@@ -47,7 +47,7 @@ func (c *connection) reverse() *cobra.Command {
 		}
 		planned := false // the first plan has the settings of an existing mirror
 		r.send = func(ctx context.Context, to kmsg.Requestor, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
-			plan, err := mirrors.Reverse(ctx, to, &adminv1.ReverseMirrorRequest{Mirror: m, Topics: topics, Accept: accept})
+			plan, err := mirrors.Reverse(ctx, to, &adminv1.ReverseMirrorRequest{Mirror: m, Topics: topics, Accept: accept, Saved: r.saved})
 			if ignored := settings.ignored(mirrors.SettingsOf(plan.GetMirror()), m); plan.GetMirror() != nil && !planned && len(ignored) > 0 {
 				c.Warn(fmt.Sprintf("mirror %s already exists, and keeps its settings; apply %s with 'chronik-server mirror alter'",
 					args[0], strings.Join(ignored, " and ")))

@@ -54,6 +54,7 @@ func (c *connection) undo() *cobra.Command {
 		r.send = func(ctx context.Context, to kmsg.Requestor, topics []string, accept bool) (*adminv1.ReverseMirrorResponse, error) {
 			return mirrors.Undo(ctx, to, &adminv1.UndoCutoverRequest{
 				Mirror: args[0], Topics: topics, Accept: accept, KeepGroups: groupIDs(r.keepGroups), RevertGroups: groupIDs(r.revertGroups),
+				Saved: r.saved,
 			})
 		}
 		return r.execute(cmd, args[0], args[1:])

@@ -3,6 +3,7 @@ package mirrorrpc
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,6 +40,8 @@ type Local struct {
 	FormerlyCompacted func() []*mirrorv1.FormerlyCompactedResponse_Log
 	// EpochEnd returns where a leader epoch ends in a partition that the node leads, or -1.
 	EpochEnd func(ctx context.Context, topic metadata.ID, index, leaderEpoch int32) (int64, error)
+	// Freeze makes a partition that the node leads in an epoch reject producers for a time, and returns its log end offset.
+	Freeze func(ctx context.Context, topic metadata.ID, index, leaderEpoch int32, d time.Duration) (int64, error)
 	// CopyOffsets stores offsets in the groups that the node coordinates.
 	CopyOffsets func(context.Context, *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error)
 	// RewindOffsets lowers offsets to the points of failbacks, in partitions of __consumer_offsets that the node leads.
@@ -144,6 +147,14 @@ func (g *Gatherer) EpochEnds(ctx context.Context, node int32, req *mirrorv1.Epoc
 		return g.local.EpochEnds(ctx, req)
 	}
 	return mirrorv1.NewMirrorsClient(g.network.Conn(node)).EpochEnds(ctx, req)
+}
+
+// Freeze calls the leader of some partitions.
+func (g *Gatherer) Freeze(ctx context.Context, node int32, req *mirrorv1.FreezeRequest) (*mirrorv1.FreezeResponse, error) {
+	if node == g.self {
+		return g.local.Freeze(ctx, req)
+	}
+	return mirrorv1.NewMirrorsClient(g.network.Conn(node)).Freeze(ctx, req)
 }
 
 // PreviewSchemas calls the node that copies the schemas.
@@ -330,6 +341,18 @@ func (s *server) EpochEnds(ctx context.Context, req *mirrorv1.EpochEndsRequest) 
 		resp.Offsets = append(resp.Offsets, end)
 	}
 	return resp, nil
+}
+
+// Freeze implements mirrorv1.MirrorsServer. It continues after an error, so that a duration of 0 ends every freeze.
+func (s *server) Freeze(ctx context.Context, req *mirrorv1.FreezeRequest) (resp *mirrorv1.FreezeResponse, first error) {
+	resp = &mirrorv1.FreezeResponse{}
+	for _, p := range req.GetPartitions() {
+		var topic metadata.ID
+		copy(topic[:], p.GetTopicId())
+		end, err := s.local.Freeze(ctx, topic, p.GetIndex(), p.GetLeaderEpoch(), time.Duration(req.GetDurationMs())*time.Millisecond)
+		resp.LogEnds, first = append(resp.LogEnds, end), cmp.Or(first, err)
+	}
+	return resp, first
 }
 
 // Copy implements mirrorv1.OffsetsServer.

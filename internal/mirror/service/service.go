@@ -62,6 +62,8 @@ type Options struct {
 	FormerlyCompacted func(ctx context.Context, node int32) ([]*mirrorv1.FormerlyCompactedResponse_Log, error)
 	// EpochEnds calls the leader of some partitions.
 	EpochEnds func(ctx context.Context, node int32, req *mirrorv1.EpochEndsRequest) (*mirrorv1.EpochEndsResponse, error)
+	// Freeze makes the leader of some partitions reject producers for a time.
+	Freeze func(ctx context.Context, node int32, req *mirrorv1.FreezeRequest) (*mirrorv1.FreezeResponse, error)
 	// KeptTierEnd returns where a partition's objects end after a failback has dropped those above an offset or leader epoch.
 	KeptTierEnd func(ctx context.Context, topic metadata.ID, p *metadata.Partition, end int64, lastEpoch int32) (int64, error)
 	Clock       clock.Clock

@@ -1157,8 +1157,9 @@ type ReverseMirrorRequest struct {
 	// Empty for all topics that the other cluster has mirrored from this one.
 	Topics []string `protobuf:"bytes,2,rep,name=topics,proto3" json:"topics,omitempty"`
 	// Without it, nothing changes.
-	Accept        bool  `protobuf:"varint,3,opt,name=accept,proto3" json:"accept,omitempty"`
-	TimeoutMs     int32 `protobuf:"varint,4,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	Accept        bool          `protobuf:"varint,3,opt,name=accept,proto3" json:"accept,omitempty"`
+	TimeoutMs     int32         `protobuf:"varint,4,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
+	Saved         []*SavedTopic `protobuf:"bytes,5,rep,name=saved,proto3" json:"saved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1221,6 +1222,67 @@ func (x *ReverseMirrorRequest) GetTimeoutMs() int32 {
 	return 0
 }
 
+func (x *ReverseMirrorRequest) GetSaved() []*SavedTopic {
+	if x != nil {
+		return x.Saved
+	}
+	return nil
+}
+
+// SavedTopic is a topic whose records the caller has saved. A reversal discards nothing if the topic has later records.
+type SavedTopic struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// By partition.
+	LogEnds       []int64 `protobuf:"varint,2,rep,packed,name=log_ends,json=logEnds,proto3" json:"log_ends,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SavedTopic) Reset() {
+	*x = SavedTopic{}
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SavedTopic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SavedTopic) ProtoMessage() {}
+
+func (x *SavedTopic) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SavedTopic.ProtoReflect.Descriptor instead.
+func (*SavedTopic) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *SavedTopic) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SavedTopic) GetLogEnds() []int64 {
+	if x != nil {
+		return x.LogEnds
+	}
+	return nil
+}
+
 type ReverseMirrorResponse struct {
 	state  protoimpl.MessageState         `protogen:"open.v1"`
 	Mirror *v1.Mirror                     `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
@@ -1261,7 +1323,7 @@ type ReverseMirrorResponse struct {
 
 func (x *ReverseMirrorResponse) Reset() {
 	*x = ReverseMirrorResponse{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[17]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1273,7 +1335,7 @@ func (x *ReverseMirrorResponse) String() string {
 func (*ReverseMirrorResponse) ProtoMessage() {}
 
 func (x *ReverseMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[17]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1286,7 +1348,7 @@ func (x *ReverseMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReverseMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ReverseMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{17}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReverseMirrorResponse) GetMirror() *v1.Mirror {
@@ -1426,15 +1488,16 @@ type UndoCutoverRequest struct {
 	Accept    bool  `protobuf:"varint,3,opt,name=accept,proto3" json:"accept,omitempty"`
 	TimeoutMs int32 `protobuf:"varint,4,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// Consumer groups that keep the offsets which they have committed here, and those that lose them.
-	KeepGroups    [][]byte `protobuf:"bytes,5,rep,name=keep_groups,json=keepGroups,proto3" json:"keep_groups,omitempty"`
-	RevertGroups  [][]byte `protobuf:"bytes,6,rep,name=revert_groups,json=revertGroups,proto3" json:"revert_groups,omitempty"`
+	KeepGroups    [][]byte      `protobuf:"bytes,5,rep,name=keep_groups,json=keepGroups,proto3" json:"keep_groups,omitempty"`
+	RevertGroups  [][]byte      `protobuf:"bytes,6,rep,name=revert_groups,json=revertGroups,proto3" json:"revert_groups,omitempty"`
+	Saved         []*SavedTopic `protobuf:"bytes,7,rep,name=saved,proto3" json:"saved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UndoCutoverRequest) Reset() {
 	*x = UndoCutoverRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[18]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1446,7 +1509,7 @@ func (x *UndoCutoverRequest) String() string {
 func (*UndoCutoverRequest) ProtoMessage() {}
 
 func (x *UndoCutoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[18]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1459,7 +1522,7 @@ func (x *UndoCutoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndoCutoverRequest.ProtoReflect.Descriptor instead.
 func (*UndoCutoverRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{18}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *UndoCutoverRequest) GetMirror() string {
@@ -1504,6 +1567,13 @@ func (x *UndoCutoverRequest) GetRevertGroups() [][]byte {
 	return nil
 }
 
+func (x *UndoCutoverRequest) GetSaved() []*SavedTopic {
+	if x != nil {
+		return x.Saved
+	}
+	return nil
+}
+
 // ResyncMirrorRequest deletes a stopped topic and copies it again.
 type ResyncMirrorRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1520,7 +1590,7 @@ type ResyncMirrorRequest struct {
 
 func (x *ResyncMirrorRequest) Reset() {
 	*x = ResyncMirrorRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[19]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1602,7 @@ func (x *ResyncMirrorRequest) String() string {
 func (*ResyncMirrorRequest) ProtoMessage() {}
 
 func (x *ResyncMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[19]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1615,7 @@ func (x *ResyncMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncMirrorRequest.ProtoReflect.Descriptor instead.
 func (*ResyncMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{19}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ResyncMirrorRequest) GetMirror() string {
@@ -1593,7 +1663,7 @@ type ResyncMirrorResponse struct {
 
 func (x *ResyncMirrorResponse) Reset() {
 	*x = ResyncMirrorResponse{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[20]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1605,7 +1675,7 @@ func (x *ResyncMirrorResponse) String() string {
 func (*ResyncMirrorResponse) ProtoMessage() {}
 
 func (x *ResyncMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[20]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1618,7 +1688,7 @@ func (x *ResyncMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncMirrorResponse.ProtoReflect.Descriptor instead.
 func (*ResyncMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{20}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ResyncMirrorResponse) GetSchemaChanges() [][]byte {
@@ -1644,7 +1714,7 @@ type InspectSourceRequest struct {
 
 func (x *InspectSourceRequest) Reset() {
 	*x = InspectSourceRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1656,7 +1726,7 @@ func (x *InspectSourceRequest) String() string {
 func (*InspectSourceRequest) ProtoMessage() {}
 
 func (x *InspectSourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1669,7 +1739,7 @@ func (x *InspectSourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceRequest.ProtoReflect.Descriptor instead.
 func (*InspectSourceRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{21}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *InspectSourceRequest) GetMirror() string {
@@ -1712,7 +1782,7 @@ type InspectSourceResponse struct {
 
 func (x *InspectSourceResponse) Reset() {
 	*x = InspectSourceResponse{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1724,7 +1794,7 @@ func (x *InspectSourceResponse) String() string {
 func (*InspectSourceResponse) ProtoMessage() {}
 
 func (x *InspectSourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1737,7 +1807,7 @@ func (x *InspectSourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceResponse.ProtoReflect.Descriptor instead.
 func (*InspectSourceResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{22}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *InspectSourceResponse) GetTopics() []*InspectSourceResponse_Topic {
@@ -1780,7 +1850,7 @@ type ReadSourceRequest struct {
 
 func (x *ReadSourceRequest) Reset() {
 	*x = ReadSourceRequest{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[23]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1792,7 +1862,7 @@ func (x *ReadSourceRequest) String() string {
 func (*ReadSourceRequest) ProtoMessage() {}
 
 func (x *ReadSourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[23]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1805,7 +1875,7 @@ func (x *ReadSourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSourceRequest.ProtoReflect.Descriptor instead.
 func (*ReadSourceRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{23}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReadSourceRequest) GetMirror() string {
@@ -1877,7 +1947,7 @@ type ReadSourceResponse struct {
 
 func (x *ReadSourceResponse) Reset() {
 	*x = ReadSourceResponse{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[24]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1889,7 +1959,7 @@ func (x *ReadSourceResponse) String() string {
 func (*ReadSourceResponse) ProtoMessage() {}
 
 func (x *ReadSourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[24]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1902,7 +1972,7 @@ func (x *ReadSourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSourceResponse.ProtoReflect.Descriptor instead.
 func (*ReadSourceResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{24}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReadSourceResponse) GetBatches() []byte {
@@ -1943,7 +2013,7 @@ type ProbeSourceRequest_Log struct {
 
 func (x *ProbeSourceRequest_Log) Reset() {
 	*x = ProbeSourceRequest_Log{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1955,7 +2025,7 @@ func (x *ProbeSourceRequest_Log) String() string {
 func (*ProbeSourceRequest_Log) ProtoMessage() {}
 
 func (x *ProbeSourceRequest_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1995,7 +2065,7 @@ type DescribeCutoversResponse_Originals struct {
 
 func (x *DescribeCutoversResponse_Originals) Reset() {
 	*x = DescribeCutoversResponse_Originals{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2007,7 +2077,7 @@ func (x *DescribeCutoversResponse_Originals) String() string {
 func (*DescribeCutoversResponse_Originals) ProtoMessage() {}
 
 func (x *DescribeCutoversResponse_Originals) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[28]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2057,7 +2127,7 @@ type ReverseMirrorResponse_Topic struct {
 
 func (x *ReverseMirrorResponse_Topic) Reset() {
 	*x = ReverseMirrorResponse_Topic{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2069,7 +2139,7 @@ func (x *ReverseMirrorResponse_Topic) String() string {
 func (*ReverseMirrorResponse_Topic) ProtoMessage() {}
 
 func (x *ReverseMirrorResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[29]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2082,7 +2152,7 @@ func (x *ReverseMirrorResponse_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReverseMirrorResponse_Topic.ProtoReflect.Descriptor instead.
 func (*ReverseMirrorResponse_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{17, 0}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{18, 0}
 }
 
 func (x *ReverseMirrorResponse_Topic) GetName() string {
@@ -2165,7 +2235,7 @@ type ReverseMirrorResponse_EntryChange struct {
 
 func (x *ReverseMirrorResponse_EntryChange) Reset() {
 	*x = ReverseMirrorResponse_EntryChange{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2177,7 +2247,7 @@ func (x *ReverseMirrorResponse_EntryChange) String() string {
 func (*ReverseMirrorResponse_EntryChange) ProtoMessage() {}
 
 func (x *ReverseMirrorResponse_EntryChange) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[31]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2190,7 +2260,7 @@ func (x *ReverseMirrorResponse_EntryChange) ProtoReflect() protoreflect.Message 
 
 // Deprecated: Use ReverseMirrorResponse_EntryChange.ProtoReflect.Descriptor instead.
 func (*ReverseMirrorResponse_EntryChange) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{17, 2}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{18, 2}
 }
 
 func (x *ReverseMirrorResponse_EntryChange) GetEntry() *v1.MirrorEntry {
@@ -2223,7 +2293,7 @@ type InspectSourceResponse_Topic struct {
 
 func (x *InspectSourceResponse_Topic) Reset() {
 	*x = InspectSourceResponse_Topic{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2235,7 +2305,7 @@ func (x *InspectSourceResponse_Topic) String() string {
 func (*InspectSourceResponse_Topic) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[32]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2248,7 +2318,7 @@ func (x *InspectSourceResponse_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceResponse_Topic.ProtoReflect.Descriptor instead.
 func (*InspectSourceResponse_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{22, 0}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{23, 0}
 }
 
 func (x *InspectSourceResponse_Topic) GetName() string {
@@ -2298,7 +2368,7 @@ type InspectSourceResponse_Offset struct {
 
 func (x *InspectSourceResponse_Offset) Reset() {
 	*x = InspectSourceResponse_Offset{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[33]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2380,7 @@ func (x *InspectSourceResponse_Offset) String() string {
 func (*InspectSourceResponse_Offset) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[33]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +2393,7 @@ func (x *InspectSourceResponse_Offset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceResponse_Offset.ProtoReflect.Descriptor instead.
 func (*InspectSourceResponse_Offset) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{22, 1}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{23, 1}
 }
 
 func (x *InspectSourceResponse_Offset) GetTopic() string {
@@ -2367,7 +2437,7 @@ type InspectSourceResponse_Group struct {
 
 func (x *InspectSourceResponse_Group) Reset() {
 	*x = InspectSourceResponse_Group{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[34]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2379,7 +2449,7 @@ func (x *InspectSourceResponse_Group) String() string {
 func (*InspectSourceResponse_Group) ProtoMessage() {}
 
 func (x *InspectSourceResponse_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[34]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2392,7 +2462,7 @@ func (x *InspectSourceResponse_Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectSourceResponse_Group.ProtoReflect.Descriptor instead.
 func (*InspectSourceResponse_Group) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{22, 2}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{23, 2}
 }
 
 func (x *InspectSourceResponse_Group) GetName() []byte {
@@ -2426,7 +2496,7 @@ type ReadSourceResponse_Aborted struct {
 
 func (x *ReadSourceResponse_Aborted) Reset() {
 	*x = ReadSourceResponse_Aborted{}
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[35]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2438,7 +2508,7 @@ func (x *ReadSourceResponse_Aborted) String() string {
 func (*ReadSourceResponse_Aborted) ProtoMessage() {}
 
 func (x *ReadSourceResponse_Aborted) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[35]
+	mi := &file_chronik_admin_v1_mirror_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2451,7 +2521,7 @@ func (x *ReadSourceResponse_Aborted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadSourceResponse_Aborted.ProtoReflect.Descriptor instead.
 func (*ReadSourceResponse_Aborted) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{24, 0}
+	return file_chronik_admin_v1_mirror_proto_rawDescGZIP(), []int{25, 0}
 }
 
 func (x *ReadSourceResponse_Aborted) GetProducerId() int64 {
@@ -2582,13 +2652,18 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\toriginals\x18  \x01(\v24.chronik.admin.v1.DescribeCutoversResponse.OriginalsR\toriginals\x12!\n" +
 	"\fomits_topics\x18! \x01(\bR\vomitsTopics\x1aF\n" +
 	"\tOriginals\x129\n" +
-	"\aentries\x18\x01 \x03(\v2\x1f.chronik.cluster.v1.MirrorEntryR\aentries\"\x99\x01\n" +
+	"\aentries\x18\x01 \x03(\v2\x1f.chronik.cluster.v1.MirrorEntryR\aentries\"\xcd\x01\n" +
 	"\x14ReverseMirrorRequest\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
 	"\x06accept\x18\x03 \x01(\bR\x06accept\x12\x1d\n" +
 	"\n" +
-	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\"\x83\f\n" +
+	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\x122\n" +
+	"\x05saved\x18\x05 \x03(\v2\x1c.chronik.admin.v1.SavedTopicR\x05saved\";\n" +
+	"\n" +
+	"SavedTopic\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
+	"\blog_ends\x18\x02 \x03(\x03R\alogEnds\"\x83\f\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
@@ -2626,7 +2701,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1af\n" +
 	"\vEntryChange\x125\n" +
 	"\x05entry\x18\x01 \x01(\v2\x1f.chronik.cluster.v1.MirrorEntryR\x05entry\x12 \n" +
-	"\vdescription\x18\x02 \x01(\tR\vdescriptionJ\x04\b\x1e\x10\x1f\"\xc1\x01\n" +
+	"\vdescription\x18\x02 \x01(\tR\vdescriptionJ\x04\b\x1e\x10\x1f\"\xf5\x01\n" +
 	"\x12UndoCutoverRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x16\n" +
@@ -2635,7 +2710,8 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"timeout_ms\x18\x04 \x01(\x05R\ttimeoutMs\x12\x1f\n" +
 	"\vkeep_groups\x18\x05 \x03(\fR\n" +
 	"keepGroups\x12#\n" +
-	"\rrevert_groups\x18\x06 \x03(\fR\frevertGroups\"\xa1\x01\n" +
+	"\rrevert_groups\x18\x06 \x03(\fR\frevertGroups\x122\n" +
+	"\x05saved\x18\a \x03(\v2\x1c.chronik.admin.v1.SavedTopicR\x05saved\"\xa1\x01\n" +
 	"\x13ResyncMirrorRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x14\n" +
 	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x16\n" +
@@ -2706,7 +2782,7 @@ func file_chronik_admin_v1_mirror_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_mirror_proto_rawDescData
 }
 
-var file_chronik_admin_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_chronik_admin_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_chronik_admin_v1_mirror_proto_goTypes = []any{
 	(*ProbeSourceRequest)(nil),                 // 0: chronik.admin.v1.ProbeSourceRequest
 	(*ProbeSourceResponse)(nil),                // 1: chronik.admin.v1.ProbeSourceResponse
@@ -2725,81 +2801,84 @@ var file_chronik_admin_v1_mirror_proto_goTypes = []any{
 	(*DescribeCutoversRequest)(nil),            // 14: chronik.admin.v1.DescribeCutoversRequest
 	(*DescribeCutoversResponse)(nil),           // 15: chronik.admin.v1.DescribeCutoversResponse
 	(*ReverseMirrorRequest)(nil),               // 16: chronik.admin.v1.ReverseMirrorRequest
-	(*ReverseMirrorResponse)(nil),              // 17: chronik.admin.v1.ReverseMirrorResponse
-	(*UndoCutoverRequest)(nil),                 // 18: chronik.admin.v1.UndoCutoverRequest
-	(*ResyncMirrorRequest)(nil),                // 19: chronik.admin.v1.ResyncMirrorRequest
-	(*ResyncMirrorResponse)(nil),               // 20: chronik.admin.v1.ResyncMirrorResponse
-	(*InspectSourceRequest)(nil),               // 21: chronik.admin.v1.InspectSourceRequest
-	(*InspectSourceResponse)(nil),              // 22: chronik.admin.v1.InspectSourceResponse
-	(*ReadSourceRequest)(nil),                  // 23: chronik.admin.v1.ReadSourceRequest
-	(*ReadSourceResponse)(nil),                 // 24: chronik.admin.v1.ReadSourceResponse
-	(*ProbeSourceRequest_Log)(nil),             // 25: chronik.admin.v1.ProbeSourceRequest.Log
-	nil,                                        // 26: chronik.admin.v1.CreateMirrorResponse.ConflictRemediesEntry
-	nil,                                        // 27: chronik.admin.v1.MirrorSpace.TopicBytesEntry
-	(*DescribeCutoversResponse_Originals)(nil), // 28: chronik.admin.v1.DescribeCutoversResponse.Originals
-	(*ReverseMirrorResponse_Topic)(nil),        // 29: chronik.admin.v1.ReverseMirrorResponse.Topic
-	nil,                                        // 30: chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	(*ReverseMirrorResponse_EntryChange)(nil),  // 31: chronik.admin.v1.ReverseMirrorResponse.EntryChange
-	(*InspectSourceResponse_Topic)(nil),        // 32: chronik.admin.v1.InspectSourceResponse.Topic
-	(*InspectSourceResponse_Offset)(nil),       // 33: chronik.admin.v1.InspectSourceResponse.Offset
-	(*InspectSourceResponse_Group)(nil),        // 34: chronik.admin.v1.InspectSourceResponse.Group
-	(*ReadSourceResponse_Aborted)(nil),         // 35: chronik.admin.v1.ReadSourceResponse.Aborted
-	(*v1.Mirror)(nil),                          // 36: chronik.cluster.v1.Mirror
-	(v1.ChangeMirror_Action)(0),                // 37: chronik.cluster.v1.ChangeMirror.Action
-	(*v11.SyncStatus)(nil),                     // 38: chronik.mirror.v1.SyncStatus
-	(*v11.SchemaStatus)(nil),                   // 39: chronik.mirror.v1.SchemaStatus
-	(*v1.MirrorTopic)(nil),                     // 40: chronik.cluster.v1.MirrorTopic
-	(*v1.MirrorPartition)(nil),                 // 41: chronik.cluster.v1.MirrorPartition
-	(*v11.PartitionStatus)(nil),                // 42: chronik.mirror.v1.PartitionStatus
-	(*v1.MirrorEntry)(nil),                     // 43: chronik.cluster.v1.MirrorEntry
-	(*v1.MirrorPoint)(nil),                     // 44: chronik.cluster.v1.MirrorPoint
-	(*v1.MirrorSourceTopic)(nil),               // 45: chronik.cluster.v1.MirrorSourceTopic
+	(*SavedTopic)(nil),                         // 17: chronik.admin.v1.SavedTopic
+	(*ReverseMirrorResponse)(nil),              // 18: chronik.admin.v1.ReverseMirrorResponse
+	(*UndoCutoverRequest)(nil),                 // 19: chronik.admin.v1.UndoCutoverRequest
+	(*ResyncMirrorRequest)(nil),                // 20: chronik.admin.v1.ResyncMirrorRequest
+	(*ResyncMirrorResponse)(nil),               // 21: chronik.admin.v1.ResyncMirrorResponse
+	(*InspectSourceRequest)(nil),               // 22: chronik.admin.v1.InspectSourceRequest
+	(*InspectSourceResponse)(nil),              // 23: chronik.admin.v1.InspectSourceResponse
+	(*ReadSourceRequest)(nil),                  // 24: chronik.admin.v1.ReadSourceRequest
+	(*ReadSourceResponse)(nil),                 // 25: chronik.admin.v1.ReadSourceResponse
+	(*ProbeSourceRequest_Log)(nil),             // 26: chronik.admin.v1.ProbeSourceRequest.Log
+	nil,                                        // 27: chronik.admin.v1.CreateMirrorResponse.ConflictRemediesEntry
+	nil,                                        // 28: chronik.admin.v1.MirrorSpace.TopicBytesEntry
+	(*DescribeCutoversResponse_Originals)(nil), // 29: chronik.admin.v1.DescribeCutoversResponse.Originals
+	(*ReverseMirrorResponse_Topic)(nil),        // 30: chronik.admin.v1.ReverseMirrorResponse.Topic
+	nil,                                        // 31: chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	(*ReverseMirrorResponse_EntryChange)(nil),  // 32: chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	(*InspectSourceResponse_Topic)(nil),        // 33: chronik.admin.v1.InspectSourceResponse.Topic
+	(*InspectSourceResponse_Offset)(nil),       // 34: chronik.admin.v1.InspectSourceResponse.Offset
+	(*InspectSourceResponse_Group)(nil),        // 35: chronik.admin.v1.InspectSourceResponse.Group
+	(*ReadSourceResponse_Aborted)(nil),         // 36: chronik.admin.v1.ReadSourceResponse.Aborted
+	(*v1.Mirror)(nil),                          // 37: chronik.cluster.v1.Mirror
+	(v1.ChangeMirror_Action)(0),                // 38: chronik.cluster.v1.ChangeMirror.Action
+	(*v11.SyncStatus)(nil),                     // 39: chronik.mirror.v1.SyncStatus
+	(*v11.SchemaStatus)(nil),                   // 40: chronik.mirror.v1.SchemaStatus
+	(*v1.MirrorTopic)(nil),                     // 41: chronik.cluster.v1.MirrorTopic
+	(*v1.MirrorPartition)(nil),                 // 42: chronik.cluster.v1.MirrorPartition
+	(*v11.PartitionStatus)(nil),                // 43: chronik.mirror.v1.PartitionStatus
+	(*v1.MirrorEntry)(nil),                     // 44: chronik.cluster.v1.MirrorEntry
+	(*v1.MirrorPoint)(nil),                     // 45: chronik.cluster.v1.MirrorPoint
+	(*v1.MirrorSourceTopic)(nil),               // 46: chronik.cluster.v1.MirrorSourceTopic
 }
 var file_chronik_admin_v1_mirror_proto_depIdxs = []int32{
-	25, // 0: chronik.admin.v1.ProbeSourceRequest.logs:type_name -> chronik.admin.v1.ProbeSourceRequest.Log
-	36, // 1: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	26, // 2: chronik.admin.v1.CreateMirrorResponse.conflict_remedies:type_name -> chronik.admin.v1.CreateMirrorResponse.ConflictRemediesEntry
+	26, // 0: chronik.admin.v1.ProbeSourceRequest.logs:type_name -> chronik.admin.v1.ProbeSourceRequest.Log
+	37, // 1: chronik.admin.v1.CreateMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	27, // 2: chronik.admin.v1.CreateMirrorResponse.conflict_remedies:type_name -> chronik.admin.v1.CreateMirrorResponse.ConflictRemediesEntry
 	4,  // 3: chronik.admin.v1.CreateMirrorResponse.space:type_name -> chronik.admin.v1.MirrorSpace
 	5,  // 4: chronik.admin.v1.CreateMirrorResponse.risks:type_name -> chronik.admin.v1.MirrorRisk
-	27, // 5: chronik.admin.v1.MirrorSpace.topic_bytes:type_name -> chronik.admin.v1.MirrorSpace.TopicBytesEntry
-	36, // 6: chronik.admin.v1.AlterMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	37, // 7: chronik.admin.v1.ChangeMirrorRequest.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
+	28, // 5: chronik.admin.v1.MirrorSpace.topic_bytes:type_name -> chronik.admin.v1.MirrorSpace.TopicBytesEntry
+	37, // 6: chronik.admin.v1.AlterMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	38, // 7: chronik.admin.v1.ChangeMirrorRequest.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
 	11, // 8: chronik.admin.v1.DescribeMirrorsResponse.mirrors:type_name -> chronik.admin.v1.MirrorDescription
-	36, // 9: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
+	37, // 9: chronik.admin.v1.MirrorDescription.mirror:type_name -> chronik.cluster.v1.Mirror
 	12, // 10: chronik.admin.v1.MirrorDescription.topics:type_name -> chronik.admin.v1.MirroredTopic
-	38, // 11: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
-	39, // 12: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
-	40, // 13: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
+	39, // 11: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
+	40, // 12: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
+	41, // 13: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
 	13, // 14: chronik.admin.v1.MirroredTopic.partitions:type_name -> chronik.admin.v1.MirroredPartition
-	41, // 15: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
-	42, // 16: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
+	42, // 15: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	43, // 16: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
 	12, // 17: chronik.admin.v1.DescribeCutoversResponse.topics:type_name -> chronik.admin.v1.MirroredTopic
-	36, // 18: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
-	43, // 19: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	43, // 20: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
-	28, // 21: chronik.admin.v1.DescribeCutoversResponse.originals:type_name -> chronik.admin.v1.DescribeCutoversResponse.Originals
-	36, // 22: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	36, // 23: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
-	29, // 24: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	30, // 25: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	31, // 26: chronik.admin.v1.ReverseMirrorResponse.deletions:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
-	29, // 27: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	31, // 28: chronik.admin.v1.ReverseMirrorResponse.entry_changes:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
-	32, // 29: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
-	34, // 30: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
-	35, // 31: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
-	43, // 32: chronik.admin.v1.DescribeCutoversResponse.Originals.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	44, // 33: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	43, // 34: chronik.admin.v1.ReverseMirrorResponse.EntryChange.entry:type_name -> chronik.cluster.v1.MirrorEntry
-	45, // 35: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	33, // 36: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
-	0,  // 37: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
-	1,  // 38: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
-	38, // [38:39] is the sub-list for method output_type
-	37, // [37:38] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	37, // 18: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
+	44, // 19: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	44, // 20: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
+	29, // 21: chronik.admin.v1.DescribeCutoversResponse.originals:type_name -> chronik.admin.v1.DescribeCutoversResponse.Originals
+	37, // 22: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	17, // 23: chronik.admin.v1.ReverseMirrorRequest.saved:type_name -> chronik.admin.v1.SavedTopic
+	37, // 24: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
+	30, // 25: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	31, // 26: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	32, // 27: chronik.admin.v1.ReverseMirrorResponse.deletions:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	30, // 28: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	32, // 29: chronik.admin.v1.ReverseMirrorResponse.entry_changes:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	17, // 30: chronik.admin.v1.UndoCutoverRequest.saved:type_name -> chronik.admin.v1.SavedTopic
+	33, // 31: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
+	35, // 32: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
+	36, // 33: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
+	44, // 34: chronik.admin.v1.DescribeCutoversResponse.Originals.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	45, // 35: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	44, // 36: chronik.admin.v1.ReverseMirrorResponse.EntryChange.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	46, // 37: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	34, // 38: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
+	0,  // 39: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
+	1,  // 40: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
+	40, // [40:41] is the sub-list for method output_type
+	39, // [39:40] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_mirror_proto_init() }
@@ -2815,7 +2894,7 @@ func file_chronik_admin_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_mirror_proto_rawDesc), len(file_chronik_admin_v1_mirror_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   36,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1636,7 +1636,9 @@ type ReverseMirrorTopic struct {
 	// By partition: the first offset of the transactions that were open at the point, or else the point's offset.
 	StableOffsets []int64 `protobuf:"varint,150,rep,packed,name=stable_offsets,json=stableOffsets,proto3" json:"stable_offsets,omitempty"`
 	// By partition: the leader epoch of the source's cutover. Empty in an undo.
-	SourceEpochs  []int32 `protobuf:"varint,151,rep,packed,name=source_epochs,json=sourceEpochs,proto3" json:"source_epochs,omitempty"`
+	SourceEpochs []int32 `protobuf:"varint,151,rep,packed,name=source_epochs,json=sourceEpochs,proto3" json:"source_epochs,omitempty"`
+	// By partition: the leader epochs in which the writes are suspended. Unless it is empty, the command fails in any other.
+	LeaderEpochs  []int32 `protobuf:"varint,152,rep,packed,name=leader_epochs,json=leaderEpochs,proto3" json:"leader_epochs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1716,6 +1718,13 @@ func (x *ReverseMirrorTopic) GetStableOffsets() []int64 {
 func (x *ReverseMirrorTopic) GetSourceEpochs() []int32 {
 	if x != nil {
 		return x.SourceEpochs
+	}
+	return nil
+}
+
+func (x *ReverseMirrorTopic) GetLeaderEpochs() []int32 {
+	if x != nil {
+		return x.LeaderEpochs
 	}
 	return nil
 }
@@ -2552,7 +2561,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x12CHECK_KEPT_OFFSETS\x10\v\"g\n" +
 	"\x11SetMirrorFindings\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12>\n" +
-	"\bfindings\x18\x02 \x01(\v2\".chronik.cluster.v1.MirrorFindingsR\bfindings\"\x8d\x02\n" +
+	"\bfindings\x18\x02 \x01(\v2\".chronik.cluster.v1.MirrorFindingsR\bfindings\"\xb3\x02\n" +
 	"\x12ReverseMirrorTopic\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12&\n" +
@@ -2560,7 +2569,8 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x06points\x18\x04 \x03(\v2\x1f.chronik.cluster.v1.MirrorPointR\x06points\x12\x15\n" +
 	"\x06now_ms\x18\x05 \x01(\x03R\x05nowMs\x12&\n" +
 	"\x0estable_offsets\x18\x96\x01 \x03(\x03R\rstableOffsets\x12$\n" +
-	"\rsource_epochs\x18\x97\x01 \x03(\x05R\fsourceEpochs\"\x9f\x05\n" +
+	"\rsource_epochs\x18\x97\x01 \x03(\x05R\fsourceEpochs\x12$\n" +
+	"\rleader_epochs\x18\x98\x01 \x03(\x05R\fleaderEpochs\"\x9f\x05\n" +
 	"\fReportMirror\x12\x1b\n" +
 	"\tbroker_id\x18\x01 \x01(\x05R\bbrokerId\x12J\n" +
 	"\n" +

@@ -81,7 +81,7 @@ func (x SchemaStatus_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SchemaStatus_State.Descriptor instead.
 func (SchemaStatus_State) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{8, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{10, 0}
 }
 
 type SyncStatus_Note_Kind int32
@@ -168,7 +168,106 @@ func (x SyncStatus_Note_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SyncStatus_Note_Kind.Descriptor instead.
 func (SyncStatus_Note_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{10, 0, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{12, 0, 0}
+}
+
+type FreezeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// With their current leader epochs.
+	Partitions []*EpochEndsRequest_Partition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// 0 ends the freeze.
+	DurationMs    int64 `protobuf:"varint,2,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FreezeRequest) Reset() {
+	*x = FreezeRequest{}
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FreezeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FreezeRequest) ProtoMessage() {}
+
+func (x *FreezeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FreezeRequest.ProtoReflect.Descriptor instead.
+func (*FreezeRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *FreezeRequest) GetPartitions() []*EpochEndsRequest_Partition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+func (x *FreezeRequest) GetDurationMs() int64 {
+	if x != nil {
+		return x.DurationMs
+	}
+	return 0
+}
+
+type FreezeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In the order of the request.
+	LogEnds       []int64 `protobuf:"varint,1,rep,packed,name=log_ends,json=logEnds,proto3" json:"log_ends,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FreezeResponse) Reset() {
+	*x = FreezeResponse{}
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FreezeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FreezeResponse) ProtoMessage() {}
+
+func (x *FreezeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FreezeResponse.ProtoReflect.Descriptor instead.
+func (*FreezeResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *FreezeResponse) GetLogEnds() []int64 {
+	if x != nil {
+		return x.LogEnds
+	}
+	return nil
 }
 
 type EpochEndsRequest struct {
@@ -180,7 +279,7 @@ type EpochEndsRequest struct {
 
 func (x *EpochEndsRequest) Reset() {
 	*x = EpochEndsRequest{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -192,7 +291,7 @@ func (x *EpochEndsRequest) String() string {
 func (*EpochEndsRequest) ProtoMessage() {}
 
 func (x *EpochEndsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -205,7 +304,7 @@ func (x *EpochEndsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochEndsRequest.ProtoReflect.Descriptor instead.
 func (*EpochEndsRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *EpochEndsRequest) GetPartitions() []*EpochEndsRequest_Partition {
@@ -225,7 +324,7 @@ type EpochEndsResponse struct {
 
 func (x *EpochEndsResponse) Reset() {
 	*x = EpochEndsResponse{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -237,7 +336,7 @@ func (x *EpochEndsResponse) String() string {
 func (*EpochEndsResponse) ProtoMessage() {}
 
 func (x *EpochEndsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -250,7 +349,7 @@ func (x *EpochEndsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochEndsResponse.ProtoReflect.Descriptor instead.
 func (*EpochEndsResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{1}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *EpochEndsResponse) GetOffsets() []int64 {
@@ -268,7 +367,7 @@ type FormerlyCompactedRequest struct {
 
 func (x *FormerlyCompactedRequest) Reset() {
 	*x = FormerlyCompactedRequest{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -280,7 +379,7 @@ func (x *FormerlyCompactedRequest) String() string {
 func (*FormerlyCompactedRequest) ProtoMessage() {}
 
 func (x *FormerlyCompactedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -293,7 +392,7 @@ func (x *FormerlyCompactedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerlyCompactedRequest.ProtoReflect.Descriptor instead.
 func (*FormerlyCompactedRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{2}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4}
 }
 
 type FormerlyCompactedResponse struct {
@@ -305,7 +404,7 @@ type FormerlyCompactedResponse struct {
 
 func (x *FormerlyCompactedResponse) Reset() {
 	*x = FormerlyCompactedResponse{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -317,7 +416,7 @@ func (x *FormerlyCompactedResponse) String() string {
 func (*FormerlyCompactedResponse) ProtoMessage() {}
 
 func (x *FormerlyCompactedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -330,7 +429,7 @@ func (x *FormerlyCompactedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerlyCompactedResponse.ProtoReflect.Descriptor instead.
 func (*FormerlyCompactedResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{3}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *FormerlyCompactedResponse) GetLogs() []*FormerlyCompactedResponse_Log {
@@ -354,7 +453,7 @@ type PreviewSchemasRequest struct {
 
 func (x *PreviewSchemasRequest) Reset() {
 	*x = PreviewSchemasRequest{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -366,7 +465,7 @@ func (x *PreviewSchemasRequest) String() string {
 func (*PreviewSchemasRequest) ProtoMessage() {}
 
 func (x *PreviewSchemasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -379,7 +478,7 @@ func (x *PreviewSchemasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewSchemasRequest.ProtoReflect.Descriptor instead.
 func (*PreviewSchemasRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PreviewSchemasRequest) GetMirror() string {
@@ -420,7 +519,7 @@ type PreviewSchemasResponse struct {
 
 func (x *PreviewSchemasResponse) Reset() {
 	*x = PreviewSchemasResponse{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -432,7 +531,7 @@ func (x *PreviewSchemasResponse) String() string {
 func (*PreviewSchemasResponse) ProtoMessage() {}
 
 func (x *PreviewSchemasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -445,7 +544,7 @@ func (x *PreviewSchemasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewSchemasResponse.ProtoReflect.Descriptor instead.
 func (*PreviewSchemasResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{5}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PreviewSchemasResponse) GetChanges() [][]byte {
@@ -464,7 +563,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -476,7 +575,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -489,7 +588,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{6}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *StatusRequest) GetMirror() string {
@@ -513,7 +612,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -525,7 +624,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -538,7 +637,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{7}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StatusResponse) GetPartitions() []*PartitionStatus {
@@ -586,7 +685,7 @@ type SchemaStatus struct {
 
 func (x *SchemaStatus) Reset() {
 	*x = SchemaStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[8]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -598,7 +697,7 @@ func (x *SchemaStatus) String() string {
 func (*SchemaStatus) ProtoMessage() {}
 
 func (x *SchemaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[8]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -611,7 +710,7 @@ func (x *SchemaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaStatus.ProtoReflect.Descriptor instead.
 func (*SchemaStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{8}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SchemaStatus) GetState() SchemaStatus_State {
@@ -702,7 +801,7 @@ type PartitionStatus struct {
 
 func (x *PartitionStatus) Reset() {
 	*x = PartitionStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[9]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -714,7 +813,7 @@ func (x *PartitionStatus) String() string {
 func (*PartitionStatus) ProtoMessage() {}
 
 func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[9]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -727,7 +826,7 @@ func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStatus.ProtoReflect.Descriptor instead.
 func (*PartitionStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{9}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *PartitionStatus) GetTopicId() []byte {
@@ -842,7 +941,7 @@ type SyncStatus struct {
 
 func (x *SyncStatus) Reset() {
 	*x = SyncStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[10]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -854,7 +953,7 @@ func (x *SyncStatus) String() string {
 func (*SyncStatus) ProtoMessage() {}
 
 func (x *SyncStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[10]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -867,7 +966,7 @@ func (x *SyncStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncStatus.ProtoReflect.Descriptor instead.
 func (*SyncStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{10}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SyncStatus) GetSyncedMs() int64 {
@@ -902,7 +1001,7 @@ type EpochEndsRequest_Partition struct {
 
 func (x *EpochEndsRequest_Partition) Reset() {
 	*x = EpochEndsRequest_Partition{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[11]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -914,7 +1013,7 @@ func (x *EpochEndsRequest_Partition) String() string {
 func (*EpochEndsRequest_Partition) ProtoMessage() {}
 
 func (x *EpochEndsRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[11]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -927,7 +1026,7 @@ func (x *EpochEndsRequest_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochEndsRequest_Partition.ProtoReflect.Descriptor instead.
 func (*EpochEndsRequest_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{0, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{2, 0}
 }
 
 func (x *EpochEndsRequest_Partition) GetTopicId() []byte {
@@ -961,7 +1060,7 @@ type FormerlyCompactedResponse_Log struct {
 
 func (x *FormerlyCompactedResponse_Log) Reset() {
 	*x = FormerlyCompactedResponse_Log{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[12]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1072,7 @@ func (x *FormerlyCompactedResponse_Log) String() string {
 func (*FormerlyCompactedResponse_Log) ProtoMessage() {}
 
 func (x *FormerlyCompactedResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[12]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1085,7 @@ func (x *FormerlyCompactedResponse_Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerlyCompactedResponse_Log.ProtoReflect.Descriptor instead.
 func (*FormerlyCompactedResponse_Log) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{3, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{5, 0}
 }
 
 func (x *FormerlyCompactedResponse_Log) GetTopic() string {
@@ -1016,7 +1115,7 @@ type SyncStatus_Note struct {
 
 func (x *SyncStatus_Note) Reset() {
 	*x = SyncStatus_Note{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[13]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1028,7 +1127,7 @@ func (x *SyncStatus_Note) String() string {
 func (*SyncStatus_Note) ProtoMessage() {}
 
 func (x *SyncStatus_Note) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[13]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1041,7 +1140,7 @@ func (x *SyncStatus_Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncStatus_Note.ProtoReflect.Descriptor instead.
 func (*SyncStatus_Note) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{10, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{12, 0}
 }
 
 func (x *SyncStatus_Note) GetKind() SyncStatus_Note_Kind {
@@ -1076,7 +1175,15 @@ var File_chronik_mirror_v1_mirror_proto protoreflect.FileDescriptor
 
 const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\n" +
-	"\x1echronik/mirror/v1/mirror.proto\x12\x11chronik.mirror.v1\"\xc2\x01\n" +
+	"\x1echronik/mirror/v1/mirror.proto\x12\x11chronik.mirror.v1\"\x7f\n" +
+	"\rFreezeRequest\x12M\n" +
+	"\n" +
+	"partitions\x18\x01 \x03(\v2-.chronik.mirror.v1.EpochEndsRequest.PartitionR\n" +
+	"partitions\x12\x1f\n" +
+	"\vduration_ms\x18\x02 \x01(\x03R\n" +
+	"durationMs\"+\n" +
+	"\x0eFreezeResponse\x12\x19\n" +
+	"\blog_ends\x18\x01 \x03(\x03R\alogEnds\"\xc2\x01\n" +
 	"\x10EpochEndsRequest\x12M\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2-.chronik.mirror.v1.EpochEndsRequest.PartitionR\n" +
@@ -1171,12 +1278,13 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\fKIND_DELETED\x10\x1e\x12\x15\n" +
 	"\x11KIND_OFFSETS_HELD\x10\x1f\x12\x16\n" +
 	"\x12KIND_OFFSETS_AHEAD\x10 \x12\x12\n" +
-	"\x0eKIND_UNWATCHED\x10!2\x87\x03\n" +
+	"\x0eKIND_UNWATCHED\x10!2\xd6\x03\n" +
 	"\aMirrors\x12M\n" +
 	"\x06Status\x12 .chronik.mirror.v1.StatusRequest\x1a!.chronik.mirror.v1.StatusResponse\x12e\n" +
 	"\x0ePreviewSchemas\x12(.chronik.mirror.v1.PreviewSchemasRequest\x1a).chronik.mirror.v1.PreviewSchemasResponse\x12n\n" +
 	"\x11FormerlyCompacted\x12+.chronik.mirror.v1.FormerlyCompactedRequest\x1a,.chronik.mirror.v1.FormerlyCompactedResponse\x12V\n" +
-	"\tEpochEnds\x12#.chronik.mirror.v1.EpochEndsRequest\x1a$.chronik.mirror.v1.EpochEndsResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
+	"\tEpochEnds\x12#.chronik.mirror.v1.EpochEndsRequest\x1a$.chronik.mirror.v1.EpochEndsResponse\x12M\n" +
+	"\x06Freeze\x12 .chronik.mirror.v1.FreezeRequest\x1a!.chronik.mirror.v1.FreezeResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
 
 var (
 	file_chronik_mirror_v1_mirror_proto_rawDescOnce sync.Once
@@ -1191,47 +1299,52 @@ func file_chronik_mirror_v1_mirror_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_mirror_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_chronik_mirror_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_chronik_mirror_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_chronik_mirror_v1_mirror_proto_goTypes = []any{
 	(SchemaStatus_State)(0),               // 0: chronik.mirror.v1.SchemaStatus.State
 	(SyncStatus_Note_Kind)(0),             // 1: chronik.mirror.v1.SyncStatus.Note.Kind
-	(*EpochEndsRequest)(nil),              // 2: chronik.mirror.v1.EpochEndsRequest
-	(*EpochEndsResponse)(nil),             // 3: chronik.mirror.v1.EpochEndsResponse
-	(*FormerlyCompactedRequest)(nil),      // 4: chronik.mirror.v1.FormerlyCompactedRequest
-	(*FormerlyCompactedResponse)(nil),     // 5: chronik.mirror.v1.FormerlyCompactedResponse
-	(*PreviewSchemasRequest)(nil),         // 6: chronik.mirror.v1.PreviewSchemasRequest
-	(*PreviewSchemasResponse)(nil),        // 7: chronik.mirror.v1.PreviewSchemasResponse
-	(*StatusRequest)(nil),                 // 8: chronik.mirror.v1.StatusRequest
-	(*StatusResponse)(nil),                // 9: chronik.mirror.v1.StatusResponse
-	(*SchemaStatus)(nil),                  // 10: chronik.mirror.v1.SchemaStatus
-	(*PartitionStatus)(nil),               // 11: chronik.mirror.v1.PartitionStatus
-	(*SyncStatus)(nil),                    // 12: chronik.mirror.v1.SyncStatus
-	(*EpochEndsRequest_Partition)(nil),    // 13: chronik.mirror.v1.EpochEndsRequest.Partition
-	(*FormerlyCompactedResponse_Log)(nil), // 14: chronik.mirror.v1.FormerlyCompactedResponse.Log
-	(*SyncStatus_Note)(nil),               // 15: chronik.mirror.v1.SyncStatus.Note
+	(*FreezeRequest)(nil),                 // 2: chronik.mirror.v1.FreezeRequest
+	(*FreezeResponse)(nil),                // 3: chronik.mirror.v1.FreezeResponse
+	(*EpochEndsRequest)(nil),              // 4: chronik.mirror.v1.EpochEndsRequest
+	(*EpochEndsResponse)(nil),             // 5: chronik.mirror.v1.EpochEndsResponse
+	(*FormerlyCompactedRequest)(nil),      // 6: chronik.mirror.v1.FormerlyCompactedRequest
+	(*FormerlyCompactedResponse)(nil),     // 7: chronik.mirror.v1.FormerlyCompactedResponse
+	(*PreviewSchemasRequest)(nil),         // 8: chronik.mirror.v1.PreviewSchemasRequest
+	(*PreviewSchemasResponse)(nil),        // 9: chronik.mirror.v1.PreviewSchemasResponse
+	(*StatusRequest)(nil),                 // 10: chronik.mirror.v1.StatusRequest
+	(*StatusResponse)(nil),                // 11: chronik.mirror.v1.StatusResponse
+	(*SchemaStatus)(nil),                  // 12: chronik.mirror.v1.SchemaStatus
+	(*PartitionStatus)(nil),               // 13: chronik.mirror.v1.PartitionStatus
+	(*SyncStatus)(nil),                    // 14: chronik.mirror.v1.SyncStatus
+	(*EpochEndsRequest_Partition)(nil),    // 15: chronik.mirror.v1.EpochEndsRequest.Partition
+	(*FormerlyCompactedResponse_Log)(nil), // 16: chronik.mirror.v1.FormerlyCompactedResponse.Log
+	(*SyncStatus_Note)(nil),               // 17: chronik.mirror.v1.SyncStatus.Note
 }
 var file_chronik_mirror_v1_mirror_proto_depIdxs = []int32{
-	13, // 0: chronik.mirror.v1.EpochEndsRequest.partitions:type_name -> chronik.mirror.v1.EpochEndsRequest.Partition
-	14, // 1: chronik.mirror.v1.FormerlyCompactedResponse.logs:type_name -> chronik.mirror.v1.FormerlyCompactedResponse.Log
-	11, // 2: chronik.mirror.v1.StatusResponse.partitions:type_name -> chronik.mirror.v1.PartitionStatus
-	12, // 3: chronik.mirror.v1.StatusResponse.sync:type_name -> chronik.mirror.v1.SyncStatus
-	10, // 4: chronik.mirror.v1.StatusResponse.schemas:type_name -> chronik.mirror.v1.SchemaStatus
-	0,  // 5: chronik.mirror.v1.SchemaStatus.state:type_name -> chronik.mirror.v1.SchemaStatus.State
-	15, // 6: chronik.mirror.v1.SyncStatus.notes:type_name -> chronik.mirror.v1.SyncStatus.Note
-	1,  // 7: chronik.mirror.v1.SyncStatus.Note.kind:type_name -> chronik.mirror.v1.SyncStatus.Note.Kind
-	8,  // 8: chronik.mirror.v1.Mirrors.Status:input_type -> chronik.mirror.v1.StatusRequest
-	6,  // 9: chronik.mirror.v1.Mirrors.PreviewSchemas:input_type -> chronik.mirror.v1.PreviewSchemasRequest
-	4,  // 10: chronik.mirror.v1.Mirrors.FormerlyCompacted:input_type -> chronik.mirror.v1.FormerlyCompactedRequest
-	2,  // 11: chronik.mirror.v1.Mirrors.EpochEnds:input_type -> chronik.mirror.v1.EpochEndsRequest
-	9,  // 12: chronik.mirror.v1.Mirrors.Status:output_type -> chronik.mirror.v1.StatusResponse
-	7,  // 13: chronik.mirror.v1.Mirrors.PreviewSchemas:output_type -> chronik.mirror.v1.PreviewSchemasResponse
-	5,  // 14: chronik.mirror.v1.Mirrors.FormerlyCompacted:output_type -> chronik.mirror.v1.FormerlyCompactedResponse
-	3,  // 15: chronik.mirror.v1.Mirrors.EpochEnds:output_type -> chronik.mirror.v1.EpochEndsResponse
-	12, // [12:16] is the sub-list for method output_type
-	8,  // [8:12] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	15, // 0: chronik.mirror.v1.FreezeRequest.partitions:type_name -> chronik.mirror.v1.EpochEndsRequest.Partition
+	15, // 1: chronik.mirror.v1.EpochEndsRequest.partitions:type_name -> chronik.mirror.v1.EpochEndsRequest.Partition
+	16, // 2: chronik.mirror.v1.FormerlyCompactedResponse.logs:type_name -> chronik.mirror.v1.FormerlyCompactedResponse.Log
+	13, // 3: chronik.mirror.v1.StatusResponse.partitions:type_name -> chronik.mirror.v1.PartitionStatus
+	14, // 4: chronik.mirror.v1.StatusResponse.sync:type_name -> chronik.mirror.v1.SyncStatus
+	12, // 5: chronik.mirror.v1.StatusResponse.schemas:type_name -> chronik.mirror.v1.SchemaStatus
+	0,  // 6: chronik.mirror.v1.SchemaStatus.state:type_name -> chronik.mirror.v1.SchemaStatus.State
+	17, // 7: chronik.mirror.v1.SyncStatus.notes:type_name -> chronik.mirror.v1.SyncStatus.Note
+	1,  // 8: chronik.mirror.v1.SyncStatus.Note.kind:type_name -> chronik.mirror.v1.SyncStatus.Note.Kind
+	10, // 9: chronik.mirror.v1.Mirrors.Status:input_type -> chronik.mirror.v1.StatusRequest
+	8,  // 10: chronik.mirror.v1.Mirrors.PreviewSchemas:input_type -> chronik.mirror.v1.PreviewSchemasRequest
+	6,  // 11: chronik.mirror.v1.Mirrors.FormerlyCompacted:input_type -> chronik.mirror.v1.FormerlyCompactedRequest
+	4,  // 12: chronik.mirror.v1.Mirrors.EpochEnds:input_type -> chronik.mirror.v1.EpochEndsRequest
+	2,  // 13: chronik.mirror.v1.Mirrors.Freeze:input_type -> chronik.mirror.v1.FreezeRequest
+	11, // 14: chronik.mirror.v1.Mirrors.Status:output_type -> chronik.mirror.v1.StatusResponse
+	9,  // 15: chronik.mirror.v1.Mirrors.PreviewSchemas:output_type -> chronik.mirror.v1.PreviewSchemasResponse
+	7,  // 16: chronik.mirror.v1.Mirrors.FormerlyCompacted:output_type -> chronik.mirror.v1.FormerlyCompactedResponse
+	5,  // 17: chronik.mirror.v1.Mirrors.EpochEnds:output_type -> chronik.mirror.v1.EpochEndsResponse
+	3,  // 18: chronik.mirror.v1.Mirrors.Freeze:output_type -> chronik.mirror.v1.FreezeResponse
+	14, // [14:19] is the sub-list for method output_type
+	9,  // [9:14] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_chronik_mirror_v1_mirror_proto_init() }
@@ -1245,7 +1358,7 @@ func file_chronik_mirror_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_mirror_v1_mirror_proto_rawDesc), len(file_chronik_mirror_v1_mirror_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   14,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -25,6 +25,7 @@ const (
 	Mirrors_PreviewSchemas_FullMethodName    = "/chronik.mirror.v1.Mirrors/PreviewSchemas"
 	Mirrors_FormerlyCompacted_FullMethodName = "/chronik.mirror.v1.Mirrors/FormerlyCompacted"
 	Mirrors_EpochEnds_FullMethodName         = "/chronik.mirror.v1.Mirrors/EpochEnds"
+	Mirrors_Freeze_FullMethodName            = "/chronik.mirror.v1.Mirrors/Freeze"
 )
 
 // MirrorsClient is the client API for Mirrors service.
@@ -41,6 +42,8 @@ type MirrorsClient interface {
 	FormerlyCompacted(ctx context.Context, in *FormerlyCompactedRequest, opts ...grpc.CallOption) (*FormerlyCompactedResponse, error)
 	// EpochEnds returns where leader epochs end. The receiving node must lead the partitions.
 	EpochEnds(ctx context.Context, in *EpochEndsRequest, opts ...grpc.CallOption) (*EpochEndsResponse, error)
+	// Freeze makes the leaders of some partitions reject producers for a time, and returns their log end offsets.
+	Freeze(ctx context.Context, in *FreezeRequest, opts ...grpc.CallOption) (*FreezeResponse, error)
 }
 
 type mirrorsClient struct {
@@ -91,6 +94,16 @@ func (c *mirrorsClient) EpochEnds(ctx context.Context, in *EpochEndsRequest, opt
 	return out, nil
 }
 
+func (c *mirrorsClient) Freeze(ctx context.Context, in *FreezeRequest, opts ...grpc.CallOption) (*FreezeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FreezeResponse)
+	err := c.cc.Invoke(ctx, Mirrors_Freeze_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // MirrorsServer is the server API for Mirrors service.
 // All implementations must embed UnimplementedMirrorsServer
 // for forward compatibility.
@@ -105,6 +118,8 @@ type MirrorsServer interface {
 	FormerlyCompacted(context.Context, *FormerlyCompactedRequest) (*FormerlyCompactedResponse, error)
 	// EpochEnds returns where leader epochs end. The receiving node must lead the partitions.
 	EpochEnds(context.Context, *EpochEndsRequest) (*EpochEndsResponse, error)
+	// Freeze makes the leaders of some partitions reject producers for a time, and returns their log end offsets.
+	Freeze(context.Context, *FreezeRequest) (*FreezeResponse, error)
 	mustEmbedUnimplementedMirrorsServer()
 }
 
@@ -126,6 +141,9 @@ func (UnimplementedMirrorsServer) FormerlyCompacted(context.Context, *FormerlyCo
 }
 func (UnimplementedMirrorsServer) EpochEnds(context.Context, *EpochEndsRequest) (*EpochEndsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method EpochEnds not implemented")
+}
+func (UnimplementedMirrorsServer) Freeze(context.Context, *FreezeRequest) (*FreezeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Freeze not implemented")
 }
 func (UnimplementedMirrorsServer) mustEmbedUnimplementedMirrorsServer() {}
 func (UnimplementedMirrorsServer) testEmbeddedByValue()                 {}
@@ -220,6 +238,24 @@ func _Mirrors_EpochEnds_Handler(srv interface{}, ctx context.Context, dec func(i
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Mirrors_Freeze_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FreezeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MirrorsServer).Freeze(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Mirrors_Freeze_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MirrorsServer).Freeze(ctx, req.(*FreezeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Mirrors_ServiceDesc is the grpc.ServiceDesc for Mirrors service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -242,6 +278,10 @@ var Mirrors_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "EpochEnds",
 			Handler:    _Mirrors_EpochEnds_Handler,
+		},
+		{
+			MethodName: "Freeze",
+			Handler:    _Mirrors_Freeze_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
