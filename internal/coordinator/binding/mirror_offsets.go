@@ -180,7 +180,7 @@ func mirroringTopics(img *metadata.Image, mirror string, ids [][]byte) map[strin
 	for _, b := range ids {
 		var id metadata.ID
 		copy(id[:], b)
-		if t := img.TopicByID(id); t != nil && t.Mirroring() && t.Mirror.GetMirror() == mirror {
+		if t := img.TopicByID(id); t != nil && t.Mirror.GetMirror() == mirror && t.Mirroring() {
 			topics[t.Name] = true
 		}
 	}
