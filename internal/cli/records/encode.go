@@ -56,6 +56,7 @@ func (s *schemaEncoding) encoded(cmd *cobra.Command, c *command.Client, next nex
 		return nil, err
 	}
 	defer registry.Close()
+	s.key.KeepsHeader = !cmd.Flags().Changed("key-schema-header")
 	encoder, err := serde.NewEncoder(cmd.Context(), registry, s.key, s.value)
 	if err != nil {
 		return nil, c.ExplainRegistryBesideKafka(err)

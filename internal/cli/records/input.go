@@ -28,6 +28,7 @@ type recordInput struct {
 	layout               string
 	json, whole          bool
 	exact                bool // -D is given: a carriage return before it belongs to the record
+	encodesKeys          bool // see messages.JSONReader
 }
 
 // reader returns the function that reads the records of one input, none of which can be endless.
@@ -63,7 +64,9 @@ func (l *limited) Read(p []byte) (int, error) {
 func (i recordInput) parser(in io.Reader) (nextRecord, error) {
 	switch {
 	case i.json:
-		return messages.NewJSONReader(text.NewReader(in)).Next, nil
+		records := messages.NewJSONReader(text.NewReader(in))
+		records.EncodesKeys = i.encodesKeys
+		return records.Next, nil
 	case i.whole:
 		done := false
 		return func() (*kgo.Record, error) {

@@ -177,7 +177,7 @@ func TestJSONGoesBothWays(t *testing.T) {
 	for _, millis := range []int64{-1, 0, 1767323045123, 1767323045123456, 1 << 62} {
 		var b strings.Builder
 		r := &kgo.Record{Key: []byte("k"), Value: []byte{0xff}, Timestamp: time.UnixMilli(millis)}
-		if err := recordPrinter(&b, "json", nil)(r); err != nil {
+		if err := recordPrinter(&b, "json", nil, messages.JSON)(r); err != nil {
 			t.Errorf("%d: %v", millis, err)
 			continue
 		}

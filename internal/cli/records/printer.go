@@ -26,7 +26,7 @@ func (s *consuming) printer(cmd *cobra.Command, c *connection) (func(*kgo.Record
 	}
 	s.selection.reproducible = c.Format == "json"
 	form, err := s.form(cmd)
-	show := recordPrinter(s.out, c.Format, form)
+	show := recordPrinter(s.out, c.Format, form, s.selection.toJSON)
 	if c.Format != "json" || s.committed || s.share.enabled {
 		return show, err
 	}
@@ -42,12 +42,12 @@ func (s *consuming) printer(cmd *cobra.Command, c *connection) (func(*kgo.Record
 }
 
 // recordPrinter returns the function that writes one record in the format of --format. form is the function for table.
-func recordPrinter(w io.Writer, format string, form appendRecord) func(r *kgo.Record) error {
+func recordPrinter(w io.Writer, format string, form appendRecord, toJSON func(*kgo.Record) messages.RecordJSON) func(r *kgo.Record) error {
 	switch format {
 	case "json":
 		e := json.NewEncoder(w) // one line a record, so that a stream can be read as it comes
 		e.SetEscapeHTML(false)
-		return func(r *kgo.Record) error { return e.Encode(messages.JSON(r)) }
+		return func(r *kgo.Record) error { return e.Encode(toJSON(r)) }
 	case "yaml":
 		return func(r *kgo.Record) error {
 			if _, err := io.WriteString(w, "---\n"); err != nil {

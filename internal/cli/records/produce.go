@@ -72,7 +72,7 @@ func ProduceCommand(g *command.Globals) *cobra.Command {
 	p.addFlags(cmd)
 	cmd.ValidArgsFunction = c.CompleteArgs(command.TopicNames)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		p.hasKey = cmd.Flags().Changed("key")
+		p.hasKey, p.encodesKeys = cmd.Flags().Changed("key"), p.schemas.key.Subject != ""
 		if cmd.Flags().Changed("null") {
 			if p.null == noText {
 				p.null = ""

@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/client/messages"
 	"github.com/chronik-stream/chronik/internal/client/serde"
 	"github.com/chronik-stream/chronik/internal/platform/text"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // selection decodes and filters the records of consume and replay.
@@ -84,6 +85,13 @@ func (s *selection) accept(ctx context.Context, r *kgo.Record) (matches, interru
 	}
 	r.Key, r.Value, r.Headers = s.decoded.Key.Data, s.decoded.Value.Data, s.decoded.Headers
 	return matches, false
+}
+
+// toJSON converts the record that accept has just decoded.
+func (s *selection) toJSON(r *kgo.Record) messages.RecordJSON {
+	j := messages.JSON(r)
+	j.KeySchemaInHeader = s.decoded.Key.InHeader && !slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == schema.KeyHeader })
+	return j
 }
 
 func (s *selection) reportUndecoded() {

@@ -3,6 +3,8 @@ package records
 import (
 	"bytes"
 	"context"
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -12,9 +14,13 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
+	"github.com/chronik-stream/chronik/internal/client/messages"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 func TestAnInterruptedWaitForASchemaKeepsTheRecord(t *testing.T) {
@@ -152,6 +158,52 @@ func TestTypeNamesNeedASchema(t *testing.T) {
 		_, code := env.Execute(t.Context(), ConsumeCommand(&command.Globals{Env: &env}), args)
 		if (code != 0) != c.rejected || strings.Contains(log.String(), "--type-names needs") != c.rejected {
 			t.Errorf("%q: exit code %d: %s", c.flags, code, &log)
+		}
+	}
+}
+
+func TestAPipeKeepsTheSchemaOfAKeyInItsHeader(t *testing.T) {
+	t.Parallel()
+	guid := schema.GUID{1, 2, 3}
+	for kind, c := range map[string]struct{ text, key string }{"AVRO": {`"string"`, "\x02a"}, "JSON": {`{}`, `"a"`}} {
+		cluster := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders", "copy", "prefixed", "plain"))
+		defer cluster.Close()
+		registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = fmt.Fprintf(w, `{"version":1,"id":7,"guid":"%s","schemaType":%q,"schema":%q}`, guid, kind, c.text)
+		}))
+		defer registry.Close()
+		run := func(newCommand func(*command.Globals) *cobra.Command, in string, args ...string) string {
+			t.Helper()
+			var out, log bytes.Buffer
+			env := command.Env{In: strings.NewReader(in), Out: &out, Err: &log}
+			if _, code := env.Execute(t.Context(), newCommand(&command.Globals{Env: &env}), append(args, "-b", cluster.ListenAddrs()[0])); code != 0 {
+				t.Fatalf("%q: exit code %d: %s", args, code, &log)
+			}
+			return out.String()
+		}
+		keys := func(topic string) string { return run(ConsumeCommand, "", topic, "-f", `%k %h\n`) }
+		prefixed := string(schema.AppendPrefix(nil, 7)) + c.key
+		var input bytes.Buffer
+		for _, r := range []*kgo.Record{
+			{Key: []byte(c.key), Headers: []kgo.RecordHeader{{Key: schema.KeyHeader, Value: schema.AppendGUID(nil, guid)}}},
+			{Key: []byte(prefixed)},
+		} {
+			_ = json.NewEncoder(&input).Encode(messages.JSON(r))
+		}
+		run(ProduceCommand, input.String(), "orders", "--json")
+		decoded := run(ConsumeCommand, "", "orders", "--format", "json", "--schema-registry", registry.URL)
+
+		run(ProduceCommand, decoded, "copy", "--json", "--key-subject", "k", "--schema-registry", registry.URL)
+		if got, want := keys("copy"), keys("orders"); got != want {
+			t.Errorf("%s: the copy has %q, want %q", kind, got, want)
+		}
+		run(ProduceCommand, decoded, "prefixed", "--json", "--key-subject", "k", "--key-schema-header=false", "--schema-registry", registry.URL)
+		if got, want := keys("prefixed"), strings.Repeat(prefixed+" \n", 2); got != want {
+			t.Errorf("%s: without headers, the copy has %q, want %q", kind, got, want)
+		}
+		run(ProduceCommand, decoded, "plain", "--json")
+		if got := keys("plain"); kind == "AVRO" && got != strings.Repeat("\"a\" \n", 2) {
+			t.Errorf("without a subject, the copy has %q", got)
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // RecordJSON is a record as JSON: bytes as text where they are UTF-8, else as base64 under another name.
@@ -29,6 +30,8 @@ type RecordJSON struct {
 	Value     *string      `json:"value"`
 	ValueRaw  []byte       `json:"valueBase64,omitempty"`
 	Headers   []headerJSON `json:"headers,omitempty"`
+	// KeySchemaInHeader means that Key was decoded with the schema of a header, which Headers omits.
+	KeySchemaInHeader bool `json:"keySchemaInHeader,omitempty"`
 }
 
 type headerJSON struct {
@@ -91,6 +94,9 @@ func (t timestamp) checkRange() error {
 
 // JSONReader reads records as consume --format json writes them, one after the other.
 type JSONReader struct {
+	// EncodesKeys means that a serde.Encoder receives the records. KeySchemaInHeader then becomes a header for it to replace.
+	EncodesKeys bool
+
 	text textBehind
 	d    *json.Decoder
 }
@@ -132,6 +138,9 @@ func (r *JSONReader) Next() (*kgo.Record, error) {
 	out := &kgo.Record{Timestamp: time.Time(j.Timestamp), Key: eitherOf(j.Key, j.KeyBytes), Value: eitherOf(j.Value, j.ValueRaw)}
 	for _, h := range j.Headers {
 		out.Headers = append(out.Headers, kgo.RecordHeader{Key: h.Key, Value: eitherOf(h.Value, h.ValueRaw)})
+	}
+	if r.EncodesKeys && j.KeySchemaInHeader && out.Key != nil {
+		out.Headers = append(out.Headers, kgo.RecordHeader{Key: schema.KeyHeader, Value: schema.AppendGUID(nil, schema.GUID{})})
 	}
 	return out, nil
 }

@@ -120,7 +120,9 @@ func (d *Decoder) decode(ctx context.Context, files map[string]*Schema, from ori
 	}
 	frame, body, framed := findFrame(headers, from.header, data)
 	if local != nil {
-		return local.applyFile(data, body, frame, framed)
+		p := local.applyFile(data, body, frame, framed)
+		p.InHeader = frame.InHeader
+		return p
 	}
 	if !framed {
 		return Payload{Data: data}
@@ -129,6 +131,7 @@ func (d *Decoder) decode(ctx context.Context, files map[string]*Schema, from ori
 	p := Payload{Data: data, Err: err}
 	if err == nil {
 		p = s.apply(data, body, true)
+		p.InHeader = frame.InHeader
 	}
 	if len(data) != 8 || frame.InHeader {
 		return p

@@ -27,6 +27,8 @@ type Selection struct {
 	Message string // of a Protobuf schema; "" is the first
 	// InHeader names the schema by its GUID in a record header instead of a prefix, as Confluent's HeaderSchemaIdSerializer does.
 	InHeader bool
+	// KeepsHeader applies InHeader to each record that has such a header. A prefix would move a key to another partition.
+	KeepsHeader bool
 }
 
 // Encoder converts JSON keys and values to Confluent's wire format.
@@ -36,9 +38,11 @@ type Encoder struct {
 
 // partEncoder encodes with one schema.
 type partEncoder struct {
+	Selection
 	name    string
 	prefix  []byte
-	guid    []byte // if not nil, the frame for the header, which replaces the prefix
+	guid    []byte // the frame for a header, which replaces the prefix
+	errGUID error  // why guid is nil
 	indexed bool   // whether message indexes start the encoding
 	append  appendFunc
 	marked  bool // whether the decoder of its format writes undecodedMember
@@ -62,10 +66,11 @@ func (s Selection) load(ctx context.Context, registry *subjects.Client) (*partEn
 		return nil, nil
 	}
 	v, err := registry.Version(ctx, s.Subject, cmp.Or(s.Version, subjects.Latest), false)
-	e := &partEncoder{name: fmt.Sprintf("version %d of %q", v.Number, s.Subject), prefix: schema.AppendPrefix(nil, int32(v.ID))}
+	e := &partEncoder{Selection: s, name: fmt.Sprintf("version %d of %q", v.Number, s.Subject), prefix: schema.AppendPrefix(nil, int32(v.ID))}
 	e.marked, e.indexed = schema.Type(v.Type) != schema.JSON, schema.Type(v.Type) == schema.Protobuf
+	e.guid, e.errGUID = guidFrame(v.GUID)
 	if err == nil && s.InHeader {
-		e.guid, err = guidFrame(v.GUID)
+		err = e.errGUID
 	}
 	var used []schema.Dependency
 	var conflict string
@@ -144,10 +149,14 @@ func (e *partEncoder) replace(part *[]byte, r *kgo.Record, header string) (err e
 		return errors.New(`it has the member "@undecoded", which consume prints for data that it cannot decode; ` +
 			`copy such a record without schemas, or write a real key of that name as "\u0040undecoded"`)
 	}
+	_, _, hasHeader := findFrame(r.Headers, header, nil)
 	r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == header })
-	if e.guid == nil {
+	if !e.InHeader && !(e.KeepsHeader && hasHeader) {
 		*part, err = e.append(slices.Clone(e.prefix), *part)
 		return err
+	}
+	if e.errGUID != nil {
+		return e.errGUID
 	}
 	body, err := e.append([]byte{}, *part) // an empty encoding is not null
 	payload := body

@@ -83,6 +83,7 @@ type Payload struct {
 	Schema    *Schema // nil if none applies, or if it is unavailable
 	Err       error   // why Data holds the original bytes, although a decoder applies
 	Warning   error   // why the decoded Data is incomplete or uncertain
+	InHeader  bool    // a record header has named Schema, so the original bytes have no prefix
 
 	chosen Format
 	exact  []byte // if not nil, a less readable form of Data that keeps the encoding of Protobuf decimals
