@@ -34,6 +34,9 @@ func (r *replayedRegistry) Apply(key, value []byte) (id int32, _ error) {
 	return parsed.Number, nil
 }
 
+// GUID implements restore.Registry.
+func (r *replayedRegistry) GUID(id int32) (schema.GUID, bool) { return r.state.GUID(id) }
+
 // LookUp implements restore.Registry.
 func (r *replayedRegistry) LookUp(key schema.Key) (*restore.Schema, error) {
 	return restoreSchema(r.state.Resolve(key))

@@ -62,6 +62,8 @@ type Schemas func(context.Context, schema.Key) (*Schema, error)
 type Registry interface {
 	// Apply adds a record. It returns the ID whose schema the record stores, or 0.
 	Apply(key, value []byte) (id int32, err error)
+	// GUID returns false for an ID that is unknown or deleted.
+	GUID(id int32) (schema.GUID, bool)
 	// LookUp returns nil if the schema is unknown. Calls can be concurrent.
 	LookUp(schema.Key) (*Schema, error)
 }
@@ -102,6 +104,10 @@ func (c *schemaCheck) verdict(ctx context.Context, err error) (warnings []string
 }
 
 func (c *schemaCheck) missingWarnings() []string {
+	if c.unknownGUID != nil {
+		return []string{fmt.Sprintf("%v, and the topic is too large to check whether its records use that GUID; "+
+			`if its serializers write GUIDs, see "Schema IDs" in docs/operations/restore-checks.md`, c.unknownGUID)}
+	}
 	key := c.missing.Load()
 	if key == nil {
 		return nil
@@ -118,10 +124,11 @@ type schemaCheck struct {
 	// meaning then, and a schema that is unknown may have been deleted on purpose.
 	own bool
 
-	theirs     pointRegistry
-	incomplete bool                       // theirs may lack schemas
-	same       sync.Map                   // has each schema.Key that compare has accepted
-	missing    atomic.Pointer[schema.Key] // a schema that the point's own cluster no longer has
+	theirs      pointRegistry
+	incomplete  bool                       // theirs may lack schemas
+	same        sync.Map                   // has each schema.Key that compare has accepted
+	missing     atomic.Pointer[schema.Key] // a schema that the point's own cluster no longer has
+	unknownGUID error                      // a GUID that this cluster lacks, if the topic is too large to search for it
 }
 
 func (c *schemaCheck) run(ctx context.Context, registry *point.Log, logs []*point.Log) error {
@@ -146,7 +153,16 @@ func (c *schemaCheck) compareLogs(ctx context.Context, logs []*point.Log) error 
 		}
 		return err
 	}
-	switch difference := c.compareAll(ctx); {
+	difference := c.compareAll(ctx)
+	if difference == nil {
+		difference = c.compareGUIDs(ctx)
+		// Most records have IDs, and an unknown GUID cannot select a wrong schema.
+		if size > maxSearchBytes && errors.Is(difference, errUnknownSchema) {
+			c.unknownGUID = difference
+			return nil
+		}
+	}
+	switch {
 	case difference == nil, size > maxSearchBytes && errors.Is(difference, errLookup):
 		return difference
 	case size > maxSearchBytes:
@@ -164,16 +180,10 @@ func (c *schemaCheck) searchAll(ctx context.Context, logs []*point.Log) error {
 	return nil
 }
 
-// compareAll returns the first difference between the registries.
+// compareAll returns the first difference between the IDs of the registries.
 func (c *schemaCheck) compareAll(ctx context.Context) error {
 	for ids := range slices.Chunk(slices.Sorted(maps.Keys(c.theirs.assigned)), concurrentLookups) {
-		var lookups sync.WaitGroup
-		differences := make([]error, len(ids))
-		for i, id := range ids {
-			lookups.Go(func() { differences[i] = c.compare(ctx, schema.Key{ID: id}) })
-		}
-		lookups.Wait()
-		if err := cmp.Or(differences...); err != nil {
+		if err := cmp.Or(concurrently(ids, func(id int32) error { return c.compare(ctx, schema.Key{ID: id}) })...); err != nil {
 			return err
 		}
 	}
@@ -181,6 +191,36 @@ func (c *schemaCheck) compareAll(ctx context.Context) error {
 		return fmt.Errorf("a schema %w", errLostSchema)
 	}
 	return nil
+}
+
+// compareGUIDs returns a difference between the GUIDs of the registries, and errUnknownSchema only if there is no other. Equal IDs
+// do not imply equal GUIDs, which also cover the metadata and the spelling of a schema.
+func (c *schemaCheck) compareGUIDs(ctx context.Context) (unknown error) {
+	compare := func(id int32) error {
+		if guid, found := c.theirs.GUID(id); found {
+			return c.compare(ctx, schema.Key{GUID: guid})
+		}
+		return nil
+	}
+	for ids := range slices.Chunk(slices.Sorted(maps.Keys(c.theirs.assigned)), concurrentLookups) {
+		for _, err := range concurrently(ids, compare) {
+			if err != nil && !errors.Is(err, errUnknownSchema) {
+				return err
+			}
+			unknown = cmp.Or(unknown, err)
+		}
+	}
+	return unknown
+}
+
+func concurrently(ids []int32, compare func(id int32) error) []error {
+	var lookups sync.WaitGroup
+	differences := make([]error, len(ids))
+	for i, id := range ids {
+		lookups.Go(func() { differences[i] = compare(id) })
+	}
+	lookups.Wait()
+	return differences
 }
 
 // compare returns an error if a key has another meaning here. A key that the point's registry has never assigned is just

@@ -3,6 +3,7 @@ package restore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -19,6 +20,10 @@ type oneSchema struct {
 }
 
 func (r oneSchema) LookUp(schema.Key) (*Schema, error) { return r.schema, nil }
+
+func (oneSchema) GUID(id int32) (schema.GUID, bool) {
+	return schema.GUID{byte(id >> 8), byte(id)}, true
+}
 
 func TestACopiedSchemaMaySpellALiteralInAnotherWay(t *testing.T) {
 	file := func(literal string) string {
@@ -105,7 +110,7 @@ func TestAnUnfinishedCheckIsNoMismatch(t *testing.T) {
 func TestASchemaThatThePointsOwnClusterLacksCausesAWarning(t *testing.T) {
 	for lacking, want := range map[int32]string{0: "", 7: "such as schema 7,"} {
 		check := newLargeCheck(func(_ context.Context, key schema.Key) (*Schema, error) {
-			if key.ID == lacking {
+			if key.ID != 0 && key.ID == lacking {
 				return nil, nil
 			}
 			return &Schema{}, nil
@@ -114,6 +119,24 @@ func TestASchemaThatThePointsOwnClusterLacksCausesAWarning(t *testing.T) {
 		warnings, err := check.verdict(t.Context(), check.compareLogs(t.Context(), largeTopic))
 		if got := strings.Join(warnings, "; "); err != nil || !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("without schema %d, got %q and %v, want the warning %q", lacking, got, err, want)
+		}
+	}
+}
+
+func TestGUIDsAreComparedForALargeTopic(t *testing.T) {
+	for otherGUID, want := range map[schema.GUID]string{{}: "schema 00070000-0000-0000-0000-000000000000 is unknown", {1, 1}: "names another schema"} {
+		check := newLargeCheck(func(_ context.Context, key schema.Key) (*Schema, error) {
+			switch {
+			case key.GUID == schema.GUID{0, 7}:
+				return nil, nil
+			case key.ID == 0 && key.GUID == otherGUID:
+				return &Schema{Text: "other"}, nil
+			}
+			return &Schema{}, nil
+		})
+		warnings, err := check.verdict(t.Context(), check.compareLogs(t.Context(), largeTopic))
+		if !strings.Contains(fmt.Sprint(warnings, err), want) || (err == nil) != (otherGUID == schema.GUID{}) {
+			t.Errorf("got %q and %v, want %q", warnings, err, want)
 		}
 	}
 }

@@ -59,11 +59,26 @@ func (h hasher) guid(c *Content) string {
 
 // ParseGUID returns the canonical form of a GUID, which may lack the dashes.
 func ParseGUID(text string) (string, bool) {
+	if guid, valid := decodeGUID(text); valid {
+		return guid.String(), true
+	}
+	return "", false
+}
+
+func decodeGUID(text string) (schema.GUID, bool) {
 	b, err := hex.DecodeString(strings.ReplaceAll(text, "-", ""))
 	if err != nil || len(b) != len(schema.GUID{}) {
-		return "", false
+		return schema.GUID{}, false
 	}
-	return schema.GUID(b).String(), true
+	return schema.GUID(b), true
+}
+
+// GUID returns the GUID of an ID that the registry serves.
+func (s *State) GUID(id int32) (schema.GUID, bool) {
+	if stored := s.Schema(id); stored != nil {
+		return decodeGUID(stored.GUID)
+	}
+	return schema.GUID{}, false
 }
 
 type hasher struct {
