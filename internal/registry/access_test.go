@@ -86,6 +86,7 @@ func TestPermissions(t *testing.T) {
 		"POST /chronik/retired-ids " + body(`"int"`):                       {describeCluster},
 		importRetired(20, ""):                                              {alterCluster},
 		"GET /chronik/id-floor":                                            {describeCluster},
+		"GET /chronik/origin":                                              {describeCluster},
 		"GET /chronik/retired-ids":                                         {describeCluster},
 		`PUT /config {"compatibility":"FULL"}`:                             {alterCluster},
 		`PUT /config/:.: {"compatibility":"FULL"}`:                         {alterCluster},

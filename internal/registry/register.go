@@ -26,6 +26,7 @@ func (c *call) submissionTo(subject string) (*state.Submission, error) {
 		ID           int32             `json:"id"`
 		GUID         string            `json:"guid"`
 		Millis       int64             `json:"ts"`
+		ReadMillis   int64             `json:"readTs"`
 		Deleted      bool              `json:"deleted"`
 		Copied       bool              `json:"copied"`
 		Sorted       bool              `json:"sorted"`
@@ -52,7 +53,7 @@ func (c *call) submissionTo(subject string) (*state.Submission, error) {
 		JavaScript: c.flag(javaScriptParameter), FailedOver: c.o.FailedOver,
 		FirstLevel: c.o.RequireLevel("placeholders in Protobuf schemas") != nil,
 		ID:         max(body.ID, 0), GUID: body.GUID, Millis: body.Millis, Deleted: body.Deleted, Copied: body.Copied, EmptyValues: body.EmptyValues,
-		Sorted: body.Sorted,
+		Sorted: body.Sorted, ReadMillis: body.ReadMillis,
 	}, nil
 }
 

@@ -61,6 +61,7 @@ var routes = []route{
 	{"GET", "/v1/metadata/version", (*call).getServerVersion},
 	{"GET", "/chronik/configured-subjects", (*call).listConfiguredSubjects},
 	{"GET", "/chronik/id-floor", (*call).getIDFloor},
+	{"GET", "/chronik/origin", (*call).getOrigin},
 	{"GET", "/chronik/retired-ids", (*call).listRetiredIDs},
 	{"POST", "/chronik/retired-ids", (*call).checkRetiredID},
 	{"PUT", "/chronik/retired-ids", (*call).importRetiredID},

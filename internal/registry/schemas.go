@@ -255,6 +255,13 @@ func (c *call) getIDFloor() (any, error) {
 	return map[string]int32{"idFloor": max(floor, c.state.Floor(0))}, err
 }
 
+func (c *call) getOrigin() (any, error) {
+	if err := c.requireSettings(state.Global); err != nil {
+		return nil, err
+	}
+	return map[string]bool{"neverCopied": c.state.NeverCopied()}, nil
+}
+
 func (c *call) listRetiredIDs() (any, error) {
 	if err := c.requireSettings(state.Global); err != nil {
 		return nil, err

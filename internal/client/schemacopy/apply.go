@@ -198,13 +198,13 @@ func (p *Plan) writeVersions(ctx context.Context, destination *subjects.Client) 
 // of the referenced versions, which other registries reuse after a permanent deletion.
 func (p *Plan) importVersion(ctx context.Context, destination *subjects.Client, v subjects.Entry) error {
 	v.References = p.from.respell(v)
-	err := destination.Import(ctx, v)
+	err := destination.Import(ctx, v, p.from.readMillis)
 	if !isRejection(err) || !p.to.hasRetired(v.GUID) {
 		return err
 	}
 	guid := v.GUID
 	v.GUID = ""
-	if err := destination.Import(ctx, v); err != nil {
+	if err := destination.Import(ctx, v, p.from.readMillis); err != nil {
 		return err
 	}
 	p.Warnings = append(p.Warnings, fmt.Sprintf("%v (ID %d) gets another GUID, because %s belongs to a permanently deleted schema "+
@@ -340,7 +340,7 @@ func (p *Plan) importReservation(ctx context.Context, destination *subjects.Clie
 	}
 	text := schema.Reservation(p.ReservedID)
 	v := subjects.Version{Subject: subject, Number: p.ReservedID, ID: p.ReservedID, Schema: subjects.Schema{Text: text}}
-	return destination.Import(ctx, subjects.Entry{Version: v})
+	return destination.Import(ctx, subjects.Entry{Version: v}, 0)
 }
 
 // readLosses reads the destination after the writes, and reports the GUIDs, rules and settings that it has not stored.

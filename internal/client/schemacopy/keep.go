@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/subjects"
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 const levelSetting = "compatibility"
@@ -46,6 +47,15 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 			copied[v.Subject] = true
 		}
 	}
+	if len(copied) > 0 {
+		first, err := s.isFirstCopy(ctx, destination, to)
+		if err != nil {
+			return fmt.Errorf("cannot check whether the registry at %s has an earlier copy: %w", destination.Host(), err)
+		}
+		if first {
+			clear(copied)
+		}
+	}
 	repeated := len(copied) > 0
 	keepsLevel := repeated || s.yieldsLevel && to.retired != nil
 	for _, name := range append([]string{subjects.Global}, s.names...) {
@@ -63,6 +73,18 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 		}
 	}
 	return s.keepStartupLevel(ctx, destination, to)
+}
+
+// isFirstCopy reports whether the destination shares versions with a topic only because applications have registered them in both.
+func (s *snapshot) isFirstCopy(ctx context.Context, destination *subjects.Client, to *snapshot) (bool, error) {
+	if to.retired == nil || s.builtIn != nil || len(s.removed) > 0 { // a backup shares its history, and a deletion erases the origin
+		return false, nil
+	}
+	isMissing := func(v subjects.Entry) bool { return to.versions[keyOf(v)].ID == 0 }
+	if !slices.ContainsFunc(s.ordered(), isMissing) && to.maxID >= int(schema.RoomAbove(int32(s.maxID))) {
+		return false, nil // an earlier copy would have imported and reserved nothing
+	}
+	return destination.NeverCopied(ctx)
 }
 
 // hasPurged reports whether a destination's subject starts with a version that a topic has deleted permanently since its copy.

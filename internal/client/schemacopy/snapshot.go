@@ -12,6 +12,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/schema"
@@ -55,6 +56,8 @@ type snapshot struct {
 	foreign  []subjects.Entry // the versions of those subjects
 	warnings []string
 	holes    []int32 // see schemalog.Log.Holes
+	// readMillis is the time up to which the snapshot has all versions, or 0. The destination reports the later ones in _schemas.
+	readMillis int64
 	// retiredRecords has what a Chronik source has kept of its permanently deleted IDs.
 	retiredRecords map[int]json.RawMessage
 	// endsInReservation means that a copy has reserved maxID, and that the registry has assigned no ID since.
@@ -141,6 +144,7 @@ func (s *snapshot) hasRetired(guid string) bool {
 
 func read(ctx context.Context, c *subjects.Client) (*snapshot, error) {
 	s := newSnapshot()
+	s.readMillis = time.Now().UnixMilli()
 	if err := s.load(ctx, c); err != nil {
 		return nil, fmt.Errorf("cannot read the registry at %s: %w", c.Host(), err)
 	}

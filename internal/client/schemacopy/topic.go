@@ -148,7 +148,7 @@ func PrepareFromLog(ctx context.Context, log *schemalog.Log, guid func(*schemalo
 		entry.References, entry.GUID = v.Spelled, guid(v.Schema)
 		entry.Deleted = v.Deleted && !log.Unordered // a later copy would not revert a wrong deletion
 		versions[v.Subject] = append(versions[v.Subject], entry)
-		byKarapace[entry.ID] = v.ByKarapace()
+		byKarapace[entry.ID], from.readMillis = v.ByKarapace(), max(from.readMillis, v.Millis)
 	}
 	names := slices.Concat([]string{subjects.Global},
 		slices.Collect(maps.Keys(versions)), slices.Collect(maps.Keys(log.Configs)), slices.Collect(maps.Keys(log.Modes)))

@@ -22,7 +22,7 @@ func TestCharactersOfHTMLDoNotEnlargeARequest(t *testing.T) {
 		}
 		fmt.Fprint(w, `{"id":1}`)
 	}).url)
-	if err := c.Import(t.Context(), Entry{Version: Version{Subject: "s", ID: 1, Schema: Schema{Text: text}}}); err != nil {
+	if err := c.Import(t.Context(), Entry{Version: Version{Subject: "s", ID: 1, Schema: Schema{Text: text}}}, 0); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -91,6 +91,16 @@ func (c *Client) IDFloor(ctx context.Context) (floor int, unsupported bool, _ er
 	return response.IDFloor, false, err
 }
 
+// NeverCopied reports whether the registry is known to have received no copy. Only Chronik knows that.
+func (c *Client) NeverCopied(ctx context.Context) (bool, error) {
+	var response struct{ NeverCopied bool }
+	err := c.doOptional(ctx, http.MethodGet, "/chronik/origin", nil, withMember(&response, "neverCopied"))
+	if isUnsupported(err) {
+		return false, nil
+	}
+	return response.NeverCopied, err
+}
+
 // ClusterID returns the ID of the Kafka cluster in which the registry stores its schemas.
 func (c *Client) ClusterID(ctx context.Context) (string, error) {
 	var response struct {

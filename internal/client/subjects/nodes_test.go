@@ -230,7 +230,7 @@ func TestOnlyARecurringDenialHidesAPath(t *testing.T) {
 
 func TestAGatewaysPageIsNoSuccessfulImport(t *testing.T) {
 	gateway := startNode(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>maintenance</html>") })
-	err := newClient(t, gateway.url).Import(t.Context(), Entry{Version: Version{Subject: "s", ID: 1}})
+	err := newClient(t, gateway.url).Import(t.Context(), Entry{Version: Version{Subject: "s", ID: 1}}, 0)
 	if err == nil {
 		t.Error("the import has succeeded")
 	}
@@ -297,7 +297,7 @@ func TestAGatewaysPageConfirmsNoChange(t *testing.T) {
 			c.SetMode(ctx, "s", ReadOnly, false), c.UpdateConfig(ctx, "s", Config{"compatibility": "FULL"}),
 			errorOf(c.Register(ctx, "s", Schema{}, false)), errorOf(c.Check(ctx, "s", 0, Schema{}, false)),
 			errorOf(c.Version(ctx, "s", 1, false)), errorOf(c.Mode(ctx, "s", false)), errorOf(c.MaxID(ctx, 1)),
-			c.Import(ctx, Entry{}), c.ImportRetired(ctx, 1, nil), errorOf(c.IsRetired(ctx, Version{})), errFloor,
+			c.Import(ctx, Entry{}, 0), c.ImportRetired(ctx, 1, nil), errorOf(c.IsRetired(ctx, Version{})), errFloor,
 			errorOf(c.ClusterID(ctx)),
 		} {
 			if !strings.Contains(fmt.Sprint(err), "unexpected response") {

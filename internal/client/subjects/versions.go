@@ -121,14 +121,16 @@ func (c *Client) Register(ctx context.Context, subject string, s Schema, normali
 }
 
 // Import registers another registry's version with its number and ID. The subject must be in the mode IMPORT. Chronik also
-// accepts the GUID, the time and the soft deletion, and keeps an invalid schema as text.
-func (c *Client) Import(ctx context.Context, e Entry) error {
+// accepts the GUID, the time and the soft deletion, and keeps an invalid schema as text. readMillis, unless it is 0, is the time up
+// to which the copy has read its source.
+func (c *Client) Import(ctx context.Context, e Entry, readMillis int64) error {
 	path := subjectPath("/subjects", e.Subject) + "/versions"
 	e.Subject = ""
 	body := struct {
 		Entry
-		Copied bool `json:"copied"`
-	}{e, true}
+		Copied     bool  `json:"copied"`
+		ReadMillis int64 `json:"readTs,omitempty"`
+	}{e, true, readMillis}
 	return c.do(ctx, http.MethodPost, path, body, withMember(new(struct{}), "id"))
 }
 

@@ -87,8 +87,8 @@ func (f *findings) reserve(id int32) {
 }
 
 // find follows the rules of a copy, so that a subject waits only for a copy that can add to it.
-func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
-	f := &findings{topic: topic, state: current, maxID: g.replay.log.HighestID(), ids: map[string][]int32{}, awaited: map[string][]awaitedVersion{}}
+func (g *Guard) find(t *metadata.Topic, current *state.State) *findings {
+	f := &findings{topic: t.ID, state: current, maxID: g.replay.log.HighestID(), ids: map[string][]int32{}, awaited: map[string][]awaitedVersion{}}
 	f.trimmed, f.shadowed = g.replay.log.Trimmed > 0, g.findShadowed(current)
 	f.misplaced, f.contexts = g.replay.log.Misplaced() > 0, len(g.replay.log.ForeignVersions()) > 0
 	f.maxID = max(f.maxID, g.orphaned.Load())
@@ -126,7 +126,7 @@ func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 		skipped[keyOf(v)] = conflicting[v.Subject] || isAlias || g.omitsAlias(current, v.Subject) || !g.fits(v.Schema)
 	}
 	g.skipDependents(current, versions, skipped)
-	copied := copiedUntil(current, versions)
+	copied := copiedUntil(t, current, versions)
 	for _, v := range absent {
 		hasID := current.Assigned(v.ID) != nil
 		switch {
@@ -148,9 +148,12 @@ func (g *Guard) find(topic metadata.ID, current *state.State) *findings {
 
 // copiedUntil returns the time up to which the registry may have had the topic's versions. A permanent deletion leaves no trace of
 // a version whose ID is still in use, so only a later version is known to need a copy.
-func copiedUntil(current *state.State, versions []*schemalog.Version) int64 {
-	until := current.LastImportMillis()
-	if until == 0 { // a mirror or a client has added the versions
+func copiedUntil(t *metadata.Topic, current *state.State, versions []*schemalog.Version) int64 {
+	until := current.LastCopyMillis()
+	if until == 0 && !t.Mirroring() {
+		until = t.Mirror.GetSinceMs() // of the cutover, if there was one
+	}
+	if until == 0 { // a running mirror or a client has added the versions
 		return math.MaxInt64
 	}
 	for _, v := range versions {

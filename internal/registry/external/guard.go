@@ -159,7 +159,7 @@ func (g *Guard) compare(ctx context.Context, t *metadata.Topic, state *state.Sta
 	switch {
 	case err == nil:
 		if g.findings == nil || g.findings.outdated || g.findings.state != state && stateMatters(g.findings) {
-			g.findings = g.find(t.ID, state)
+			g.findings = g.find(t, state)
 			g.findings.reservedByMirror = t.Mirroring() && state.Floor(0) >= g.findings.maxID
 			g.latest.Store(g.findings)
 		}

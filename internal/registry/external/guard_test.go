@@ -110,7 +110,7 @@ func TestAnAliasWaitsForTheCopyOfItsTarget(t *testing.T) {
 const copiedAt = 100
 
 // copyVersion imports version 1 of a subject with the ID 1, at the time copiedAt.
-func copyVersion(t *testing.T, s *state.State, subject string) *state.State {
+func copyVersion(t *testing.T, s *state.State, subject string, readMillis int64) *state.State {
 	t.Helper()
 	apply := func(records []coordinator.Record, err error) {
 		if err == nil {
@@ -121,7 +121,9 @@ func copyVersion(t *testing.T, s *state.State, subject string) *state.State {
 		}
 	}
 	apply(s.SetMode(subject, state.Import, true))
-	r, err := s.Prepare(t.Context(), &state.Submission{Subject: subject, Content: state.Content{Text: `"int"`}, ID: 1, Version: 1, Millis: 1})
+	r, err := s.Prepare(t.Context(), &state.Submission{
+		Subject: subject, Content: state.Content{Text: `"int"`}, ID: 1, Version: 1, Millis: 1, ReadMillis: readMillis,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,20 +135,29 @@ func copyVersion(t *testing.T, s *state.State, subject string) *state.State {
 func TestAVersionWithACopiedIDWaitsIfItIsNewerThanTheCopy(t *testing.T) {
 	for name, test := range map[string]struct {
 		first, second int64 // the timestamps of the copied and the absent version
+		read, cutover int64
 		mirrored      bool
 		waits         bool
 	}{
 		"added after the copy":                  {first: 1, second: copiedAt + 1, waits: true},
 		"deleted after the copy":                {first: 1, second: copiedAt},
 		"deleted after an export to that topic": {first: copiedAt + 2, second: copiedAt + 1},
-		"deleted after a cutover":               {first: 1, second: copiedAt + 1, mirrored: true},
+		"added during the copy":                 {first: 1, second: 51, read: 50, waits: true},
+		"read by the copy, and deleted":         {first: 1, second: 50, read: 50},
+		"added after a copy with a fast clock":  {first: 1, second: copiedAt + 1, read: 2 * copiedAt, waits: true},
+		"deleted after a registration":          {first: 1, second: copiedAt + 1, mirrored: true},
+		"deleted after a cutover":               {first: 1, second: 50, mirrored: true, cutover: 50},
+		"added after a cutover":                 {first: 1, second: 51, mirrored: true, cutover: 50, waits: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			current := copyVersion(t, state.Empty(""), "a")
+			current := copyVersion(t, state.Empty(""), "a", test.read)
 			if test.mirrored {
 				current = registryWith(t, "a", `"int"`)
 			}
 			g, topic := watch(t, &leader{subjects: []string{"-unused"}}, current)
+			if test.cutover != 0 {
+				topic.Mirror = &clusterv1.MirrorTopic{State: clusterv1.MirrorState_MIRROR_STATE_PROMOTED, SinceMs: test.cutover}
+			}
 			for subject, millis := range map[string]int64{"a": test.first, "b": test.second} {
 				key := fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1}`, subject)
 				g.replay.log.Apply(schemalog.Record{Millis: millis, Key: key, Value: []byte(`{"id":1,"schema":"\"int\""}`)})
@@ -160,7 +171,7 @@ func TestAVersionWithACopiedIDWaitsIfItIsNewerThanTheCopy(t *testing.T) {
 				t.Errorf("the problems are %v", got)
 			}
 			topic.Partitions[0].Leader = metadata.NoLeader
-			if _, err := g.Admit(t.Context(), copyVersion(t, current, "b"), "b"); err != nil {
+			if _, err := g.Admit(t.Context(), copyVersion(t, current, "b", 0), "b"); err != nil {
 				t.Errorf("after another copy: %v", err)
 			}
 		})

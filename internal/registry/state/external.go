@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -18,12 +19,28 @@ func (s *State) Assigned(id int32) *Schema {
 	return stored
 }
 
-// LastImportMillis returns the time of the newest import that has kept a version's timestamp, as a copy does, or 0.
-func (s *State) LastImportMillis() (millis int64) {
+// LastCopyMillis returns the time up to which copies have read their sources, or 0. For another import that has kept a version's
+// timestamp, that is the time of the import.
+func (s *State) LastCopyMillis() (millis int64) {
 	for v := range s.versions.under("") {
-		millis = max(millis, v.ImportMillis)
+		millis = max(millis, cmp.Or(v.ReadMillis, v.ImportMillis))
 	}
 	return millis
+}
+
+// NeverCopied reports whether the registry is known to have received no copy, which would have imported a version or reserved IDs.
+func (s *State) NeverCopied() bool {
+	for v := range s.versions.under("") {
+		if !v.Registered {
+			return false
+		}
+	}
+	for stored := range s.schemas.under("") {
+		if stored.Retired != "" && s.Assigned(stored.ID) == nil {
+			return false
+		}
+	}
+	return true
 }
 
 // contentOf converts another registry's schema, with one spelling of its references.

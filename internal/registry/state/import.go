@@ -23,7 +23,7 @@ func (s *State) prepareImport(sub *Submission) (*Registration, error) {
 		version:   Version{Subject: sub.Subject, Number: sub.Version, ID: sub.ID, Millis: sub.Millis, Deleted: sub.Deleted},
 	}
 	r.version.EmptyMetadata, r.version.EmptyValues = sub.hasEmptyMetadata(), sub.origin().of(c.Metadata)
-	r.version.Copied, r.version.Sorted = sub.Copied, sub.Sorted
+	r.version.Copied, r.version.Sorted, r.version.ReadMillis = sub.Copied, sub.Sorted, max(sub.ReadMillis, 0)
 	// Confluent derives the GUID from its own format of the text. HasCopiedPlaceholders also needs that GUID.
 	if sub.Copied || c.addsPlaceholders(sub) {
 		r.schema.GUID = sub.guid()

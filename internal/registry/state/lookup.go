@@ -47,6 +47,8 @@ type Submission struct {
 	Deleted bool
 	// Copied means that the content is exactly what another registry has stored, and may be incomplete or invalid.
 	Copied bool
+	// ReadMillis is the time up to which the copy has read its source.
+	ReadMillis int64
 	// Sorted means that the copy has normalized the content.
 	Sorted bool
 	// EmptyValues is what another Chronik registry reports for the version.

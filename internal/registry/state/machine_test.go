@@ -52,7 +52,7 @@ func TestStoredForm(t *testing.T) {
 	want := []string{
 		`schema/1/ {"guid":"095d71cf-1255-6b9d-5e33-0ad575b3df5d","schemaType":"AVRO","schema":"\"string\""}`,
 		`counter/0/ {"lastId":1}`,
-		`version/1/a/b {"id":1,"ts":5}`,
+		`version/1/a/b {"id":1,"ts":5,"registered":true}`,
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the records are\n%q, want\n%q", got, want)

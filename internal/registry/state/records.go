@@ -112,6 +112,10 @@ type Version struct {
 	Deleted bool  `json:"deleted,omitempty"`
 	// ImportMillis is the time of an import that has set Millis. Release 0.4.0 ignores it.
 	ImportMillis int64 `json:"importTs,omitempty"`
+	// ReadMillis is the time up to which the copy that has added the version had read its source. Release 0.4.0 ignores it.
+	ReadMillis int64 `json:"readTs,omitempty"`
+	// Registered means that no import has added the version. Release 0.4.0 ignores it, and omits it for its own registrations.
+	Registered bool `json:"registered,omitempty"`
 	// EmptyMetadata means that the schema arrived with empty metadata. Its content has none, but Confluent's lookups distinguish them.
 	EmptyMetadata bool `json:"emptyMetadata,omitempty"`
 	// EmptyValues shows whether the empty metadata properties of the schema may stand for nulls. Release 0.4.0 ignores it.

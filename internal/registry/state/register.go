@@ -191,7 +191,9 @@ func (s *State) prepareVersion(ctx context.Context, sub *Submission, c *candidat
 		shared:    shared,
 		floor:     floor,
 		schema:    Schema{Content: c.Content, GUID: c.guid(), digest: c.digest()},
-		version:   Version{Subject: sub.Subject, Number: next, EmptyMetadata: sub.hasEmptyMetadata(), EmptyValues: sub.origin().of(c.Metadata)},
+		version: Version{
+			Subject: sub.Subject, Number: next, Registered: true, EmptyMetadata: sub.hasEmptyMetadata(), EmptyValues: sub.origin().of(c.Metadata),
+		},
 	}, nil
 }
 
@@ -288,7 +290,7 @@ func (r *Registration) Commit(s *State, nowMillis int64) (*Version, *Schema, []c
 	} else {
 		records = append(records, s.recordNumberFloor(v.Subject, r.floor)...)
 	}
-	v.ID = stored.ID
+	v.ID, v.ReadMillis = stored.ID, min(v.ReadMillis, nowMillis) // the client's clock may be ahead
 	if v.Millis == 0 {
 		v.Millis = nowMillis
 	} else {
