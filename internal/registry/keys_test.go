@@ -51,6 +51,11 @@ func TestEachSpellingOfACopiedKeyKeepsItsIDInFurtherSubjects(t *testing.T) {
 	script(t, append(copyProtobuf("old-key", relative, full),
 		register("a-key", relative, typeProtobuf), `{"id":1}`,
 		register("b-key", full, typeProtobuf), `{"id":2}`,
+		register("a-key", full, typeProtobuf), `{"id":2,"version":2}`,
+		register("a-key", full, typeProtobuf), `{"id":2,"version":2}`,
+		register("a-key", relative, typeProtobuf), `{"id":1,"version":1}`,
+		"POST /subjects/a-key "+body(relative, typeProtobuf), `{"id":1}`,
+		"POST /subjects/b-key "+body(relative, typeProtobuf), `{"id":2}`,
 	)...)
 }
 
@@ -124,4 +129,64 @@ func TestAKeyPrefersTheIDOfItsExactSpelling(t *testing.T) {
 			register("b-repartition-key", c.second, kind), `{"id":2}`,
 		)
 	}
+}
+
+// normalizing returns a registration with normalization.
+func normalizing(subject, text string, more ...string) string {
+	return "POST /subjects/" + subject + "/versions?normalize=true " + body(text, more...)
+}
+
+func TestANormalizingProducerKeepsItsCopiedIDBesideTheFile(t *testing.T) {
+	const avro = `{"type":"record","name":"K","fields":[{"name":"w","type":"double","default":%s}]}`
+	for _, c := range []struct{ kind, file, normal string }{
+		{"PROTOBUF", keyStart + `int32 b = 2; int32 a = 1; }`, keyStart + `int32 a = 1; int32 b = 2; }`},
+		{"AVRO", fmt.Sprintf(avro, "0"), fmt.Sprintf(avro, "0.0")},
+	} {
+		kind := fmt.Sprintf(`"schemaType":%q`, c.kind)
+		script(t,
+			`PUT /mode {"mode":"IMPORT"}`, `{}`,
+			register("old-key", c.file, kind, `"id":1,"copied":true`), `{"id":1}`,
+			register("old-key", c.normal, kind, `"id":2,"copied":true`), `{"id":2}`,
+			register("unused-key", c.file, kind, `"id":1,"copied":true`), `{"id":1}`,
+			`PUT /mode {"mode":"READWRITE"}`, `{}`,
+			normalizing("old-key", c.file, kind), `{"id":2}`,
+			register("new-key", c.file, kind), `{"id":1}`,
+			normalizing("new-key", c.file, kind), `{"id":2,"version":2}`,
+			normalizing("new-key", c.file, kind), `{"id":2,"version":2}`,
+			"POST /subjects/new-key?normalize=true "+body(c.file, kind), `{"id":2}`,
+			register("new-key", c.file, kind), `{"id":1}`,
+			normalizing("further-key", c.file, kind), `{"id":2}`,
+			`PUT /mode/unused-key {"mode":"READONLY"}`, `{}`,
+			normalizing("unused-key", c.file, kind), `{"id":1}`,
+			"DELETE /mode/unused-key", `{}`,
+			normalizing("unused-key", c.normal, kind), `{"id":2}`,
+			normalizing("unused-key", c.file, kind), `{"id":2}`,
+		)
+	}
+}
+
+func TestALaterRegistrationDoesNotChangeTheIDOfKarapacesKey(t *testing.T) {
+	const file = keyStart + `int32 b = 2; int32 a = 1; }`
+	script(t, append(copyProtobuf("old-key", file),
+		register("other-key", keyStart+`int32 a = 1; int32 b = 2; }`, typeProtobuf), `{"id":2}`,
+		normalizing("old-key", file, typeProtobuf), `{"id":1}`,
+	)...)
+}
+
+func TestANormalizedJSONKeyHasOneIDInAllSubjects(t *testing.T) {
+	const kind, file = `"schemaType":"JSON"`, `{"type":"object","title":"K"}`
+	script(t,
+		register("a-key", file, kind), `{"id":1}`,
+		normalizing("a-key", file, kind), `{"id":2}`,
+		normalizing("b-key", file, kind), `{"id":2}`,
+	)
+	const exact, rounded = `{"type":"integer","maximum":123456789012345678901234567890}`, `{"maximum":1.2345678901234568e+29,"type":"integer"}`
+	script(t,
+		`PUT /mode {"mode":"IMPORT"}`, `{}`,
+		register("a-key", rounded, kind, `"id":1,"copied":true,"sorted":true`), `{"id":1}`,
+		`PUT /mode {"mode":"READWRITE"}`, `{}`,
+		normalizing("a-key", exact, kind), `{"id":1}`,
+		normalizing("b-key", exact, kind), `{"id":1,"version":1}`,
+		normalizing("b-key", exact, kind), `{"id":1,"version":1}`,
+	)
 }

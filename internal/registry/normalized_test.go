@@ -185,7 +185,7 @@ func TestAJSONKeyKeepsTheIDOfASchemaThatKarapaceHasRounded(t *testing.T) {
 	for subject, want := range map[string]string{"price-key": `{"id":1,"version":1}`, "price-value": `{"id":2,"version":2}`} {
 		script(t,
 			`PUT /mode {"mode":"IMPORT"}`, `{}`,
-			register(subject, fmt.Sprintf(form, "1e+16"), typeJSON, `"id":1,"copied":true`), `{}`,
+			register(subject, fmt.Sprintf(form, "1e+16"), typeJSON, `"id":1,"copied":true,"sorted":true`), `{}`,
 			`PUT /mode {"mode":"READWRITE"}`, `{}`,
 			`PUT /config/`+subject+` {"normalize":true,"compatibility":"NONE"}`, `{}`,
 			register(subject, fmt.Sprintf(form, "9999999999999999.99"), typeJSON), want,

@@ -65,16 +65,22 @@ func (s *State) preferCoerced(ctx context.Context, versions []*Version, wanted s
 		return found, nil
 	}
 	var coerced []*candidate
-	for _, c := range equal { // without normalized and java, whose comparisons would accept both spellings
-		other := &candidate{Content: c.Content, equal: true, identity: sent.CoercedAvroIdentity()}
-		other.Text = other.identity
-		coerced = append(coerced, other)
+	for _, c := range equal {
+		coerced = append(coerced, c.coerced(sent))
 	}
 	if s.equalAvro(coerced[0], s.SchemaOf(found)) {
 		return found, nil
 	}
 	v, err := s.findFirst(ctx, liveFromConfluent(versions), wanted, coerced)
 	return cmp.Or(v, found), err
+}
+
+// coerced returns a candidate for the coerced form of a sent schema. It omits normalized and java, whose comparisons would accept
+// both spellings.
+func (c *candidate) coerced(sent *schema.Schema) *candidate {
+	other := &candidate{Content: c.Content, equal: true, identity: sent.CoercedAvroIdentity()}
+	other.Text = other.identity
+	return other
 }
 
 // withIdentity returns a copy of each candidate that matches the Avro schemas with another identity, unless it has that identity.

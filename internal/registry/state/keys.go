@@ -25,7 +25,11 @@ func (s *State) sharedKey(ctx context.Context, sub *Submission, c *candidate) (*
 		others := s.keyVersions(c)
 		v, err = s.find(ctx, others, sub, candidates...)
 		if v == nil && err == nil {
-			v, err = s.findUnsorted(ctx, others, sub, []*candidate{c})
+			find := s.findUnsorted
+			if c.Type == schema.JSON {
+				find = s.findRounded
+			}
+			v, err = find(ctx, others, sub, []*candidate{c})
 		}
 	}
 	if v == nil || err != nil || !s.suitsNewVersion(sub, c, v) {
@@ -34,17 +38,57 @@ func (s *State) sharedKey(ctx context.Context, sub *Submission, c *candidate) (*
 	return s.SchemaOf(v), nil
 }
 
-// keyVersions returns one version for each schema of keys that a candidate may share, and a live one if possible. The lowest ID is
-// last, where a search prefers it.
+// preferCopiedKey reconsiders the version that a key has found in its subject. Confluent has separate IDs for the spellings of a
+// schema, and gives a producer the same one in every subject. If a copy has brought that ID, the result is the subject's version
+// with it, or nil if the subject needs one. Other IDs do not apply, because a registration must not change the ID of a running producer.
+func (s *State) preferCopiedKey(ctx context.Context, sub *Submission, c *candidate, found *Version) (*Version, error) {
+	isCopied := func(id int32) bool { return s.hasUse(id, (*Version).mayBeFromConfluent) }
+	stored := s.SchemaOf(found)
+	if !isKey(sub.Subject) || !isCopied(found.ID) || !c.hasContractOf(stored) || len(c.References) != len(stored.References) {
+		return found, nil
+	}
+	// Producers may have used any version that the subject had in the source, unless their normal form rules it out.
+	if !found.Registered && (!c.normalized || !s.confluentNormalizes(sub) || s.isNormalForm(c, stored)) {
+		return found, nil
+	}
+	shared, err := s.sharedKey(ctx, sub, c)
+	if err != nil {
+		return nil, err
+	}
+	if shared == nil || shared == stored || !isCopied(shared.ID) || !found.Registered && !s.isNormalForm(c, shared) {
+		return found, nil
+	}
+	return last(collect(s.uses.under(number(shared.ID)+name(sub.Subject)), Live)), nil
+}
+
+// isNormalForm reports whether a schema that a normalized candidate matches is also what Confluent would store for it.
+func (s *State) isNormalForm(c *candidate, stored *Schema) bool {
+	switch {
+	case c.Type == schema.Protobuf:
+		return slices.ContainsFunc(withSteps([]*candidate{c}, importWithOtherIndexes), func(c *candidate) bool { return s.sameSchema(c, stored) })
+	case c.Type == schema.Avro && onlyRespelled(c.parsed):
+		return s.equalAvro(c.coerced(c.parsed), stored)
+	}
+	return true
+}
+
+func (s *State) hasUse(id int32, wanted func(*Version) bool) bool {
+	for v := range s.Uses(id) {
+		if wanted(v) {
+			return true
+		}
+	}
+	return false
+}
+
+// keyVersions returns one version for each schema of keys that a candidate may share. It prefers a live one, and among those a
+// copied one, which matches further candidates. The lowest ID is last, where a search prefers it.
 func (s *State) keyVersions(c *candidate) (versions []*Version) {
 	for stored := range s.digests.under("") {
 		var found *Version
 		for v := range s.Uses(stored.ID) {
-			if isKey(v.Subject) {
+			if isKey(v.Subject) && (found == nil || found.Deleted || !v.Deleted && v.Copied && !found.Copied) {
 				found = v
-				if !v.Deleted {
-					break
-				}
 			}
 		}
 		if found != nil && c.mayShare(stored) {

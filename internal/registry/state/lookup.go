@@ -209,6 +209,10 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 		versions = slices.DeleteFunc(versions, func(v *Version) bool { return !sub.Among(v) })
 	}
 	v, err := s.find(ctx, versions, sub, withSteps(candidates, reducedByKarapace)...)
+	if v != nil && !v.Deleted && sub.Among == nil {
+		preferred, err := s.preferCopiedKey(ctx, sub, s.completed(c, sub), v)
+		return cmp.Or(preferred, v), err
+	}
 	if v != nil || err != nil {
 		return v, err
 	}

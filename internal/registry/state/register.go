@@ -64,6 +64,9 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 		sent = c
 	}
 	v, err := s.findRegistered(ctx, &sub, sent, c, false)
+	if v != nil {
+		v, err = s.preferCopiedKey(ctx, &sub, c, v)
+	}
 	if v != nil && v != last(live) && submitted.isRemoval() { // the latest version would keep its metadata or rules
 		sub.Version, sub.Text = Latest, ""
 		return s.Prepare(ctx, &sub)
@@ -211,9 +214,7 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	own := s.configs.get(sub.Subject)
 	inherited := !sub.Normalize && own != nil && own.Normalize == nil   // Confluent has then stored the text as it was sent
 	hidesOrder := sent.search != nil && sent.search.writer.HidesOrder() // a file that was registered without normalization has the order
-	// Karapace rounds long numbers. They do not affect the encoding of JSON, but another ID would move keys to other partitions.
-	forJSONKey := sent.Type == schema.JSON && isKey(sub.Subject)
-	if sent.normalized && (hidesOrder || inherited || forJSONKey || orInferior) {
+	if sent.normalized && (hidesOrder || inherited || orInferior) {
 		candidates = withLoose(candidates)
 	}
 	lastStep := importWithOtherIndexes
@@ -224,7 +225,22 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 	if v != nil || err != nil {
 		return v, err
 	}
+	if sent.Type == schema.JSON && isKey(sub.Subject) {
+		return s.findRounded(ctx, versions, sub, candidates)
+	}
 	return s.findUnsorted(ctx, versions, sub, candidates)
+}
+
+// findRounded returns a version from Karapace that has a normalized JSON schema, except that Karapace has rounded its long numbers.
+// They do not affect the encoding, but another ID would move keys to other partitions.
+func (s *State) findRounded(ctx context.Context, versions []*Version, sub *Submission, candidates []*candidate) (*Version, error) {
+	if !candidates[0].normalized {
+		return nil, nil
+	}
+	sorted := slices.DeleteFunc(versions, func(v *Version) bool {
+		return !s.hasUse(v.ID, func(use *Version) bool { return use.Sorted })
+	})
+	return s.find(ctx, sorted, sub, withLoose(candidates)...)
 }
 
 // findUnsorted returns a copied version that has a normalized Protobuf file in its original order. Karapace's normalization does not
