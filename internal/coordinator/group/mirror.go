@@ -47,9 +47,10 @@ func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOf
 	extra := g.hasExtraOffset(offsets)
 	offsets = slices.DeleteFunc(offsets, func(o CopiedOffset) bool { return g.hasOffset(o.Offset) })
 	differing, committed := len(offsets), m.latestOffsets(id)
-	used := map[string]bool{}
+	used, moved := map[string]bool{}, false
 	for tp, c := range committed {
 		used[tp.Topic] = used[tp.Topic] || c.Local && !c.rewound()
+		moved = moved || c.Local
 	}
 	offsets = slices.DeleteFunc(offsets, func(o CopiedOffset) bool {
 		c := committed[TopicPartition{o.Topic, o.Partition}]
@@ -64,6 +65,10 @@ func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOf
 		return reject(id, ErrCopyInUse, reply)
 	}
 	res, size := coordinator.Result{Key: id, Replies: []coordinator.Reply{reply}}, 0
+	if s := m.streamsGroup(id); s != nil && s.Len() == 0 && !moved {
+		// The application now runs at the source, and can change its topology there. The old one would reject it after a cutover.
+		res.Records = s.tombstones()
+	}
 	for _, o := range offsets {
 		c := Committed{
 			TopicPartition: TopicPartition{o.Topic, o.Partition}, TopicID: o.TopicID,

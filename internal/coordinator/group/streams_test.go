@@ -109,6 +109,34 @@ func TestStreamsOffsetsExpireOnlyWithoutMembers(t *testing.T) {
 	r.want(compactLog(r.log, len(r.log), false), "[]")
 }
 
+func TestStreamsGroupThatFollowsAMirrorForgetsItsTopology(t *testing.T) {
+	r := newStreamsRig(t)
+	drill := r.thread("a", "p").step()
+	r.wantErr(drill.commit(0), nil)
+	committed := r.m.latestOffsets("g")[TopicPartition{"t", 0}]
+	copyOffset := func() {
+		same := Offset{Topic: "t", TopicID: committed.TopicID, Offset: committed.Offset, LeaderEpoch: committed.LeaderEpoch}
+		r.do(r.m.CopyOffsets(r.when(), "g", []CopiedOffset{{Offset: same}}, func(a CopyAnswer) { r.wantErr(a.Err, nil) }))
+	}
+	upgraded := func() error {
+		c := r.thread("b", "p")
+		var err error
+		c.topology, err = streams.NewTopology(0, []streams.Subtopology{{ID: "0", Sources: []string{"t", "log"}}})
+		r.wantErr(err, nil)
+		return c.step().last.Err
+	}
+	copyOffset() // the group has a member
+	drill.stop()
+	r.wantErr(upgraded(), ErrInvalidRequest)
+
+	copyOffset()
+	r.reload(nil)
+	r.wantErr(upgraded(), nil)
+	if got := r.m.latestOffsets("g")[TopicPartition{"t", 0}]; got.Offset != committed.Offset {
+		t.Errorf("the offset is %d, want %d", got.Offset, committed.Offset)
+	}
+}
+
 func TestStreamsGroupRecoversFromMissingRecords(t *testing.T) {
 	for _, missing := range []int16{
 		streams.KeyGroup, streams.KeyProfile, streams.KeyTargetEpoch, streams.KeyCurrent, streams.KeyTopology,
