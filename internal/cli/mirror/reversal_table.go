@@ -103,7 +103,7 @@ func (r *reversal) groupLines(t *command.Table) {
 	}
 	if len(r.LeftoverGroups) > 0 && r.losesRecords() {
 		t.Line("these groups keep offsets that the mirror cannot replace, and do not repeat the work whose results are discarded: %s; "+
-			"replay their saved results, or run 'chronik-server group reset' here before you start them", strings.Join(r.LeftoverGroups, ", "))
+			"if they have written such records, replay the saved ones, or run 'chronik-server group reset' here before you start them", strings.Join(r.LeftoverGroups, ", "))
 	}
 	for _, group := range r.UndecidedGroups {
 		t.Line("group %s may not belong to the drill", group)

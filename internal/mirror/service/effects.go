@@ -64,7 +64,13 @@ func (s *Service) addLeftoverGroups(ctx context.Context, client *source.Client, 
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer cancel()
-	local, err := s.o.Progress(ctx, img, topicNames(plan.GetTopics()))
+	var inputs []string // a group can write to a reversed topic while it consumes any other
+	for t := range img.Topics() {
+		if !t.ReadOnly() && !img.IsInternalTopic(t.Name) {
+			inputs = append(inputs, t.Name)
+		}
+	}
+	local, err := s.o.Progress(ctx, img, inputs)
 	if err == nil {
 		plan.LeftoverGroups, err = metasync.ReadLeftovers(ctx, client, img, plan.GetMirror(), local)
 	}

@@ -340,3 +340,22 @@ func TestPendingOffsetsStayBelowTheCut(t *testing.T) {
 		a.awaitOffset("aborts", "orders", 0)
 	})
 }
+
+func TestAFailbackNamesTheGroupsThatHaveConsumedATopicWithoutACopy(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startGroupDrill(t)
+		a.commitOffset("copied", "t", 1)
+		b.awaitOffset("copied", "t", 1)
+		b.failOver("t", "quiet")
+		a.CreateTopic("late", 1, -1)
+		a.Produce("late", 0, "input")
+		a.Produce("t", 0, "result")
+		a.commitOffset("billing", "late", 1)
+
+		plan, err := a.reverse(false)
+		a.Must(err)
+		if got := mirrors.Texts(plan.GetLeftoverGroups()); !slices.Equal(got, []string{"billing"}) {
+			t.Errorf("the preview names the groups %q, want billing", got)
+		}
+	})
+}
