@@ -29,6 +29,9 @@ func ConflictRemedy(img *metadata.Image, m *clusterv1.Mirror, name string, sourc
 			undo = fmt.Sprintf("create the mirror as %s, and %s", earlier, undo)
 		}
 		return "it was cut over from this source; exclude it to keep it writable, or to make it a copy again, " + undo
+	case t.ID == sourceTopicID && t.Restore != nil:
+		return fmt.Sprintf("it was restored from a backup, and the source's topic has the same ID; if the source has taken over since that restore, "+
+			"run 'chronik-server mirror reverse %s', and otherwise save any records that the source lacks, and delete it here to copy it", m.GetName())
 	case t.ID == sourceTopicID:
 		return fmt.Sprintf("the source's topic has the same ID; if the source has taken over from this cluster, "+
 			"run 'chronik-server mirror reverse %s', and otherwise exclude it, or delete it here if you do not need its records", m.GetName())

@@ -15,3 +15,14 @@ func TestTheRemedyForACollisionNamesTheLocalTopic(t *testing.T) {
 		t.Errorf("the remedy is %q, want one with %q", got, want)
 	}
 }
+
+func TestTheRemedyForARestoredTopicIsNotOnlyAFailback(t *testing.T) {
+	id := metadata.ID{1}
+	img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.TopicRecord(id, "orders"), metadata.RestoreRecord(id, metadata.Restore{Source: id, WholeCluster: true, Finished: 1}),
+	})
+	got := ConflictRemedy(img, &clusterv1.Mirror{SourceClusterId: "standby"}, "orders", id)
+	if want := "save any records that the source lacks, and delete it here"; !strings.Contains(got, want) {
+		t.Errorf("the remedy is %q, want one with %q", got, want)
+	}
+}

@@ -283,7 +283,8 @@ func cutoverEpochs(t *adminv1.MirroredTopic) (epochs []int32) {
 func requestedCutovers(other *adminv1.DescribeCutoversResponse, names []string) ([]*adminv1.MirroredTopic, error) {
 	if len(other.GetTopics()) == 0 {
 		return nil, invalidf("cluster %s has no topic that was mirrored from this cluster; run the command on the former source, "+
-			"and grant DESCRIBE on the topics to the mirror's user", other.GetClusterId())
+			"and grant DESCRIBE on the topics to the mirror's user; a cluster that was restored from the former source's backup has another ID, "+
+			"so save and delete its topics, and run 'chronik-server mirror create' instead", other.GetClusterId())
 	}
 	if len(names) == 0 {
 		return other.GetTopics(), nil
