@@ -190,3 +190,28 @@ func TestANormalizedJSONKeyHasOneIDInAllSubjects(t *testing.T) {
 		normalizing("b-key", exact, kind), `{"id":1,"version":1}`,
 	)
 }
+
+func TestACopiedKeyKeepsItsIDInASubjectThatInheritsNothingInConfluent(t *testing.T) {
+	const metadata, normalize = `{"defaultMetadata":{"properties":{"owner":"shop"}}}`, `{"normalize":true}`
+	for _, c := range []struct{ kind, text, global string }{
+		{"AVRO", `"int"`, metadata},
+		{"PROTOBUF", keyWithOneofPrinted, metadata},
+		{"JSON", `{"type":"object","title":"K"}`, metadata},
+		{"JSON", `{"type":"object","title":"K"}`, normalize},
+	} {
+		kind := fmt.Sprintf(`"schemaType":%q`, c.kind)
+		script(t,
+			`PUT /mode {"mode":"IMPORT"}`, `{}`,
+			register("old-key", c.text, kind, `"id":1,"copied":true`), `{"id":1}`,
+			`PUT /mode {"mode":"READWRITE"}`, `{}`,
+			"PUT /config "+c.global, `{}`,
+			`PUT /config/old-key {"compatibility":"FULL"}`, `{}`,
+			`PUT /config/new-key {"compatibility":"FULL"}`, `{}`,
+			register("inheriting-key", c.text, kind), `{"id":2}`,
+			register("old-key", c.text, kind), `{"id":1}`,
+			register("new-key", c.text, kind), `{"id":1,"version":1}`,
+			register("new-key", c.text, kind), `{"id":1,"version":1}`,
+			"POST /subjects/new-key "+body(c.text, kind), `{"id":1}`,
+		)
+	}
+}

@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"context"
+	"reflect"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/schema"
@@ -18,6 +19,9 @@ func (s *State) sharedKey(ctx context.Context, sub *Submission, c *candidate) (*
 	if !isKey(sub.Subject) || isNumbered || c.search != nil && !c.search.forKey {
 		return nil, nil
 	}
+	if stored, err := s.uninheritedKey(ctx, sub, c); stored != nil || err != nil {
+		return stored, err
+	}
 	own := slices.DeleteFunc(s.Versions(sub.Subject, OnlyDeleted), func(v *Version) bool { return !c.mayShare(s.SchemaOf(v)) })
 	candidates := withSteps([]*candidate{c}, convertedByJava)
 	v, err := s.find(ctx, own, sub, candidates...)
@@ -32,6 +36,25 @@ func (s *State) sharedKey(ctx context.Context, sub *Submission, c *candidate) (*
 			v, err = find(ctx, others, sub, []*candidate{c})
 		}
 	}
+	if v == nil || err != nil || !s.suitsNewVersion(sub, c, v) {
+		return nil, err
+	}
+	return s.SchemaOf(v), nil
+}
+
+// uninheritedKey returns the copied schema that Confluent would select, where a subject with settings inherits no global metadata or
+// normalization. As in contractsToKeep, a version must not evade rules.
+func (s *State) uninheritedKey(ctx context.Context, sub *Submission, c *candidate) (*Schema, error) {
+	own := s.configs.get(sub.Subject)
+	if own == nil || c.RuleSet != nil {
+		return nil, nil
+	}
+	uninherited := s.completedWith(c, sub, *own)
+	uninherited.loose = c.normalized && !s.confluentNormalizes(sub)
+	if !uninherited.loose && reflect.DeepEqual(uninherited.Metadata, c.Metadata) {
+		return nil, nil
+	}
+	v, err := s.find(ctx, liveFromConfluent(s.keyVersions(c)), sub, withSteps([]*candidate{uninherited}, convertedByJava)...)
 	if v == nil || err != nil || !s.suitsNewVersion(sub, c, v) {
 		return nil, err
 	}
