@@ -43,6 +43,8 @@ type Plan struct {
 	from, to    *snapshot
 	conflicting map[string]bool // the subjects that have conflicts
 	absent      map[key]bool    // the versions of the source that the destination will not have
+	differing   map[key]bool    // the versions that have another schema in the destination, also through a reference
+	reusesIDs   bool            // an ID has another schema in the destination
 }
 
 // Setting is a change of the settings of a subject.
@@ -180,7 +182,7 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 
 func newPlan(from, to *snapshot) *Plan {
 	p := &Plan{from: from, to: to, Skipped: from.skipped, Warnings: slices.Clone(from.warnings), Omitted: slices.Clone(from.omitted)}
-	p.conflicting, p.absent = map[string]bool{}, map[key]bool{}
+	p.conflicting, p.absent, p.differing = map[string]bool{}, map[key]bool{}, map[key]bool{}
 	for _, k := range from.removed {
 		p.absent[k] = true
 	}
@@ -193,6 +195,9 @@ func newPlan(from, to *snapshot) *Plan {
 	highest, replaced := to.maxID, replacedVersions(from, to)
 	for _, v := range from.ordered() {
 		highest = max(highest, v.ID)
+		if other, taken := byID[v.ID]; taken && !p.reusesIDs {
+			p.reusesIDs = !sameContent(from, v, to, other)
+		}
 		p.Deletions = append(p.Deletions, replaced[keyOf(v)]...)
 		if existing, ok := to.versions[keyOf(v)]; ok {
 			p.compare(v, existing)
@@ -312,13 +317,21 @@ func (p *Plan) conflictf(subject, format string, args ...any) {
 
 // compare plans for a version that both registries have.
 func (p *Plan) compare(v, existing subjects.Entry) {
-	same := v.ID == existing.ID && sameContent(p.from, v, p.to, existing)
-	p.absent[keyOf(v)] = !same
+	same := sameContent(p.from, v, p.to, existing)
+	// Confluent lets a subject reuse a number that only soft-deleted versions reference. The destination then has the right schema.
+	misled := !v.Deleted && slices.ContainsFunc(v.References, func(r subjects.Reference) bool {
+		used, _ := p.from.referenced(r.Subject, r.Version)
+		return p.differing[keyOf(used)]
+	})
+	p.differing[keyOf(v)] = !same || misled
+	p.absent[keyOf(v)] = !same || misled || v.ID != existing.ID
 	switch {
 	case v.ID != existing.ID:
 		p.conflictf(v.Subject, "%v has ID %d in the source, and ID %d in the destination", keyOf(v), v.ID, existing.ID)
 	case !same:
 		p.conflictf(v.Subject, "%v (ID %d) is a different schema in the destination", keyOf(v), v.ID)
+	case misled:
+		p.conflictf(v.Subject, "%v (ID %d) references a different schema in the destination", keyOf(v), v.ID)
 	case p.differentGUIDs(v, existing):
 		p.conflictf(v.Subject, "%v has GUID %s in the source, and GUID %s in the destination", keyOf(v), v.GUID, existing.GUID)
 	case existing.Deleted && !v.Deleted && v.Subject != schema.ReservedSubject: // a mirror can miss the deletion of a reservation

@@ -13,8 +13,12 @@ import (
 // A repeated copy removes nothing, because it cannot tell what the source has removed from what it has lost, or from what an
 // operator has added to the destination. The operator can, so the copy names those differences.
 
-// isRepetition reports whether the destination has a version of the source.
+// isRepetition reports whether the destination has a version of the source. If an ID has two meanings, the source has another history,
+// as after the loss of its topic, so it has not removed what it lacks.
 func (p *Plan) isRepetition() bool {
+	if p.reusesIDs {
+		return false
+	}
 	for k, v := range p.from.versions {
 		if p.to.versions[k].ID == v.ID {
 			return true
@@ -40,13 +44,15 @@ func (p *Plan) warnOfStaleVersions() {
 	var stale []string
 	for _, v := range p.to.ordered() {
 		_, remains := p.from.versions[keyOf(v)]
+		isRenumbered := func(theirs subjects.Entry) bool { return theirs.ID == v.ID && !theirs.Deleted } // as by "Add an old schema"
+		remains = remains || slices.ContainsFunc(p.from.subjects[v.Subject].versions, isRenumbered)
 		if !remains && !v.Deleted && !deleted[keyOf(v)] && v.ID <= highest && v.Subject != placeholder {
 			stale = append(stale, keyOf(v).String())
 		}
 	}
 	if len(stale) > 0 {
 		p.Warnings = append(p.Warnings, "keeping versions that the source lacks: "+client.Some(stale)+"; if the source has deleted them "+
-			"permanently, soft-delete them in the destination with 'chronik-server schema delete', or they can remain the latest versions")
+			"permanently, and has not lost them, soft-delete them in the destination with 'chronik-server schema delete', or they can remain the latest versions")
 	}
 }
 

@@ -1,6 +1,7 @@
 package schemacopy
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -61,5 +62,39 @@ func TestATrimmedTopicSuppliesNoProtobufSchemaWithoutItsImports(t *testing.T) {
 		if len(plan.Imports) != imports {
 			t.Errorf("with %d removed records, the plan imports %v, and omits %v", trimmed, plan.Imports, plan.Omitted)
 		}
+	}
+}
+
+func TestARecreatedSourceHasNotDeletedWhatItLacks(t *testing.T) {
+	from, to := newSnapshot(), newSnapshot()
+	from.fromTopic = true
+	for _, s := range []*snapshot{from, to} {
+		putVersion(s, "money", 1, 1)
+		putVersion(s, "trip", 1, 2, subjects.Reference{Name: "m", Subject: "money", Version: 1})
+		putVersion(s, "journey", 1, 3, subjects.Reference{Name: "t", Subject: "trip", Version: 1})
+		putVersion(s, "same", 1, 5)
+	}
+	putVersion(to, "earlier", 1, 4)
+	newer := from.versions[key{"money", 1}]
+	newer.Text = `"long"`
+	from.replace(newer)
+	plan := newPlan(from, to)
+	plan.warnOfStaleVersions()
+	if strings.Contains(fmt.Sprint(plan.Warnings), "soft-delete") || plan.Unchanged != 1 || !strings.Contains(fmt.Sprint(plan.Omitted), "(ID 3) references a different schema") {
+		t.Errorf("%d unchanged, warnings %q, omitted %q", plan.Unchanged, plan.Warnings, plan.Omitted)
+	}
+}
+
+func TestARenumberedVersionIsNotStale(t *testing.T) {
+	from, to := newSnapshot(), newSnapshot()
+	for _, s := range []*snapshot{from, to} {
+		putVersion(s, "a", 1, 1)
+	}
+	putVersion(to, "a", 3, 1)
+	putVersion(to, "b", 1, 1)
+	plan := newPlan(from, to)
+	plan.warnOfStaleVersions()
+	if got := fmt.Sprint(plan.Warnings); !strings.Contains(got, `the source lacks: version 1 of "b";`) {
+		t.Errorf("the warnings are %s", got)
 	}
 }

@@ -34,6 +34,7 @@ type findings struct {
 
 	maxID     int32
 	ids       map[string][]int32 // by subject
+	replaced  bool               // the registry is empty, and may have had schemas in a deleted topic
 	contexts  bool               // the topic has schemas in named contexts
 	trimmed   bool               // the topic has lost its first records
 	misplaced bool               // see schemalog.Log.Misplaced
@@ -91,6 +92,7 @@ func (g *Guard) find(t *metadata.Topic, current *state.State) *findings {
 	f := &findings{topic: t.ID, state: current, maxID: g.replay.log.HighestID(), ids: map[string][]int32{}, awaited: map[string][]awaitedVersion{}}
 	f.trimmed, f.shadowed = g.replay.log.Trimmed > 0, g.findShadowed(current)
 	f.misplaced, f.contexts = g.replay.log.Misplaced() > 0, len(g.replay.log.ForeignVersions()) > 0
+	f.replaced = current.Usage().Versions == 0 && g.image.Load().FirstRegistryEpoch() > 0
 	f.maxID = max(f.maxID, g.orphaned.Load())
 	if g.findings != nil { // records keep the IDs that the topic has lost
 		f.maxID, f.reservable = max(f.maxID, g.findings.maxID), g.findings.reservable
@@ -121,6 +123,9 @@ func (g *Guard) find(t *metadata.Topic, current *state.State) *findings {
 			skipped[keyOf(v)], conflicting[v.Subject] = true, true
 		}
 	}
+	if len(conflicting) > 0 {
+		f.conflicts = append(f.conflicts, g.findMisled(current, versions)...)
+	}
 	for _, v := range absent {
 		isAlias := current.Target(v.Subject) != v.Subject // which accepts no import
 		skipped[keyOf(v)] = conflicting[v.Subject] || isAlias || g.omitsAlias(current, v.Subject) || !g.fits(v.Schema)
@@ -144,6 +149,24 @@ func (g *Guard) find(t *metadata.Topic, current *state.State) *findings {
 	}
 	g.addAliases(current, f)
 	return f
+}
+
+// findMisled returns the IDs of live versions that the registry has too, but whose references lead to other schemas there.
+func (g *Guard) findMisled(current *state.State, versions []*schemalog.Version) []int32 {
+	misled := map[int32]bool{}
+	differs := func(r schema.Reference) bool {
+		theirs, ours := g.replay.log.Referenced(r), current.Referenced(state.Reference{Subject: r.Subject, Version: int32(r.Version)})
+		return theirs != nil && ours != nil && (misled[theirs.ID] || !g.same(current, current.SchemaOf(ours), theirs.Schema))
+	}
+	for grown := true; grown; {
+		grown = false
+		for _, v := range versions {
+			if !v.Deleted && !misled[v.ID] && current.Schema(v.ID) != nil && slices.ContainsFunc(v.References, differs) {
+				misled[v.ID], grown = true, true
+			}
+		}
+	}
+	return slices.Collect(maps.Keys(misled))
 }
 
 // copiedUntil returns the time up to which the registry may have had the topic's versions. A permanent deletion leaves no trace of
@@ -273,11 +296,16 @@ func (g *Guard) describe(t *metadata.Topic, f *findings) string {
 }
 
 // remedy returns how to add the missing IDs. A trimmed topic may lack the schemas that they reference, so it is not the first choice.
+// A recovery must come before any copy, because it keeps the destination's settings, which would be those of the migration.
 func (f *findings) remedy(t *metadata.Topic) string {
+	text := remedy(t)
 	if f.trimmed {
-		return `copy them as in "Trimmed topic" in ` + manualPage
+		text = `copy them as in "Trimmed topic" in ` + manualPage
 	}
-	return remedy(t)
+	if f.replaced && !t.Mirroring() {
+		return "if " + state.Topic + " has lost schemas, first recover them as in docs/operations/schema-recovery.md; otherwise, " + text
+	}
+	return text
 }
 
 func describeVersions(keys []versionKey) string {

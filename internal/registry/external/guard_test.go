@@ -499,3 +499,49 @@ func TestADeletedCopyKeepsTheIDsThatItsMirrorHasNotReserved(t *testing.T) {
 		}
 	}
 }
+
+func TestAnIDConflictsIfItsReferenceDoes(t *testing.T) {
+	const money = `{"type":"fixed","name":"Money","size":%d}`
+	current := registryWith(t, "money", fmt.Sprintf(money, 1))
+	trip := state.Content{Text: `["Money"]`, References: []state.Reference{{Name: "Money", Subject: "money", Version: 1}}}
+	r, err := current.Prepare(t.Context(), &state.Submission{Subject: "trip", Content: trip})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _, records, err := r.Commit(current, 0)
+	if err == nil {
+		current, err = current.Apply(records...)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	g, topic := watch(t, &leader{subjects: []string{"money"}, content: fmt.Sprintf(`"schema":%q`, fmt.Sprintf(money, 2))}, current)
+	g.replay.log.Apply(schemalog.Record{
+		Key:   []byte(`{"keytype":"SCHEMA","subject":"trip","version":1}`),
+		Value: []byte(`{"id":2,"schema":"[\"Money\"]","references":[{"name":"Money","subject":"money","version":1}]}`),
+	})
+	if got := g.describe(topic, g.find(topic, current)); !strings.Contains(got, "different schemas for 2 IDs from 1 to 2") {
+		t.Errorf("the problem is %q", got)
+	}
+}
+
+func TestTheRecoveryOfADeletedRegistryPrecedesTheCopy(t *testing.T) {
+	for _, test := range []struct {
+		deleted  bool
+		current  *state.State
+		recovers bool
+	}{{true, state.Empty(""), true}, {false, state.Empty(""), false}, {true, registryWith(t, "own", `"int"`), false}} {
+		g, topic := watch(t, &leader{subjects: []string{"-unused", "a"}}, test.current)
+		if test.deleted {
+			img, _ := g.image.Load().Apply(2, []*metadata.Record{(&metadata.RetiredTopic{ID: metadata.ID{3}, Name: state.Topic, Partitions: 1}).Record()})
+			g.OnImage(img, nil)
+			g.findings.outdated = true
+		}
+		_, err := g.Admit(t.Context(), test.current, "a")
+		for _, text := range []string{fmt.Sprint(err), g.describe(topic, g.findings)} {
+			if strings.Contains(text, "schema-recovery.md") != test.recovers || !strings.Contains(text, "--from-topic _schemas") {
+				t.Errorf("the remedy is %q", text)
+			}
+		}
+	}
+}
