@@ -12,9 +12,9 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/chronik-stream/chronik/internal/client/subjects"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
@@ -144,7 +144,7 @@ func (s *snapshot) hasRetired(guid string) bool {
 
 func read(ctx context.Context, c *subjects.Client) (*snapshot, error) {
 	s := newSnapshot()
-	s.readMillis = time.Now().UnixMilli()
+	s.readMillis = clock.Wall{}.NowMillis()
 	if err := s.load(ctx, c); err != nil {
 		return nil, fmt.Errorf("cannot read the registry at %s: %w", c.Host(), err)
 	}
