@@ -173,6 +173,17 @@ func TestALaterRegistrationDoesNotChangeTheIDOfKarapacesKey(t *testing.T) {
 	)...)
 }
 
+func TestAnotherCopiedFileDoesNotChangeTheIDOfKarapacesKey(t *testing.T) {
+	const file = keyStart + `int32 b = 2; int32 a = 1; }`
+	script(t,
+		`PUT /mode {"mode":"IMPORT"}`, `{}`,
+		register("old-key", file, typeProtobuf, `"id":1,"copied":true`), `{"id":1}`,
+		register("other-key", keyStart+`int32 a = 1; int32 b = 2; }`, typeProtobuf, `"id":2,"copied":true`), `{"id":2}`,
+		`PUT /mode {"mode":"READWRITE"}`, `{}`,
+		normalizing("old-key", file, typeProtobuf), `{"id":1}`,
+	)
+}
+
 func TestANormalizedJSONKeyHasOneIDInAllSubjects(t *testing.T) {
 	const kind, file = `"schemaType":"JSON"`, `{"type":"object","title":"K"}`
 	script(t,

@@ -78,7 +78,12 @@ func (s *State) preferCopiedKey(ctx context.Context, sub *Submission, c *candida
 	if err != nil {
 		return nil, err
 	}
-	if shared == nil || shared == stored || !isCopied(shared.ID) || !found.Registered && !s.isNormalForm(c, shared) {
+	if shared == nil || shared == stored || !isCopied(shared.ID) {
+		return found, nil
+	}
+	// Karapace and Chronik normalize less, so IDs in unrelated subjects can be those of two files, each with its own producers.
+	hasBoth := func(v *Version) bool { return v.Copied && first(s.uses.under(number(found.ID)+name(v.Subject))) != nil }
+	if !found.Registered && !(s.isNormalForm(c, shared) && s.hasUse(shared.ID, hasBoth)) {
 		return found, nil
 	}
 	return last(collect(s.uses.under(number(shared.ID)+name(sub.Subject)), Live)), nil
