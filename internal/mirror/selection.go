@@ -41,6 +41,9 @@ func NewSelection(m *clusterv1.Mirror) (s Selection, err error) {
 	return s, nil
 }
 
+// AllTopics selects every topic that a mirror can copy.
+func AllTopics() Selection { return Selection{topics: patterns{regexp.MustCompile(".*")}} }
+
 // Topic reports whether a topic is selected. The internal topics of brokers never are.
 func (s Selection) Topic(name string) bool {
 	_, reserved := metadata.ReservedBy(name)

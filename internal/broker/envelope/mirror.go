@@ -188,7 +188,7 @@ func (c *call) planReversal(topics []string, plan func() ([]*clusterv1.Command, 
 		return nil, nil, metadata.Errorf(codeTopicAuthorizationFailed, "the request includes a topic on which you lack DESCRIBE permission; name the topics")
 	}
 	result.Reversed, result.LocalOnly = slices.DeleteFunc(result.Reversed, c.hidesTopic), slices.DeleteFunc(result.LocalOnly, c.hidesTopic)
-	result.Stranded = slices.DeleteFunc(result.Stranded, hidden)
+	result.Stranded, result.Unselected = slices.DeleteFunc(result.Stranded, hidden), slices.DeleteFunc(result.Unselected, c.hidesTopic)
 	maps.DeleteFunc(result.Skipped, func(name, _ string) bool { return c.hidesTopic(name) })
 	result.RevertedGroups, result.ActiveGroups = c.maskGroups(result.RevertedGroups), c.maskGroups(result.ActiveGroups)
 	result.KeptGroups, result.UndecidedGroups = c.maskGroups(result.KeptGroups), c.maskGroups(result.UndecidedGroups)

@@ -47,6 +47,8 @@ type reversal struct {
 	// SkippedPartitions has what the deletion of the skipped topics would lose.
 	SkippedPartitions []loss   `json:"skippedPartitions"`
 	LocalOnly         []string `json:"localOnlyTopics"`
+	// Unselected has the other cluster's topics that the mirror leaves there.
+	Unselected []string `json:"unselectedTopics"`
 	// Deletions describes what one cluster has deleted since it was last copied, and the other still has.
 	Deletions []string `json:"deletions"`
 	// ConfigChanges describes the topic properties, quotas and group properties that the other cluster's replace.
@@ -172,6 +174,7 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		SchemaChanges: mirrors.Texts(plan.GetSchemaChanges()), RevertedGroups: mirrors.Texts(plan.GetRevertedGroups()),
 		KeptGroups: mirrors.Texts(plan.GetKeptGroups()), ActiveGroups: mirrors.Texts(plan.GetActiveGroups()), ConfigChanges: []string{},
 		UndecidedGroups: mirrors.Texts(plan.GetUndecidedGroups()), revertGroups: r.revertGroups, RevertsSchemas: plan.GetRevertsSchemas(),
+		Unselected: client.NonNil(plan.GetUnselected()),
 	}
 	if reason := plan.GetLeftoverGroupsError(); len(reason) > 0 {
 		r.Warn(text.Printable(fmt.Sprintf("cannot compare the offsets of the groups: %s; a group that the other cluster lacks "+

@@ -45,6 +45,10 @@ func (r *reversal) table(t *command.Table) {
 	for _, name := range r.LocalOnly {
 		t.Line("topic %s exists only here, and is unchanged: it was created too late to be copied, or deleted in the other cluster", name)
 	}
+	if len(r.Unselected) > 0 {
+		t.Line("the patterns omit these topics of the other cluster, so applications do not find their records here: %s; "+
+			"to copy them, change the patterns with 'chronik-server mirror alter %s' after --accept", strings.Join(r.Unselected, ", "), r.Name)
+	}
 	for _, line := range slices.Concat(r.ConfigChanges, r.Deletions, streamsState(r.shortened()), externalSchemas(r.shortened())) {
 		t.Line("%s", line)
 	}

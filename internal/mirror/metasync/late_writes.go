@@ -257,9 +257,12 @@ func (p *pass) noteLateWrites() {
 	watched := p.watchedTopics()
 	p.dropEndedLateWrites(watched)
 	for _, name := range slices.Sorted(maps.Keys(p.lateTopics)) {
-		p.notes.add(note{kind: kindLateWrites, topic: name, message: fmt.Sprintf("the source has %s in this topic, which had no copy in the failover; "+
-			"a failback does not copy it, so move its records and delete it there, end a drill with 'mirror undo', or exclude the topic",
-			client.Plural(p.lateTopics[name], "offset"))})
+		remedy := "a failback does not copy it, so move its records and delete it there, end a drill with 'mirror undo', or exclude the topic"
+		if p.img.Load().TopicByName(name) != nil { // a failback inherits an exclusion, and would leave this cluster's records behind
+			remedy = "this cluster has a separate topic of that name, so move the source's records and delete it there, or end a drill with 'mirror undo'"
+		}
+		p.notes.add(note{kind: kindLateWrites, topic: name, message: fmt.Sprintf("the source has %s in this topic, which had no copy in the failover; %s",
+			client.Plural(p.lateTopics[name], "offset"), remedy)})
 	}
 	for _, t := range watched {
 		n := p.lateWrites[t.ID].offsets

@@ -3,6 +3,7 @@ package service
 import (
 	"bytes"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -36,7 +37,7 @@ func stranded(local *metadata.Topic, remote *adminv1.MirroredTopic, otherID stri
 func isRelated(t *adminv1.ReverseMirrorResponse_Topic) bool { return len(t.GetSourceTopicId()) > 0 }
 
 // addUnrelated adds the selected local topics that the other cluster has no copy of. They were created shortly
-// before the failover, or deleted there since.
+// before the failover, or deleted there since. It also adds the other cluster's topics that the mirror leaves there.
 func (s *Service) addUnrelated(
 	ctx context.Context, client *source.Client, img *metadata.Image, requested *clusterv1.Mirror,
 	other *adminv1.DescribeCutoversResponse, result *adminv1.ReverseMirrorResponse,
@@ -52,7 +53,7 @@ func (s *Service) addUnrelated(
 	if err != nil {
 		return err
 	}
-	listed, err := selectedTopics(ctx, client, selection)
+	listed, err := selectedTopics(ctx, client, mirror.AllTopics())
 	if err != nil {
 		return s.sourceError(m.GetName(), err)
 	}
@@ -65,6 +66,11 @@ func (s *Service) addUnrelated(
 	}
 	for _, t := range other.GetTopics() {
 		copied[t.GetName()] = true
+	}
+	for _, name := range slices.Sorted(maps.Keys(listed)) {
+		if !copied[name] && !selection.Topic(name) {
+			result.Unselected = append(result.Unselected, name)
+		}
 	}
 	for t := range img.Topics() {
 		switch _, exists := listed[t.Name]; {

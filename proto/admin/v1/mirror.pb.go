@@ -1315,6 +1315,8 @@ type ReverseMirrorResponse struct {
 	SelectsOnlyCopies bool `protobuf:"varint,52,opt,name=selects_only_copies,json=selectsOnlyCopies,proto3" json:"selects_only_copies,omitempty"`
 	// An undo has no topics, but subjects keep the changes of a deleted topic's cutover. ChangeMirror.ACTION_UNDO reverts them.
 	RevertsSchemas bool `protobuf:"varint,53,opt,name=reverts_schemas,json=revertsSchemas,proto3" json:"reverts_schemas,omitempty"`
+	// The other cluster's topics that it has not mirrored from this one, and that the mirror does not select.
+	Unselected []string `protobuf:"bytes,54,rep,name=unselected,proto3" json:"unselected,omitempty"`
 	// The quotas and group properties whose values the other cluster's replace. Only without accept.
 	EntryChanges  []*ReverseMirrorResponse_EntryChange `protobuf:"bytes,46,rep,name=entry_changes,json=entryChanges,proto3" json:"entry_changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1468,6 +1470,13 @@ func (x *ReverseMirrorResponse) GetRevertsSchemas() bool {
 		return x.RevertsSchemas
 	}
 	return false
+}
+
+func (x *ReverseMirrorResponse) GetUnselected() []string {
+	if x != nil {
+		return x.Unselected
+	}
+	return nil
 }
 
 func (x *ReverseMirrorResponse) GetEntryChanges() []*ReverseMirrorResponse_EntryChange {
@@ -2663,7 +2672,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\n" +
 	"SavedTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
-	"\blog_ends\x18\x02 \x03(\x03R\alogEnds\"\x83\f\n" +
+	"\blog_ends\x18\x02 \x03(\x03R\alogEnds\"\xa3\f\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
@@ -2683,7 +2692,10 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x0fleftover_groups\x182 \x03(\fR\x0eleftoverGroups\x122\n" +
 	"\x15leftover_groups_error\x183 \x01(\fR\x13leftoverGroupsError\x12.\n" +
 	"\x13selects_only_copies\x184 \x01(\bR\x11selectsOnlyCopies\x12'\n" +
-	"\x0freverts_schemas\x185 \x01(\bR\x0erevertsSchemas\x12X\n" +
+	"\x0freverts_schemas\x185 \x01(\bR\x0erevertsSchemas\x12\x1e\n" +
+	"\n" +
+	"unselected\x186 \x03(\tR\n" +
+	"unselected\x12X\n" +
 	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\x9e\x03\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -356,6 +357,28 @@ func TestAFailbackNamesTheGroupsThatHaveConsumedATopicWithoutACopy(t *testing.T)
 		a.Must(err)
 		if got := mirrors.Texts(plan.GetLeftoverGroups()); !slices.Equal(got, []string{"billing"}) {
 			t.Errorf("the preview names the groups %q, want billing", got)
+		}
+	})
+}
+
+func TestAFailbackNamesTheTopicsThatAnInheritedExclusionOmits(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startGroupDrill(t)
+		b.failOver("t", "quiet")
+		for _, c := range []*cluster{a, b} {
+			c.CreateTopic("invoices", 1, -1)
+			c.Produce("invoices", 0, "separate")
+		}
+		b.CreateTopic("selected", 1, -1)
+		b.awaitSyncNote("this cluster has a separate topic of that name", true)
+		m := proto.CloneOf(b.describe().GetMirror())
+		m.ExcludeTopics = []string{"invoices"}
+		b.Must(mirrors.Alter(b.Ctx, b.Kafka, m))
+
+		plan, err := a.reverse(false)
+		a.Must(err)
+		if got := plan.GetUnselected(); !slices.Equal(got, []string{"invoices"}) {
+			t.Errorf("the preview names the topics %q, want invoices", got)
 		}
 	})
 }
