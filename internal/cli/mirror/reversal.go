@@ -330,7 +330,7 @@ func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, to
 	}
 	done := make([]bool, len(list))
 	clusters.TryEach(len(list), func(clusters *losses.Clusters, i int) (err error) {
-		if !discards[i].Recopied { // a compacted log is never tiered, and its keys need much memory
+		if losses.Concurrent(discards[i]) {
 			err = read(clusters, i)
 			done[i] = err == nil
 		}
