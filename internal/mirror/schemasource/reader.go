@@ -238,6 +238,7 @@ func decode(batches []byte, from int64) (records []schemalog.Record, next int64,
 				if offset := b.BaseOffset() + int64(one.OffsetDelta); offset >= from {
 					records = append(records, schemalog.Record{
 						Offset: offset, Millis: b.Timestamp(one), Key: bytes.Clone(one.Key), Value: bytes.Clone(one.Value),
+						Writer: string(one.Headers.Last(schemalog.WriterHeader)),
 					})
 				}
 				return nil

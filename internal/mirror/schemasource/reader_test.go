@@ -69,6 +69,22 @@ func TestOutdatedHighWatermarkIsNotTheEnd(t *testing.T) {
 	}
 }
 
+func TestARecordNamesTheRegistryThatHasWrittenIt(t *testing.T) {
+	r, cluster := openEmpty(t)
+	producer, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DefaultProduceTopic(testTopic))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer producer.Close()
+	written := &kgo.Record{Key: []byte("k"), Headers: []kgo.RecordHeader{{Key: "X-Registry-Version", Value: []byte("karapace-6.2.0")}}}
+	if err := producer.ProduceSync(t.Context(), written).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	if chunk, err := r.Read(t.Context()); err != nil || len(chunk.Records) != 1 || chunk.Records[0].Writer != "karapace-6.2.0" {
+		t.Errorf("got %+v, %v, want one record of karapace-6.2.0", chunk, err)
+	}
+}
+
 func TestAGapInUnreadRecordsRestartsTheReader(t *testing.T) {
 	r, cluster := openEmpty(t)
 	producer, err := kgo.NewClient(kgo.SeedBrokers(cluster.ListenAddrs()...), kgo.DefaultProduceTopic(testTopic))
