@@ -46,7 +46,9 @@ func (g *Groups) consumed(ctx context.Context, img *metadata.Image, topics map[s
 ) (offsets []*mirrorv1.Offset, _ error) {
 	for _, o := range progress.Offsets {
 		if o.Offset > 0 {
-			offsets = append(offsets, &mirrorv1.Offset{TopicId: img.TopicByName(o.Topic).ID[:], Partition: o.Partition, Offset: o.Offset})
+			offsets = append(offsets, &mirrorv1.Offset{
+				TopicId: img.TopicByName(o.Topic).ID[:], Partition: o.Partition, Offset: o.Offset, Local: o.Local,
+			})
 		}
 	}
 	for id, partitions := range progress.Shared {
@@ -60,7 +62,9 @@ func (g *Groups) consumed(ctx context.Context, img *metadata.Image, topics map[s
 		}
 		for _, s := range states {
 			if s.StartOffset > 0 || s.Completed > 0 {
-				offsets = append(offsets, &mirrorv1.Offset{TopicId: t.ID[:], Partition: s.key.Partition, Offset: s.StartOffset})
+				offsets = append(offsets, &mirrorv1.Offset{
+					TopicId: t.ID[:], Partition: s.key.Partition, Offset: s.StartOffset, Local: delivered(img, s.key, s.Summary),
+				})
 			}
 		}
 	}

@@ -47,10 +47,9 @@ func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOf
 	extra := g.hasExtraOffset(offsets)
 	offsets = slices.DeleteFunc(offsets, func(o CopiedOffset) bool { return g.hasOffset(o.Offset) })
 	differing, committed := len(offsets), m.latestOffsets(id)
-	used, moved := map[string]bool{}, false
+	used := map[string]bool{}
 	for tp, c := range committed {
 		used[tp.Topic] = used[tp.Topic] || c.Local && !c.rewound()
-		moved = moved || c.Local
 	}
 	offsets = slices.DeleteFunc(offsets, func(o CopiedOffset) bool {
 		c := committed[TopicPartition{o.Topic, o.Partition}]
@@ -65,7 +64,7 @@ func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOf
 		return reject(id, ErrCopyInUse, reply)
 	}
 	res, size := coordinator.Result{Key: id, Replies: []coordinator.Reply{reply}}, 0
-	if s := m.streamsGroup(id); s != nil && s.Len() == 0 && !moved {
+	if s := m.streamsGroup(id); s != nil && s.Len() == 0 && !g.hasMoved() {
 		// The application now runs at the source, and can change its topology there. The old one would reject it after a cutover.
 		res.Records = s.tombstones()
 	}
@@ -87,16 +86,17 @@ func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOf
 	return res
 }
 
-// ExpireCopied deletes the offsets that a mirror has stored in some topics, if they are older than the retention. It leaves
-// a group that is in use.
+// ExpireCopied deletes the offsets that a mirror has stored in some topics, if their retention has ended. It leaves a group
+// that is in use or has moved here, because that group may never commit an idle partition.
 func (m *Machine) ExpireCopied(now coordinator.Now, id string, topics map[string]bool, answer func(error)) coordinator.Result {
 	res := coordinator.Result{Key: id, Replies: []coordinator.Reply{answer}}
 	g := m.groups[id]
-	if g == nil || !g.empty() || len(g.pending) > 0 {
+	if g == nil || !g.empty() || len(g.pending) > 0 || g.hasMoved() {
 		return res
 	}
+	since := g.expiry(true)
 	expired := func(c *Committed) bool {
-		return topics[c.Topic] && !c.Local && now.Millis-c.CommitMillis >= m.o.Retention.Milliseconds()
+		return topics[c.Topic] && since != nil && now.Millis-since(*c) >= m.o.Retention.Milliseconds()
 	}
 	for _, c := range g.sortedOffsets(expired) {
 		res.Records = append(res.Records, offsetTombstone(id, c.TopicPartition))
@@ -104,6 +104,16 @@ func (m *Machine) ExpireCopied(now coordinator.Now, id string, topics map[string
 	res.Records = m.fitting(res.Records)
 	m.o.Metrics.expired.Add(float64(len(res.Records)))
 	return res
+}
+
+// hasMoved reports whether a client has committed an offset that wins over a mirror's source.
+func (g *group) hasMoved() bool {
+	for _, c := range g.offsets {
+		if c.Local {
+			return true
+		}
+	}
+	return false
 }
 
 // hasExtraOffset reports whether a client has committed a partition that the source's offsets lack in one of their topics.
@@ -350,7 +360,7 @@ func (m *Machine) ListCopied(topics map[string]bool, answer func([]CopiedGroup, 
 // GroupProgress has the offsets of a consumer group, or the partitions of a share group.
 type GroupProgress struct {
 	ID      string
-	Offsets []Offset
+	Offsets []Committed
 	Shared  consumer.Set
 }
 
@@ -364,7 +374,7 @@ func (m *Machine) ListProgress(topics map[string]bool, answer func([]GroupProgre
 		}
 		for tp, c := range g.offsets {
 			if topics[tp.Topic] {
-				progress.Offsets = append(progress.Offsets, Offset{Topic: tp.Topic, Partition: tp.Partition, Offset: c.Offset})
+				progress.Offsets = append(progress.Offsets, Committed{TopicPartition: tp, Offset: c.Offset, Local: c.Local})
 			}
 		}
 		if len(progress.Offsets)+len(progress.Shared) > 0 {

@@ -163,26 +163,34 @@ func TestCopiedOffsetsExpireOnceTheSourceLacksThem(t *testing.T) {
 		for _, id := range []string{"deleted", "idle", "moved"} {
 			src.commitOffset(id, "orders", 1)
 		}
+		src.CreateTopic("quiet", 1, -1)
+		src.Produce("quiet", 0, "a")
+		src.commitOffset("moved", "quiet", 1)
+		src.commitOffset("joins", "quiet", 0)
 		dst.mirrorAll()
 		for _, id := range []string{"deleted", "idle", "moved"} {
 			dst.awaitOffset(id, "orders", 1)
 		}
+		dst.awaitOffset("joins", "quiet", 0)
 		dst.commitOffset("moved", "orders", 2)
-		_, err := src.Admin.DeleteGroups(src.Ctx, "deleted", "moved")
+		_, err := src.Admin.DeleteGroups(src.Ctx, "deleted", "joins", "moved")
 		src.Must(err)
 
 		time.Sleep(14 * time.Minute) // the first attempt precedes the end of the retention
 		dst.awaitOffset("deleted", "orders", 1)
+		dst.joinGroup("joins", "quiet").Close()
 		time.Sleep(7 * time.Minute)
 		dst.awaitOffset("deleted", "orders", -1)
 		dst.awaitSyncNote("deleted", false)
 		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE) // so that an expired offset is not copied again
 		dst.awaitOffset("idle", "orders", 1)
 		dst.awaitOffset("moved", "orders", 2)
+		dst.awaitOffset("moved", "quiet", 1)
+		dst.awaitOffset("joins", "quiet", 0)
 		groups, err := dst.Admin.ListGroups(dst.Ctx)
 		dst.Must(err)
-		if got := groups.Groups(); !slices.Equal(got, []string{"idle", "moved"}) {
-			t.Errorf("the groups are %q, want idle and moved", got)
+		if got := groups.Groups(); !slices.Equal(got, []string{"idle", "joins", "moved"}) {
+			t.Errorf("the groups are %q, want all but the deleted one", got)
 		}
 	})
 }
