@@ -31,6 +31,9 @@ const lacksMetadata = "the source's topic is itself a copy whose group offsets, 
 const missesLateWrites = "the source has cut this topic over, as in a drill, and lacks the records that its origin has received since; " +
 	"group offsets can be ahead of them, so check 'chronik-server mirror describe' in the source"
 
+const copiesItself = "the source's topic is a copy of this one, so neither accepts writes; " +
+	"run 'chronik-server mirror failover' for the topic in the cluster that the applications should use"
+
 // upstream is the state of a copy in the source.
 type upstream struct {
 	stale         bool // it has not been complete within the quiet period
@@ -39,6 +42,7 @@ type upstream struct {
 	offsetsHeld   bool // the source's mirror stores no group offsets
 	failing       bool // its copy of the metadata has an error
 	lateWrites    bool // it is writable, but its origin has received records too
+	circular      bool // it follows this cluster, as after an undo and a failback at the same time
 }
 
 func upstreamOf(m *adminv1.MirrorDescription, t *adminv1.MirroredTopic) (u upstream) {
@@ -100,8 +104,11 @@ func (p *pass) readUpstream(ctx context.Context, topics []*metadata.Topic, liste
 	for _, m := range resp.GetDescribeMirrors().GetMirrors() {
 		for _, t := range m.GetTopics() {
 			u := upstreamOf(m, t)
-			// In a failback, the late writes were this cluster's, and the reversal has shown them.
-			u.lateWrites = u.lateWrites && m.GetMirror().GetSourceClusterId() != p.img.Load().ClusterID()
+			if m.GetMirror().GetSourceClusterId() == p.img.Load().ClusterID() {
+				state, local := t.GetOrigin().GetState(), p.img.Load().TopicByName(t.GetName())
+				u.circular = state != statePromoted && state != stateFailedOver && local != nil && local.Mirroring()
+				u.lateWrites = false // in a failback, they were this cluster's, and the reversal has shown them
+			}
 			found[t.GetName()] = u
 		}
 	}
@@ -117,6 +124,8 @@ func (p *pass) noteUpstream(ctx context.Context, r *reading) {
 	var notes []note
 	for _, t := range r.topics {
 		switch u := found[t.Name]; {
+		case u.circular:
+			p.notes.add(note{kind: kindError, topic: t.Name, message: copiesItself})
 		case u.stale:
 			notes = append(notes, note{kind: kindNotCopied, topic: t.Name, message: behindOrigin})
 		case u.lateWrites: // it blocks no promotion, because the cutover may be final
@@ -137,6 +146,8 @@ func (p *pass) blockUpstream(ctx context.Context, topics []*metadata.Topic, r *r
 		switch u := found[t.Name]; {
 		case err != nil:
 			p.block(t, err.Error())
+		case u.circular:
+			p.block(t, copiesItself)
 		case u.stale || u.lagging:
 			p.block(t, behindOrigin)
 		case u.hidesSchemas(r.schemas):

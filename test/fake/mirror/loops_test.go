@@ -150,3 +150,31 @@ func TestVerifyAcceptsAFailbacksCopyOfAnAddedPartition(t *testing.T) {
 		wantText(t, b.verify().Differences, "had no copy at the cutover")
 	})
 }
+
+func TestATopicThatIsACopyInBothClustersIsReported(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		o := testcluster.Options{Latency: 10 * time.Millisecond}
+		a, b := startPair(t, o, o)
+		a.CreateTopic("t", 1, -1)
+		a.Produce("t", 0, "shared")
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		b.failOver("t")
+
+		// Each plan checks the other cluster before either has committed.
+		undone := make(chan error, 1)
+		go func() {
+			_, err := b.undo(true)
+			undone <- err
+		}()
+		_, err := a.reverse(true)
+		a.Must(errors.Join(err, <-undone))
+		for _, c := range []*cluster{a, b} {
+			c.awaitSyncNote("ERROR t: the source's topic is a copy of this one", true)
+		}
+		a.failOver("t")
+		b.awaitSyncNote("a copy of this one", false)
+		a.Produce("t", 0, "new")
+		awaitCopied(a, b, "t")
+	})
+}
