@@ -192,7 +192,7 @@ func (c *call) planReversal(topics []string, plan func() ([]*clusterv1.Command, 
 	maps.DeleteFunc(result.Skipped, func(name, _ string) bool { return c.hidesTopic(name) })
 	result.RevertedGroups, result.ActiveGroups = c.maskGroups(result.RevertedGroups), c.maskGroups(result.ActiveGroups)
 	result.KeptGroups, result.UndecidedGroups = c.maskGroups(result.KeptGroups), c.maskGroups(result.UndecidedGroups)
-	result.LeftoverGroups = c.maskGroups(result.LeftoverGroups)
+	result.LeftoverGroups, result.UnselectedGroups = c.maskGroups(result.LeftoverGroups), c.maskGroups(result.UnselectedGroups)
 	result.EntryChanges, result.Deletions = c.maskChanges(result.EntryChanges), c.maskChanges(result.Deletions)
 	if c.hidesTopic(metadata.SchemaRegistryTopic) {
 		result.SchemaChanges = hideSubjects(result.SchemaChanges)

@@ -65,6 +65,8 @@ type reversal struct {
 	UndecidedGroups []string `json:"undecidedGroups"`
 	// LeftoverGroups have offsets that the mirror of a failback cannot replace. It is nil if they are unknown.
 	LeftoverGroups []string `json:"leftoverGroups"`
+	// UnselectedGroups have offsets in the other cluster that the mirror does not copy. It is nil if they are unknown.
+	UnselectedGroups []string `json:"unselectedGroups"`
 
 	undo         bool
 	revertGroups []string // as the operator has named them
@@ -180,7 +182,7 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		r.Warn(text.Printable(fmt.Sprintf("cannot compare the offsets of the groups: %s; a group that the other cluster lacks "+
 			"does not repeat the work whose results are discarded", reason)))
 	} else {
-		result.LeftoverGroups = mirrors.Texts(plan.GetLeftoverGroups())
+		result.LeftoverGroups, result.UnselectedGroups = mirrors.Texts(plan.GetLeftoverGroups()), mirrors.Texts(plan.GetUnselectedGroups())
 	}
 	if err := r.checkRoom(plan.GetTopics()); err != nil {
 		return nil, err

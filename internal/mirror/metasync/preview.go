@@ -36,9 +36,11 @@ func ReadConfigs(ctx context.Context, client *source.Client, img *metadata.Image
 	return configs, err
 }
 
-// ReadLeftovers returns the sorted IDs of the local groups that have an offset which m would not replace: m does not select
-// the group, or the source has no offset of it in that partition, or hides it.
-func ReadLeftovers(ctx context.Context, client *source.Client, img *metadata.Image, m *clusterv1.Mirror, local []*mirrorv1.Group) (ids [][]byte, _ error) {
+// ReadLeftovers returns the sorted IDs of the local groups that have an offset which m would not replace once it has reversed
+// some topics: m does not copy the topic or select the group, or the source has no offset of it in that partition, or hides it.
+func ReadLeftovers(ctx context.Context, client *source.Client, img *metadata.Image, m *clusterv1.Mirror, reversed []string,
+	local []*mirrorv1.Group,
+) (ids [][]byte, _ error) {
 	selection, err := mirror.NewSelection(m)
 	if err != nil {
 		return nil, err
@@ -59,8 +61,12 @@ func ReadLeftovers(ctx context.Context, client *source.Client, img *metadata.Ima
 	if i := slices.IndexFunc(s.errs, func(err error) bool { return !errors.Is(err, kerr.GroupAuthorizationFailed) }); i >= 0 {
 		return nil, s.errs[i]
 	}
+	reversing := map[string]bool{}
+	for _, name := range reversed {
+		reversing[name] = true
+	}
 	for _, l := range local {
-		if !s.byID[string(l.GetId())].covers(img, l.GetOffsets()) {
+		if s.byID[string(l.GetId())].leaves(img, m, reversing, l.GetOffsets()) {
 			ids = append(ids, l.GetId())
 		}
 	}
@@ -68,19 +74,53 @@ func ReadLeftovers(ctx context.Context, client *source.Client, img *metadata.Ima
 	return ids, nil
 }
 
-// covers reports whether a group has an offset in the partition of each local one. g may be nil.
-func (g *sourceGroup) covers(img *metadata.Image, local []*mirrorv1.Offset) bool {
-	if g == nil {
-		return false
-	}
+// leaves reports whether the source's group g does not replace one of the local group's offsets. g may be nil.
+func (g *sourceGroup) leaves(img *metadata.Image, m *clusterv1.Mirror, reversing map[string]bool, local []*mirrorv1.Offset) bool {
 	committed := map[string]map[int32]bool{}
-	for name, offsets := range g.offsets {
-		committed[name] = partitionsOf(offsets)
+	if g != nil {
+		for name, offsets := range g.offsets {
+			committed[name] = partitionsOf(offsets)
+		}
 	}
-	return !slices.ContainsFunc(local, func(o *mirrorv1.Offset) bool {
-		t := img.TopicByID(metadata.ID(o.GetTopicId()))
-		return t != nil && !committed[t.Name][o.GetPartition()]
+	return slices.ContainsFunc(local, func(o *mirrorv1.Offset) bool {
+		switch t := img.TopicByID(metadata.ID(o.GetTopicId())); {
+		case t == nil:
+			return false
+		case reversing[t.Name]:
+			return !committed[t.Name][o.GetPartition()]
+		case !t.Mirroring() || o.GetLocal():
+			return true
+		default: // the group of another mirror has not run here
+			return t.Mirror.GetMirror() == m.GetName() && !committed[t.Name][o.GetPartition()]
+		}
 	})
+}
+
+// ReadUnselected returns the sorted IDs of the source's groups that m does not select, and that have offsets in some local topics.
+func ReadUnselected(ctx context.Context, client *source.Client, img *metadata.Image, m *clusterv1.Mirror, topics []string) (ids [][]byte, _ error) {
+	if len(m.GetExcludeGroups()) == 0 && slices.Contains(m.GetGroups(), ".*") { // a listing needs every broker
+		return nil, nil
+	}
+	selection, err := mirror.NewSelection(m)
+	if err != nil {
+		return nil, err
+	}
+	s := &sourceGroups{byID: map[string]*sourceGroup{}, topics: map[string]*metadata.Topic{}, topicErrs: map[string]error{}}
+	for _, name := range topics {
+		s.topics[name] = img.TopicByName(name)
+	}
+	s.list(ctx, client, func(id string) bool { return !selection.Group(id) })
+	if len(s.errs) > 0 {
+		return nil, s.errs[0]
+	}
+	s.readOffsets(ctx, client, nil, false)
+	for _, g := range s.sorted() {
+		// The mirror's user may lack access to a group that it does not copy, so an unread group counts too.
+		if len(g.offsets) > 0 || !g.read || g.failed {
+			ids = append(ids, []byte(g.id))
+		}
+	}
+	return ids, nil
 }
 
 // ReadValues returns the source's values of some quotas and group properties, and possibly of others. It omits the groups

@@ -35,6 +35,7 @@ type sourceGroup struct {
 	mayBeActive bool
 	offsets     map[string][]sourceOffset // by topic
 	read        bool                      // the source has responded for the group
+	failed      bool                      // that response was an error
 	suspended   []string                  // the paused and stopped topics in which it also has offsets
 }
 
@@ -82,7 +83,7 @@ func (p *pass) readGroups(ctx context.Context, topics []*metadata.Topic, stable 
 	for _, t := range p.topics(statePaused, stateStopped) {
 		s.suspended[t.Name] = true
 	}
-	p.listGroups(ctx, s)
+	s.list(ctx, p.client, p.selection.Group)
 	if len(topics) > 0 {
 		s.readOffsets(ctx, p.groupClient, p.listed, stable)
 	}
@@ -133,12 +134,12 @@ func (s *sourceGroups) readShares(ctx context.Context, client kmsg.Requestor, gr
 	}
 }
 
-func (p *pass) listGroups(ctx context.Context, s *sourceGroups) {
+func (s *sourceGroups) list(ctx context.Context, from *source.Client, selected func(id string) bool) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	for _, shard := range p.client.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
+	for _, shard := range from.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
 		resp, _ := shard.Resp.(*kmsg.ListGroupsResponse)
-		err := source.Explain(p.client.Attribute(shard.Err))
+		err := source.Explain(from.Attribute(shard.Err))
 		if err == nil {
 			err = codeError(resp.ErrorCode)
 		}
@@ -147,7 +148,7 @@ func (p *pass) listGroups(ctx context.Context, s *sourceGroups) {
 			continue
 		}
 		for _, g := range resp.Groups {
-			if p.selection.Group(g.Group) {
+			if selected(g.Group) {
 				s.byID[g.Group] = &sourceGroup{
 					id: g.Group, typ: groupType(g), coordinator: shard.Meta.NodeID, offsets: map[string][]sourceOffset{},
 					mayBeActive: !strings.EqualFold(g.GroupState, "Empty") && !strings.EqualFold(g.GroupState, "Dead"),
@@ -194,7 +195,7 @@ func (s *sourceGroups) responded(id string, code int16) *sourceGroup {
 	}
 	g.read = true
 	if code != 0 && code != kerr.GroupIDNotFound.Code { // otherwise it was deleted since it was listed
-		s.errs = append(s.errs, offsetsError(g, codeError(code)))
+		s.errs, g.failed = append(s.errs, offsetsError(g, codeError(code))), true
 		return nil
 	}
 	return g

@@ -55,8 +55,9 @@ func (s *Service) addGroups(ctx context.Context, img *metadata.Image, req *admin
 	return checkDecisions(req, groups)
 }
 
-// addLeftoverGroups adds the groups that a failback leaves with their offsets, although it may discard their results. An
-// unavailable coordinator in either cluster must not prevent the preview of the records.
+// addLeftoverGroups adds the groups that a failback leaves with their offsets, although it may discard their results, and
+// those whose offsets it leaves in the other cluster. An unavailable coordinator in either cluster must not prevent the
+// preview of the records.
 func (s *Service) addLeftoverGroups(ctx context.Context, client *source.Client, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) {
 	if len(plan.GetTopics()) == 0 {
 		return
@@ -66,13 +67,16 @@ func (s *Service) addLeftoverGroups(ctx context.Context, client *source.Client, 
 	defer cancel()
 	var inputs []string // a group can write to a reversed topic while it consumes any other
 	for t := range img.Topics() {
-		if !t.ReadOnly() && !img.IsInternalTopic(t.Name) {
+		if !img.IsInternalTopic(t.Name) {
 			inputs = append(inputs, t.Name)
 		}
 	}
 	local, err := s.o.Progress(ctx, img, inputs)
 	if err == nil {
-		plan.LeftoverGroups, err = metasync.ReadLeftovers(ctx, client, img, plan.GetMirror(), local)
+		plan.LeftoverGroups, err = metasync.ReadLeftovers(ctx, client, img, plan.GetMirror(), topicNames(plan.GetTopics()), local)
+	}
+	if err == nil {
+		plan.UnselectedGroups, err = metasync.ReadUnselected(ctx, client, img, plan.GetMirror(), topicNames(plan.GetTopics()))
 	}
 	if err != nil {
 		plan.LeftoverGroupsError = []byte(status.Convert(err).Message())

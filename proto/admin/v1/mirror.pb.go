@@ -1317,6 +1317,9 @@ type ReverseMirrorResponse struct {
 	RevertsSchemas bool `protobuf:"varint,53,opt,name=reverts_schemas,json=revertsSchemas,proto3" json:"reverts_schemas,omitempty"`
 	// The other cluster's topics that it has not mirrored from this one, and that the mirror does not select.
 	Unselected []string `protobuf:"bytes,54,rep,name=unselected,proto3" json:"unselected,omitempty"`
+	// The other cluster's groups that have offsets in the topics, and that the mirror does not select. Only without accept, and
+	// without leftover_groups_error.
+	UnselectedGroups [][]byte `protobuf:"bytes,55,rep,name=unselected_groups,json=unselectedGroups,proto3" json:"unselected_groups,omitempty"`
 	// The quotas and group properties whose values the other cluster's replace. Only without accept.
 	EntryChanges  []*ReverseMirrorResponse_EntryChange `protobuf:"bytes,46,rep,name=entry_changes,json=entryChanges,proto3" json:"entry_changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1475,6 +1478,13 @@ func (x *ReverseMirrorResponse) GetRevertsSchemas() bool {
 func (x *ReverseMirrorResponse) GetUnselected() []string {
 	if x != nil {
 		return x.Unselected
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse) GetUnselectedGroups() [][]byte {
+	if x != nil {
+		return x.UnselectedGroups
 	}
 	return nil
 }
@@ -2672,7 +2682,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\n" +
 	"SavedTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
-	"\blog_ends\x18\x02 \x03(\x03R\alogEnds\"\xa3\f\n" +
+	"\blog_ends\x18\x02 \x03(\x03R\alogEnds\"\xd0\f\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
@@ -2695,7 +2705,8 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x0freverts_schemas\x185 \x01(\bR\x0erevertsSchemas\x12\x1e\n" +
 	"\n" +
 	"unselected\x186 \x03(\tR\n" +
-	"unselected\x12X\n" +
+	"unselected\x12+\n" +
+	"\x11unselected_groups\x187 \x03(\fR\x10unselectedGroups\x12X\n" +
 	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\x9e\x03\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +

@@ -361,7 +361,7 @@ func TestAFailbackNamesTheGroupsThatHaveConsumedATopicWithoutACopy(t *testing.T)
 	})
 }
 
-func TestAFailbackNamesTheTopicsThatAnInheritedExclusionOmits(t *testing.T) {
+func TestAFailbackNamesWhatAnInheritedExclusionOmits(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		a, b := startGroupDrill(t)
 		b.failOver("t", "quiet")
@@ -370,9 +370,12 @@ func TestAFailbackNamesTheTopicsThatAnInheritedExclusionOmits(t *testing.T) {
 			c.Produce("invoices", 0, "separate")
 		}
 		b.CreateTopic("selected", 1, -1)
+		b.commitOffset("billing", "t", 1)
+		b.commitOffset("copied", "t", 1)
+		b.commitOffset("local", "invoices", 1)
 		b.awaitSyncNote("this cluster has a separate topic of that name", true)
 		m := proto.CloneOf(b.describe().GetMirror())
-		m.ExcludeTopics = []string{"invoices"}
+		m.ExcludeTopics, m.ExcludeGroups = []string{"invoices"}, []string{"billing", "local"}
 		b.Must(mirrors.Alter(b.Ctx, b.Kafka, m))
 
 		plan, err := a.reverse(false)
@@ -380,5 +383,37 @@ func TestAFailbackNamesTheTopicsThatAnInheritedExclusionOmits(t *testing.T) {
 		if got := plan.GetUnselected(); !slices.Equal(got, []string{"invoices"}) {
 			t.Errorf("the preview names the topics %q, want invoices", got)
 		}
+		if got := mirrors.Texts(plan.GetUnselectedGroups()); !slices.Equal(got, []string{"billing"}) {
+			t.Errorf("the preview names the groups %q, want billing", got)
+		}
+	})
+}
+
+func TestAFailbackNamesTheGroupsWhoseInputItDoesNotReverse(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startGroupDrill(t)
+		a.commitOffset("copied", "quiet", 1)
+		b.awaitOffset("copied", "quiet", 1)
+		b.failOver("t", "quiet")
+		a.commitOffset("late", "quiet", 2)
+		reverse := func(topic string, accept bool) []string {
+			plan, err := mirrors.Reverse(a.Ctx, a.Kafka, &adminv1.ReverseMirrorRequest{
+				Mirror: &clusterv1.Mirror{Name: mirrorName}, Topics: []string{topic}, Accept: accept,
+			})
+			a.Must(err)
+			return mirrors.Texts(plan.GetLeftoverGroups())
+		}
+		want := func(groups ...string) {
+			t.Helper()
+			if got := reverse("t", false); !slices.Equal(got, groups) {
+				t.Errorf("the preview names the groups %q, want %q", got, groups)
+			}
+		}
+		want("copied", "late") // the other cluster's offset in a writable topic replaces nothing
+		reverse("quiet", true)
+		a.AwaitImage("the truncation", func(img *metadata.Image) bool { return !img.TopicByName("quiet").Partitions[0].Truncating() })
+		want("late")
+		a.commitOffset("copied", "quiet", 3)
+		want("copied", "late")
 	})
 }
