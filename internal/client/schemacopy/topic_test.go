@@ -194,10 +194,18 @@ func TestACopyOmitsTheSettingsThatKarapaceIgnores(t *testing.T) {
 		}, settings: confluents},
 		{
 			records:  []*kgo.Record{byKarapace("SCHEMA", "c", `{"id":3,"schema":"\"int\""}`)},
-			settings: `[{ map[compatibility:FULL] } {a map[compatibility:NONE] } {imports map[] IMPORT} {used map[alias:a] }]`,
-			warning:  `(4 in all): global normalize, compatibilityGroup of "a", mode READONLY of "a", alias of "alias";`,
+			settings: `[{ map[compatibility:FULL normalize:true] } {a map[compatibility:NONE] } {imports map[] IMPORT} {used map[alias:a] }]`,
+			warning:  `(3 in all): compatibilityGroup of "a", mode READONLY of "a", alias of "alias";`,
 		},
 		{records: []*kgo.Record{kgo.KeyStringRecord(`{"keytype":"NOOP","magic":0}`, "")}, settings: confluents},
+		{
+			records: []*kgo.Record{
+				written("CONFIG", "a", `{"subject":"a","compatibilityLevel":"NONE","defaultMetadata":{"properties":{"owner":"shop"}}}`),
+				byKarapace("SCHEMA", "d", `{"id":4,"schema":"\"long\""}`),
+			},
+			settings: `[{ map[compatibility:FULL normalize:true] } {a map[compatibility:NONE] } {imports map[] IMPORT} {used map[alias:a] }]`,
+			warning:  "a key that has received metadata or rules from them gets another ID in a further subject",
+		},
 	} {
 		if err := cl.ProduceSync(t.Context(), step.records...).FirstErr(); err != nil {
 			t.Fatal(err)

@@ -216,7 +216,7 @@ func TestAMirrorRemovesTheSettingsThatKarapaceIgnores(t *testing.T) {
 		a.log.Apply(schemalog.Record{Key: []byte(`{"keytype":"CONFIG","subject":"t"}`), Value: []byte(`{"compatibilityLevel":"FULL"}`), Writer: writer})
 		wantFindings(t, a.sync().Notes)
 		applies := writer == ""
-		if (b.Target("alias") == "s") != applies || (b.Mode("s") == ReadOnly) != applies || enabled(b.Config(Global).Normalize) != applies {
+		if (b.Target("alias") == "s") != applies || (b.Mode("s") == ReadOnly) != applies || !enabled(b.Config(Global).Normalize) {
 			t.Errorf("after a write of %q, the alias leads to %q, the mode is %s, and the global settings are %+v",
 				writer, b.Target("alias"), b.Mode("s"), b.Config(Global))
 		}

@@ -15,11 +15,15 @@ import (
 // WriterHeader is the record header in which Karapace names itself.
 const WriterHeader = "X-Registry-Version"
 
-const levelSetting, aliasSetting = "compatibilityLevel", "alias"
+const levelSetting, aliasSetting, normalizeSetting = "compatibilityLevel", "alias", "normalize"
+
+// contractSettings add to the content of new versions, and thereby affect their IDs.
+var contractSettings = []string{"defaultMetadata", "overrideMetadata", "defaultRuleSet", "overrideRuleSet"}
 
 func (r Record) isByKarapace() bool { return strings.HasPrefix(r.Writer, "karapace") }
 
-// Config returns the settings of a subject that the topic's last writer applies, or nil.
+// Config returns the settings of a subject that the topic's last writer applies, or nil. They include normalization: Karapace
+// ignores the order of members, so its producers still find the schemas that Confluent has sorted.
 func (l *Log) Config(subject string) map[string]any {
 	stored := l.Configs[subject]
 	if !l.servedByKarapace {
@@ -28,6 +32,9 @@ func (l *Log) Config(subject string) map[string]any {
 	applied := map[string]any{}
 	if level := stored[levelSetting]; level != nil && (subject != Global || l.hasGlobalConfig) { // allContexts is just a subject
 		applied[levelSetting] = level
+	}
+	if normalize := stored[normalizeSetting]; normalize != nil {
+		applied[normalizeSetting] = normalize
 	}
 	if alias := stored[aliasSetting]; alias != nil && l.needsAlias(subject) {
 		applied[aliasSetting] = alias
@@ -65,6 +72,7 @@ func (l *Log) describeIgnored() string {
 		return ""
 	}
 	var ignored []string
+	var effect string
 	names := slices.AppendSeq(slices.Collect(maps.Keys(l.Configs)), maps.Keys(l.Modes))
 	slices.Sort(names)
 	for _, subject := range slices.Compact(names) {
@@ -72,10 +80,15 @@ func (l *Log) describeIgnored() string {
 		for _, setting := range slices.Sorted(maps.Keys(stored)) {
 			switch {
 			case stored[setting] == nil || applied[setting] != nil:
+				continue
 			case subject == Global:
 				ignored = append(ignored, fmt.Sprintf("global %.40s", setting))
 			default:
 				ignored = append(ignored, fmt.Sprintf("%.40s of %.100q", setting, subject))
+			}
+			if slices.Contains(contractSettings, setting) {
+				effect = "; a key that has received metadata or rules from them gets another ID in a further subject, " +
+					"so import its version there before its producers start"
 			}
 		}
 		if mode := l.Modes[subject]; subject != Global && mode != l.Mode(subject) {
@@ -86,5 +99,5 @@ func (l *Log) describeIgnored() string {
 		return ""
 	}
 	return fmt.Sprintf("Karapace has written the topic last, so the settings that it ignores are not copied (%d in all): %s; "+
-		"if you need them, set them again", len(ignored), strings.Join(ignored[:min(len(ignored), maxWarnings)], ", "))
+		"if you need them, set them again%s", len(ignored), strings.Join(ignored[:min(len(ignored), maxWarnings)], ", "), effect)
 }
