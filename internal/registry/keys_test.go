@@ -51,6 +51,7 @@ func TestEachSpellingOfACopiedKeyKeepsItsIDInFurtherSubjects(t *testing.T) {
 	script(t, append(copyProtobuf("old-key", relative, full),
 		register("a-key", relative, typeProtobuf), `{"id":1}`,
 		register("b-key", full, typeProtobuf), `{"id":2}`,
+		"POST /subjects/a-key "+body(full, typeProtobuf), `{"id":1}`, // a deserializer sends the text that ID 1 is served with
 		register("a-key", full, typeProtobuf), `{"id":2,"version":2}`,
 		register("a-key", full, typeProtobuf), `{"id":2,"version":2}`,
 		register("a-key", relative, typeProtobuf), `{"id":1,"version":1}`,
@@ -151,6 +152,7 @@ func TestANormalizingProducerKeepsItsCopiedIDBesideTheFile(t *testing.T) {
 			`PUT /mode {"mode":"READWRITE"}`, `{}`,
 			normalizing("old-key", c.file, kind), `{"id":2}`,
 			register("new-key", c.file, kind), `{"id":1}`,
+			"POST /subjects/new-key?normalize=true "+body(c.file, kind), 40403,
 			normalizing("new-key", c.file, kind), `{"id":2,"version":2}`,
 			normalizing("new-key", c.file, kind), `{"id":2,"version":2}`,
 			"POST /subjects/new-key?normalize=true "+body(c.file, kind), `{"id":2}`,

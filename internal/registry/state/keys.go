@@ -64,7 +64,7 @@ func (s *State) uninheritedKey(ctx context.Context, sub *Submission, c *candidat
 // preferCopiedKey reconsiders the version that a key has found in its subject. Confluent has separate IDs for the spellings of a
 // schema, and gives a producer the same one in every subject. If a copy has brought that ID, the result is the subject's version
 // with it, or nil if the subject needs one. Other IDs do not apply, because a registration must not change the ID of a running producer.
-func (s *State) preferCopiedKey(ctx context.Context, sub *Submission, c *candidate, found *Version) (*Version, error) {
+func (s *State) preferCopiedKey(ctx context.Context, sub *Submission, c *candidate, found *Version, f Filter) (*Version, error) {
 	isCopied := func(id int32) bool { return s.hasUse(id, (*Version).mayBeFromConfluent) }
 	stored := s.SchemaOf(found)
 	if !isKey(sub.Subject) || !isCopied(found.ID) || !c.hasContractOf(stored) || len(c.References) != len(stored.References) {
@@ -86,7 +86,7 @@ func (s *State) preferCopiedKey(ctx context.Context, sub *Submission, c *candida
 	if !found.Registered && !(s.isNormalForm(c, shared) && s.hasUse(shared.ID, hasBoth)) {
 		return found, nil
 	}
-	return last(collect(s.uses.under(number(shared.ID)+name(sub.Subject)), Live)), nil
+	return last(collect(s.uses.under(number(shared.ID)+name(sub.Subject)), f)), nil
 }
 
 // isNormalForm reports whether a schema that a normalized candidate matches is also what Confluent would store for it.

@@ -210,7 +210,11 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 	}
 	v, err := s.find(ctx, versions, sub, withSteps(candidates, reducedByKarapace)...)
 	if v != nil && !v.Deleted && sub.Among == nil {
-		preferred, err := s.preferCopiedKey(ctx, sub, s.completed(c, sub), v)
+		preferred, err := s.preferCopiedKey(ctx, sub, s.completed(c, sub), v, f)
+		if preferred == nil && err == nil && sub.Normalize {
+			return nil, ErrNotFound
+		}
+		// A deserializer looks up the served text of its record's schema, which can have the spelling of the other ID.
 		return cmp.Or(preferred, v), err
 	}
 	if v != nil || err != nil {

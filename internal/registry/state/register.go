@@ -65,7 +65,7 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 	}
 	v, err := s.findRegistered(ctx, &sub, sent, c, false)
 	if v != nil {
-		v, err = s.preferCopiedKey(ctx, &sub, c, v)
+		v, err = s.preferCopiedKey(ctx, &sub, c, v, Live)
 	}
 	if v != nil && v != last(live) && submitted.isRemoval() { // the latest version would keep its metadata or rules
 		sub.Version, sub.Text = Latest, ""
