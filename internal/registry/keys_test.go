@@ -228,3 +228,49 @@ func TestACopiedKeyKeepsItsIDInASubjectThatInheritsNothingInConfluent(t *testing
 		)
 	}
 }
+
+func TestEachSpellingOfACopiedKeyKeepsItsIDAfterASoftDeletion(t *testing.T) {
+	const header = "syntax = \"proto3\";\npackage shop;\n\n"
+	const message = "message K {\n  %s e = 1;\n}\nenum E {\n  X = 0;\n}\n"
+	const multiple, named = "option java_multiple_files = true;\n", "option java_package = \"a\";\n"
+	for _, spellings := range [][2]string{
+		{header + fmt.Sprintf(message, "E"), header + fmt.Sprintf(message, ".shop.E")},
+		{header + multiple + named + fmt.Sprintf(message, "int32"), header + named + multiple + fmt.Sprintf(message, "int32")},
+	} {
+		for first := range spellings {
+			steps := append(copyProtobuf("old-key", spellings[:]...), register("joined-key", spellings[1], typeProtobuf), `{"id":2}`,
+				register("joined-key", spellings[0], typeProtobuf), `{"id":1}`)
+			for round, subject := range []string{"old-key", "old-key", "new-key", "new-key"} {
+				for _, i := range []int{first, first, 1 - first, 1 - first, first} {
+					steps = append(steps, register(subject, spellings[i], typeProtobuf), fmt.Sprintf(`{"id":%d}`, i+1))
+				}
+				steps = append(steps, "DELETE /subjects/"+subject, []string{`[1,2]`, `[3,4]`}[round%2])
+			}
+			script(t, steps...)
+		}
+		script(t, append(copyProtobuf("only-key", spellings[:]...),
+			"DELETE /subjects/only-key", `[1,2]`,
+			register("only-key", spellings[0], typeProtobuf), `{"id":1}`,
+			register("only-key", spellings[1], typeProtobuf), `{"id":2}`,
+			register("only-key", spellings[0], typeProtobuf), `{"id":1}`,
+			register("only-key", spellings[1], typeProtobuf), `{"id":2}`,
+		)...)
+	}
+}
+
+func TestASoftDeletionRetiresOneSpellingOfACopiedKey(t *testing.T) {
+	const avro = `{"type":"record","name":"K","fields":[{"name":"w","type":"double","default":%s}]}`
+	whole, fraction := fmt.Sprintf(avro, "0"), fmt.Sprintf(avro, "0.0")
+	script(t,
+		`PUT /mode {"mode":"IMPORT"}`, `{}`,
+		register("a-key", whole, `"id":1,"copied":true`), `{"id":1}`,
+		register("a-key", fraction, `"id":2,"copied":true`), `{"id":2}`,
+		register("b-key", fraction, `"id":2,"copied":true`), `{"id":2}`,
+		`PUT /mode {"mode":"READWRITE"}`, `{}`,
+		normalizing("a-key", whole), `{"id":2}`,
+		"DELETE /subjects/a-key/versions/2", `2`,
+		normalizing("a-key", whole), `{"id":1}`,
+		normalizing("a-key", whole), `{"id":1}`,
+		"POST /subjects/a-key?normalize=true "+body(whole), `{"id":1}`,
+	)
+}

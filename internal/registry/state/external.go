@@ -31,7 +31,7 @@ func (s *State) LastCopyMillis() (millis int64) {
 // NeverCopied reports whether the registry is known to have received no copy, which would have imported a version or reserved IDs.
 func (s *State) NeverCopied() bool {
 	for v := range s.versions.under("") {
-		if !v.Registered {
+		if !v.Registered || v.Copied {
 			return false
 		}
 	}

@@ -25,8 +25,13 @@ func (s *State) sharedKey(ctx context.Context, sub *Submission, c *candidate) (*
 	own := slices.DeleteFunc(s.Versions(sub.Subject, OnlyDeleted), func(v *Version) bool { return !c.mayShare(s.SchemaOf(v)) })
 	candidates := withSteps([]*candidate{c}, convertedByJava)
 	v, err := s.find(ctx, own, sub, candidates...)
-	if v == nil && err == nil {
-		others := s.keyVersions(c)
+	switch {
+	case err != nil:
+	case v != nil && s.isCopied(v.ID): // it can be the ID of another spelling
+		copied := slices.DeleteFunc(s.preferOwn(sub.Subject, c), func(v *Version) bool { return !s.isCopied(v.ID) })
+		v, err = s.find(ctx, copied, sub, candidates...)
+	case v == nil:
+		others := s.preferOwn(sub.Subject, c)
 		v, err = s.find(ctx, others, sub, candidates...)
 		if v == nil && err == nil {
 			find := s.findUnsorted
@@ -65,9 +70,8 @@ func (s *State) uninheritedKey(ctx context.Context, sub *Submission, c *candidat
 // schema, and gives a producer the same one in every subject. If a copy has brought that ID, the result is the subject's version
 // with it, or nil if the subject needs one. Other IDs do not apply, because a registration must not change the ID of a running producer.
 func (s *State) preferCopiedKey(ctx context.Context, sub *Submission, c *candidate, found *Version, f Filter) (*Version, error) {
-	isCopied := func(id int32) bool { return s.hasUse(id, (*Version).mayBeFromConfluent) }
 	stored := s.SchemaOf(found)
-	if !isKey(sub.Subject) || !isCopied(found.ID) || !c.hasContractOf(stored) || len(c.References) != len(stored.References) {
+	if !isKey(sub.Subject) || !s.isCopied(found.ID) || !c.hasContractOf(stored) || len(c.References) != len(stored.References) {
 		return found, nil
 	}
 	// Producers may have used any version that the subject had in the source, unless their normal form rules it out.
@@ -78,7 +82,11 @@ func (s *State) preferCopiedKey(ctx context.Context, sub *Submission, c *candida
 	if err != nil {
 		return nil, err
 	}
-	if shared == nil || shared == stored || !isCopied(shared.ID) {
+	if shared == nil || shared == stored || !s.isCopied(shared.ID) {
+		return found, nil
+	}
+	own := func(f Filter) *Version { return last(collect(s.uses.under(number(shared.ID)+name(sub.Subject)), f)) }
+	if !found.Registered && own(Live) == nil && own(OnlyDeleted) != nil { // an operator has chosen between the two IDs
 		return found, nil
 	}
 	// Karapace and Chronik normalize less, so IDs in unrelated subjects can be those of two files, each with its own producers.
@@ -86,8 +94,10 @@ func (s *State) preferCopiedKey(ctx context.Context, sub *Submission, c *candida
 	if !found.Registered && !(s.isNormalForm(c, shared) && s.hasUse(shared.ID, hasBoth)) {
 		return found, nil
 	}
-	return last(collect(s.uses.under(number(shared.ID)+name(sub.Subject)), f)), nil
+	return cmp.Or(own(Live), own(f)), nil
 }
+
+func (s *State) isCopied(id int32) bool { return s.hasUse(id, (*Version).mayBeFromConfluent) }
 
 // isNormalForm reports whether a schema that a normalized candidate matches is also what Confluent would store for it.
 func (s *State) isNormalForm(c *candidate, stored *Schema) bool {
@@ -127,6 +137,24 @@ func (s *State) keyVersions(c *candidate) (versions []*Version) {
 	return versions
 }
 
+// preferOwn returns keyVersions for a subject. Its copied versions come last, and count as live: a registration that replaces one
+// of them must not change the result of the next search.
+func (s *State) preferOwn(subject string, c *candidate) []*Version {
+	var others, own []*Version
+	for _, v := range s.keyVersions(c) {
+		uses := collect(s.uses.under(number(v.ID)+name(subject)), All)
+		if i := slices.IndexFunc(uses, (*Version).mayBeFromConfluent); i >= 0 {
+			revived := *uses[i]
+			revived.Deleted = false
+			own = append(own, &revived)
+		} else {
+			others = append(others, v)
+		}
+	}
+	slices.Reverse(own) // as in the subject, the newest is preferred
+	return append(others, own...)
+}
+
 // mayShare spares a registration from parsing the keys of all other topics. A schema that has inlined its references stays separate
 // from the referencing one, as in Confluent. So does one with versionProperty, which later versions would inherit.
 func (c *candidate) mayShare(stored *Schema) bool {
@@ -151,7 +179,8 @@ func (s *State) suitsNewVersion(sub *Submission, c *candidate, v *Version) bool 
 		return true
 	}
 	parsed := s.parseProtobuf(stored, false)
-	if parsed == nil || v.Deleted && (parsed.Ambiguous() || !s.HasForeignGUID(stored)) {
+	isDeleted := s.versions.get(v.key()).Deleted // see preferOwn
+	if parsed == nil || isDeleted && (parsed.Ambiguous() || !s.HasForeignGUID(stored)) {
 		return false // operators soft-delete a version to replace an ambiguous text, or one that release 0.4.0 has altered
 	}
 	// The file of another subject does not prove where this writer has its maps.

@@ -120,7 +120,8 @@ type Version struct {
 	EmptyMetadata bool `json:"emptyMetadata,omitempty"`
 	// EmptyValues shows whether the empty metadata properties of the schema may stand for nulls. Release 0.4.0 ignores it.
 	EmptyValues EmptyValues `json:"emptyValues,omitempty"`
-	// Copied means that a copy, or a mirror of another product, has added the version. Release 0.4.0 ignores it.
+	// Copied means that a copy, or a mirror of another product, has added the version, or the soft-deleted one that it repeats.
+	// Release 0.4.0 ignores it.
 	Copied bool `json:"copied,omitempty"`
 	// Sorted means that the copy has normalized the schema, as it does for Karapace. Release 0.4.0 ignores it.
 	Sorted bool `json:"sorted,omitempty"`

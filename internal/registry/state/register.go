@@ -299,6 +299,9 @@ func (r *Registration) Commit(s *State, nowMillis int64) (*Version, *Schema, []c
 			if old.Deleted && !s.isReferenced(old.Subject, old.Number) {
 				records = append(records, old.recordKey().tombstone())
 			}
+			if old.Copied { // lookups still need the origin of the text
+				v.Copied, v.Sorted = true, old.Sorted
+			}
 		}
 	}
 	if mark := s.copies.get(v.Subject); mark != nil && mark.Missing { // the subject now has a separate history
