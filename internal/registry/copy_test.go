@@ -69,7 +69,8 @@ func TestARegistrationWithTheSameIDDoesNotMakeACopyARepetition(t *testing.T) {
 func TestACopyRecordsHowFarItHasRead(t *testing.T) {
 	r := newRig(t)
 	r.copyTopic(`SCHEMA b {"id":1,"schema":"\"int\""}`, `SCHEMA a {"id":2,"schema":"\"long\""}`)
-	if current, err := r.store.Read(t.Context()); err != nil || current.LastCopyMillis() != 2 {
-		t.Errorf("got %d and %v, want the timestamp of the last version", current.LastCopyMillis(), err)
+	source := []*schemalog.Version{{Subject: "b", Schema: &schemalog.Schema{ID: 1}}}
+	if current, err := r.store.Read(t.Context()); err != nil || current.LastCopyMillis(source) != 2 {
+		t.Errorf("got %d and %v, want the timestamp of the last version", current.LastCopyMillis(source), err)
 	}
 }

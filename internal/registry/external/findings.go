@@ -123,6 +123,13 @@ func (g *Guard) find(t *metadata.Topic, current *state.State) *findings {
 			skipped[keyOf(v)], conflicting[v.Subject] = true, true
 		}
 	}
+	if len(f.conflicts) > 0 { // the topic has another history, whose numbers do not show which version is newer
+		for _, v := range absent {
+			if latest, _ := current.Version(v.Subject, state.Latest, state.Live); latest != nil && !v.Deleted && latest.Number > v.Number {
+				conflicting[v.Subject] = true
+			}
+		}
+	}
 	if len(conflicting) > 0 {
 		f.conflicts = append(f.conflicts, g.findMisled(current, versions)...)
 	}
@@ -172,7 +179,7 @@ func (g *Guard) findMisled(current *state.State, versions []*schemalog.Version) 
 // copiedUntil returns the time up to which the registry may have had the topic's versions. A permanent deletion leaves no trace of
 // a version whose ID is still in use, so only a later version is known to need a copy.
 func copiedUntil(t *metadata.Topic, current *state.State, versions []*schemalog.Version) int64 {
-	until := current.LastCopyMillis()
+	until := current.LastCopyMillis(versions)
 	if until == 0 && !t.Mirroring() {
 		until = t.Mirror.GetSinceMs() // of the cutover, if there was one
 	}

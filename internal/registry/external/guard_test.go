@@ -137,12 +137,14 @@ func TestAVersionWithACopiedIDWaitsIfItIsNewerThanTheCopy(t *testing.T) {
 		first, second int64 // the timestamps of the copied and the absent version
 		read, cutover int64
 		mirrored      bool
+		unrelated     bool // a later import has added another subject
 		waits         bool
 	}{
 		"added after the copy":                  {first: 1, second: copiedAt + 1, waits: true},
 		"deleted after the copy":                {first: 1, second: copiedAt},
 		"deleted after an export to that topic": {first: copiedAt + 2, second: copiedAt + 1},
 		"added during the copy":                 {first: 1, second: 51, read: 50, waits: true},
+		"added before an unrelated import":      {first: 1, second: 51, read: 50, unrelated: true, waits: true},
 		"read by the copy, and deleted":         {first: 1, second: 50, read: 50},
 		"added after a copy with a fast clock":  {first: 1, second: copiedAt + 1, read: 2 * copiedAt, waits: true},
 		"deleted after a registration":          {first: 1, second: copiedAt + 1, mirrored: true},
@@ -153,6 +155,9 @@ func TestAVersionWithACopiedIDWaitsIfItIsNewerThanTheCopy(t *testing.T) {
 			current := copyVersion(t, state.Empty(""), "a", test.read)
 			if test.mirrored {
 				current = registryWith(t, "a", `"int"`)
+			}
+			if test.unrelated {
+				current = copyVersion(t, current, "other", 0)
 			}
 			g, topic := watch(t, &leader{subjects: []string{"-unused"}}, current)
 			if test.cutover != 0 {
@@ -542,6 +547,33 @@ func TestTheRecoveryOfADeletedRegistryPrecedesTheCopy(t *testing.T) {
 			if strings.Contains(text, "schema-recovery.md") != test.recovers || !strings.Contains(text, "--from-topic _schemas") {
 				t.Errorf("the remedy is %q", text)
 			}
+		}
+	}
+}
+
+func TestASubjectDoesNotWaitForAVersionThatARecreatedTopicHasBelowItsLatest(t *testing.T) {
+	current := state.Empty("")
+	for _, text := range []string{`"long"`, `"double"`} {
+		r, err := current.Prepare(t.Context(), &state.Submission{Subject: "orders", Content: state.Content{Text: text}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _, records, err := r.Commit(current, 0)
+		if err == nil {
+			current, err = current.Apply(records...)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	current, err := current.Apply(coordinator.Record{Key: []byte("version/1/orders")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for first, waits := range map[string]bool{"conflicting": false, "-unused": true} {
+		g, _ := watch(t, &leader{subjects: []string{first, "-unused", "orders"}}, current)
+		if got := len(g.findings.awaited["orders"]) > 0; got != waits {
+			t.Errorf("after %q, the subject waits: %t", first, got)
 		}
 	}
 }

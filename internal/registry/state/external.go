@@ -19,11 +19,13 @@ func (s *State) Assigned(id int32) *Schema {
 	return stored
 }
 
-// LastCopyMillis returns the time up to which copies have read their sources, or 0. For another import that has kept a version's
-// timestamp, that is the time of the import.
-func (s *State) LastCopyMillis() (millis int64) {
-	for v := range s.versions.under("") {
-		millis = max(millis, cmp.Or(v.ReadMillis, v.ImportMillis))
+// LastCopyMillis returns the time up to which copies have read the registry that has some versions, or 0. For another import that
+// has kept a version's timestamp, that is the time of the import.
+func (s *State) LastCopyMillis(source []*schemalog.Version) (millis int64) {
+	for _, theirs := range source {
+		for v := range s.uses.under(number(theirs.ID) + name(theirs.Subject)) {
+			millis = max(millis, cmp.Or(v.ReadMillis, v.ImportMillis))
+		}
 	}
 	return millis
 }
