@@ -205,6 +205,7 @@ func newPlan(from, to *snapshot) *Plan {
 			p.add(v, byID, byGUID)
 		}
 	}
+	p.checkOrder()
 	slices.Reverse(p.Deletions)
 	p.reserve(highest)
 	p.planRetired(byID)
@@ -230,6 +231,20 @@ func newPlan(from, to *snapshot) *Plan {
 		p.Conflicts = append(p.Conflicts, "the destination is in the mode "+mode)
 	}
 	return p
+}
+
+// checkOrder keeps a source with another history from adding a version below the destination's latest, which may be older.
+func (p *Plan) checkOrder() {
+	if !p.reusesIDs {
+		return
+	}
+	for _, v := range p.Imports {
+		isLater := func(existing subjects.Entry) bool { return !existing.Deleted && existing.Number > v.Number }
+		if !v.Deleted && !p.conflicting[v.Subject] && slices.ContainsFunc(p.to.subjects[v.Subject].versions, isLater) {
+			p.conflictf(v.Subject, "%v would precede the destination's latest version, but may be newer, because the source has "+
+				"assigned IDs again", keyOf(v))
+		}
+	}
 }
 
 // omitConflicting leaves the subjects with conflicts as they are. If an interrupted copy has left one in the mode IMPORT, that mode

@@ -98,3 +98,23 @@ func TestARenumberedVersionIsNotStale(t *testing.T) {
 		t.Errorf("the warnings are %s", got)
 	}
 }
+
+func TestARecreatedSourceAddsNoVersionBelowTheLatest(t *testing.T) {
+	for text, imports := range map[string]int{"": 2, `"long"`: 1} {
+		from, to := newSnapshot(), newSnapshot()
+		from.fromTopic = true
+		putVersion(from, "a", 1, 1)
+		putVersion(to, "a", 1, 1)
+		putVersion(to, "orders", 2, 2)
+		putVersion(from, "orders", 1, 3)
+		putVersion(from, "fresh", 1, 4)
+		if newer := from.versions[key{"a", 1}]; text != "" {
+			newer.Text = text
+			from.replace(newer)
+		}
+		plan := newPlan(from, to)
+		if len(plan.Imports) != imports || strings.Contains(fmt.Sprint(plan.Omitted), `"orders" would precede`) != (text != "") {
+			t.Errorf("with the text %q for ID 1, the plan imports %v, and omits %q", text, plan.Imports, plan.Omitted)
+		}
+	}
+}
