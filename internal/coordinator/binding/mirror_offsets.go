@@ -129,7 +129,7 @@ func (g *Groups) copyGroup(ctx context.Context, req *mirrorv1.CopyRequest, from 
 				return coordinator.Result{}
 			}
 			if orphaned := from.GetOrphanedTopicIds(); len(orphaned) > 0 {
-				return m.ExpireCopied(now, id, mirroringTopics(img, req.GetMirror(), orphaned), func(err error) { done(group.CopyAnswer{}, err) })
+				return m.ExpireCopied(now, id, mirroringSince(img, req.GetMirror(), orphaned), func(err error) { done(group.CopyAnswer{}, err) })
 			}
 			return store(m, now, id, stillMirrored(img, req.GetMirror(), offsets), func(a group.CopyAnswer) { done(a, nil) })
 		})
@@ -174,14 +174,15 @@ func stillMirrored(img *metadata.Image, mirror string, offsets []group.CopiedOff
 	return kept
 }
 
-// mirroringTopics returns the names of those topics that a mirror is still copying.
-func mirroringTopics(img *metadata.Image, mirror string, ids [][]byte) map[string]bool {
-	topics := map[string]bool{}
+// mirroringSince returns by name since when a mirror has been copying some topics, and omits the others. After a failback, older
+// offsets are this cluster's own, and their groups have been unable to run.
+func mirroringSince(img *metadata.Image, mirror string, ids [][]byte) map[string]int64 {
+	topics := map[string]int64{}
 	for _, b := range ids {
 		var id metadata.ID
 		copy(id[:], b)
 		if t := img.TopicByID(id); t != nil && t.Mirror.GetMirror() == mirror && t.Mirroring() {
-			topics[t.Name] = true
+			topics[t.Name] = t.Mirror.GetSinceMs()
 		}
 	}
 	return topics

@@ -86,9 +86,9 @@ func (m *Machine) CopyOffsets(now coordinator.Now, id string, offsets []CopiedOf
 	return res
 }
 
-// ExpireCopied deletes the offsets that a mirror has stored in some topics, if their retention has ended. It leaves a group
-// that is in use or has moved here, because that group may never commit an idle partition.
-func (m *Machine) ExpireCopied(now coordinator.Now, id string, topics map[string]bool, answer func(error)) coordinator.Result {
+// ExpireCopied deletes the offsets that a mirror has stored in some topics, if their retention has ended. topics has the
+// earliest start of that retention. A group that is in use or has moved here stays, because it may never commit an idle partition.
+func (m *Machine) ExpireCopied(now coordinator.Now, id string, topics map[string]int64, answer func(error)) coordinator.Result {
 	res := coordinator.Result{Key: id, Replies: []coordinator.Reply{answer}}
 	g := m.groups[id]
 	if g == nil || !g.empty() || len(g.pending) > 0 || g.hasMoved() {
@@ -96,7 +96,8 @@ func (m *Machine) ExpireCopied(now coordinator.Now, id string, topics map[string
 	}
 	since := g.expiry(true)
 	expired := func(c *Committed) bool {
-		return topics[c.Topic] && since != nil && now.Millis-since(*c) >= m.o.Retention.Milliseconds()
+		earliest, named := topics[c.Topic]
+		return named && since != nil && now.Millis-max(since(*c), earliest) >= m.o.Retention.Milliseconds()
 	}
 	for _, c := range g.sortedOffsets(expired) {
 		res.Records = append(res.Records, offsetTombstone(id, c.TopicPartition))

@@ -195,6 +195,23 @@ func TestCopiedOffsetsExpireOnceTheSourceLacksThem(t *testing.T) {
 	})
 }
 
+func TestTheRetentionOfAFormerSourcesOffsetsStartsWithTheFailback(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{Properties: map[string]string{"offsets.retention.minutes": "15"}}, testcluster.Options{})
+		src.CreateTopic("orders", 1, -1)
+		src.Produce("orders", 0, "a")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "orders")
+		dst.failOver("orders")
+		src.commitOffset("audit", "orders", 1)
+		time.Sleep(6 * time.Minute)
+		_, err := src.reverse(true)
+		src.Must(err)
+		time.Sleep(11 * time.Minute)
+		src.awaitOffset("audit", "orders", 1)
+	})
+}
+
 // resetQueue sets the start offset of the share group "workers" in the topic "jobs".
 func (c *cluster) resetQueue(start int64) {
 	c.T.Helper()
