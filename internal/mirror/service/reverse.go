@@ -84,10 +84,8 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(req.GetTopics()) == 0 {
-		if err := s.addUnrelated(ctx, client, img, req.GetMirror(), other, result); err != nil {
-			return nil, nil, err
-		}
+	if err := s.addUnrelated(ctx, client, img, req, other, result); err != nil {
+		return nil, nil, err
 	}
 	related := slices.DeleteFunc(slices.Clone(result.Stranded), func(t *adminv1.ReverseMirrorResponse_Topic) bool { return !isRelated(t) })
 	if err := addSourceStarts(ctx, client, slices.Concat(result.Topics, related)); err != nil {

@@ -13,7 +13,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
-	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // This file finds the records that a failback leaves behind in the topics that it does not reverse. They are lost
@@ -36,15 +35,15 @@ func stranded(local *metadata.Topic, remote *adminv1.MirroredTopic, otherID stri
 // isRelated reports whether a result of stranded shares records with the other cluster's topic.
 func isRelated(t *adminv1.ReverseMirrorResponse_Topic) bool { return len(t.GetSourceTopicId()) > 0 }
 
-// addUnrelated adds the selected local topics that the other cluster has no copy of. They were created shortly
-// before the failover, or deleted there since. It also adds the other cluster's topics that the mirror leaves there.
+// addUnrelated adds the other cluster's topics that the mirror leaves there. Unless the request names topics, it also adds the
+// selected local topics that the other cluster has no copy of. They were created shortly before the failover, or deleted there since.
 func (s *Service) addUnrelated(
-	ctx context.Context, client *source.Client, img *metadata.Image, requested *clusterv1.Mirror,
+	ctx context.Context, client *source.Client, img *metadata.Image, req *adminv1.ReverseMirrorRequest,
 	other *adminv1.DescribeCutoversResponse, result *adminv1.ReverseMirrorResponse,
 ) (err error) {
 	m := result.GetMirror()
 	if m == nil {
-		m, err = reverseMirror(img, requested, other)
+		m, err = reverseMirror(img, req.GetMirror(), other)
 		if err != nil {
 			return err
 		}
@@ -71,6 +70,9 @@ func (s *Service) addUnrelated(
 		if !copied[name] && !selection.Topic(name) {
 			result.Unselected = append(result.Unselected, name)
 		}
+	}
+	if len(req.GetTopics()) > 0 {
+		return nil
 	}
 	for t := range img.Topics() {
 		switch _, exists := listed[t.Name]; {

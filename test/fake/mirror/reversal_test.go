@@ -378,7 +378,7 @@ func TestAFailbackNamesWhatAnInheritedExclusionOmits(t *testing.T) {
 		m.ExcludeTopics, m.ExcludeGroups = []string{"invoices"}, []string{"billing", "local"}
 		b.Must(mirrors.Alter(b.Ctx, b.Kafka, m))
 
-		plan, err := a.reverse(false)
+		plan, err := mirrors.Reverse(a.Ctx, a.Kafka, &adminv1.ReverseMirrorRequest{Mirror: &clusterv1.Mirror{Name: mirrorName}, Topics: []string{"t"}})
 		a.Must(err)
 		if got := plan.GetUnselected(); !slices.Equal(got, []string{"invoices"}) {
 			t.Errorf("the preview names the topics %q, want invoices", got)
