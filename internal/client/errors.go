@@ -49,9 +49,10 @@ var remedies = map[*kerr.Error]string{
 	kerr.KafkaStorageError:         "; the leader's disk is failing or full, or it cannot read tiered records; check 'chronik-server cluster status' and 'chronik-server cluster disk'",
 	kerr.InvalidRecord:             "; " + InvalidRecordCauses + "; with produce, set -k, -K, --key-subject or --value-subject",
 	kerr.InvalidTimestamp:          "; the topic's message.timestamp.before.max.ms and message.timestamp.after.max.ms limit how far a timestamp may be from now",
-	kerr.NotEnoughReplicas:         "; the ISR is smaller than the topic's min.insync.replicas, or the topic validates schemas and the registry is unavailable; check 'chronik-server cluster status'",
-	kerr.LeaderNotAvailable:        "; 'chronik-server cluster status' shows which node is down",
-	kerr.NotController:             "; the cluster has no active controller; check 'chronik-server cluster status'",
+	kerr.NotEnoughReplicas: "; the ISR is smaller than the topic's min.insync.replicas, the topic validates schemas and the registry is unavailable, " +
+		"or a mirror is cutting it over; check 'chronik-server cluster status' and 'topic describe'",
+	kerr.LeaderNotAvailable: "; 'chronik-server cluster status' shows which node is down",
+	kerr.NotController:      "; the cluster has no active controller; check 'chronik-server cluster status'",
 }
 
 // Remedy says, after a semicolon, how to mend an error of the broker whose text does not say that; "" if there is nothing to add.
