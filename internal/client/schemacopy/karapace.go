@@ -103,6 +103,24 @@ func (s *snapshot) adaptKarapace(byKarapace func(id int) bool) {
 	}
 }
 
+// warnOfProtobufTwins names the keys whose normalizing producers can get another ID. Karapace's normalization shortens type names,
+// whereas lookups expect Confluent's, which qualifies them.
+func (s *snapshot) warnOfProtobufTwins(byKarapace func(id int) bool) {
+	isAffected := func(v subjects.Entry) bool { return schema.Type(v.Type) == schema.Protobuf && byKarapace(v.ID) }
+	var names []string
+	for _, name := range s.names {
+		versions := s.subjects[name].versions
+		if strings.HasSuffix(name, "-key") && len(versions) > 1 && slices.ContainsFunc(versions, isAffected) &&
+			slices.ContainsFunc(s.respelled(name), isAffected) {
+			names = append(names, strconv.Quote(name))
+		}
+	}
+	if len(names) > 0 {
+		s.warnf("Karapace has several IDs for one Protobuf file in the subjects %s, so a normalizing producer can get another ID, and send "+
+			"its keys to other partitions; compare its IDs in both registries, and soft-delete the version that no producer uses", client.Some(names))
+	}
+}
+
 func isJSON(v subjects.Entry) bool { return schema.Type(v.Type) == schema.JSON }
 
 // normalize returns a version in normal form, unless it cannot be parsed.

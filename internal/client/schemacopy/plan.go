@@ -160,6 +160,7 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 	from.adaptKarapace(byKarapace)
 	from.warnOfShiftedIndexes(to)
 	if to.retired != nil && from.retired == nil {
+		from.warnOfProtobufTwins(byKarapace)
 		from.replaceEntries(byKarapace)
 		from.keepSpellings(to)
 		from.withholdNormalization()

@@ -123,6 +123,8 @@ func TestACopyFromKarapaceKeepsTheIDsOfKeysOrWarns(t *testing.T) {
 		sorted    = `"schema":"{\"title\":\"K\",\"type\":\"string\"}","schemaType":"JSON"`
 		confluent = `"schemaType":"JSON","schema":"{\"type\":\"string\",\"title\":\"K\"}"`
 	)
+	const file = `"schema":"syntax = 'proto3'; package p; message K { %s e = 1; } enum E { X = 0; }","schemaType":"PROTOBUF"`
+	protobuf := []string{fmt.Sprintf(file, ".p.E"), fmt.Sprintf(file, "E")}
 	for name, c := range map[string]struct {
 		subject    string
 		versions   []string
@@ -134,6 +136,8 @@ func TestACopyFromKarapaceKeepsTheIDsOfKeysOrWarns(t *testing.T) {
 		"two spellings of a value":  {"a-value", []string{avro, fullName}, "", true},
 		"a soft-deleted spelling":   {"a-key", []string{avro, fullName + `,"deleted":true`}, "", true},
 		"a JSON key":                {"a-key", []string{sorted}, "normalize.schemas=true", true},
+		"a normalized Protobuf key": {"a-key", protobuf, `Protobuf file in the subjects "a-key"`, false},
+		"a Protobuf value":          {"a-value", protobuf, "", false},
 		"a later ID from Confluent": {"a-key", []string{sorted, confluent}, "", false},
 	} {
 		log := schemalog.New()

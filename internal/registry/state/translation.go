@@ -94,6 +94,7 @@ func (t *Translation) Update(log *schemalog.Log, local *State) (*State, Omission
 	t.reportInvalidSubjects(versions)
 	t.retirePurged()
 	t.reviewTwins(sorted)
+	t.reportProtobufTwins(versions)
 	t.updateSettings(sorted)
 	return new(t.state), t.omitted, t.err
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
 var errUnsupportedSetting = errors.New("it is not supported")
@@ -85,6 +86,22 @@ func (t *Translation) reviewTwins(sorted map[string]bool) {
 		case len(twins) > 0 && !strings.HasSuffix(subject, "-value"):
 			t.notef("Karapace has several IDs for one schema in subject %q, so a producer can get another ID, and send its keys to other "+
 				"partitions; in Java and Python, set use.schema.id and auto.register.schemas=false in its key serializer; otherwise soft-delete the unused version", subject)
+		}
+	}
+}
+
+// reportProtobufTwins names the keys whose normalizing producers can get another ID, as a copy does.
+func (t *Translation) reportProtobufTwins(versions []*schemalog.Version) {
+	var subjects []string
+	for _, v := range versions {
+		if v.Type == schema.Protobuf && v.ByKarapace() && isKey(v.Subject) {
+			subjects = append(subjects, v.Subject)
+		}
+	}
+	for _, subject := range sortedSet(subjects) {
+		if live := t.state.Versions(subject, Live); len(live) > 1 && len(schema.LaterTwins(live, t.identify)) > 0 {
+			t.notef("Karapace has several IDs for one Protobuf file in subject %q, so a normalizing producer can get another ID, and send "+
+				"its keys to other partitions; compare its IDs in both registries, and soft-delete the version that no producer uses", subject)
 		}
 	}
 }

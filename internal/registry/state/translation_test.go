@@ -222,3 +222,18 @@ func TestAMirrorRemovesTheSettingsThatKarapaceIgnores(t *testing.T) {
 		}
 	}
 }
+
+func TestAMirrorNamesTheProtobufKeysThatKarapaceHasInTwoSpellings(t *testing.T) {
+	a, _ := newOtherRegistry(t)
+	for _, subject := range []string{"a-key", "a-value"} {
+		for i, name := range []string{".p.E", "E"} {
+			a.log.Apply(schemalog.Record{
+				Key: fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":%d}`, subject, i+1),
+				Value: fmt.Appendf(nil, `{"id":%d,"schema":"syntax = 'proto3'; package p; message K { %s e = 1; } enum E { X = 0; }",`+
+					`"schemaType":"PROTOBUF"}`, i+1, name),
+			})
+		}
+	}
+	a.sync()
+	wantFindings(t, a.omitted.Notes, `Protobuf file in subject "a-key"`)
+}
