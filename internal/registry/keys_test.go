@@ -274,3 +274,15 @@ func TestASoftDeletionRetiresOneSpellingOfACopiedKey(t *testing.T) {
 		"POST /subjects/a-key?normalize=true "+body(whole), `{"id":1}`,
 	)
 }
+
+func TestEachSpellingOfACopiedKeyOutlastsItsCopiedSubject(t *testing.T) {
+	const relative, full = keyStart + `E e = 1; } enum E { X = 0; }`, keyStart + `.shop.E e = 1; } enum E { X = 0; }`
+	script(t, append(copyProtobuf("old-key", relative, full),
+		register("a-key", relative, typeProtobuf), `{"id":1}`,
+		register("b-key", full, typeProtobuf), `{"id":2}`,
+		"DELETE /subjects/old-key", `[1,2]`,
+		"DELETE /subjects/old-key?permanent=true", `[1,2]`,
+		register("old-key", relative, typeProtobuf), `{"id":1}`,
+		register("old-key", full, typeProtobuf), `{"id":2}`,
+	)...)
+}

@@ -97,7 +97,10 @@ func (s *State) preferCopiedKey(ctx context.Context, sub *Submission, c *candida
 	return cmp.Or(own(Live), own(f)), nil
 }
 
-func (s *State) isCopied(id int32) bool { return s.hasUse(id, (*Version).mayBeFromConfluent) }
+// isCopied reports whether a copy has brought the ID of a version. A source text shows that even after the copied versions are gone.
+func (s *State) isCopied(id int32) bool {
+	return s.Schema(id).Source != nil || s.hasUse(id, (*Version).mayBeFromConfluent)
+}
 
 // isNormalForm reports whether a schema that a normalized candidate matches is also what Confluent would store for it.
 func (s *State) isNormalForm(c *candidate, stored *Schema) bool {
