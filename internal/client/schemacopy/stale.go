@@ -51,8 +51,9 @@ func (p *Plan) warnOfStaleVersions() {
 		}
 	}
 	if len(stale) > 0 {
-		p.Warnings = append(p.Warnings, "keeping versions that the source lacks: "+client.Some(stale)+"; if the source has deleted them "+
-			"permanently, and has not lost them, soft-delete them in the destination with 'chronik-server schema delete', or they can remain the latest versions")
+		p.Warnings = append(p.Warnings, "keeping versions that the source lacks: "+client.Some(stale)+"; keep those that applications have "+
+			"registered in the destination; if the source has deleted the others permanently, and has not lost them, "+
+			"soft-delete them in the destination with 'chronik-server schema delete', or they can remain the latest versions")
 	}
 }
 

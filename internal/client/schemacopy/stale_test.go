@@ -25,7 +25,10 @@ func TestARepeatedCopyNamesWhatTheSourceHasRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	warnings := strings.Join(plan.Warnings, "\n")
-	for _, want := range []string{`lacks: version 1 of "purged";`, `lacks: compatibility of subject "shared", the mode of subject "shared";`} {
+	for _, want := range []string{
+		`lacks: version 1 of "purged"; keep those that applications have registered in the destination`,
+		`lacks: compatibility of subject "shared", the mode of subject "shared";`,
+	} {
 		if !strings.Contains(warnings, want) {
 			t.Errorf("the warnings %q lack %q", warnings, want)
 		}
