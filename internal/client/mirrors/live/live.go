@@ -68,8 +68,10 @@ func (s *keySet) add(side int, r *kgo.Record, below int64) {
 	if r.Key == nil || d[0] < s.low || d[0] > s.high { // compaction removes records without a key
 		return
 	}
-	k := s.keys[d]
+	k, known := s.keys[d]
 	switch {
+	case r.Offset >= below && side == 1 && !known: // both copies were scanned below that offset, and lack the key there
+		return
 	case r.Offset >= below:
 		k.changed = true
 	case r.Value == nil:

@@ -22,11 +22,11 @@ type Keys struct {
 	Revived int64 `json:"revived"`
 }
 
-// readerKeys is the share of live.MaxKeys for each reader of TryEach.
-const readerKeys = live.MaxKeys / maxReaders
-
-// Concurrent reports whether a partition may be read in TryEach. The keys of a large compacted log need the memory of all readers.
-func Concurrent(d mirrors.Discard) bool { return !d.Recopied || d.End-d.Start <= readerKeys }
+// Concurrent reports whether a partition may be read in TryEach. A comparison holds about one key for each local offset, and all
+// readers together must stay within live.MaxKeys.
+func Concurrent(d mirrors.Discard) bool {
+	return !d.Recopied || d.End-d.Start <= live.MaxKeys/maxReaders
+}
 
 // ReadKeys compares a compacted log with the other cluster's, and passes the removed values to save in offset order.
 // It omits the keys that have a record after the cut, and the effects that Read has found. It adds to read the other
@@ -47,12 +47,8 @@ func (p *Partition) ReadKeys(ctx context.Context, read *Records, save func(*kgo.
 		return nil, err
 	}
 	here := p.scanCommitted(from, all, read)
-	limit := live.MaxKeys
-	if Concurrent(p.Discard) {
-		limit = readerKeys
-	}
 	var removed []int64
-	err = live.Compare(ctx, here, there, p.Cut, limit, func(here, there live.Version) {
+	err = live.Compare(ctx, here, there, p.Cut, live.MaxKeys, func(here, there live.Version) {
 		if here.Exists() && here.Offset >= there.Offset {
 			removed = append(removed, here.Offset)
 		} else if !revived[there.Offset] {
