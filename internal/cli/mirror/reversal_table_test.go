@@ -54,3 +54,22 @@ func TestThePreviewNamesTheChangelogsThatLoseRecords(t *testing.T) {
 		t.Errorf("the preview is\n%s, with the error %v", &out, err)
 	}
 }
+
+func TestThePreviewNamesTheGroupsAndTopicsThatAFailbackLeavesBehind(t *testing.T) {
+	r := &reversal{
+		Name: "standby", Skipped: map[string]string{"in": "delete it"}, SkippedPartitions: []loss{{Discard: mirrors.Discard{Topic: "in"}}},
+		LeftoverGroups: []string{"audit"}, Unselected: []string{"invoices"}, UnselectedGroups: []string{"billing"},
+	}
+	var out strings.Builder
+	if err := (command.Result{Table: r.table}).Print(&out, "table"); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"also deletes its offsets, and the mirror may not restore those of these groups: audit;",
+		"do not find their records here: invoices;", "can skip or repeat records here: billing;",
+	} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the preview lacks %q:\n%s", want, &out)
+		}
+	}
+}

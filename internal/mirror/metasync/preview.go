@@ -36,9 +36,10 @@ func ReadConfigs(ctx context.Context, client *source.Client, img *metadata.Image
 	return configs, err
 }
 
-// ReadLeftovers returns the sorted IDs of the local groups that have an offset which m would not replace once it has reversed
-// some topics: m does not copy the topic or select the group, or the source has no offset of it in that partition, or hides it.
-func ReadLeftovers(ctx context.Context, client *source.Client, img *metadata.Image, m *clusterv1.Mirror, reversed []string,
+// ReadLeftovers returns the sorted IDs of the local groups that have an offset which m would not replace once it copies the
+// topics that its source has taken over: m does not copy the topic or select the group, or the source has no offset of it in that
+// partition, or hides it.
+func ReadLeftovers(ctx context.Context, client *source.Client, img *metadata.Image, m *clusterv1.Mirror, takenOver map[string]bool,
 	local []*mirrorv1.Group,
 ) (ids [][]byte, _ error) {
 	selection, err := mirror.NewSelection(m)
@@ -61,12 +62,8 @@ func ReadLeftovers(ctx context.Context, client *source.Client, img *metadata.Ima
 	if i := slices.IndexFunc(s.errs, func(err error) bool { return !errors.Is(err, kerr.GroupAuthorizationFailed) }); i >= 0 {
 		return nil, s.errs[i]
 	}
-	reversing := map[string]bool{}
-	for _, name := range reversed {
-		reversing[name] = true
-	}
 	for _, l := range local {
-		if s.byID[string(l.GetId())].leaves(img, m, reversing, l.GetOffsets()) {
+		if s.byID[string(l.GetId())].leaves(img, m, takenOver, l.GetOffsets()) {
 			ids = append(ids, l.GetId())
 		}
 	}
@@ -75,7 +72,7 @@ func ReadLeftovers(ctx context.Context, client *source.Client, img *metadata.Ima
 }
 
 // leaves reports whether the source's group g does not replace one of the local group's offsets. g may be nil.
-func (g *sourceGroup) leaves(img *metadata.Image, m *clusterv1.Mirror, reversing map[string]bool, local []*mirrorv1.Offset) bool {
+func (g *sourceGroup) leaves(img *metadata.Image, m *clusterv1.Mirror, takenOver map[string]bool, local []*mirrorv1.Offset) bool {
 	committed := map[string]map[int32]bool{}
 	if g != nil {
 		for name, offsets := range g.offsets {
@@ -86,7 +83,7 @@ func (g *sourceGroup) leaves(img *metadata.Image, m *clusterv1.Mirror, reversing
 		switch t := img.TopicByID(metadata.ID(o.GetTopicId())); {
 		case t == nil:
 			return false
-		case reversing[t.Name]:
+		case takenOver[t.Name]:
 			return !committed[t.Name][o.GetPartition()]
 		case !t.Mirroring() || o.GetLocal():
 			return true
@@ -96,8 +93,9 @@ func (g *sourceGroup) leaves(img *metadata.Image, m *clusterv1.Mirror, reversing
 	})
 }
 
-// ReadUnselected returns the sorted IDs of the source's groups that m does not select, and that have offsets in some local topics.
-func ReadUnselected(ctx context.Context, client *source.Client, img *metadata.Image, m *clusterv1.Mirror, topics []string) (ids [][]byte, _ error) {
+// ReadUnselected returns the sorted IDs of the source's groups that m does not select, and that have offsets in the topics that
+// m selects or the source has taken over.
+func ReadUnselected(ctx context.Context, client *source.Client, m *clusterv1.Mirror, takenOver map[string]bool) (ids [][]byte, _ error) {
 	if len(m.GetExcludeGroups()) == 0 && slices.Contains(m.GetGroups(), ".*") { // a listing needs every broker
 		return nil, nil
 	}
@@ -106,14 +104,20 @@ func ReadUnselected(ctx context.Context, client *source.Client, img *metadata.Im
 		return nil, err
 	}
 	s := &sourceGroups{byID: map[string]*sourceGroup{}, topics: map[string]*metadata.Topic{}, topicErrs: map[string]error{}}
-	for _, name := range topics {
-		s.topics[name] = img.TopicByName(name)
+	listed, _, err := listTopics(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	for name := range listed {
+		if takenOver[name] || selection.Topic(name) {
+			s.topics[name] = &metadata.Topic{Name: name}
+		}
 	}
 	s.list(ctx, client, func(id string) bool { return !selection.Group(id) })
 	if len(s.errs) > 0 {
 		return nil, s.errs[0]
 	}
-	s.readOffsets(ctx, client, nil, false)
+	s.readOffsets(ctx, client, listed, false)
 	for _, g := range s.sorted() {
 		// The mirror's user may lack access to a group that it does not copy, so an unread group counts too.
 		if len(g.offsets) > 0 || !g.read || g.failed {

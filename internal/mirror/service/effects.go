@@ -58,8 +58,10 @@ func (s *Service) addGroups(ctx context.Context, img *metadata.Image, req *admin
 // addLeftoverGroups adds the groups that a failback leaves with their offsets, although it may discard their results, and
 // those whose offsets it leaves in the other cluster. An unavailable coordinator in either cluster must not prevent the
 // preview of the records.
-func (s *Service) addLeftoverGroups(ctx context.Context, client *source.Client, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) {
-	if len(plan.GetTopics()) == 0 {
+func (s *Service) addLeftoverGroups(ctx context.Context, client *source.Client, img *metadata.Image, m *clusterv1.Mirror,
+	other *adminv1.DescribeCutoversResponse, plan *adminv1.ReverseMirrorResponse,
+) {
+	if len(plan.GetTopics())+len(plan.GetStranded()) == 0 {
 		return
 	}
 	deadline, _ := ctx.Deadline()
@@ -71,12 +73,17 @@ func (s *Service) addLeftoverGroups(ctx context.Context, client *source.Client, 
 			inputs = append(inputs, t.Name)
 		}
 	}
+	// The other cluster's offsets also apply to the topics of a later stage, and to those that are deleted and copied.
+	takenOver := map[string]bool{}
+	for _, remote := range other.GetTopics() {
+		takenOver[remote.GetName()] = isRelated(stranded(img.TopicByName(remote.GetName()), remote, other.GetClusterId()))
+	}
 	local, err := s.o.Progress(ctx, img, inputs)
 	if err == nil {
-		plan.LeftoverGroups, err = metasync.ReadLeftovers(ctx, client, img, plan.GetMirror(), topicNames(plan.GetTopics()), local)
+		plan.LeftoverGroups, err = metasync.ReadLeftovers(ctx, client, img, m, takenOver, local)
 	}
 	if err == nil {
-		plan.UnselectedGroups, err = metasync.ReadUnselected(ctx, client, img, plan.GetMirror(), topicNames(plan.GetTopics()))
+		plan.UnselectedGroups, err = metasync.ReadUnselected(ctx, client, m, takenOver)
 	}
 	if err != nil {
 		plan.LeftoverGroupsError = []byte(status.Convert(err).Message())

@@ -84,7 +84,13 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := s.addUnrelated(ctx, client, img, req, other, result); err != nil {
+	m := result.GetMirror()
+	if m == nil { // no topic is reversed, so no mirror is created
+		if m, err = reverseMirror(img, req.GetMirror(), other); err != nil {
+			return nil, nil, err
+		}
+	}
+	if err := s.addUnrelated(ctx, client, img, m, len(req.GetTopics()) > 0, other, result); err != nil {
 		return nil, nil, err
 	}
 	related := slices.DeleteFunc(slices.Clone(result.Stranded), func(t *adminv1.ReverseMirrorResponse_Topic) bool { return !isRelated(t) })
@@ -100,7 +106,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err := s.addEntryChanges(ctx, client, img, other, result); err != nil {
 		return nil, nil, err
 	}
-	s.addLeftoverGroups(ctx, client, img, result)
+	s.addLeftoverGroups(ctx, client, img, m, other, result)
 	return commands, result, s.addPreview(ctx, client, img, result)
 }
 

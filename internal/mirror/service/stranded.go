@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // This file finds the records that a failback leaves behind in the topics that it does not reverse. They are lost
@@ -38,16 +39,9 @@ func isRelated(t *adminv1.ReverseMirrorResponse_Topic) bool { return len(t.GetSo
 // addUnrelated adds the other cluster's topics that the mirror leaves there. Unless the request names topics, it also adds the
 // selected local topics that the other cluster has no copy of. They were created shortly before the failover, or deleted there since.
 func (s *Service) addUnrelated(
-	ctx context.Context, client *source.Client, img *metadata.Image, req *adminv1.ReverseMirrorRequest,
+	ctx context.Context, client *source.Client, img *metadata.Image, m *clusterv1.Mirror, namesTopics bool,
 	other *adminv1.DescribeCutoversResponse, result *adminv1.ReverseMirrorResponse,
-) (err error) {
-	m := result.GetMirror()
-	if m == nil {
-		m, err = reverseMirror(img, req.GetMirror(), other)
-		if err != nil {
-			return err
-		}
-	}
+) error {
 	selection, err := mirror.NewSelection(m)
 	if err != nil {
 		return err
@@ -71,7 +65,7 @@ func (s *Service) addUnrelated(
 			result.Unselected = append(result.Unselected, name)
 		}
 	}
-	if len(req.GetTopics()) > 0 {
+	if namesTopics {
 		return nil
 	}
 	for t := range img.Topics() {

@@ -373,9 +373,10 @@ func TestAFailbackNamesWhatAnInheritedExclusionOmits(t *testing.T) {
 		b.commitOffset("billing", "t", 1)
 		b.commitOffset("copied", "t", 1)
 		b.commitOffset("local", "invoices", 1)
+		b.commitOffset("new", "selected", 0)
 		b.awaitSyncNote("this cluster has a separate topic of that name", true)
 		m := proto.CloneOf(b.describe().GetMirror())
-		m.ExcludeTopics, m.ExcludeGroups = []string{"invoices"}, []string{"billing", "local"}
+		m.ExcludeTopics, m.ExcludeGroups = []string{"invoices"}, []string{"billing", "local", "new"}
 		b.Must(mirrors.Alter(b.Ctx, b.Kafka, m))
 
 		plan, err := mirrors.Reverse(a.Ctx, a.Kafka, &adminv1.ReverseMirrorRequest{Mirror: &clusterv1.Mirror{Name: mirrorName}, Topics: []string{"t"}})
@@ -383,8 +384,26 @@ func TestAFailbackNamesWhatAnInheritedExclusionOmits(t *testing.T) {
 		if got := plan.GetUnselected(); !slices.Equal(got, []string{"invoices"}) {
 			t.Errorf("the preview names the topics %q, want invoices", got)
 		}
-		if got := mirrors.Texts(plan.GetUnselectedGroups()); !slices.Equal(got, []string{"billing"}) {
-			t.Errorf("the preview names the groups %q, want billing", got)
+		if got := mirrors.Texts(plan.GetUnselectedGroups()); !slices.Equal(got, []string{"billing", "new"}) {
+			t.Errorf("the preview names the groups %q, want billing and new", got)
+		}
+	})
+}
+
+func TestAFailbackThatSkipsAllTopicsNamesTheirGroups(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startGroupDrill(t)
+		a.commitOffset("copied", "t", 1)
+		b.awaitOffset("copied", "t", 1)
+		b.failOver("t", "quiet")
+		a.commitOffset("audit", "t", 2)
+		_, err := a.Admin.UpdatePartitions(a.Ctx, 2, "t", "quiet")
+		a.Must(err)
+
+		plan, err := a.reverse(false)
+		a.Must(err)
+		if got := mirrors.Texts(plan.GetLeftoverGroups()); len(plan.GetSkipped()) != 2 || !slices.Equal(got, []string{"audit"}) {
+			t.Errorf("the preview skips %v, and names the groups %q, want both topics and audit", plan.GetSkipped(), got)
 		}
 	})
 }
@@ -396,6 +415,11 @@ func TestAFailbackNamesTheGroupsWhoseInputItDoesNotReverse(t *testing.T) {
 		b.awaitOffset("copied", "quiet", 1)
 		b.failOver("t", "quiet")
 		a.commitOffset("late", "quiet", 2)
+		for _, c := range []*cluster{a, b} { // the other cluster's offset in a separate topic replaces nothing
+			c.CreateTopic("separate", 1, -1)
+			c.Produce("separate", 0, "input")
+			c.commitOffset("site", "separate", 1)
+		}
 		reverse := func(topic string, accept bool) []string {
 			plan, err := mirrors.Reverse(a.Ctx, a.Kafka, &adminv1.ReverseMirrorRequest{
 				Mirror: &clusterv1.Mirror{Name: mirrorName}, Topics: []string{topic}, Accept: accept,
@@ -409,11 +433,11 @@ func TestAFailbackNamesTheGroupsWhoseInputItDoesNotReverse(t *testing.T) {
 				t.Errorf("the preview names the groups %q, want %q", got, groups)
 			}
 		}
-		want("copied", "late") // the other cluster's offset in a writable topic replaces nothing
+		want("late", "site") // a later stage replaces the other group's offset
 		reverse("quiet", true)
 		a.AwaitImage("the truncation", func(img *metadata.Image) bool { return !img.TopicByName("quiet").Partitions[0].Truncating() })
-		want("late")
+		want("late", "site")
 		a.commitOffset("copied", "quiet", 3)
-		want("copied", "late")
+		want("copied", "late", "site")
 	})
 }
