@@ -382,7 +382,7 @@ func TestMirrorFailoverAndFailback(t *testing.T) {
 	b.expect(3, "orders-0: the source has 2 offsets after the cutover at offset 2", "mirror verify dr")
 
 	a.setSource("back", b.at["PLAINTEXT"])
-	a.expect(0, `orders-0 +2 +4 +2 +2 +-\nNothing was changed`, "mirror reverse back")
+	a.expect(0, `orders-0 +2 +4 +2 +2 +-\nthe patterns omit .*: taken; .*\nNothing was changed`, "mirror reverse back")
 	a.expect(0, "^one\ntwo\nlost\ngone\n", "consume orders")
 	saved := t.TempDir()
 	a.expect(1, "(?s)nothing was changed.*not a directory", "mirror reverse back --accept --save", filepath.Join(a.sources, "back.properties"))
