@@ -67,3 +67,15 @@ func TestAPromotionWaitsForMembersThatAGatewayHides(t *testing.T) {
 		r.wantNote(r.passes(), `group "workers" consumes the topic on the source`)
 	})
 }
+
+func TestAPromotionWaitsForOffsetsThatAnOldOffsetFetchHides(t *testing.T) {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.OffsetFetch.Int16(), 1)
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.commit("g", "a", 0)
+		r.wantNote(r.pass(), `group "g": the source does not offer version 2 of OffsetFetch`)
+		r.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		r.passes()
+		r.want(r.state("a"), statePromoting.String())
+	}, kfake.SeedTopics(1, "a"), kfake.MaxVersions(versions))
+}

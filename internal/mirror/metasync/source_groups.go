@@ -216,6 +216,8 @@ func (s *sourceGroups) add(g *sourceGroup, topic string, o sourceOffset, code in
 	}
 }
 
+var errOldOffsetFetch = errors.New("the source does not offer version 2 of OffsetFetch; upgrade or bypass any gateway that limits the API versions")
+
 // readCommitted falls back on names for the source's topic IDs, because the library's own lookup goes to any broker, and
 // a concurrent request can evict its result. The library then marks the valid offsets with UNKNOWN_TOPIC_ID.
 func (s *sourceGroups) readCommitted(ctx context.Context, client kmsg.Requestor, groups []*sourceGroup,
@@ -231,6 +233,9 @@ func (s *sourceGroups) readCommitted(ctx context.Context, client kmsg.Requestor,
 	resp, err := call[*kmsg.OffsetFetchResponse](ctx, client, req)
 	if resp == nil {
 		return err
+	}
+	if len(resp.Groups) > 0 && resp.Version < 2 { // the request for all topics has become one for none
+		return errOldOffsetFetch
 	}
 	for _, rg := range resp.Groups {
 		g := s.responded(rg.Group, rg.ErrorCode)

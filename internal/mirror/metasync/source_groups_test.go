@@ -71,7 +71,7 @@ func (id unnamedOffset) Request(context.Context, kmsg.Request) (kmsg.Response, e
 		{Offset: 7, ErrorCode: kerr.UnknownTopicID.Code},
 	}}
 	group := kmsg.OffsetFetchResponseGroup{Group: "billing", Topics: []kmsg.OffsetFetchResponseGroupTopic{topic}}
-	return &kmsg.OffsetFetchResponse{Groups: []kmsg.OffsetFetchResponseGroup{group}}, nil
+	return &kmsg.OffsetFetchResponse{Version: 10, Groups: []kmsg.OffsetFetchResponseGroup{group}}, nil
 }
 
 func TestListedTopicsNameTheOffsetsOfAFailedLookup(t *testing.T) {
