@@ -113,6 +113,10 @@ func (r *reversal) groupLines(t *command.Table) {
 		t.Line("deleting a skipped topic also deletes its offsets, and the mirror may not restore those of these groups: %s; check them with "+
 			"'chronik-server group describe' first, and run 'group reset' after the copy, or they can skip records", strings.Join(r.LeftoverGroups, ", "))
 	}
+	if r.undo && len(r.Skipped) > 0 {
+		t.Line("deleting a skipped topic also deletes its offsets; check the groups that run here with 'chronik-server group describe' first, " +
+			"and run 'group reset' after the copy, or they can skip records")
+	}
 	if len(r.UnselectedGroups) > 0 {
 		t.Line("the patterns omit these groups of the other cluster, so they can skip or repeat records here: %s; "+
 			"to copy their offsets, change the patterns with 'chronik-server mirror alter %s' after --accept", client.Some(r.UnselectedGroups), r.Name)

@@ -73,3 +73,14 @@ func TestThePreviewNamesTheGroupsAndTopicsThatAFailbackLeavesBehind(t *testing.T
 		}
 	}
 }
+
+func TestThePreviewOfAnUndoWarnsOfTheOffsetsInSkippedTopics(t *testing.T) {
+	r := &reversal{undo: true, Skipped: map[string]string{"in": "delete it"}}
+	var out strings.Builder
+	if err := (command.Result{Table: r.table}).Print(&out, "table"); err != nil {
+		t.Fatal(err)
+	}
+	if want := "also deletes its offsets; check the groups that run here"; !strings.Contains(out.String(), want) {
+		t.Errorf("the preview lacks %q:\n%s", want, &out)
+	}
+}
