@@ -11,6 +11,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/chronik-stream/chronik/internal/schema/input"
+	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 )
 
 // SameText reports whether two schemas differ at most in white space, in the order of JSON members, and in the spelling of
@@ -66,6 +67,15 @@ func unifyFloats(document []byte) []byte {
 // MayBeEqual is false only if the canonical texts of two Avro or JSON schemas differ in more than order and the spelling of numbers.
 // It is far cheaper than parsing them.
 func MayBeEqual(a, b string) bool { return sumOfWords(a) == sumOfWords(b) }
+
+// Outline returns a hash that all spellings of a schema share, given their canonical texts. It is valid only within a process.
+func Outline(t Type, text string) uint64 {
+	if t != Protobuf {
+		return sumOfWords(text)
+	}
+	pkg, message := protobuf.LeadingNames(text)
+	return maphash.Comparable(wordSeed, [2]string{pkg, message})
+}
 
 var wordSeed = maphash.MakeSeed()
 

@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"reflect"
 	"slices"
 
@@ -22,7 +23,10 @@ func (s *State) sharedKey(ctx context.Context, sub *Submission, c *candidate) (*
 	if stored, err := s.uninheritedKey(ctx, sub, c); stored != nil || err != nil {
 		return stored, err
 	}
-	own := slices.DeleteFunc(s.Versions(sub.Subject, OnlyDeleted), func(v *Version) bool { return !c.mayShare(s.SchemaOf(v)) })
+	outline := outlineOf(&c.Content)
+	own := slices.DeleteFunc(s.Versions(sub.Subject, OnlyDeleted), func(v *Version) bool {
+		return s.SchemaOf(v).outline != outline || !c.mayShare(s.SchemaOf(v))
+	})
 	candidates := withSteps([]*candidate{c}, convertedByJava)
 	v, err := s.find(ctx, own, sub, candidates...)
 	switch {
@@ -125,7 +129,7 @@ func (s *State) hasUse(id int32, wanted func(*Version) bool) bool {
 // keyVersions returns one version for each schema of keys that a candidate may share. It prefers a live one, and among those a
 // copied one, which matches further candidates. The lowest ID is last, where a search prefers it.
 func (s *State) keyVersions(c *candidate) (versions []*Version) {
-	for stored := range s.digests.under("") {
+	for stored := range s.outlines.under(outlineOf(&c.Content)) {
 		var found *Version
 		for v := range s.Uses(stored.ID) {
 			if isKey(v.Subject) && (found == nil || found.Deleted || !v.Deleted && v.Copied && !found.Copied) {
@@ -158,16 +162,21 @@ func (s *State) preferOwn(subject string, c *candidate) []*Version {
 	return append(others, own...)
 }
 
-// mayShare spares a registration from parsing the keys of all other topics. A schema that has inlined its references stays separate
+// outlineOf returns the part of a key that spares a search from visiting the schemas of all other topics.
+func outlineOf(c *Content) string {
+	return string(binary.BigEndian.AppendUint64(nil, schema.Outline(c.Type, c.Text)))
+}
+
+// mayShare selects among the schemas with the outline of a candidate. A schema that has inlined its references stays separate
 // from the referencing one, as in Confluent. So does one with versionProperty, which later versions would inherit.
 func (c *candidate) mayShare(stored *Schema) bool {
 	if stored.Type != c.Type || stored.Unparsed || stored.Metadata.property(versionProperty) != "" {
 		return false
 	}
 	if c.Type == schema.Protobuf {
-		return c.search.writer.MayHaveNames(stored.Text) && c.search.mayFit(stored)
+		return c.search.mayFit(stored)
 	}
-	return slices.Equal(c.References, stored.References) && schema.MayBeEqual(c.Text, stored.Text)
+	return slices.Equal(c.References, stored.References)
 }
 
 // suitsNewVersion reports whether a new version can have the schema of a version that a candidate has matched.

@@ -96,8 +96,9 @@ type Schema struct {
 	// ByMirror means that a mirror has retired the schema, so it returns if the source imports it again.
 	ByMirror bool `json:"byMirror,omitempty"`
 
-	digest string
-	size   int // of the record's value
+	digest  string
+	outline string
+	size    int // of the record's value
 }
 
 func (s *Schema) record() coordinator.Record { return Key{Kind: KindSchema, Number: s.ID}.record(s) }

@@ -28,6 +28,7 @@ type State struct {
 	subjects  tree[*subject] // by name
 	uses      tree[*Version] // by ID, subject and number
 	digests   tree[*Schema]  // by digest and ID, without retired schemas
+	outlines  tree[*Schema]  // by outline and ID, without retired schemas
 	guids     tree[*Schema]  // by GUID and ID
 	referrers tree[*Schema]  // by the referenced subject and number, and ID
 	pins      tree[*pin]     // by the referenced subject and number, and the retired ID
@@ -116,6 +117,7 @@ func (s *State) applySchema(key Key, value []byte) error {
 			return errors.New("the schema lacks its GUID or its text")
 		}
 		v.ID, v.size, v.digest = key.Number, len(value), cmp.Or(v.Retired, v.Content.digest())
+		v.outline = outlineOf(&v.Content)
 	}
 	s.indexSchema(v, true)
 	return nil
@@ -129,6 +131,7 @@ func (s *State) indexSchema(v *Schema, add bool) {
 	s.schemas.set(id, v, add)
 	s.guids.set(v.GUID+id, v, add)
 	s.digests.set(v.digest+id, v, add && v.Retired == "")
+	s.outlines.set(v.outline+id, v, add && v.Retired == "")
 	for _, r := range v.References {
 		s.referrers.set(r.key()+id, v, add)
 	}

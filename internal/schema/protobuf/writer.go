@@ -220,12 +220,19 @@ const (
 // MayFit is false only if Fit would be Unfit for a canonical text. It is far cheaper than parsing that text.
 func (w *Writer) MayFit(stored string) bool { return countStatements(stored) == w.statements }
 
-// MayHaveNames is false only if a canonical text lacks the package or the first message of the writer's schema. Files that are
-// generated for many tables often differ in nothing else.
-func (w *Writer) MayHaveNames(stored string) bool {
-	file := w.schema.file
-	return strings.Contains(stored, string(file.Package())) &&
-		(file.Messages().Len() == 0 || strings.Contains(stored, " "+string(file.Messages().Get(0).Name())+" "))
+// LeadingNames returns the package and the first message of a canonical text. They are equal in all schemas that fit a writer,
+// and files that are generated for many tables often differ in nothing else.
+func LeadingNames(text string) (pkg, message string) {
+	for line := range strings.Lines(text) {
+		if rest, found := strings.CutPrefix(line, "package "); found {
+			pkg, _, _ = strings.Cut(rest, ";")
+		}
+		if rest, found := strings.CutPrefix(line, "message "); found {
+			message, _, _ = strings.Cut(rest, " ")
+			break
+		}
+	}
+	return pkg, message
 }
 
 // countStatements counts the statements of a canonical text, except its options and imports.
