@@ -112,14 +112,17 @@ func (d *decision) adoptMirrorEntries(c *clusterv1.AdoptMirrorEntries) (*cluster
 	return d.ok(), nil
 }
 
-// rememberDeletion keeps the mirror of a topic that is deleted after its cutover from copying the topic again.
+// rememberDeletion keeps the mirrors of a topic that is deleted after their cutovers from copying the topic again.
 func (d *decision) rememberDeletion(t *metadata.Topic) {
-	m := d.img.Mirror(t.Mirror.GetMirror())
-	if m == nil || !mirroredBy(t, m) || t.Mirroring() || !d.img.SharesEntries() {
+	if !d.img.SharesEntries() {
 		return
 	}
-	d.emit(metadata.MirrorClaimRecord(m.GetName(), metadata.TopicEntry(t.Name, t.Mirror.GetSourceTopicId()), metadata.ClaimShared))
-	d.setDeletedSinceReversal(m, true)
+	for _, m := range d.img.Mirrors() {
+		if seen := t.SeenFrom(m.GetSourceClusterId()); t.MirroredBy(m) && !seen.Mirroring() {
+			d.emit(metadata.MirrorClaimRecord(m.GetName(), metadata.TopicEntry(t.Name, seen.Mirror.GetSourceTopicId()), metadata.ClaimShared))
+			d.setDeletedSinceReversal(m, true)
+		}
+	}
 }
 
 // acceptDeletions lets the subjects of a source's deleted topics follow it again. The preview of a reversal shows that.

@@ -121,6 +121,7 @@ func (d *decision) replaceMirrorTopic(m *clusterv1.Mirror, t *metadata.Topic, c 
 	if t == nil || !bytes.Equal(t.ID[:], c.GetReplaceTopicId()) || !mirroredBy(t, m) || t.Mirror.GetState() != stopped {
 		return metadata.Errorf(metadata.CodeInvalidRequest, "topic %q is not a stopped topic of mirror %q", c.GetTopic().GetName(), m.GetName())
 	}
+	d.rememberDeletion(t)
 	d.emitAndApply(&metadata.Record{Kind: &metadatav1.Record_TopicRemoved{TopicRemoved: &metadatav1.TopicRemoved{Id: t.ID[:]}}})
 	request := &clusterv1.CreateTopics_Topic{ReplicationFactor: int32(len(t.Partitions[0].Replicas) - len(t.Partitions[0].Removing))}
 	return d.createMirrorTopic(m, c.GetTopic(), request, t.Configs)
@@ -223,9 +224,11 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 		Mirror: m.GetName(), SourceClusterId: m.GetSourceClusterId(), SourceTopicId: sourceTopicID(c.GetSourceTopicId()),
 		State: mirroring, SinceMs: max(c.GetNowMs(), d.img.NowMillis()),
 	}
-	// The truncation discards results, but not the offsets of their input.
-	if len(m.GetGroups()) > 0 && d.img.FeatureLevel(metadata.MirrorVersion) >= metadata.LevelStandby {
-		origin.OffsetsAhead = &clusterv1.MirrorOffsetsAhead{Exemption: clusterv1.MirrorOffsetsAhead_EXEMPTION_REVERSAL}
+	if d.img.FeatureLevel(metadata.MirrorVersion) >= metadata.LevelStandby {
+		origin.Earlier = t.CutoversExcept(m.GetSourceClusterId())
+		if len(m.GetGroups()) > 0 { // the truncation discards results, but not the offsets of their input
+			origin.OffsetsAhead = &clusterv1.MirrorOffsetsAhead{Exemption: clusterv1.MirrorOffsetsAhead_EXEMPTION_REVERSAL}
+		}
 	}
 	d.emit(metadata.MirrorTopicRecord(id, origin))
 	for i, p := range t.Partitions {

@@ -25,6 +25,20 @@ import (
 // sample is an image in which every field of every kind is set.
 func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 	tb.Helper()
+	_, recs := sampleWithoutEarlierCutovers(tb)
+	state := recs[slices.IndexFunc(recs, func(r *metadatav1.Record) bool { return r.GetMirrorTopic() != nil })].GetMirrorTopic().GetState()
+	state.Earlier = []*clusterv1.MirrorCutover{{
+		Mirror: "earlier", SourceClusterId: "other", SourceTopicId: make([]byte, 16), State: clusterv1.MirrorState_MIRROR_STATE_PROMOTED,
+		SinceMs: 1, WasCompacted: true, Partitions: []*clusterv1.MirrorCutover_Partition{
+			{Point: &clusterv1.MirrorPoint{Offset: 1, LeaderEpoch: 2}, OwnEpoch: 3, AbortedCount: 4, Reported: true},
+		},
+	}}
+	img, _ := metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})
+	return img, recs
+}
+
+func sampleWithoutEarlierCutovers(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
+	tb.Helper()
 	_, recs := sampleWithoutDisabledEnd(tb)
 	recs[slices.IndexFunc(recs, func(r *metadatav1.Record) bool { return r.GetTier() != nil })].GetTier().Pointer.DisabledEnd = 3
 	img, _ := metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})
@@ -531,6 +545,8 @@ func TestSizes(t *testing.T) {
 // those with number 4 all disks are well; those with number 5 have no users; those with number 6 have no ACLs; those with number 7 have no node states.
 func TestGolden(t *testing.T) {
 	img, recs := sample(t)
+	testGolden(t, "15", img, recs)
+	img, recs = sampleWithoutEarlierCutovers(t)
 	testGolden(t, "14", img, recs)
 	img, recs = sampleWithoutDisabledEnd(t)
 	testGolden(t, "13", img, recs)

@@ -45,7 +45,7 @@ type Image struct {
 	credentials    []*ScramCredential // sorted by user and mechanism
 	loginSecret    []byte
 	acls           *acl.Set
-	owners         map[MirrorEntry]mirrorClaim
+	owners         map[claimKey]mirrorClaim
 	topics         [shards]*topicShard
 	names          [shards]map[string]ID
 	retired        []*RetiredTopic // in the order of their deletion

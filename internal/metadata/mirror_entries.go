@@ -39,6 +39,23 @@ const (
 	ClaimNone   = metadatav1.MirrorOwner_CLAIM_NONE
 )
 
+// claimKey names the mirror only for a topic. A topic keeps its ID in copies, so several sources can have the same one.
+type claimKey struct {
+	entry  MirrorEntry
+	mirror string
+}
+
+func claimKeyOf(e MirrorEntry, mirror string) claimKey {
+	if e.Topic == "" {
+		mirror = ""
+	}
+	return claimKey{e, mirror}
+}
+
+func (k claimKey) compare(o claimKey) int {
+	return cmp.Or(k.entry.Compare(o.entry), cmp.Compare(k.mirror, o.mirror))
+}
+
 // mirrorClaim is a claim other than ClaimNone.
 type mirrorClaim struct {
 	mirror string
@@ -140,20 +157,20 @@ func (i *Image) Entry(e MirrorEntry) (value float64, exists bool) {
 
 // EntryOwner returns the mirror that owns an entry, or "".
 func (i *Image) EntryOwner(e MirrorEntry) string {
-	if c := i.owners[e]; c.claim == ClaimOwned {
+	if c := i.owners[claimKey{entry: e}]; c.claim == ClaimOwned {
 		return c.mirror
 	}
 	return ""
 }
 
-// EntryClaimant returns the mirror that owns or shares an entry, or "".
-func (i *Image) EntryClaimant(e MirrorEntry) string { return i.owners[e].mirror }
+// EntryClaimant returns the mirror that owns or shares an entry other than a topic, or "".
+func (i *Image) EntryClaimant(e MirrorEntry) string { return i.owners[claimKey{entry: e}].mirror }
 
 // MirrorEntries yields the entries that a mirror owns or shares, in no particular order.
 func (i *Image) MirrorEntries(mirror string) iter.Seq[MirrorEntry] {
 	return func(yield func(MirrorEntry) bool) {
-		for e, c := range i.owners {
-			if c.mirror == mirror && !yield(e) {
+		for key, c := range i.owners {
+			if c.mirror == mirror && !yield(key.entry) {
 				return
 			}
 		}
@@ -170,7 +187,9 @@ func (i *Image) CopiesEntry(m *clusterv1.Mirror, e MirrorEntry) bool {
 
 // DeletedAfterCutover reports whether this cluster has deleted its copy of a source topic after the cutover.
 func (i *Image) DeletedAfterCutover(mirror, topic string, sourceID []byte) bool {
-	return i.EntryClaimant(TopicEntry(topic, sourceID)) == mirror || i.EntryClaimant(TopicEntry(topic, nil)) == mirror
+	_, byID := i.owners[claimKey{TopicEntry(topic, sourceID), mirror}]
+	_, byName := i.owners[claimKey{TopicEntry(topic, nil), mirror}]
+	return byID || byName
 }
 
 // HasOnlyDeletedCutovers reports whether all topics that were cut over from a source are deleted, and no undo or failback has
@@ -221,7 +240,7 @@ func (i *Image) FollowsOtherMirror(e MirrorEntry, mirror string) bool {
 		return true
 	}
 	t := i.TopicByName(e.ACL.Name) // the ACLs with its name are cut over with it
-	return t == nil || t.Mirror.GetMirror() != owner.GetName() || t.Mirroring()
+	return !t.MirroredBy(owner) || t.Mirror.GetMirror() == owner.GetName() && t.Mirroring()
 }
 
 // MirrorOwnerRecord returns the record that makes a mirror the owner of an entry.
@@ -239,15 +258,15 @@ func (d *Draft) setOwner(r *metadatav1.MirrorOwner) {
 }
 
 func (d *Draft) setClaim(e MirrorEntry, c mirrorClaim) {
-	owners := d.ownOwners()
-	if old, claimed := owners[e]; claimed && d.withDigests {
+	owners, key := d.ownOwners(), claimKeyOf(e, c.mirror)
+	if old, claimed := owners[key]; claimed && d.withDigests {
 		d.img.ownersDigest -= hashClaim(e, old)
 	}
 	if c.claim == ClaimNone {
-		delete(owners, e)
+		delete(owners, key)
 		return
 	}
-	owners[e] = c
+	owners[key] = c
 	if d.withDigests {
 		d.img.ownersDigest += hashClaim(e, c)
 	}
@@ -267,13 +286,13 @@ func (d *Draft) disown(e MirrorEntry) {
 // disownAll turns the entries of a deleted mirror into ordinary ones.
 func (d *Draft) disownAll(mirror string) {
 	for _, e := range slices.Collect(d.img.MirrorEntries(mirror)) {
-		d.setClaim(e, mirrorClaim{claim: ClaimNone})
+		d.setClaim(e, mirrorClaim{mirror, ClaimNone})
 	}
 }
 
-func (d *Draft) ownOwners() map[MirrorEntry]mirrorClaim {
+func (d *Draft) ownOwners() map[claimKey]mirrorClaim {
 	if !d.cloned.owners {
-		owners := make(map[MirrorEntry]mirrorClaim, len(d.img.owners))
+		owners := make(map[claimKey]mirrorClaim, len(d.img.owners))
 		maps.Copy(owners, d.img.owners)
 		d.img.owners, d.cloned.owners = owners, true
 	}
@@ -292,8 +311,8 @@ func hashClaim(e MirrorEntry, claim mirrorClaim) uint64 {
 }
 
 func (i *Image) ownerRecords(yield func(*Record) bool) bool {
-	for _, e := range slices.SortedFunc(maps.Keys(i.owners), MirrorEntry.Compare) {
-		if c := i.owners[e]; !yield(MirrorClaimRecord(c.mirror, e, c.claim)) {
+	for _, key := range slices.SortedFunc(maps.Keys(i.owners), claimKey.compare) {
+		if c := i.owners[key]; !yield(MirrorClaimRecord(c.mirror, key.entry, c.claim)) {
 			return false
 		}
 	}

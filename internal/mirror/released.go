@@ -22,9 +22,12 @@ func releasedTopics(img *metadata.Image, mirror string) topicNames {
 	for _, e := range DeletedTopics(img, mirror) {
 		released[e.Topic] = true
 	}
+	m := img.Mirror(mirror)
 	for t := range img.Topics() {
 		if t.Mirror.GetMirror() == mirror {
 			released[t.Name] = !t.Mirroring()
+		} else if t.MirroredBy(m) {
+			released[t.Name] = true
 		}
 	}
 	return released
@@ -84,6 +87,24 @@ func ReleasedEntries(img *metadata.Image, m *clusterv1.Mirror) (entries []metada
 	for e := range img.MirrorEntries(m.GetName()) {
 		if complete || left.Releases(e) || !img.CopiesEntry(m, e) || released.hasACL(e) {
 			entries = append(entries, e)
+		}
+	}
+	slices.SortFunc(entries, metadata.MirrorEntry.Compare)
+	return entries
+}
+
+// RevivableEntries returns the entries that this cluster has deleted since a mirror has seen them, and that m copies again if
+// its source has them, once it has reversed some topics.
+func RevivableEntries(img *metadata.Image, m *clusterv1.Mirror, selection Selection, reversed []string) (entries []metadata.MirrorEntry) {
+	released := releasedTopics(img, m.GetName())
+	for _, name := range reversed {
+		delete(released, name)
+	}
+	for _, claimant := range img.Mirrors() {
+		for e := range img.MirrorEntries(claimant.GetName()) {
+			if _, exists := img.Entry(e); !exists && img.CopiesEntry(m, e) && selection.Entry(img, m.GetName(), e) && !released.hasACL(e) {
+				entries = append(entries, e)
+			}
 		}
 	}
 	slices.SortFunc(entries, metadata.MirrorEntry.Compare)

@@ -213,7 +213,7 @@ func (p *pass) noteLeftOut(img *metadata.Image, found []note) {
 func (p *pass) applies(img *metadata.Image, selection mirror.Selection, c check, n note) bool {
 	switch t := img.TopicByName(n.topic); c.kind {
 	case checkTopics:
-		return n.topic != "" && selection.Topic(n.topic) && (t == nil || t.Mirror.GetMirror() != p.name || t.Mirror.GetSourceClusterId() != p.clusterID)
+		return n.topic != "" && selection.Topic(n.topic) && !t.MirroredBy(p.mirror)
 	case checkSchemas:
 		return selection.Schemas()
 	case checkACLs:

@@ -50,10 +50,22 @@ func (p *pass) watchFormerSource(ctx context.Context) {
 	p.forgetDeletedAtSource(ctx, uncopied)
 }
 
+// cutOverTopics includes the topics that a later failback has given to another mirror.
+func (w *worker) cutOverTopics() (topics []*metadata.Topic) {
+	img := w.img.Load()
+	m := img.Mirror(w.name)
+	for t := range img.Topics() {
+		if seen := t.SeenFrom(m.GetSourceClusterId()); t.MirroredBy(m) && !seen.Mirroring() {
+			topics = append(topics, seen)
+		}
+	}
+	return topics
+}
+
 // watchedTopics returns the topics whose late writes are reported.
 func (p *pass) watchedTopics() []*metadata.Topic {
 	selection, err := mirror.NewSelection(p.mirror)
-	return slices.DeleteFunc(p.topics(statePromoted, stateFailedOver), func(t *metadata.Topic) bool {
+	return slices.DeleteFunc(p.cutOverTopics(), func(t *metadata.Topic) bool {
 		// The points of a read-only topic are not known yet. An exclusion ends the alert for a topic that was failed
 		// over to keep the copy, and whose name the source still uses.
 		return t.ReadOnly() || t.Mirror.GetState() == stateFailedOver && err == nil && selection.Excludes(t.Name)
@@ -151,7 +163,7 @@ func (p *pass) findLateWrites(ctx context.Context) {
 func (p *pass) noteTakenBack(ctx context.Context, topics []*metadata.Topic) {
 	read := sync.OnceValues(func() (Copies, error) { return p.readCopies(ctx) })
 	for _, t := range topics {
-		if !p.lateWrites[t.ID].failedBack {
+		if current := p.img.Load().TopicByID(t.ID); !p.lateWrites[t.ID].failedBack || current == nil || current.Mirror.GetMirror() != p.name {
 			continue
 		}
 		if copies, _ := read(); copies.Topics != nil && !copies.Topics[t.Name] { // nil: the source has not responded
@@ -170,7 +182,7 @@ func (p *pass) findLateTopics(ctx context.Context, listed map[string]*sourceTopi
 	var uncopied []*metadata.Topic
 	for name, s := range listed {
 		t := img.TopicByName(name)
-		copied := t != nil && (t.Mirror.GetMirror() == p.name || t.ID == s.id) || deleted[name]
+		copied := t != nil && (t.MirroredBy(p.mirror) || t.ID == s.id) || deleted[name]
 		if !copied && !s.internal && p.selection.Topic(name) && (!failedBack || p.lateTopics[name] > 0) {
 			uncopied = append(uncopied, &metadata.Topic{Name: name})
 		}
@@ -228,7 +240,7 @@ func (w *worker) storedLateWrites() (list []*clusterv1.MirrorFindings_LateWrites
 			Topic: &clusterv1.MirrorFindings_LateWrites_Uncopied{Uncopied: name}, Offsets: w.lateTopics[name],
 		})
 	}
-	for _, t := range w.topics(statePromoted, stateFailedOver) {
+	for _, t := range w.cutOverTopics() {
 		if l := w.lateWrites[t.ID]; l.offsets > 0 {
 			list = append(list, &clusterv1.MirrorFindings_LateWrites{
 				Topic:   &clusterv1.MirrorFindings_LateWrites_TopicId{TopicId: t.ID[:]},

@@ -85,9 +85,7 @@ func (p *pass) unmirroredTopics(listed map[string]*sourceTopic) []string {
 	img := p.img.Load()
 	deleted := p.deletedHere(img, listed)
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(listed)), func(name string) bool {
-		s, t := listed[name], img.TopicByName(name)
-		return s.internal || !p.selection.Topic(name) || deleted[name] ||
-			t != nil && t.Mirror.GetMirror() == p.name && t.Mirror.GetSourceClusterId() == p.clusterID
+		return listed[name].internal || !p.selection.Topic(name) || deleted[name] || img.TopicByName(name).MirroredBy(p.mirror)
 	})
 }
 

@@ -185,8 +185,8 @@ func (s *Service) Cutovers(ctx context.Context, req *adminv1.DescribeCutoversReq
 	}
 	result := &adminv1.DescribeCutoversResponse{ClusterId: img.ClusterID()}
 	for t := range img.Topics() {
-		if t.Mirror != nil && t.Mirror.GetSourceClusterId() == sourceID {
-			result.Topics = append(result.Topics, mirroredTopic(t))
+		if seen := t.SeenFrom(sourceID); seen != nil {
+			result.Topics = append(result.Topics, mirroredTopic(seen))
 		}
 	}
 	sortTopics(result.Topics)

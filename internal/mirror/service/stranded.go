@@ -76,7 +76,7 @@ func (s *Service) addUnrelated(
 		case deleted[t.Name]:
 			result.Skipped[t.Name] = "the other cluster has recreated it; " + deleteObsolete
 			result.Stranded = append(result.Stranded, divergence(t, nil, nil))
-		case t.Mirror.GetSourceClusterId() == other.GetClusterId():
+		case t.SeenFrom(other.GetClusterId()) != nil:
 			result.Skipped[t.Name] = reasonTookOver
 		default:
 			result.Skipped[t.Name] = "the other cluster has an unrelated topic of this name; delete this one to copy it, or exclude it"

@@ -199,7 +199,7 @@ func (x MirrorOffsetsAhead_Exemption) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorOffsetsAhead_Exemption.Descriptor instead.
 func (MirrorOffsetsAhead_Exemption) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{2, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{3, 0}
 }
 
 type ChangeMirror_Action int32
@@ -259,7 +259,7 @@ func (x ChangeMirror_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMirror_Action.Descriptor instead.
 func (ChangeMirror_Action) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{12, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{13, 0}
 }
 
 // The comparisons with the source. If there are too many notes, those of topic configurations are omitted first.
@@ -341,7 +341,7 @@ func (x MirrorFindings_Check) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorFindings_Check.Descriptor instead.
 func (MirrorFindings_Check) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16, 0}
 }
 
 // Mirror selects what is copied from a source cluster. The source's addresses and credentials are node settings.
@@ -506,7 +506,10 @@ type MirrorTopic struct {
 	// Absent unless a failover can make applications skip input. From chronik.mirror.version 2 on.
 	OffsetsAhead *MirrorOffsetsAhead `protobuf:"bytes,30,opt,name=offsets_ahead,json=offsetsAhead,proto3" json:"offsets_ahead,omitempty"`
 	// The policy has changed after the cutover, and compaction may have removed records before. From chronik.mirror.version 2 on.
-	WasCompacted  bool `protobuf:"varint,31,opt,name=was_compacted,json=wasCompacted,proto3" json:"was_compacted,omitempty"`
+	WasCompacted bool `protobuf:"varint,31,opt,name=was_compacted,json=wasCompacted,proto3" json:"was_compacted,omitempty"`
+	// The last cutover from each other source, before a failback made the topic a copy of this one. From
+	// chronik.mirror.version 2 on.
+	Earlier       []*MirrorCutover `protobuf:"bytes,32,rep,name=earlier,proto3" json:"earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -597,6 +600,107 @@ func (x *MirrorTopic) GetWasCompacted() bool {
 	return false
 }
 
+func (x *MirrorTopic) GetEarlier() []*MirrorCutover {
+	if x != nil {
+		return x.Earlier
+	}
+	return nil
+}
+
+// MirrorCutover has the fields of MirrorTopic and MirrorPartition that a comparison with the former source needs.
+type MirrorCutover struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Mirror          string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	SourceClusterId string                 `protobuf:"bytes,2,opt,name=source_cluster_id,json=sourceClusterId,proto3" json:"source_cluster_id,omitempty"`
+	SourceTopicId   []byte                 `protobuf:"bytes,3,opt,name=source_topic_id,json=sourceTopicId,proto3" json:"source_topic_id,omitempty"`
+	State           MirrorState            `protobuf:"varint,4,opt,name=state,proto3,enum=chronik.cluster.v1.MirrorState" json:"state,omitempty"`
+	SinceMs         int64                  `protobuf:"varint,5,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	WasCompacted    bool                   `protobuf:"varint,6,opt,name=was_compacted,json=wasCompacted,proto3" json:"was_compacted,omitempty"`
+	// By index, without the partitions that were added after the cutover.
+	Partitions    []*MirrorCutover_Partition `protobuf:"bytes,7,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorCutover) Reset() {
+	*x = MirrorCutover{}
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorCutover) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorCutover) ProtoMessage() {}
+
+func (x *MirrorCutover) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorCutover.ProtoReflect.Descriptor instead.
+func (*MirrorCutover) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *MirrorCutover) GetMirror() string {
+	if x != nil {
+		return x.Mirror
+	}
+	return ""
+}
+
+func (x *MirrorCutover) GetSourceClusterId() string {
+	if x != nil {
+		return x.SourceClusterId
+	}
+	return ""
+}
+
+func (x *MirrorCutover) GetSourceTopicId() []byte {
+	if x != nil {
+		return x.SourceTopicId
+	}
+	return nil
+}
+
+func (x *MirrorCutover) GetState() MirrorState {
+	if x != nil {
+		return x.State
+	}
+	return MirrorState_MIRROR_STATE_UNSPECIFIED
+}
+
+func (x *MirrorCutover) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *MirrorCutover) GetWasCompacted() bool {
+	if x != nil {
+		return x.WasCompacted
+	}
+	return false
+}
+
+func (x *MirrorCutover) GetPartitions() []*MirrorCutover_Partition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
 // MirrorOffsetsAhead is why a topic can make an application skip input after a failover.
 type MirrorOffsetsAhead struct {
 	state     protoimpl.MessageState       `protogen:"open.v1"`
@@ -609,7 +713,7 @@ type MirrorOffsetsAhead struct {
 
 func (x *MirrorOffsetsAhead) Reset() {
 	*x = MirrorOffsetsAhead{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[2]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -621,7 +725,7 @@ func (x *MirrorOffsetsAhead) String() string {
 func (*MirrorOffsetsAhead) ProtoMessage() {}
 
 func (x *MirrorOffsetsAhead) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[2]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -634,7 +738,7 @@ func (x *MirrorOffsetsAhead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorOffsetsAhead.ProtoReflect.Descriptor instead.
 func (*MirrorOffsetsAhead) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{2}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *MirrorOffsetsAhead) GetExemption() MirrorOffsetsAhead_Exemption {
@@ -664,7 +768,7 @@ type MirrorPoint struct {
 
 func (x *MirrorPoint) Reset() {
 	*x = MirrorPoint{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[3]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +780,7 @@ func (x *MirrorPoint) String() string {
 func (*MirrorPoint) ProtoMessage() {}
 
 func (x *MirrorPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[3]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +793,7 @@ func (x *MirrorPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPoint.ProtoReflect.Descriptor instead.
 func (*MirrorPoint) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{3}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *MirrorPoint) GetOffset() int64 {
@@ -724,7 +828,7 @@ type MirrorProgress struct {
 
 func (x *MirrorProgress) Reset() {
 	*x = MirrorProgress{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -736,7 +840,7 @@ func (x *MirrorProgress) String() string {
 func (*MirrorProgress) ProtoMessage() {}
 
 func (x *MirrorProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -749,7 +853,7 @@ func (x *MirrorProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorProgress.ProtoReflect.Descriptor instead.
 func (*MirrorProgress) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{4}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *MirrorProgress) GetSourceEnd() int64 {
@@ -806,7 +910,7 @@ type MirrorTransaction struct {
 
 func (x *MirrorTransaction) Reset() {
 	*x = MirrorTransaction{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[5]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -818,7 +922,7 @@ func (x *MirrorTransaction) String() string {
 func (*MirrorTransaction) ProtoMessage() {}
 
 func (x *MirrorTransaction) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[5]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -831,7 +935,7 @@ func (x *MirrorTransaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTransaction.ProtoReflect.Descriptor instead.
 func (*MirrorTransaction) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{5}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *MirrorTransaction) GetProducerId() int64 {
@@ -890,7 +994,7 @@ type MirrorPartition struct {
 
 func (x *MirrorPartition) Reset() {
 	*x = MirrorPartition{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[6]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -902,7 +1006,7 @@ func (x *MirrorPartition) String() string {
 func (*MirrorPartition) ProtoMessage() {}
 
 func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[6]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -915,7 +1019,7 @@ func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPartition.ProtoReflect.Descriptor instead.
 func (*MirrorPartition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{6}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *MirrorPartition) GetPhase() MirrorPhase {
@@ -1020,7 +1124,7 @@ type MirrorUndone struct {
 
 func (x *MirrorUndone) Reset() {
 	*x = MirrorUndone{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[7]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1032,7 +1136,7 @@ func (x *MirrorUndone) String() string {
 func (*MirrorUndone) ProtoMessage() {}
 
 func (x *MirrorUndone) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[7]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1045,7 +1149,7 @@ func (x *MirrorUndone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorUndone.ProtoReflect.Descriptor instead.
 func (*MirrorUndone) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{7}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *MirrorUndone) GetTruncatedEpoch() int32 {
@@ -1073,7 +1177,7 @@ type PutMirror struct {
 
 func (x *PutMirror) Reset() {
 	*x = PutMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[8]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1085,7 +1189,7 @@ func (x *PutMirror) String() string {
 func (*PutMirror) ProtoMessage() {}
 
 func (x *PutMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[8]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1098,7 +1202,7 @@ func (x *PutMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutMirror.ProtoReflect.Descriptor instead.
 func (*PutMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{8}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PutMirror) GetMirror() *Mirror {
@@ -1125,7 +1229,7 @@ type DeleteMirror struct {
 
 func (x *DeleteMirror) Reset() {
 	*x = DeleteMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[9]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1137,7 +1241,7 @@ func (x *DeleteMirror) String() string {
 func (*DeleteMirror) ProtoMessage() {}
 
 func (x *DeleteMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[9]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1150,7 +1254,7 @@ func (x *DeleteMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMirror.ProtoReflect.Descriptor instead.
 func (*DeleteMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{9}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DeleteMirror) GetName() string {
@@ -1175,7 +1279,7 @@ type MirrorSourceTopic struct {
 
 func (x *MirrorSourceTopic) Reset() {
 	*x = MirrorSourceTopic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[10]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1187,7 +1291,7 @@ func (x *MirrorSourceTopic) String() string {
 func (*MirrorSourceTopic) ProtoMessage() {}
 
 func (x *MirrorSourceTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[10]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1200,7 +1304,7 @@ func (x *MirrorSourceTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorSourceTopic.ProtoReflect.Descriptor instead.
 func (*MirrorSourceTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{10}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MirrorSourceTopic) GetName() string {
@@ -1247,7 +1351,7 @@ type SyncMirrorTopic struct {
 
 func (x *SyncMirrorTopic) Reset() {
 	*x = SyncMirrorTopic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[11]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1259,7 +1363,7 @@ func (x *SyncMirrorTopic) String() string {
 func (*SyncMirrorTopic) ProtoMessage() {}
 
 func (x *SyncMirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[11]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1272,7 +1376,7 @@ func (x *SyncMirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncMirrorTopic.ProtoReflect.Descriptor instead.
 func (*SyncMirrorTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{11}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SyncMirrorTopic) GetMirror() string {
@@ -1317,7 +1421,7 @@ type ChangeMirror struct {
 
 func (x *ChangeMirror) Reset() {
 	*x = ChangeMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[12]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1329,7 +1433,7 @@ func (x *ChangeMirror) String() string {
 func (*ChangeMirror) ProtoMessage() {}
 
 func (x *ChangeMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[12]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1342,7 +1446,7 @@ func (x *ChangeMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMirror.ProtoReflect.Descriptor instead.
 func (*ChangeMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{12}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ChangeMirror) GetMirror() string {
@@ -1388,7 +1492,7 @@ type FinishPromotion struct {
 
 func (x *FinishPromotion) Reset() {
 	*x = FinishPromotion{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1400,7 +1504,7 @@ func (x *FinishPromotion) String() string {
 func (*FinishPromotion) ProtoMessage() {}
 
 func (x *FinishPromotion) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1413,7 +1517,7 @@ func (x *FinishPromotion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishPromotion.ProtoReflect.Descriptor instead.
 func (*FinishPromotion) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{13}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *FinishPromotion) GetTopicId() []byte {
@@ -1457,7 +1561,7 @@ type SetOffsetsAhead struct {
 
 func (x *SetOffsetsAhead) Reset() {
 	*x = SetOffsetsAhead{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1469,7 +1573,7 @@ func (x *SetOffsetsAhead) String() string {
 func (*SetOffsetsAhead) ProtoMessage() {}
 
 func (x *SetOffsetsAhead) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1482,7 +1586,7 @@ func (x *SetOffsetsAhead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOffsetsAhead.ProtoReflect.Descriptor instead.
 func (*SetOffsetsAhead) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SetOffsetsAhead) GetTerm() uint64 {
@@ -1513,7 +1617,7 @@ type MirrorFindings struct {
 
 func (x *MirrorFindings) Reset() {
 	*x = MirrorFindings{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1525,7 +1629,7 @@ func (x *MirrorFindings) String() string {
 func (*MirrorFindings) ProtoMessage() {}
 
 func (x *MirrorFindings) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1538,7 +1642,7 @@ func (x *MirrorFindings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings.ProtoReflect.Descriptor instead.
 func (*MirrorFindings) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MirrorFindings) GetMirror() string {
@@ -1582,7 +1686,7 @@ type SetMirrorFindings struct {
 
 func (x *SetMirrorFindings) Reset() {
 	*x = SetMirrorFindings{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1594,7 +1698,7 @@ func (x *SetMirrorFindings) String() string {
 func (*SetMirrorFindings) ProtoMessage() {}
 
 func (x *SetMirrorFindings) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1607,7 +1711,7 @@ func (x *SetMirrorFindings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMirrorFindings.ProtoReflect.Descriptor instead.
 func (*SetMirrorFindings) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SetMirrorFindings) GetTerm() uint64 {
@@ -1645,7 +1749,7 @@ type ReverseMirrorTopic struct {
 
 func (x *ReverseMirrorTopic) Reset() {
 	*x = ReverseMirrorTopic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1657,7 +1761,7 @@ func (x *ReverseMirrorTopic) String() string {
 func (*ReverseMirrorTopic) ProtoMessage() {}
 
 func (x *ReverseMirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1670,7 +1774,7 @@ func (x *ReverseMirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReverseMirrorTopic.ProtoReflect.Descriptor instead.
 func (*ReverseMirrorTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReverseMirrorTopic) GetMirror() string {
@@ -1741,7 +1845,7 @@ type ReportMirror struct {
 
 func (x *ReportMirror) Reset() {
 	*x = ReportMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1753,7 +1857,7 @@ func (x *ReportMirror) String() string {
 func (*ReportMirror) ProtoMessage() {}
 
 func (x *ReportMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1766,7 +1870,7 @@ func (x *ReportMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror.ProtoReflect.Descriptor instead.
 func (*ReportMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{18}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReportMirror) GetBrokerId() int32 {
@@ -1790,6 +1894,75 @@ func (x *ReportMirror) GetNowMs() int64 {
 	return 0
 }
 
+type MirrorCutover_Partition struct {
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Point        *MirrorPoint           `protobuf:"bytes,1,opt,name=point,proto3" json:"point,omitempty"`
+	OwnEpoch     int32                  `protobuf:"varint,2,opt,name=own_epoch,json=ownEpoch,proto3" json:"own_epoch,omitempty"`
+	AbortedCount int32                  `protobuf:"varint,3,opt,name=aborted_count,json=abortedCount,proto3" json:"aborted_count,omitempty"`
+	// The partition had a progress.
+	Reported      bool `protobuf:"varint,4,opt,name=reported,proto3" json:"reported,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorCutover_Partition) Reset() {
+	*x = MirrorCutover_Partition{}
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorCutover_Partition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorCutover_Partition) ProtoMessage() {}
+
+func (x *MirrorCutover_Partition) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorCutover_Partition.ProtoReflect.Descriptor instead.
+func (*MirrorCutover_Partition) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{2, 0}
+}
+
+func (x *MirrorCutover_Partition) GetPoint() *MirrorPoint {
+	if x != nil {
+		return x.Point
+	}
+	return nil
+}
+
+func (x *MirrorCutover_Partition) GetOwnEpoch() int32 {
+	if x != nil {
+		return x.OwnEpoch
+	}
+	return 0
+}
+
+func (x *MirrorCutover_Partition) GetAbortedCount() int32 {
+	if x != nil {
+		return x.AbortedCount
+	}
+	return 0
+}
+
+func (x *MirrorCutover_Partition) GetReported() bool {
+	if x != nil {
+		return x.Reported
+	}
+	return false
+}
+
 type MirrorSourceTopic_Config struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1801,7 +1974,7 @@ type MirrorSourceTopic_Config struct {
 
 func (x *MirrorSourceTopic_Config) Reset() {
 	*x = MirrorSourceTopic_Config{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1813,7 +1986,7 @@ func (x *MirrorSourceTopic_Config) String() string {
 func (*MirrorSourceTopic_Config) ProtoMessage() {}
 
 func (x *MirrorSourceTopic_Config) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1826,7 +1999,7 @@ func (x *MirrorSourceTopic_Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorSourceTopic_Config.ProtoReflect.Descriptor instead.
 func (*MirrorSourceTopic_Config) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{10, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{11, 0}
 }
 
 func (x *MirrorSourceTopic_Config) GetName() string {
@@ -1855,7 +2028,7 @@ type SetOffsetsAhead_Topic struct {
 
 func (x *SetOffsetsAhead_Topic) Reset() {
 	*x = SetOffsetsAhead_Topic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1867,7 +2040,7 @@ func (x *SetOffsetsAhead_Topic) String() string {
 func (*SetOffsetsAhead_Topic) ProtoMessage() {}
 
 func (x *SetOffsetsAhead_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1880,7 +2053,7 @@ func (x *SetOffsetsAhead_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOffsetsAhead_Topic.ProtoReflect.Descriptor instead.
 func (*SetOffsetsAhead_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15, 0}
 }
 
 func (x *SetOffsetsAhead_Topic) GetTopicId() []byte {
@@ -1918,7 +2091,7 @@ type MirrorFindings_Note struct {
 
 func (x *MirrorFindings_Note) Reset() {
 	*x = MirrorFindings_Note{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1930,7 +2103,7 @@ func (x *MirrorFindings_Note) String() string {
 func (*MirrorFindings_Note) ProtoMessage() {}
 
 func (x *MirrorFindings_Note) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1943,7 +2116,7 @@ func (x *MirrorFindings_Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings_Note.ProtoReflect.Descriptor instead.
 func (*MirrorFindings_Note) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16, 0}
 }
 
 func (x *MirrorFindings_Note) GetCheck() MirrorFindings_Check {
@@ -2001,7 +2174,7 @@ type MirrorFindings_LateWrites struct {
 
 func (x *MirrorFindings_LateWrites) Reset() {
 	*x = MirrorFindings_LateWrites{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2013,7 +2186,7 @@ func (x *MirrorFindings_LateWrites) String() string {
 func (*MirrorFindings_LateWrites) ProtoMessage() {}
 
 func (x *MirrorFindings_LateWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2026,7 +2199,7 @@ func (x *MirrorFindings_LateWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings_LateWrites.ProtoReflect.Descriptor instead.
 func (*MirrorFindings_LateWrites) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15, 1}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16, 1}
 }
 
 func (x *MirrorFindings_LateWrites) GetTopic() isMirrorFindings_LateWrites_Topic {
@@ -2116,7 +2289,7 @@ type MirrorFindings_Incarnation struct {
 
 func (x *MirrorFindings_Incarnation) Reset() {
 	*x = MirrorFindings_Incarnation{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2128,7 +2301,7 @@ func (x *MirrorFindings_Incarnation) String() string {
 func (*MirrorFindings_Incarnation) ProtoMessage() {}
 
 func (x *MirrorFindings_Incarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2141,7 +2314,7 @@ func (x *MirrorFindings_Incarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings_Incarnation.ProtoReflect.Descriptor instead.
 func (*MirrorFindings_Incarnation) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15, 2}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16, 2}
 }
 
 func (x *MirrorFindings_Incarnation) GetCheck() MirrorFindings_Check {
@@ -2195,7 +2368,7 @@ type ReportMirror_Partition struct {
 
 func (x *ReportMirror_Partition) Reset() {
 	*x = ReportMirror_Partition{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2207,7 +2380,7 @@ func (x *ReportMirror_Partition) String() string {
 func (*ReportMirror_Partition) ProtoMessage() {}
 
 func (x *ReportMirror_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2220,7 +2393,7 @@ func (x *ReportMirror_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror_Partition.ProtoReflect.Descriptor instead.
 func (*ReportMirror_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{18, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{19, 0}
 }
 
 func (x *ReportMirror_Partition) GetTopicId() []byte {
@@ -2359,7 +2532,7 @@ type ReportMirror_Aborting struct {
 
 func (x *ReportMirror_Aborting) Reset() {
 	*x = ReportMirror_Aborting{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2371,7 +2544,7 @@ func (x *ReportMirror_Aborting) String() string {
 func (*ReportMirror_Aborting) ProtoMessage() {}
 
 func (x *ReportMirror_Aborting) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2384,7 +2557,7 @@ func (x *ReportMirror_Aborting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror_Aborting.ProtoReflect.Descriptor instead.
 func (*ReportMirror_Aborting) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{18, 1}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{19, 1}
 }
 
 func (x *ReportMirror_Aborting) GetTransactions() []*MirrorTransaction {
@@ -2420,7 +2593,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	" \x01(\bR\x06paused\x12\x16\n" +
 	"\x06closed\x18\v \x01(\bR\x06closed\x12'\n" +
 	"\x0fadopted_entries\x18\f \x01(\bR\x0eadoptedEntries\x124\n" +
-	"\x16deleted_since_reversal\x18\r \x01(\bR\x14deletedSinceReversal\"\xd5\x02\n" +
+	"\x16deleted_since_reversal\x18\r \x01(\bR\x14deletedSinceReversal\"\x92\x03\n" +
 	"\vMirrorTopic\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12*\n" +
 	"\x11source_cluster_id\x18\x02 \x01(\tR\x0fsourceClusterId\x12&\n" +
@@ -2429,7 +2602,23 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x19\n" +
 	"\bsince_ms\x18\x06 \x01(\x03R\asinceMs\x12K\n" +
 	"\roffsets_ahead\x18\x1e \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\x12#\n" +
-	"\rwas_compacted\x18\x1f \x01(\bR\fwasCompacted\"\x87\x02\n" +
+	"\rwas_compacted\x18\x1f \x01(\bR\fwasCompacted\x12;\n" +
+	"\aearlier\x18  \x03(\v2!.chronik.cluster.v1.MirrorCutoverR\aearlier\"\xe2\x03\n" +
+	"\rMirrorCutover\x12\x16\n" +
+	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12*\n" +
+	"\x11source_cluster_id\x18\x02 \x01(\tR\x0fsourceClusterId\x12&\n" +
+	"\x0fsource_topic_id\x18\x03 \x01(\fR\rsourceTopicId\x125\n" +
+	"\x05state\x18\x04 \x01(\x0e2\x1f.chronik.cluster.v1.MirrorStateR\x05state\x12\x19\n" +
+	"\bsince_ms\x18\x05 \x01(\x03R\asinceMs\x12#\n" +
+	"\rwas_compacted\x18\x06 \x01(\bR\fwasCompacted\x12K\n" +
+	"\n" +
+	"partitions\x18\a \x03(\v2+.chronik.cluster.v1.MirrorCutover.PartitionR\n" +
+	"partitions\x1a\xa0\x01\n" +
+	"\tPartition\x125\n" +
+	"\x05point\x18\x01 \x01(\v2\x1f.chronik.cluster.v1.MirrorPointR\x05point\x12\x1b\n" +
+	"\town_epoch\x18\x02 \x01(\x05R\bownEpoch\x12#\n" +
+	"\raborted_count\x18\x03 \x01(\x05R\fabortedCount\x12\x1a\n" +
+	"\breported\x18\x04 \x01(\bR\breported\"\x87\x02\n" +
 	"\x12MirrorOffsetsAhead\x12N\n" +
 	"\texemption\x18\x01 \x01(\x0e20.chronik.cluster.v1.MirrorOffsetsAhead.ExemptionR\texemption\x12\x16\n" +
 	"\x06purged\x18\x02 \x01(\bR\x06purged\"\x88\x01\n" +
@@ -2621,7 +2810,7 @@ func file_chronik_cluster_v1_mirror_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_cluster_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_chronik_cluster_v1_mirror_proto_goTypes = []any{
 	(MirrorState)(0),                   // 0: chronik.cluster.v1.MirrorState
 	(MirrorPhase)(0),                   // 1: chronik.cluster.v1.MirrorPhase
@@ -2630,64 +2819,70 @@ var file_chronik_cluster_v1_mirror_proto_goTypes = []any{
 	(MirrorFindings_Check)(0),          // 4: chronik.cluster.v1.MirrorFindings.Check
 	(*Mirror)(nil),                     // 5: chronik.cluster.v1.Mirror
 	(*MirrorTopic)(nil),                // 6: chronik.cluster.v1.MirrorTopic
-	(*MirrorOffsetsAhead)(nil),         // 7: chronik.cluster.v1.MirrorOffsetsAhead
-	(*MirrorPoint)(nil),                // 8: chronik.cluster.v1.MirrorPoint
-	(*MirrorProgress)(nil),             // 9: chronik.cluster.v1.MirrorProgress
-	(*MirrorTransaction)(nil),          // 10: chronik.cluster.v1.MirrorTransaction
-	(*MirrorPartition)(nil),            // 11: chronik.cluster.v1.MirrorPartition
-	(*MirrorUndone)(nil),               // 12: chronik.cluster.v1.MirrorUndone
-	(*PutMirror)(nil),                  // 13: chronik.cluster.v1.PutMirror
-	(*DeleteMirror)(nil),               // 14: chronik.cluster.v1.DeleteMirror
-	(*MirrorSourceTopic)(nil),          // 15: chronik.cluster.v1.MirrorSourceTopic
-	(*SyncMirrorTopic)(nil),            // 16: chronik.cluster.v1.SyncMirrorTopic
-	(*ChangeMirror)(nil),               // 17: chronik.cluster.v1.ChangeMirror
-	(*FinishPromotion)(nil),            // 18: chronik.cluster.v1.FinishPromotion
-	(*SetOffsetsAhead)(nil),            // 19: chronik.cluster.v1.SetOffsetsAhead
-	(*MirrorFindings)(nil),             // 20: chronik.cluster.v1.MirrorFindings
-	(*SetMirrorFindings)(nil),          // 21: chronik.cluster.v1.SetMirrorFindings
-	(*ReverseMirrorTopic)(nil),         // 22: chronik.cluster.v1.ReverseMirrorTopic
-	(*ReportMirror)(nil),               // 23: chronik.cluster.v1.ReportMirror
-	(*MirrorSourceTopic_Config)(nil),   // 24: chronik.cluster.v1.MirrorSourceTopic.Config
-	(*SetOffsetsAhead_Topic)(nil),      // 25: chronik.cluster.v1.SetOffsetsAhead.Topic
-	(*MirrorFindings_Note)(nil),        // 26: chronik.cluster.v1.MirrorFindings.Note
-	(*MirrorFindings_LateWrites)(nil),  // 27: chronik.cluster.v1.MirrorFindings.LateWrites
-	(*MirrorFindings_Incarnation)(nil), // 28: chronik.cluster.v1.MirrorFindings.Incarnation
-	(*ReportMirror_Partition)(nil),     // 29: chronik.cluster.v1.ReportMirror.Partition
-	(*ReportMirror_Aborting)(nil),      // 30: chronik.cluster.v1.ReportMirror.Aborting
+	(*MirrorCutover)(nil),              // 7: chronik.cluster.v1.MirrorCutover
+	(*MirrorOffsetsAhead)(nil),         // 8: chronik.cluster.v1.MirrorOffsetsAhead
+	(*MirrorPoint)(nil),                // 9: chronik.cluster.v1.MirrorPoint
+	(*MirrorProgress)(nil),             // 10: chronik.cluster.v1.MirrorProgress
+	(*MirrorTransaction)(nil),          // 11: chronik.cluster.v1.MirrorTransaction
+	(*MirrorPartition)(nil),            // 12: chronik.cluster.v1.MirrorPartition
+	(*MirrorUndone)(nil),               // 13: chronik.cluster.v1.MirrorUndone
+	(*PutMirror)(nil),                  // 14: chronik.cluster.v1.PutMirror
+	(*DeleteMirror)(nil),               // 15: chronik.cluster.v1.DeleteMirror
+	(*MirrorSourceTopic)(nil),          // 16: chronik.cluster.v1.MirrorSourceTopic
+	(*SyncMirrorTopic)(nil),            // 17: chronik.cluster.v1.SyncMirrorTopic
+	(*ChangeMirror)(nil),               // 18: chronik.cluster.v1.ChangeMirror
+	(*FinishPromotion)(nil),            // 19: chronik.cluster.v1.FinishPromotion
+	(*SetOffsetsAhead)(nil),            // 20: chronik.cluster.v1.SetOffsetsAhead
+	(*MirrorFindings)(nil),             // 21: chronik.cluster.v1.MirrorFindings
+	(*SetMirrorFindings)(nil),          // 22: chronik.cluster.v1.SetMirrorFindings
+	(*ReverseMirrorTopic)(nil),         // 23: chronik.cluster.v1.ReverseMirrorTopic
+	(*ReportMirror)(nil),               // 24: chronik.cluster.v1.ReportMirror
+	(*MirrorCutover_Partition)(nil),    // 25: chronik.cluster.v1.MirrorCutover.Partition
+	(*MirrorSourceTopic_Config)(nil),   // 26: chronik.cluster.v1.MirrorSourceTopic.Config
+	(*SetOffsetsAhead_Topic)(nil),      // 27: chronik.cluster.v1.SetOffsetsAhead.Topic
+	(*MirrorFindings_Note)(nil),        // 28: chronik.cluster.v1.MirrorFindings.Note
+	(*MirrorFindings_LateWrites)(nil),  // 29: chronik.cluster.v1.MirrorFindings.LateWrites
+	(*MirrorFindings_Incarnation)(nil), // 30: chronik.cluster.v1.MirrorFindings.Incarnation
+	(*ReportMirror_Partition)(nil),     // 31: chronik.cluster.v1.ReportMirror.Partition
+	(*ReportMirror_Aborting)(nil),      // 32: chronik.cluster.v1.ReportMirror.Aborting
 }
 var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	0,  // 0: chronik.cluster.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorState
-	7,  // 1: chronik.cluster.v1.MirrorTopic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
-	2,  // 2: chronik.cluster.v1.MirrorOffsetsAhead.exemption:type_name -> chronik.cluster.v1.MirrorOffsetsAhead.Exemption
-	1,  // 3: chronik.cluster.v1.MirrorPartition.phase:type_name -> chronik.cluster.v1.MirrorPhase
-	9,  // 4: chronik.cluster.v1.MirrorPartition.progress:type_name -> chronik.cluster.v1.MirrorProgress
-	8,  // 5: chronik.cluster.v1.MirrorPartition.point:type_name -> chronik.cluster.v1.MirrorPoint
-	10, // 6: chronik.cluster.v1.MirrorPartition.aborted:type_name -> chronik.cluster.v1.MirrorTransaction
-	12, // 7: chronik.cluster.v1.MirrorPartition.undone:type_name -> chronik.cluster.v1.MirrorUndone
-	5,  // 8: chronik.cluster.v1.PutMirror.mirror:type_name -> chronik.cluster.v1.Mirror
-	24, // 9: chronik.cluster.v1.MirrorSourceTopic.configs:type_name -> chronik.cluster.v1.MirrorSourceTopic.Config
-	15, // 10: chronik.cluster.v1.SyncMirrorTopic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	3,  // 11: chronik.cluster.v1.ChangeMirror.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
-	8,  // 12: chronik.cluster.v1.FinishPromotion.source_ends:type_name -> chronik.cluster.v1.MirrorPoint
-	25, // 13: chronik.cluster.v1.SetOffsetsAhead.topics:type_name -> chronik.cluster.v1.SetOffsetsAhead.Topic
-	26, // 14: chronik.cluster.v1.MirrorFindings.notes:type_name -> chronik.cluster.v1.MirrorFindings.Note
-	27, // 15: chronik.cluster.v1.MirrorFindings.late_writes:type_name -> chronik.cluster.v1.MirrorFindings.LateWrites
-	28, // 16: chronik.cluster.v1.MirrorFindings.incarnations:type_name -> chronik.cluster.v1.MirrorFindings.Incarnation
-	20, // 17: chronik.cluster.v1.SetMirrorFindings.findings:type_name -> chronik.cluster.v1.MirrorFindings
-	8,  // 18: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	29, // 19: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
-	7,  // 20: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
-	4,  // 21: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
-	4,  // 22: chronik.cluster.v1.MirrorFindings.Incarnation.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
-	9,  // 23: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
-	30, // 24: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
-	8,  // 25: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
-	10, // 26: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	8,  // 1: chronik.cluster.v1.MirrorTopic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
+	7,  // 2: chronik.cluster.v1.MirrorTopic.earlier:type_name -> chronik.cluster.v1.MirrorCutover
+	0,  // 3: chronik.cluster.v1.MirrorCutover.state:type_name -> chronik.cluster.v1.MirrorState
+	25, // 4: chronik.cluster.v1.MirrorCutover.partitions:type_name -> chronik.cluster.v1.MirrorCutover.Partition
+	2,  // 5: chronik.cluster.v1.MirrorOffsetsAhead.exemption:type_name -> chronik.cluster.v1.MirrorOffsetsAhead.Exemption
+	1,  // 6: chronik.cluster.v1.MirrorPartition.phase:type_name -> chronik.cluster.v1.MirrorPhase
+	10, // 7: chronik.cluster.v1.MirrorPartition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	9,  // 8: chronik.cluster.v1.MirrorPartition.point:type_name -> chronik.cluster.v1.MirrorPoint
+	11, // 9: chronik.cluster.v1.MirrorPartition.aborted:type_name -> chronik.cluster.v1.MirrorTransaction
+	13, // 10: chronik.cluster.v1.MirrorPartition.undone:type_name -> chronik.cluster.v1.MirrorUndone
+	5,  // 11: chronik.cluster.v1.PutMirror.mirror:type_name -> chronik.cluster.v1.Mirror
+	26, // 12: chronik.cluster.v1.MirrorSourceTopic.configs:type_name -> chronik.cluster.v1.MirrorSourceTopic.Config
+	16, // 13: chronik.cluster.v1.SyncMirrorTopic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	3,  // 14: chronik.cluster.v1.ChangeMirror.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
+	9,  // 15: chronik.cluster.v1.FinishPromotion.source_ends:type_name -> chronik.cluster.v1.MirrorPoint
+	27, // 16: chronik.cluster.v1.SetOffsetsAhead.topics:type_name -> chronik.cluster.v1.SetOffsetsAhead.Topic
+	28, // 17: chronik.cluster.v1.MirrorFindings.notes:type_name -> chronik.cluster.v1.MirrorFindings.Note
+	29, // 18: chronik.cluster.v1.MirrorFindings.late_writes:type_name -> chronik.cluster.v1.MirrorFindings.LateWrites
+	30, // 19: chronik.cluster.v1.MirrorFindings.incarnations:type_name -> chronik.cluster.v1.MirrorFindings.Incarnation
+	21, // 20: chronik.cluster.v1.SetMirrorFindings.findings:type_name -> chronik.cluster.v1.MirrorFindings
+	9,  // 21: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	31, // 22: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
+	9,  // 23: chronik.cluster.v1.MirrorCutover.Partition.point:type_name -> chronik.cluster.v1.MirrorPoint
+	8,  // 24: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
+	4,  // 25: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
+	4,  // 26: chronik.cluster.v1.MirrorFindings.Incarnation.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
+	10, // 27: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	32, // 28: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
+	9,  // 29: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
+	11, // 30: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
+	31, // [31:31] is the sub-list for method output_type
+	31, // [31:31] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_mirror_proto_init() }
@@ -2695,13 +2890,13 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 	if File_chronik_cluster_v1_mirror_proto != nil {
 		return
 	}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[6].OneofWrappers = []any{}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[19].OneofWrappers = []any{}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[22].OneofWrappers = []any{
+	file_chronik_cluster_v1_mirror_proto_msgTypes[7].OneofWrappers = []any{}
+	file_chronik_cluster_v1_mirror_proto_msgTypes[21].OneofWrappers = []any{}
+	file_chronik_cluster_v1_mirror_proto_msgTypes[24].OneofWrappers = []any{
 		(*MirrorFindings_LateWrites_TopicId)(nil),
 		(*MirrorFindings_LateWrites_Uncopied)(nil),
 	}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[24].OneofWrappers = []any{
+	file_chronik_cluster_v1_mirror_proto_msgTypes[26].OneofWrappers = []any{
 		(*ReportMirror_Partition_RaiseEpoch)(nil),
 		(*ReportMirror_Partition_Stop)(nil),
 		(*ReportMirror_Partition_Aborting)(nil),
@@ -2714,7 +2909,7 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_mirror_proto_rawDesc), len(file_chronik_cluster_v1_mirror_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

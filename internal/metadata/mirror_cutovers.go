@@ -1,0 +1,90 @@
+package metadata
+
+import (
+	"slices"
+
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// A failback can make a topic a copy of a third cluster. Its earlier source may still have records that this cluster lacks,
+// so the topic keeps that cutover.
+
+// MirroredBy reports whether m copies the topic, or has done so until a cutover. t may be nil.
+func (t *Topic) MirroredBy(m *clusterv1.Mirror) bool {
+	switch {
+	case t == nil || t.Mirror == nil || m == nil:
+		return false
+	case t.Mirror.GetSourceClusterId() == m.GetSourceClusterId():
+		return t.Mirror.GetMirror() == m.GetName()
+	}
+	return t.earlierCutover(m.GetSourceClusterId()).GetMirror() == m.GetName()
+}
+
+// SeenFrom returns the topic with the states of its last mirroring from a source cluster, or nil. The result is only for
+// comparisons with that source, because it hides that a later mirror has made the topic read-only.
+func (t *Topic) SeenFrom(source string) *Topic {
+	if t.Mirror != nil && t.Mirror.GetSourceClusterId() == source {
+		return t
+	}
+	c := t.earlierCutover(source)
+	if c == nil {
+		return nil
+	}
+	seen := *t
+	seen.Mirror = &clusterv1.MirrorTopic{
+		Mirror: c.GetMirror(), SourceClusterId: source, SourceTopicId: c.GetSourceTopicId(),
+		State: c.GetState(), SinceMs: c.GetSinceMs(), WasCompacted: c.GetWasCompacted(),
+	}
+	seen.Partitions = make([]*Partition, len(t.Partitions))
+	for i, current := range t.Partitions {
+		p := *current
+		p.mirror = nil
+		if i < len(c.GetPartitions()) {
+			p.mirror = stateAfterCutover(c.GetPartitions()[i])
+		}
+		seen.Partitions[i] = &p
+	}
+	return &seen
+}
+
+func stateAfterCutover(p *clusterv1.MirrorCutover_Partition) *clusterv1.MirrorPartition {
+	state := &clusterv1.MirrorPartition{Point: p.GetPoint(), OwnEpoch: p.GetOwnEpoch(), AbortedCount: p.GetAbortedCount()}
+	if p.GetReported() {
+		state.Progress = &clusterv1.MirrorProgress{}
+	}
+	return state
+}
+
+func (t *Topic) earlierCutover(source string) *clusterv1.MirrorCutover {
+	for _, c := range t.Mirror.GetEarlier() {
+		if c.GetSourceClusterId() == source {
+			return c
+		}
+	}
+	return nil
+}
+
+// CutoversExcept returns the cutovers that a writable topic keeps when it becomes a copy of source.
+func (t *Topic) CutoversExcept(source string) []*clusterv1.MirrorCutover {
+	cutovers := slices.Clone(t.Mirror.GetEarlier())
+	if t.Mirror != nil {
+		cutovers = append(cutovers, t.lastCutover())
+	}
+	return slices.DeleteFunc(cutovers, func(c *clusterv1.MirrorCutover) bool { return c.GetSourceClusterId() == source })
+}
+
+func (t *Topic) lastCutover() *clusterv1.MirrorCutover {
+	c := &clusterv1.MirrorCutover{
+		Mirror: t.Mirror.GetMirror(), SourceClusterId: t.Mirror.GetSourceClusterId(), SourceTopicId: t.Mirror.GetSourceTopicId(),
+		State: t.Mirror.GetState(), SinceMs: t.Mirror.GetSinceMs(), WasCompacted: t.Mirror.GetWasCompacted(),
+	}
+	for _, p := range t.Partitions {
+		if p.mirror == nil {
+			break
+		}
+		c.Partitions = append(c.Partitions, &clusterv1.MirrorCutover_Partition{
+			Point: p.mirror.GetPoint(), OwnEpoch: p.mirror.GetOwnEpoch(), AbortedCount: p.mirror.GetAbortedCount(), Reported: p.mirror.GetProgress() != nil,
+		})
+	}
+	return c
+}
