@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -191,6 +192,12 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		r.Warn(fmt.Sprintf("mirror %s copies none of the other cluster's new topics, because that cluster has no single mirror whose "+
 			"patterns it could take; a mirror that reverses it inherits its patterns, and protects no new topics either; select them with --topics, or afterward with 'chronik-server mirror alter %[1]s --topics'", name))
 	}
+	if plan.GetOmitsAcls() {
+		r.Warn(omittedEntries(name, "ACLs"))
+	}
+	if plan.GetOmitsQuotas() {
+		r.Warn(omittedEntries(name, "quotas"))
+	}
 	if plan.GetMirror().GetPaused() {
 		r.warnOfPause(name)
 	}
@@ -235,6 +242,11 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		r.Warn(doubt)
 	}
 	return result, err
+}
+
+func omittedEntries(mirror, kind string) string {
+	return fmt.Sprintf("the other cluster has copied the %[1]s from this one, but mirror %[2]s does not copy their changes back; "+
+		"add --%[3]s, or run 'chronik-server mirror alter %[2]s --%[3]s' if that mirror exists", kind, mirror, strings.ToLower(kind))
 }
 
 // adviseOnExistingMirror names the steps without which the mirror would not copy a topic: it remembers the deletion of a

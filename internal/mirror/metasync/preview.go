@@ -127,7 +127,7 @@ func ReadUnselected(ctx context.Context, client *source.Client, m *clusterv1.Mir
 	return ids, nil
 }
 
-// ReadValues returns the source's values of some quotas and group properties, and possibly of others. It omits the groups
+// ReadValues returns those of some entries that the source has, and possibly others. It omits the groups
 // that the source does not describe.
 func ReadValues(ctx context.Context, client *source.Client, entries []metadata.MirrorEntry) (mirror.Entries, error) {
 	values := mirror.Entries{}
@@ -137,6 +137,15 @@ func ReadValues(ctx context.Context, client *source.Client, entries []metadata.M
 			return nil, err
 		}
 		values = quotaValues(quotas)
+	}
+	if slices.ContainsFunc(entries, metadata.MirrorEntry.IsACL) {
+		bindings, err := listACLs(ctx, client)
+		if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
+			return nil, err
+		}
+		for b := range bindings {
+			values[metadata.MirrorEntry{ACL: b}] = mirror.Value{}
+		}
 	}
 	var groups []string
 	for _, e := range entries {

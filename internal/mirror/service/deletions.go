@@ -11,12 +11,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/metasync"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // entriesPerCommand keeps the records of a command within one metadata entry.
 const entriesPerCommand = 200
+
+const revival = "this cluster has deleted the %v since it was copied, and the mirror revives it; to keep it deleted, delete it in the other cluster"
 
 // addReleasedEntries reports what this cluster has kept and deleted of the entries that a mirror has seen at its source.
 func addReleasedEntries(img *metadata.Image, m *clusterv1.Mirror, result *adminv1.DescribeCutoversResponse) {
@@ -66,7 +69,7 @@ func planDeletions(
 	for _, message := range other.GetEntries() {
 		e := metadata.MirrorEntryOf(message)
 		if _, exists := img.Entry(e); !exists && m != nil && img.CopiesEntry(m, e) && selection.Entry(img, m.GetName(), e) {
-			show(message, "this cluster has deleted the %v since it was copied, and the mirror revives it; to keep it deleted, delete it in the other cluster")
+			show(message, revival)
 		}
 	}
 	// A failback that is repeated after a timeout continues with the entries that the mirror does not own yet.
@@ -86,6 +89,32 @@ func planDeletions(
 		return commands, nil
 	}
 	return slices.Insert(commands, first, adoptions...), nil
+}
+
+// addRevivals adds the revived entries that only this cluster has a record of: those that a drill has deleted, and those that
+// an earlier failback has left in the other cluster.
+func addRevivals(ctx context.Context, client *source.Client, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) error {
+	selection, err := mirror.NewSelection(plan.GetMirror())
+	if err != nil || len(plan.GetTopics()) == 0 {
+		return err
+	}
+	shown := map[metadata.MirrorEntry]bool{}
+	for _, change := range plan.GetDeletions() {
+		shown[metadata.MirrorEntryOf(change.GetEntry())] = true
+	}
+	entries := mirror.RevivableEntries(img, plan.GetMirror(), selection, topicNames(plan.GetTopics()))
+	entries = slices.DeleteFunc(entries, func(e metadata.MirrorEntry) bool { return shown[e] })
+	values, err := metasync.ReadValues(ctx, client, entries)
+	for _, e := range entries {
+		format := revival
+		if err != nil { // the mirror may lack a permission that it regains later
+			format = "this cluster has deleted the %v since it was copied, and the mirror revives it if the other cluster has it"
+		} else if _, exists := values[e]; !exists {
+			continue
+		}
+		plan.Deletions = append(plan.Deletions, &adminv1.ReverseMirrorResponse_EntryChange{Entry: e.Message(), Description: fmt.Sprintf(format, e)})
+	}
+	return nil
 }
 
 // wasDeleted reports whether the mirror's topic of this name was deleted after its cutover, and the name is free.

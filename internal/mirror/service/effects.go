@@ -237,7 +237,7 @@ func (s *Service) addPreview(ctx context.Context, client *source.Client, img *me
 		return err
 	}
 	s.addSchemaChanges(ctx, client, img, plan)
-	return nil
+	return addRevivals(ctx, client, img, plan)
 }
 
 // addConfigChanges finds the settings that the other cluster's replace. That cluster may lack a late change, such as a

@@ -90,6 +90,8 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 			return nil, nil, err
 		}
 	}
+	result.OmitsAcls = !m.GetAcls() && slices.ContainsFunc(other.GetMirrors(), (*clusterv1.Mirror).GetAcls)
+	result.OmitsQuotas = !m.GetQuotas() && slices.ContainsFunc(other.GetMirrors(), (*clusterv1.Mirror).GetQuotas)
 	if err := s.addUnrelated(ctx, client, img, m, len(req.GetTopics()) > 0, other, result); err != nil {
 		return nil, nil, err
 	}
@@ -357,7 +359,8 @@ func isComplete(t *adminv1.MirroredTopic) bool {
 
 // tookOverLater reports whether the latest cutover of a topic was from the other cluster to this one.
 func tookOverLater(local *metadata.Topic, remote *adminv1.MirroredTopic, otherID string) bool {
-	return local.Mirror.GetSourceClusterId() == otherID && cutOverLater(local, remote)
+	seen := local.SeenFrom(otherID)
+	return seen != nil && cutOverLater(seen, remote)
 }
 
 // cutOverLater reports whether the local cutover is the later one. After a failback, the other cluster keeps its old

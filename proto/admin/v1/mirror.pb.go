@@ -1320,6 +1320,9 @@ type ReverseMirrorResponse struct {
 	// The other cluster's groups that have offsets in the topics, and that the mirror does not select. Only without accept, and
 	// without leftover_groups_error.
 	UnselectedGroups [][]byte `protobuf:"bytes,55,rep,name=unselected_groups,json=unselectedGroups,proto3" json:"unselected_groups,omitempty"`
+	// A mirror of the other cluster has copied ACLs or quotas from this one, but the mirror of the failback does not copy them back.
+	OmitsAcls   bool `protobuf:"varint,56,opt,name=omits_acls,json=omitsAcls,proto3" json:"omits_acls,omitempty"`
+	OmitsQuotas bool `protobuf:"varint,57,opt,name=omits_quotas,json=omitsQuotas,proto3" json:"omits_quotas,omitempty"`
 	// The quotas and group properties whose values the other cluster's replace. Only without accept.
 	EntryChanges  []*ReverseMirrorResponse_EntryChange `protobuf:"bytes,46,rep,name=entry_changes,json=entryChanges,proto3" json:"entry_changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1487,6 +1490,20 @@ func (x *ReverseMirrorResponse) GetUnselectedGroups() [][]byte {
 		return x.UnselectedGroups
 	}
 	return nil
+}
+
+func (x *ReverseMirrorResponse) GetOmitsAcls() bool {
+	if x != nil {
+		return x.OmitsAcls
+	}
+	return false
+}
+
+func (x *ReverseMirrorResponse) GetOmitsQuotas() bool {
+	if x != nil {
+		return x.OmitsQuotas
+	}
+	return false
 }
 
 func (x *ReverseMirrorResponse) GetEntryChanges() []*ReverseMirrorResponse_EntryChange {
@@ -2682,7 +2699,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\n" +
 	"SavedTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
-	"\blog_ends\x18\x02 \x03(\x03R\alogEnds\"\xd0\f\n" +
+	"\blog_ends\x18\x02 \x03(\x03R\alogEnds\"\x92\r\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
@@ -2706,7 +2723,10 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\n" +
 	"unselected\x186 \x03(\tR\n" +
 	"unselected\x12+\n" +
-	"\x11unselected_groups\x187 \x03(\fR\x10unselectedGroups\x12X\n" +
+	"\x11unselected_groups\x187 \x03(\fR\x10unselectedGroups\x12\x1d\n" +
+	"\n" +
+	"omits_acls\x188 \x01(\bR\tomitsAcls\x12!\n" +
+	"\fomits_quotas\x189 \x01(\bR\vomitsQuotas\x12X\n" +
 	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\x9e\x03\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +

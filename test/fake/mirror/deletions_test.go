@@ -125,7 +125,52 @@ func TestAFailbackShowsTheACLsThatItRevives(t *testing.T) {
 			plan, err := mirrors.Reverse(src.Ctx, src.Kafka, &adminv1.ReverseMirrorRequest{Mirror: m})
 			src.Must(err)
 			wantText(t, mirrors.Descriptions(plan.GetDeletions()), want)
+			if plan.GetOmitsAcls() == m.GetAcls() || plan.GetOmitsQuotas() {
+				t.Errorf("with --acls=%t, the plan omits ACLs: %t, and quotas: %t", m.GetAcls(), plan.GetOmitsAcls(), plan.GetOmitsQuotas())
+			}
 		}
+	})
+}
+
+func TestTheStandbyShowsTheRevokedACLsThatItRevives(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		secured := testcluster.Options{Properties: map[string]string{
+			"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
+		}}
+		src, dst := startPair(t, secured, secured)
+		src.CreateTopic("orders", 1, -1)
+		for _, user := range []string{"contractor", "former"} {
+			_, err := src.Admin.CreateACLs(src.Ctx, readerOfOrders(user))
+			src.Must(err)
+		}
+		m := everything()
+		m.Acls = true
+		dst.Must(dst.tryCreate(m))
+		dst.AwaitImage("the ACLs", func(img *metadata.Image) bool { return img.ACLs().Len() == 2 })
+		awaitCopied(src, dst, "orders")
+		dst.failOver("orders")
+		revoke := func(c *cluster, user string) {
+			_, err := c.Admin.DeleteACLs(c.Ctx, readerOfOrders(user))
+			c.Must(err)
+		}
+		revoke(dst, "contractor")
+		revoke(dst, "former")
+		revoke(src, "former")
+		const onlyContractor = `^\[this cluster has deleted [^;]*contractor[^;]* the mirror revives it;[^;]*\]$`
+		plan, err := dst.undo(false)
+		dst.Must(err)
+		wantText(t, mirrors.Descriptions(plan.GetDeletions()), onlyContractor)
+
+		// A mirror that is created instead of reversed does not adopt the ACL, so the former source keeps it.
+		_, err = src.Admin.DeleteTopic(src.Ctx, "orders")
+		src.Must(err)
+		src.Must(src.tryCreate(m))
+		awaitCopied(dst, src, "orders")
+		src.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		src.awaitWritable("orders")
+		plan, err = dst.reverse(false)
+		dst.Must(err)
+		wantText(t, mirrors.Descriptions(plan.GetDeletions()), onlyContractor)
 	})
 }
 
