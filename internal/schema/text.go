@@ -1,7 +1,6 @@
 package schema
 
 import (
-	"bytes"
 	"errors"
 	"hash/maphash"
 	"regexp"
@@ -16,16 +15,15 @@ import (
 
 // SameText reports whether two schemas differ at most in white space, in the order of JSON members, and in the spelling of
 // floating-point numbers, which include integers beyond 64 bits. It does not require valid schemas.
-func SameText(a, b string) bool {
-	if a == b {
-		return true
+func SameText(a, b string) bool { return a == b || Unified(a) == Unified(b) }
+
+// Unified returns one text for all schemas that SameText considers equal. Stored digests cover it, so it must not change.
+func Unified(text string) string {
+	value, err := input.ParseJSON([]byte(text))
+	if err != nil {
+		return strings.Join(strings.Fields(text), " ")
 	}
-	valueA, errA := input.ParseJSON([]byte(a))
-	valueB, errB := input.ParseJSON([]byte(b))
-	if errA == nil && errB == nil {
-		return bytes.Equal(unifyFloats(valueA.Append(nil, true)), unifyFloats(valueB.Append(nil, true)))
-	}
-	return strings.Join(strings.Fields(a), " ") == strings.Join(strings.Fields(b), " ")
+	return string(unifyFloats(value.Append(nil, true)))
 }
 
 // InJavaOrder sorts the members of a normalized JSON schema by UTF-16 units, as Confluent does. Chronik sorts them by code points,

@@ -47,6 +47,13 @@ func (c *Content) digest() string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
+// unifiedDigest is a digest without what Karapace changes if it registers a deleted schema of Confluent again: the order of
+// members, the spelling of numbers, and the metadata.
+func (c *Content) unifiedDigest() string {
+	unified := Content{Type: c.Type, References: sortedByName(c.References), RuleSet: c.RuleSet, Text: schema.Unified(c.Text)}
+	return unified.digest()
+}
+
 // guid returns the GUID that Confluent's registry derives from the same content. It is an MD5 of the fields without
 // delimiters, so different contents can have the same.
 func (c *Content) guid() string { return hasher{}.guid(c) }

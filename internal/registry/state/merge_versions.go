@@ -218,9 +218,7 @@ func (m *merger) noteRevived(v *Version) {
 func (m *merger) deletion(v *Version) []coordinator.Record {
 	records := []coordinator.Record{v.recordKey().tombstone()}
 	if m.from.Schema(v.ID) == nil && !m.local.usedOutside(v.ID, map[*Version]bool{v: true}, All) {
-		retired := m.local.retired(m.local.SchemaOf(v))
-		retired.ByMirror = true
-		records = append(records, retired.record())
+		records = append(records, m.local.retiredByMirror(m.local.SchemaOf(v)).record())
 	}
 	return records
 }
@@ -267,10 +265,7 @@ func (m *merger) addVersion(v *Version) (conflict string) {
 		return ""
 	}
 	if m.hasTwoMeanings(v) {
-		if m.local.Schema(v.ID) == nil {
-			return "its ID belongs to another schema that was deleted permanently, here or in a source, so its records do not decode"
-		}
-		return "its ID belongs to another schema here, so its records decode with the wrong one"
+		return m.describeMeanings(v)
 	}
 	old := m.local.versions.get(v.key())
 	switch {
@@ -302,6 +297,21 @@ func (m *merger) addVersion(v *Version) (conflict string) {
 		return "its version number is taken here"
 	}
 	return m.insert(moved)
+}
+
+// describeMeanings explains a conflict that hasTwoMeanings has found.
+func (m *merger) describeMeanings(v *Version) string {
+	ours := m.local.Schema(v.ID)
+	if ours == nil {
+		return "its ID belongs to another schema that was deleted permanently, here or in a source, so its records do not decode"
+	}
+	const conflict = "its ID belongs to another schema here, so its records decode with the wrong one"
+	i := slices.IndexFunc(ours.References, m.leadsElsewhere)
+	if i < 0 || !sameSchema(ours, m.from.SchemaOf(v)) {
+		return conflict
+	}
+	r := ours.References[i]
+	return fmt.Sprintf("%s: it references version %d of subject %q, which differs between the clusters", conflict, r.Version, r.Subject)
 }
 
 // isAddedAgain reports whether the source has deleted and restored a version between two merges. The copy needs the new time, or

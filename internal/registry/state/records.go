@@ -95,6 +95,8 @@ type Schema struct {
 	Closure string `json:"closure,omitempty"`
 	// ByMirror means that a mirror has retired the schema, so it returns if the source imports it again.
 	ByMirror bool `json:"byMirror,omitempty"`
+	// Unified is the unifiedDigest of a schema that a mirror has retired. Like mirrors, it requires metadata.LevelStandby.
+	Unified string `json:"unified,omitempty"`
 
 	digest  string
 	outline string

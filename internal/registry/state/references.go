@@ -32,6 +32,13 @@ func (s *State) retired(stored *Schema) *Schema {
 	return rest
 }
 
+// retiredByMirror is retired for a schema that the source of a mirror has deleted, and may restore.
+func (s *State) retiredByMirror(stored *Schema) *Schema {
+	rest := s.retired(stored)
+	rest.ByMirror, rest.Unified = true, stored.unifiedDigest()
+	return rest
+}
+
 // closure returns a digest of all schemas that references lead to, or "" if there are none.
 func (s *State) closure(references []Reference) string {
 	if len(references) == 0 {

@@ -158,7 +158,7 @@ func (t *Translation) removeDeleted() {
 			continue
 		}
 		if t.purged[v.ID] != "" {
-			t.apply(t.state.retired(t.state.SchemaOf(v)).record())
+			t.apply(t.state.retiredByMirror(t.state.SchemaOf(v)).record())
 		} else { // its version was overwritten, so a merge must keep the ID readable
 			t.apply(Key{Kind: KindSchema, Number: v.ID}.tombstone())
 		}
@@ -225,6 +225,19 @@ func (t *Translation) translate(v *schemalog.Version) (*Schema, error) {
 	if v.ByKarapace() && c.addsPlaceholders(sub) { // Karapace serves map entries as ordinary messages, which JavaScript counts
 		guid = c.guid()
 	}
+	if ours := t.local.Assigned(v.ID); v.ByKarapace() && t.restores(*sub, ours) {
+		guid = ours.GUID // a merge then recognizes the schema
+	}
 	source, err := sourceOf(sub, c, guid)
 	return &Schema{ID: v.ID, GUID: guid, Content: c.Content, Unparsed: c.parsed == nil, Source: source}, err
+}
+
+// restores reports whether an import has the schema that a mirror has retired under its ID, possibly in another registry's form.
+func (t *Translation) restores(sub Submission, ours *Schema) bool {
+	if ours == nil || ours.Unified == "" {
+		return false
+	}
+	sub.Normalize = false
+	c, err := t.state.compileImport(&sub)
+	return err == nil && c.unifiedDigest() == ours.Unified
 }

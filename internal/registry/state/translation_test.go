@@ -237,3 +237,55 @@ func TestAMirrorNamesTheProtobufKeysThatKarapaceHasInTwoSpellings(t *testing.T) 
 	a.sync()
 	wantFindings(t, a.omitted.Notes, `Protobuf file in subject "a-key"`)
 }
+
+func TestAMirrorRestoresADeletedIDThatKarapaceAssignsAgain(t *testing.T) {
+	const (
+		properties = `"metadata":{"properties":{"owner":"shop"}},`
+		rules      = `"ruleSet":{"domainRules":[{"name":"r","kind":"TRANSFORM","mode":"WRITEREAD","type":"ENCRYPT"}]},`
+	)
+	for name, c := range map[string]struct {
+		kind, contract, confluent, karapace string
+		conflicts                           bool
+	}{
+		"JSON":     {kind: "JSON", confluent: `{"type":"object","title":"K"}`, karapace: `{"title":"K","type":"object"}`},
+		"numbers":  {kind: "JSON", confluent: `{"maximum":1.50,"minimum":1E-7}`, karapace: `{"maximum":1.5,"minimum":1e-07}`},
+		"Avro":     {kind: "AVRO", confluent: `{"type":"int","z":1,"a":2}`, karapace: `{"a":2,"type":"int","z":1}`},
+		"metadata": {kind: "PROTOBUF", contract: properties, confluent: "message K {}", karapace: "message K {\n}\n"},
+		"rules":    {kind: "JSON", contract: rules, confluent: `{"type":"object"}`, karapace: `{"type":"object"}`, conflicts: true},
+		"another":  {kind: "JSON", confluent: `{"type":"object","title":"K"}`, karapace: `{"title":"L","type":"object"}`, conflicts: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, b := newOtherRegistry(t)
+			a.put("SCHEMA", "s", fmt.Sprintf(`{"id":1,%s"schemaType":%q,"schema":%q}`, c.contract, c.kind, c.confluent))
+			a.sync()
+			guid := b.Schema(1).GUID
+			for range 2 {
+				a.put("SCHEMA", "s", "")
+				a.sync()
+				b.want("")
+				a.restart() // compaction leaves only the next record
+				a.put("SCHEMA", "s", fmt.Sprintf(`{"id":1,"schema":%q,"schemaType":%q}`, c.karapace, c.kind))
+				if c.conflicts {
+					wantFindings(t, a.sync().Conflicts, "its ID belongs to another schema that was deleted")
+					return
+				}
+				wantFindings(t, a.sync().Conflicts)
+				b.want("*s/1=1")
+				if got := b.Schema(1).GUID; got != guid {
+					t.Errorf("the GUID has changed from %s to %s", guid, got)
+				}
+			}
+		})
+	}
+}
+
+func TestAMirrorNamesTheReferenceThatConfluentHasReplaced(t *testing.T) {
+	a, _ := newOtherRegistry(t)
+	a.add("base", 1, 1, recordSchema("x"), "")
+	a.addReferrer(2, 1)
+	a.sync()
+	a.put("DELETE_SUBJECT", "user", "{}")
+	a.put("SCHEMA", "base", "")
+	a.add("base", 1, 3, recordSchema("y"), "")
+	wantFindings(t, a.sync().Conflicts, `it references version 1 of subject "base", which differs between the clusters`)
+}
