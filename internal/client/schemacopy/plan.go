@@ -228,7 +228,7 @@ func newPlan(from, to *snapshot) *Plan {
 		p.adaptEmptyMetadata()
 		p.adaptProtobuf()
 	}
-	if mode := to.subjects[subjects.Global].mode; strings.HasPrefix(mode, subjects.ReadOnly) && !p.Empty() {
+	if mode := to.subjects[subjects.Global].mode; !p.isAllowedIn(mode) {
 		p.Conflicts = append(p.Conflicts, "the destination is in the mode "+mode)
 	}
 	return p
@@ -283,7 +283,7 @@ func (p *Plan) reserve(highest int) {
 		room = max(room, schema.RoomAbove(int32(from.idFloor)))
 	}
 	reserved := int(room)
-	switch mode := to.subjects[subjects.Global].mode; {
+	switch {
 	case reserved <= highest:
 		return
 	case len(p.Imports) > 0:
@@ -296,9 +296,9 @@ func (p *Plan) reserve(highest int) {
 		return
 	case from.endsInReservation && to.maxID > 0 && int(schema.RoomAbove(int32(to.maxID))) <= from.maxID:
 		return // the source has left room for the destination, and copies in both directions must not use up the IDs
-	case strings.HasPrefix(mode, subjects.ReadOnly) && from.maxID <= highest:
-		p.Warnings = append(p.Warnings, fmt.Sprintf("not reserving the source's next IDs, because the destination is in the mode %s; "+
-			"if you make it writable, repeat the copy before applications register schemas there", mode))
+	case to.subjects[subjects.Global].mode == subjects.ReadOnlyOverride && from.maxID <= highest:
+		p.Warnings = append(p.Warnings, "not reserving the source's next IDs, because the destination is in the mode READONLY_OVERRIDE; "+
+			"before you make it writable, set the mode READONLY, and repeat the copy")
 		return
 	}
 	p.ReservedID = reserved
@@ -316,8 +316,22 @@ func (p *Plan) hasReserved() bool {
 }
 
 // Empty reports whether the plan has no writes.
-func (p *Plan) Empty() bool {
-	return len(p.Imports)+len(p.Deletions)+len(p.Settings)+len(p.RetiredIDs)+p.ReservedID == 0
+func (p *Plan) Empty() bool { return p.ReservedID == 0 && !p.changesContent() }
+
+func (p *Plan) changesContent() bool {
+	return len(p.Imports)+len(p.Deletions)+len(p.Settings)+len(p.RetiredIDs) > 0
+}
+
+// isAllowedIn reports whether a global mode of the destination permits the plan. READONLY permits a reservation, which changes
+// nothing that clients use, and whose subject has a separate mode.
+func (p *Plan) isAllowedIn(mode string) bool {
+	switch mode {
+	case subjects.ReadOnly:
+		return !p.changesContent()
+	case subjects.ReadOnlyOverride:
+		return p.Empty()
+	}
+	return true
 }
 
 // conflictf records a conflict. It stops the whole copy of a running registry, but only one subject of a topic.

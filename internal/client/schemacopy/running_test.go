@@ -194,6 +194,7 @@ func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
 	chronik := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{}})
 	flooredChronik := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{}, "/chronik/id-floor": map[string]int{"idFloor": 300_000}})
 	readOnly := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{}, "/mode": map[string]string{"mode": subjects.ReadOnly}})
+	override := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{}, "/mode": map[string]string{"mode": subjects.ReadOnlyOverride}})
 	copied := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{reservation}})
 	copiedToo := registry(map[string]any{"/chronik/retired-ids": []subjects.Version{reservation}})
 	for name, c := range map[string]struct {
@@ -211,7 +212,8 @@ func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
 		"both beside high IDs":     {floored(300_000), flooredChronik, 400_000},
 		"source that has evaded":   {floored(200_000), copied, 0},
 		"empty copy of another":    {fixedRegistry(t, map[string]any{"/subjects": []string{}, "/chronik/retired-ids": []subjects.Version{reservation}}), empty, 300_000},
-		"read-only destination":    {confluent, readOnly, 0},
+		"read-only destination":    {confluent, readOnly, 100_000},
+		"overridden modes":         {confluent, override, 0},
 	} {
 		plan, err := Prepare(t.Context(), c.from, c.to)
 		if err != nil {
@@ -220,8 +222,21 @@ func TestACopyLeavesRoomForTheSourcesNextIDs(t *testing.T) {
 		if plan.ReservedID != c.want || len(plan.Conflicts) > 0 {
 			t.Errorf("%s: reserves %d, want %d; conflicts %q", name, plan.ReservedID, c.want, plan.Conflicts)
 		}
-		if warned := len(plan.Warnings) > 0; warned != (name == "read-only destination") {
+		if warned := len(plan.Warnings) > 0; warned != (name == "overridden modes") {
 			t.Errorf("%s: warnings %q", name, plan.Warnings)
+		}
+	}
+}
+
+func TestAReadOnlyDestinationGetsNoVersions(t *testing.T) {
+	source := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}}, avroVersion("a", 7, `"int"`))
+	for _, mode := range []string{subjects.ReadOnly, subjects.ReadOnlyOverride} {
+		plan, err := Prepare(t.Context(), source, fixedRegistry(t, map[string]any{"/subjects": []string{}, "/mode": map[string]string{"mode": mode}}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(plan.Conflicts) != 1 || !strings.HasSuffix(plan.Conflicts[0], mode) {
+			t.Errorf("%s: conflicts %q", mode, plan.Conflicts)
 		}
 	}
 }
