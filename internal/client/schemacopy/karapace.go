@@ -78,46 +78,20 @@ func (s *snapshot) adaptKarapace(byKarapace func(id int) bool) {
 			sorted[v.Subject] = true
 		}
 	}
-	var ambiguous, jsonKeys []string
+	var jsonKeys []string
 	for _, name := range slices.Sorted(maps.Keys(sorted)) {
-		twins := s.laterTwins(name)
 		// Confluent has continued the topic, and has given the producers' order another ID. Normalization would select the earlier one.
-		if slices.ContainsFunc(twins, func(v subjects.Entry) bool { return isJSON(v) && !byKarapace(v.ID) }) {
+		if slices.ContainsFunc(s.laterTwins(name), func(v subjects.Entry) bool { return isJSON(v) && !byKarapace(v.ID) }) {
 			continue
 		}
 		s.subjects[name].config[normalizeSetting] = true
-		if len(twins) > 0 && !strings.HasSuffix(name, "-value") {
-			ambiguous = append(ambiguous, strconv.Quote(name))
-		}
 		if strings.HasSuffix(name, "-key") && slices.ContainsFunc(s.subjects[name].versions, isJSON) {
 			jsonKeys = append(jsonKeys, strconv.Quote(name))
 		}
 	}
-	if len(ambiguous) > 0 {
-		s.warnf("Karapace has several IDs for one schema in the subjects %s, so a producer can get another ID, and send its keys to other "+
-			"partitions; in Java and Python, set use.schema.id and auto.register.schemas=false in their key serializers; otherwise soft-delete the unused version", client.Some(ambiguous))
-	}
 	if len(jsonKeys) > 0 {
 		s.warnf("the JSON schemas of the subjects %s can get another ID in a further subject, so that joins miss equal keys; "+
 			"set normalize.schemas=true in their key serializers", client.Some(jsonKeys))
-	}
-}
-
-// warnOfProtobufTwins names the keys whose normalizing producers can get another ID. Karapace's normalization shortens type names,
-// whereas lookups expect Confluent's, which qualifies them.
-func (s *snapshot) warnOfProtobufTwins(byKarapace func(id int) bool) {
-	isAffected := func(v subjects.Entry) bool { return schema.Type(v.Type) == schema.Protobuf && byKarapace(v.ID) }
-	var names []string
-	for _, name := range s.names {
-		versions := s.subjects[name].versions
-		if strings.HasSuffix(name, "-key") && len(versions) > 1 && slices.ContainsFunc(versions, isAffected) &&
-			slices.ContainsFunc(s.respelled(name), isAffected) {
-			names = append(names, strconv.Quote(name))
-		}
-	}
-	if len(names) > 0 {
-		s.warnf("Karapace has several IDs for one Protobuf file in the subjects %s, so a normalizing producer can get another ID, and send "+
-			"its keys to other partitions; compare its IDs in both registries, and soft-delete the version that no producer uses", client.Some(names))
 	}
 }
 

@@ -159,8 +159,10 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 	from.pinReferences(to)
 	from.adaptKarapace(byKarapace)
 	from.warnOfShiftedIndexes(to)
+	if to.retired != nil {
+		from.warnOfKeys(byKarapace)
+	}
 	if to.retired != nil && from.retired == nil {
-		from.warnOfProtobufTwins(byKarapace)
 		from.replaceEntries(byKarapace)
 		from.keepSpellings(to)
 		from.withholdNormalization()
