@@ -286,3 +286,50 @@ func TestEachSpellingOfACopiedKeyOutlastsItsCopiedSubject(t *testing.T) {
 		register("old-key", full, typeProtobuf), `{"id":2}`,
 	)...)
 }
+
+const sentJSONKey, sortedJSONKey = `{"type":"object","title":"K"}`, `{"title":"K","type":"object"}`
+
+// copySortedJSON imports sortedJSONKey with ID 1, as a copy from Karapace does.
+func copySortedJSON(subject string) []any {
+	return []any{
+		`PUT /mode {"mode":"IMPORT"}`, `{}`,
+		register(subject, sortedJSONKey, `"schemaType":"JSON","id":1,"copied":true,"sorted":true`), `{"id":1}`,
+		`PUT /mode {"mode":"READWRITE"}`, `{}`,
+		"PUT /config/" + subject + ` {"normalize":true}`, `{}`,
+	}
+}
+
+func TestAJSONKeyKeepsItsIDFromKarapaceInAFurtherSubject(t *testing.T) {
+	const kind = `"schemaType":"JSON"`
+	script(t, append(copySortedJSON("old-key"),
+		register("old-value", sentJSONKey, kind), `{"id":2}`,
+		register("new-key", sentJSONKey, kind), `{"id":1,"version":1}`,
+		"DELETE /subjects/old-key", `[1]`,
+		"DELETE /subjects/old-key?permanent=true", `[1]`,
+		register("new-key", sentJSONKey, kind), `{"id":1,"version":1}`,
+		"POST /subjects/new-key "+body(sentJSONKey, kind), `{"id":1}`,
+		"DELETE /subjects/new-key", `[1]`,
+		register("new-key", sentJSONKey, kind), `{"id":1,"version":2}`,
+		register("third-key", sentJSONKey, kind), `{"id":1}`,
+	)...)
+}
+
+func TestAJSONKeyWithItsOwnIDDoesNotGetThatOfKarapace(t *testing.T) {
+	const kind = `"schemaType":"JSON"`
+	script(t, append(copySortedJSON("old-value"),
+		register("a-key", sentJSONKey, kind), `{"id":2}`,
+		register("b-key", sortedJSONKey, kind), `{"id":1}`,
+		register("b-key", sentJSONKey, kind), `{"id":2}`,
+	)...)
+}
+
+func TestAJSONKeyFromKarapaceCanHaveItsReferencesInAnyOrder(t *testing.T) {
+	const kind, a, b = `"schemaType":"JSON"`, `{"name":"a","subject":"part","version":1}`, `{"name":"b","subject":"part","version":1}`
+	script(t,
+		register("part", `{"type":"string"}`, kind), `{"id":1}`,
+		`PUT /mode/old-key {"mode":"IMPORT"}`, `{}`,
+		register("old-key", sortedJSONKey, kind, `"id":2,"copied":true,"sorted":true,"references":[`+a+","+b+"]"), `{"id":2}`,
+		register("new-key", sentJSONKey, kind, `"references":[`+b+","+a+"]"), `{"id":2,"version":1}`,
+		register("new-key", sentJSONKey, kind, `"references":[`+b+","+a+"]"), `{"id":2,"version":1}`,
+	)
+}

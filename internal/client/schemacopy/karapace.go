@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/schema/protobuf"
@@ -78,20 +76,12 @@ func (s *snapshot) adaptKarapace(byKarapace func(id int) bool) {
 			sorted[v.Subject] = true
 		}
 	}
-	var jsonKeys []string
 	for _, name := range slices.Sorted(maps.Keys(sorted)) {
 		// Confluent has continued the topic, and has given the producers' order another ID. Normalization would select the earlier one.
 		if slices.ContainsFunc(s.laterTwins(name), func(v subjects.Entry) bool { return isJSON(v) && !byKarapace(v.ID) }) {
 			continue
 		}
 		s.subjects[name].config[normalizeSetting] = true
-		if strings.HasSuffix(name, "-key") && slices.ContainsFunc(s.subjects[name].versions, isJSON) {
-			jsonKeys = append(jsonKeys, strconv.Quote(name))
-		}
-	}
-	if len(jsonKeys) > 0 {
-		s.warnf("the JSON schemas of the subjects %s can get another ID in a further subject, so that joins miss equal keys; "+
-			"set normalize.schemas=true in their key serializers", client.Some(jsonKeys))
 	}
 }
 

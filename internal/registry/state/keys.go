@@ -40,7 +40,7 @@ func (s *State) sharedKey(ctx context.Context, sub *Submission, c *candidate) (*
 		if v == nil && err == nil {
 			find := s.findUnsorted
 			if c.Type == schema.JSON {
-				find = s.findRounded
+				find = s.findSorted
 			}
 			v, err = find(ctx, others, sub, []*candidate{c})
 		}
@@ -176,7 +176,8 @@ func (c *candidate) mayShare(stored *Schema) bool {
 	if c.Type == schema.Protobuf {
 		return c.search.mayFit(stored)
 	}
-	return slices.Equal(c.References, stored.References)
+	return slices.Equal(c.References, stored.References) ||
+		c.Type == schema.JSON && slices.Equal(sortedByName(c.References), stored.References) // see findSorted
 }
 
 // suitsNewVersion reports whether a new version can have the schema of a version that a candidate has matched.
