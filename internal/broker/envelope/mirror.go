@@ -193,6 +193,9 @@ func (c *call) planReversal(topics []string, plan func() ([]*clusterv1.Command, 
 	result.RevertedGroups, result.ActiveGroups = c.maskGroups(result.RevertedGroups), c.maskGroups(result.ActiveGroups)
 	result.KeptGroups, result.UndecidedGroups = c.maskGroups(result.KeptGroups), c.maskGroups(result.UndecidedGroups)
 	result.LeftoverGroups, result.UnselectedGroups = c.maskGroups(result.LeftoverGroups), c.maskGroups(result.UnselectedGroups)
+	for _, t := range slices.Concat(result.Topics, result.Stranded) {
+		t.UnrestoredGroups = c.maskGroups(t.UnrestoredGroups)
+	}
 	result.EntryChanges, result.Deletions = c.maskChanges(result.EntryChanges), c.maskChanges(result.Deletions)
 	if c.hidesTopic(metadata.SchemaRegistryTopic) {
 		result.SchemaChanges = hideSubjects(result.SchemaChanges)

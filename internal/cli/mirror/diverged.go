@@ -76,7 +76,9 @@ func strand(plan *adminv1.ReverseMirrorResponse, reasons map[string]string) {
 	for _, t := range plan.GetTopics() {
 		if diverged(t) {
 			points := slices.Repeat([]*clusterv1.MirrorPoint{{LeaderEpoch: -1}}, len(t.GetPoints()))
-			plan.Stranded = append(plan.Stranded, &adminv1.ReverseMirrorResponse_Topic{Name: t.GetName(), Points: points})
+			plan.Stranded = append(plan.Stranded, &adminv1.ReverseMirrorResponse_Topic{
+				Name: t.GetName(), Points: points, RecreationChanges: t.GetRecreationChanges(), UnrestoredGroups: t.GetUnrestoredGroups(),
+			})
 		}
 	}
 	plan.Topics = slices.DeleteFunc(plan.Topics, diverged)

@@ -46,8 +46,10 @@ type reversal struct {
 	AlreadyReversed []string          `json:"alreadyReversed"`
 	Skipped         map[string]string `json:"skipped"` // the reason, by topic
 	// SkippedPartitions has what the deletion of the skipped topics would lose.
-	SkippedPartitions []loss   `json:"skippedPartitions"`
-	LocalOnly         []string `json:"localOnlyTopics"`
+	SkippedPartitions []loss `json:"skippedPartitions"`
+	// SkippedChanges describes what else changes if those topics are deleted and copied, by topic.
+	SkippedChanges map[string][]string `json:"skippedChanges"`
+	LocalOnly      []string            `json:"localOnlyTopics"`
 	// Unselected has the other cluster's topics that the mirror leaves there.
 	Unselected []string `json:"unselectedTopics"`
 	// Deletions describes what one cluster has deleted since it was last copied, and the other still has.
@@ -81,6 +83,8 @@ type loss struct {
 	// Removed counts the records below the cut that the other cluster has lost, in a log that is not compacted.
 	Removed int64       `json:"removedRecords"`
 	Files   []savedFile `json:"files"`
+
+	unrelated bool // the other cluster's topic shares no record with it
 }
 
 func (l loss) name() string { return fmt.Sprintf("%s-%d", l.Topic, l.Partition) }
@@ -182,7 +186,7 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 	if reason := plan.GetLeftoverGroupsError(); len(reason) > 0 {
 		r.Warn(text.Printable(fmt.Sprintf("cannot compare the offsets of the groups: %s; a group that the other cluster lacks "+
 			"does not repeat the work whose results are discarded", reason)))
-	} else {
+	} else if len(plan.GetTopics())+len(plan.GetStranded()) > 0 || len(plan.GetReversed()) == 0 { // a repeated command compares no groups
 		result.LeftoverGroups, result.UnselectedGroups = mirrors.Texts(plan.GetLeftoverGroups()), mirrors.Texts(plan.GetUnselectedGroups())
 	}
 	if err := r.checkRoom(plan.GetTopics()); err != nil {
@@ -230,6 +234,7 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 			result.ConfigChanges = append(result.ConfigChanges, fmt.Sprintf("topic %s: %s", t.GetName(), change))
 		}
 	}
+	result.SkippedChanges = recreationChanges(plan.GetStranded())
 	result.ConfigChanges = append(result.ConfigChanges, mirrors.Descriptions(plan.GetEntryChanges())...)
 	r.commits = r.listCommits(ctx)
 	refresh := func(ctx context.Context) error { return r.refreshStarts(ctx, plan, topics) }
@@ -242,6 +247,20 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		r.Warn(doubt)
 	}
 	return result, err
+}
+
+func recreationChanges(skipped []*adminv1.ReverseMirrorResponse_Topic) map[string][]string {
+	changes := map[string][]string{}
+	for _, t := range skipped {
+		list := t.GetRecreationChanges()
+		if groups := mirrors.Texts(t.GetUnrestoredGroups()); len(groups) > 0 {
+			list = append(list, fmt.Sprintf("these groups lose offsets that the mirror does not restore: %s; %s", strings.Join(groups, ", "), resetAdvice))
+		}
+		if len(list) > 0 {
+			changes[t.GetName()] = list
+		}
+	}
+	return changes
 }
 
 func omittedEntries(mirror, kind string) string {
@@ -323,9 +342,12 @@ func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, to
 	list, denied := make([]loss, len(discards)), []string(nil)
 	read := func(clusters *losses.Clusters, i int) error {
 		d := discards[i]
-		list[i] = loss{Discard: d, Files: []savedFile{}}
 		t := byName[d.Topic]
-		if skipped && len(t.GetSourceTopicId()) == 0 && r.saveDir == "" {
+		if skipped { // a new copy starts at the other cluster's log start
+			d.Returning, d.Missing = d.Returning+d.Missing, 0
+		}
+		list[i] = loss{Discard: d, Files: []savedFile{}, unrelated: skipped && len(t.GetSourceTopicId()) == 0}
+		if list[i].unrelated && r.saveDir == "" {
 			return nil // all records of an unrelated topic would be read, only to count them
 		}
 		if skipped && r.saveDir != "" {

@@ -25,15 +25,7 @@ func (r *reversal) table(t *command.Table) {
 		t.Row(l.name(), l.Cut, l.End, l.Offsets, l.lostText(), l.note())
 	}
 	for _, l := range r.Partitions {
-		for _, line := range slices.Concat(l.lossLines(), l.revivalLines()) {
-			t.Line("%s: %s", l.name(), line)
-		}
-		if l.Gone > 0 {
-			t.Line("%s: offsets %d to %d are lost and cannot be saved, because this cluster has already deleted them", l.name(), l.Cut, l.Start-1)
-		}
-		if l.Missing > 0 {
-			t.Line("%s: only the other cluster keeps offsets %d to %d, because this one has deleted them", l.name(), l.SourceStart, l.Start-1)
-		}
+		l.explain(t)
 	}
 	if len(r.AlreadyReversed) > 0 {
 		t.Line("%s: %s", already, client.Some(r.AlreadyReversed))
@@ -65,6 +57,19 @@ func (r *reversal) table(t *command.Table) {
 		}
 	}
 	r.summary(t)
+}
+
+// explain adds the effects that the row of a partition does not show.
+func (l loss) explain(t *command.Table) {
+	for _, line := range slices.Concat(l.lossLines(), l.revivalLines()) {
+		t.Line("%s: %s", l.name(), line)
+	}
+	if l.Gone > 0 && !l.unrelated {
+		t.Line("%s: offsets %d to %d are lost and cannot be saved, because this cluster has already deleted them", l.name(), l.Cut, l.Start-1)
+	}
+	if l.Missing > 0 {
+		t.Line("%s: only the other cluster keeps offsets %d to %d, because this one has deleted them", l.name(), l.SourceStart, l.Start-1)
+	}
 }
 
 // shortened returns the topics that have had records after their cuts.
@@ -109,17 +114,16 @@ func (r *reversal) groupLines(t *command.Table) {
 		t.Line("these groups keep offsets that the mirror cannot replace, and do not repeat the work whose results are discarded: %s; "+
 			"if they have written such records, replay the saved ones, or run 'chronik-server group reset' here before you start them", strings.Join(r.LeftoverGroups, ", "))
 	}
-	if len(r.LeftoverGroups) > 0 && len(r.SkippedPartitions) > 0 {
-		t.Line("deleting a skipped topic also deletes its offsets, and the mirror may not restore those of these groups: %s; check them with "+
-			"'chronik-server group describe' first, and run 'group reset' after the copy, or they can skip records", strings.Join(r.LeftoverGroups, ", "))
+	if r.undo && len(r.Topics) == 0 && len(r.SkippedPartitions) > 0 {
+		t.Line("no group is reverted, because no topic is undone; after the resync, run 'chronik-server group delete' here for the drill's groups, " +
+			"which 'mirror describe' notes as skipped")
 	}
-	if r.undo && len(r.Skipped) > 0 {
-		t.Line("deleting a skipped topic also deletes its offsets; check the groups that run here with 'chronik-server group describe' first, " +
-			"and run 'group reset' after the copy, or they can skip records")
+	if r.undo && len(r.Skipped) > 0 || r.LeftoverGroups == nil && len(r.SkippedPartitions) > 0 {
+		t.Line("deleting a skipped topic also deletes its offsets; check the groups that run here with 'chronik-server group describe' first; %s", resetAdvice)
 	}
 	if len(r.UnselectedGroups) > 0 {
 		t.Line("the patterns omit these groups of the other cluster, so they can skip or repeat records here: %s; "+
-			"to copy their offsets, change the patterns with 'chronik-server mirror alter %s' after --accept", client.Some(r.UnselectedGroups), r.Name)
+			"to copy their offsets, change the patterns with 'chronik-server mirror alter %s' after --accept", strings.Join(r.UnselectedGroups, ", "), r.Name)
 	}
 	for _, group := range r.UndecidedGroups {
 		t.Line("group %s may not belong to the drill", group)
@@ -128,6 +132,10 @@ func (r *reversal) groupLines(t *command.Table) {
 		t.Line("%s", undecidedAdvice)
 	}
 }
+
+// resetAdvice has a limit, because other records replace those after the cut.
+const resetAdvice = "after the copy, run 'chronik-server group reset' with --to-earliest, or with their former offsets " +
+	"but at most the partition's FROM; otherwise they can skip records"
 
 const undecidedAdvice = "name each such group: in --keep-groups if its application runs in this cluster, " +
 	"or in --revert-groups if only drills have used it here"
@@ -138,18 +146,22 @@ func activeText(groups []string) string {
 }
 
 func (r *reversal) skippedTable(t *command.Table) {
-	affected := slices.DeleteFunc(slices.Clone(r.SkippedPartitions), func(l loss) bool { return l.Offsets == 0 && len(l.lossLines()) == 0 })
-	if len(affected) == 0 {
-		return
+	affected := slices.DeleteFunc(slices.Clone(r.SkippedPartitions), func(l loss) bool {
+		return l.Offsets == 0 && (l.Gone == 0 || l.unrelated) && len(l.lossLines())+len(l.revivalLines()) == 0
+	})
+	if len(affected) > 0 {
+		t.Line("If you delete the skipped topics to copy them, they lose or regain these records. Use --save first.")
+		t.Head("PARTITION", "FROM", "END", "OFFSETS", "RECORDS")
 	}
-	t.Line("The other cluster lacks these records of the topics that are not reversed. Use --save before you delete such a topic.")
-	t.Head("PARTITION", "FROM", "END", "OFFSETS", "RECORDS")
 	for _, l := range affected {
 		t.Row(l.name(), l.End-l.Offsets, l.End, l.Offsets, l.lostText())
 	}
 	for _, l := range affected {
-		for _, line := range l.lossLines() {
-			t.Line("%s: %s", l.name(), line)
+		l.explain(t)
+	}
+	for _, topic := range slices.Sorted(maps.Keys(r.SkippedChanges)) {
+		for _, change := range r.SkippedChanges[topic] {
+			t.Line("topic %s, if you delete it: %s", topic, change)
 		}
 	}
 }

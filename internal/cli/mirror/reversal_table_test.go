@@ -7,6 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 func TestThePreviewShowsWhatTheFormerSourceHasRemoved(t *testing.T) {
@@ -57,7 +58,11 @@ func TestThePreviewNamesTheChangelogsThatLoseRecords(t *testing.T) {
 
 func TestThePreviewNamesTheGroupsAndTopicsThatAFailbackLeavesBehind(t *testing.T) {
 	r := &reversal{
-		Name: "standby", Skipped: map[string]string{"in": "delete it"}, SkippedPartitions: []loss{{Discard: mirrors.Discard{Topic: "in"}}},
+		Name: "standby", Skipped: map[string]string{"in": "delete it"},
+		SkippedPartitions: []loss{{Discard: mirrors.Discard{Topic: "in", Cut: 5, Start: 12, End: 12, Gone: 7, Returning: 5}}},
+		SkippedChanges: recreationChanges([]*adminv1.ReverseMirrorResponse_Topic{
+			{Name: "in", RecreationChanges: []string{"retention.ms changes"}, UnrestoredGroups: [][]byte{[]byte("idle")}},
+		}),
 		LeftoverGroups: []string{"audit"}, Unselected: []string{"invoices"}, UnselectedGroups: []string{"billing"},
 	}
 	var out strings.Builder
@@ -65,7 +70,8 @@ func TestThePreviewNamesTheGroupsAndTopicsThatAFailbackLeavesBehind(t *testing.T
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"also deletes its offsets, and the mirror may not restore those of these groups: audit;",
+		"topic in, if you delete it: these groups lose offsets that the mirror does not restore: idle;", "topic in, if you delete it: retention.ms changes",
+		"in-0: revives 5 offsets", "in-0: offsets 5 to 11 are lost and cannot be saved", "results are discarded: audit;",
 		"do not find their records here: invoices;", "can skip or repeat records here: billing;",
 	} {
 		if !strings.Contains(out.String(), want) {

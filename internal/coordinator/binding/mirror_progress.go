@@ -9,7 +9,7 @@ import (
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
-// Progress returns the groups that have consumed some topics, for the preview of a failback. It covers some partitions of
+// Progress returns the offsets of the groups in some topics, for the preview of a failback. It covers some partitions of
 // __consumer_offsets, which this broker must lead.
 func (g *Groups) Progress(ctx context.Context, req *mirrorv1.ProgressRequest) (*mirrorv1.ProgressResponse, error) {
 	img, topics := g.Image(), map[string]bool{}
@@ -29,7 +29,7 @@ func (g *Groups) Progress(ctx context.Context, req *mirrorv1.ProgressRequest) (*
 			return nil, err
 		}
 		for _, progress := range groups {
-			offsets, err := g.consumed(ctx, img, topics, progress)
+			offsets, err := g.positions(ctx, img, topics, progress)
 			if err != nil {
 				return nil, err
 			}
@@ -41,13 +41,13 @@ func (g *Groups) Progress(ctx context.Context, req *mirrorv1.ProgressRequest) (*
 	return resp, nil
 }
 
-// consumed returns the offsets of a group in the partitions of topics where it would not read all records.
-func (g *Groups) consumed(ctx context.Context, img *metadata.Image, topics map[string]bool, progress group.GroupProgress,
+// positions returns the offsets of a group in topics.
+func (g *Groups) positions(ctx context.Context, img *metadata.Image, topics map[string]bool, progress group.GroupProgress,
 ) (offsets []*mirrorv1.Offset, _ error) {
 	for _, o := range progress.Offsets {
-		if o.Offset > 0 {
+		if o.Offset >= 0 {
 			offsets = append(offsets, &mirrorv1.Offset{
-				TopicId: img.TopicByName(o.Topic).ID[:], Partition: o.Partition, Offset: o.Offset, Local: o.Local,
+				TopicId: img.TopicByName(o.Topic).ID[:], Partition: o.Partition, Offset: o.Offset, Local: o.Local, Unconsumed: o.Offset == 0,
 			})
 		}
 	}
@@ -61,9 +61,10 @@ func (g *Groups) consumed(ctx context.Context, img *metadata.Image, topics map[s
 			return nil, err
 		}
 		for _, s := range states {
-			if s.StartOffset > 0 || s.Completed > 0 {
+			if s.StartOffset >= 0 || s.Completed > 0 {
 				offsets = append(offsets, &mirrorv1.Offset{
 					TopicId: t.ID[:], Partition: s.key.Partition, Offset: s.StartOffset, Local: delivered(img, s.key, s.Summary),
+					Unconsumed: s.StartOffset == 0 && s.Completed <= 0,
 				})
 			}
 		}

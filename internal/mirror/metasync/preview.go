@@ -20,6 +20,8 @@ type TopicConfig struct {
 	Settings map[string]mirror.Setting
 	// Values are what a mirror sets in an existing copy. A nil value removes the local one.
 	Values map[string]*string
+	// Initial are what it sets in a new copy.
+	Initial map[string]*string
 	// Notes describe what would differ in a copy.
 	Notes []string
 	Err   error
@@ -31,20 +33,28 @@ func ReadConfigs(ctx context.Context, client *source.Client, img *metadata.Image
 	configs := make(map[string]TopicConfig, len(read))
 	for name, c := range read {
 		notes := slices.Concat(c.notes, mirror.AdaptValidation(c.values, img.ServesRegistry()), mirror.LocalSettings(c.settings))
-		configs[name] = TopicConfig{Settings: c.settings, Values: c.values, Notes: notes, Err: c.err}
+		configs[name] = TopicConfig{Settings: c.settings, Values: c.values, Initial: c.initialValues(img), Notes: notes, Err: c.err}
 	}
 	return configs, err
 }
 
-// ReadLeftovers returns the sorted IDs of the local groups that have an offset which m would not replace once it copies the
-// topics that its source has taken over: m does not copy the topic or select the group, or the source has no offset of it in that
-// partition, or hides it.
+// Leftovers has the sorted IDs of the local groups whose offsets a mirror does not replace.
+type Leftovers struct {
+	// Consumed have such an offset above 0, once the mirror copies the topics that its source has taken over.
+	Consumed [][]byte
+	// ByTopic have any such offset in a topic, once the mirror copies that topic.
+	ByTopic map[string][][]byte
+}
+
+// ReadLeftovers finds the offsets that m would not replace: it does not copy the topic or select the group, or the source has no
+// offset of the group in that partition, or hides it.
 func ReadLeftovers(ctx context.Context, client *source.Client, img *metadata.Image, m *clusterv1.Mirror, takenOver map[string]bool,
 	local []*mirrorv1.Group,
-) (ids [][]byte, _ error) {
+) (Leftovers, error) {
+	result := Leftovers{ByTopic: map[string][][]byte{}}
 	selection, err := mirror.NewSelection(m)
 	if err != nil {
-		return nil, err
+		return result, err
 	}
 	s := &sourceGroups{byID: map[string]*sourceGroup{}, topics: map[string]*metadata.Topic{}, topicErrs: map[string]error{}}
 	for t := range img.Topics() {
@@ -60,37 +70,49 @@ func ReadLeftovers(ctx context.Context, client *source.Client, img *metadata.Ima
 	}
 	s.readOffsets(ctx, client, nil, false)
 	if i := slices.IndexFunc(s.errs, func(err error) bool { return !errors.Is(err, kerr.GroupAuthorizationFailed) }); i >= 0 {
-		return nil, s.errs[i]
+		return result, s.errs[i]
 	}
+	slices.SortFunc(local, func(a, b *mirrorv1.Group) int { return bytes.Compare(a.GetId(), b.GetId()) })
 	for _, l := range local {
-		if s.byID[string(l.GetId())].leaves(img, m, takenOver, l.GetOffsets()) {
-			ids = append(ids, l.GetId())
+		committed, consumed, topics := s.byID[string(l.GetId())].committed(), false, map[string]bool{}
+		for _, o := range l.GetOffsets() {
+			t := img.TopicByID(metadata.ID(o.GetTopicId()))
+			if t == nil {
+				continue
+			}
+			atSource := committed[t.Name][o.GetPartition()]
+			consumed = consumed || !o.GetUnconsumed() && isLeft(t, m, o, takenOver[t.Name], atSource)
+			if !atSource && !topics[t.Name] {
+				topics[t.Name], result.ByTopic[t.Name] = true, append(result.ByTopic[t.Name], l.GetId())
+			}
+		}
+		if consumed {
+			result.Consumed = append(result.Consumed, l.GetId())
 		}
 	}
-	slices.SortFunc(ids, bytes.Compare)
-	return ids, nil
+	return result, nil
 }
 
-// leaves reports whether the source's group g does not replace one of the local group's offsets. g may be nil.
-func (g *sourceGroup) leaves(img *metadata.Image, m *clusterv1.Mirror, takenOver map[string]bool, local []*mirrorv1.Offset) bool {
+// committed returns the partitions in which a group has an offset, by topic. g may be nil.
+func (g *sourceGroup) committed() map[string]map[int32]bool {
 	committed := map[string]map[int32]bool{}
 	if g != nil {
 		for name, offsets := range g.offsets {
 			committed[name] = partitionsOf(offsets)
 		}
 	}
-	return slices.ContainsFunc(local, func(o *mirrorv1.Offset) bool {
-		switch t := img.TopicByID(metadata.ID(o.GetTopicId())); {
-		case t == nil:
-			return false
-		case takenOver[t.Name]:
-			return !committed[t.Name][o.GetPartition()]
-		case !t.Mirroring() || o.GetLocal():
-			return true
-		default: // the group of another mirror has not run here
-			return t.Mirror.GetMirror() == m.GetName() && !committed[t.Name][o.GetPartition()]
-		}
-	})
+	return committed
+}
+
+// isLeft reports whether m does not replace a local offset in t.
+func isLeft(t *metadata.Topic, m *clusterv1.Mirror, o *mirrorv1.Offset, takenOver, atSource bool) bool {
+	switch {
+	case takenOver:
+		return !atSource
+	case !t.Mirroring() || o.GetLocal():
+		return true
+	}
+	return t.Mirror.GetMirror() == m.GetName() && !atSource // the group of another mirror has not run here
 }
 
 // ReadUnselected returns the sorted IDs of the source's groups that m does not select, and that have offsets in the topics that

@@ -3,7 +3,6 @@ package service
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/metasync"
@@ -23,7 +21,7 @@ import (
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
-// This file has the effects of a failback or an undo on groups, configurations, tiered objects and schemas.
+// This file has the effects of a failback or an undo on groups, quotas and tiered objects.
 
 // maxManifestReads bounds the concurrent requests of a preview to the object store.
 const maxManifestReads = 32
@@ -79,8 +77,13 @@ func (s *Service) addLeftoverGroups(ctx context.Context, client *source.Client, 
 		takenOver[remote.GetName()] = isRelated(stranded(img.TopicByName(remote.GetName()), remote, other.GetClusterId()))
 	}
 	local, err := s.o.Progress(ctx, img, inputs)
+	var leftovers metasync.Leftovers
 	if err == nil {
-		plan.LeftoverGroups, err = metasync.ReadLeftovers(ctx, client, img, m, takenOver, local)
+		leftovers, err = metasync.ReadLeftovers(ctx, client, img, m, takenOver, local)
+	}
+	plan.LeftoverGroups = leftovers.Consumed
+	for _, t := range slices.Concat(plan.GetTopics(), plan.GetStranded()) {
+		t.UnrestoredGroups = leftovers.ByTopic[t.GetName()]
 	}
 	if err == nil {
 		plan.UnselectedGroups, err = metasync.ReadUnselected(ctx, client, m, takenOver)
@@ -222,10 +225,12 @@ func (s *Service) lowerPoints(ctx context.Context, img *metadata.Image, plan *ad
 	return nil
 }
 
-// addPreview adds the effects that a plan only shows.
-func (s *Service) addPreview(ctx context.Context, client *source.Client, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) error {
-	if err := s.addConfigChanges(ctx, client, img, plan.GetTopics()); err != nil {
-		return s.sourceError(plan.GetMirror().GetName(), err)
+// addPreview adds the effects that a plan only shows. m is its mirror, or the one that it would create if it reversed a topic.
+func (s *Service) addPreview(ctx context.Context, client *source.Client, img *metadata.Image, m *clusterv1.Mirror,
+	plan *adminv1.ReverseMirrorResponse,
+) error {
+	if err := s.addConfigChanges(ctx, client, img, plan); err != nil {
+		return s.sourceError(m.GetName(), err)
 	}
 	if err := s.addRecopyStarts(ctx, img, plan.GetTopics()); err != nil {
 		return err
@@ -236,41 +241,8 @@ func (s *Service) addPreview(ctx context.Context, client *source.Client, img *me
 	if err := s.addNodesWithoutRoom(ctx, client, img, plan); err != nil {
 		return err
 	}
-	s.addSchemaChanges(ctx, client, img, plan)
+	s.addSchemaChanges(ctx, client, img, m, plan)
 	return addRevivals(ctx, client, img, plan)
-}
-
-// addConfigChanges finds the settings that the other cluster's replace. That cluster may lack a late change, such as a
-// longer retention, or a setting that it could not copy.
-func (s *Service) addConfigChanges(ctx context.Context, client *source.Client, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) error {
-	configs, err := metasync.ReadConfigs(ctx, client, img, topicNames(topics))
-	if err != nil {
-		return err
-	}
-	for _, shown := range topics {
-		t, other := img.TopicByName(shown.GetName()), configs[shown.GetName()]
-		if other.Err != nil {
-			return fmt.Errorf("the configuration of topic %s: %w", t.Name, other.Err)
-		}
-		copied := map[string]string{}
-		maps.Copy(copied, t.Configs)
-		for name, value := range other.Values {
-			if value == nil {
-				delete(copied, name)
-			} else {
-				copied[name] = *value
-			}
-		}
-		maps.Copy(copied, config.FitLocalRetention(s.o.Resolve(copied))) // as the controller does with the mirror's changes
-		factor := len(t.Partitions[0].Replicas)
-		after := s.o.Describe(copied, factor)
-		for i, before := range s.o.Describe(t.Configs, factor) {
-			if before.Value != after[i].Value {
-				shown.ConfigChanges = append(shown.ConfigChanges, fmt.Sprintf("%s changes from %s to %s", before.Property.Name, before.Value, after[i].Value))
-			}
-		}
-	}
-	return nil
 }
 
 // addEntryChanges finds the quotas and group properties that a failback adopts, and whose values the other cluster's replace.

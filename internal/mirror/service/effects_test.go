@@ -43,7 +43,7 @@ func TestAFailedRevertReportsThatNoTruncationWasAttempted(t *testing.T) {
 func TestAnUndoDoesNotTreatAHiddenTopicIDAsANewOne(t *testing.T) {
 	o := &origins{topics: map[string]kmsg.MetadataResponseTopic{"t": {}}}
 	origin := &clusterv1.MirrorTopic{State: clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER, SourceTopicId: []byte{15: 7}}
-	if got := o.metadataObstacle(&metadata.Topic{Name: "t", Mirror: origin}); !strings.Contains(got, "no longer reports its topic ID") {
+	if got, _ := o.compareMetadata(&metadata.Topic{Name: "t", Mirror: origin}); !strings.Contains(got, "no longer reports its topic ID") {
 		t.Errorf("the obstacle is %q", got)
 	}
 }

@@ -95,8 +95,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err := s.addUnrelated(ctx, client, img, m, len(req.GetTopics()) > 0, other, result); err != nil {
 		return nil, nil, err
 	}
-	related := slices.DeleteFunc(slices.Clone(result.Stranded), func(t *adminv1.ReverseMirrorResponse_Topic) bool { return !isRelated(t) })
-	if err := addSourceStarts(ctx, client, slices.Concat(result.Topics, related)); err != nil {
+	if err := addSourceStarts(ctx, client, result); err != nil {
 		return nil, nil, s.sourceError(name, err)
 	}
 	if err := s.checkCompaction(ctx, client, img, name, result.Topics); err != nil {
@@ -109,7 +108,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 		return nil, nil, err
 	}
 	s.addLeftoverGroups(ctx, client, img, m, other, result)
-	return commands, result, s.addPreview(ctx, client, img, result)
+	return commands, result, s.addPreview(ctx, client, img, m, result)
 }
 
 // checkCompaction rejects a topic that only the other cluster compacts. That cluster may have purged tombstones, and the
@@ -422,7 +421,9 @@ func selectionOf(other *adminv1.DescribeCutoversResponse) *clusterv1.Mirror {
 	return m
 }
 
-func addSourceStarts(ctx context.Context, client *source.Client, topics []*adminv1.ReverseMirrorResponse_Topic) error {
+func addSourceStarts(ctx context.Context, client *source.Client, plan *adminv1.ReverseMirrorResponse) error {
+	related := slices.DeleteFunc(slices.Clone(plan.GetStranded()), func(t *adminv1.ReverseMirrorResponse_Topic) bool { return !isRelated(t) })
+	topics := slices.Concat(plan.GetTopics(), related)
 	if len(topics) == 0 {
 		return nil
 	}

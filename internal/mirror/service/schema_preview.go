@@ -17,10 +17,27 @@ import (
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
-func (s *Service) addSchemaChanges(ctx context.Context, from *source.Client, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) {
+// addSchemaChanges also adds the changes that follow once the operator has deleted the skipped topics, so that they are copied.
+func (s *Service) addSchemaChanges(ctx context.Context, from *source.Client, img *metadata.Image, m *clusterv1.Mirror,
+	plan *adminv1.ReverseMirrorResponse,
+) {
+	preview := func(topics []*adminv1.ReverseMirrorResponse_Topic) [][]byte {
+		return s.schemaChanges(ctx, from, img, m, &mirrorv1.PreviewSchemasRequest{SourceClusterId: plan.GetSourceClusterId(), Topics: topicNames(topics)})
+	}
 	if len(plan.GetTopics()) > 0 || plan.GetRevertsSchemas() {
-		req := &mirrorv1.PreviewSchemasRequest{SourceClusterId: plan.GetSourceClusterId(), Topics: topicNames(plan.GetTopics())}
-		plan.SchemaChanges = s.schemaChanges(ctx, from, img, plan.GetMirror(), req)
+		plan.SchemaChanges = preview(plan.GetTopics())
+	}
+	if len(plan.GetStranded()) == 0 {
+		return
+	}
+	shown := map[string]bool{}
+	for _, change := range plan.GetSchemaChanges() {
+		shown[string(change)] = true
+	}
+	for _, change := range preview(slices.Concat(plan.GetTopics(), plan.GetStranded())) {
+		if !shown[string(change)] {
+			plan.SchemaChanges = append(plan.SchemaChanges, fmt.Appendf(nil, "once the skipped topics are copied: %s", change))
+		}
 	}
 }
 

@@ -32,7 +32,7 @@ func (s *Service) forecast(ctx context.Context, client *source.Client, img *meta
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer cancel()
 	plan := forecast.Plan{
-		ReplicationFactor: int(cmp.Or(s.o.DefaultFactor, int32(min(3, img.Nodes())))),
+		ReplicationFactor: s.defaultFactor(img),
 		CanTier:           metasync.CanTier(img), MaxBytesPerSecond: m.GetMaxBytesPerSecond(),
 	}
 	nodes, results, _ := s.probeNodes(ctx, img, m.GetName())

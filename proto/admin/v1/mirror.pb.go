@@ -2157,6 +2157,10 @@ type ReverseMirrorResponse_Topic struct {
 	FormerlyCompacted []int32 `protobuf:"varint,45,rep,packed,name=formerly_compacted,json=formerlyCompacted,proto3" json:"formerly_compacted,omitempty"`
 	// The nodes that would empty a log of the topic, and have too little disk space to copy it again. Only without accept.
 	NodesWithoutRoom []int32 `protobuf:"varint,46,rep,packed,name=nodes_without_room,json=nodesWithoutRoom,proto3" json:"nodes_without_room,omitempty"`
+	// Describes each setting that changes if the topic is deleted and copied again. Only without accept.
+	RecreationChanges []string `protobuf:"bytes,47,rep,name=recreation_changes,json=recreationChanges,proto3" json:"recreation_changes,omitempty"`
+	// The groups whose offsets that deletion loses, because the mirror does not copy others. Only in a failback without accept.
+	UnrestoredGroups [][]byte `protobuf:"bytes,48,rep,name=unrestored_groups,json=unrestoredGroups,proto3" json:"unrestored_groups,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -2257,6 +2261,20 @@ func (x *ReverseMirrorResponse_Topic) GetFormerlyCompacted() []int32 {
 func (x *ReverseMirrorResponse_Topic) GetNodesWithoutRoom() []int32 {
 	if x != nil {
 		return x.NodesWithoutRoom
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse_Topic) GetRecreationChanges() []string {
+	if x != nil {
+		return x.RecreationChanges
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse_Topic) GetUnrestoredGroups() [][]byte {
+	if x != nil {
+		return x.UnrestoredGroups
 	}
 	return nil
 }
@@ -2699,7 +2717,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\n" +
 	"SavedTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
-	"\blog_ends\x18\x02 \x03(\x03R\alogEnds\"\x92\r\n" +
+	"\blog_ends\x18\x02 \x03(\x03R\alogEnds\"\xee\r\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
@@ -2727,7 +2745,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\n" +
 	"omits_acls\x188 \x01(\bR\tomitsAcls\x12!\n" +
 	"\fomits_quotas\x189 \x01(\bR\vomitsQuotas\x12X\n" +
-	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\x9e\x03\n" +
+	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\xfa\x03\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x06points\x18\x02 \x03(\v2\x1f.chronik.cluster.v1.MirrorPointR\x06points\x12#\n" +
@@ -2738,7 +2756,9 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\rrecopy_starts\x18+ \x03(\x03R\frecopyStarts\x12%\n" +
 	"\x0econfig_changes\x18, \x03(\tR\rconfigChanges\x12-\n" +
 	"\x12formerly_compacted\x18- \x03(\x05R\x11formerlyCompacted\x12,\n" +
-	"\x12nodes_without_room\x18. \x03(\x05R\x10nodesWithoutRoom\x1a:\n" +
+	"\x12nodes_without_room\x18. \x03(\x05R\x10nodesWithoutRoom\x12-\n" +
+	"\x12recreation_changes\x18/ \x03(\tR\x11recreationChanges\x12+\n" +
+	"\x11unrestored_groups\x180 \x03(\fR\x10unrestoredGroups\x1a:\n" +
 	"\fSkippedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1af\n" +

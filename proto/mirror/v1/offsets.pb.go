@@ -76,7 +76,7 @@ func (x *ProgressRequest) GetPartitions() []int32 {
 
 type ProgressResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only with the partitions of which they have consumed records, and without leader epochs and metadata.
+	// Without leader epochs and metadata.
 	Groups        []*Group `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -623,7 +623,9 @@ type Offset struct {
 	LeaderEpoch int32  `protobuf:"zigzag32,4,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
 	Metadata    []byte `protobuf:"bytes,5,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	// Progress only, in a topic that is being copied: the group has consumed here, so the mirror does not replace the offset.
-	Local         bool `protobuf:"varint,6,opt,name=local,proto3" json:"local,omitempty"`
+	Local bool `protobuf:"varint,6,opt,name=local,proto3" json:"local,omitempty"`
+	// Progress only: the group is at offset 0, and has consumed nothing.
+	Unconsumed    bool `protobuf:"varint,7,opt,name=unconsumed,proto3" json:"unconsumed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -696,6 +698,13 @@ func (x *Offset) GetMetadata() []byte {
 func (x *Offset) GetLocal() bool {
 	if x != nil {
 		return x.Local
+	}
+	return false
+}
+
+func (x *Offset) GetUnconsumed() bool {
+	if x != nil {
+		return x.Unconsumed
 	}
 	return false
 }
@@ -951,14 +960,17 @@ const file_chronik_mirror_v1_offsets_proto_rawDesc = "" +
 	"\x05share\x18\x02 \x01(\bR\x05share\x12+\n" +
 	"\x11coordinator_epoch\x18\x03 \x01(\x05R\x10coordinatorEpoch\x123\n" +
 	"\aoffsets\x18\x04 \x03(\v2\x19.chronik.mirror.v1.OffsetR\aoffsets\x12,\n" +
-	"\x12orphaned_topic_ids\x18\x05 \x03(\fR\x10orphanedTopicIds\"\xae\x01\n" +
+	"\x12orphaned_topic_ids\x18\x05 \x03(\fR\x10orphanedTopicIds\"\xce\x01\n" +
 	"\x06Offset\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x12R\x06offset\x12!\n" +
 	"\fleader_epoch\x18\x04 \x01(\x11R\vleaderEpoch\x12\x1a\n" +
 	"\bmetadata\x18\x05 \x01(\fR\bmetadata\x12\x14\n" +
-	"\x05local\x18\x06 \x01(\bR\x05local\"\xd9\x01\n" +
+	"\x05local\x18\x06 \x01(\bR\x05local\x12\x1e\n" +
+	"\n" +
+	"unconsumed\x18\a \x01(\bR\n" +
+	"unconsumed\"\xd9\x01\n" +
 	"\fCopyResponse\x12C\n" +
 	"\bfailures\x18\x01 \x03(\v2'.chronik.mirror.v1.CopyResponse.FailureR\bfailures\x12\x12\n" +
 	"\x04kept\x18\x1e \x03(\x05R\x04kept\x1ap\n" +

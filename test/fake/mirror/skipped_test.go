@@ -1,0 +1,69 @@
+package mirror_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+)
+
+func TestAFailbackShowsWhatTheDeletionOfASkippedTopicChanges(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, withRegistry(), withRegistry())
+		a.CreateTopic("t", 1, -1)
+		a.Produce("t", 0, "copied")
+		a.setTopic("t", "backup.exclude", "true")
+		a.registerSchema("t-value", "first")
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		b.awaitSchema("/subjects/t-value/versions/1", "first")
+		b.failOver("t")
+		a.commitOffset("idle", "t", 0)
+		a.setTopic("t", "retention.ms", "-1")
+		a.registerSchema("t-value", "lost")
+		_, err := a.Admin.UpdatePartitions(a.Ctx, 2, "t")
+		a.Must(err)
+
+		plan, err := a.reverse(false)
+		a.Must(err)
+		if len(plan.GetTopics()) > 0 || len(plan.GetStranded()) != 1 || len(plan.GetLeftoverGroups()) > 0 {
+			t.Fatalf("the plan is %v", plan)
+		}
+		skipped := plan.GetStranded()[0]
+		if got := mirrors.Texts(skipped.GetUnrestoredGroups()); !slices.Equal(got, []string{"idle"}) {
+			t.Errorf("the deletion loses the offsets of %q, want idle", got)
+		}
+		wantText(t, skipped.GetRecreationChanges(), `^\[backup.exclude changes from true to false retention.ms changes from -1 to \d+ the number of partitions changes from 2 to 1\]$`)
+		wantText(t, mirrors.Texts(plan.GetSchemaChanges()), `once the skipped topics are copied: .*t-value`)
+	})
+}
+
+func TestAnUndoShowsTheRecordsOfTheTopicsThatItSkips(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		topics := []string{"deleted", "grown", "recreated"}
+		for _, name := range topics {
+			a.CreateTopic(name, 1, -1)
+			a.Produce(name, 0, "copied")
+		}
+		b.mirrorAll()
+		awaitCopied(a, b, topics...)
+		b.failOver(topics...)
+		_, err := b.Admin.UpdatePartitions(b.Ctx, 2, "grown")
+		b.Must(err)
+		b.Produce("grown", 0, "drill")
+		b.Produce("grown", 1, "added")
+		_, err = a.Admin.DeleteTopics(a.Ctx, "deleted", "recreated")
+		a.Must(err)
+		a.CreateTopic("recreated", 1, -1)
+
+		plan, err := b.undo(false)
+		b.Must(err)
+		const want = "grown-0 loses [drill] and revives 0\ngrown-1 loses [added] and revives 0\nrecreated-0 loses [copied] and revives 0\n"
+		if got := b.losses(plan, losses.Open); got != want || len(plan.GetSkipped()) != 3 {
+			t.Errorf("the undo skips %v, and shows:\n%swant:\n%s", plan.GetSkipped(), got, want)
+		}
+	})
+}
