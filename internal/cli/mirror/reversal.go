@@ -280,7 +280,7 @@ func (r *reverser) adviseOnExistingMirror(ctx context.Context, plan *adminv1.Rev
 	}
 	stranded := topicsByName(plan.GetStranded())
 	for _, topic := range inStates(m, mirrors.Promoted, mirrors.FailedOver) {
-		if stranded[topic] != nil {
+		if stranded[topic] != nil && !r.undo { // the reasons of an undo have that step
 			result.Skipped[topic] += fmt.Sprintf("; after its deletion, run 'chronik-server mirror resync %s %s --accept' if it has no new copy", m.Name, topic)
 		}
 	}
