@@ -114,6 +114,9 @@ func (r *reversal) groupLines(t *command.Table) {
 		t.Line("these groups keep offsets that the mirror cannot replace, and do not repeat the work whose results are discarded: %s; "+
 			"if they have written such records, replay the saved ones, or run 'chronik-server group reset' here before you start them", strings.Join(r.LeftoverGroups, ", "))
 	}
+	if !r.undo && len(r.SkippedPartitions) > 0 && len(r.Topics) > 0 && r.losesRecords() {
+		t.Line("if you keep a skipped topic, all groups keep their offsets in it, and do not repeat the work whose results are discarded")
+	}
 	if r.undo && len(r.Topics) == 0 && len(r.SkippedPartitions) > 0 {
 		t.Line("no group is reverted, because no topic is undone; after the resync, run 'chronik-server group delete' here for the drill's groups, " +
 			"which 'mirror describe' notes as skipped")

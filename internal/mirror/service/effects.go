@@ -71,10 +71,19 @@ func (s *Service) addLeftoverGroups(ctx context.Context, client *source.Client, 
 			inputs = append(inputs, t.Name)
 		}
 	}
-	// The other cluster's offsets also apply to the topics of a later stage, and to those that are deleted and copied.
+	selection, err := mirror.NewSelection(m)
+	if err != nil {
+		plan.LeftoverGroupsError = []byte(err.Error())
+		return
+	}
+	// The other cluster's offsets also apply to the selected topics of a later stage, and to those that are deleted and copied.
 	takenOver := map[string]bool{}
 	for _, remote := range other.GetTopics() {
-		takenOver[remote.GetName()] = isRelated(stranded(img.TopicByName(remote.GetName()), remote, other.GetClusterId()))
+		name := remote.GetName()
+		takenOver[name] = selection.Topic(name) && isRelated(stranded(img.TopicByName(name), remote, other.GetClusterId()))
+	}
+	for _, t := range plan.GetTopics() { // a request can name a topic that the patterns omit
+		takenOver[t.GetName()] = true
 	}
 	local, err := s.o.Progress(ctx, img, inputs)
 	var leftovers metasync.Leftovers

@@ -7,6 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 func TestAFailbackShowsWhatTheDeletionOfASkippedTopicChanges(t *testing.T) {
@@ -64,6 +66,24 @@ func TestAnUndoShowsTheRecordsOfTheTopicsThatItSkips(t *testing.T) {
 		const want = "grown-0 loses [drill] and revives 0\ngrown-1 loses [added] and revives 0\nrecreated-0 loses [copied] and revives 0\n"
 		if got := b.losses(plan, losses.Open); got != want || len(plan.GetSkipped()) != 3 {
 			t.Errorf("the undo skips %v, and shows:\n%swant:\n%s", plan.GetSkipped(), got, want)
+		}
+	})
+}
+
+func TestAFailbackNamesTheGroupsOfAnExcludedInput(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startGroupDrill(t)
+		a.commitOffset("billing", "t", 1)
+		b.awaitOffset("billing", "t", 1)
+		b.failOver("t", "quiet")
+		a.commitOffset("billing", "t", 2)
+		a.Produce("quiet", 0, "result")
+
+		for want, topics := range map[string][]string{`^\[billing\]$`: nil, `^\[\]$`: {"quiet", "t"}} {
+			m := &clusterv1.Mirror{Name: mirrorName, ExcludeTopics: []string{"t"}}
+			plan, err := mirrors.Reverse(a.Ctx, a.Kafka, &adminv1.ReverseMirrorRequest{Mirror: m, Topics: topics})
+			a.Must(err)
+			wantText(t, mirrors.Texts(plan.GetLeftoverGroups()), want)
 		}
 	})
 }
