@@ -62,17 +62,14 @@ func (s *snapshot) warnOfKeys(byKarapace func(id int) bool) {
 	}
 }
 
-// add records the form of a version, and those of the versions that it references.
-func (s spellings) add(v subjects.Entry) form {
-	if known, found := s.forms[v.ID]; found {
-		return known
+// add records the form of a version.
+func (s spellings) add(v subjects.Entry) {
+	if _, found := s.forms[v.ID]; found {
+		return
 	}
-	s.forms[v.ID] = form{} // the references of an unparsed schema can form a cycle
 	var references []string
 	for _, r := range v.References {
-		if used, ok := s.referenced(r.Subject, r.Version); ok {
-			references = append(references, fmt.Sprint(r.Name, s.add(used)))
-		}
+		references = append(references, fmt.Sprint(r))
 	}
 	slices.Sort(references)
 	f := sha256.Sum256(fmt.Appendf(nil, "%q", append(slices.Compact(references), v.Type, s.normalText(v), contractText(v))))
@@ -80,7 +77,6 @@ func (s spellings) add(v subjects.Entry) form {
 		s.ids[f] = map[int]bool{}
 	}
 	s.forms[v.ID], s.ids[f][v.ID] = f, true
-	return f
 }
 
 // normalText returns the text without what lookups can ignore.
@@ -104,7 +100,7 @@ func contractText(v subjects.Entry) string {
 	return schema.Unified(string(v.Metadata)) + schema.Unified(string(v.RuleSet))
 }
 
-// isUncertain reports whether a schema has several IDs. So does one whose Protobuf import has several, because a serializer looks up
+// isUncertain reports whether a schema has several IDs, or has a Protobuf import with several. A serializer looks up
 // its imports, and references the versions that it finds.
 func (s spellings) isUncertain(v subjects.Entry, visited map[int]bool) bool {
 	if visited[v.ID] {
