@@ -94,7 +94,7 @@ func (u unread) rejection() error {
 		return fmt.Errorf("nothing was discarded, because the last records of %s are not replicated yet, and cannot be saved; "+
 			"stop the producers, start all replicas or lower min.insync.replicas, and repeat the command", client.Some(u.unreplicated))
 	case len(u.written) > 0:
-		return fmt.Errorf("nothing was discarded, because %s received records during the save; stop the producers, and repeat the command",
+		return fmt.Errorf("nothing was discarded, because %s received records or transaction markers during the save; stop any producers, and repeat the command",
 			client.Some(u.written))
 	case len(u.replaced) > 0:
 		return fmt.Errorf("nothing was discarded, because %s was uploaded to the object store or changed its leader during the save; repeat the command",

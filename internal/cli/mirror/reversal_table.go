@@ -145,7 +145,7 @@ const undecidedAdvice = "name each such group: in --keep-groups if its applicati
 
 func activeText(groups []string) string {
 	return fmt.Sprintf("these groups still consume the topics here, and would skip records of the source: %s; "+
-		"stop their members, or wait until the sessions and transactions of killed ones expire", client.Some(groups))
+		"stop their members, or wait until the sessions and transactions of killed ones expire; 'chronik-server txn abort' ends a transaction", client.Some(groups))
 }
 
 func (r *reversal) skippedTable(t *command.Table) {

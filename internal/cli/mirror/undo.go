@@ -266,6 +266,6 @@ func reopening(m mirrors.Mirror, topics []string) (problem string, promoted bool
 		return "", false
 	}
 	return fmt.Sprintf("the mirror would copy ACLs and quotas again, also for the topics that stay writable (%s): those that you have deleted here return, "+
-		"and those that the source has deleted are removed; to keep them as they are, first run 'chronik-server mirror alter %s --acls=false --quotas=false'",
+		"and those that the source has deleted are removed; if applications use those topics here, first run 'chronik-server mirror alter %s --acls=false --quotas=false'",
 		client.Some(topicNames(m.Topics)), m.Name), len(inStates(m, mirrors.Promoted)) > 0
 }

@@ -3,11 +3,13 @@ package service
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -30,6 +32,8 @@ func (s *Service) addConfigChanges(ctx context.Context, client *source.Client, i
 		switch reversed := i < len(plan.GetTopics()); {
 		case other.Err != nil && reversed:
 			return fmt.Errorf("the configuration of topic %s: %w", t.Name, other.Err)
+		case errors.Is(other.Err, kerr.UnknownTopicOrPartition): // it gets no new copy
+			continue
 		case other.Err != nil:
 			shown.RecreationChanges = []string{fmt.Sprintf("its properties can change; the other cluster does not describe them: %v", other.Err)}
 			continue

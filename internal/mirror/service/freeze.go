@@ -107,7 +107,7 @@ func (s *Service) freezeAll(ctx context.Context, byLeader map[int32]*savedLogs, 
 func (l *savedLogs) compare(ends []int64) error {
 	for i, saved := range l.ends {
 		if i >= len(ends) || ends[i] != saved {
-			return notDiscarded("%s received records during the save; stop the producers, and repeat the command", l.names[i])
+			return notDiscarded("%s received records or transaction markers during the save; stop any producers, and repeat the command", l.names[i])
 		}
 	}
 	return nil

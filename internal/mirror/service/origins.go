@@ -64,7 +64,7 @@ type kinship int
 const (
 	// undecided: the source does not show it, or has taken the topic back. The local topic must not be deleted.
 	undecided kinship = iota
-	// unrelated: the source's topic has other records.
+	// unrelated: the source has other records, or no such topic.
 	unrelated
 	// related: the source's topic is still the origin.
 	related
@@ -79,7 +79,8 @@ func (o *origins) compareMetadata(t *metadata.Topic) (obstacle string, _ kinship
 	case t.ReadOnly():
 		return "its cutover is not complete; wait until it accepts writes", undecided
 	case !listed:
-		return "the source has deleted it, or the mirror's user lacks DESCRIBE on it", undecided
+		return "the source has deleted it, or the mirror's user lacks DESCRIBE on it; delete it here too or grant that, and repeat the command, " +
+			"because the schemas and group properties keep a drill's changes until then", unrelated
 	case original.ErrorCode != 0:
 		return fmt.Sprintf("the source cannot describe it: %v", kerr.ErrorForCode(original.ErrorCode)), undecided
 	case len(known) > 0 && original.TopicID == [16]byte{}:

@@ -62,7 +62,7 @@ func TestAReversalDiscardsNoRecordThatFollowsTheSave(t *testing.T) {
 					case err == nil:
 						reversed++
 					case errors.Is(err, kerr.OperationNotAttempted):
-						wantText(t, err, "nothing was discarded, because "+topic+"-0 received records during the save")
+						wantText(t, err, "nothing was discarded, because "+topic+"-0 received records or transaction markers during the save")
 						here.Must(producer.ProduceSync(here.Ctx, &kgo.Record{Topic: topic}).FirstErr()) // the freeze has ended
 						rejected++
 					default:

@@ -63,10 +63,13 @@ func TestAnUndoShowsTheRecordsOfTheTopicsThatItSkips(t *testing.T) {
 
 		plan, err := b.undo(false)
 		b.Must(err)
-		const want = "grown-0 loses [drill] and revives 0\ngrown-1 loses [added] and revives 0\nrecreated-0 loses [copied] and revives 0\n"
+		const want = "deleted-0 loses [copied] and revives 0\ngrown-0 loses [drill] and revives 0\n" +
+			"grown-1 loses [added] and revives 0\nrecreated-0 loses [copied] and revives 0\n"
 		if got := b.losses(plan, losses.Open); got != want || len(plan.GetSkipped()) != 3 {
 			t.Errorf("the undo skips %v, and shows:\n%swant:\n%s", plan.GetSkipped(), got, want)
 		}
+		wantText(t, plan.GetSkipped()["deleted"], "delete it here too or grant that, and repeat the command")
+		wantText(t, plan.GetStranded()[0].GetRecreationChanges(), `^\[\]$`)
 	})
 }
 
