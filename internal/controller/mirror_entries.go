@@ -45,12 +45,20 @@ func (d *decision) syncMirrorEntries(c *clusterv1.SyncMirrorEntries) (*clusterv1
 		}
 		switch _, exists := d.img.Entry(e); {
 		case exists && d.img.EntryOwner(e) == "":
-			d.emitAndApply(metadata.MirrorOwnerRecord(m.GetName(), e))
+			d.ownEntry(m, e)
 		case !exists && change.GetRemove() && d.img.EntryClaimant(e) == m.GetName():
 			d.emitAndApply(metadata.MirrorClaimRecord(m.GetName(), e, metadata.ClaimNone))
 		}
 	}
 	return &clusterv1.Answer{Kind: &clusterv1.Answer_SyncMirrorEntries{SyncMirrorEntries: response}}, nil
+}
+
+// ownEntry leaves another mirror a former claim, because a failback of that mirror's source must still learn of a deletion.
+func (d *decision) ownEntry(m *clusterv1.Mirror, e metadata.MirrorEntry) {
+	if earlier := d.img.EntryClaimant(e); earlier != "" && earlier != m.GetName() && d.img.SharesEntries() {
+		d.emitAndApply(metadata.MirrorClaimRecord(earlier, e, metadata.ClaimFormer))
+	}
+	d.emitAndApply(metadata.MirrorOwnerRecord(m.GetName(), e))
 }
 
 func (d *decision) changeEntry(e metadata.MirrorEntry, c *clusterv1.SyncMirrorEntries_Change) *metadata.Error {
@@ -100,7 +108,7 @@ func (d *decision) adoptMirrorEntries(c *clusterv1.AdoptMirrorEntries) (*cluster
 		e := metadata.MirrorEntryOf(message)
 		_, exists := d.img.Entry(e)
 		if exists && d.img.EntryOwner(e) != m.GetName() && !d.img.FollowsOtherMirror(e, m.GetName()) {
-			d.emitAndApply(metadata.MirrorOwnerRecord(m.GetName(), e))
+			d.ownEntry(m, e)
 			adopted = true
 		}
 	}
@@ -118,8 +126,9 @@ func (d *decision) rememberDeletion(t *metadata.Topic) {
 		return
 	}
 	for _, m := range d.img.Mirrors() {
-		if seen := t.SeenFrom(m.GetSourceClusterId()); t.MirroredBy(m) && !seen.Mirroring() {
-			d.emit(metadata.MirrorClaimRecord(m.GetName(), metadata.TopicEntry(t.Name, seen.Mirror.GetSourceTopicId()), metadata.ClaimShared))
+		if source := m.GetSourceClusterId(); t.MirroredBy(m) && t.CutOverFrom(source) {
+			e := metadata.TopicEntry(t.Name, t.SeenFrom(source).Mirror.GetSourceTopicId())
+			d.emit(metadata.MirrorClaimRecord(m.GetName(), e, metadata.ClaimShared))
 			d.setDeletedSinceReversal(m, true)
 		}
 	}

@@ -127,11 +127,11 @@ func (d *decision) changeWholeMirror(m *clusterv1.Mirror, change transition) (to
 // cutoverRemains reports whether a topic of the mirror is cut over or being promoted after some have been resumed.
 func (d *decision) cutoverRemains(m *clusterv1.Mirror, resumed []*metadata.Topic) bool {
 	for t := range d.img.MirrorTopics(m.GetName()) {
-		if !t.Mirroring() || t.Mirror.GetState() == promoting && !slices.Contains(resumed, t) {
+		if t.Mirror.GetState() == promoting && !slices.Contains(resumed, t) {
 			return true
 		}
 	}
-	return false
+	return d.img.HasCutover(m.GetName())
 }
 
 // reopenMirror lets a mirror copy new topics again, if a promotion or failover has closed it.

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"iter"
 	"slices"
 
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -18,6 +19,41 @@ func (t *Topic) MirroredBy(m *clusterv1.Mirror) bool {
 		return t.Mirror.GetMirror() == m.GetName()
 	}
 	return t.earlierCutover(m.GetSourceClusterId()).GetMirror() == m.GetName()
+}
+
+// StateFrom returns the state of the topic's last mirroring from a source cluster, or 0 if there was none.
+func (t *Topic) StateFrom(source string) clusterv1.MirrorState {
+	if t.Mirror.GetSourceClusterId() == source {
+		return t.Mirror.GetState()
+	}
+	return t.earlierCutover(source).GetState()
+}
+
+// CutOverFrom reports whether the topic's last mirroring from a source cluster has ended with a cutover.
+func (t *Topic) CutOverFrom(source string) bool {
+	state := t.StateFrom(source)
+	return state == clusterv1.MirrorState_MIRROR_STATE_PROMOTED || state == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER
+}
+
+// CutOverTopics yields the topics that a mirror has cut over, including those that a failback has given to another mirror.
+// It visits all topics.
+func (i *Image) CutOverTopics(name string) iter.Seq[*Topic] {
+	return func(yield func(*Topic) bool) {
+		m := i.Mirror(name)
+		for t := range i.Topics() {
+			if t.MirroredBy(m) && t.CutOverFrom(m.GetSourceClusterId()) && !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+// HasCutover reports whether CutOverTopics yields a topic.
+func (i *Image) HasCutover(name string) bool {
+	for range i.CutOverTopics(name) {
+		return true
+	}
+	return false
 }
 
 // SeenFrom returns the topic with the states of its last mirroring from a source cluster, or nil. The result is only for

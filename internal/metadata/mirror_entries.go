@@ -37,19 +37,20 @@ const (
 	ClaimOwned  = metadatav1.MirrorOwner_CLAIM_OWNED
 	ClaimShared = metadatav1.MirrorOwner_CLAIM_SHARED
 	ClaimNone   = metadatav1.MirrorOwner_CLAIM_NONE
+	ClaimFormer = metadatav1.MirrorOwner_CLAIM_FORMER
 )
 
-// claimKey names the mirror only for a topic. A topic keeps its ID in copies, so several sources can have the same one.
+// claimKey names the mirror only for a former claim, or for a topic. A topic keeps its ID in copies, so several sources can have the same one.
 type claimKey struct {
 	entry  MirrorEntry
 	mirror string
 }
 
-func claimKeyOf(e MirrorEntry, mirror string) claimKey {
-	if e.Topic == "" {
-		mirror = ""
+func claimKeyOf(e MirrorEntry, c mirrorClaim) claimKey {
+	if e.Topic == "" && c.claim != ClaimFormer {
+		return claimKey{entry: e}
 	}
-	return claimKey{e, mirror}
+	return claimKey{e, c.mirror}
 }
 
 func (k claimKey) compare(o claimKey) int {
@@ -170,11 +171,21 @@ func (i *Image) EntryClaimant(e MirrorEntry) string { return i.owners[claimKey{e
 func (i *Image) MirrorEntries(mirror string) iter.Seq[MirrorEntry] {
 	return func(yield func(MirrorEntry) bool) {
 		for key, c := range i.owners {
-			if c.mirror == mirror && !yield(key.entry) {
+			if c.mirror == mirror && c.claim != ClaimFormer && !yield(key.entry) {
 				return
 			}
 		}
 	}
+}
+
+// FormerEntries returns the entries whose claim another mirror has taken from a mirror, in no particular order.
+func (i *Image) FormerEntries(mirror string) (entries []MirrorEntry) {
+	for key, c := range i.owners {
+		if c.mirror == mirror && c.claim == ClaimFormer {
+			entries = append(entries, key.entry)
+		}
+	}
+	return entries
 }
 
 // SharesEntries reports whether the cluster's feature level has shared claims, and claims on groups and topics.
@@ -210,7 +221,7 @@ func (i *Image) HasOnlyDeletedCutovers(source string, revived ...string) bool {
 		return false
 	}
 	for t := range i.Topics() {
-		if t.Mirror.GetSourceClusterId() == source && !t.Mirroring() {
+		if t.CutOverFrom(source) {
 			return false
 		}
 	}
@@ -258,7 +269,14 @@ func (d *Draft) setOwner(r *metadatav1.MirrorOwner) {
 }
 
 func (d *Draft) setClaim(e MirrorEntry, c mirrorClaim) {
-	owners, key := d.ownOwners(), claimKeyOf(e, c.mirror)
+	if former := (claimKey{e, c.mirror}); d.img.owners[former].claim == ClaimFormer {
+		d.replaceClaim(former, mirrorClaim{claim: ClaimNone})
+	}
+	d.replaceClaim(claimKeyOf(e, c), c)
+}
+
+func (d *Draft) replaceClaim(key claimKey, c mirrorClaim) {
+	owners, e := d.ownOwners(), key.entry
 	if old, claimed := owners[key]; claimed && d.withDigests {
 		d.img.ownersDigest -= hashClaim(e, old)
 	}
@@ -285,8 +303,10 @@ func (d *Draft) disown(e MirrorEntry) {
 
 // disownAll turns the entries of a deleted mirror into ordinary ones.
 func (d *Draft) disownAll(mirror string) {
-	for _, e := range slices.Collect(d.img.MirrorEntries(mirror)) {
-		d.setClaim(e, mirrorClaim{mirror, ClaimNone})
+	for _, key := range slices.Collect(maps.Keys(d.img.owners)) {
+		if d.img.owners[key].mirror == mirror {
+			d.replaceClaim(key, mirrorClaim{claim: ClaimNone})
+		}
 	}
 }
 

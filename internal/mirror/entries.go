@@ -155,7 +155,7 @@ func CompareQuotas(img *metadata.Image, mirror string, source Entries) Compariso
 // no property, because the group may have moved here, and operators then clean up the source.
 func CompareGroups(img *metadata.Image, mirror string, groups map[string]bool, source Entries) Comparison {
 	c := compare(img, mirror, source, func(e metadata.MirrorEntry) bool { return groups[e.Group] })
-	if !hasCutover(img, mirror) {
+	if !img.HasCutover(mirror) {
 		return c
 	}
 	c.Changes = slices.DeleteFunc(c.Changes, func(change EntryChange) bool {

@@ -22,25 +22,15 @@ func releasedTopics(img *metadata.Image, mirror string) topicNames {
 	for _, e := range DeletedTopics(img, mirror) {
 		released[e.Topic] = true
 	}
-	m := img.Mirror(mirror)
+	for t := range img.CutOverTopics(mirror) {
+		released[t.Name] = true
+	}
 	for t := range img.Topics() {
 		if t.Mirror.GetMirror() == mirror {
 			released[t.Name] = !t.Mirroring()
-		} else if t.MirroredBy(m) {
-			released[t.Name] = true
 		}
 	}
 	return released
-}
-
-// hasCutover reports whether a topic of the mirror is cut over.
-func hasCutover(img *metadata.Image, mirror string) bool {
-	for t := range img.MirrorTopics(mirror) {
-		if !t.Mirroring() {
-			return true
-		}
-	}
-	return false
 }
 
 // LeftBehind has the topics that a cutover of all topics has left read-only, such as stopped ones. The applications have moved
@@ -49,7 +39,7 @@ type LeftBehind map[string]bool
 
 // FindLeftBehind returns nil while a topic is being promoted.
 func FindLeftBehind(img *metadata.Image, m *clusterv1.Mirror) LeftBehind {
-	if !m.GetClosed() || !hasCutover(img, m.GetName()) {
+	if !m.GetClosed() || !img.HasCutover(m.GetName()) {
 		return nil
 	}
 	left := LeftBehind{}
@@ -82,10 +72,14 @@ func DeletedTopics(img *metadata.Image, mirror string) (topics []metadata.Mirror
 
 // ReleasedEntries returns the entries of its source that a mirror has seen, and no longer keeps up to date. What this
 // cluster has done with them since is what a failback takes back to the source.
-func ReleasedEntries(img *metadata.Image, m *clusterv1.Mirror) (entries []metadata.MirrorEntry) {
-	complete, released, left := img.MirrorIsComplete(m), releasedTopics(img, m.GetName()), FindLeftBehind(img, m)
-	for e := range img.MirrorEntries(m.GetName()) {
-		if complete || left.Releases(e) || !img.CopiesEntry(m, e) || released.hasACL(e) {
+func ReleasedEntries(img *metadata.Image, m *clusterv1.Mirror) []metadata.MirrorEntry {
+	return filterReleased(img, m, slices.AppendSeq(img.FormerEntries(m.GetName()), img.MirrorEntries(m.GetName())))
+}
+
+func filterReleased(img *metadata.Image, m *clusterv1.Mirror, seen []metadata.MirrorEntry) (entries []metadata.MirrorEntry) {
+	complete, topics, left := img.MirrorIsComplete(m), releasedTopics(img, m.GetName()), FindLeftBehind(img, m)
+	for _, e := range seen {
+		if complete || left.Releases(e) || !img.CopiesEntry(m, e) || topics.hasACL(e) {
 			entries = append(entries, e)
 		}
 	}
@@ -93,22 +87,17 @@ func ReleasedEntries(img *metadata.Image, m *clusterv1.Mirror) (entries []metada
 	return entries
 }
 
-// RevivableEntries returns the entries that this cluster has deleted since a mirror has seen them, and that m copies again if
-// its source has them, once it has reversed some topics.
-func RevivableEntries(img *metadata.Image, m *clusterv1.Mirror, selection Selection, reversed []string) (entries []metadata.MirrorEntry) {
+// Creatable returns a test for the entries that this cluster lacks, and that m creates if its source has them, once it copies
+// some topics again.
+func Creatable(img *metadata.Image, m *clusterv1.Mirror, selection Selection, reversed []string) func(metadata.MirrorEntry) bool {
 	released := releasedTopics(img, m.GetName())
 	for _, name := range reversed {
 		delete(released, name)
 	}
-	for _, claimant := range img.Mirrors() {
-		for e := range img.MirrorEntries(claimant.GetName()) {
-			if _, exists := img.Entry(e); !exists && img.CopiesEntry(m, e) && selection.Entry(img, m.GetName(), e) && !released.hasACL(e) {
-				entries = append(entries, e)
-			}
-		}
+	return func(e metadata.MirrorEntry) bool {
+		_, exists := img.Entry(e)
+		return !exists && img.CopiesEntry(m, e) && selection.Entry(img, m.GetName(), e) && !released.hasACL(e)
 	}
-	slices.SortFunc(entries, metadata.MirrorEntry.Compare)
-	return entries
 }
 
 // OriginalEntries returns the entries of this cluster that none of the mirrors keeps up to date.
@@ -118,7 +107,7 @@ func OriginalEntries(img *metadata.Image, mirrors []*clusterv1.Mirror) []metadat
 		for e := range img.MirrorEntries(m.GetName()) {
 			copies[e] = img.EntryOwner(e) == m.GetName()
 		}
-		for _, e := range ReleasedEntries(img, m) {
+		for _, e := range filterReleased(img, m, slices.Collect(img.MirrorEntries(m.GetName()))) {
 			delete(copies, e)
 		}
 	}

@@ -252,6 +252,7 @@ func omitHiddenOfMirror(c *call, d *adminv1.MirrorDescription) {
 		}
 		return true
 	})
+	d.FormerTopics = slices.DeleteFunc(d.FormerTopics, c.hidesTopic)
 	if d.Schemas != nil && c.hidesTopic(metadata.SchemaRegistryTopic) {
 		d.Schemas = withoutSubjects(d.Schemas)
 	}

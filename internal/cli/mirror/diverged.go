@@ -77,7 +77,8 @@ func strand(plan *adminv1.ReverseMirrorResponse, reasons map[string]string) {
 		if diverged(t) {
 			points := slices.Repeat([]*clusterv1.MirrorPoint{{LeaderEpoch: -1}}, len(t.GetPoints()))
 			plan.Stranded = append(plan.Stranded, &adminv1.ReverseMirrorResponse_Topic{
-				Name: t.GetName(), Points: points, RecreationChanges: t.GetRecreationChanges(), UnrestoredGroups: t.GetUnrestoredGroups(),
+				Name: t.GetName(), Points: points, UnrestoredGroups: t.GetUnrestoredGroups(),
+				RecreationChanges: append(t.GetRecreationChanges(), mirrors.AllReplaced),
 			})
 		}
 	}

@@ -59,7 +59,7 @@ func resumes(m mirrors.Mirror, whole bool) ([]string, bool) {
 
 // closedWithoutCutover reports whether no topic is left of the cutover that has closed a mirror. A resume reopens it.
 func closedWithoutCutover(m mirrors.Mirror) bool {
-	return m.State == "closed" && m.CutOverTopics == 0 && m.HiddenTopics == 0 && len(inStates(m, mirrors.Promoting)) == 0
+	return m.State == "closed" && m.CutOverTopics == 0 && m.HiddenTopics == 0 && len(m.FormerTopics) == 0 && len(inStates(m, mirrors.Promoting)) == 0
 }
 
 func inStates(m mirrors.Mirror, states ...string) []string {

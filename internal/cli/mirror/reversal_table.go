@@ -149,17 +149,14 @@ func activeText(groups []string) string {
 }
 
 func (r *reversal) skippedTable(t *command.Table) {
-	affected := slices.DeleteFunc(slices.Clone(r.SkippedPartitions), func(l loss) bool {
-		return l.Offsets == 0 && (l.Gone == 0 || l.unrelated) && len(l.lossLines())+len(l.revivalLines()) == 0
-	})
-	if len(affected) > 0 {
+	if len(r.SkippedPartitions) > 0 {
 		t.Line("If you delete the skipped topics to copy them, they lose or regain these records. Use --save first.")
 		t.Head("PARTITION", "FROM", "END", "OFFSETS", "RECORDS")
 	}
-	for _, l := range affected {
-		t.Row(l.name(), l.End-l.Offsets, l.End, l.Offsets, l.lostText())
+	for _, l := range r.SkippedPartitions {
+		t.Row(l.name(), l.Cut, l.End, l.Offsets, l.lostText())
 	}
-	for _, l := range affected {
+	for _, l := range r.SkippedPartitions {
 		l.explain(t)
 	}
 	for _, topic := range slices.Sorted(maps.Keys(r.SkippedChanges)) {

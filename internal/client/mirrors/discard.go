@@ -14,6 +14,9 @@ import (
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
+// AllReplaced is the effect of copying a skipped topic whose records the two clusters cannot relate.
+const AllReplaced = "the copy gets all records of the other cluster's topic, which can revive records that were deleted here"
+
 // Discard is the effect on the offsets of a partition when it becomes a copy of another cluster's again.
 type Discard struct {
 	Topic     string `json:"topic"`

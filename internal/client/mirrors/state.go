@@ -39,6 +39,8 @@ type Mirror struct {
 	Notes                []Note     `json:"notes"`
 	UnreachableNodes     []int32    `json:"unreachableNodes"`
 	HiddenReadOnlyTopics int32      `json:"hiddenReadOnlyTopics"`
+	// FormerTopics were cut over, and a failback has since given them to another mirror.
+	FormerTopics []string `json:"formerTopics,omitempty"`
 }
 
 // Settings select what a mirror copies.
@@ -166,6 +168,7 @@ func Of(d *adminv1.MirrorDescription) Mirror {
 	m := Mirror{
 		Mirror: health.MirrorOf(d), Settings: SettingsOf(d.GetMirror()), Topics: []Topic{}, Notes: []Note{},
 		UnreachableNodes: client.NonNil(d.GetUnreachableNodes()), HiddenReadOnlyTopics: d.GetHiddenReadOnly(), Schemas: schemasOf(d.GetSchemas()),
+		FormerTopics: d.GetFormerTopics(),
 	}
 	for _, t := range d.GetTopics() {
 		m.Topics = append(m.Topics, topicOf(d.GetMirror(), t))

@@ -50,14 +50,11 @@ func (p *pass) watchFormerSource(ctx context.Context) {
 	p.forgetDeletedAtSource(ctx, uncopied)
 }
 
-// cutOverTopics includes the topics that a later failback has given to another mirror.
+// cutOverTopics returns the topics with the states of their cutovers.
 func (w *worker) cutOverTopics() (topics []*metadata.Topic) {
 	img := w.img.Load()
-	m := img.Mirror(w.name)
-	for t := range img.Topics() {
-		if seen := t.SeenFrom(m.GetSourceClusterId()); t.MirroredBy(m) && !seen.Mirroring() {
-			topics = append(topics, seen)
-		}
+	for t := range img.CutOverTopics(w.name) {
+		topics = append(topics, t.SeenFrom(img.Mirror(w.name).GetSourceClusterId()))
 	}
 	return topics
 }

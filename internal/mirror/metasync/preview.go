@@ -149,18 +149,23 @@ func ReadUnselected(ctx context.Context, client *source.Client, m *clusterv1.Mir
 	return ids, nil
 }
 
-// ReadValues returns those of some entries that the source has, and possibly others. It omits the groups
+// ReadValues returns the source's values of some quotas and group properties, and possibly of others. It omits the groups
 // that the source does not describe.
 func ReadValues(ctx context.Context, client *source.Client, entries []metadata.MirrorEntry) (mirror.Entries, error) {
+	return ReadCopied(ctx, client, &clusterv1.Mirror{Quotas: slices.ContainsFunc(entries, metadata.MirrorEntry.IsQuota)}, entries)
+}
+
+// ReadCopied returns the source's ACLs and quotas if m copies them, and the properties of the groups of some entries.
+func ReadCopied(ctx context.Context, client *source.Client, m *clusterv1.Mirror, entries []metadata.MirrorEntry) (mirror.Entries, error) {
 	values := mirror.Entries{}
-	if slices.ContainsFunc(entries, metadata.MirrorEntry.IsQuota) {
+	if m.GetQuotas() {
 		quotas, err := listQuotas(ctx, client)
 		if err != nil {
 			return nil, err
 		}
 		values = quotaValues(quotas)
 	}
-	if slices.ContainsFunc(entries, metadata.MirrorEntry.IsACL) {
+	if m.GetAcls() {
 		bindings, err := listACLs(ctx, client)
 		if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
 			return nil, err

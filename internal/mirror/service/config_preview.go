@@ -8,9 +8,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror/metasync"
@@ -35,13 +36,13 @@ func (s *Service) addConfigChanges(ctx context.Context, client *source.Client, i
 		case errors.Is(other.Err, kerr.UnknownTopicOrPartition): // it gets no new copy
 			continue
 		case other.Err != nil:
-			shown.RecreationChanges = []string{fmt.Sprintf("its properties can change; the other cluster does not describe them: %v", other.Err)}
+			shown.RecreationChanges = append(shown.RecreationChanges, fmt.Sprintf("its properties can change; the other cluster does not describe them: %v", other.Err))
 			continue
 		case reversed:
 			shown.ConfigChanges = s.configChanges(t, t.Configs, other.Values, replicationFactor(t))
 		}
 		factor := s.defaultFactor(img)
-		shown.RecreationChanges = s.configChanges(t, nil, other.Initial, factor)
+		shown.RecreationChanges = append(shown.RecreationChanges, s.configChanges(t, nil, other.Initial, factor)...)
 		if factor != replicationFactor(t) {
 			shown.RecreationChanges = append(shown.RecreationChanges, fmt.Sprintf("the replication factor changes from %d to %d", replicationFactor(t), factor))
 		}
@@ -49,19 +50,31 @@ func (s *Service) addConfigChanges(ctx context.Context, client *source.Client, i
 	return addPartitionChanges(ctx, client, img, plan.GetStranded())
 }
 
-// addPartitionChanges finds the skipped topics whose copies would have another number of partitions.
+// addPartitionChanges finds the skipped topics whose copies would have other records, or another number of partitions.
 func addPartitionChanges(ctx context.Context, client *source.Client, img *metadata.Image, skipped []*adminv1.ReverseMirrorResponse_Topic) error {
 	if len(skipped) == 0 {
 		return nil
 	}
-	listed, err := kadm.NewClient(client.Client).ListTopics(ctx, topicNames(skipped)...)
+	listed, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	counts := map[string]int{}
+	for _, t := range listed.Topics {
+		if t.Topic != nil {
+			counts[*t.Topic] = len(t.Partitions)
+		}
+	}
 	for _, shown := range skipped {
-		here, there := len(img.TopicByName(shown.GetName()).Partitions), len(listed[shown.GetName()].Partitions)
+		here, there := len(img.TopicByName(shown.GetName()).Partitions), counts[shown.GetName()]
 		if there > 0 && here != there {
 			shown.RecreationChanges = append(shown.RecreationChanges, fmt.Sprintf("the number of partitions changes from %d to %d", here, there))
 		}
+		if there > 0 && !isRelated(shown) {
+			shown.RecreationChanges = append(shown.RecreationChanges, mirrors.AllReplaced)
+		}
 	}
-	return err
+	return nil
 }
 
 // configChanges describes how t differs from a copy that has the properties in local, overridden by the copied values.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -66,12 +67,6 @@ func planDeletions(
 			show(message, "the other cluster has deleted the %v, but the mirror does not copy that; delete it here too, or it returns")
 		}
 	}
-	for _, message := range other.GetEntries() {
-		e := metadata.MirrorEntryOf(message)
-		if _, exists := img.Entry(e); !exists && m != nil && img.CopiesEntry(m, e) && selection.Entry(img, m.GetName(), e) {
-			show(message, revival)
-		}
-	}
 	// A failback that is repeated after a timeout continues with the entries that the mirror does not own yet.
 	entries := slices.DeleteFunc(slices.Concat(other.GetEntries(), other.GetDeletedEntries()), func(message *clusterv1.MirrorEntry) bool {
 		e := metadata.MirrorEntryOf(message)
@@ -91,28 +86,46 @@ func planDeletions(
 	return slices.Insert(commands, first, adoptions...), nil
 }
 
-// addRevivals adds the revived entries that only this cluster has a record of: those that a drill has deleted, and those that
-// an earlier failback has left in the other cluster.
-func addRevivals(ctx context.Context, client *source.Client, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) error {
-	selection, err := mirror.NewSelection(plan.GetMirror())
-	if err != nil || len(plan.GetTopics()) == 0 {
+// addCreations adds the entries that m creates here. known has those that the other cluster has copied from here.
+// The clusters do not always have a record of a deletion, so it names all ACLs and quotas that this cluster lacks.
+func addCreations(ctx context.Context, client *source.Client, img *metadata.Image, m *clusterv1.Mirror, plan *adminv1.ReverseMirrorResponse,
+	known []*clusterv1.MirrorEntry,
+) error {
+	topics := topicNames(slices.Concat(plan.GetTopics(), plan.GetStranded()))
+	selection, err := mirror.NewSelection(m)
+	if err != nil || len(topics) == 0 {
 		return err
 	}
-	shown := map[metadata.MirrorEntry]bool{}
-	for _, change := range plan.GetDeletions() {
-		shown[metadata.MirrorEntryOf(change.GetEntry())] = true
+	creatable, deleted := mirror.Creatable(img, m, selection, topics), map[metadata.MirrorEntry]bool{}
+	for _, message := range known {
+		deleted[metadata.MirrorEntryOf(message)] = true
 	}
-	entries := mirror.RevivableEntries(img, plan.GetMirror(), selection, topicNames(plan.GetTopics()))
-	entries = slices.DeleteFunc(entries, func(e metadata.MirrorEntry) bool { return shown[e] })
-	values, err := metasync.ReadValues(ctx, client, entries)
-	for _, e := range entries {
-		format := revival
-		if err != nil { // the mirror may lack a permission that it regains later
-			format = "this cluster has deleted the %v since it was copied, and the mirror revives it if the other cluster has it"
-		} else if _, exists := values[e]; !exists {
-			continue
+	for _, claimant := range img.Mirrors() {
+		for _, e := range slices.AppendSeq(img.FormerEntries(claimant.GetName()), img.MirrorEntries(claimant.GetName())) {
+			deleted[e] = true
 		}
-		plan.Deletions = append(plan.Deletions, &adminv1.ReverseMirrorResponse_EntryChange{Entry: e.Message(), Description: fmt.Sprintf(format, e)})
+	}
+	maps.DeleteFunc(deleted, func(e metadata.MirrorEntry, _ bool) bool { return !creatable(e) })
+	show := func(format string, e metadata.MirrorEntry) *adminv1.ReverseMirrorResponse_EntryChange {
+		return &adminv1.ReverseMirrorResponse_EntryChange{Entry: e.Message(), Description: fmt.Sprintf(format, e)}
+	}
+	values, err := metasync.ReadCopied(ctx, client, m, slices.Collect(maps.Keys(deleted)))
+	if err != nil { // the mirror may lack a permission that it gets later
+		for _, e := range slices.SortedFunc(maps.Keys(deleted), metadata.MirrorEntry.Compare) {
+			plan.Deletions = append(plan.Deletions, show("this cluster has deleted the %v since it was copied, and the mirror revives it if the other cluster has it", e))
+		}
+		return nil
+	}
+	for _, message := range known { // the source may not describe a group
+		values[metadata.MirrorEntryOf(message)] = mirror.Value{}
+	}
+	for _, e := range slices.SortedFunc(maps.Keys(values), metadata.MirrorEntry.Compare) {
+		switch {
+		case deleted[e]:
+			plan.Deletions = append(plan.Deletions, show(revival, e))
+		case creatable(e):
+			plan.EntryChanges = append(plan.EntryChanges, show("the mirror adds the %v, which only the other cluster has", e))
+		}
 	}
 	return nil
 }

@@ -133,6 +133,11 @@ func describe(img *metadata.Image, m *clusterv1.Mirror, status *mirrorv1.StatusR
 		d.Topics = append(d.Topics, topic)
 	}
 	sortTopics(d.Topics)
+	for t := range img.CutOverTopics(m.GetName()) {
+		if t.Mirror.GetSourceClusterId() != m.GetSourceClusterId() {
+			d.FormerTopics = append(d.FormerTopics, t.Name)
+		}
+	}
 	return d
 }
 
@@ -186,7 +191,9 @@ func (s *Service) Cutovers(ctx context.Context, req *adminv1.DescribeCutoversReq
 	result := &adminv1.DescribeCutoversResponse{ClusterId: img.ClusterID()}
 	for t := range img.Topics() {
 		if seen := t.SeenFrom(sourceID); seen != nil {
-			result.Topics = append(result.Topics, mirroredTopic(seen))
+			topic := mirroredTopic(seen)
+			topic.Former = seen != t
+			result.Topics = append(result.Topics, topic)
 		}
 	}
 	sortTopics(result.Topics)

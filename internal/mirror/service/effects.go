@@ -235,8 +235,9 @@ func (s *Service) lowerPoints(ctx context.Context, img *metadata.Image, plan *ad
 }
 
 // addPreview adds the effects that a plan only shows. m is its mirror, or the one that it would create if it reversed a topic.
+// other is nil in an undo.
 func (s *Service) addPreview(ctx context.Context, client *source.Client, img *metadata.Image, m *clusterv1.Mirror,
-	plan *adminv1.ReverseMirrorResponse,
+	other *adminv1.DescribeCutoversResponse, plan *adminv1.ReverseMirrorResponse,
 ) error {
 	if err := s.addConfigChanges(ctx, client, img, plan); err != nil {
 		return s.sourceError(m.GetName(), err)
@@ -251,7 +252,7 @@ func (s *Service) addPreview(ctx context.Context, client *source.Client, img *me
 		return err
 	}
 	s.addSchemaChanges(ctx, client, img, m, plan)
-	return addRevivals(ctx, client, img, plan)
+	return addCreations(ctx, client, img, m, plan, other.GetEntries())
 }
 
 // addEntryChanges finds the quotas and group properties that a failback adopts, and whose values the other cluster's replace.

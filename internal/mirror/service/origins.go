@@ -158,7 +158,7 @@ func (o *origins) obstacle(img *metadata.Image, t *metadata.Topic) string {
 			return fmt.Sprintf("the source does not report the end of partition %d: %v; try again", p.Index, err)
 		case kept != nil:
 			return fmt.Sprintf("the source has lost records of partition %d below offset %d, which only this cluster has; "+
-				"to copy the topic again, save them with --save and without naming topics, delete the topic here, "+
+				"to copy the topic again, save them with --save, naming the topic only if it was promoted, delete the topic here, "+
 				"and run 'chronik-server mirror resync'", p.Index, point.GetOffset())
 		}
 	}

@@ -108,7 +108,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 		return nil, nil, err
 	}
 	s.addLeftoverGroups(ctx, client, img, m, other, result)
-	return commands, result, s.addPreview(ctx, client, img, m, result)
+	return commands, result, s.addPreview(ctx, client, img, m, other, result)
 }
 
 // checkCompaction rejects a topic that only the other cluster compacts. That cluster may have purged tombstones, and the
@@ -232,6 +232,9 @@ func (s *Service) planReverse(img *metadata.Image, req *adminv1.ReverseMirrorReq
 			}
 			result.Skipped[remote.GetName()] = reason
 			if t := cmp.Or(short.shown, stranded(local, remote, otherID)); t != nil {
+				if !selection.Topic(local.Name) {
+					t.RecreationChanges = []string{"the patterns omit it, so it is not copied again, and this cluster loses all of its records and offsets"}
+				}
 				result.Stranded = append(result.Stranded, t)
 			}
 			continue
@@ -356,8 +359,12 @@ func isComplete(t *adminv1.MirroredTopic) bool {
 	return len(cutoverPoints(t)) > 0 && !slices.ContainsFunc(t.GetPartitions(), isClosed)
 }
 
-// tookOverLater reports whether the latest cutover of a topic was from the other cluster to this one.
+// tookOverLater reports whether the latest cutover of a topic was to this cluster: from the other cluster, or from the one that it
+// has followed since.
 func tookOverLater(local *metadata.Topic, remote *adminv1.MirroredTopic, otherID string) bool {
+	if remote.GetFormer() && local.Mirror != nil && cutOverLater(local, remote) {
+		return true
+	}
 	seen := local.SeenFrom(otherID)
 	return seen != nil && cutOverLater(seen, remote)
 }

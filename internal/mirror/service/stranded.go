@@ -73,6 +73,10 @@ func (s *Service) addUnrelated(
 		case copied[t.Name] || !selection.Topic(t.Name) || t.ReadOnly():
 		case !exists:
 			result.LocalOnly = append(result.LocalOnly, t.Name)
+		case listed[t.Name] == t.ID && t.SeenFrom(other.GetClusterId()) == nil:
+			result.Skipped[t.Name] = "the other cluster has a topic with its ID, but no cutover from this cluster, so all of its records count as lost, " +
+				"although that cluster may have most of them; save them with --save, and replay only the missing ones; " + deleteObsolete
+			result.Stranded = append(result.Stranded, divergence(t, nil, nil))
 		case deleted[t.Name]:
 			result.Skipped[t.Name] = "the other cluster has recreated it; " + deleteObsolete
 			result.Stranded = append(result.Stranded, divergence(t, nil, nil))

@@ -56,11 +56,14 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 	var commands []*clusterv1.Command
 	for _, t := range topics {
 		if reason := cmp.Or(origins.obstacle(img, t), s.compactionObstacle(t, conflicts[t.Name])); reason != "" {
-			if len(req.GetTopics()) > 0 {
+			shown := origins.stranded(t)
+			// A promoted topic must be named, and its records must still be shown before its deletion.
+			isShown := shown != nil && !req.GetAccept() && t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_PROMOTED
+			if len(req.GetTopics()) > 0 && !isShown {
 				return nil, nil, invalidf("the cutover of topic %s cannot be undone: %s", t.Name, reason)
 			}
 			result.Skipped[t.Name] = reason
-			if shown := origins.stranded(t); shown != nil {
+			if shown != nil {
 				result.Stranded = append(result.Stranded, shown)
 			}
 			continue
@@ -81,7 +84,7 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 	if req.GetAccept() {
 		return commands, result, s.lowerPoints(ctx, img, result, commands)
 	}
-	return commands, result, s.addPreview(ctx, client, img, m, result)
+	return commands, result, s.addPreview(ctx, client, img, m, nil, result)
 }
 
 // compactionObstacle covers a drill that has disabled compaction again, because the replicas empty only a compacted log.

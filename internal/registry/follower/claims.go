@@ -40,10 +40,10 @@ func relationWith(img *metadata.Image, source string, others state.Claim, revers
 	}
 	for t := range img.Topics() {
 		switch {
-		case t.Mirror.GetSourceClusterId() != source || isReversed[t.Name]:
-		case !t.Mirroring():
+		case isReversed[t.Name]:
+		case t.CutOverFrom(source):
 			others = state.SharedClaim // the applications that have moved here may use any subject
-		case t.Partitions[0].Mirror().GetTruncatedEpoch() > 0:
+		case t.Mirror.GetSourceClusterId() == source && t.Partitions[0].Mirror().GetTruncatedEpoch() > 0:
 			o.Failback = true
 		}
 	}
@@ -59,7 +59,7 @@ func relationWith(img *metadata.Image, source string, others state.Claim, revers
 	}
 	o.OfOtherTopic = func(subject string) bool {
 		t := img.TopicByName(topicOf(subject))
-		return t != nil && t.Mirror.GetSourceClusterId() != source
+		return t != nil && t.Mirror.GetSourceClusterId() != source && !t.CutOverFrom(source)
 	}
 	inUse := sync.OnceValue(func() map[string]bool { return sourcesInUse(img) })
 	o.Replaced = func(cluster string) bool { return !inUse()[cluster] }
@@ -130,7 +130,7 @@ func (f *Follower) IDFloor(current *state.State, floor int32) int32 {
 func (f *Follower) FailedOver(source string) (state.Pair, bool) {
 	img := f.image.Load()
 	for t := range img.Topics() {
-		if t.Mirror.GetSourceClusterId() == source && t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER {
+		if t.StateFrom(source) == clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER {
 			return state.Pair{Cluster: img.ClusterID(), Source: source}, true
 		}
 	}

@@ -763,7 +763,9 @@ type MirrorDescription struct {
 	HiddenTopics   int32 `protobuf:"varint,5,opt,name=hidden_topics,json=hiddenTopics,proto3" json:"hidden_topics,omitempty"`
 	HiddenReadOnly int32 `protobuf:"varint,6,opt,name=hidden_read_only,json=hiddenReadOnly,proto3" json:"hidden_read_only,omitempty"`
 	// Absent if the node that copies the schemas has not responded.
-	Schemas       *v11.SchemaStatus `protobuf:"bytes,110,opt,name=schemas,proto3" json:"schemas,omitempty"`
+	Schemas *v11.SchemaStatus `protobuf:"bytes,110,opt,name=schemas,proto3" json:"schemas,omitempty"`
+	// The topics that were cut over, and that a failback has since given to another mirror.
+	FormerTopics  []string `protobuf:"bytes,111,rep,name=former_topics,json=formerTopics,proto3" json:"former_topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -847,13 +849,22 @@ func (x *MirrorDescription) GetSchemas() *v11.SchemaStatus {
 	return nil
 }
 
+func (x *MirrorDescription) GetFormerTopics() []string {
+	if x != nil {
+		return x.FormerTopics
+	}
+	return nil
+}
+
 type MirroredTopic struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	TopicId []byte                 `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	Origin  *v1.MirrorTopic        `protobuf:"bytes,3,opt,name=origin,proto3" json:"origin,omitempty"`
 	// By index.
-	Partitions    []*MirroredPartition `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	Partitions []*MirroredPartition `protobuf:"bytes,4,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// In DescribeCutoversResponse: a failback has given the topic to another mirror since this cutover.
+	Former        bool `protobuf:"varint,5,opt,name=former,proto3" json:"former,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -914,6 +925,13 @@ func (x *MirroredTopic) GetPartitions() []*MirroredPartition {
 		return x.Partitions
 	}
 	return nil
+}
+
+func (x *MirroredTopic) GetFormer() bool {
+	if x != nil {
+		return x.Former
+	}
+	return false
 }
 
 type MirroredPartition struct {
@@ -2669,7 +2687,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12%\n" +
 	"\x0ewithout_status\x18; \x01(\bR\rwithoutStatus\"X\n" +
 	"\x17DescribeMirrorsResponse\x12=\n" +
-	"\amirrors\x18\x01 \x03(\v2#.chronik.admin.v1.MirrorDescriptionR\amirrors\"\xea\x02\n" +
+	"\amirrors\x18\x01 \x03(\v2#.chronik.admin.v1.MirrorDescriptionR\amirrors\"\x8f\x03\n" +
 	"\x11MirrorDescription\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x127\n" +
 	"\x06topics\x18\x02 \x03(\v2\x1f.chronik.admin.v1.MirroredTopicR\x06topics\x121\n" +
@@ -2677,14 +2695,16 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x11unreachable_nodes\x18\x04 \x03(\x05R\x10unreachableNodes\x12#\n" +
 	"\rhidden_topics\x18\x05 \x01(\x05R\fhiddenTopics\x12(\n" +
 	"\x10hidden_read_only\x18\x06 \x01(\x05R\x0ehiddenReadOnly\x129\n" +
-	"\aschemas\x18n \x01(\v2\x1f.chronik.mirror.v1.SchemaStatusR\aschemas\"\xbc\x01\n" +
+	"\aschemas\x18n \x01(\v2\x1f.chronik.mirror.v1.SchemaStatusR\aschemas\x12#\n" +
+	"\rformer_topics\x18o \x03(\tR\fformerTopics\"\xd4\x01\n" +
 	"\rMirroredTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x127\n" +
 	"\x06origin\x18\x03 \x01(\v2\x1f.chronik.cluster.v1.MirrorTopicR\x06origin\x12C\n" +
 	"\n" +
 	"partitions\x18\x04 \x03(\v2#.chronik.admin.v1.MirroredPartitionR\n" +
-	"partitions\"\xda\x01\n" +
+	"partitions\x12\x16\n" +
+	"\x06former\x18\x05 \x01(\bR\x06former\"\xda\x01\n" +
 	"\x11MirroredPartition\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\x11R\x06leader\x129\n" +
 	"\x05state\x18\x02 \x01(\v2#.chronik.cluster.v1.MirrorPartitionR\x05state\x12:\n" +

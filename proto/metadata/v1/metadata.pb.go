@@ -196,6 +196,8 @@ const (
 	// The source has or had the entry, but it was created, changed or deleted in this cluster.
 	MirrorOwner_CLAIM_SHARED MirrorOwner_Claim = 1
 	MirrorOwner_CLAIM_NONE   MirrorOwner_Claim = 2
+	// Another mirror has taken over the claim. This one exists beside it, until its mirror's next claim.
+	MirrorOwner_CLAIM_FORMER MirrorOwner_Claim = 3
 )
 
 // Enum value maps for MirrorOwner_Claim.
@@ -204,11 +206,13 @@ var (
 		0: "CLAIM_OWNED",
 		1: "CLAIM_SHARED",
 		2: "CLAIM_NONE",
+		3: "CLAIM_FORMER",
 	}
 	MirrorOwner_Claim_value = map[string]int32{
 		"CLAIM_OWNED":  0,
 		"CLAIM_SHARED": 1,
 		"CLAIM_NONE":   2,
+		"CLAIM_FORMER": 3,
 	}
 )
 
@@ -3815,16 +3819,17 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x06_value\"~\n" +
 	"\vClientQuota\x127\n" +
 	"\x06entity\x18\x01 \x01(\v2\x1f.chronik.cluster.v1.QuotaEntityR\x06entity\x126\n" +
-	"\x06values\x18\x02 \x03(\v2\x1e.chronik.cluster.v1.QuotaValueR\x06values\"\xd6\x01\n" +
+	"\x06values\x18\x02 \x03(\v2\x1e.chronik.cluster.v1.QuotaValueR\x06values\"\xe8\x01\n" +
 	"\vMirrorOwner\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x125\n" +
 	"\x05entry\x18\x02 \x01(\v2\x1f.chronik.cluster.v1.MirrorEntryR\x05entry\x12<\n" +
-	"\x05claim\x18\x1e \x01(\x0e2&.chronik.metadata.v1.MirrorOwner.ClaimR\x05claim\":\n" +
+	"\x05claim\x18\x1e \x01(\x0e2&.chronik.metadata.v1.MirrorOwner.ClaimR\x05claim\"L\n" +
 	"\x05Claim\x12\x0f\n" +
 	"\vCLAIM_OWNED\x10\x00\x12\x10\n" +
 	"\fCLAIM_SHARED\x10\x01\x12\x0e\n" +
 	"\n" +
-	"CLAIM_NONE\x10\x02\"\xda\x01\n" +
+	"CLAIM_NONE\x10\x02\x12\x10\n" +
+	"\fCLAIM_FORMER\x10\x03\"\xda\x01\n" +
 	"\x0fScramCredential\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12A\n" +
 	"\tmechanism\x18\x02 \x01(\x0e2#.chronik.metadata.v1.ScramMechanismR\tmechanism\x12\x12\n" +

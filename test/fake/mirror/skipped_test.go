@@ -90,3 +90,39 @@ func TestAFailbackNamesTheGroupsOfAnExcludedInput(t *testing.T) {
 		}
 	})
 }
+
+func TestAFailbackThatSkipsAllTopicsNamesTheRevivedACLs(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b, _ := startChain(t)
+		b.failOver("orders")
+		_, err := a.Admin.DeleteACLs(a.Ctx, readerOfOrders("revoked"))
+		a.Must(err)
+		_, err = a.Admin.UpdatePartitions(a.Ctx, 2, "orders")
+		a.Must(err)
+
+		plan, err := mirrors.Reverse(a.Ctx, a.Kafka, &adminv1.ReverseMirrorRequest{Mirror: withACLs(mirrorName)})
+		a.Must(err)
+		wantText(t, plan.GetSkipped(), "orders")
+		wantText(t, mirrors.Descriptions(plan.GetDeletions()), `User:revoked.* the mirror revives it`)
+	})
+}
+
+func TestAnUndoShowsAPromotedTopicThatItSkips(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		a.CreateTopic("t", 1, -1)
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		b.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		b.awaitWritable("t")
+		_, err := b.Admin.UpdatePartitions(b.Ctx, 2, "t")
+		b.Must(err)
+		b.Produce("t", 1, "moved")
+
+		plan, err := b.undo(false, "t")
+		b.Must(err)
+		wantText(t, b.losses(plan, losses.Open), `t-1 loses \[moved\]`)
+		_, err = b.undo(true, "t")
+		wantText(t, err, "cannot be undone")
+	})
+}
