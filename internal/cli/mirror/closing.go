@@ -20,7 +20,7 @@ import (
 // If a topic can be promoted, its promotion waits for that copy instead.
 func onlyCloses(m mirrors.Mirror) bool {
 	onlyHalted := m.CutOverTopics > 0 && len(inStates(m, mirrors.Mirroring, mirrors.Promoting, mirrors.Truncating)) == 0
-	return m.State == "active" && (m.ReadOnlyTopics == 0 || onlyHalted) && m.HiddenReadOnlyTopics == 0 && (len(m.Topics) > 0 || m.HiddenTopics > 0) &&
+	return m.State == "active" && (m.ReadOnlyTopics == 0 || onlyHalted) && m.HiddenReadOnlyTopics == 0 && (len(m.Topics)+len(m.FormerTopics) > 0 || m.HiddenTopics > 0) &&
 		(m.Settings.ACLs || m.Settings.Quotas || len(m.Settings.Groups) > 0)
 }
 

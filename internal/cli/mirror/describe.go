@@ -111,6 +111,9 @@ func describeTable(t *command.Table, m mirrors.Mirror, partitions bool) {
 	if len(m.UnreachableNodes) > 0 {
 		t.Line("  node %s did not respond, so this may be incomplete", client.IDs(m.UnreachableNodes))
 	}
+	if len(m.FormerTopics) > 0 {
+		t.Line("  omitted: %s, which a failback has given to another mirror since the cutover", client.Some(m.FormerTopics))
+	}
 	if m.HiddenTopics > 0 {
 		t.Line("  omitted: %s on which you lack DESCRIBE permission", client.Plural(m.HiddenTopics, "topic"))
 	}

@@ -59,7 +59,7 @@ func resumes(m mirrors.Mirror, whole bool) ([]string, bool) {
 
 // closedWithoutCutover reports whether no topic is left of the cutover that has closed a mirror. A resume reopens it.
 func closedWithoutCutover(m mirrors.Mirror) bool {
-	return m.State == "closed" && m.CutOverTopics == 0 && m.HiddenTopics == 0 && len(m.FormerTopics) == 0 && len(inStates(m, mirrors.Promoting)) == 0
+	return m.State == "closed" && m.CutOverTopics == 0 && m.HiddenTopics == 0 && len(inStates(m, mirrors.Promoting)) == 0
 }
 
 func inStates(m mirrors.Mirror, states ...string) []string {
@@ -134,7 +134,7 @@ func (c *connection) checkChange(ctx context.Context, name string, action cluste
 	switch {
 	case err != nil:
 		return m, all, err
-	case action == clusterv1.ChangeMirror_ACTION_PROMOTE && len(m.Topics) == 0 && m.HiddenTopics == 0: // it would close the mirror
+	case action == clusterv1.ChangeMirror_ACTION_PROMOTE && len(m.Topics)+len(m.FormerTopics) == 0 && m.HiddenTopics == 0: // it would close the mirror
 		return m, all, command.NotFoundf("mirror %s has no topics to promote; see 'chronik-server mirror describe %s'", name, name)
 	case action == clusterv1.ChangeMirror_ACTION_RESUME && len(topics) > 0 && len(cutOver) > 0:
 		return m, all, errors.New("nothing was changed: " + cutOverText(name, cutOver))

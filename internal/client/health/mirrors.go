@@ -74,6 +74,7 @@ func DescribeMirrors(ctx context.Context, to kmsg.Requestor, name string) ([]*ad
 // MirrorOf summarizes a description.
 func MirrorOf(d *adminv1.MirrorDescription) Mirror {
 	m := Mirror{Name: d.GetMirror().GetName(), SourceClusterID: d.GetMirror().GetSourceClusterId(), State: "active", HiddenTopics: d.GetHiddenTopics()}
+	m.CutOverTopics = len(d.GetFormerTopics())
 	if d.GetMirror().GetPaused() {
 		m.State = "paused"
 	} else if d.GetMirror().GetClosed() {

@@ -210,8 +210,8 @@ func (f *Follower) progressOf(source string) (_ *progress, mirror string, _ *unf
 
 func lastCutover(img *metadata.Image, m *clusterv1.Mirror) time.Time {
 	var millis int64
-	for t := range img.MirrorTopics(m.GetName()) {
-		millis = max(millis, t.Mirror.GetSinceMs())
+	for t := range img.CutOverTopics(m.GetName()) {
+		millis = max(millis, t.SeenFrom(m.GetSourceClusterId()).Mirror.GetSinceMs())
 	}
 	return time.UnixMilli(millis)
 }
