@@ -142,3 +142,9 @@ func unifyNumber(token string) string {
 	}
 	return sign + digits + "e" + strconv.Itoa(exponent-len(parts[3]))
 }
+
+// SortedKeysWarning describes the subjects of keys from Karapace whose normal form other subjects find only with normalization.
+func SortedKeysWarning(subjects string) string {
+	return "the subjects " + subjects + " have JSON schemas or unsorted references from Karapace, which can get another ID in a further " +
+		"subject, so that joins miss equal keys; set normalize.schemas=true in their key serializers"
+}

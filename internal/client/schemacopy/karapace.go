@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/client/subjects"
@@ -65,7 +66,7 @@ func memberNames(text string) (names []string) {
 // Karapace sorts the keys of a schema, and ignores their order in a lookup. Producers still send their original order, so
 // they would not find a verbatim copy.
 func (s *snapshot) adaptKarapace(byKarapace func(id int) bool) {
-	sorted := map[string]bool{} // subjects
+	sorted, reordered := map[string]bool{}, map[string]bool{} // subjects
 	for _, v := range s.ordered() {
 		if schema.Type(v.Type) == schema.Protobuf || !byKarapace(v.ID) {
 			continue
@@ -74,14 +75,23 @@ func (s *snapshot) adaptKarapace(byKarapace func(id int) bool) {
 			normalized.Sorted = true
 			s.replace(normalized)
 			sorted[v.Subject] = true
+			// Without normalization, a search ignores only the order within an Avro text.
+			reordered[v.Subject] = reordered[v.Subject] || isJSON(v) || !slices.Equal(v.References, normalized.References)
 		}
 	}
+	var keys []string
 	for _, name := range slices.Sorted(maps.Keys(sorted)) {
 		// Confluent has continued the topic, and has given the producers' order another ID. Normalization would select the earlier one.
 		if slices.ContainsFunc(s.laterTwins(name), func(v subjects.Entry) bool { return isJSON(v) && !byKarapace(v.ID) }) {
 			continue
 		}
 		s.subjects[name].config[normalizeSetting] = true
+		if strings.HasSuffix(name, "-key") && reordered[name] {
+			keys = append(keys, strconv.Quote(name))
+		}
+	}
+	if len(keys) > 0 {
+		s.warnf("%s", schema.SortedKeysWarning(strings.Join(keys, ", ")))
 	}
 }
 

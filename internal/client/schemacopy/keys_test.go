@@ -22,6 +22,14 @@ func TestACopyNamesTheKeysWhoseIDsCanChange(t *testing.T) {
 	}
 	relative, full := file(`message K { E e = 1; } enum E { X = 0; }`), file(`message K { .p.E e = 1; } enum E { X = 0; }`)
 	nested := file(`message K { map<string, string> m = 1; message N { int32 n = 1; } }`)
+	union := func(first, second string) []version { // with sorted members, as Karapace writes them
+		const reference = `{"name":%[1]q,"subject":%[1]q,"version":1}`
+		record := func(name string) version {
+			return version{name, fmt.Sprintf(`"schema":%q`, `{"fields":[],"name":"`+name+`","type":"record"}`)}
+		}
+		return []version{record("A"), record("Z"), {"a-key", fmt.Sprintf(`"schema":%q,"references":[%s,%s]`,
+			`{"items":["A","Z"],"type":"array"}`, fmt.Sprintf(reference, first), fmt.Sprintf(reference, second))}}
+	}
 	var many []version
 	for _, topic := range "abcdef" {
 		many = append(many, version{string(topic) + "-key", relative})
@@ -30,16 +38,18 @@ func TestACopyNamesTheKeysWhoseIDsCanChange(t *testing.T) {
 		versions []version
 		want     string
 	}{
-		"type names":         {[]version{{"a-key", relative}, {"a-key", full}}, `subjects "a-key" or`},
-		"separate subjects":  {[]version{{"a-key", relative}, {"b-key", full}, {"c-key", nested + `,"deleted":true`}}, `subjects "a-key", "b-key" or`},
-		"many subjects":      {many, `"e-key", "f-key" or`},
-		"a record name":      {[]version{{"p.K", relative}, {"p.K", full}}, `subjects "p.K" or`},
-		"float defaults":     {[]version{{"a-key", avro(`"default":0`)}, {"a-key", avro(`"default":0.0`)}}, `subjects "a-key" or`},
-		"an import":          {[]version{{"k.proto", relative}, {"k.proto", full}, {"a-key", importing(1)}}, `subjects "a-key" or`},
-		"a nested message":   {[]version{{"a-key", nested}, {"a-value", nested}}, `subjects "a-key" have a map`},
-		"a value's spelling": {[]version{{"a-key", relative}, {"a-value", full}}, ""},
-		"two revisions":      {[]version{{"a-key", avro(`"default":0`)}, {"a-key", avro(`"default":1`)}}, ""},
-		"other metadata":     {[]version{{"a-key", relative}, {"a-key", relative + `,"metadata":{"properties":{"a":"b"}}`}}, ""},
+		"type names":           {[]version{{"a-key", relative}, {"a-key", full}}, `subjects "a-key" or`},
+		"separate subjects":    {[]version{{"a-key", relative}, {"b-key", full}, {"c-key", nested + `,"deleted":true`}}, `subjects "a-key", "b-key" or`},
+		"many subjects":        {many, `"e-key", "f-key" or`},
+		"a record name":        {[]version{{"p.K", relative}, {"p.K", full}}, `subjects "p.K" or`},
+		"float defaults":       {[]version{{"a-key", avro(`"default":0`)}, {"a-key", avro(`"default":0.0`)}}, `subjects "a-key" or`},
+		"an import":            {[]version{{"k.proto", relative}, {"k.proto", full}, {"a-key", importing(1)}}, `subjects "a-key" or`},
+		"a nested message":     {[]version{{"a-key", nested}, {"a-value", nested}}, `subjects "a-key" have a map`},
+		"reordered references": {union("Z", "A"), `subjects "a-key" have JSON schemas or unsorted references`},
+		"sorted references":    {union("A", "Z"), ""},
+		"a value's spelling":   {[]version{{"a-key", relative}, {"a-value", full}}, ""},
+		"two revisions":        {[]version{{"a-key", avro(`"default":0`)}, {"a-key", avro(`"default":1`)}}, ""},
+		"other metadata":       {[]version{{"a-key", relative}, {"a-key", relative + `,"metadata":{"properties":{"a":"b"}}`}}, ""},
 		"a revised import": {
 			[]version{{"k.proto", relative}, {"k.proto", file(`message K {}`)}, {"a-key", importing(1)}, {"a-key", importing(2)}}, "",
 		},

@@ -135,7 +135,7 @@ func TestACopyFromKarapaceKeepsTheIDsOfKeysOrWarns(t *testing.T) {
 		"two spellings":             {"a-key", []string{avro, fullName}, `several IDs for one schema in the subjects "a-key"`, true},
 		"two spellings of a value":  {"a-value", []string{avro, fullName}, "", true},
 		"a soft-deleted spelling":   {"a-key", []string{avro, fullName + `,"deleted":true`}, "several IDs", true},
-		"a JSON key":                {"a-key", []string{sorted}, "", true},
+		"a JSON key":                {"a-key", []string{sorted}, "normalize.schemas=true", true},
 		"a normalized Protobuf key": {"a-key", protobuf, `several IDs for one schema in the subjects "a-key"`, false},
 		"a Protobuf value":          {"a-value", protobuf, "", false},
 		"a later ID from Confluent": {"a-key", []string{sorted, confluent}, "", false},

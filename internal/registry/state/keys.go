@@ -40,7 +40,7 @@ func (s *State) sharedKey(ctx context.Context, sub *Submission, c *candidate) (*
 		if v == nil && err == nil {
 			find := s.findUnsorted
 			if c.Type == schema.JSON {
-				find = s.findSorted
+				find = s.findRounded
 			}
 			v, err = find(ctx, others, sub, []*candidate{c})
 		}
@@ -176,8 +176,7 @@ func (c *candidate) mayShare(stored *Schema) bool {
 	if c.Type == schema.Protobuf {
 		return c.search.mayFit(stored)
 	}
-	return slices.Equal(c.References, stored.References) ||
-		c.Type == schema.JSON && slices.Equal(sortedByName(c.References), stored.References) // see findSorted
+	return slices.Equal(c.References, stored.References)
 }
 
 // suitsNewVersion reports whether a new version can have the schema of a version that a candidate has matched.

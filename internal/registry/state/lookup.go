@@ -209,9 +209,6 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 		versions = slices.DeleteFunc(versions, func(v *Version) bool { return !sub.Among(v) })
 	}
 	v, err := s.find(ctx, versions, sub, withSteps(candidates, reducedByKarapace)...)
-	if v == nil && err == nil && c.Type == schema.JSON && isKey(sub.Subject) {
-		v, err = s.findSorted(ctx, versions, sub, candidates)
-	}
 	if v != nil && !v.Deleted && sub.Among == nil {
 		preferred, err := s.preferCopiedKey(ctx, sub, s.completed(c, sub), v, f)
 		if preferred == nil && err == nil && sub.Normalize {
@@ -396,7 +393,7 @@ func (s *State) sameSchema(c *candidate, stored *Schema) bool {
 		parsed, err := s.Parse(stored, nil)
 		return err == nil && parsed.Format("resolved") == c.Text
 	}
-	if c.loose && c.Type == stored.Type && slices.Equal(sortedByName(c.References), sortedByName(stored.References)) {
+	if c.loose && c.Type == stored.Type && slices.Equal(c.References, sortedByName(stored.References)) {
 		if !stored.Unparsed && !schema.MayBeEqual(c.Text, stored.Text) {
 			return false
 		}

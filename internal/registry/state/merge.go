@@ -480,18 +480,25 @@ func (m *merger) noteLocal() {
 
 // describeLocal returns at most one line, so that a cluster with many separate subjects still shows its other notes.
 func describeLocal(subjects []string) []string {
-	const maxNames, advice = 5, "; register in the other cluster what its applications need, and delete here what remains of a drill"
+	const advice = "; register in the other cluster what its applications need, and delete here what remains of a drill"
+	switch len(subjects) {
+	case 0:
+		return nil
+	case 1:
+		return []string{"subject " + someSubjects(subjects) + " exists only here, and is kept" + advice}
+	}
+	return []string{fmt.Sprintf("%d subjects exist only here, and are kept: %s%s", len(subjects), someSubjects(subjects), advice)}
+}
+
+// someSubjects lists the first subjects for a note.
+func someSubjects(subjects []string) string {
+	const maxNames = 5
 	var names []string
 	for _, subject := range subjects[:min(len(subjects), maxNames)] {
 		names = append(names, fmt.Sprintf("%.100q", subject))
 	}
-	switch n := len(subjects); {
-	case n == 0:
-		return nil
-	case n == 1:
-		return []string{"subject " + names[0] + " exists only here, and is kept" + advice}
-	case n > maxNames:
+	if len(subjects) > maxNames {
 		names = append(names, "...")
 	}
-	return []string{fmt.Sprintf("%d subjects exist only here, and are kept: %s%s", len(subjects), strings.Join(names, ", "), advice)}
+	return strings.Join(names, ", ")
 }

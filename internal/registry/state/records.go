@@ -126,8 +126,7 @@ type Version struct {
 	// Copied means that a copy, or a mirror of another product, has added the version, or the soft-deleted one that it repeats.
 	// Release 0.4.0 ignores it.
 	Copied bool `json:"copied,omitempty"`
-	// Sorted means that a copy has normalized the schema, as it does for Karapace. A JSON key also has it in further subjects.
-	// Release 0.4.0 ignores it.
+	// Sorted means that the copy has normalized the schema, as it does for Karapace. Release 0.4.0 ignores it.
 	Sorted bool `json:"sorted,omitempty"`
 }
 

@@ -196,7 +196,6 @@ func (s *State) prepareVersion(ctx context.Context, sub *Submission, c *candidat
 		schema:    Schema{Content: c.Content, GUID: c.guid(), digest: c.digest()},
 		version: Version{
 			Subject: sub.Subject, Number: next, Registered: true, EmptyMetadata: sub.hasEmptyMetadata(), EmptyValues: sub.origin().of(c.Metadata),
-			Sorted: shared != nil && shared.Type == schema.JSON && s.isSorted(shared.ID), // the copied versions may be deleted
 		},
 	}, nil
 }
@@ -227,29 +226,21 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 		return v, err
 	}
 	if sent.Type == schema.JSON && isKey(sub.Subject) {
-		return s.findSorted(ctx, versions, sub, candidates)
+		return s.findRounded(ctx, versions, sub, candidates)
 	}
 	return s.findUnsorted(ctx, versions, sub, candidates)
 }
 
-// findSorted returns a version from Karapace that has a JSON key's schema, except that Karapace has sorted its members and rounded
-// its long numbers. Neither affects the encoding, but another ID would move keys to other partitions.
-func (s *State) findSorted(ctx context.Context, versions []*Version, sub *Submission, candidates []*candidate) (*Version, error) {
-	sorted := slices.DeleteFunc(versions, func(v *Version) bool { return !s.isSorted(v.ID) })
-	v, err := s.find(ctx, sorted, sub, withLoose(candidates)...)
-	if v == nil || candidates[0].normalized {
-		return v, err
+// findRounded returns a version from Karapace that has a normalized JSON schema, except that Karapace has rounded its long numbers.
+// They do not affect the encoding, but another ID would move keys to other partitions.
+func (s *State) findRounded(ctx context.Context, versions []*Version, sub *Submission, candidates []*candidate) (*Version, error) {
+	if !candidates[0].normalized {
+		return nil, nil
 	}
-	own, err := s.find(ctx, s.keyVersions(candidates[0]), sub, candidates...)
-	if own != nil || err != nil { // the producer has that ID in its other topics
-		return nil, err
-	}
-	return v, nil
-}
-
-// isSorted reports whether a copy has normalized the schema with an ID.
-func (s *State) isSorted(id int32) bool {
-	return s.hasUse(id, func(v *Version) bool { return v.Sorted })
+	sorted := slices.DeleteFunc(versions, func(v *Version) bool {
+		return !s.hasUse(v.ID, func(use *Version) bool { return use.Sorted })
+	})
+	return s.find(ctx, sorted, sub, withLoose(candidates)...)
 }
 
 // findUnsorted returns a copied version that has a normalized Protobuf file in its original order. Karapace's normalization does not

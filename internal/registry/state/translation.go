@@ -95,6 +95,7 @@ func (t *Translation) Update(log *schemalog.Log, local *State) (*State, Omission
 	t.retirePurged()
 	t.reviewTwins(sorted)
 	t.reportProtobufTwins(versions)
+	t.reportSortedKeys(versions, sorted)
 	t.updateSettings(sorted)
 	return new(t.state), t.omitted, t.err
 }

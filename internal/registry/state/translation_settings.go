@@ -106,6 +106,20 @@ func (t *Translation) reportProtobufTwins(versions []*schemalog.Version) {
 	}
 }
 
+// reportSortedKeys names the keys whose producers must normalize to have one ID in all subjects, as a copy does.
+func (t *Translation) reportSortedKeys(versions []*schemalog.Version, sorted map[string]bool) {
+	byName := func(a, b schema.Reference) int { return strings.Compare(a.Name, b.Name) }
+	var names []string
+	for _, v := range versions {
+		if v.Sorted && sorted[v.Subject] && isKey(v.Subject) && (v.Type == schema.JSON || !slices.IsSortedFunc(v.References, byName)) {
+			names = append(names, v.Subject)
+		}
+	}
+	if len(names) > 0 {
+		t.notef("%s", schema.SortedKeysWarning(someSubjects(sortedSet(names))))
+	}
+}
+
 // orderDependent returns the live versions of a subject that Karapace has sorted, or whose lookups depend on the order of members.
 func (t *Translation) orderDependent(subject string) []*Version {
 	return slices.DeleteFunc(t.state.Versions(subject, Live), func(v *Version) bool {

@@ -174,7 +174,7 @@ func TestAMirrorOfKarapaceKeepsTheIDsOfKeysOrNotesThem(t *testing.T) {
 	write("json-key", 1, 1, `"schema":"{\"title\":\"K\",\"type\":\"string\"}","schemaType":"JSON"`)
 	write("avro-key", 1, 2, `"schema":"{\"fields\":[],\"name\":\"K\",\"namespace\":\"a\",\"type\":\"record\"}"`)
 	a.sync()
-	wantFindings(t, a.omitted.Notes)
+	wantFindings(t, a.omitted.Notes, `the subjects "json-key" have JSON schemas`)
 	if !enabled(b.Config("json-key").Normalize) {
 		t.Error("Karapace's subject is not normalized")
 	}
@@ -288,4 +288,17 @@ func TestAMirrorNamesTheReferenceThatConfluentHasReplaced(t *testing.T) {
 	a.put("SCHEMA", "base", "")
 	a.add("base", 1, 3, recordSchema("y"), "")
 	wantFindings(t, a.sync().Conflicts, `it references version 1 of subject "base", which differs between the clusters`)
+}
+
+func TestAMirrorNamesTheKeysWhoseReferencesItSorts(t *testing.T) {
+	const first, second = `{"name":"A","subject":"a","version":1}`, `{"name":"Z","subject":"z","version":1}`
+	const text = `{"items":["A","Z"],"type":"array"}`
+	a, _ := newOtherRegistry(t)
+	a.add("a", 1, 1, `{"fields":[],"name":"A","type":"record"}`, "")
+	a.add("z", 1, 2, `{"fields":[],"name":"Z","type":"record"}`, "")
+	a.add("sorted-key", 1, 3, text, first+","+second)
+	a.add("unsorted-key", 1, 4, text, second+","+first)
+	a.add("unsorted-value", 1, 4, text, second+","+first)
+	a.sync()
+	wantFindings(t, a.omitted.Notes, `the subjects "unsorted-key" have`)
 }
