@@ -30,7 +30,11 @@ func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 	state.Earlier = []*clusterv1.MirrorCutover{{
 		Mirror: "earlier", SourceClusterId: "other", SourceTopicId: make([]byte, 16), State: clusterv1.MirrorState_MIRROR_STATE_PROMOTED,
 		SinceMs: 1, WasCompacted: true, Partitions: []*clusterv1.MirrorCutover_Partition{
-			{Point: &clusterv1.MirrorPoint{Offset: 1, LeaderEpoch: 2}, OwnEpoch: 3, AbortedCount: 4, Reported: true},
+			{
+				Point: &clusterv1.MirrorPoint{Offset: 1, LeaderEpoch: 2}, OwnEpoch: 3, AbortedCount: 4,
+				FirstAborted: &clusterv1.MirrorTransaction{ProducerId: 1, ProducerEpoch: 2, FirstOffset: 3},
+				Progress:     &clusterv1.MirrorProgress{SourceEnd: 1, SourceEpoch: 2, SyncedOffset: 3, SyncedMs: 4, BeganMs: 5, BeganOffset: 6},
+			},
 		},
 	}}
 	img, _ := metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})

@@ -84,9 +84,9 @@ func (t *Topic) SeenFrom(source string) *Topic {
 }
 
 func stateAfterCutover(p *clusterv1.MirrorCutover_Partition) *clusterv1.MirrorPartition {
-	state := &clusterv1.MirrorPartition{Point: p.GetPoint(), OwnEpoch: p.GetOwnEpoch(), AbortedCount: p.GetAbortedCount()}
-	if p.GetReported() {
-		state.Progress = &clusterv1.MirrorProgress{}
+	state := &clusterv1.MirrorPartition{Point: p.GetPoint(), OwnEpoch: p.GetOwnEpoch(), AbortedCount: p.GetAbortedCount(), Progress: p.GetProgress()}
+	if p.GetFirstAborted() != nil {
+		state.Aborted = append(state.Aborted, p.GetFirstAborted())
 	}
 	return state
 }
@@ -118,9 +118,15 @@ func (t *Topic) lastCutover() *clusterv1.MirrorCutover {
 		if p.mirror == nil {
 			break
 		}
-		c.Partitions = append(c.Partitions, &clusterv1.MirrorCutover_Partition{
-			Point: p.mirror.GetPoint(), OwnEpoch: p.mirror.GetOwnEpoch(), AbortedCount: p.mirror.GetAbortedCount(), Reported: p.mirror.GetProgress() != nil,
-		})
+		kept := &clusterv1.MirrorCutover_Partition{
+			Point: p.mirror.GetPoint(), OwnEpoch: p.mirror.GetOwnEpoch(), AbortedCount: p.mirror.GetAbortedCount(), Progress: p.mirror.GetProgress(),
+		}
+		for _, txn := range p.mirror.GetAborted() { // all partitions share one record, so it cannot have every transaction
+			if kept.FirstAborted == nil || txn.GetFirstOffset() < kept.FirstAborted.GetFirstOffset() {
+				kept.FirstAborted = txn
+			}
+		}
+		c.Partitions = append(c.Partitions, kept)
 	}
 	return c
 }

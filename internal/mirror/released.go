@@ -39,7 +39,7 @@ type LeftBehind map[string]bool
 
 // FindLeftBehind returns nil while a topic is being promoted.
 func FindLeftBehind(img *metadata.Image, m *clusterv1.Mirror) LeftBehind {
-	if !m.GetClosed() || !img.HasCutover(m.GetName()) {
+	if !m.GetClosed() || !img.HasCutover(m.GetName()) && !m.GetDeletedSinceReversal() {
 		return nil
 	}
 	left := LeftBehind{}

@@ -252,7 +252,7 @@ func omitHiddenOfMirror(c *call, d *adminv1.MirrorDescription) {
 		}
 		return true
 	})
-	d.FormerTopics = slices.DeleteFunc(d.FormerTopics, c.hidesTopic)
+	d.FormerTopics = slices.DeleteFunc(d.FormerTopics, func(t *adminv1.MirroredTopic) bool { return c.hidesTopic(t.GetName()) })
 	if d.Schemas != nil && c.hidesTopic(metadata.SchemaRegistryTopic) {
 		d.Schemas = withoutSubjects(d.Schemas)
 	}

@@ -66,7 +66,11 @@ func (c *connection) describe() *cobra.Command {
 	w.Add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return c.Watch(cmd, w, func(ctx context.Context) (command.Result, bool, error) {
-			m, err := c.state(ctx, args[0], args[1:])
+			m, err := c.state(ctx, args[0], nil)
+			if err == nil && len(args) > 1 {
+				m.Topics, m.FormerTopics = append(m.Topics, m.FormerTopics...), nil
+				m, err = m.Only(args[1:])
+			}
 			table := func(t *command.Table) { describeTable(t, m, len(args) > 1) }
 			return command.Result{Value: m, Names: topicNames(m.Topics), Table: table}, m.Healthy(), notFound(err)
 		})
@@ -112,7 +116,7 @@ func describeTable(t *command.Table, m mirrors.Mirror, partitions bool) {
 		t.Line("  node %s did not respond, so this may be incomplete", client.IDs(m.UnreachableNodes))
 	}
 	if len(m.FormerTopics) > 0 {
-		t.Line("  omitted: %s, which a failback has given to another mirror since the cutover", client.Some(m.FormerTopics))
+		t.Line("  a failback has given these topics to another mirror; name them to see their cutovers: %s", client.Some(topicNames(m.FormerTopics)))
 	}
 	if m.HiddenTopics > 0 {
 		t.Line("  omitted: %s on which you lack DESCRIBE permission", client.Plural(m.HiddenTopics, "topic"))

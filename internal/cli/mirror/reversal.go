@@ -279,7 +279,7 @@ func (r *reverser) adviseOnExistingMirror(ctx context.Context, plan *adminv1.Rev
 		return err
 	}
 	stranded := topicsByName(plan.GetStranded())
-	for _, topic := range slices.Concat(inStates(m, mirrors.Promoted, mirrors.FailedOver), m.FormerTopics) {
+	for _, topic := range slices.Concat(inStates(m, mirrors.Promoted, mirrors.FailedOver), topicNames(m.FormerTopics)) {
 		if stranded[topic] != nil && !r.undo { // the reasons of an undo have that step
 			result.Skipped[topic] += fmt.Sprintf("; after its deletion, run 'chronik-server mirror resync %s %s --accept' if it has no new copy", m.Name, topic)
 		}

@@ -154,7 +154,7 @@ func (r *reversal) skippedTable(t *command.Table) {
 		t.Head("PARTITION", "FROM", "END", "OFFSETS", "RECORDS")
 	}
 	for _, l := range r.SkippedPartitions {
-		t.Row(l.name(), l.Cut, l.End, l.Offsets, l.lostText())
+		t.Row(l.name(), l.firstAffected(), l.End, l.Offsets, l.lostText())
 	}
 	for _, l := range r.SkippedPartitions {
 		l.explain(t)
@@ -210,6 +210,14 @@ func (r *reversal) summary(t *command.Table) {
 	case r.undo && len(r.Skipped) == 0 && len(r.AlreadyReversed) == 0:
 		t.Line("mirror %s has no topic that was failed over; to undo a promotion, name its topics", r.Name)
 	}
+}
+
+// firstAffected returns the lowest offset from which consumers read other records afterward.
+func (l loss) firstAffected() int64 {
+	if l.Records != nil && len(l.Records.Transactions) > 0 {
+		return min(l.Cut, l.Records.Transactions[0].FirstOffset)
+	}
+	return l.Cut
 }
 
 func (l loss) lostText() string {

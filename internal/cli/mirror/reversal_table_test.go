@@ -59,7 +59,10 @@ func TestThePreviewNamesTheChangelogsThatLoseRecords(t *testing.T) {
 func TestThePreviewNamesTheGroupsAndTopicsThatAFailbackLeavesBehind(t *testing.T) {
 	r := &reversal{
 		Name: "standby", Skipped: map[string]string{"in": "delete it"},
-		SkippedPartitions: []loss{{Discard: mirrors.Discard{Topic: "in", Cut: 5, Start: 12, End: 12, Gone: 7, Returning: 5}}},
+		SkippedPartitions: []loss{{Discard: mirrors.Discard{Topic: "in", Cut: 5, Start: 12, End: 12, Gone: 7, Returning: 5}}, {
+			Discard: mirrors.Discard{Topic: "in", Partition: 1, Cut: 9, End: 10, Offsets: 1},
+			Records: &losses.Records{Transactions: []*losses.Transaction{{FirstOffset: 4, Here: losses.Aborted, There: losses.Committed}}},
+		}},
 		SkippedChanges: recreationChanges([]*adminv1.ReverseMirrorResponse_Topic{
 			{Name: "in", RecreationChanges: []string{"retention.ms changes"}, UnrestoredGroups: [][]byte{[]byte("idle")}},
 		}),
@@ -71,6 +74,7 @@ func TestThePreviewNamesTheGroupsAndTopicsThatAFailbackLeavesBehind(t *testing.T
 	}
 	for _, want := range []string{
 		"topic in, if you delete it: these groups lose offsets that the mirror does not restore: idle;", "topic in, if you delete it: retention.ms changes",
+		"in-0        5      12", "in-1        4      10", // the limits of a reset
 		"in-0: revives 5 offsets", "in-0: offsets 5 to 11 are lost and cannot be saved", "results are discarded: audit;",
 		"do not find their records here: invoices;", "can skip or repeat records here: billing;",
 	} {

@@ -40,7 +40,7 @@ type Mirror struct {
 	UnreachableNodes     []int32    `json:"unreachableNodes"`
 	HiddenReadOnlyTopics int32      `json:"hiddenReadOnlyTopics"`
 	// FormerTopics were cut over, and a failback has since given them to another mirror.
-	FormerTopics []string `json:"formerTopics,omitempty"`
+	FormerTopics []Topic `json:"formerTopics,omitempty"`
 }
 
 // Settings select what a mirror copies.
@@ -168,7 +168,9 @@ func Of(d *adminv1.MirrorDescription) Mirror {
 	m := Mirror{
 		Mirror: health.MirrorOf(d), Settings: SettingsOf(d.GetMirror()), Topics: []Topic{}, Notes: []Note{},
 		UnreachableNodes: client.NonNil(d.GetUnreachableNodes()), HiddenReadOnlyTopics: d.GetHiddenReadOnly(), Schemas: schemasOf(d.GetSchemas()),
-		FormerTopics: d.GetFormerTopics(),
+	}
+	for _, t := range d.GetFormerTopics() {
+		m.FormerTopics = append(m.FormerTopics, topicOf(d.GetMirror(), t))
 	}
 	for _, t := range d.GetTopics() {
 		m.Topics = append(m.Topics, topicOf(d.GetMirror(), t))

@@ -122,7 +122,7 @@ func describe(img *metadata.Image, m *clusterv1.Mirror, status *mirrorv1.StatusR
 		reported[partitionKey{string(p.GetTopicId()), p.GetIndex()}] = p
 	}
 	d := &adminv1.MirrorDescription{Mirror: m, Sync: withoutUndoneWrites(img, m.GetName(), status.GetSync()), Schemas: status.GetSchemas()}
-	for t := range img.MirrorTopics(m.GetName()) {
+	withLags := func(t *metadata.Topic) *adminv1.MirroredTopic {
 		topic := mirroredTopic(t)
 		for i, p := range topic.Partitions {
 			if p.GetState().GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_OPEN {
@@ -130,12 +130,15 @@ func describe(img *metadata.Image, m *clusterv1.Mirror, status *mirrorv1.StatusR
 			}
 			p.LagRecords, p.LagMs = lag(t, p, now)
 		}
-		d.Topics = append(d.Topics, topic)
+		return topic
+	}
+	for t := range img.MirrorTopics(m.GetName()) {
+		d.Topics = append(d.Topics, withLags(t))
 	}
 	sortTopics(d.Topics)
 	for t := range img.CutOverTopics(m.GetName()) {
-		if t.Mirror.GetSourceClusterId() != m.GetSourceClusterId() {
-			d.FormerTopics = append(d.FormerTopics, t.Name)
+		if seen := t.SeenFrom(m.GetSourceClusterId()); seen != t {
+			d.FormerTopics = append(d.FormerTopics, withLags(seen))
 		}
 	}
 	return d

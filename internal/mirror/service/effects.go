@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/metasync"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
@@ -23,8 +24,12 @@ import (
 
 // This file has the effects of a failback or an undo on groups, quotas and tiered objects.
 
-// maxManifestReads bounds the concurrent requests of a preview to the object store.
-const maxManifestReads = 32
+const (
+	// maxManifestReads bounds the concurrent requests of a preview to the object store.
+	maxManifestReads = 32
+	maxLeaderRetries = 4
+	leaderRetryPause = 250 * time.Millisecond
+)
 
 var errLeaderless = invalidf("a partition has no leader, so its lost records are unknown, and nothing was changed; " +
 	"start all replicas, check 'chronik-server cluster status', and repeat the command")
@@ -184,9 +189,23 @@ type cut struct {
 // findEarlyCuts returns by topic the cuts that lie below the cutover's points, as after an unclean election here. The cutover
 // has not recorded which transactions are open at such a cut, and each may have another outcome in the other cluster.
 func (s *Service) findEarlyCuts(ctx context.Context, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) (map[metadata.ID][]cut, error) {
+	for retries := 0; ; retries++ {
+		cuts, err := s.readEarlyCuts(ctx, img, topics)
+		// A former source that has just restarted elects its preferred leaders.
+		if err == nil || retries == maxLeaderRetries || clock.Sleep(ctx, leaderRetryPause) != nil {
+			return cuts, err
+		}
+		img = s.o.Cluster.Image()
+	}
+}
+
+func (s *Service) readEarlyCuts(ctx context.Context, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) (map[metadata.ID][]cut, error) {
 	partitions, points := map[int32][]*mirrorv1.EpochEndsRequest_Partition{}, map[int32][]int64{}
 	for _, shown := range topics {
 		t := img.TopicByName(shown.GetName())
+		if t == nil || len(t.Partitions) < len(shown.GetPoints()) {
+			return nil, invalidf("topic %s was deleted meanwhile, and nothing was changed; repeat the command", shown.GetName())
+		}
 		for i, point := range shown.GetPoints() {
 			leader := t.Partitions[i].Leader
 			if leader == metadata.NoLeader {

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -64,4 +66,30 @@ func TestTheSchemaPreviewCoversNewTopicsAndOtherMirrors(t *testing.T) {
 	if got := strings.Join(newCopies(img, excluding, listed), " "); got != "new" {
 		t.Errorf("the copies are %q", got)
 	}
+}
+
+func TestAPlanFollowsANewLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		id := metadata.ID{1}
+		ledBy := func(node int32) *metadata.Image {
+			img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+				metadata.BrokerRecord(&metadata.Broker{ID: node, Listeners: []metadata.Listener{{Host: "h", Port: 9092}}}),
+				metadata.TopicRecord(id, "t"),
+				metadata.PartitionRecord(id, &metadata.Partition{Leader: node, Replicas: []int32{node}, ISR: []int32{node}, Directories: make([]metadata.ID, 1)}),
+			})
+			return img
+		}
+		s := &Service{o: Options{Cluster: fixedCluster{img: ledBy(2)}}}
+		s.o.EpochEnds = func(_ context.Context, node int32, _ *mirrorv1.EpochEndsRequest) (*mirrorv1.EpochEndsResponse, error) {
+			if node != 2 {
+				return nil, errors.New("not the leader")
+			}
+			return &mirrorv1.EpochEndsResponse{Offsets: []int64{3}}, nil
+		}
+		topics := []*adminv1.ReverseMirrorResponse_Topic{{Name: "t", Points: []*clusterv1.MirrorPoint{{Offset: 5}}}}
+		cuts, err := s.findEarlyCuts(t.Context(), ledBy(1), topics)
+		if err != nil || !slices.Equal(cuts[id], []cut{{0, 3}}) {
+			t.Errorf("got %v and %v, want a cut at offset 3", cuts, err)
+		}
+	})
 }

@@ -765,7 +765,7 @@ type MirrorDescription struct {
 	// Absent if the node that copies the schemas has not responded.
 	Schemas *v11.SchemaStatus `protobuf:"bytes,110,opt,name=schemas,proto3" json:"schemas,omitempty"`
 	// The topics that were cut over, and that a failback has since given to another mirror.
-	FormerTopics  []string `protobuf:"bytes,111,rep,name=former_topics,json=formerTopics,proto3" json:"former_topics,omitempty"`
+	FormerTopics  []*MirroredTopic `protobuf:"bytes,111,rep,name=former_topics,json=formerTopics,proto3" json:"former_topics,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -849,7 +849,7 @@ func (x *MirrorDescription) GetSchemas() *v11.SchemaStatus {
 	return nil
 }
 
-func (x *MirrorDescription) GetFormerTopics() []string {
+func (x *MirrorDescription) GetFormerTopics() []*MirroredTopic {
 	if x != nil {
 		return x.FormerTopics
 	}
@@ -2687,7 +2687,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12%\n" +
 	"\x0ewithout_status\x18; \x01(\bR\rwithoutStatus\"X\n" +
 	"\x17DescribeMirrorsResponse\x12=\n" +
-	"\amirrors\x18\x01 \x03(\v2#.chronik.admin.v1.MirrorDescriptionR\amirrors\"\x8f\x03\n" +
+	"\amirrors\x18\x01 \x03(\v2#.chronik.admin.v1.MirrorDescriptionR\amirrors\"\xb0\x03\n" +
 	"\x11MirrorDescription\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x127\n" +
 	"\x06topics\x18\x02 \x03(\v2\x1f.chronik.admin.v1.MirroredTopicR\x06topics\x121\n" +
@@ -2695,8 +2695,8 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x11unreachable_nodes\x18\x04 \x03(\x05R\x10unreachableNodes\x12#\n" +
 	"\rhidden_topics\x18\x05 \x01(\x05R\fhiddenTopics\x12(\n" +
 	"\x10hidden_read_only\x18\x06 \x01(\x05R\x0ehiddenReadOnly\x129\n" +
-	"\aschemas\x18n \x01(\v2\x1f.chronik.mirror.v1.SchemaStatusR\aschemas\x12#\n" +
-	"\rformer_topics\x18o \x03(\tR\fformerTopics\"\xd4\x01\n" +
+	"\aschemas\x18n \x01(\v2\x1f.chronik.mirror.v1.SchemaStatusR\aschemas\x12D\n" +
+	"\rformer_topics\x18o \x03(\v2\x1f.chronik.admin.v1.MirroredTopicR\fformerTopics\"\xd4\x01\n" +
 	"\rMirroredTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x127\n" +
@@ -2929,39 +2929,40 @@ var file_chronik_admin_v1_mirror_proto_depIdxs = []int32{
 	12, // 10: chronik.admin.v1.MirrorDescription.topics:type_name -> chronik.admin.v1.MirroredTopic
 	39, // 11: chronik.admin.v1.MirrorDescription.sync:type_name -> chronik.mirror.v1.SyncStatus
 	40, // 12: chronik.admin.v1.MirrorDescription.schemas:type_name -> chronik.mirror.v1.SchemaStatus
-	41, // 13: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
-	13, // 14: chronik.admin.v1.MirroredTopic.partitions:type_name -> chronik.admin.v1.MirroredPartition
-	42, // 15: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
-	43, // 16: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
-	12, // 17: chronik.admin.v1.DescribeCutoversResponse.topics:type_name -> chronik.admin.v1.MirroredTopic
-	37, // 18: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
-	44, // 19: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	44, // 20: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
-	29, // 21: chronik.admin.v1.DescribeCutoversResponse.originals:type_name -> chronik.admin.v1.DescribeCutoversResponse.Originals
-	37, // 22: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
-	17, // 23: chronik.admin.v1.ReverseMirrorRequest.saved:type_name -> chronik.admin.v1.SavedTopic
-	37, // 24: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
-	30, // 25: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	31, // 26: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
-	32, // 27: chronik.admin.v1.ReverseMirrorResponse.deletions:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
-	30, // 28: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
-	32, // 29: chronik.admin.v1.ReverseMirrorResponse.entry_changes:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
-	17, // 30: chronik.admin.v1.UndoCutoverRequest.saved:type_name -> chronik.admin.v1.SavedTopic
-	33, // 31: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
-	35, // 32: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
-	36, // 33: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
-	44, // 34: chronik.admin.v1.DescribeCutoversResponse.Originals.entries:type_name -> chronik.cluster.v1.MirrorEntry
-	45, // 35: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	44, // 36: chronik.admin.v1.ReverseMirrorResponse.EntryChange.entry:type_name -> chronik.cluster.v1.MirrorEntry
-	46, // 37: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	34, // 38: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
-	0,  // 39: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
-	1,  // 40: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
-	40, // [40:41] is the sub-list for method output_type
-	39, // [39:40] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	12, // 13: chronik.admin.v1.MirrorDescription.former_topics:type_name -> chronik.admin.v1.MirroredTopic
+	41, // 14: chronik.admin.v1.MirroredTopic.origin:type_name -> chronik.cluster.v1.MirrorTopic
+	13, // 15: chronik.admin.v1.MirroredTopic.partitions:type_name -> chronik.admin.v1.MirroredPartition
+	42, // 16: chronik.admin.v1.MirroredPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	43, // 17: chronik.admin.v1.MirroredPartition.status:type_name -> chronik.mirror.v1.PartitionStatus
+	12, // 18: chronik.admin.v1.DescribeCutoversResponse.topics:type_name -> chronik.admin.v1.MirroredTopic
+	37, // 19: chronik.admin.v1.DescribeCutoversResponse.mirrors:type_name -> chronik.cluster.v1.Mirror
+	44, // 20: chronik.admin.v1.DescribeCutoversResponse.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	44, // 21: chronik.admin.v1.DescribeCutoversResponse.deleted_entries:type_name -> chronik.cluster.v1.MirrorEntry
+	29, // 22: chronik.admin.v1.DescribeCutoversResponse.originals:type_name -> chronik.admin.v1.DescribeCutoversResponse.Originals
+	37, // 23: chronik.admin.v1.ReverseMirrorRequest.mirror:type_name -> chronik.cluster.v1.Mirror
+	17, // 24: chronik.admin.v1.ReverseMirrorRequest.saved:type_name -> chronik.admin.v1.SavedTopic
+	37, // 25: chronik.admin.v1.ReverseMirrorResponse.mirror:type_name -> chronik.cluster.v1.Mirror
+	30, // 26: chronik.admin.v1.ReverseMirrorResponse.topics:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	31, // 27: chronik.admin.v1.ReverseMirrorResponse.skipped:type_name -> chronik.admin.v1.ReverseMirrorResponse.SkippedEntry
+	32, // 28: chronik.admin.v1.ReverseMirrorResponse.deletions:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	30, // 29: chronik.admin.v1.ReverseMirrorResponse.stranded:type_name -> chronik.admin.v1.ReverseMirrorResponse.Topic
+	32, // 30: chronik.admin.v1.ReverseMirrorResponse.entry_changes:type_name -> chronik.admin.v1.ReverseMirrorResponse.EntryChange
+	17, // 31: chronik.admin.v1.UndoCutoverRequest.saved:type_name -> chronik.admin.v1.SavedTopic
+	33, // 32: chronik.admin.v1.InspectSourceResponse.topics:type_name -> chronik.admin.v1.InspectSourceResponse.Topic
+	35, // 33: chronik.admin.v1.InspectSourceResponse.groups:type_name -> chronik.admin.v1.InspectSourceResponse.Group
+	36, // 34: chronik.admin.v1.ReadSourceResponse.aborted:type_name -> chronik.admin.v1.ReadSourceResponse.Aborted
+	44, // 35: chronik.admin.v1.DescribeCutoversResponse.Originals.entries:type_name -> chronik.cluster.v1.MirrorEntry
+	45, // 36: chronik.admin.v1.ReverseMirrorResponse.Topic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	44, // 37: chronik.admin.v1.ReverseMirrorResponse.EntryChange.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	46, // 38: chronik.admin.v1.InspectSourceResponse.Topic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	34, // 39: chronik.admin.v1.InspectSourceResponse.Group.offsets:type_name -> chronik.admin.v1.InspectSourceResponse.Offset
+	0,  // 40: chronik.admin.v1.MirrorSources.Probe:input_type -> chronik.admin.v1.ProbeSourceRequest
+	1,  // 41: chronik.admin.v1.MirrorSources.Probe:output_type -> chronik.admin.v1.ProbeSourceResponse
+	41, // [41:42] is the sub-list for method output_type
+	40, // [40:41] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_mirror_proto_init() }

@@ -1899,8 +1899,9 @@ type MirrorCutover_Partition struct {
 	Point        *MirrorPoint           `protobuf:"bytes,1,opt,name=point,proto3" json:"point,omitempty"`
 	OwnEpoch     int32                  `protobuf:"varint,2,opt,name=own_epoch,json=ownEpoch,proto3" json:"own_epoch,omitempty"`
 	AbortedCount int32                  `protobuf:"varint,3,opt,name=aborted_count,json=abortedCount,proto3" json:"aborted_count,omitempty"`
-	// The partition had a progress.
-	Reported      bool `protobuf:"varint,4,opt,name=reported,proto3" json:"reported,omitempty"`
+	// Only the transaction with the lowest offset.
+	FirstAborted  *MirrorTransaction `protobuf:"bytes,4,opt,name=first_aborted,json=firstAborted,proto3" json:"first_aborted,omitempty"`
+	Progress      *MirrorProgress    `protobuf:"bytes,5,opt,name=progress,proto3" json:"progress,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1956,11 +1957,18 @@ func (x *MirrorCutover_Partition) GetAbortedCount() int32 {
 	return 0
 }
 
-func (x *MirrorCutover_Partition) GetReported() bool {
+func (x *MirrorCutover_Partition) GetFirstAborted() *MirrorTransaction {
 	if x != nil {
-		return x.Reported
+		return x.FirstAborted
 	}
-	return false
+	return nil
+}
+
+func (x *MirrorCutover_Partition) GetProgress() *MirrorProgress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
 }
 
 type MirrorSourceTopic_Config struct {
@@ -2603,7 +2611,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\bsince_ms\x18\x06 \x01(\x03R\asinceMs\x12K\n" +
 	"\roffsets_ahead\x18\x1e \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\x12#\n" +
 	"\rwas_compacted\x18\x1f \x01(\bR\fwasCompacted\x12;\n" +
-	"\aearlier\x18  \x03(\v2!.chronik.cluster.v1.MirrorCutoverR\aearlier\"\xe2\x03\n" +
+	"\aearlier\x18  \x03(\v2!.chronik.cluster.v1.MirrorCutoverR\aearlier\"\xd2\x04\n" +
 	"\rMirrorCutover\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12*\n" +
 	"\x11source_cluster_id\x18\x02 \x01(\tR\x0fsourceClusterId\x12&\n" +
@@ -2613,12 +2621,13 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\rwas_compacted\x18\x06 \x01(\bR\fwasCompacted\x12K\n" +
 	"\n" +
 	"partitions\x18\a \x03(\v2+.chronik.cluster.v1.MirrorCutover.PartitionR\n" +
-	"partitions\x1a\xa0\x01\n" +
+	"partitions\x1a\x90\x02\n" +
 	"\tPartition\x125\n" +
 	"\x05point\x18\x01 \x01(\v2\x1f.chronik.cluster.v1.MirrorPointR\x05point\x12\x1b\n" +
 	"\town_epoch\x18\x02 \x01(\x05R\bownEpoch\x12#\n" +
-	"\raborted_count\x18\x03 \x01(\x05R\fabortedCount\x12\x1a\n" +
-	"\breported\x18\x04 \x01(\bR\breported\"\x87\x02\n" +
+	"\raborted_count\x18\x03 \x01(\x05R\fabortedCount\x12J\n" +
+	"\rfirst_aborted\x18\x04 \x01(\v2%.chronik.cluster.v1.MirrorTransactionR\ffirstAborted\x12>\n" +
+	"\bprogress\x18\x05 \x01(\v2\".chronik.cluster.v1.MirrorProgressR\bprogress\"\x87\x02\n" +
 	"\x12MirrorOffsetsAhead\x12N\n" +
 	"\texemption\x18\x01 \x01(\x0e20.chronik.cluster.v1.MirrorOffsetsAhead.ExemptionR\texemption\x12\x16\n" +
 	"\x06purged\x18\x02 \x01(\bR\x06purged\"\x88\x01\n" +
@@ -2871,18 +2880,20 @@ var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	9,  // 21: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
 	31, // 22: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
 	9,  // 23: chronik.cluster.v1.MirrorCutover.Partition.point:type_name -> chronik.cluster.v1.MirrorPoint
-	8,  // 24: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
-	4,  // 25: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
-	4,  // 26: chronik.cluster.v1.MirrorFindings.Incarnation.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
-	10, // 27: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
-	32, // 28: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
-	9,  // 29: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
-	11, // 30: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
-	31, // [31:31] is the sub-list for method output_type
-	31, // [31:31] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	11, // 24: chronik.cluster.v1.MirrorCutover.Partition.first_aborted:type_name -> chronik.cluster.v1.MirrorTransaction
+	10, // 25: chronik.cluster.v1.MirrorCutover.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	8,  // 26: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
+	4,  // 27: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
+	4,  // 28: chronik.cluster.v1.MirrorFindings.Incarnation.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
+	10, // 29: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	32, // 30: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
+	9,  // 31: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
+	11, // 32: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
+	33, // [33:33] is the sub-list for method output_type
+	33, // [33:33] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_mirror_proto_init() }

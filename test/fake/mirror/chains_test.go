@@ -1,7 +1,6 @@
 package mirror_test
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -144,8 +143,12 @@ func TestAnEarlierCutoverKeepsItsMirrorClosed(t *testing.T) {
 		a, b, c := startChain(t)
 		failOverTwice(a, b, c)
 		b.change(clusterv1.ChangeMirror_ACTION_RESUME)
-		if d := b.describe(); !d.GetMirror().GetClosed() || !slices.Equal(d.GetFormerTopics(), []string{"orders"}) {
-			t.Errorf("the earlier mirror is %v, with the former topics %q", d.GetMirror(), d.GetFormerTopics())
+		m := mirrors.Of(b.describe())
+		if m.State != "closed" || len(m.FormerTopics) != 1 {
+			t.Fatalf("the earlier mirror is %s, with the former topics %v", m.State, m.FormerTopics)
+		}
+		if orders := m.FormerTopics[0]; orders.State != mirrors.FailedOver || *orders.Partitions[0].End != 1 {
+			t.Errorf("the earlier cutover is %+v, want a failover at offset 1", orders)
 		}
 	})
 }
