@@ -286,3 +286,25 @@ func TestEachSpellingOfACopiedKeyOutlastsItsCopiedSubject(t *testing.T) {
 		register("old-key", full, typeProtobuf), `{"id":2}`,
 	)...)
 }
+
+func TestConcurrentRegistrationsGiveAKeyOneID(t *testing.T) {
+	const key = `{"type":"record","name":"K","fields":[],"connect.version":1,"connect.name":"K"}`
+	for name, c := range map[string]struct {
+		slow, fast string
+		inValue    bool
+	}{
+		"the normalizing subject is first":  {slow: "new-key", fast: "old-key"},
+		"the normalizing subject is second": {slow: "old-key", fast: "new-key"},
+		"a value already has the schema":    {slow: "old-key", fast: "new-key", inValue: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.want(`PUT /config/old-key {"normalize":true}`, `{}`)
+			if c.inValue {
+				r.want(register("a-value", key), `{"id":1}`)
+			}
+			r.store.beforeUpdate = func() { r.want(register(c.fast, key), `{"id":1}`) }
+			r.want(register(c.slow, key), `{"id":1}`)
+		})
+	}
+}

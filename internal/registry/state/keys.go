@@ -51,6 +51,20 @@ func (s *State) sharedKey(ctx context.Context, sub *Submission, c *candidate) (*
 	return s.SchemaOf(v), nil
 }
 
+// missesKeyIn reports whether a schema that sharedKey might select has become that of a key since the registration was prepared.
+func (r *Registration) missesKeyIn(s *State) bool {
+	if r.searched == nil || r.shared != nil || !isKey(r.version.Subject) {
+		return false
+	}
+	ofKey := func(v *Version) bool { return isKey(v.Subject) }
+	for stored := range s.outlines.under(outlineOf(&r.searched.Content)) {
+		if !r.base.hasUse(stored.ID, ofKey) && s.hasUse(stored.ID, ofKey) && r.searched.mayShare(stored) {
+			return true
+		}
+	}
+	return false
+}
+
 // uninheritedKey returns the copied schema that Confluent would select, where a subject with settings inherits no global metadata or
 // normalization. As in contractsToKeep, a version must not evade rules.
 func (s *State) uninheritedKey(ctx context.Context, sub *Submission, c *candidate) (*Schema, error) {

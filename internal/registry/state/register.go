@@ -30,6 +30,8 @@ type Registration struct {
 	version Version // likewise
 	shared  *Schema // the result of sharedKey, which schema repeats
 	floor   int32   // the result of numberFloor
+	// searched is the candidate for which sharedKey was called. It is nil for an import.
+	searched *candidate
 }
 
 // Prepare parses a submission and checks its compatibility. It may take long.
@@ -192,6 +194,7 @@ func (s *State) prepareVersion(ctx context.Context, sub *Submission, c *candidat
 		Irregular: c.parsed.Irregular(),
 		base:      s,
 		shared:    shared,
+		searched:  c,
 		floor:     floor,
 		schema:    Schema{Content: c.Content, GUID: c.guid(), digest: c.digest()},
 		version: Version{
@@ -284,7 +287,7 @@ func (r *Registration) Commit(s *State, nowMillis int64) (*Version, *Schema, []c
 	if !r.holdsIn(s) {
 		return nil, nil, nil, ErrChanged
 	}
-	if s.isReferenced(v.Subject, v.Number) && !r.base.isReferenced(v.Subject, v.Number) {
+	if s.isReferenced(v.Subject, v.Number) && !r.base.isReferenced(v.Subject, v.Number) || r.missesKeyIn(s) {
 		return nil, nil, nil, ErrChanged
 	}
 	if counts := s.subjects.get(v.Subject); counts != nil && counts.versions >= maxVersions && s.versions.get(v.key()) == nil {
