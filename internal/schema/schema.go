@@ -160,6 +160,19 @@ func (s *Schema) Protobuf() *protobuf.Schema {
 	return p
 }
 
+// SameInKarapace reports whether two schemas differ at most in what Karapace changes if it writes a schema of Confluent again.
+func (s *Schema) SameInKarapace(other *Schema) bool {
+	return s.kind == other.kind && SameText(s.Reduced(), other.Reduced())
+}
+
+// Reduced returns a text without the differences that Karapace causes, apart from those that Unified removes.
+func (s *Schema) Reduced() string {
+	if s.kind == Protobuf {
+		return s.Protobuf().Reduced()
+	}
+	return s.Normalized()
+}
+
 // Reprints reports whether a schema is what a registry may store for another one, which it has received as sent.
 func (s *Schema) Reprints(other *Schema, sent string) bool {
 	switch {

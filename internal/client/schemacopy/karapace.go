@@ -62,6 +62,37 @@ func memberNames(text string) (names []string) {
 	return names
 }
 
+// keepFormsOfConfluent adopts the schemas that the destination has in Confluent's form, although the topic now has only Karapace's,
+// as after a compaction or a repeated registration. It returns byKarapace without their IDs.
+func (s *snapshot) keepFormsOfConfluent(to *snapshot, byKarapace func(id int) bool) func(id int) bool {
+	byID, kept := map[int]subjects.Entry{}, map[int]bool{}
+	for _, v := range to.versions {
+		byID[v.ID] = v
+	}
+	for _, v := range s.ordered() {
+		existing, found := byID[v.ID]
+		if found && byKarapace(v.ID) && s.isRewritten(v, to, existing) {
+			v.Text, v.GUID, v.Metadata = existing.Text, existing.GUID, existing.Metadata
+			s.replace(v)
+			kept[v.ID] = true
+		}
+	}
+	return func(id int) bool { return byKarapace(id) && !kept[id] }
+}
+
+// isRewritten reports whether a version is Karapace's form of a schema that the destination has in another form.
+func (s *snapshot) isRewritten(v subjects.Entry, to *snapshot, existing subjects.Entry) bool {
+	if !slices.Equal(v.References, existing.References) || !sameJSON(v.RuleSet, existing.RuleSet) || sameContent(s, v, to, existing) {
+		return false
+	}
+	if normalized, _ := s.normalize(v); sameContent(s, normalized, to, existing) && schema.Type(v.Type) != schema.Protobuf {
+		return false // the result of adaptKarapace
+	}
+	theirs, errTheirs := s.parse(v)
+	ours, errOurs := to.parse(existing)
+	return errTheirs == nil && errOurs == nil && ours.SameInKarapace(theirs)
+}
+
 // adaptKarapace normalizes the Avro and JSON schemas that Karapace has stored, and enables normalization for their subjects.
 // Karapace sorts the keys of a schema, and ignores their order in a lookup. Producers still send their original order, so
 // they would not find a verbatim copy.

@@ -157,6 +157,9 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 	}
 	from.warnOfHoles(to)
 	from.pinReferences(to)
+	if from.fromTopic && to.retired != nil {
+		byKarapace = from.keepFormsOfConfluent(to, byKarapace)
+	}
 	from.adaptKarapace(byKarapace)
 	from.warnOfShiftedIndexes(to)
 	if to.retired != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/client/subjects"
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 )
 
@@ -230,6 +231,37 @@ func TestACopyOmitsTheSettingsThatKarapaceIgnores(t *testing.T) {
 		}
 		if got := fmt.Sprint(plan.Warnings); !strings.Contains(got, step.warning) || strings.Contains(got, "Karapace") != (step.warning != "") {
 			t.Errorf("step %d: the warnings are %q, want %q", i, got, step.warning)
+		}
+	}
+}
+
+func TestARepeatedCopyKeepsASchemaThatKarapaceHasRewritten(t *testing.T) {
+	const file = `syntax = "proto3"; message M { int32 a = %d; } enum E { Z = 0; %s }`
+	for name, c := range map[string]struct {
+		kind, copied, rewritten string
+		conflicts               bool
+	}{
+		"JSON":           {kind: "JSON", copied: `{"type":"number","minimum":1.50}`, rewritten: `{"minimum":1.5,"type":"number"}`},
+		"another number": {kind: "JSON", copied: `{"type":"number","minimum":1.50}`, rewritten: `{"minimum":2.5,"type":"number"}`, conflicts: true},
+		"Protobuf":       {kind: "PROTOBUF", copied: fmt.Sprintf(file, 1, "reserved 4;"), rewritten: fmt.Sprintf(file, 1, "")},
+		"another field":  {kind: "PROTOBUF", copied: fmt.Sprintf(file, 1, "reserved 4;"), rewritten: fmt.Sprintf(file, 2, ""), conflicts: true},
+	} {
+		log := schemalog.New()
+		log.Apply(schemalog.Record{
+			Key:   []byte(`{"keytype":"SCHEMA","subject":"a","version":1}`),
+			Value: fmt.Appendf(nil, `{"id":1,"schema":%q,"schemaType":%q}`, c.rewritten, c.kind),
+		})
+		var copied subjects.Version
+		copied.Subject, copied.ID, copied.Type, copied.Text = "a", 1, c.kind, c.copied
+		plan, err := PrepareFromLog(t.Context(), log, func(*schemalog.Schema) string { return "" }, fixedRegistry(t, map[string]any{
+			"/subjects": []string{"a"}, "/chronik/retired-ids": []string{}, "POST /chronik/retired-ids": struct{}{},
+			"/chronik/id-floor": map[string]int{"idFloor": 0},
+		}, copied))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if (len(plan.Omitted) > 0) != c.conflicts || len(plan.Imports)+len(plan.Settings) > 0 {
+			t.Errorf("%s: the conflicts are %q, the imports %v, and the settings %v", name, plan.Omitted, plan.Imports, plan.Settings)
 		}
 	}
 }

@@ -48,8 +48,11 @@ func (c *Content) digest() string {
 }
 
 // unifiedDigest is a digest without what Karapace changes if it registers a deleted schema of Confluent again: the order of
-// members, the spelling of numbers, and the metadata.
-func (c *Content) unifiedDigest() string {
+// members, the spelling of numbers, the metadata, and parts of a Protobuf file.
+func (s *State) unifiedDigest(c Content) string {
+	if parsed, err := s.Parse(&Schema{Content: c}, nil); err == nil {
+		c.Text = parsed.Reduced()
+	}
 	unified := Content{Type: c.Type, References: sortedByName(c.References), RuleSet: c.RuleSet, Text: schema.Unified(c.Text)}
 	return unified.digest()
 }

@@ -89,7 +89,7 @@ func (s *State) Matches(stored *Schema, theirs *schemalog.Schema) bool {
 	}
 	a, errA := s.Parse(stored, nil)
 	b, errB := s.Parse(other, nil)
-	return errA == nil && errB == nil && (a.Normalized() == b.Normalized() || a.Reprints(b, other.Text))
+	return errA == nil && errB == nil && (a.Normalized() == b.Normalized() || a.Reprints(b, other.Text) || theirs.ByKarapace() && a.SameInKarapace(b))
 }
 
 // IsRetired reports whether an import is of a permanently deleted schema. Only the GUID and the digest remain to be compared.

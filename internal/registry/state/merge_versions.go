@@ -42,6 +42,10 @@ func (m *merger) sameMeaning(ours, theirs *Schema, visited map[[2]int32]bool) bo
 	if !sameSchema(ours, theirs) && !sameExceptForNumber(ours, theirs) {
 		return false
 	}
+	if ours.UnifiedClosure != "" { // Karapace returns a deleted ID for the same text, whatever its references now lead to
+		closure := m.from.unifiedClosure(theirs.References)
+		return closure == "" || closure == ours.UnifiedClosure || m.from.closure(theirs.References) == ours.Closure
+	}
 	visited[pair] = true
 	return !slices.ContainsFunc(ours.References, func(r Reference) bool {
 		a, b := m.local.Referenced(r), m.from.Referenced(r)

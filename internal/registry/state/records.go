@@ -97,6 +97,8 @@ type Schema struct {
 	ByMirror bool `json:"byMirror,omitempty"`
 	// Unified is the unifiedDigest of a schema that a mirror has retired. Like mirrors, it requires metadata.LevelStandby.
 	Unified string `json:"unified,omitempty"`
+	// UnifiedClosure accompanies Unified, and is the result of State.unifiedClosure for the references.
+	UnifiedClosure string `json:"unifiedClosure,omitempty"`
 
 	digest  string
 	outline string

@@ -35,8 +35,23 @@ func (s *State) retired(stored *Schema) *Schema {
 // retiredByMirror is retired for a schema that the source of a mirror has deleted, and may restore.
 func (s *State) retiredByMirror(stored *Schema) *Schema {
 	rest := s.retired(stored)
-	rest.ByMirror, rest.Unified = true, stored.unifiedDigest()
+	rest.ByMirror, rest.Unified = true, s.unifiedDigest(stored.Content)
+	rest.UnifiedClosure = s.unifiedClosure(stored.References)
 	return rest
+}
+
+// unifiedClosure is closure for the unifiedDigest of each schema. It returns "" if a reference is missing.
+func (s *State) unifiedClosure(references []Reference) string {
+	if _, err := s.dependencies(references, nil); err != nil || len(references) == 0 {
+		return ""
+	}
+	var parts []string
+	for r, used := range s.reached(references) {
+		parts = append(parts, r.key()+s.unifiedDigest(used.Content))
+	}
+	h := hasher{Hash: sha256.New(), delimited: true}
+	h.text(sortedSet(parts)...) // Karapace's references are sorted, and Confluent's are not
+	return hex.EncodeToString(h.Sum(nil))
 }
 
 // closure returns a digest of all schemas that references lead to, or "" if there are none.

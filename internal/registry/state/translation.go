@@ -240,5 +240,5 @@ func (t *Translation) restores(sub Submission, ours *Schema) bool {
 	}
 	sub.Normalize = false
 	c, err := t.state.compileImport(&sub)
-	return err == nil && c.unifiedDigest() == ours.Unified
+	return err == nil && t.state.unifiedDigest(c.Content) == ours.Unified
 }

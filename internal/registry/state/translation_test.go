@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/schema"
@@ -301,4 +302,75 @@ func TestAMirrorNamesTheKeysWhoseReferencesItSorts(t *testing.T) {
 	a.add("unsorted-value", 1, 4, text, second+","+first)
 	a.sync()
 	wantFindings(t, a.omitted.Notes, `the subjects "unsorted-key" have`)
+}
+
+func TestAMirrorRestoresADeletedIDOnlyWithTheSchemasThatItReferenced(t *testing.T) {
+	const confluent = `{"type":"record","name":"R","fields":[],"z":1.50,"aliases":["b","a"]}`
+	for name, c := range map[string]struct {
+		id        int
+		text      string
+		conflicts []string
+	}{
+		"the same text":   {1, confluent, nil},
+		"Karapace's form": {1, `{"aliases":["b","a"],"fields":[],"name":"R","type":"record","z":1.5}`, nil},
+		"another schema":  {4, recordSchema("y"), []string{"(ID 2) is not copied: its ID belongs to another schema that was deleted", "(ID 3) is not"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, b := newOtherRegistry(t)
+			addReferrers := func() {
+				a.addReferrer(2, 1)
+				a.add("outer", 1, 3, `{"type":"array","items":"R"}`, `{"name":"U","subject":"user","version":1}`)
+			}
+			a.add("base", 1, 1, confluent, "")
+			addReferrers()
+			a.sync()
+			for _, subject := range []string{"outer", "user", "base"} {
+				a.put("SCHEMA", subject, "")
+			}
+			a.sync()
+			b.want("")
+			a.add("base", 1, c.id, c.text, "")
+			addReferrers()
+			for range 2 {
+				wantFindings(t, a.sync().Conflicts, c.conflicts...)
+				if restored := b.Schema(2) != nil; restored != (c.conflicts == nil) {
+					t.Errorf("ID 2 is restored: %t", restored)
+				}
+			}
+		})
+	}
+}
+
+func TestAMirrorRecognizesTheProtobufFilesThatKarapaceReduces(t *testing.T) {
+	const start = `syntax = "proto2"; message M { map<string, string> m = 3; message N {} `
+	const complete = start + `optional string s = 1 [default = ""]; } enum E { Z = 0; reserved 4; }`
+	const reduced = start + `optional string s = 1; } enum E { Z = 0; }`
+	write := func(a *otherRegistry, subject, text string) {
+		a.put("SCHEMA", subject, fmt.Sprintf(`{"id":1,"schema":%q,"schemaType":"PROTOBUF"}`, text))
+	}
+	for name, c := range map[string]struct {
+		before        func(a *otherRegistry)
+		subject, want string
+	}{
+		"a further subject": {func(*otherRegistry) {}, "t", "*s/1=1 *t/1=1"},
+		"a rewritten one":   {func(*otherRegistry) {}, "s", "*s/1=1"},
+		"a compacted topic": {(*otherRegistry).restart, "s", "*s/1=1"},
+		"a deleted ID":      {func(a *otherRegistry) { a.put("SCHEMA", "s", ""); a.sync() }, "s", "*s/1=1"},
+	} {
+		for _, text := range []string{reduced, strings.Replace(reduced, "s = 1", "s = 2", 1)} {
+			t.Run(name, func(t *testing.T) {
+				a, b := newOtherRegistry(t)
+				a.put("SCHEMA", "s", fmt.Sprintf(`{"id":1,"schemaType":"PROTOBUF","schema":%q}`, complete))
+				a.sync()
+				c.before(a)
+				write(a, c.subject, text)
+				if conflicts := append(a.sync().Conflicts, a.omitted.Conflicts...); (len(conflicts) == 0) != (text == reduced) {
+					t.Errorf("the conflicts of %s are %q", text, conflicts)
+				}
+				if text == reduced {
+					b.want(c.want)
+				}
+			})
+		}
+	}
 }

@@ -50,14 +50,8 @@ func (w *Writer) ImportReducedTo(imported, stored *Schema) bool {
 // reduce returns the descriptors of both schemas, without the differences that Karapace causes if the writer sends the first.
 func (w *Writer) reduce(sent, stored *Schema) (file, theirs *descriptorpb.FileDescriptorProto) {
 	file, theirs = sent.descriptor(), stored.descriptor()
-	var nested []*descriptorpb.FieldDescriptorProto
-	eachPart(file, func(m *descriptorpb.DescriptorProto) { nested, m.Extension = append(nested, m.Extension...), nil })
-	file.Extension = append(file.Extension, nested...)
-	byName := func(a, b *descriptorpb.FieldDescriptorProto) int { return cmp.Compare(a.GetName(), b.GetName()) }
-	slices.SortFunc(file.Extension, byName)
-	slices.SortFunc(theirs.Extension, byName)
-	eachPart(file, func(e *descriptorpb.EnumDescriptorProto) { e.ReservedRange, e.ReservedName = nil, nil })
-	dropEmptyDefaults(file)
+	reduceText(file)
+	slices.SortFunc(theirs.Extension, byFieldName)
 	dropEmptyDefaults(theirs)
 	if w.form == descriptorForm && file.Edition == nil { // Karapace stores no edition, whose options can select an encoding
 		reduceDescriptor(file)
@@ -67,6 +61,33 @@ func (w *Writer) reduce(sent, stored *Schema) (file, theirs *descriptorpb.FileDe
 		dropAggregates(theirs)
 	}
 	return file, theirs
+}
+
+// Reduced returns one text for a schema and for the form in which Karapace writes its text again. It is not a valid schema.
+// Stored digests cover it.
+func (s *Schema) Reduced() string {
+	file := s.descriptor()
+	reduceText(file)
+	dropAggregates(file)
+	text, err := s.rearranged(file, func(*descriptorpb.DescriptorProto) {}, false) // only an import has that marker
+	if err != nil {                                                                // a nested extension can have the name of another
+		return s.text
+	}
+	return text + strings.Join(aggregateValues(s.text), "\n")
+}
+
+// reduceText applies the changes that Karapace makes to every file, except those within aggregate options.
+func reduceText(file *descriptorpb.FileDescriptorProto) {
+	var nested []*descriptorpb.FieldDescriptorProto
+	eachPart(file, func(m *descriptorpb.DescriptorProto) { nested, m.Extension = append(nested, m.Extension...), nil })
+	file.Extension = append(file.Extension, nested...)
+	slices.SortFunc(file.Extension, byFieldName)
+	eachPart(file, func(e *descriptorpb.EnumDescriptorProto) { e.ReservedRange, e.ReservedName = nil, nil })
+	dropEmptyDefaults(file)
+}
+
+func byFieldName(a, b *descriptorpb.FieldDescriptorProto) int {
+	return cmp.Compare(a.GetName(), b.GetName())
 }
 
 // reduceDescriptor removes what Karapace drops only from a descriptor.

@@ -67,7 +67,10 @@ func (l *Log) same(a, b *Schema) bool {
 	}
 	parsedA, errA := l.parse(a)
 	parsedB, errB := l.parse(b)
-	return errA == nil && errB == nil && parsedA.Text() == parsedB.Text()
+	if errA != nil || errB != nil {
+		return false
+	}
+	return parsedA.Text() == parsedB.Text() || a.byKarapace != b.byKarapace && parsedA.SameInKarapace(parsedB)
 }
 
 // contradict reports whether two lists resolve one name to different versions.
