@@ -308,3 +308,16 @@ func TestConcurrentRegistrationsGiveAKeyOneID(t *testing.T) {
 		})
 	}
 }
+
+func TestANormalizingLookupPrefersTheNormalFormWithRespelledNumbers(t *testing.T) {
+	const kind, sent = `"schemaType":"JSON"`, `{"type":"number","maximum":1e3}`
+	script(t,
+		`PUT /mode {"mode":"IMPORT"}`, `{}`,
+		register("a-key", `{"maximum":1E+3,"type":"number"}`, kind, `"id":1,"copied":true`), `{"id":1}`,
+		register("a-key", `{"type":"number","maximum":1E+3}`, kind, `"id":2,"copied":true`), `{"id":2}`,
+		`PUT /mode {"mode":"READWRITE"}`, `{}`,
+		"POST /subjects/a-key?normalize=true "+body(sent, kind), `{"id":1}`,
+		normalizing("a-key", sent, kind), `{"id":1}`,
+		"POST /subjects/a-key "+body(sent, kind), `{"id":2}`,
+	)
+}

@@ -277,7 +277,7 @@ func (s *State) findByContent(ctx context.Context, versions []*Version, sub *Sub
 	if v, err := s.findInJavaOrder(ctx, versions, sub, wanted, candidates); v != nil || err != nil {
 		return v, err
 	}
-	exact, err := s.findFirst(ctx, versions, wanted, candidates)
+	exact, err := s.findFirst(ctx, versions, wanted, withEqualBeforeLoose(candidates))
 	if err != nil || candidates[0].Type == schema.Protobuf {
 		return exact, err
 	}
@@ -309,6 +309,19 @@ func (s *State) findByContent(ctx context.Context, versions []*Version, sub *Sub
 		return coerced, nil
 	}
 	return cmp.Or(v, coerced), err
+}
+
+// withEqualBeforeLoose lets a JSON schema find its normal form with respelled numbers before a version with another order of members.
+func withEqualBeforeLoose(candidates []*candidate) []*candidate {
+	i := slices.IndexFunc(candidates, func(c *candidate) bool { return c.loose })
+	if i < 0 || candidates[0].Type != schema.JSON {
+		return candidates
+	}
+	var equal []*candidate
+	for _, c := range candidates[:i] {
+		equal = append(equal, &candidate{Content: c.Content, equal: true, normalized: c.normalized})
+	}
+	return slices.Concat(candidates[:i], equal, candidates[i:])
 }
 
 // byPreference moves the versions with exactly the content of a candidate to the end, as Confluent prefers them. Otherwise, a later
