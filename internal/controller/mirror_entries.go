@@ -103,6 +103,12 @@ func (d *decision) adoptMirrorEntries(c *clusterv1.AdoptMirrorEntries) (*cluster
 	if err != nil {
 		return nil, err
 	}
+	for _, b := range c.GetSupersededTopicIds() {
+		id, _ := toID(b)
+		if t := d.img.TopicByID(id); t != nil && t.CutOverFrom(m.GetSourceClusterId()) {
+			d.emitAndApply(t.ForgetCutoverRecord(m.GetSourceClusterId()))
+		}
+	}
 	adopted := false
 	for _, message := range c.GetEntries() {
 		e := metadata.MirrorEntryOf(message)

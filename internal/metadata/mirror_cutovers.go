@@ -4,6 +4,8 @@ import (
 	"iter"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
@@ -103,7 +105,7 @@ func (t *Topic) earlierCutover(source string) *clusterv1.MirrorCutover {
 // CutoversExcept returns the cutovers that a writable topic keeps when it becomes a copy of source.
 func (t *Topic) CutoversExcept(source string) []*clusterv1.MirrorCutover {
 	cutovers := slices.Clone(t.Mirror.GetEarlier())
-	if t.Mirror != nil {
+	if t.Mirror.GetSourceClusterId() != "" {
 		cutovers = append(cutovers, t.lastCutover())
 	}
 	return slices.DeleteFunc(cutovers, func(c *clusterv1.MirrorCutover) bool { return c.GetSourceClusterId() == source })
@@ -129,4 +131,30 @@ func (t *Topic) lastCutover() *clusterv1.MirrorCutover {
 		c.Partitions = append(c.Partitions, kept)
 	}
 	return c
+}
+
+// ForgetCutoverRecord returns the record that makes a topic count as this cluster's own, instead of cut over from a source.
+// The partitions keep their points, because the offsets of groups may still have to be lowered to them.
+func (t *Topic) ForgetCutoverRecord(source string) *Record {
+	state := proto.CloneOf(t.Mirror)
+	state.Earlier = slices.DeleteFunc(state.Earlier, func(c *clusterv1.MirrorCutover) bool { return c.GetSourceClusterId() == source })
+	if state.GetSourceClusterId() == source {
+		state.Mirror, state.SourceClusterId, state.SourceTopicId = "", "", nil
+	}
+	return MirrorTopicRecord(t.ID, state)
+}
+
+// WithoutCutovers returns the image after ForgetCutoverRecord for some topics, for previews.
+func (i *Image) WithoutCutovers(source string, topics []string) *Image {
+	var records []*Record
+	for _, name := range topics {
+		if t := i.TopicByName(name); t != nil && t.CutOverFrom(source) {
+			records = append(records, t.ForgetCutoverRecord(source))
+		}
+	}
+	if len(records) == 0 {
+		return i
+	}
+	after, _ := i.Apply(i.Index()+1, records)
+	return after
 }

@@ -183,18 +183,18 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		UndecidedGroups: mirrors.Texts(plan.GetUndecidedGroups()), revertGroups: r.revertGroups, RevertsSchemas: plan.GetRevertsSchemas(),
 		Unselected: client.NonNil(plan.GetUnselected()),
 	}
-	if reason := plan.GetLeftoverGroupsError(); len(reason) > 0 {
-		r.Warn(text.Printable(fmt.Sprintf("cannot compare the offsets of the groups: %s; a group that the other cluster lacks "+
-			"does not repeat the work whose results are discarded", reason)))
-	} else if len(plan.GetTopics())+len(plan.GetStranded()) > 0 || len(plan.GetReversed()) == 0 { // a repeated command compares no groups
-		result.LeftoverGroups, result.UnselectedGroups = mirrors.Texts(plan.GetLeftoverGroups()), mirrors.Texts(plan.GetUnselectedGroups())
-	}
+	r.Warn(result.addGroups(plan)...)
 	if err := r.checkRoom(plan.GetTopics()); err != nil {
 		return nil, err
 	}
 	if plan.GetSelectsOnlyCopies() {
 		r.Warn(fmt.Sprintf("mirror %s copies none of the other cluster's new topics, because that cluster has no single mirror whose "+
 			"patterns it could take; a mirror that reverses it inherits its patterns, and protects no new topics either; select them with --topics, or afterward with 'chronik-server mirror alter %[1]s --topics'", name))
+	}
+	if topics := plan.GetCutOver(); len(topics) > 0 {
+		r.Warn(fmt.Sprintf("these topics stay cut over to this cluster: %s; meanwhile their ACLs, the subjects without a topic and deleted group "+
+			"properties do not follow the other cluster; if no application uses them here, delete them, and run 'chronik-server mirror undo %s'",
+			client.Some(topics), name))
 	}
 	if plan.GetOmitsAcls() {
 		r.Warn(omittedEntries(name, "ACLs"))
@@ -249,6 +249,22 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 	return result, err
 }
 
+// addGroups sets the groups that a failback leaves behind, unless the plan does not know them. It returns the warnings.
+func (r *reversal) addGroups(plan *adminv1.ReverseMirrorResponse) []string {
+	switch {
+	case plan.GetSourceClusterId() == "":
+		return []string{"the preview is incomplete, because this cluster runs release 0.4.0: it omits the ACLs, quotas and topic properties " +
+			"that return or change, the groups that do not repeat discarded work, and the records of the topics that are not reversed; " +
+			"upgrade this cluster before --accept to see them"}
+	case len(plan.GetLeftoverGroupsError()) > 0:
+		return []string{text.Printable(fmt.Sprintf("cannot compare the offsets of the groups: %s; a group that the other cluster lacks "+
+			"does not repeat the work whose results are discarded", plan.GetLeftoverGroupsError()))}
+	case len(plan.GetTopics())+len(plan.GetStranded()) > 0 || len(plan.GetReversed()) == 0: // a repeated command compares no groups
+		r.LeftoverGroups, r.UnselectedGroups = mirrors.Texts(plan.GetLeftoverGroups()), mirrors.Texts(plan.GetUnselectedGroups())
+	}
+	return nil
+}
+
 func recreationChanges(skipped []*adminv1.ReverseMirrorResponse_Topic) map[string][]string {
 	changes := map[string][]string{}
 	for _, t := range skipped {
@@ -280,7 +296,7 @@ func (r *reverser) adviseOnExistingMirror(ctx context.Context, plan *adminv1.Rev
 	}
 	stranded := topicsByName(plan.GetStranded())
 	for _, topic := range slices.Concat(inStates(m, mirrors.Promoted, mirrors.FailedOver), topicNames(m.FormerTopics)) {
-		if stranded[topic] != nil && !r.undo { // the reasons of an undo have that step
+		if stranded[topic] != nil && !r.undo && !slices.Contains(plan.GetSuperseded(), topic) { // the reasons of an undo have that step
 			result.Skipped[topic] += fmt.Sprintf("; after its deletion, run 'chronik-server mirror resync %s %s --accept' if it has no new copy", m.Name, topic)
 		}
 	}

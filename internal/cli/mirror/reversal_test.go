@@ -123,3 +123,21 @@ func TestALargeReversalGetsMoreTime(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupsThatAPlanHasNotComparedAreUnknown(t *testing.T) {
+	topics := []*adminv1.ReverseMirrorResponse_Topic{{Name: "t"}}
+	for name, c := range map[string]struct {
+		plan          *adminv1.ReverseMirrorResponse
+		known, warned bool
+	}{
+		"compared":      {plan: &adminv1.ReverseMirrorResponse{SourceClusterId: "other", Topics: topics}, known: true},
+		"release 0.4.0": {plan: &adminv1.ReverseMirrorResponse{Topics: topics}, warned: true},
+		"failed":        {plan: &adminv1.ReverseMirrorResponse{SourceClusterId: "other", Topics: topics, LeftoverGroupsError: []byte("why")}, warned: true},
+		"repeated":      {plan: &adminv1.ReverseMirrorResponse{SourceClusterId: "other", Reversed: []string{"t"}}},
+	} {
+		var r reversal
+		if warnings := r.addGroups(c.plan); (len(warnings) > 0) != c.warned || (r.LeftoverGroups != nil) != c.known {
+			t.Errorf("%s: the warnings are %q, and the groups %#v", name, warnings, r.LeftoverGroups)
+		}
+	}
+}

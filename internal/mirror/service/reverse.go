@@ -84,6 +84,7 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err != nil {
 		return nil, nil, err
 	}
+	commands = planSuperseded(img, other, commands, result)
 	m := result.GetMirror()
 	if m == nil { // no topic is reversed, so no mirror is created
 		if m, err = reverseMirror(img, req.GetMirror(), other); err != nil {

@@ -22,7 +22,9 @@ func (s *Service) addSchemaChanges(ctx context.Context, from *source.Client, img
 	plan *adminv1.ReverseMirrorResponse,
 ) {
 	preview := func(topics []*adminv1.ReverseMirrorResponse_Topic) [][]byte {
-		return s.schemaChanges(ctx, from, img, m, &mirrorv1.PreviewSchemasRequest{SourceClusterId: plan.GetSourceClusterId(), Topics: topicNames(topics)})
+		return s.schemaChanges(ctx, from, img, m, &mirrorv1.PreviewSchemasRequest{
+			SourceClusterId: plan.GetSourceClusterId(), Topics: topicNames(topics), Superseded: plan.GetSuperseded(),
+		})
 	}
 	if len(plan.GetTopics()) > 0 || plan.GetRevertsSchemas() {
 		plan.SchemaChanges = preview(plan.GetTopics())

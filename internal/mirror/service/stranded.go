@@ -83,7 +83,8 @@ func (s *Service) addUnrelated(
 		case t.SeenFrom(other.GetClusterId()) != nil:
 			result.Skipped[t.Name] = reasonTookOver
 		default:
-			result.Skipped[t.Name] = "the other cluster has an unrelated topic of this name; delete this one to copy it, or exclude it"
+			result.Skipped[t.Name] = "the other cluster has an unrelated topic of this name; if the applications use that one, " +
+				"delete this one to copy it, and otherwise exclude it"
 			result.Stranded = append(result.Stranded, divergence(t, nil, nil))
 		}
 	}

@@ -33,6 +33,7 @@ func (f *Follower) Preview(ctx context.Context, req *mirrorv1.PreviewSchemasRequ
 	if source == nil {
 		return &mirrorv1.PreviewSchemasResponse{}, nil
 	}
+	img = img.WithoutCutovers(req.GetSourceClusterId(), req.GetSuperseded())
 	relationAfter := relationAfterReversal
 	if req.GetResync() {
 		relationAfter = relationAfterResync

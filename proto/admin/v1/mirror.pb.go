@@ -1341,6 +1341,10 @@ type ReverseMirrorResponse struct {
 	// A mirror of the other cluster has copied ACLs or quotas from this one, but the mirror of the failback does not copy them back.
 	OmitsAcls   bool `protobuf:"varint,56,opt,name=omits_acls,json=omitsAcls,proto3" json:"omits_acls,omitempty"`
 	OmitsQuotas bool `protobuf:"varint,57,opt,name=omits_quotas,json=omitsQuotas,proto3" json:"omits_quotas,omitempty"`
+	// The topics that are not reversed, and whose cutover to this cluster the other cluster's has made obsolete.
+	Superseded []string `protobuf:"bytes,58,rep,name=superseded,proto3" json:"superseded,omitempty"`
+	// The other topics that stay cut over from the other cluster. Only in a failback.
+	CutOver []string `protobuf:"bytes,59,rep,name=cut_over,json=cutOver,proto3" json:"cut_over,omitempty"`
 	// The quotas and group properties whose values the other cluster's replace. Only without accept.
 	EntryChanges  []*ReverseMirrorResponse_EntryChange `protobuf:"bytes,46,rep,name=entry_changes,json=entryChanges,proto3" json:"entry_changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1522,6 +1526,20 @@ func (x *ReverseMirrorResponse) GetOmitsQuotas() bool {
 		return x.OmitsQuotas
 	}
 	return false
+}
+
+func (x *ReverseMirrorResponse) GetSuperseded() []string {
+	if x != nil {
+		return x.Superseded
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse) GetCutOver() []string {
+	if x != nil {
+		return x.CutOver
+	}
+	return nil
 }
 
 func (x *ReverseMirrorResponse) GetEntryChanges() []*ReverseMirrorResponse_EntryChange {
@@ -2737,7 +2755,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\n" +
 	"SavedTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
-	"\blog_ends\x18\x02 \x03(\x03R\alogEnds\"\xee\r\n" +
+	"\blog_ends\x18\x02 \x03(\x03R\alogEnds\"\xa9\x0e\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
@@ -2764,7 +2782,11 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x11unselected_groups\x187 \x03(\fR\x10unselectedGroups\x12\x1d\n" +
 	"\n" +
 	"omits_acls\x188 \x01(\bR\tomitsAcls\x12!\n" +
-	"\fomits_quotas\x189 \x01(\bR\vomitsQuotas\x12X\n" +
+	"\fomits_quotas\x189 \x01(\bR\vomitsQuotas\x12\x1e\n" +
+	"\n" +
+	"superseded\x18: \x03(\tR\n" +
+	"superseded\x12\x19\n" +
+	"\bcut_over\x18; \x03(\tR\acutOver\x12X\n" +
 	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\xfa\x03\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +

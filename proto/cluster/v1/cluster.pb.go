@@ -5030,11 +5030,13 @@ func (x *MirrorEntry) GetSourceTopicId() []byte {
 
 // AdoptMirrorEntries makes a mirror the owner of existing entries, in a failback. It requires chronik.mirror.version 2.
 type AdoptMirrorEntries struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Mirror        string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
-	Entries       []*MirrorEntry         `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Mirror  string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	Entries []*MirrorEntry         `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"`
+	// The topics whose cutover from the mirror's source is obsolete, because that cluster has taken them over since.
+	SupersededTopicIds [][]byte `protobuf:"bytes,3,rep,name=superseded_topic_ids,json=supersededTopicIds,proto3" json:"superseded_topic_ids,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *AdoptMirrorEntries) Reset() {
@@ -5077,6 +5079,13 @@ func (x *AdoptMirrorEntries) GetMirror() string {
 func (x *AdoptMirrorEntries) GetEntries() []*MirrorEntry {
 	if x != nil {
 		return x.Entries
+	}
+	return nil
+}
+
+func (x *AdoptMirrorEntries) GetSupersededTopicIds() [][]byte {
+	if x != nil {
+		return x.SupersededTopicIds
 	}
 	return nil
 }
@@ -9635,10 +9644,11 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05group\x18\x1e \x01(\tR\x05group\x12\x1a\n" +
 	"\bproperty\x18\x1f \x01(\tR\bproperty\x12\x14\n" +
 	"\x05topic\x18  \x01(\tR\x05topic\x12&\n" +
-	"\x0fsource_topic_id\x18! \x01(\fR\rsourceTopicId\"g\n" +
+	"\x0fsource_topic_id\x18! \x01(\fR\rsourceTopicId\"\x99\x01\n" +
 	"\x12AdoptMirrorEntries\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x129\n" +
-	"\aentries\x18\x02 \x03(\v2\x1f.chronik.cluster.v1.MirrorEntryR\aentries\"\xf7\x01\n" +
+	"\aentries\x18\x02 \x03(\v2\x1f.chronik.cluster.v1.MirrorEntryR\aentries\x120\n" +
+	"\x14superseded_topic_ids\x18\x03 \x03(\fR\x12supersededTopicIds\"\xf7\x01\n" +
 	"\x11SyncMirrorEntries\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12F\n" +
 	"\achanges\x18\x02 \x03(\v2,.chronik.cluster.v1.SyncMirrorEntries.ChangeR\achanges\x1a\x81\x01\n" +

@@ -446,7 +446,9 @@ type PreviewSchemasRequest struct {
 	SourceClusterId string   `protobuf:"bytes,2,opt,name=source_cluster_id,json=sourceClusterId,proto3" json:"source_cluster_id,omitempty"`
 	Topics          []string `protobuf:"bytes,3,rep,name=topics,proto3" json:"topics,omitempty"`
 	// The topics do not exist, and a resync creates them. Otherwise a failback or an undo makes them copies.
-	Resync        bool `protobuf:"varint,4,opt,name=resync,proto3" json:"resync,omitempty"`
+	Resync bool `protobuf:"varint,4,opt,name=resync,proto3" json:"resync,omitempty"`
+	// The topics whose cutovers a failback forgets.
+	Superseded    []string `protobuf:"bytes,5,rep,name=superseded,proto3" json:"superseded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -507,6 +509,13 @@ func (x *PreviewSchemasRequest) GetResync() bool {
 		return x.Resync
 	}
 	return false
+}
+
+func (x *PreviewSchemasRequest) GetSuperseded() []string {
+	if x != nil {
+		return x.Superseded
+	}
+	return nil
 }
 
 type PreviewSchemasResponse struct {
@@ -1199,12 +1208,15 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\x04logs\x18\x01 \x03(\v20.chronik.mirror.v1.FormerlyCompactedResponse.LogR\x04logs\x1a9\n" +
 	"\x03Log\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
-	"\tpartition\x18\x02 \x01(\x05R\tpartition\"\x8b\x01\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\"\xab\x01\n" +
 	"\x15PreviewSchemasRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12*\n" +
 	"\x11source_cluster_id\x18\x02 \x01(\tR\x0fsourceClusterId\x12\x16\n" +
 	"\x06topics\x18\x03 \x03(\tR\x06topics\x12\x16\n" +
-	"\x06resync\x18\x04 \x01(\bR\x06resync\"2\n" +
+	"\x06resync\x18\x04 \x01(\bR\x06resync\x12\x1e\n" +
+	"\n" +
+	"superseded\x18\x05 \x03(\tR\n" +
+	"superseded\"2\n" +
 	"\x16PreviewSchemasResponse\x12\x18\n" +
 	"\achanges\x18\x01 \x03(\fR\achanges\"'\n" +
 	"\rStatusRequest\x12\x16\n" +

@@ -3,6 +3,7 @@ package mirror_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
@@ -124,5 +125,47 @@ func TestAnUndoShowsAPromotedTopicThatItSkips(t *testing.T) {
 		wantText(t, b.losses(plan, losses.Open), `t-1 loses \[moved\]`)
 		_, err = b.undo(true, "t")
 		wantText(t, err, "cannot be undone")
+	})
+}
+
+func TestASecondFailbackForgetsTheCutoversOfTheTopicsThatItLeaves(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, withRegistry(), withRegistry())
+		topics := []string{"deleted", "grown", "kept"}
+		for _, name := range topics {
+			a.CreateTopic(name, 1, -1)
+		}
+		a.registerSchema("com.R", "first")
+		b.mirrorAll()
+		b.awaitSchema("/subjects/com.R/versions/1", "first")
+		reverse := func(from, to *cluster, topics ...string) {
+			_, err := to.reverse(true)
+			to.Must(err)
+			awaitCopied(from, to, topics...)
+			time.Sleep(time.Minute) // empty logs are equal before their truncation ends
+		}
+		awaitCopied(a, b, topics...)
+		b.failOver(topics...)
+		reverse(b, a, topics...)
+		a.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		a.awaitWritable(topics...)
+		reverse(a, b, topics...)
+
+		b.failOver(topics...)
+		a.registerSchema("com.R", "lost")
+		b.registerSchema("com.R", "outage")
+		_, err := b.Admin.DeleteTopic(b.Ctx, "deleted")
+		b.Must(err)
+		_, err = a.Admin.UpdatePartitions(a.Ctx, 2, "grown")
+		a.Must(err)
+		plan, err := a.reverse(false)
+		a.Must(err)
+		wantText(t, plan.GetSuperseded(), `^\[deleted grown\]$`)
+		wantText(t, mirrors.Texts(plan.GetSchemaChanges()), `^\[version 2 of subject "com.R"`)
+		reverse(b, a, "kept")
+		_, err = a.Admin.DeleteTopics(a.Ctx, "deleted", "grown")
+		a.Must(err)
+		awaitCopied(b, a, "grown")
+		a.awaitSchema("/subjects/com.R/versions/latest", "outage")
 	})
 }

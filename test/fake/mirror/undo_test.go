@@ -263,10 +263,11 @@ func TestTheLastStepOfAFailbackNamesTheUnprotectedTopics(t *testing.T) {
 		plan, err := b.reverse(true)
 		b.Must(err)
 		wantText(t, plan.GetSkipped(), "recreated:the other cluster has recreated it.* skipped:its latest cutover was to this cluster")
-		b.awaitSyncNote("LATE_WRITES recreated: the source has recreated the topic", true)
+		wantText(t, plan.GetCutOver(), `^\[skipped\]$`)
+		b.awaitSyncNote("CONFLICT recreated", true)
 		plan, err = a.reverse(false)
 		a.Must(err)
-		wantText(t, plan.GetSkipped(), "recreated:it was recreated here.*; if the applications use the other cluster's topic")
+		wantText(t, plan.GetSkipped(), "recreated:the other cluster has an unrelated topic of this name; if the applications use that one")
 	})
 }
 
