@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
@@ -16,11 +17,12 @@ func (names topicNames) hasACL(e metadata.MirrorEntry) bool {
 	return literal && names[name]
 }
 
-// releasedTopics returns the topics of a mirror that are cut over, including those that were deleted since.
+// releasedTopics returns the topics of a mirror that are cut over, including those that were deleted since. A reversal
+// ends that for a deleted topic, unless applications here use its name again.
 func releasedTopics(img *metadata.Image, mirror string) topicNames {
 	released := topicNames{}
 	for _, e := range DeletedTopics(img, mirror) {
-		released[e.Topic] = true
+		released[e.Topic] = img.Mirror(mirror).GetDeletedSinceReversal() || img.TopicByName(e.Topic) != nil
 	}
 	for t := range img.CutOverTopics(mirror) {
 		released[t.Name] = true
@@ -94,6 +96,7 @@ func Creatable(img *metadata.Image, m *clusterv1.Mirror, selection Selection, re
 	for _, name := range reversed {
 		delete(released, name)
 	}
+	maps.DeleteFunc(released, func(name string, _ bool) bool { return img.TopicByName(name) == nil })
 	return func(e metadata.MirrorEntry) bool {
 		_, exists := img.Entry(e)
 		return !exists && img.CopiesEntry(m, e) && selection.Entry(img, m.GetName(), e) && !released.hasACL(e)

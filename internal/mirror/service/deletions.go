@@ -114,6 +114,9 @@ func addCreations(ctx context.Context, client *source.Client, img *metadata.Imag
 		for _, e := range slices.SortedFunc(maps.Keys(deleted), metadata.MirrorEntry.Compare) {
 			plan.Deletions = append(plan.Deletions, show("this cluster has deleted the %v since it was copied, and the mirror revives it if the other cluster has it", e))
 		}
+		plan.EntryChanges = append(plan.EntryChanges, &adminv1.ReverseMirrorResponse_EntryChange{
+			Description: metadata.Clip(fmt.Sprintf("the ACLs and quotas that the mirror adds are unknown: %v", source.Explain(err))),
+		})
 		return nil
 	}
 	for _, message := range known { // the source may not describe a group

@@ -21,6 +21,11 @@ import (
 func (s *Service) addSchemaChanges(ctx context.Context, from *source.Client, img *metadata.Image, m *clusterv1.Mirror,
 	plan *adminv1.ReverseMirrorResponse,
 ) {
+	if !img.SharesEntries() && len(plan.GetTopics()) > 0 {
+		plan.SchemaChanges = [][]byte{[]byte("this cluster cannot copy schemas or group properties, or show their changes, so applications " +
+			"may not find them here; run 'chronik-server cluster upgrade' before --accept")}
+		return
+	}
 	preview := func(topics []*adminv1.ReverseMirrorResponse_Topic) [][]byte {
 		return s.schemaChanges(ctx, from, img, m, &mirrorv1.PreviewSchemasRequest{
 			SourceClusterId: plan.GetSourceClusterId(), Topics: topicNames(topics), Superseded: plan.GetSuperseded(),

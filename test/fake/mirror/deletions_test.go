@@ -385,3 +385,21 @@ func TestTheDeletedOffsetOfOnePartitionIsNoted(t *testing.T) {
 		b.awaitSyncNote("DELETED", false)
 	})
 }
+
+func TestTheACLsOfADeletedTopicFollowTheSourceAfterAnUndo(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b, _ := startChain(t)
+		a.CreateTopic("other", 1, -1)
+		awaitCopied(a, b, "other")
+		b.failOver("orders", "other")
+		for _, c := range []*cluster{a, b} {
+			_, err := c.Admin.DeleteTopic(c.Ctx, "orders")
+			c.Must(err)
+		}
+		_, err := b.undo(true)
+		b.Must(err)
+		_, err = a.Admin.DeleteACLs(a.Ctx, readerOfOrders("revoked"))
+		a.Must(err)
+		b.awaitACLs(1)
+	})
+}
