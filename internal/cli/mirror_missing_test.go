@@ -69,7 +69,7 @@ func TestResyncCopiesATopicThatWasRecreatedDuringADrill(t *testing.T) {
 	a.expect(0, "", "topic delete orders --yes")
 	a.expect(0, "", "topic create orders")
 	a.expect(0, "", "produce orders new")
-	b.expect(3, "delete this one and run 'chronik-server mirror resync'", "mirror undo dr --accept")
+	b.expect(3, "delete this one, and run 'chronik-server mirror resync'", "mirror undo dr --accept")
 	b.expect(0, "", "topic delete orders --yes")
 	b.await(0, "deleted: topic orders", "mirror describe dr")
 	b.expect(0, "being copied again", "mirror resync dr orders --accept")

@@ -211,7 +211,9 @@ func (i *Image) HasOnlyDeletedCutovers(source string, revived ...string) bool {
 			return false
 		}
 		for e := range i.MirrorEntries(m.GetName()) {
-			if e.Topic != "" && !slices.Contains(revived, e.Topic) {
+			t := i.TopicByName(e.Topic) // a topic that the source has recreated is copied without a resync
+			copied := t != nil && t.Mirroring() && t.Mirror.GetSourceClusterId() == source
+			if e.Topic != "" && !copied && !slices.Contains(revived, e.Topic) {
 				return true
 			}
 		}

@@ -121,7 +121,7 @@ func (r *reversal) groupLines(t *command.Table) {
 		t.Line("no group is reverted, because no topic is undone; after the resync, run 'chronik-server group delete' here for the drill's groups, " +
 			"which 'mirror describe' notes as skipped")
 	}
-	if r.undo && len(r.Skipped) > 0 || r.LeftoverGroups == nil && len(r.SkippedPartitions) > 0 {
+	if (r.undo || r.LeftoverGroups == nil) && len(r.SkippedPartitions) > 0 {
 		t.Line("deleting a skipped topic also deletes its offsets; check the groups that run here with 'chronik-server group describe' first; %s", resetAdvice)
 	}
 	if len(r.UnselectedGroups) > 0 {

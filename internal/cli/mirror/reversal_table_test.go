@@ -85,7 +85,7 @@ func TestThePreviewNamesTheGroupsAndTopicsThatAFailbackLeavesBehind(t *testing.T
 }
 
 func TestThePreviewOfAnUndoWarnsOfTheOffsetsInSkippedTopics(t *testing.T) {
-	r := &reversal{undo: true, Skipped: map[string]string{"in": "delete it"}}
+	r := &reversal{undo: true, Skipped: map[string]string{"in": "delete it"}, SkippedPartitions: []loss{{Discard: mirrors.Discard{Topic: "in"}}}}
 	var out strings.Builder
 	if err := (command.Result{Table: r.table}).Print(&out, "table"); err != nil {
 		t.Fatal(err)

@@ -165,7 +165,8 @@ func (p *pass) noteTakenBack(ctx context.Context, topics []*metadata.Topic) {
 		}
 		if copies, _ := read(); copies.Topics != nil && !copies.Topics[t.Name] { // nil: the source has not responded
 			p.notes.add(note{kind: kindUnwatched, topic: t.Name, message: "the source has taken the topic back, and its new records are not copied; " +
-				"to protect it again, run 'chronik-server mirror reverse' here, or 'mirror undo' if the source took it back from another cluster; " +
+				"if that is a drill, end it with 'chronik-server mirror undo' there; if the applications have moved there, protect it again with " +
+				"'mirror reverse' here, or with 'mirror undo' if the source took it back from another cluster; " +
 				"delete the mirror if you no longer need it"})
 		}
 	}

@@ -72,7 +72,8 @@ const (
 
 // compareMetadata returns why t cannot follow the source's topic, or "".
 func (o *origins) compareMetadata(t *metadata.Topic) (obstacle string, _ kinship) {
-	const failedBack = "the source has become a copy of this cluster; promote it there, and run 'chronik-server mirror reverse' here"
+	const failedBack = "the source has become a copy of this cluster; promote it there, and run 'chronik-server mirror reverse' here; " +
+		"if the source is in a drill, run 'mirror undo' there instead"
 	original, listed := o.topics[t.Name]
 	known, copied := t.Mirror.GetSourceTopicId(), o.copies[t.Name]
 	switch {
@@ -87,7 +88,8 @@ func (o *origins) compareMetadata(t *metadata.Topic) (obstacle string, _ kinship
 		return "the source no longer reports its topic ID, so it may be another topic; " +
 			"if a gateway limits the versions of Metadata, upgrade or bypass it, and repeat the command", undecided
 	case len(known) > 0 && !bytes.Equal(known, original.TopicID[:]):
-		return "the source has deleted it and created it again; to copy the new topic, delete this one and run 'chronik-server mirror resync'", unrelated
+		return "the source has deleted it and created it again; to copy the new topic, delete this one, " +
+			"and run 'chronik-server mirror resync' if it gets no new copy", unrelated
 	case copied != nil && (!isCutOver(copied) || !cutOverLater(t, copied)):
 		return failedBack, undecided
 	}

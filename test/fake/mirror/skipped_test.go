@@ -169,3 +169,27 @@ func TestASecondFailbackForgetsTheCutoversOfTheTopicsThatItLeaves(t *testing.T) 
 		a.awaitSchema("/subjects/com.R/versions/latest", "outage")
 	})
 }
+
+func TestTheCopyOfARecreatedTopicEndsTheDrillForTheSchemas(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, withRegistry(), withRegistry())
+		a.CreateTopic("kept", 1, -1)
+		a.CreateTopic("recreated", 1, -1)
+		a.registerSchema("com.R", "first")
+		b.mirrorAll()
+		b.awaitSchema("/subjects/com.R/versions/1", "first")
+		awaitCopied(a, b, "kept", "recreated")
+		b.failOver("kept", "recreated")
+		b.registerSchema("com.R", "drill")
+		a.registerSchema("com.R", "production")
+		_, err := a.Admin.DeleteTopic(a.Ctx, "recreated")
+		a.Must(err)
+		a.CreateTopic("recreated", 1, -1)
+
+		_, err = b.undo(true)
+		b.Must(err)
+		_, err = b.Admin.DeleteTopic(b.Ctx, "recreated")
+		b.Must(err)
+		b.awaitSchema("/subjects/com.R/versions/latest", "production")
+	})
+}

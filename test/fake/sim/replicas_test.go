@@ -198,6 +198,10 @@ func (v *replicas) vouched(t *testing.T, n *testcluster.Node, p *replica.Partiti
 		if log == nil || log.Err() != nil {
 			continue
 		}
+		// The leader of an empty copy moves to the source's log start before its followers do. It has no record to vouch for.
+		if own := p.LocalLog(); state.ReadOnly() && own != nil && own.Start() == hw {
+			continue
+		}
 		has := log.Flushed()
 		if log.Options().WriteCaching {
 			has = log.End()
