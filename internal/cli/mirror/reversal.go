@@ -187,24 +187,7 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 	if err := r.checkRoom(plan.GetTopics()); err != nil {
 		return nil, err
 	}
-	if plan.GetSelectsOnlyCopies() {
-		r.Warn(fmt.Sprintf("mirror %s copies none of the other cluster's new topics, because that cluster has no single mirror whose "+
-			"patterns it could take; a mirror that reverses it inherits its patterns, and protects no new topics either; select them with --topics, or afterward with 'chronik-server mirror alter %[1]s --topics'", name))
-	}
-	if topics := plan.GetCutOver(); len(topics) > 0 {
-		r.Warn(fmt.Sprintf("these topics stay cut over to this cluster: %s; meanwhile their ACLs, the subjects without a topic and deleted group "+
-			"properties do not follow the other cluster; if no application uses them here, delete them, and run 'chronik-server mirror undo %s'",
-			client.Some(topics), name))
-	}
-	if plan.GetOmitsAcls() {
-		r.Warn(omittedEntries(name, "ACLs"))
-	}
-	if plan.GetOmitsQuotas() {
-		r.Warn(omittedEntries(name, "quotas"))
-	}
-	if plan.GetMirror().GetPaused() {
-		r.warnOfPause(name)
-	}
+	r.warnOfOmissions(name, plan)
 	maps.Copy(result.Skipped, plan.GetSkipped())
 	progress, read := r.NewProgress(), int64(0)
 	defer progress.Erase()
@@ -247,6 +230,28 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 		r.Warn(doubt)
 	}
 	return result, err
+}
+
+// warnOfOmissions reports what the mirror of a plan does not copy.
+func (r *reverser) warnOfOmissions(name string, plan *adminv1.ReverseMirrorResponse) {
+	if plan.GetSelectsOnlyCopies() {
+		r.Warn(fmt.Sprintf("mirror %s copies none of the other cluster's new topics, because that cluster has no single mirror whose "+
+			"patterns it could take; a mirror that reverses it inherits its patterns, and protects no new topics either; select them with --topics, or afterward with 'chronik-server mirror alter %[1]s --topics'", name))
+	}
+	if topics := plan.GetCutOver(); len(topics) > 0 {
+		r.Warn(fmt.Sprintf("these topics stay cut over to this cluster: %s; meanwhile their ACLs, the subjects without a topic and deleted group "+
+			"properties do not follow the other cluster; if no application uses them here, delete them, and run 'chronik-server mirror undo %s'",
+			client.Some(topics), name))
+	}
+	if plan.GetOmitsAcls() {
+		r.Warn(omittedEntries(name, "ACLs"))
+	}
+	if plan.GetOmitsQuotas() {
+		r.Warn(omittedEntries(name, "quotas"))
+	}
+	if plan.GetMirror().GetPaused() {
+		r.warnOfPause(name)
+	}
 }
 
 // addGroups sets the groups that a failback leaves behind, unless the plan does not know them. It returns the warnings.
