@@ -150,7 +150,8 @@ func (o *origins) stranded(t *metadata.Topic) *adminv1.ReverseMirrorResponse_Top
 // obstacle returns why t cannot become a copy of the source's topic again, or "".
 func (o *origins) obstacle(img *metadata.Image, t *metadata.Topic) string {
 	reason, _ := o.compareMetadata(t)
-	if reason = cmp.Or(reason, tieringObstacle(img, t)); reason != "" {
+	reason = cmp.Or(reason, tieringObstacle(img, t))
+	if reason != "" {
 		return reason
 	}
 	for _, p := range t.Partitions {

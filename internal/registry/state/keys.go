@@ -51,7 +51,7 @@ func (s *State) sharedKey(ctx context.Context, sub *Submission, c *candidate) (*
 	return s.SchemaOf(v), nil
 }
 
-// missesKeyIn reports whether a schema that sharedKey might select has become that of a key since the registration was prepared.
+// missesKeyIn reports whether a key subject has gained a schema that sharedKey might select, since the registration was prepared.
 func (r *Registration) missesKeyIn(s *State) bool {
 	if r.searched == nil || r.shared != nil || !isKey(r.version.Subject) {
 		return false

@@ -50,7 +50,7 @@ func TestTheSearchForAKeyDoesNotVisitEverySchema(t *testing.T) {
 		}
 		visited, found := slices.Collect(s.outlines.under(outlineOf(&wanted.Content))), s.keyVersions(wanted)
 		if len(visited) != 1 || len(found) != 1 || found[0].Subject != "t1-key" {
-			t.Errorf("%s: visited %d schemas, and found %d versions, want only that of t1-key", c.Text, len(visited), len(found))
+			t.Errorf("%s: visited %d schemas and found %d versions, want only the version of t1-key", c.Text, len(visited), len(found))
 		}
 	}
 }

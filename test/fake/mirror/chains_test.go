@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ func startChain(t *testing.T) (a, b, c *cluster) {
 		_, err := a.Admin.CreateACLs(a.Ctx, readerOfOrders(user))
 		a.Must(err)
 	}
-	c.awaitACLs(2)
+	c.awaitReaders("kept", "revoked")
 	return a, b, c
 }
 
@@ -49,9 +50,17 @@ func withACLs(name string) *clusterv1.Mirror {
 	return m
 }
 
-func (c *cluster) awaitACLs(count int) {
+// awaitReaders waits until the ACLs name exactly these users, which are sorted.
+func (c *cluster) awaitReaders(users ...string) {
 	c.T.Helper()
-	c.AwaitImage("the ACLs", func(img *metadata.Image) bool { return img.ACLs().Len() == count })
+	c.AwaitImage("the ACLs of "+strings.Join(users, " and "), func(img *metadata.Image) bool {
+		var named []string
+		for binding := range img.ACLs().All() {
+			named = append(named, strings.TrimPrefix(binding.Principal, "User:"))
+		}
+		slices.Sort(named)
+		return slices.Equal(named, users)
+	})
 }
 
 func (c *cluster) changeLater(action clusterv1.ChangeMirror_Action) {
@@ -78,7 +87,8 @@ func TestTheFirstPrimaryOfAChainFailsBackLast(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		a, b, c := startChain(t)
 		failOverTwice(a, b, c, "orders")
-		time.Sleep(time.Minute)
+		b.awaitSyncNote("LATE_WRITES orders", true)
+		time.Sleep(time.Minute) // no conflict may follow
 		if notes := b.syncNotes(); !strings.Contains(notes, "LATE_WRITES orders") || strings.Contains(notes, "CONFLICT") {
 			t.Errorf("the earlier mirror notes:\n%s", notes)
 		}
@@ -102,7 +112,7 @@ func TestAnEarlierMirrorDoesNotReviveATopicOfALaterOne(t *testing.T) {
 		b.awaitWritable("orders")
 		_, err := b.Admin.DeleteTopic(b.Ctx, "orders")
 		b.Must(err)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // the topic must stay deleted
 		if revived := b.Image().TopicByName("orders"); revived != nil {
 			t.Errorf("mirror %s has revived the topic", revived.Mirror.GetMirror())
 		}
@@ -119,7 +129,7 @@ func TestARevocationReachesTheFirstPrimaryOfAChain(t *testing.T) {
 		c.Must(err)
 		_, err = a.Admin.DeleteACLs(a.Ctx, readerOfOrders("kept"))
 		a.Must(err)
-		time.Sleep(time.Minute)
+		b.awaitReaders("kept", "new")
 
 		req := &adminv1.ReverseMirrorRequest{Mirror: withACLs(mirrorName)}
 		plan, err := mirrors.Reverse(a.Ctx, a.Kafka, req)
@@ -129,12 +139,7 @@ func TestARevocationReachesTheFirstPrimaryOfAChain(t *testing.T) {
 		req.Accept = true
 		_, err = mirrors.Reverse(a.Ctx, a.Kafka, req)
 		a.Must(err)
-		time.Sleep(time.Minute)
-		for binding := range a.Image().ACLs().All() {
-			if binding.Principal == "User:revoked" {
-				t.Errorf("the first primary keeps %v", binding)
-			}
-		}
+		a.awaitReaders("kept", "new")
 	})
 }
 
@@ -169,7 +174,7 @@ func TestAFailbackDuringAStagedMigrationKeepsTheSharedSubjectsWritable(t *testin
 		m := &clusterv1.Mirror{Name: "later", Topics: []string{"orders"}, ExcludeTopics: []string{metadata.SchemaRegistryTopic}}
 		_, err := mirrors.Reverse(b.Ctx, b.Kafka, &adminv1.ReverseMirrorRequest{Mirror: m, Topics: []string{"orders"}, Accept: true})
 		b.Must(err)
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // the first source's version must not return
 		wantText(t, b.callRegistry("GET", "/subjects/com.R/versions/latest", ""), "second")
 	})
 }

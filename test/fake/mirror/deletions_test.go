@@ -400,6 +400,6 @@ func TestTheACLsOfADeletedTopicFollowTheSourceAfterAnUndo(t *testing.T) {
 		b.Must(err)
 		_, err = a.Admin.DeleteACLs(a.Ctx, readerOfOrders("revoked"))
 		a.Must(err)
-		b.awaitACLs(1)
+		b.awaitReaders("kept")
 	})
 }

@@ -3,10 +3,10 @@ package mirror_test
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -142,7 +142,12 @@ func TestASecondFailbackForgetsTheCutoversOfTheTopicsThatItLeaves(t *testing.T) 
 			_, err := to.reverse(true)
 			to.Must(err)
 			awaitCopied(from, to, topics...)
-			time.Sleep(time.Minute) // empty logs are equal before their truncation ends
+			for _, name := range topics { // empty logs are equal before their truncation ends
+				to.AwaitImage("the truncation of "+name, func(img *metadata.Image) bool {
+					t := img.TopicByName(name)
+					return t.Mirroring() && !slices.ContainsFunc(t.Partitions, (*metadata.Partition).Truncating)
+				})
+			}
 		}
 		awaitCopied(a, b, topics...)
 		b.failOver(topics...)

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 )
 
 // The mirror gets the permissions of the manual one by one. Each missing one holds back its part, with a reason.
@@ -141,5 +142,22 @@ func TestAFailbackDoesNotNameTheDeletionsThatTheOperatorMayNotDescribe(t *testin
 		plan, err := a.reverse(false)
 		a.Must(err)
 		wantText(t, mirrors.Descriptions(plan.GetDeletions()), `^\[the clusters also differ in .* that you may not describe\]$`)
+	})
+}
+
+func TestAFailbackReportsThatItCannotListTheACLsThatItAdds(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, openUnlessDenied, openUnlessDenied)
+		a.CreateTopic("orders", 1, -1)
+		b.mirrorAll()
+		awaitCopied(a, b, "orders")
+		b.failOver("orders")
+		b.deny(kadm.OpDescribeConfigs, func() *kadm.ACLBuilder { return kadm.NewACLs().Clusters() })
+
+		m := withACLs(mirrorName)
+		m.Quotas = true
+		plan, err := mirrors.Reverse(a.Ctx, a.Kafka, &adminv1.ReverseMirrorRequest{Mirror: m})
+		a.Must(err)
+		wantText(t, mirrors.Descriptions(plan.GetEntryChanges()), `the ACLs and quotas that the mirror adds are unknown: .*grant DESCRIBE_CONFIGS`)
 	})
 }
