@@ -103,12 +103,8 @@ func (d *decision) adoptMirrorEntries(c *clusterv1.AdoptMirrorEntries) (*cluster
 	if err != nil {
 		return nil, err
 	}
-	for _, b := range c.GetSupersededTopicIds() {
-		id, _ := toID(b)
-		if t := d.img.TopicByID(id); t != nil && t.CutOverFrom(m.GetSourceClusterId()) {
-			d.emitAndApply(t.ForgetCutoverRecord(m.GetSourceClusterId()))
-		}
-	}
+	d.forgetCutovers(m.GetSourceClusterId(), c.GetSupersededTopicIds())
+	d.releaseACLs(m.GetSourceClusterId(), d.forgetCutovers(m.GetSourceClusterId(), c.GetLocalTopicIds()))
 	adopted := false
 	for _, message := range c.GetEntries() {
 		e := metadata.MirrorEntryOf(message)
@@ -126,6 +122,34 @@ func (d *decision) adoptMirrorEntries(c *clusterv1.AdoptMirrorEntries) (*cluster
 	return d.ok(), nil
 }
 
+// forgetCutovers returns the names of the topics that were cut over from the source.
+func (d *decision) forgetCutovers(source string, ids [][]byte) (names []string) {
+	for _, b := range ids {
+		id, _ := toID(b)
+		if t := d.img.TopicByID(id); t != nil && t.CutOverFrom(source) {
+			d.emitAndApply(t.ForgetCutoverRecord(source))
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+// releaseACLs makes the ACLs of some topics local. A mirror of the source would otherwise remove them, because the source
+// deletes its copies of ACLs together with an excluded topic.
+func (d *decision) releaseACLs(source string, topics []string) {
+	var entries []metadata.MirrorEntry
+	for b := range d.img.ACLs().All() {
+		e := metadata.MirrorEntry{ACL: b}
+		if slices.Contains(topics, e.LiteralTopic()) && d.img.Mirror(d.img.EntryOwner(e)).GetSourceClusterId() == source {
+			entries = append(entries, e)
+		}
+	}
+	slices.SortFunc(entries, metadata.MirrorEntry.Compare)
+	for _, e := range entries {
+		d.emit(metadata.MirrorClaimRecord(d.img.EntryOwner(e), e, metadata.ClaimNone))
+	}
+}
+
 // rememberDeletion keeps the mirrors of a topic that is deleted after their cutovers from copying the topic again.
 func (d *decision) rememberDeletion(t *metadata.Topic) {
 	if !d.img.SharesEntries() {
@@ -135,40 +159,48 @@ func (d *decision) rememberDeletion(t *metadata.Topic) {
 		if source := m.GetSourceClusterId(); t.MirroredBy(m) && t.CutOverFrom(source) {
 			e := metadata.TopicEntry(t.Name, t.SeenFrom(source).Mirror.GetSourceTopicId())
 			d.emit(metadata.MirrorClaimRecord(m.GetName(), e, metadata.ClaimShared))
-			d.setDeletedSinceReversal(m, true)
 		}
 	}
 }
 
-// acceptDeletions lets the subjects of a source's deleted topics follow it again. The preview of a reversal shows that.
+// acceptDeletions lets the subjects and ACLs of a source's deleted topics follow it again. The preview of a reversal shows that.
+// It leaves room in the log entry for the reversal, and the next one continues with the remaining topics.
 func (d *decision) acceptDeletions(source string) {
+	var recs []*metadata.Record
+	room := d.env.Limits.EntryBytes / 8
 	for _, m := range d.img.Mirrors() {
-		if m.GetSourceClusterId() == source {
-			d.setDeletedSinceReversal(m, false)
+		if m.GetSourceClusterId() != source {
+			continue
 		}
+		for _, e := range d.img.DeletedSinceReversal(m.GetName()) {
+			if room > 0 {
+				recs = append(recs, metadata.MirrorClaimRecord(m.GetName(), e, metadata.ClaimFormer))
+				room -= metadata.RecordsSize(recs[len(recs)-1:])
+			}
+		}
+	}
+	if len(recs) > 0 {
+		d.emitAndApply(recs...)
 	}
 }
 
-func (d *decision) setDeletedSinceReversal(m *clusterv1.Mirror, deleted bool) {
-	if m.GetDeletedSinceReversal() != deleted {
-		m = proto.CloneOf(m)
-		m.DeletedSinceReversal = deleted
-		d.emitAndApply(metadata.MirrorRecord(m))
+// deletionsOf returns a mirror's claims on the deleted topics of one name.
+func (d *decision) deletionsOf(m *clusterv1.Mirror, topic string) []metadata.MirrorEntry {
+	return slices.DeleteFunc(d.img.DeletedTopics(m.GetName()), func(e metadata.MirrorEntry) bool { return e.Topic != topic })
+}
+
+// forgetDeletions precedes a new copy of a topic.
+func (d *decision) forgetDeletions(m *clusterv1.Mirror, topic string) {
+	for _, e := range d.deletionsOf(m, topic) {
+		d.emitAndApply(metadata.MirrorClaimRecord(m.GetName(), e, metadata.ClaimNone))
 	}
 }
 
 // reviveMirrorTopic copies a topic again that was deleted here after its cutover, or that a closed mirror lacks.
 // The source may have recreated it.
 func (d *decision) reviveMirrorTopic(m *clusterv1.Mirror, from *clusterv1.MirrorSourceTopic) *metadata.Error {
-	deletions := slices.DeleteFunc(slices.Collect(d.img.MirrorEntries(m.GetName())), func(e metadata.MirrorEntry) bool {
-		return e.Topic == "" || e.Topic != from.GetName()
-	})
-	if d.img.TopicByName(from.GetName()) != nil || len(deletions) == 0 && !m.GetClosed() {
+	if d.img.TopicByName(from.GetName()) != nil || len(d.deletionsOf(m, from.GetName())) == 0 && !m.GetClosed() {
 		return metadata.Errorf(metadata.CodeInvalidRequest, "topic %q exists, or is not a deleted topic of mirror %q", from.GetName(), m.GetName())
-	}
-	slices.SortFunc(deletions, metadata.MirrorEntry.Compare)
-	for _, e := range deletions {
-		d.emitAndApply(metadata.MirrorClaimRecord(m.GetName(), e, metadata.ClaimNone))
 	}
 	d.reopenMirror(m)
 	return d.createMirrorTopic(m, from, &clusterv1.CreateTopics_Topic{ReplicationFactor: -1}, nil)

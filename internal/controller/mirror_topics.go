@@ -102,6 +102,7 @@ func (d *decision) createMirrorTopic(
 	if err := d.createTopic(request, id, false, false, &clusterv1.CreateTopicsAnswer_Topic{}); err != nil {
 		return err
 	}
+	d.forgetDeletions(m, from.GetName())
 	t := d.img.TopicByName(from.GetName())
 	d.emitAndApply(metadata.MirrorTopicRecord(t.ID, &clusterv1.MirrorTopic{
 		Mirror: m.GetName(), SourceClusterId: m.GetSourceClusterId(), SourceTopicId: sourceTopicID(from.GetSourceTopicId()),

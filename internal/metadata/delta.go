@@ -22,7 +22,7 @@ type Delta struct {
 	ACLs bool
 	// Backup: the backup state has changed.
 	Backup bool
-	// Mirrors: one was added, changed or removed.
+	// Mirrors: one was added, changed or removed, or its DeletedSinceReversal changed.
 	Mirrors bool
 
 	brokers   map[int32]struct{}

@@ -176,7 +176,9 @@ func (i *Image) mirrorRecords(yield func(*Record) bool) bool {
 }
 
 func sameMirrors(a, b *Image) bool {
-	return slices.EqualFunc(a.mirrors, b.mirrors, func(x, y *clusterv1.Mirror) bool { return proto.Equal(x, y) })
+	return slices.EqualFunc(a.mirrors, b.mirrors, func(x, y *clusterv1.Mirror) bool {
+		return proto.Equal(x, y) && slices.Equal(a.DeletedSinceReversal(x.GetName()), b.DeletedSinceReversal(y.GetName()))
+	})
 }
 
 // message adds a message that may be a nil pointer.

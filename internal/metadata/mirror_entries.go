@@ -89,6 +89,14 @@ func (e MirrorEntry) IsQuota() bool { return e.Entity != QuotaEntity{} }
 // IsACL reports whether the entry is an ACL.
 func (e MirrorEntry) IsACL() bool { return !e.IsQuota() && e.Group == "" && e.Topic == "" }
 
+// LiteralTopic returns the one topic that an ACL names, or "".
+func (e MirrorEntry) LiteralTopic() string {
+	if e.ACL.Resource != acl.Topic || e.ACL.Pattern != acl.Literal || e.ACL.Name == acl.Wildcard {
+		return ""
+	}
+	return e.ACL.Name
+}
+
 // Message returns the entry in the form of commands and records.
 func (e MirrorEntry) Message() *clusterv1.MirrorEntry {
 	switch {
@@ -178,7 +186,7 @@ func (i *Image) MirrorEntries(mirror string) iter.Seq[MirrorEntry] {
 	}
 }
 
-// FormerEntries returns the entries whose claim another mirror has taken from a mirror, in no particular order.
+// FormerEntries returns the entries on which a mirror has a former claim, in no particular order.
 func (i *Image) FormerEntries(mirror string) (entries []MirrorEntry) {
 	for key, c := range i.owners {
 		if c.mirror == mirror && c.claim == ClaimFormer {
@@ -203,21 +211,37 @@ func (i *Image) DeletedAfterCutover(mirror, topic string, sourceID []byte) bool 
 	return byID || byName
 }
 
+// DeletedTopics returns the source topics whose copies were deleted here after their cutover, sorted by name.
+func (i *Image) DeletedTopics(mirror string) []MirrorEntry {
+	return i.claimedTopics(mirror, ClaimShared, ClaimFormer)
+}
+
+// DeletedSinceReversal returns those of DeletedTopics whose deletion no undo or failback has followed. Their applications may
+// still run here.
+func (i *Image) DeletedSinceReversal(mirror string) []MirrorEntry {
+	return i.claimedTopics(mirror, ClaimShared)
+}
+
+func (i *Image) claimedTopics(mirror string, claims ...Claim) (topics []MirrorEntry) {
+	for key, c := range i.owners {
+		if key.entry.Topic != "" && c.mirror == mirror && slices.Contains(claims, c.claim) {
+			topics = append(topics, key.entry)
+		}
+	}
+	slices.SortFunc(topics, MirrorEntry.Compare)
+	return topics
+}
+
 // HasOnlyDeletedCutovers reports whether all topics that were cut over from a source are deleted, and no undo or failback has
-// followed. Their applications may still run here. The revived topics count as copied again.
+// followed. The revived topics count as copied again.
 func (i *Image) HasOnlyDeletedCutovers(source string, revived ...string) bool {
+	staysDeleted := func(e MirrorEntry) bool {
+		t := i.TopicByName(e.Topic) // another mirror of the source may have copied it
+		copied := t != nil && t.Mirroring() && t.Mirror.GetSourceClusterId() == source
+		return !copied && !slices.Contains(revived, e.Topic)
+	}
 	hasDeleted := func(m *clusterv1.Mirror) bool {
-		if m.GetSourceClusterId() != source || !m.GetDeletedSinceReversal() {
-			return false
-		}
-		for e := range i.MirrorEntries(m.GetName()) {
-			t := i.TopicByName(e.Topic) // a topic that the source has recreated is copied without a resync
-			copied := t != nil && t.Mirroring() && t.Mirror.GetSourceClusterId() == source
-			if e.Topic != "" && !copied && !slices.Contains(revived, e.Topic) {
-				return true
-			}
-		}
-		return false
+		return m.GetSourceClusterId() == source && slices.ContainsFunc(i.DeletedSinceReversal(m.GetName()), staysDeleted)
 	}
 	if !slices.ContainsFunc(i.Mirrors(), hasDeleted) {
 		return false
@@ -279,6 +303,7 @@ func (d *Draft) setClaim(e MirrorEntry, c mirrorClaim) {
 
 func (d *Draft) replaceClaim(key claimKey, c mirrorClaim) {
 	owners, e := d.ownOwners(), key.entry
+	d.delta.Mirrors = d.delta.Mirrors || e.Topic != ""
 	if old, claimed := owners[key]; claimed && d.withDigests {
 		d.img.ownersDigest -= hashClaim(e, old)
 	}

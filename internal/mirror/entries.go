@@ -70,8 +70,8 @@ func (c *Comparison) OmitDenials(img *metadata.Image, mirror string) (notes []st
 	omitted := map[metadata.MirrorEntry]bool{}
 	for _, change := range c.Changes {
 		e := change.Entry
-		name, literal := literalTopic(e.ACL)
-		if change.Remove || !literal || e.ACL.Permission != acl.Deny || img.ACLs().Has(e.ACL) {
+		name := e.LiteralTopic()
+		if change.Remove || name == "" || e.ACL.Permission != acl.Deny || img.ACLs().Has(e.ACL) {
 			continue
 		}
 		var reason string
@@ -118,10 +118,15 @@ func CompareACLs(img *metadata.Image, mirror string, s Selection, source Entries
 		return s.Entry(img, mirror, e) || img.EntryOwner(e) == mirror && (!adopted || !atSource)
 	})
 	for e := range img.MirrorEntries(mirror) {
-		if _, atSource := source[e]; !atSource && released.hasACL(e) && img.EntryOwner(e) == mirror {
+		switch _, atSource := source[e]; {
+		case atSource || !released.hasACL(e) || img.EntryOwner(e) != mirror:
+		case img.TopicByName(e.ACL.Name) == nil: // no topic shows that its ACLs are cut over
+			c.Exempt, c.Leftovers = append(c.Exempt, e), append(c.Leftovers, e)
+		default:
 			c.Exempt = append(c.Exempt, e)
 		}
 	}
+	slices.SortFunc(c.Leftovers, metadata.MirrorEntry.Compare)
 	slices.SortFunc(c.Exempt, metadata.MirrorEntry.Compare)
 	if adopted {
 		for e := range source {
@@ -302,8 +307,8 @@ func (s Selection) Entry(img *metadata.Image, mirror string, e metadata.MirrorEn
 		return s.Group(e.Group)
 	}
 	// The name of a topic that is not mirrored may belong to other data here.
-	name, literal := literalTopic(e.ACL)
-	if !literal || e.ACL.Permission == acl.Deny || s.Topic(name) {
+	name := e.LiteralTopic()
+	if name == "" || e.ACL.Permission == acl.Deny || s.Topic(name) {
 		return true
 	}
 	t := img.TopicByName(name)
@@ -313,11 +318,6 @@ func (s Selection) Entry(img *metadata.Image, mirror string, e metadata.MirrorEn
 // GrantsInternalTopic reports whether an ACL allows access to an internal topic. No mirror selects it, because that topic
 // also has the groups, transactions or schemas of this cluster's other applications.
 func GrantsInternalTopic(b acl.Binding) bool {
-	name, literal := literalTopic(b)
-	_, internal := metadata.ReservedBy(name)
-	return literal && internal && b.Permission == acl.Allow
-}
-
-func literalTopic(b acl.Binding) (name string, ok bool) {
-	return b.Name, b.Resource == acl.Topic && b.Pattern == acl.Literal && b.Name != acl.Wildcard
+	_, internal := metadata.ReservedBy(metadata.MirrorEntry{ACL: b}.LiteralTopic())
+	return internal && b.Permission == acl.Allow
 }

@@ -13,16 +13,18 @@ type topicNames map[string]bool
 
 // hasACL reports whether e is an ACL that names exactly one of the topics.
 func (names topicNames) hasACL(e metadata.MirrorEntry) bool {
-	name, literal := literalTopic(e.ACL)
-	return literal && names[name]
+	return names[e.LiteralTopic()]
 }
 
 // releasedTopics returns the topics of a mirror that are cut over, including those that were deleted since. A reversal
 // ends that for a deleted topic, unless applications here use its name again.
 func releasedTopics(img *metadata.Image, mirror string) topicNames {
 	released := topicNames{}
-	for _, e := range DeletedTopics(img, mirror) {
-		released[e.Topic] = img.Mirror(mirror).GetDeletedSinceReversal() || img.TopicByName(e.Topic) != nil
+	for _, e := range img.DeletedTopics(mirror) {
+		released[e.Topic] = img.TopicByName(e.Topic) != nil
+	}
+	for _, e := range img.DeletedSinceReversal(mirror) {
+		released[e.Topic] = true
 	}
 	for t := range img.CutOverTopics(mirror) {
 		released[t.Name] = true
@@ -41,7 +43,7 @@ type LeftBehind map[string]bool
 
 // FindLeftBehind returns nil while a topic is being promoted.
 func FindLeftBehind(img *metadata.Image, m *clusterv1.Mirror) LeftBehind {
-	if !m.GetClosed() || !img.HasCutover(m.GetName()) && !m.GetDeletedSinceReversal() {
+	if !m.GetClosed() || !img.HasCutover(m.GetName()) && len(img.DeletedSinceReversal(m.GetName())) == 0 {
 		return nil
 	}
 	left := LeftBehind{}
@@ -61,21 +63,12 @@ func (l LeftBehind) Releases(e metadata.MirrorEntry) bool {
 	return l != nil && !topicNames(l).hasACL(e)
 }
 
-// DeletedTopics returns the source topics whose copies were deleted here after their cutover, sorted by name.
-func DeletedTopics(img *metadata.Image, mirror string) (topics []metadata.MirrorEntry) {
-	for e := range img.MirrorEntries(mirror) {
-		if e.Topic != "" {
-			topics = append(topics, e)
-		}
-	}
-	slices.SortFunc(topics, metadata.MirrorEntry.Compare)
-	return topics
-}
-
 // ReleasedEntries returns the entries of its source that a mirror has seen, and no longer keeps up to date. What this
-// cluster has done with them since is what a failback takes back to the source.
+// cluster has done with them since is what a failback takes back to the source. It omits the topics that were deleted before
+// the last reversal, because the source's applications may have used them since.
 func ReleasedEntries(img *metadata.Image, m *clusterv1.Mirror) []metadata.MirrorEntry {
-	return filterReleased(img, m, slices.AppendSeq(img.FormerEntries(m.GetName()), img.MirrorEntries(m.GetName())))
+	former := slices.DeleteFunc(img.FormerEntries(m.GetName()), func(e metadata.MirrorEntry) bool { return e.Topic != "" })
+	return filterReleased(img, m, slices.AppendSeq(former, img.MirrorEntries(m.GetName())))
 }
 
 func filterReleased(img *metadata.Image, m *clusterv1.Mirror, seen []metadata.MirrorEntry) (entries []metadata.MirrorEntry) {
@@ -92,15 +85,32 @@ func filterReleased(img *metadata.Image, m *clusterv1.Mirror, seen []metadata.Mi
 // Creatable returns a test for the entries that this cluster lacks, and that m creates if its source has them, once it copies
 // some topics again.
 func Creatable(img *metadata.Image, m *clusterv1.Mirror, selection Selection, reversed []string) func(metadata.MirrorEntry) bool {
-	released := releasedTopics(img, m.GetName())
-	for _, name := range reversed {
-		delete(released, name)
-	}
-	maps.DeleteFunc(released, func(name string, _ bool) bool { return img.TopicByName(name) == nil })
+	released := releasedAfterReversal(img, m.GetName(), reversed)
 	return func(e metadata.MirrorEntry) bool {
 		_, exists := img.Entry(e)
 		return !exists && img.CopiesEntry(m, e) && selection.Entry(img, m.GetName(), e) && !released.hasACL(e)
 	}
+}
+
+// Removable returns the sorted ACLs and quotas that m removes if its source lacks them, once it copies some topics again.
+func Removable(img *metadata.Image, m *clusterv1.Mirror, reversed []string) (entries []metadata.MirrorEntry) {
+	released := releasedAfterReversal(img, m.GetName(), reversed)
+	for e := range img.MirrorEntries(m.GetName()) {
+		if e.Group == "" && img.EntryOwner(e) == m.GetName() && img.CopiesEntry(m, e) && !released.hasACL(e) {
+			entries = append(entries, e)
+		}
+	}
+	slices.SortFunc(entries, metadata.MirrorEntry.Compare)
+	return entries
+}
+
+func releasedAfterReversal(img *metadata.Image, mirror string, reversed []string) topicNames {
+	released := releasedTopics(img, mirror)
+	for _, name := range reversed {
+		delete(released, name)
+	}
+	maps.DeleteFunc(released, func(name string, _ bool) bool { return img.TopicByName(name) == nil })
+	return released
 }
 
 // OriginalEntries returns the entries of this cluster that none of the mirrors keeps up to date.

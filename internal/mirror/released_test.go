@@ -14,11 +14,13 @@ func TestATopicStaysLeftBehindWhenThePromotedOnesLeaveTheMirror(t *testing.T) {
 		Earlier: []*clusterv1.MirrorCutover{{Mirror: "legacy", SourceClusterId: "old", State: clusterv1.MirrorState_MIRROR_STATE_PROMOTED}},
 	}
 	for _, deleted := range []bool{false, true} {
-		m := &clusterv1.Mirror{Name: "legacy", SourceClusterId: "old", Closed: true, DeletedSinceReversal: deleted}
+		m := &clusterv1.Mirror{Name: "legacy", SourceClusterId: "old", Closed: true}
 		records := []*metadata.Record{
 			metadata.MirrorRecord(m), metadata.TopicRecord(metadata.ID{1}, "stopped"), metadata.MirrorTopicRecord(metadata.ID{1}, stopped),
 		}
-		if !deleted {
+		if deleted {
+			records = append(records, metadata.MirrorClaimRecord("legacy", metadata.TopicEntry("moved", nil), metadata.ClaimShared))
+		} else {
 			records = append(records, metadata.TopicRecord(metadata.ID{2}, "moved"), metadata.MirrorTopicRecord(metadata.ID{2}, reversed))
 		}
 		img, _ := metadata.Empty().Apply(1, records)

@@ -239,8 +239,9 @@ func (r *reverser) warnOfOmissions(name string, plan *adminv1.ReverseMirrorRespo
 			"patterns it could take; a mirror that reverses it inherits its patterns, and protects no new topics either; select them with --topics, or afterward with 'chronik-server mirror alter %[1]s --topics'", name))
 	}
 	if topics := plan.GetCutOver(); len(topics) > 0 {
-		r.Warn(fmt.Sprintf("these topics stay cut over to this cluster: %s; meanwhile their ACLs, the subjects without a topic and deleted group "+
-			"properties do not follow the other cluster; if no application uses them here, delete them, and run 'chronik-server mirror undo %s'",
+		r.Warn(fmt.Sprintf("these topics stay cut over to this cluster, and the other cluster lacks their newer records: %s; meanwhile their ACLs, "+
+			"the subjects without a topic and deleted group properties do not follow that cluster; to keep this cluster's records, reverse and "+
+			"promote these topics there first; to discard them, name the topics in 'chronik-server mirror undo %s', which shows them",
 			client.Some(topics), name))
 	}
 	if plan.GetOmitsAcls() {

@@ -35,7 +35,7 @@ func (r *reversal) table(t *command.Table) {
 	}
 	r.skippedTable(t)
 	for _, name := range r.LocalOnly {
-		t.Line("topic %s exists only here, and is unchanged: it was created too late to be copied, or deleted in the other cluster", name)
+		t.Line("topic %s exists only here, and is unchanged: it was created too late to be copied, or the other cluster has excluded or deleted it", name)
 	}
 	if len(r.Unselected) > 0 {
 		t.Line("the patterns omit these topics of the other cluster, so applications do not find their records here: %s; "+

@@ -27,7 +27,7 @@ const restoredNotice = 24 * time.Hour
 // deleted them too.
 func (p *pass) noteDeletedTopics() {
 	img := p.img.Load()
-	for _, e := range mirror.DeletedTopics(img, p.name) {
+	for _, e := range img.DeletedTopics(p.name) {
 		if t := img.TopicByName(e.Topic); t != nil && t.Mirror.GetMirror() == p.name {
 			continue // the source has recreated it
 		}
@@ -50,7 +50,7 @@ func (p *pass) uncopiedTopics() (names []string) {
 			names = append(names, n.topic)
 		}
 	}
-	for _, e := range mirror.DeletedTopics(img, p.name) {
+	for _, e := range img.DeletedTopics(p.name) {
 		if !p.deletedOnBoth[e] {
 			names = append(names, e.Topic)
 		}
@@ -91,7 +91,7 @@ func (p *pass) forgetDeletedAtSource(ctx context.Context, names []string) {
 	}
 	c := check{kind: checkTopics}
 	p.findings[c] = slices.DeleteFunc(p.findings[c], func(n note) bool { return n.leavesOut() && gone(n.topic) })
-	for _, e := range mirror.DeletedTopics(p.img.Load(), p.name) {
+	for _, e := range p.img.Load().DeletedTopics(p.name) {
 		p.deletedOnBoth[e] = p.deletedOnBoth[e] || gone(e.Topic)
 	}
 }
@@ -99,7 +99,7 @@ func (p *pass) forgetDeletedAtSource(ctx context.Context, names []string) {
 // deletedHere returns the names of the source's topics whose copies were deleted after their cutover.
 func (p *pass) deletedHere(img *metadata.Image, listed map[string]*sourceTopic) map[string]bool {
 	deleted := map[string]bool{}
-	for _, e := range mirror.DeletedTopics(img, p.name) {
+	for _, e := range img.DeletedTopics(p.name) {
 		if listed[e.Topic].mayBe(e.SourceTopicID) {
 			deleted[e.Topic] = true
 		}

@@ -20,7 +20,10 @@ import (
 // entriesPerCommand keeps the records of a command within one metadata entry.
 const entriesPerCommand = 200
 
-const revival = "this cluster has deleted the %v since it was copied, and the mirror revives it; to keep it deleted, delete it in the other cluster"
+const (
+	revival = "this cluster has deleted the %v since it was copied, and the mirror revives it; to keep it deleted, delete it in the other cluster"
+	removal = "the other cluster has deleted the %v, and the mirror removes it here"
+)
 
 // addReleasedEntries reports what this cluster has kept and deleted of the entries that a mirror has seen at its source.
 func addReleasedEntries(img *metadata.Image, m *clusterv1.Mirror, result *adminv1.DescribeCutoversResponse) {
@@ -40,14 +43,22 @@ func adoptable(img *metadata.Image, m *clusterv1.Mirror, selection mirror.Select
 }
 
 // planDeletions extends the plan of a failback by what the other cluster has changed or deleted since its cutover. The
-// mirror adopts the entries that the other cluster has copied from here, so that they follow those changes.
-func planDeletions(
-	img *metadata.Image, other *adminv1.DescribeCutoversResponse, commands []*clusterv1.Command, result *adminv1.ReverseMirrorResponse,
+// mirror adopts the entries that the other cluster has copied from here, so that they follow those changes. The ACLs of
+// the absent topics stay local.
+func planDeletions(img *metadata.Image, other *adminv1.DescribeCutoversResponse, absent []string, commands []*clusterv1.Command,
+	result *adminv1.ReverseMirrorResponse,
 ) ([]*clusterv1.Command, error) {
 	m := result.GetMirror()
 	selection, err := mirror.NewSelection(m)
 	if err != nil {
 		return nil, err
+	}
+	adopts := func(e metadata.MirrorEntry) bool {
+		return adoptable(img, m, selection, e) && !slices.Contains(absent, e.LiteralTopic())
+	}
+	staysCutOver := slices.DeleteFunc(slices.Clone(result.GetCutOver()), func(name string) bool { return !img.TopicByName(name).MirroredBy(m) })
+	exempt := func(e metadata.MirrorEntry) bool {
+		return e.Group != "" && len(staysCutOver) > 0 || slices.Contains(staysCutOver, e.LiteralTopic())
 	}
 	show := func(message *clusterv1.MirrorEntry, format string) {
 		result.Deletions = append(result.Deletions, &adminv1.ReverseMirrorResponse_EntryChange{
@@ -59,10 +70,11 @@ func planDeletions(
 		switch _, exists := img.Entry(e); {
 		case e.Topic != "":
 			if t := img.TopicByName(e.Topic); t != nil && t.ID == e.SourceTopicID {
-				show(message, "the other cluster has deleted %v after its cutover; delete it here too, or its old records return")
+				show(message, "the other cluster has deleted %v after its cutover; delete it here too, or its old records return; "+
+					"only this cluster has them, and --save omits them, so keep the topic if any application needs them")
 			}
-		case adoptable(img, m, selection, e) && img.CopiesEntry(m, e):
-			show(message, "the other cluster has deleted the %v, and the mirror removes it here")
+		case adopts(e) && img.CopiesEntry(m, e) && !exempt(e):
+			show(message, removal)
 		case exists:
 			show(message, "the other cluster has deleted the %v, but the mirror does not copy that; delete it here too, or it returns")
 		}
@@ -70,7 +82,7 @@ func planDeletions(
 	// A failback that is repeated after a timeout continues with the entries that the mirror does not own yet.
 	entries := slices.DeleteFunc(slices.Concat(other.GetEntries(), other.GetDeletedEntries()), func(message *clusterv1.MirrorEntry) bool {
 		e := metadata.MirrorEntryOf(message)
-		return !adoptable(img, m, selection, e) || img.EntryOwner(e) == m.GetName()
+		return !adopts(e) || img.EntryOwner(e) == m.GetName()
 	})
 	var adoptions []*clusterv1.Command
 	for batch := range slices.Chunk(entries, entriesPerCommand) {
@@ -86,14 +98,14 @@ func planDeletions(
 	return slices.Insert(commands, first, adoptions...), nil
 }
 
-// addCreations adds the entries that m creates here. known has those that the other cluster has copied from here.
+// addCreations adds the entries that m creates here. other is nil in an undo, which also gets the entries that m removes.
 // The clusters do not always have a record of a deletion, so it names all ACLs and quotas that this cluster lacks.
 func addCreations(ctx context.Context, client *source.Client, img *metadata.Image, m *clusterv1.Mirror, plan *adminv1.ReverseMirrorResponse,
-	known []*clusterv1.MirrorEntry,
+	other *adminv1.DescribeCutoversResponse,
 ) error {
-	topics := topicNames(slices.Concat(plan.GetTopics(), plan.GetStranded()))
+	topics, known := topicNames(slices.Concat(plan.GetTopics(), plan.GetStranded())), other.GetEntries()
 	selection, err := mirror.NewSelection(m)
-	if err != nil || len(topics) == 0 {
+	if err != nil || len(topics) == 0 && !plan.GetRevertsSchemas() {
 		return err
 	}
 	creatable, deleted := mirror.Creatable(img, m, selection, topics), map[metadata.MirrorEntry]bool{}
@@ -130,13 +142,18 @@ func addCreations(ctx context.Context, client *source.Client, img *metadata.Imag
 			plan.EntryChanges = append(plan.EntryChanges, show("the mirror adds the %v, which only the other cluster has", e))
 		}
 	}
+	for _, e := range mirror.Removable(img, m, topics) {
+		if _, atSource := values[e]; !atSource && other == nil {
+			plan.Deletions = append(plan.Deletions, show(removal, e))
+		}
+	}
 	return nil
 }
 
 // wasDeleted reports whether the mirror's topic of this name was deleted after its cutover, and the name is free.
 func wasDeleted(img *metadata.Image, m *clusterv1.Mirror, name string) bool {
 	return img.TopicByName(name) == nil &&
-		slices.ContainsFunc(mirror.DeletedTopics(img, m.GetName()), func(e metadata.MirrorEntry) bool { return e.Topic == name })
+		slices.ContainsFunc(img.DeletedTopics(m.GetName()), func(e metadata.MirrorEntry) bool { return e.Topic == name })
 }
 
 // isLeftOut reports whether a mirror would copy a topic of this name if it were not closed.

@@ -18,7 +18,7 @@ func TestARepeatedFailbackAdoptsOnlyTheRemainingEntries(t *testing.T) {
 	}
 	img, _ := metadata.Empty().Apply(1, append(records, metadata.MirrorOwnerRecord("m", metadata.MirrorEntryOf(other.Entries[0]))))
 	reversal := &clusterv1.Command{Kind: &clusterv1.Command_ReverseMirrorTopic{ReverseMirrorTopic: &clusterv1.ReverseMirrorTopic{}}}
-	commands, err := planDeletions(img, other, []*clusterv1.Command{reversal}, &adminv1.ReverseMirrorResponse{Mirror: m})
+	commands, err := planDeletions(img, other, nil, []*clusterv1.Command{reversal}, &adminv1.ReverseMirrorResponse{Mirror: m})
 	if err != nil {
 		t.Fatal(err)
 	}

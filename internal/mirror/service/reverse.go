@@ -35,6 +35,11 @@ const (
 		"otherwise run the command on the other cluster"
 )
 
+func reasonDeleted(mirror, topic string) string {
+	return fmt.Sprintf("it was deleted here after its cutover, so the mirror does not copy it; run 'chronik-server mirror resync %s %s --accept', "+
+		"or delete it in the other cluster too if no application needs its records", mirror, topic)
+}
+
 // PlanReverse returns the commands of a failback, in order. Those of the topics come last, and are independent. The
 // request may be repeated after any of them. ctx must have a deadline.
 func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorRequest) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
@@ -80,11 +85,10 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err != nil {
 		return nil, nil, err
 	}
-	commands, err = planDeletions(img, other, commands, result)
+	commands, err = s.planMetadata(ctx, client, img, other, commands, result)
 	if err != nil {
 		return nil, nil, err
 	}
-	commands = planSuperseded(img, other, commands, result)
 	m := result.GetMirror()
 	if m == nil { // no topic is reversed, so no mirror is created
 		if m, err = reverseMirror(img, req.GetMirror(), other); err != nil {
@@ -110,6 +114,18 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	}
 	s.addLeftoverGroups(ctx, client, img, m, other, result)
 	return commands, result, s.addPreview(ctx, client, img, m, other, result)
+}
+
+// planMetadata extends the plan of a failback by the cutovers that it forgets, and by the entries that it adopts.
+func (s *Service) planMetadata(ctx context.Context, client *source.Client, img *metadata.Image, other *adminv1.DescribeCutoversResponse,
+	commands []*clusterv1.Command, result *adminv1.ReverseMirrorResponse,
+) ([]*clusterv1.Command, error) {
+	absent, err := findAbsent(ctx, client, img, other)
+	if err != nil {
+		return nil, s.sourceError(result.GetMirror().GetName(), err)
+	}
+	commands = planSuperseded(img, other, absent, commands, result)
+	return planDeletions(img, other, absent, commands, result)
 }
 
 // checkCompaction rejects a topic that only the other cluster compacts. That cluster may have purged tombstones, and the
@@ -215,8 +231,7 @@ func (s *Service) planReverse(img *metadata.Image, req *adminv1.ReverseMirrorReq
 		reason := cmp.Or(obstacle(img, local, remote, otherID), short.reason)
 		switch {
 		case local == nil && img.DeletedAfterCutover(name, remote.GetName(), remote.GetTopicId()):
-			reason = fmt.Sprintf("it was deleted here after its cutover, so the mirror does not copy it; "+
-				"delete it in the other cluster too, or run 'chronik-server mirror resync %s %s --accept'", name, remote.GetName())
+			reason = reasonDeleted(name, remote.GetName())
 		case reason != "":
 		case len(req.GetTopics()) == 0 && !selection.Topic(local.Name):
 			reason = "the patterns do not select it; to reverse it anyway, name it"

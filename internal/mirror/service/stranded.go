@@ -3,6 +3,7 @@ package service
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -61,8 +62,12 @@ func (s *Service) addUnrelated(
 		copied[t.GetName()] = true
 	}
 	for _, name := range slices.Sorted(maps.Keys(listed)) {
-		if !copied[name] && !selection.Topic(name) {
+		switch id := listed[name]; {
+		case copied[name]:
+		case !selection.Topic(name):
 			result.Unselected = append(result.Unselected, name)
+		case !namesTopics && img.TopicByName(name) == nil && img.DeletedAfterCutover(m.GetName(), name, id[:]):
+			result.Skipped[name] = reasonDeleted(m.GetName(), name)
 		}
 	}
 	if namesTopics {
@@ -88,6 +93,7 @@ func (s *Service) addUnrelated(
 			result.Stranded = append(result.Stranded, divergence(t, nil, nil))
 		}
 	}
+	adviseResync(img, m, listed, result)
 	if !other.GetOmitsTopics() {
 		return nil
 	}
@@ -100,23 +106,43 @@ func (s *Service) addUnrelated(
 // skipDenied finds the topics that only seem to be local. A listing omits the topics that the user may not describe, but
 // a request by name is denied.
 func skipDenied(ctx context.Context, client *source.Client, result *adminv1.ReverseMirrorResponse) error {
-	if len(result.GetLocalOnly()) == 0 {
-		return nil
+	denied, err := topicsWithError(ctx, client, result.GetLocalOnly(), kerr.TopicAuthorizationFailed)
+	for _, name := range denied {
+		result.Skipped[name] = "the other cluster denies access to it, and may have newer records; " +
+			"grant READ and DESCRIBE_CONFIGS there to the mirror's user, or exclude it"
+	}
+	result.LocalOnly = slices.DeleteFunc(result.LocalOnly, func(name string) bool { return result.Skipped[name] != "" })
+	return err
+}
+
+// topicsWithError requests topics by name, and returns those for which the other cluster reports an error.
+func topicsWithError(ctx context.Context, client *source.Client, names []string, want *kerr.Error) (found []string, _ error) {
+	if len(names) == 0 {
+		return nil, nil
 	}
 	req := kmsg.NewPtrMetadataRequest()
-	for _, name := range result.GetLocalOnly() {
+	for _, name := range names {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, t := range resp.Topics {
-		if t.Topic != nil && t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
-			result.Skipped[*t.Topic] = "the other cluster denies access to it, and may have newer records; " +
-				"grant READ and DESCRIBE_CONFIGS there to the mirror's user, or exclude it"
+		if t.Topic != nil && t.ErrorCode == want.Code {
+			found = append(found, *t.Topic)
 		}
 	}
-	result.LocalOnly = slices.DeleteFunc(result.LocalOnly, func(name string) bool { return result.Skipped[name] != "" })
-	return nil
+	return found, nil
+}
+
+// adviseResync completes the remedies of the skipped topics that a mirror would not copy, because it remembers the deletion of
+// an earlier topic with that name. The command does that for the topics that are cut over themselves.
+func adviseResync(img *metadata.Image, m *clusterv1.Mirror, listed map[string]metadata.ID, result *adminv1.ReverseMirrorResponse) {
+	for _, name := range topicNames(result.GetStranded()) {
+		id := listed[name]
+		if img.DeletedAfterCutover(m.GetName(), name, id[:]) && !img.TopicByName(name).CutOverFrom(m.GetSourceClusterId()) {
+			result.Skipped[name] += fmt.Sprintf("; after its deletion, run 'chronik-server mirror resync %s %s --accept'", m.GetName(), name)
+		}
+	}
 }

@@ -1,19 +1,35 @@
 package service
 
 import (
+	"context"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // A topic that is cut over shows that applications run here, so the shared subjects and entries do not follow the source. That no
-// longer holds once the source has taken the topic back. A failback therefore forgets such a cutover, also if it cannot reverse
-// the topic.
+// longer holds once the source has taken the topic back. A topic that the source no longer has is like any local one. A failback
+// therefore forgets such a cutover, also if it cannot reverse the topic.
+
+// findAbsent returns the topics that are cut over from the other cluster, and that it no longer has.
+func findAbsent(ctx context.Context, client *source.Client, img *metadata.Image, other *adminv1.DescribeCutoversResponse) ([]string, error) {
+	var names []string
+	takenBack := takenBack(img, other)
+	for t := range img.Topics() {
+		if _, known := takenBack[t.Name]; !known && t.CutOverFrom(other.GetClusterId()) {
+			names = append(names, t.Name)
+		}
+	}
+	return topicsWithError(ctx, client, names, kerr.UnknownTopicOrPartition)
+}
 
 // planSuperseded adds the commands that forget those cutovers, before the first reversal.
-func planSuperseded(img *metadata.Image, other *adminv1.DescribeCutoversResponse, commands []*clusterv1.Command,
+func planSuperseded(img *metadata.Image, other *adminv1.DescribeCutoversResponse, absent []string, commands []*clusterv1.Command,
 	result *adminv1.ReverseMirrorResponse,
 ) []*clusterv1.Command {
 	first := slices.IndexFunc(commands, func(c *clusterv1.Command) bool { return c.GetReverseMirrorTopic() != nil })
@@ -24,20 +40,25 @@ func planSuperseded(img *metadata.Image, other *adminv1.DescribeCutoversResponse
 	for _, t := range result.GetTopics() {
 		reversed[t.GetName()] = true
 	}
+	insert := func(c *clusterv1.AdoptMirrorEntries) {
+		c.Mirror = result.GetMirror().GetName()
+		commands = slices.Insert(commands, first, &clusterv1.Command{Kind: &clusterv1.Command_AdoptMirrorEntries{AdoptMirrorEntries: c}})
+	}
 	var ids [][]byte
 	for t := range img.Topics() {
 		switch {
 		case reversed[t.Name] || !t.CutOverFrom(other.GetClusterId()):
 		case takenBack[t.Name]:
 			result.Superseded, ids = append(result.Superseded, t.Name), append(ids, t.ID[:])
+		case slices.Contains(absent, t.Name):
+			result.Superseded = append(result.Superseded, t.Name)
+			insert(&clusterv1.AdoptMirrorEntries{LocalTopicIds: [][]byte{t.ID[:]}}) // each topic can have many ACLs
 		default:
 			result.CutOver = append(result.CutOver, t.Name)
 		}
 	}
 	for batch := range slices.Chunk(ids, entriesPerCommand) {
-		commands = slices.Insert(commands, first, &clusterv1.Command{Kind: &clusterv1.Command_AdoptMirrorEntries{
-			AdoptMirrorEntries: &clusterv1.AdoptMirrorEntries{Mirror: result.GetMirror().GetName(), SupersededTopicIds: batch},
-		}})
+		insert(&clusterv1.AdoptMirrorEntries{SupersededTopicIds: batch})
 	}
 	return commands
 }

@@ -131,5 +131,5 @@ func deletedInDrill(img *metadata.Image, m *clusterv1.Mirror, names []string) ([
 	if err != nil || len(names) > 0 {
 		return nil, err
 	}
-	return slices.DeleteFunc(mirror.DeletedTopics(img, m.GetName()), func(e metadata.MirrorEntry) bool { return !selection.Topic(e.Topic) }), nil
+	return slices.DeleteFunc(img.DeletedTopics(m.GetName()), func(e metadata.MirrorEntry) bool { return !selection.Topic(e.Topic) }), nil
 }

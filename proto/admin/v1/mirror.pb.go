@@ -1341,7 +1341,8 @@ type ReverseMirrorResponse struct {
 	// A mirror of the other cluster has copied ACLs or quotas from this one, but the mirror of the failback does not copy them back.
 	OmitsAcls   bool `protobuf:"varint,56,opt,name=omits_acls,json=omitsAcls,proto3" json:"omits_acls,omitempty"`
 	OmitsQuotas bool `protobuf:"varint,57,opt,name=omits_quotas,json=omitsQuotas,proto3" json:"omits_quotas,omitempty"`
-	// The topics that are not reversed, and whose cutover to this cluster the other cluster's has made obsolete.
+	// The topics that are not reversed, and whose cutover to this cluster is obsolete: the other cluster has taken them
+	// back, or no longer has them.
 	Superseded []string `protobuf:"bytes,58,rep,name=superseded,proto3" json:"superseded,omitempty"`
 	// The other topics that stay cut over from the other cluster. Only in a failback.
 	CutOver []string `protobuf:"bytes,59,rep,name=cut_over,json=cutOver,proto3" json:"cut_over,omitempty"`

@@ -5035,8 +5035,10 @@ type AdoptMirrorEntries struct {
 	Entries []*MirrorEntry         `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"`
 	// The topics whose cutover from the mirror's source is obsolete, because that cluster has taken them over since.
 	SupersededTopicIds [][]byte `protobuf:"bytes,3,rep,name=superseded_topic_ids,json=supersededTopicIds,proto3" json:"superseded_topic_ids,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The topics that are cut over from the mirror's source, and that it no longer has. They and their ACLs become local.
+	LocalTopicIds [][]byte `protobuf:"bytes,4,rep,name=local_topic_ids,json=localTopicIds,proto3" json:"local_topic_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AdoptMirrorEntries) Reset() {
@@ -5086,6 +5088,13 @@ func (x *AdoptMirrorEntries) GetEntries() []*MirrorEntry {
 func (x *AdoptMirrorEntries) GetSupersededTopicIds() [][]byte {
 	if x != nil {
 		return x.SupersededTopicIds
+	}
+	return nil
+}
+
+func (x *AdoptMirrorEntries) GetLocalTopicIds() [][]byte {
+	if x != nil {
+		return x.LocalTopicIds
 	}
 	return nil
 }
@@ -9644,11 +9653,12 @@ const file_chronik_cluster_v1_cluster_proto_rawDesc = "" +
 	"\x05group\x18\x1e \x01(\tR\x05group\x12\x1a\n" +
 	"\bproperty\x18\x1f \x01(\tR\bproperty\x12\x14\n" +
 	"\x05topic\x18  \x01(\tR\x05topic\x12&\n" +
-	"\x0fsource_topic_id\x18! \x01(\fR\rsourceTopicId\"\x99\x01\n" +
+	"\x0fsource_topic_id\x18! \x01(\fR\rsourceTopicId\"\xc1\x01\n" +
 	"\x12AdoptMirrorEntries\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x129\n" +
 	"\aentries\x18\x02 \x03(\v2\x1f.chronik.cluster.v1.MirrorEntryR\aentries\x120\n" +
-	"\x14superseded_topic_ids\x18\x03 \x03(\fR\x12supersededTopicIds\"\xf7\x01\n" +
+	"\x14superseded_topic_ids\x18\x03 \x03(\fR\x12supersededTopicIds\x12&\n" +
+	"\x0flocal_topic_ids\x18\x04 \x03(\fR\rlocalTopicIds\"\xf7\x01\n" +
 	"\x11SyncMirrorEntries\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12F\n" +
 	"\achanges\x18\x02 \x03(\v2,.chronik.cluster.v1.SyncMirrorEntries.ChangeR\achanges\x1a\x81\x01\n" +

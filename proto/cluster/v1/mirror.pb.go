@@ -364,10 +364,8 @@ type Mirror struct {
 	Closed bool `protobuf:"varint,11,opt,name=closed,proto3" json:"closed,omitempty"`
 	// A failback has made the mirror the owner of entries that it has not copied. From chronik.mirror.version 2 on.
 	AdoptedEntries bool `protobuf:"varint,12,opt,name=adopted_entries,json=adoptedEntries,proto3" json:"adopted_entries,omitempty"`
-	// A topic was deleted after its cutover, and no undo or failback has followed. From chronik.mirror.version 2 on.
-	DeletedSinceReversal bool `protobuf:"varint,13,opt,name=deleted_since_reversal,json=deletedSinceReversal,proto3" json:"deleted_since_reversal,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Mirror) Reset() {
@@ -480,13 +478,6 @@ func (x *Mirror) GetClosed() bool {
 func (x *Mirror) GetAdoptedEntries() bool {
 	if x != nil {
 		return x.AdoptedEntries
-	}
-	return false
-}
-
-func (x *Mirror) GetDeletedSinceReversal() bool {
-	if x != nil {
-		return x.DeletedSinceReversal
 	}
 	return false
 }
@@ -2586,7 +2577,7 @@ var File_chronik_cluster_v1_mirror_proto protoreflect.FileDescriptor
 
 const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\n" +
-	"\x1fchronik/cluster/v1/mirror.proto\x12\x12chronik.cluster.v1\"\xb2\x03\n" +
+	"\x1fchronik/cluster/v1/mirror.proto\x12\x12chronik.cluster.v1\"\x82\x03\n" +
 	"\x06Mirror\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12*\n" +
 	"\x11source_cluster_id\x18\x02 \x01(\tR\x0fsourceClusterId\x12\x16\n" +
@@ -2600,8 +2591,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x06paused\x18\n" +
 	" \x01(\bR\x06paused\x12\x16\n" +
 	"\x06closed\x18\v \x01(\bR\x06closed\x12'\n" +
-	"\x0fadopted_entries\x18\f \x01(\bR\x0eadoptedEntries\x124\n" +
-	"\x16deleted_since_reversal\x18\r \x01(\bR\x14deletedSinceReversal\"\x92\x03\n" +
+	"\x0fadopted_entries\x18\f \x01(\bR\x0eadoptedEntriesJ\x04\b\r\x10\x0e\"\x92\x03\n" +
 	"\vMirrorTopic\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12*\n" +
 	"\x11source_cluster_id\x18\x02 \x01(\tR\x0fsourceClusterId\x12&\n" +

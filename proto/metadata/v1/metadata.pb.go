@@ -197,6 +197,7 @@ const (
 	MirrorOwner_CLAIM_SHARED MirrorOwner_Claim = 1
 	MirrorOwner_CLAIM_NONE   MirrorOwner_Claim = 2
 	// Another mirror has taken over the claim. This one exists beside it, until its mirror's next claim.
+	// On a topic, it replaces a shared claim when an undo or a failback follows the deletion.
 	MirrorOwner_CLAIM_FORMER MirrorOwner_Claim = 3
 )
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
-	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -142,12 +141,7 @@ func TestASecondFailbackForgetsTheCutoversOfTheTopicsThatItLeaves(t *testing.T) 
 			_, err := to.reverse(true)
 			to.Must(err)
 			awaitCopied(from, to, topics...)
-			for _, name := range topics { // empty logs are equal before their truncation ends
-				to.AwaitImage("the truncation of "+name, func(img *metadata.Image) bool {
-					t := img.TopicByName(name)
-					return t.Mirroring() && !slices.ContainsFunc(t.Partitions, (*metadata.Partition).Truncating)
-				})
-			}
+			to.awaitTruncated(topics...) // empty logs are equal before their truncation ends
 		}
 		awaitCopied(a, b, topics...)
 		b.failOver(topics...)

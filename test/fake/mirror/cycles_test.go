@@ -1,0 +1,199 @@
+package mirror_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+)
+
+// These tests check that one drill or outage does not affect the next one.
+
+// startProtectedPair makes b a mirror of a, with the topics kept and orders, a schema, and the ACLs of the users kept and revoked.
+func startProtectedPair(t *testing.T) (a, b *cluster) {
+	o := withRegistry()
+	o.Properties["authorizer.class.name"] = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	o.Properties["super.users"] = "User:ANONYMOUS;User:ann"
+	a, b = startPair(t, o, o)
+	for _, c := range []*cluster{a, b} {
+		_, err := c.Admin.AlterUserSCRAMs(c.Ctx, nil, []kadm.UpsertSCRAM{{User: "ann", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}})
+		c.Must(err)
+	}
+	a.CreateTopic("kept", 1, -1)
+	a.CreateTopic("orders", 1, -1)
+	a.registerSchema("com.R", "first")
+	for _, user := range []string{"kept", "revoked"} {
+		_, err := a.Admin.CreateACLs(a.Ctx, readerOfOrders(user))
+		a.Must(err)
+	}
+	b.Must(b.tryCreate(withACLs(mirrorName)))
+	b.awaitSchema("/subjects/com.R/versions/1", "first")
+	b.awaitReaders("kept", "revoked")
+	awaitCopied(a, b, "kept", "orders")
+	return a, b
+}
+
+func (c *cluster) deleteTopic(name string) {
+	c.T.Helper()
+	_, err := c.Admin.DeleteTopic(c.Ctx, name)
+	c.Must(err)
+}
+
+func (c *cluster) revokeReader(user string) {
+	c.T.Helper()
+	_, err := c.Admin.DeleteACLs(c.Ctx, readerOfOrders(user))
+	c.Must(err)
+}
+
+// follow makes c a copy of another cluster again, and waits for some topics. It returns the preview.
+func (c *cluster) follow(other *cluster, topics ...string) *adminv1.ReverseMirrorResponse {
+	c.T.Helper()
+	req := &adminv1.ReverseMirrorRequest{Mirror: withACLs(mirrorName)}
+	plan, err := mirrors.Reverse(c.Ctx, c.Kafka, req)
+	c.Must(err)
+	req.Accept = true
+	_, err = mirrors.Reverse(c.Ctx, c.Kafka, req)
+	c.Must(err)
+	c.awaitTruncated(topics...)
+	awaitCopied(other, c, topics...)
+	return plan
+}
+
+func (c *cluster) awaitTruncated(topics ...string) {
+	c.T.Helper()
+	for _, name := range topics {
+		c.AwaitImage("the truncation of "+name, func(img *metadata.Image) bool {
+			t := img.TopicByName(name)
+			return t.Mirroring() && !slices.ContainsFunc(t.Partitions, (*metadata.Partition).Truncating)
+		})
+	}
+}
+
+// failBack returns some topics from b to a, and protects them again. It returns the preview of that last step.
+func failBack(a, b *cluster, topics ...string) *adminv1.ReverseMirrorResponse {
+	a.follow(b, topics...)
+	a.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+	a.awaitWritable(topics...)
+	return b.follow(a, topics...)
+}
+
+func TestADeletionInAnEarlierDrillDoesNotOutlastTheNextOne(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startProtectedPair(t)
+		a.CreateTopic("recreated", 1, -1)
+		awaitCopied(a, b, "recreated")
+		b.failOver("kept", "orders", "recreated")
+		a.deleteTopic("orders")
+		b.deleteTopic("orders")
+		_, err := b.undo(true)
+		b.Must(err)
+		b.awaitTruncated("kept", "recreated")
+
+		b.failOver("kept", "recreated")
+		b.registerSchema("com.R", "drill")
+		a.registerSchema("com.R", "production")
+		a.deleteTopic("recreated")
+		a.CreateTopic("recreated", 1, -1)
+		_, err = b.undo(true)
+		b.Must(err)
+		b.deleteTopic("recreated")
+		a.revokeReader("revoked")
+		b.awaitSchema("/subjects/com.R/versions/latest", "production")
+		b.awaitReaders("kept")
+	})
+}
+
+func TestTheNewCopyOfATopicEndsItsDeletion(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startProtectedPair(t)
+		b.failOver("kept", "orders")
+		a.deleteTopic("orders")
+		a.CreateTopic("orders", 1, -1)
+		_, err := b.undo(true)
+		b.Must(err)
+		b.deleteTopic("orders")
+		b.awaitState("orders", clusterv1.MirrorState_MIRROR_STATE_MIRRORING)
+
+		a.deleteTopic("orders")
+		b.awaitState("orders", clusterv1.MirrorState_MIRROR_STATE_STOPPED)
+		b.deleteTopic("orders")
+		a.revokeReader("revoked")
+		b.awaitReaders("kept")
+	})
+}
+
+func TestAnUndoShowsTheChangesOfADeletedTopicsACLs(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startProtectedPair(t)
+		b.change(clusterv1.ChangeMirror_ACTION_PROMOTE, "orders")
+		b.awaitWritable("orders")
+		a.deleteTopic("orders")
+		b.deleteTopic("orders")
+		a.revokeReader("revoked")
+		b.revokeReader("kept")
+		b.awaitSyncNote("User:revoked", true)
+
+		plan, err := b.undo(false)
+		b.Must(err)
+		wantText(t, mirrors.Descriptions(plan.GetDeletions()), `^\[this cluster has deleted .*User:kept.* revives it.*User:revoked.* removes it here\]$`)
+		b.change(clusterv1.ChangeMirror_ACTION_UNDO)
+		b.awaitReaders("kept")
+	})
+}
+
+func TestAFailbackTreatsAnExcludedTopicAsLocal(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startProtectedPair(t)
+		b.failOver("kept", "orders")
+		failBack(a, b, "kept", "orders")
+		m := withACLs(mirrorName)
+		m.ExcludeTopics = []string{"orders"}
+		b.Must(mirrors.Alter(b.Ctx, b.Kafka, m))
+		b.deleteTopic("orders")
+		b.awaitReaders()
+
+		b.failOver("kept")
+		a.registerSchema("com.R", "lost")
+		b.registerSchema("com.R", "outage")
+		plan := a.follow(b, "kept")
+		wantText(t, [][]string{plan.GetSuperseded(), plan.GetLocalOnly(), plan.GetCutOver()}, `^\[\[orders\] \[orders\] \[\]\]$`)
+		wantText(t, mirrors.Texts(plan.GetSchemaChanges()), `^\[version 2 of subject "com.R"`)
+		a.awaitSchema("/subjects/com.R/versions/latest", "outage")
+		a.awaitSyncNote("User:kept", true) // the comparison of the ACLs has left them
+		a.awaitReaders("kept", "revoked")
+	})
+}
+
+func TestAFailbackDoesNotRepeatTheDeletionOfAnEarlierOutage(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startProtectedPair(t)
+		b.failOver("kept", "orders")
+		b.deleteTopic("orders")
+		plan := failBack(a, b, "kept")
+		wantText(t, plan.GetSkipped(), `^map\[orders:it was deleted here after its cutover.* resync`)
+
+		a.Produce("orders", 0, "production")
+		b.failOver("kept")
+		plan = a.follow(b, "kept")
+		wantText(t, [][]string{mirrors.Descriptions(plan.GetDeletions()), plan.GetLocalOnly()}, `^\[\[\] \[orders\]\]$`)
+	})
+}
+
+func TestASecondFailbackAdvisesAResyncOfATopicThatWasRecreatedWithinTheLag(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startProtectedPair(t)
+		b.failOver("kept", "orders")
+		failBack(a, b, "kept", "orders")
+		b.failOver("kept", "orders")
+		a.deleteTopic("orders")
+		a.CreateTopic("orders", 1, -1)
+		plan := a.follow(b, "kept")
+		wantText(t, plan.GetSkipped(), `^map\[orders:it was recreated here.* run 'chronik-server mirror resync \S+ orders --accept'\]$`)
+	})
+}
