@@ -164,8 +164,8 @@ func (d *decision) rememberDeletion(t *metadata.Topic) {
 }
 
 // acceptDeletions lets the subjects and ACLs of a source's deleted topics follow it again. The preview of a reversal shows that.
-// It leaves room in the log entry for the reversal, and the next one continues with the remaining topics.
-func (d *decision) acceptDeletions(source string) {
+// It leaves room in the log entry for the reversal, and reports whether topics remain for the next call.
+func (d *decision) acceptDeletions(source string) (more bool) {
 	var recs []*metadata.Record
 	room := d.env.Limits.EntryBytes / 8
 	for _, m := range d.img.Mirrors() {
@@ -173,15 +173,18 @@ func (d *decision) acceptDeletions(source string) {
 			continue
 		}
 		for _, e := range d.img.DeletedSinceReversal(m.GetName()) {
-			if room > 0 {
-				recs = append(recs, metadata.MirrorClaimRecord(m.GetName(), e, metadata.ClaimFormer))
-				room -= metadata.RecordsSize(recs[len(recs)-1:])
+			if room <= 0 {
+				more = true
+				break
 			}
+			recs = append(recs, metadata.MirrorClaimRecord(m.GetName(), e, metadata.ClaimFormer))
+			room -= metadata.RecordsSize(recs[len(recs)-1:])
 		}
 	}
 	if len(recs) > 0 {
 		d.emitAndApply(recs...)
 	}
+	return more
 }
 
 // deletionsOf returns a mirror's claims on the deleted topics of one name.

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"fmt"
 	"bytes"
 	"testing"
 
@@ -111,6 +112,38 @@ func TestAFailbackAdoptsTheACLsThatARunningMirrorHasCutOver(t *testing.T) {
 		img, _ = img.Apply(2, records)
 		if owner := img.EntryOwner(e); owner != want {
 			t.Errorf("in the state %v, the owner is %q, want %q", state, owner, want)
+		}
+	}
+}
+
+func TestAReversalAcceptsMoreDeletionsThanFitIntoOneEntry(t *testing.T) {
+	const deletions = 100
+	id := metadata.ID{1, 2}
+	records := []*metadata.Record{
+		metadata.FeatureRecord(metadata.MirrorVersion, metadata.LevelStandby), metadata.MirrorRecord(&clusterv1.Mirror{Name: "m"}),
+		metadata.TopicRecord(id, "kept"),
+	}
+	for i := range deletions {
+		records = append(records, metadata.MirrorClaimRecord("m", metadata.TopicEntry(fmt.Sprint("deleted-", i), nil), metadata.ClaimShared))
+	}
+	for _, cmd := range []*clusterv1.Command{
+		{Kind: &clusterv1.Command_ChangeMirror{ChangeMirror: &clusterv1.ChangeMirror{Mirror: "m", Action: clusterv1.ChangeMirror_ACTION_UNDO}}},
+		{Kind: &clusterv1.Command_ReverseMirrorTopic{ReverseMirrorTopic: &clusterv1.ReverseMirrorTopic{Mirror: "m", TopicId: id[:]}}},
+	} {
+		img, _ := metadata.Empty().Apply(1, records)
+		for more := true; more; {
+			decided, answer := Decide(img, cmd, Env{Limits: Limits{EntryBytes: 1000}})
+			if answer.GetCode() != 0 || len(decided) == 0 {
+				t.Fatalf("%v: %d records, and the answer %v", cmd, len(decided), answer)
+			}
+			img, _ = img.Apply(img.Index()+1, decided)
+			more = answer.GetMore()
+		}
+		if pending, all := len(img.DeletedSinceReversal("m")), len(img.DeletedTopics("m")); pending != 0 || all != deletions {
+			t.Errorf("%v leaves %d of %d deletions, want 0 of %d", cmd, pending, all, deletions)
+		}
+		if got, want := img.TopicByID(id).Mirroring(), cmd.GetReverseMirrorTopic() != nil; got != want {
+			t.Errorf("after %v, the topic is a copy: %t, want %t", cmd, got, want)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func (d *decision) changeMirror(c *clusterv1.ChangeMirror) (*clusterv1.Answer, *
 		return nil, err
 	}
 	if c.GetAction() == clusterv1.ChangeMirror_ACTION_UNDO && len(c.GetTopics()) == 0 {
-		d.acceptDeletions(m.GetSourceClusterId())
+		d.more = d.acceptDeletions(m.GetSourceClusterId())
 		return d.ok(), nil
 	}
 	change, known := transitions[c.GetAction()]

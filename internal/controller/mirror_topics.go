@@ -219,7 +219,10 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 		return nil, metadata.Errorf(metadata.CodePolicyViolation,
 			"topic %q has changed its leaders during the save, so it may have later records; repeat the command", t.Name)
 	}
-	d.acceptDeletions(m.GetSourceClusterId())
+	if d.acceptDeletions(m.GetSourceClusterId()) {
+		d.more = true // the repeated command reverses the topic
+		return d.ok(), nil
+	}
 	d.reopenMirror(d.img.Mirror(m.GetName()))
 	origin := &clusterv1.MirrorTopic{
 		Mirror: m.GetName(), SourceClusterId: m.GetSourceClusterId(), SourceTopicId: sourceTopicID(c.GetSourceTopicId()),
