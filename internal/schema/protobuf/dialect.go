@@ -28,6 +28,7 @@ var (
 	escapeOrControl = regexp.MustCompile(`(?s)\\.|[\n\x00]`)
 	dotBeforeDigit  = regexp.MustCompile(`\.(\d)`)
 	nameToken       = regexp.MustCompile(`^\.?[A-Za-z_]`)
+	suffixedFloat   = regexp.MustCompile(`^\d+(?:\.\d*)?[fF]$`)
 	paddedDecimal   = regexp.MustCompile(`^0\d*[89]\d*$`)
 
 	unescaper = strings.NewReplacer(hyphenEscape, "-", dotEscape, ".")
@@ -77,6 +78,7 @@ func translate(text string) string {
 		}
 	}
 	translateStatements(code)
+	dropFloatSuffixes(code)
 	previous := ""
 	var closers []string // for each open bracket
 	for i, token := range code {
@@ -123,6 +125,25 @@ func translateStatements(code []*string) {
 				splitReservation(statement)
 			}
 		}
+	}
+}
+
+// dropFloatSuffixes changes 1.5f to 1.5 in an aggregate option, and in the default of a floating-point field. Elsewhere, Java can
+// read that token as a string.
+func dropFloatSuffixes(code []*string) {
+	var kind, name, operator string // the type of the current field, and the last two tokens except for a sign
+	for i, token := range code {
+		switch {
+		case *token == "-":
+			continue
+		case *token == ";":
+			kind = ""
+		case *token == "=" && kind == "" && i >= 2:
+			kind = *code[i-2]
+		case suffixedFloat.MatchString(*token) && (operator == ":" || name == "default" && (kind == "float" || kind == "double")):
+			*token = strings.TrimRight(*token, "fF")
+		}
+		name, operator = operator, *token
 	}
 }
 

@@ -297,9 +297,7 @@ func dropEmptyMeta(options protoreflect.Message) {
 // restoreBytesDefault interprets the default of a bytes field that Confluent has printed without quotes.
 func restoreBytesDefault(f *descriptorpb.FieldDescriptorProto) {
 	options := f.GetOptions().GetUninterpretedOption()
-	i := slices.IndexFunc(options, func(option *descriptorpb.UninterpretedOption) bool {
-		return optionName(option) == "default" && !option.GetName()[0].GetIsExtension()
-	})
+	i := slices.IndexFunc(options, isDefault)
 	if i < 0 || f.GetType() != descriptorpb.FieldDescriptorProto_TYPE_BYTES {
 		return
 	}

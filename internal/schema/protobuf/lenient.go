@@ -28,7 +28,7 @@ var tolerated = []string{
 	"extension ranges are not allowed in proto3", "extend blocks in proto3",
 	"extension fields cannot be 'required'", "extension with tag", "oneof must contain at least one field",
 	"can specify a jstype", "option can only be used", "optimize_for=LITE_RUNTIME",
-	"may only be used with editions",
+	"may only be used with editions", "extend sections must define at least one extension",
 }
 
 // handler returns an error handler for one stage of the compiler. Check the result of that stage with fatal.
@@ -71,6 +71,7 @@ func (c *compiler) linkLeniently(parsed parser.Result, imports linker.Files) (li
 	if fatal(err) {
 		return nil, err
 	}
+	prepareDefaults(linked)
 	eachPart(file, sortUninterpreted)
 	return linked, nil
 }

@@ -157,6 +157,8 @@ func TestConfluentsGrammarIsTranslated(t *testing.T) {
 	for text, want := range map[string]string{
 		`option java_package = "^\d\.\\d\n";`:                    `option java_package = "^d.\\d\n";`,
 		"option java_package = 'a\nb';":                          `option java_package = "a\nb";`,
+		`option (o) = { v: 1.5f, w: -10f };`:                     `option (o) = { v: 1.5, w: -10 };`,
+		`message M { extensions 1 to 9; } extend M {}`:           `message M { extensions 1 to 9; }`,
 		`message M { reserved 2, "b", "c", 5 to 7; }`:            `message M { reserved 2, 5 to 7; reserved "b", "c"; }`,
 		`package a; message M { int32 package = 1; } package b;`: `package b; message M { int32 package = 1; }`,
 	} {
