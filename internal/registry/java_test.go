@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -243,4 +244,30 @@ func TestALookupIgnoresTheFeatureDefinitionsOfProtobufsOwnFiles(t *testing.T) {
 		register("b.proto", file("shop", kept), typeProtobuf), `{"id":2}`,
 		lookUpProtobuf("b.proto", descriptorOf(t, file("shop", sent))), 40403,
 	)
+}
+
+func TestJavaGetsDeclaredEntriesIfItsNameForOneIsInUse(t *testing.T) {
+	const start = "syntax = \"proto3\";\nmessage M {\n"
+	const entry = "  message %s {\n    option map_entry = true;\n    string key = 1;\n    int32 value = 2;\n  }\n"
+	for name, c := range map[string]struct{ stored, java string }{
+		"a field": {
+			"  map<string, int32> config = 1;\n  string configEntry = 2;\n",
+			"  repeated .M.ConfigEntry config = 1;\n  string configEntry = 2;\n" + fmt.Sprintf(entry, "ConfigEntry"),
+		},
+		"a message": {
+			"  message UseridMapEntry {\n  }\n  map<string, int32> userID_map = 1;\n",
+			"  repeated .M.UserIDMapEntry userID_map = 1;\n  message UseridMapEntry {\n  }\n" + fmt.Sprintf(entry, "UserIDMapEntry"),
+		},
+		"another scope": {stored: "  message N {\n    string configEntry = 1;\n  }\n  map<string, int32> config = 1;\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			stored, java := start+c.stored+"}\n", start+cmp.Or(c.java, c.stored)+"}\n"
+			script(t,
+				register("a", stored, typeProtobuf), `{"id":1}`,
+				"GET /schemas/ids/1", body(stored),
+				"GET /schemas/ids/1?java=true", body(java),
+				lookUpProtobuf("a", java), `{"id":1}`,
+			)
+		})
+	}
 }

@@ -186,6 +186,21 @@ func (s *State) ForJava(stored *Schema) Content {
 	return content
 }
 
+// MayHaveEntryConflict reports whether Confluent's Java client may need the result of WithoutEntryConflicts.
+func (s *Schema) MayHaveEntryConflict() bool {
+	return s.Type == schema.Protobuf && !s.Unparsed && protobuf.MayHaveEntryConflict(s.Text)
+}
+
+// WithoutEntryConflicts is ForJava for a text that only Java reads. It declares the map entries if Java would give one the name of
+// another member.
+func (s *State) WithoutEntryConflicts(stored *Schema) Content {
+	content := stored.Served()
+	if parsed := s.parseProtobuf(stored, false); parsed != nil {
+		content.Text = protobuf.Served(parsed.ForJava().TextWithoutEntryConflicts())
+	}
+	return content
+}
+
 func (s *State) latestProtobuf(subject string) *protobuf.Schema {
 	if v := last(s.Versions(subject, Live)); v != nil {
 		return s.parseProtobuf(s.SchemaOf(v), false)
