@@ -189,6 +189,8 @@ func aggregateValues(text string) (values []string) {
 			token = strings.Trim(token, `"`)
 			if number, err := strconv.ParseFloat(token, 64); err == nil {
 				token = strconv.FormatFloat(number, 'g', -1, 64)
+			} else if integer, err := strconv.ParseInt(token, 0, 64); err == nil { // hexadecimal
+				token = strconv.FormatFloat(float64(integer), 'g', -1, 64)
 			}
 			values = append(values, field+token)
 		}

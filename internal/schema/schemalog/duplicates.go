@@ -3,15 +3,21 @@ package schemalog
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 // Duplicates returns the versions that Versions omits, because an earlier version has their ID with another schema. Two
 // registries that both act as the leader write such records. Confluent keeps the first meaning, and Karapace the last.
+// It also returns the versions with which Karapace has changed the meaning of a permanently deleted ID.
 func (l *Log) Duplicates() []*Version { return slices.Clip(l.duplicates) }
 
-func describeDuplicate(v *Version) string {
+func (l *Log) describeDuplicate(v *Version) string {
+	if l.schemas[v.ID] == nil {
+		return fmt.Sprintf("version %d of %q has ID %d, which a permanently deleted version had with other referenced schemas, "+
+			"so its records can have either meaning", v.Number, v.Subject, v.ID)
+	}
 	return fmt.Sprintf("version %d of %q has ID %d, which an earlier version has with another schema, so its records decode with that schema",
 		v.Number, v.Subject, v.ID)
 }
@@ -70,7 +76,20 @@ func (l *Log) same(a, b *Schema) bool {
 	if errA != nil || errB != nil {
 		return false
 	}
-	return parsedA.Text() == parsedB.Text() || a.byKarapace != b.byKarapace && parsedA.SameInKarapace(parsedB)
+	return parsedA.Text() == parsedB.Text() || a.byKarapace != b.byKarapace &&
+		(parsedA.SameInKarapace(parsedB) || l.losesBackslashes(a, parsedB) || l.losesBackslashes(b, parsedA))
+}
+
+// losesBackslashes reports whether Karapace writes a Protobuf schema of Confluent as another one. It does not escape the
+// backslashes in the strings of options.
+func (l *Log) losesBackslashes(original *Schema, rewritten *schema.Schema) bool {
+	if original.byKarapace || original.Type != schema.Protobuf || !strings.Contains(original.Text, `\\`) {
+		return false
+	}
+	unescaped := *original
+	unescaped.Text = strings.ReplaceAll(original.Text, `\\`, `\`)
+	parsed, err := l.parse(&unescaped)
+	return err == nil && parsed.SameInKarapace(rewritten)
 }
 
 // contradict reports whether two lists resolve one name to different versions.

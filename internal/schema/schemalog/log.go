@@ -81,6 +81,7 @@ type Log struct {
 	karapaceConfigs  map[string]bool     // the subjects whose settings Karapace has written
 	purgedConfigs    map[string]bool     // the subjects whose other settings have outlasted their last version
 	lingering        map[int32]bool      // the IDs without a version that Karapace still serves
+	purgedMeanings   map[int32]meaning   // of the permanently deleted schemas that have references
 	settingBytes     map[recordKey]int64 // what each current CONFIG and MODE record adds to bytes
 	sequence         sequence
 	millis           int64 // of the record that is being applied
@@ -102,6 +103,7 @@ func New() *Log {
 		subjects: map[string]map[int32]*Version{}, schemas: map[int32]*Schema{}, karapaceConfigs: map[string]bool{},
 		withoutID: map[recordKey]*Version{}, foreign: map[recordKey]*Version{}, lingering: map[int32]bool{},
 		settingBytes: map[recordKey]int64{}, associations: map[schema.Association]bool{}, purgedConfigs: map[string]bool{},
+		purgedMeanings: map[int32]meaning{},
 	}
 }
 
@@ -127,7 +129,9 @@ func (l *Log) HighestID() int32 {
 }
 
 // Bytes returns an upper estimate of the memory of the state.
-func (l *Log) Bytes() int64 { return l.bytes + int64(len(l.lingering))*entryBytes }
+func (l *Log) Bytes() int64 {
+	return l.bytes + int64(len(l.lingering)+len(l.purgedMeanings))*entryBytes
+}
 
 // Warnings describes the records that were skipped or are incomplete.
 func (l *Log) Warnings() []string { return l.WarningsFor(func(*Schema) bool { return false }) }
@@ -142,7 +146,7 @@ func (l *Log) WarningsFor(has func(*Schema) bool) (all []string) {
 	omitted := l.omitted
 	for _, v := range l.duplicates {
 		if len(all) < maxWarnings {
-			all = append(all, describeDuplicate(v))
+			all = append(all, l.describeDuplicate(v))
 		} else {
 			omitted++
 		}
@@ -310,12 +314,16 @@ func (l *Log) put(v *Version) {
 	l.removeDuplicate(v.Subject, v.Number)
 	l.removeUnserved(v)
 	switch known := l.schemas[v.ID]; {
+	case known == nil && l.changesMeaning(v.Schema):
+		l.addDuplicate(v)
+		return
 	case known == nil:
 		if v.dropEncrypted() {
 			l.warnf("schema %d loses its sensitive metadata properties, which the registry has encrypted", v.ID)
 		}
 		l.schemas[v.ID] = v.Schema
 		delete(l.lingering, v.ID)
+		delete(l.purgedMeanings, v.ID)
 		l.bytes += v.size
 	case l.same(known, v.Schema):
 		v.Schema = known
@@ -386,6 +394,9 @@ func (l *Log) remove(subject string, number int32, reason Removal) {
 	if v.uses == 0 {
 		delete(l.schemas, v.ID)
 		l.bytes -= v.size
+		if reason == Purged {
+			l.rememberMeaning(v.Schema)
+		}
 		if l.OnRemove != nil {
 			l.OnRemove(v.Schema, reason)
 		}

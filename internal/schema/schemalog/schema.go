@@ -31,6 +31,7 @@ type Schema struct {
 	byKarapace bool
 	uses       int // the number of versions
 	size       int64
+	unified    digest // the result of digestOf, or zero
 }
 
 // ByKarapace reports whether Karapace has written the schema's record.

@@ -1,0 +1,27 @@
+package schemalog
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestKarapacesSpellingOfAnOptionIsNoDuplicate(t *testing.T) {
+	file := func(value string) string {
+		return `syntax = "proto3"; message M { int32 a = 1 [(o) = ` + value + `]; }`
+	}
+	for _, c := range []struct {
+		confluent, karapace string
+		same                bool
+	}{
+		{`"a\\d+"`, `"a\d+"`, true},
+		{`"a\\d+"`, `"a\w+"`, false},
+		{`{ n: 0x10 }`, `{ n: "0x10" }`, true},
+	} {
+		const declared = ` import "google/protobuf/descriptor.proto"; message O { int32 n = 1; } extend google.protobuf.FieldOptions { O o = 5000; }`
+		first := strings.Replace(version("a", 1, 1, file(c.confluent)+declared), `"schema":`, `"schemaType":"PROTOBUF","schema":`, 1)
+		l := replay(first, version("a", 1, 1, file(c.karapace)+declared, `,"schemaType":"PROTOBUF","deleted":true`))
+		if same := len(l.Duplicates()) == 0; same != c.same || l.Versions()[0].Deleted != c.same {
+			t.Errorf("%s and %s: warnings %q", c.confluent, c.karapace, l.Warnings())
+		}
+	}
+}
