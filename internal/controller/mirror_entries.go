@@ -103,8 +103,13 @@ func (d *decision) adoptMirrorEntries(c *clusterv1.AdoptMirrorEntries) (*cluster
 	if err != nil {
 		return nil, err
 	}
-	d.forgetCutovers(m.GetSourceClusterId(), c.GetSupersededTopicIds())
-	d.releaseACLs(m.GetSourceClusterId(), d.forgetCutovers(m.GetSourceClusterId(), c.GetLocalTopicIds()))
+	source := m.GetSourceClusterId()
+	for _, t := range d.cutOverTopics(source, c.GetLocalTopicIds()) {
+		d.keepACLs(source, t)
+	}
+	for _, t := range d.cutOverTopics(source, slices.Concat(c.GetSupersededTopicIds(), c.GetLocalTopicIds())) {
+		d.emitAndApply(t.ForgetCutoverRecord(source))
+	}
 	adopted := false
 	for _, message := range c.GetEntries() {
 		e := metadata.MirrorEntryOf(message)
@@ -122,31 +127,25 @@ func (d *decision) adoptMirrorEntries(c *clusterv1.AdoptMirrorEntries) (*cluster
 	return d.ok(), nil
 }
 
-// forgetCutovers returns the names of the topics that were cut over from the source.
-func (d *decision) forgetCutovers(source string, ids [][]byte) (names []string) {
+// cutOverTopics returns those of some topics that are cut over from a source.
+func (d *decision) cutOverTopics(source string, ids [][]byte) (topics []*metadata.Topic) {
 	for _, b := range ids {
 		id, _ := toID(b)
 		if t := d.img.TopicByID(id); t != nil && t.CutOverFrom(source) {
-			d.emitAndApply(t.ForgetCutoverRecord(source))
-			names = append(names, t.Name)
+			topics = append(topics, t)
 		}
 	}
-	return names
+	return topics
 }
 
-// releaseACLs makes the ACLs of some topics local. A mirror of the source would otherwise remove them, because the source
-// deletes its copies of ACLs together with an excluded topic.
-func (d *decision) releaseACLs(source string, topics []string) {
-	var entries []metadata.MirrorEntry
-	for b := range d.img.ACLs().All() {
-		e := metadata.MirrorEntry{ACL: b}
-		if slices.Contains(topics, e.LiteralTopic()) && d.img.Mirror(d.img.EntryOwner(e)).GetSourceClusterId() == source {
-			entries = append(entries, e)
+// keepACLs exempts the ACLs of a topic that becomes local, for as long as it exists. A mirror of the source would otherwise
+// remove them, because the source deletes its copies of ACLs together with an excluded topic.
+func (d *decision) keepACLs(source string, t *metadata.Topic) {
+	e := metadata.TopicEntry(t.Name, t.SeenFrom(source).Mirror.GetSourceTopicId())
+	for _, m := range d.img.Mirrors() {
+		if m.GetSourceClusterId() == source {
+			d.emit(metadata.MirrorClaimRecord(m.GetName(), e, metadata.ClaimFormer))
 		}
-	}
-	slices.SortFunc(entries, metadata.MirrorEntry.Compare)
-	for _, e := range entries {
-		d.emit(metadata.MirrorClaimRecord(d.img.EntryOwner(e), e, metadata.ClaimNone))
 	}
 }
 

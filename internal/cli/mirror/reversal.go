@@ -240,9 +240,13 @@ func (r *reverser) warnOfOmissions(name string, plan *adminv1.ReverseMirrorRespo
 	}
 	if topics := plan.GetCutOver(); len(topics) > 0 {
 		r.Warn(fmt.Sprintf("these topics stay cut over to this cluster, and the other cluster lacks their newer records: %s; meanwhile their ACLs, "+
-			"the subjects without a topic and deleted group properties do not follow that cluster; to keep this cluster's records, reverse and "+
-			"promote these topics there first; to discard them, name the topics in 'chronik-server mirror undo %s', which shows them",
+			"the subjects without a topic and deleted group properties do not follow that cluster; to keep this cluster's records, finish this command "+
+			"with --accept, then reverse and promote these topics there, and repeat this command; to discard them, name the topics in 'chronik-server mirror undo %s', which shows them",
 			client.Some(topics), name))
+	}
+	if topics := plan.GetSuperseded(); len(topics) > 0 {
+		r.Warn(fmt.Sprintf("these topics no longer count as cut over to this cluster, because the other one has taken them back or excluded them: %s; "+
+			"they no longer keep the subjects without a topic and the deletions of group properties from following that cluster", client.Some(topics)))
 	}
 	if plan.GetOmitsAcls() {
 		r.Warn(omittedEntries(name, "ACLs"))

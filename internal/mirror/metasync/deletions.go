@@ -28,8 +28,8 @@ const restoredNotice = 24 * time.Hour
 func (p *pass) noteDeletedTopics() {
 	img := p.img.Load()
 	for _, e := range img.DeletedTopics(p.name) {
-		if t := img.TopicByName(e.Topic); t != nil && t.Mirror.GetMirror() == p.name {
-			continue // the source has recreated it
+		if t := img.TopicByName(e.Topic); t != nil && (t.Mirror.GetMirror() == p.name || t.ID == e.SourceTopicID) {
+			continue // the source has recreated it, or a failback has made it local
 		}
 		if s := p.listed[e.Topic]; p.listed != nil {
 			// A closed mirror does not copy a new topic of that name either.

@@ -85,7 +85,7 @@ func (s *Service) addUnrelated(
 		case deleted[t.Name]:
 			result.Skipped[t.Name] = "the other cluster has recreated it; " + deleteObsolete
 			result.Stranded = append(result.Stranded, divergence(t, nil, nil))
-		case t.SeenFrom(other.GetClusterId()) != nil:
+		case t.SeenFrom(other.GetClusterId()) != nil && !slices.Contains(result.GetSuperseded(), t.Name):
 			result.Skipped[t.Name] = reasonTookOver
 		default:
 			result.Skipped[t.Name] = "the other cluster has an unrelated topic of this name; if the applications use that one, " +
@@ -106,17 +106,19 @@ func (s *Service) addUnrelated(
 // skipDenied finds the topics that only seem to be local. A listing omits the topics that the user may not describe, but
 // a request by name is denied.
 func skipDenied(ctx context.Context, client *source.Client, result *adminv1.ReverseMirrorResponse) error {
-	denied, err := topicsWithError(ctx, client, result.GetLocalOnly(), kerr.TopicAuthorizationFailed)
-	for _, name := range denied {
-		result.Skipped[name] = "the other cluster denies access to it, and may have newer records; " +
-			"grant READ and DESCRIBE_CONFIGS there to the mirror's user, or exclude it"
+	described, err := requestTopics(ctx, client, result.GetLocalOnly())
+	for name, t := range described {
+		if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			result.Skipped[name] = "the other cluster denies access to it, and may have newer records; " +
+				"grant READ and DESCRIBE_CONFIGS there to the mirror's user, or exclude it"
+		}
 	}
 	result.LocalOnly = slices.DeleteFunc(result.LocalOnly, func(name string) bool { return result.Skipped[name] != "" })
 	return err
 }
 
-// topicsWithError requests topics by name, and returns those for which the other cluster reports an error.
-func topicsWithError(ctx context.Context, client *source.Client, names []string, want *kerr.Error) (found []string, _ error) {
+// requestTopics returns the other cluster's metadata of some topics, by name.
+func requestTopics(ctx context.Context, client *source.Client, names []string) (map[string]kmsg.MetadataResponseTopic, error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
@@ -128,12 +130,13 @@ func topicsWithError(ctx context.Context, client *source.Client, names []string,
 	if err != nil {
 		return nil, err
 	}
+	described := map[string]kmsg.MetadataResponseTopic{}
 	for _, t := range resp.Topics {
-		if t.Topic != nil && t.ErrorCode == want.Code {
-			found = append(found, *t.Topic)
+		if t.Topic != nil {
+			described[*t.Topic] = t
 		}
 	}
-	return found, nil
+	return described, nil
 }
 
 // adviseResync completes the remedies of the skipped topics that a mirror would not copy, because it remembers the deletion of

@@ -1,31 +1,50 @@
 package service
 
 import (
+	"bytes"
 	"context"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // A topic that is cut over shows that applications run here, so the shared subjects and entries do not follow the source. That no
-// longer holds once the source has taken the topic back. A topic that the source no longer has is like any local one. A failback
+// longer holds once the source has taken the topic back. A topic that the source has excluded is like any local one. A failback
 // therefore forgets such a cutover, also if it cannot reverse the topic.
 
-// findAbsent returns the topics that are cut over from the other cluster, and that it no longer has.
+// findAbsent returns the topics that are cut over from the other cluster, and that it has excluded and no longer has. Without the
+// exclusion, the topic may only have been cleaned up there after a migration, while its applications run here.
 func findAbsent(ctx context.Context, client *source.Client, img *metadata.Image, other *adminv1.DescribeCutoversResponse) ([]string, error) {
-	var names []string
+	if len(other.GetMirrors()) != 1 || !other.GetMirrors()[0].GetClosed() {
+		return nil, nil // the other cluster has not taken over all topics
+	}
+	excluded, err := mirror.NewSelection(&clusterv1.Mirror{Topics: other.GetMirrors()[0].GetExcludeTopics()})
+	if err != nil {
+		return nil, err
+	}
+	var names, absent []string
 	takenBack := takenBack(img, other)
 	for t := range img.Topics() {
-		if _, known := takenBack[t.Name]; !known && t.CutOverFrom(other.GetClusterId()) {
+		if _, known := takenBack[t.Name]; !known && t.CutOverFrom(other.GetClusterId()) && excluded.Topic(t.Name) {
 			names = append(names, t.Name)
 		}
 	}
-	return topicsWithError(ctx, client, names, kerr.UnknownTopicOrPartition)
+	described, err := requestTopics(ctx, client, names)
+	for _, name := range names {
+		remote, listed := described[name]
+		original := img.TopicByName(name).SeenFrom(other.GetClusterId()).Mirror.GetSourceTopicId()
+		recreated := listed && remote.ErrorCode == 0 && len(original) > 0 && !bytes.Equal(remote.TopicID[:], original)
+		if recreated || remote.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			absent = append(absent, name)
+		}
+	}
+	return absent, err
 }
 
 // planSuperseded adds the commands that forget those cutovers, before the first reversal.
@@ -44,21 +63,23 @@ func planSuperseded(img *metadata.Image, other *adminv1.DescribeCutoversResponse
 		c.Mirror = result.GetMirror().GetName()
 		commands = slices.Insert(commands, first, &clusterv1.Command{Kind: &clusterv1.Command_AdoptMirrorEntries{AdoptMirrorEntries: c}})
 	}
-	var ids [][]byte
+	var ids, local [][]byte
 	for t := range img.Topics() {
 		switch {
 		case reversed[t.Name] || !t.CutOverFrom(other.GetClusterId()):
 		case takenBack[t.Name]:
 			result.Superseded, ids = append(result.Superseded, t.Name), append(ids, t.ID[:])
 		case slices.Contains(absent, t.Name):
-			result.Superseded = append(result.Superseded, t.Name)
-			insert(&clusterv1.AdoptMirrorEntries{LocalTopicIds: [][]byte{t.ID[:]}}) // each topic can have many ACLs
+			result.Superseded, local = append(result.Superseded, t.Name), append(local, t.ID[:])
 		default:
 			result.CutOver = append(result.CutOver, t.Name)
 		}
 	}
 	for batch := range slices.Chunk(ids, entriesPerCommand) {
 		insert(&clusterv1.AdoptMirrorEntries{SupersededTopicIds: batch})
+	}
+	for batch := range slices.Chunk(local, entriesPerCommand) {
+		insert(&clusterv1.AdoptMirrorEntries{LocalTopicIds: batch})
 	}
 	return commands
 }

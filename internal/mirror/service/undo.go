@@ -57,8 +57,7 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 	for _, t := range topics {
 		if reason := cmp.Or(origins.obstacle(img, t), s.compactionObstacle(t, conflicts[t.Name])); reason != "" {
 			shown := origins.stranded(t)
-			// A promoted topic must be named, and its records must still be shown before its deletion.
-			isShown := shown != nil && !req.GetAccept() && t.Mirror.GetState() == clusterv1.MirrorState_MIRROR_STATE_PROMOTED
+			isShown := shown != nil && !req.GetAccept() // the records of a named topic must also be shown before its deletion
 			if len(req.GetTopics()) > 0 && !isShown {
 				return nil, nil, invalidf("the cutover of topic %s cannot be undone: %s", t.Name, reason)
 			}

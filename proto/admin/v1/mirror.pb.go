@@ -1342,7 +1342,7 @@ type ReverseMirrorResponse struct {
 	OmitsAcls   bool `protobuf:"varint,56,opt,name=omits_acls,json=omitsAcls,proto3" json:"omits_acls,omitempty"`
 	OmitsQuotas bool `protobuf:"varint,57,opt,name=omits_quotas,json=omitsQuotas,proto3" json:"omits_quotas,omitempty"`
 	// The topics that are not reversed, and whose cutover to this cluster is obsolete: the other cluster has taken them
-	// back, or no longer has them.
+	// back, or has excluded them.
 	Superseded []string `protobuf:"bytes,58,rep,name=superseded,proto3" json:"superseded,omitempty"`
 	// The other topics that stay cut over from the other cluster. Only in a failback.
 	CutOver []string `protobuf:"bytes,59,rep,name=cut_over,json=cutOver,proto3" json:"cut_over,omitempty"`

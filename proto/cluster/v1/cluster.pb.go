@@ -5035,7 +5035,7 @@ type AdoptMirrorEntries struct {
 	Entries []*MirrorEntry         `protobuf:"bytes,2,rep,name=entries,proto3" json:"entries,omitempty"`
 	// The topics whose cutover from the mirror's source is obsolete, because that cluster has taken them over since.
 	SupersededTopicIds [][]byte `protobuf:"bytes,3,rep,name=superseded_topic_ids,json=supersededTopicIds,proto3" json:"superseded_topic_ids,omitempty"`
-	// The topics that are cut over from the mirror's source, and that it no longer has. They and their ACLs become local.
+	// The topics that are cut over from the mirror's source, and that it has excluded. They become local, and keep their ACLs.
 	LocalTopicIds [][]byte `protobuf:"bytes,4,rep,name=local_topic_ids,json=localTopicIds,proto3" json:"local_topic_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -1,8 +1,11 @@
 package mirror_test
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -148,25 +151,59 @@ func TestAnUndoShowsTheChangesOfADeletedTopicsACLs(t *testing.T) {
 }
 
 func TestAFailbackTreatsAnExcludedTopicAsLocal(t *testing.T) {
+	for name, recreated := range map[string]bool{"absent": false, "recreated": true} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				a, b := startProtectedPair(t)
+				b.failOver("kept", "orders")
+				failBack(a, b, "kept", "orders")
+				m := withACLs(mirrorName)
+				m.ExcludeTopics = []string{"orders"}
+				b.Must(mirrors.Alter(b.Ctx, b.Kafka, m))
+				b.deleteTopic("orders")
+				b.awaitReaders()
+
+				b.failOver("kept")
+				want := `^map\[\] \[orders\]$`
+				if recreated {
+					b.CreateTopic("orders", 1, -1)
+					want = `^map\[orders:the other cluster has an unrelated topic .* \[\]$`
+				}
+				a.registerSchema("com.R", "lost")
+				b.registerSchema("com.R", "outage")
+				plan := a.follow(b, "kept")
+				wantText(t, fmt.Sprint(plan.GetSkipped(), plan.GetLocalOnly()), want)
+				wantText(t, fmt.Sprint(plan.GetSuperseded(), plan.GetCutOver()), `^\[orders\] \[\]$`)
+				wantText(t, mirrors.Texts(plan.GetSchemaChanges()), `^\[version 2 of subject "com.R"`)
+				a.awaitSchema("/subjects/com.R/versions/latest", "outage")
+				time.Sleep(time.Minute) // the ACLs must stay
+				a.awaitReaders("kept", "revoked")
+				if notes := a.syncNotes(); strings.Contains(notes, "deleted here") {
+					t.Errorf("the mirror notes:\n%s", notes)
+				}
+				a.deleteTopic("orders")
+				a.awaitReaders()
+			})
+		})
+	}
+}
+
+func TestAFailbackKeepsTheCutoverOfAMigratedTopicThatTheOldClusterHasDeleted(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		a, b := startProtectedPair(t)
-		b.failOver("kept", "orders")
-		failBack(a, b, "kept", "orders")
-		m := withACLs(mirrorName)
-		m.ExcludeTopics = []string{"orders"}
-		b.Must(mirrors.Alter(b.Ctx, b.Kafka, m))
-		b.deleteTopic("orders")
-		b.awaitReaders()
+		b.change(clusterv1.ChangeMirror_ACTION_PROMOTE, "kept", "orders")
+		b.awaitWritable("kept", "orders")
+		a.deleteTopic("orders")
+		m := &clusterv1.Mirror{Name: mirrorName, Topics: []string{"kept"}}
+		_, err := mirrors.Reverse(a.Ctx, a.Kafka, &adminv1.ReverseMirrorRequest{Mirror: m, Topics: m.GetTopics(), Accept: true})
+		a.Must(err)
+		a.awaitTruncated("kept")
+		a.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		a.awaitWritable("kept")
 
-		b.failOver("kept")
-		a.registerSchema("com.R", "lost")
-		b.registerSchema("com.R", "outage")
-		plan := a.follow(b, "kept")
-		wantText(t, [][]string{plan.GetSuperseded(), plan.GetLocalOnly(), plan.GetCutOver()}, `^\[\[orders\] \[orders\] \[\]\]$`)
-		wantText(t, mirrors.Texts(plan.GetSchemaChanges()), `^\[version 2 of subject "com.R"`)
-		a.awaitSchema("/subjects/com.R/versions/latest", "outage")
-		a.awaitSyncNote("User:kept", true) // the comparison of the ACLs has left them
-		a.awaitReaders("kept", "revoked")
+		plan := b.follow(a, "kept")
+		wantText(t, fmt.Sprint(plan.GetSuperseded(), plan.GetCutOver()), `^\[\] \[orders\]$`)
+		wantText(t, b.registerSchema("com.R", "moved"), `"id":`)
 	})
 }
 
