@@ -1,8 +1,8 @@
 package controller
 
 import (
-	"fmt"
 	"bytes"
+	"fmt"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/metadata"

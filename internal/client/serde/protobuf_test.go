@@ -42,6 +42,11 @@ func TestProtobufKeepsTheBytesThatJavaWrites(t *testing.T) {
 			proto2 + `message K { optional int32 a = 1; extensions 2; } extend K { optional double x = 2; }`,
 			"080111000000000000f87f", `{"a":1,"[x]":"NaN"}`,
 		},
+		"zeros in place of proto3 defaults": {
+			proto3 + `message K { repeated In l = 1; } message In { int32 n = 1 [default = 5]; string s = 2 [default = "EUR"];
+				float f = 3 [default = 1]; double d = 4 [default = 1]; int32 plain = 5; }`,
+			"0a14" + "0800" + "1200" + "1d00000000" + "210000000000000000" + "2801", `{"l":[{"n":0,"s":"","f":0,"d":0,"plain":1}]}`,
+		},
 		"NaN": {proto3 + `message K { repeated double d = 1; }`, "0a10000000000000f03f000000000000f87f", `{"d":[1,"NaN"]}`},
 		"an Any of a type that is not imported": {
 			withAny, "0a200a1a" + hexOf("t/google.protobuf.Duration") + "12020801", `{"a":{"@type":"t/google.protobuf.Duration","value":"1s"}}`,

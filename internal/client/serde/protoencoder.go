@@ -26,6 +26,7 @@ func protobufEncoding(text string, used []schema.Dependency, message string) (ap
 	reader := newProtoReader(file)
 	contested := map[string]bool{}
 	addContestedNames(contested, map[protoreflect.FullName]bool{}, file.RecordTypes()...)
+	hasDefaults := reachImplicitDefault(map[protoreflect.FullName]bool{}, file.RecordTypes()...)
 	return func(to, document []byte) ([]byte, error) {
 		if err := rejectLoneSurrogate(document); err != nil {
 			return nil, err
@@ -43,6 +44,11 @@ func protobufEncoding(text string, used []schema.Dependency, message string) (ap
 		if protobuf.AmbiguousIndexes(m.Descriptor()) {
 			return nil, fmt.Errorf("%s follows a map in this version, so some clients would read it as another message; "+
 				`follow "Replace an ambiguous version" in docs/applications/protobuf.md`, m.Descriptor().FullName())
+		}
+		if hasDefaults {
+			if err := keepZeros(m); err != nil {
+				return nil, err
+			}
 		}
 		// Equal keys must have equal bytes, or they would go to different partitions.
 		data, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
