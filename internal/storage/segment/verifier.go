@@ -24,6 +24,9 @@ type Expected struct {
 	EpochAt func(offset int64) int32
 }
 
+// ErrEpochOrder marks a batch whose leader epoch contradicts its neighbors. The defect may be in one of those instead.
+var ErrEpochOrder = errors.New("out of order")
+
 // RangeError describes the corrupt or missing data between two intact batches.
 type RangeError struct {
 	From, To    int64 // the offsets; To is exclusive, and may be NoEnd
@@ -75,11 +78,11 @@ func (v *Verifier) Pos() int64 { return v.scan.Pos }
 // MoveTo continues at a known boundary, such as either end of a RangeError.
 func (v *Verifier) MoveTo(pos, offset int64) { v.scan.Pos, v.next = pos, offset }
 
-// FollowEpoch checks the first batch against the last epoch of the previous segment. If the second batch contradicts
-// that epoch too, the epoch itself is doubtful and is ignored.
+// FollowEpoch checks the first batch against the last epoch of the previous segment. If the first two batches
+// both contradict that epoch, the epoch itself is doubtful and is ignored.
 func (v *Verifier) FollowEpoch(previous int32) {
 	if first, ok := v.scan.frameAt(0); ok {
-		if second, ok := v.scan.frameAt(first.end); !ok || second.epoch >= previous {
+		if second, ok := v.scan.frameAt(first.end); !ok || max(first.epoch, second.epoch) >= previous {
 			v.epoch = previous
 		}
 	}
@@ -211,7 +214,7 @@ func (v *Verifier) checkEpoch(f frame) error {
 		}
 	}
 	if f.epoch < v.epoch || f.epoch > v.epoch && v.epochFalls(f) {
-		return fmt.Errorf("%w: leader epoch %d is out of order", record.ErrCorrupt, f.epoch)
+		return fmt.Errorf("%w: leader epoch %d is %w", record.ErrCorrupt, f.epoch, ErrEpochOrder)
 	}
 	return nil
 }
