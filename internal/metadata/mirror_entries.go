@@ -211,7 +211,8 @@ func (i *Image) DeletedAfterCutover(mirror, topic string, sourceID []byte) bool 
 	return byID || byName
 }
 
-// DeletedTopics returns the source topics whose copies were deleted here after their cutover, sorted by name.
+// DeletedTopics returns the source topics whose copies were deleted here after their cutover, sorted by name. A topic that a
+// failback has made local counts as a deleted copy.
 func (i *Image) DeletedTopics(mirror string) []MirrorEntry {
 	return i.claimedTopics(mirror, ClaimShared, ClaimFormer)
 }
@@ -273,10 +274,7 @@ func (i *Image) FollowsOtherMirror(e MirrorEntry, mirror string) bool {
 	if owner == nil || owner.GetName() == mirror || i.MirrorIsComplete(owner) {
 		return false
 	}
-	if e.ACL.Resource != acl.Topic || e.ACL.Pattern != acl.Literal {
-		return true
-	}
-	t := i.TopicByName(e.ACL.Name) // the ACLs with its name are cut over with it
+	t := i.TopicByName(e.LiteralTopic()) // the ACLs with its name are cut over with it
 	return !t.MirroredBy(owner) || t.Mirror.GetMirror() == owner.GetName() && t.Mirroring()
 }
 

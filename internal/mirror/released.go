@@ -92,11 +92,16 @@ func Creatable(img *metadata.Image, m *clusterv1.Mirror, selection Selection, re
 	}
 }
 
-// Removable returns the sorted ACLs and quotas that m removes if its source lacks them, once it copies some topics again.
-func Removable(img *metadata.Image, m *clusterv1.Mirror, reversed []string) (entries []metadata.MirrorEntry) {
+// Removable returns the sorted entries that m removes if its source lacks them, once it copies some topics again.
+func Removable(img *metadata.Image, m *clusterv1.Mirror, selection Selection, reversed []string) (entries []metadata.MirrorEntry) {
 	released := releasedAfterReversal(img, m.GetName(), reversed)
+	staysCutOver := false
+	for t := range img.CutOverTopics(m.GetName()) {
+		staysCutOver = staysCutOver || released[t.Name]
+	}
 	for e := range img.MirrorEntries(m.GetName()) {
-		if e.Group == "" && img.EntryOwner(e) == m.GetName() && img.CopiesEntry(m, e) && !released.hasACL(e) {
+		exempt := released.hasACL(e) || e.Group != "" && (staysCutOver || !selection.Group(e.Group))
+		if !exempt && img.EntryOwner(e) == m.GetName() && img.CopiesEntry(m, e) {
 			entries = append(entries, e)
 		}
 	}

@@ -141,3 +141,17 @@ func TestGroupsThatAPlanHasNotComparedAreUnknown(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailbackWarnsOfTheCutoversThatItKeepsAndForgets(t *testing.T) {
+	var stderr strings.Builder
+	r := &reverser{connection: &connection{&command.Client{Globals: &command.Globals{Env: &command.Env{Err: &stderr}}}}}
+	r.warnOfOmissions("standby", &adminv1.ReverseMirrorResponse{CutOver: []string{"kept"}, Superseded: []string{"excluded"}})
+	for _, want := range []string{
+		"lacks their newer records: kept;", "finish this command with --accept, then reverse and promote these topics there",
+		"has taken them back or excluded them: excluded;",
+	} {
+		if !strings.Contains(stderr.String(), want) {
+			t.Errorf("the warnings %q lack %q", stderr.String(), want)
+		}
+	}
+}

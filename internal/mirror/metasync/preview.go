@@ -152,23 +152,26 @@ func ReadUnselected(ctx context.Context, client *source.Client, m *clusterv1.Mir
 // ReadValues returns the source's values of some quotas and group properties, and possibly of others. It omits the groups
 // that the source does not describe.
 func ReadValues(ctx context.Context, client *source.Client, entries []metadata.MirrorEntry) (mirror.Entries, error) {
-	return ReadCopied(ctx, client, &clusterv1.Mirror{Quotas: slices.ContainsFunc(entries, metadata.MirrorEntry.IsQuota)}, entries)
+	values, _, err := ReadCopied(ctx, client, &clusterv1.Mirror{Quotas: slices.ContainsFunc(entries, metadata.MirrorEntry.IsQuota)}, entries)
+	return values, err
 }
 
 // ReadCopied returns the source's ACLs and quotas if m copies them, and the properties of the groups of some entries.
-func ReadCopied(ctx context.Context, client *source.Client, m *clusterv1.Mirror, entries []metadata.MirrorEntry) (mirror.Entries, error) {
-	values := mirror.Entries{}
+// unread has the groups whose properties the source does not return.
+func ReadCopied(ctx context.Context, client *source.Client, m *clusterv1.Mirror, entries []metadata.MirrorEntry,
+) (values mirror.Entries, unread map[string]bool, _ error) {
+	values, unread = mirror.Entries{}, map[string]bool{}
 	if m.GetQuotas() {
 		quotas, err := listQuotas(ctx, client)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		values = quotaValues(quotas)
 	}
 	if m.GetAcls() {
 		bindings, err := listACLs(ctx, client)
 		if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
-			return nil, err
+			return nil, nil, err
 		}
 		for b := range bindings {
 			values[metadata.MirrorEntry{ACL: b}] = mirror.Value{}
@@ -184,11 +187,11 @@ func ReadCopied(ctx context.Context, client *source.Client, m *clusterv1.Mirror,
 	for batch := range slices.Chunk(slices.Compact(groups), batchSize) {
 		resp, err := describeGroupConfigs(ctx, client, batch)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		for _, r := range resp.Resources {
-			_ = addGroupConfig(values, r) // the caller notices the missing values
+			unread[r.ResourceName] = addGroupConfig(values, r) != nil
 		}
 	}
-	return values, nil
+	return values, unread, nil
 }

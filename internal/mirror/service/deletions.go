@@ -3,7 +3,6 @@ package service
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/metasync"
-	"github.com/chronik-stream/chronik/internal/mirror/source"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -45,7 +43,7 @@ func adoptable(img *metadata.Image, m *clusterv1.Mirror, selection mirror.Select
 // planDeletions extends the plan of a failback by what the other cluster has changed or deleted since its cutover. The
 // mirror adopts the entries that the other cluster has copied from here, so that they follow those changes. The ACLs of
 // the absent topics stay local.
-func planDeletions(img *metadata.Image, other *adminv1.DescribeCutoversResponse, absent []string, commands []*clusterv1.Command,
+func planDeletions(img *metadata.Image, other *adminv1.DescribeCutoversResponse, absent map[string]bool, commands []*clusterv1.Command,
 	result *adminv1.ReverseMirrorResponse,
 ) ([]*clusterv1.Command, error) {
 	m := result.GetMirror()
@@ -53,30 +51,27 @@ func planDeletions(img *metadata.Image, other *adminv1.DescribeCutoversResponse,
 	if err != nil {
 		return nil, err
 	}
-	adopts := func(e metadata.MirrorEntry) bool {
-		return adoptable(img, m, selection, e) && !slices.Contains(absent, e.LiteralTopic())
-	}
-	staysCutOver := slices.DeleteFunc(slices.Clone(result.GetCutOver()), func(name string) bool { return !img.TopicByName(name).MirroredBy(m) })
+	adopts := func(e metadata.MirrorEntry) bool { return adoptable(img, m, selection, e) && !absent[e.LiteralTopic()] }
+	staysCutOver := setOf(result.GetCutOver())
+	maps.DeleteFunc(staysCutOver, func(name string, _ bool) bool { return !img.TopicByName(name).MirroredBy(m) })
 	exempt := func(e metadata.MirrorEntry) bool {
-		return e.Group != "" && len(staysCutOver) > 0 || slices.Contains(staysCutOver, e.LiteralTopic())
+		return e.Group != "" && len(staysCutOver) > 0 || staysCutOver[e.LiteralTopic()]
 	}
-	show := func(message *clusterv1.MirrorEntry, format string) {
-		result.Deletions = append(result.Deletions, &adminv1.ReverseMirrorResponse_EntryChange{
-			Entry: message, Description: fmt.Sprintf(format, metadata.MirrorEntryOf(message)),
-		})
+	show := func(e metadata.MirrorEntry, format string) {
+		result.Deletions = append(result.Deletions, entryChange(format, e))
 	}
 	for _, message := range other.GetDeletedEntries() {
 		e := metadata.MirrorEntryOf(message)
 		switch _, exists := img.Entry(e); {
 		case e.Topic != "":
 			if t := img.TopicByName(e.Topic); t != nil && t.ID == e.SourceTopicID {
-				show(message, "the other cluster has deleted %v after its cutover; delete it here too, or its old records return; "+
+				show(e, "the other cluster has deleted %v after its cutover; delete it here too, or its old records return; "+
 					"only this cluster has them, and --save omits them, so keep the topic if any application needs them")
 			}
 		case adopts(e) && img.CopiesEntry(m, e) && !exempt(e):
-			show(message, removal)
+			show(e, removal)
 		case exists:
-			show(message, "the other cluster has deleted the %v, but the mirror does not copy that; delete it here too, or it returns")
+			show(e, "the other cluster has deleted the %v, but the mirror does not copy that; delete it here too, or it returns")
 		}
 	}
 	// A failback that is repeated after a timeout continues with the entries that the mirror does not own yet.
@@ -96,58 +91,6 @@ func planDeletions(img *metadata.Image, other *adminv1.DescribeCutoversResponse,
 		return commands, nil
 	}
 	return slices.Insert(commands, first, adoptions...), nil
-}
-
-// addCreations adds the entries that m creates here. other is nil in an undo, which also gets the entries that m removes.
-// The clusters do not always have a record of a deletion, so it names all ACLs and quotas that this cluster lacks.
-func addCreations(ctx context.Context, client *source.Client, img *metadata.Image, m *clusterv1.Mirror, plan *adminv1.ReverseMirrorResponse,
-	other *adminv1.DescribeCutoversResponse,
-) error {
-	topics, known := topicNames(slices.Concat(plan.GetTopics(), plan.GetStranded())), other.GetEntries()
-	selection, err := mirror.NewSelection(m)
-	if err != nil || len(topics) == 0 && !plan.GetRevertsSchemas() {
-		return err
-	}
-	creatable, deleted := mirror.Creatable(img, m, selection, topics), map[metadata.MirrorEntry]bool{}
-	for _, message := range known {
-		deleted[metadata.MirrorEntryOf(message)] = true
-	}
-	for _, claimant := range img.Mirrors() {
-		for _, e := range slices.AppendSeq(img.FormerEntries(claimant.GetName()), img.MirrorEntries(claimant.GetName())) {
-			deleted[e] = true
-		}
-	}
-	maps.DeleteFunc(deleted, func(e metadata.MirrorEntry, _ bool) bool { return !creatable(e) })
-	show := func(format string, e metadata.MirrorEntry) *adminv1.ReverseMirrorResponse_EntryChange {
-		return &adminv1.ReverseMirrorResponse_EntryChange{Entry: e.Message(), Description: fmt.Sprintf(format, e)}
-	}
-	values, err := metasync.ReadCopied(ctx, client, m, slices.Collect(maps.Keys(deleted)))
-	if err != nil { // the mirror may lack a permission that it gets later
-		for _, e := range slices.SortedFunc(maps.Keys(deleted), metadata.MirrorEntry.Compare) {
-			plan.Deletions = append(plan.Deletions, show("this cluster has deleted the %v since it was copied, and the mirror revives it if the other cluster has it", e))
-		}
-		plan.EntryChanges = append(plan.EntryChanges, &adminv1.ReverseMirrorResponse_EntryChange{
-			Description: metadata.Clip(fmt.Sprintf("the ACLs and quotas that the mirror adds are unknown: %v", source.Explain(err))),
-		})
-		return nil
-	}
-	for _, message := range known { // the source may not describe a group
-		values[metadata.MirrorEntryOf(message)] = mirror.Value{}
-	}
-	for _, e := range slices.SortedFunc(maps.Keys(values), metadata.MirrorEntry.Compare) {
-		switch {
-		case deleted[e]:
-			plan.Deletions = append(plan.Deletions, show(revival, e))
-		case creatable(e):
-			plan.EntryChanges = append(plan.EntryChanges, show("the mirror adds the %v, which only the other cluster has", e))
-		}
-	}
-	for _, e := range mirror.Removable(img, m, topics) {
-		if _, atSource := values[e]; !atSource && other == nil {
-			plan.Deletions = append(plan.Deletions, show(removal, e))
-		}
-	}
-	return nil
 }
 
 // wasDeleted reports whether the mirror's topic of this name was deleted after its cutover, and the name is free.

@@ -271,7 +271,7 @@ func (s *Service) addPreview(ctx context.Context, client *source.Client, img *me
 		return err
 	}
 	s.addSchemaChanges(ctx, client, img, m, plan)
-	return addCreations(ctx, client, img.WithoutCutovers(plan.GetSourceClusterId(), plan.GetSuperseded()), m, plan, other)
+	return addEntryDifferences(ctx, client, img.WithoutCutovers(plan.GetSourceClusterId(), plan.GetSuperseded()), m, plan, other.GetEntries())
 }
 
 // addEntryChanges finds the quotas and group properties that a failback adopts, and whose values the other cluster's replace.

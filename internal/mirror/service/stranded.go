@@ -51,7 +51,7 @@ func (s *Service) addUnrelated(
 	if err != nil {
 		return s.sourceError(m.GetName(), err)
 	}
-	copied, deleted := map[string]bool{}, map[string]bool{}
+	copied, deleted, superseded := map[string]bool{}, map[string]bool{}, setOf(result.GetSuperseded())
 	for _, message := range other.GetDeletedEntries() {
 		e := metadata.MirrorEntryOf(message)
 		if t := img.TopicByName(e.Topic); t != nil && t.ID == e.SourceTopicID {
@@ -63,9 +63,10 @@ func (s *Service) addUnrelated(
 	}
 	for _, name := range slices.Sorted(maps.Keys(listed)) {
 		switch id := listed[name]; {
-		case copied[name]:
-		case !selection.Topic(name):
+		case !selection.Topic(name) && (!copied[name] || !namesTopics && img.TopicByName(name) == nil):
+			delete(result.Skipped, name) // its exclusion is the remedy
 			result.Unselected = append(result.Unselected, name)
+		case copied[name]:
 		case !namesTopics && img.TopicByName(name) == nil && img.DeletedAfterCutover(m.GetName(), name, id[:]):
 			result.Skipped[name] = reasonDeleted(m.GetName(), name)
 		}
@@ -85,7 +86,7 @@ func (s *Service) addUnrelated(
 		case deleted[t.Name]:
 			result.Skipped[t.Name] = "the other cluster has recreated it; " + deleteObsolete
 			result.Stranded = append(result.Stranded, divergence(t, nil, nil))
-		case t.SeenFrom(other.GetClusterId()) != nil && !slices.Contains(result.GetSuperseded(), t.Name):
+		case t.SeenFrom(other.GetClusterId()) != nil && !superseded[t.Name]:
 			result.Skipped[t.Name] = reasonTookOver
 		default:
 			result.Skipped[t.Name] = "the other cluster has an unrelated topic of this name; if the applications use that one, " +

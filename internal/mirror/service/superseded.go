@@ -20,7 +20,7 @@ import (
 
 // findAbsent returns the topics that are cut over from the other cluster, and that it has excluded and no longer has. Without the
 // exclusion, the topic may only have been cleaned up there after a migration, while its applications run here.
-func findAbsent(ctx context.Context, client *source.Client, img *metadata.Image, other *adminv1.DescribeCutoversResponse) ([]string, error) {
+func findAbsent(ctx context.Context, client *source.Client, img *metadata.Image, other *adminv1.DescribeCutoversResponse) (map[string]bool, error) {
 	if len(other.GetMirrors()) != 1 || !other.GetMirrors()[0].GetClosed() {
 		return nil, nil // the other cluster has not taken over all topics
 	}
@@ -28,7 +28,7 @@ func findAbsent(ctx context.Context, client *source.Client, img *metadata.Image,
 	if err != nil {
 		return nil, err
 	}
-	var names, absent []string
+	var names []string
 	takenBack := takenBack(img, other)
 	for t := range img.Topics() {
 		if _, known := takenBack[t.Name]; !known && t.CutOverFrom(other.GetClusterId()) && excluded.Topic(t.Name) {
@@ -36,19 +36,18 @@ func findAbsent(ctx context.Context, client *source.Client, img *metadata.Image,
 		}
 	}
 	described, err := requestTopics(ctx, client, names)
+	absent := map[string]bool{}
 	for _, name := range names {
 		remote, listed := described[name]
 		original := img.TopicByName(name).SeenFrom(other.GetClusterId()).Mirror.GetSourceTopicId()
 		recreated := listed && remote.ErrorCode == 0 && len(original) > 0 && !bytes.Equal(remote.TopicID[:], original)
-		if recreated || remote.ErrorCode == kerr.UnknownTopicOrPartition.Code {
-			absent = append(absent, name)
-		}
+		absent[name] = recreated || remote.ErrorCode == kerr.UnknownTopicOrPartition.Code
 	}
 	return absent, err
 }
 
 // planSuperseded adds the commands that forget those cutovers, before the first reversal.
-func planSuperseded(img *metadata.Image, other *adminv1.DescribeCutoversResponse, absent []string, commands []*clusterv1.Command,
+func planSuperseded(img *metadata.Image, other *adminv1.DescribeCutoversResponse, absent map[string]bool, commands []*clusterv1.Command,
 	result *adminv1.ReverseMirrorResponse,
 ) []*clusterv1.Command {
 	first := slices.IndexFunc(commands, func(c *clusterv1.Command) bool { return c.GetReverseMirrorTopic() != nil })
@@ -69,7 +68,7 @@ func planSuperseded(img *metadata.Image, other *adminv1.DescribeCutoversResponse
 		case reversed[t.Name] || !t.CutOverFrom(other.GetClusterId()):
 		case takenBack[t.Name]:
 			result.Superseded, ids = append(result.Superseded, t.Name), append(ids, t.ID[:])
-		case slices.Contains(absent, t.Name):
+		case absent[t.Name]:
 			result.Superseded, local = append(result.Superseded, t.Name), append(local, t.ID[:])
 		default:
 			result.CutOver = append(result.CutOver, t.Name)

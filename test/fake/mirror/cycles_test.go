@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -232,5 +233,52 @@ func TestASecondFailbackAdvisesAResyncOfATopicThatWasRecreatedWithinTheLag(t *te
 		a.CreateTopic("orders", 1, -1)
 		plan := a.follow(b, "kept")
 		wantText(t, plan.GetSkipped(), `^map\[orders:it was recreated here.* run 'chronik-server mirror resync \S+ orders --accept'\]$`)
+	})
+}
+
+func TestTheUndoOfTheLastCutoverShowsTheGroupPropertiesThatItRemoves(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startProtectedPair(t)
+		for _, group := range []string{"kept", "retired"} {
+			a.setOffsetReset(group, "earliest")
+			b.awaitOffsetReset(group, "earliest")
+		}
+		b.failOver("kept", "orders")
+		a.setOffsetReset("retired", "")
+
+		plan, err := b.undo(false, "kept")
+		b.Must(err)
+		wantText(t, mirrors.Descriptions(plan.GetDeletions()), `^\[\]$`)
+		plan, err = b.undo(false)
+		b.Must(err)
+		wantText(t, mirrors.Descriptions(plan.GetDeletions()), `^\[the other cluster has deleted the property \S+ of group "retired", and the mirror removes it here\]$`)
+		_, err = b.undo(true)
+		b.Must(err)
+		b.awaitOffsetReset("retired", "")
+	})
+}
+
+func TestAFailbackDoesNotSkipADeletedTopicThatItExcludes(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startProtectedPair(t)
+		b.failOver("kept", "orders")
+		a.deleteTopic("orders")
+		m := &clusterv1.Mirror{Name: mirrorName, ExcludeTopics: []string{"orders"}}
+		plan, err := mirrors.Reverse(a.Ctx, a.Kafka, &adminv1.ReverseMirrorRequest{Mirror: m})
+		a.Must(err)
+		wantText(t, fmt.Sprint(plan.GetSkipped(), plan.GetUnselected()), `^map\[\] \[orders\]$`)
+	})
+}
+
+func TestAnUndoShowsANamedTopicThatTheSourceHasRecreated(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startProtectedPair(t)
+		b.failOver("kept", "orders")
+		b.Produce("orders", 0, "drill")
+		a.deleteTopic("orders")
+		a.CreateTopic("orders", 1, -1)
+		plan, err := b.undo(false, "orders")
+		b.Must(err)
+		wantText(t, b.losses(plan, losses.Open), `orders-0 loses \[drill\]`)
 	})
 }

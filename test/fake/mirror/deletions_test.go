@@ -27,11 +27,16 @@ func (c *cluster) setOffsetReset(group, value string) {
 	c.setGroupConfig(group, offsetReset, value)
 }
 
+// setGroupConfig deletes the property if the value is empty.
 func (c *cluster) setGroupConfig(group, name, value string) {
 	c.T.Helper()
+	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value}
+	if value == "" {
+		change.Op, change.Value = kmsg.IncrementalAlterConfigOpDelete, nil
+	}
 	resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{change},
 	}}}).RequestWith(c.Ctx, c.Kafka)
 	c.Must(err)
 	c.Must(kerr.ErrorForCode(resp.Resources[0].ErrorCode))

@@ -158,6 +158,6 @@ func TestAFailbackReportsThatItCannotListTheACLsThatItAdds(t *testing.T) {
 		m.Quotas = true
 		plan, err := mirrors.Reverse(a.Ctx, a.Kafka, &adminv1.ReverseMirrorRequest{Mirror: m})
 		a.Must(err)
-		wantText(t, mirrors.Descriptions(plan.GetEntryChanges()), `the ACLs and quotas that the mirror adds are unknown: .*grant DESCRIBE_CONFIGS`)
+		wantText(t, mirrors.Descriptions(plan.GetEntryChanges()), `the ACLs and quotas that the mirror adds or removes are unknown: .*grant DESCRIBE_CONFIGS`)
 	})
 }
