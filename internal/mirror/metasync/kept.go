@@ -12,13 +12,13 @@ import (
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
-// readKept returns where the source's logs stop having the mirrored records, if that is below their failover points. The
+// readKept returns where the source's logs stop having the mirrored records, if that is below their cutover points. A
 // disaster may have cost it the ends of its logs, and later writes then reuse those offsets.
 func (p *pass) readKept(ctx context.Context, topics []*metadata.Topic, ends map[string]*sourceEnds) (map[string]map[int32]int64, error) {
 	var req kadm.OffsetForLeaderEpochRequest
 	for _, t := range topics {
 		e := ends[t.Name]
-		if t.Mirror.GetState() != stateFailedOver || e.err != nil || mirror.FailedBack(t, e.Ends) {
+		if e.err != nil || mirror.FailedBack(t, e.Ends) {
 			continue
 		}
 		for i, end := range e.Ends[:min(len(e.Ends), len(t.Partitions))] {
@@ -55,7 +55,7 @@ func (p *pass) readKept(ctx context.Context, topics []*metadata.Topic, ends map[
 	return kept, err
 }
 
-// sharedEnd limits the end of a leader epoch at the source to its end here. If the source lacks the epoch of the failover point,
+// sharedEnd limits the end of a leader epoch at the source to its end here. If the source lacks the epoch of the cutover point,
 // an earlier leader has returned, and it may have records that its successor had replaced. After an error, it returns the source's end.
 func (p *pass) sharedEnd(ctx context.Context, t *metadata.Topic, e kadm.OffsetForLeaderEpoch) (int64, error) {
 	local := t.Partitions[e.Partition]
@@ -75,7 +75,7 @@ func (p *pass) sharedEnd(ctx context.Context, t *metadata.Topic, e kadm.OffsetFo
 	return min(e.EndOffset, ends[0]), nil
 }
 
-// addReverted lowers kept for the source's logs that end below their failover points. A disk from a snapshot uses its
+// addReverted lowers kept for the source's logs that end below their cutover points. A disk from a snapshot uses its
 // leader epochs again, so only the timestamps reveal the records that were written after the copy was last complete.
 // Other logs are not searched, because a producer's clock may be ahead.
 func (p *pass) addReverted(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic,
@@ -85,7 +85,7 @@ func (p *pass) addReverted(ctx context.Context, topics []*metadata.Topic, listed
 	var short []*metadata.Topic
 	for _, t := range topics {
 		e := ends[t.Name]
-		if t.Mirror.GetState() != stateFailedOver || e.err != nil || mirror.FailedBack(t, e.Ends) {
+		if e.err != nil || mirror.FailedBack(t, e.Ends) {
 			continue
 		}
 		after := map[int]int64{}

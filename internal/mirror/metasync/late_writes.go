@@ -28,7 +28,7 @@ const (
 type lateWrites struct {
 	offsets    int64
 	recreated  bool
-	shortened  bool // the source has lost records below a failover point
+	shortened  bool // the source has lost records below a cutover point
 	failedBack bool
 	// irreversible is set if the source cannot run 'mirror reverse'.
 	irreversible bool
@@ -282,6 +282,9 @@ func (p *pass) noteLateWrites() {
 		message := fmt.Sprintf("the source's end offsets have risen by %d since the promotion, and those records are not copied; "+
 			"move its producers to this cluster", n)
 		switch {
+		case t.Mirror.GetState() != stateFailedOver && p.lateWrites[t.ID].shortened:
+			message = fmt.Sprintf("the source has lost the end of its log since the promotion, and has written %s in its place, which are not "+
+				"copied; move its producers to this cluster, and find the records with 'chronik-server mirror verify'", client.Plural(n, "offset"))
 		case t.Mirror.GetState() != stateFailedOver:
 		case p.lateWrites[t.ID].irreversible:
 			message = p.lateWrites[t.ID].savingRemedy()

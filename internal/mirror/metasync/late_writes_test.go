@@ -23,6 +23,10 @@ import (
 // failOverAt fails over all topics, and opens the only partition of one.
 func (r *rig) failOverAt(topic string, point *clusterv1.MirrorPoint) {
 	r.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+	r.sealAt(topic, point)
+}
+
+func (r *rig) sealAt(topic string, point *clusterv1.MirrorPoint) {
 	t := r.image().TopicByName(topic)
 	r.command(&clusterv1.Command{Kind: &clusterv1.Command_ReportMirror{ReportMirror: &clusterv1.ReportMirror{
 		BrokerId: 1, Partitions: []*clusterv1.ReportMirror_Partition{{
@@ -262,4 +266,21 @@ func TestOnlyALostSourceHidesLateWritesWithoutANote(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLateWritesBelowThePointOfAPromotionAreReported(t *testing.T) {
+	onRig(t, &clusterv1.Mirror{}, func(r *rig) {
+		r.produce("a", 3)
+		r.pass()
+		r.change(promote)
+		r.passes()
+		r.sealAt("a", &clusterv1.MirrorPoint{Offset: 3})
+		r.must(r.source.MoveTopicPartition("a", 0, 0))
+		r.wantNoNote(r.pass(), "LATE_WRITES")
+
+		on(r, func(req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
+			return logEndResponse(req, epochEnds{{LeaderEpoch: 0, EndOffset: 1}})
+		})
+		r.wantNote(r.pass(), "LATE_WRITES a: the source has lost the end of its log since the promotion, and has written 2 offsets")
+	}, kfake.SeedTopics(1, "a"))
 }
