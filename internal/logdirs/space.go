@@ -171,7 +171,12 @@ func (d *space) checkCopies(total, free int64) {
 	if reserve < 0 {
 		reserve = min(total/10, 10<<30)
 	}
-	d.copyRoom.Store(new(max(free-reserve, 0)))
+	// A disk that lacks space rejects the copies whatever their reserve is. A full one has released its own reserve, which counts as free.
+	room := max(free-max(reserve, int64(storage.LowSpace(uint64(total)))), 0)
+	if d.reserve.Full() {
+		room = 0
+	}
+	d.copyRoom.Store(&room)
 	d.limitCopies(free, reserve)
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
@@ -338,5 +339,27 @@ func TestAnUndoComparesTheCompactedLogOfTheSourceWithTheFreeSpace(t *testing.T) 
 		if nodes := nodesWithoutRoom(); len(nodes) != 1 {
 			t.Errorf("the log is as large as the disk, but the nodes without room are %v", nodes)
 		}
+	})
+}
+
+func TestAFullDiskHasNoRoomForAnUndoWithoutAReserve(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		const capacity = 32 << 20
+		o := testcluster.Options{Capacity: capacity, Properties: map[string]string{"mirror.disk.reserve.bytes": "0"}}
+		src, dst := startPair(t, testcluster.Options{}, o)
+		src.CreateTopic("compacted", 1, -1, "cleanup.policy=compact")
+		src.produceBulk("compacted", 0, 1)
+		dst.mirrorAll()
+		awaitSameOffsets(src, dst, "compacted")
+		dst.failOver("compacted")
+		dst.CreateTopic("local", 1, -1)
+		producer := dst.NewClient(kgo.RecordRetries(1), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		dst.Await("a full disk", func() bool {
+			return producer.ProduceSync(dst.Ctx, &kgo.Record{Topic: "local", Value: make([]byte, 512<<10)}).FirstErr() != nil
+		})
+		dst.Await("a plan without room", func() bool {
+			plan, err := dst.undo(false)
+			return err == nil && len(plan.GetTopics()[0].GetNodesWithoutRoom()) == 1
+		})
 	})
 }
