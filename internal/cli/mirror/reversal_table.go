@@ -263,9 +263,13 @@ func (l loss) lossLines() (lines []string) {
 		lines = append(lines, fmt.Sprintf("the loss includes %s below the cut, which the other cluster has %s", client.Plural(l.Removed, "record"), cause))
 	}
 	for _, txn := range l.Records.Transactions {
-		if txn.Here == losses.Committed && txn.Records > 0 {
+		if txn.Here.MayBeCommitted() && txn.There != losses.Committed && txn.Records > 0 {
 			lines = append(lines, fmt.Sprintf("the loss includes %s below the cut: %s", client.Plural(txn.Records, "record"), transactionText(txn)))
 		}
+	}
+	if n := l.Records.Unknown; n > 0 {
+		lines = append(lines, fmt.Sprintf("the loss includes %s of transactions whose markers repair-log may have removed; "+
+			"check their outcome before you replay them", client.Plural(n, "record")))
 	}
 	if n := l.Records.Uncommitted; n > 0 {
 		lines = append(lines, fmt.Sprintf("open transactions have %s after the cut, which are neither counted nor saved", client.Plural(n, "record")))
@@ -296,6 +300,7 @@ func (l loss) revivalLines() (lines []string) {
 		case txn.Here == losses.Committed:
 		case txn.There == losses.Committed:
 			lines = append(lines, fmt.Sprintf("revives %s: %s", records, transactionText(txn)))
+		case txn.Here == losses.Unknown:
 		case txn.There == losses.Open:
 			lines = append(lines, fmt.Sprintf("may revive %s: %s", records, transactionText(txn)))
 		case txn.Records > 0:

@@ -39,6 +39,8 @@ type Records struct {
 	Lost int64 `json:"lost"`
 	// Tombstones counts those among the lost records. In a compacted topic, their keys return.
 	Tombstones int64 `json:"lostTombstones"`
+	// Unknown counts those among the lost records whose transaction may have lost its marker.
+	Unknown int64 `json:"lostWithUnknownOutcome"`
 	// Revived counts the records below the cut whose transaction only the other cluster has committed.
 	Revived int64 `json:"revived"`
 	// Uncommitted counts the discarded records of open transactions.
@@ -105,10 +107,14 @@ func (p *Partition) Read(ctx context.Context, save func(*kgo.Record) error) (*Re
 	}
 	slices.SortFunc(result.Transactions, func(a, b *Transaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 	err = p.Local.records(ctx, max(from, p.Start), p.End, func(b record.Batch, r *kgo.Record) error {
-		if !p.count(result, all.of(b), r.Offset) {
+		t := all.of(b)
+		if !p.count(result, t, r.Offset) {
 			return nil
 		}
 		result.Lost++
+		if t != nil && t.Here == Unknown {
+			result.Unknown++
+		}
 		if r.Value == nil {
 			result.Tombstones++
 		}
@@ -125,7 +131,7 @@ func (p *Partition) count(result *Records, t *Transaction, offset int64) (lost b
 		if t != nil && t.Here == Open {
 			result.Uncommitted++
 		}
-		return t == nil || t.Here == Committed
+		return t == nil || t.Here.MayBeCommitted()
 	case t == nil || !t.spans(p.Cut):
 		return false
 	}
@@ -153,7 +159,7 @@ func (p *Partition) committedBelowCut(ctx context.Context, from, to int64, read 
 	}
 	return p.Local.records(ctx, from, to, func(b record.Batch, r *kgo.Record) error {
 		t, spanning := all.of(b), read.all.of(b)
-		if t != nil && t.Here != Committed || spanning != nil && spanning.hides() {
+		if t != nil && !t.Here.MayBeCommitted() || spanning != nil && spanning.hides() {
 			return nil
 		}
 		return save(r)

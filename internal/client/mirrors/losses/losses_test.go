@@ -16,8 +16,8 @@ import (
 )
 
 // logOf returns a log with one batch for each word: "v" for a record, "-" for a tombstone, "1v" for a record in a
-// transaction of producer 1, "1+" and "1!" for its commit and abort markers, and "_" for a compacted offset. "k=v"
-// has the key k. Each read returns two batches and a part of the next.
+// transaction of producer 1, "1+" and "1!" for its commit and abort markers, "_" for a compacted offset, and "?" for a
+// placeholder. "k=v" has the key k. Each read returns two batches and a part of the next.
 func logOf(t *testing.T, text string) Log {
 	var batches []record.Batch
 	for offset, word := range strings.Fields(text) {
@@ -41,6 +41,8 @@ func logOf(t *testing.T, text string) Log {
 			t.Fatal(err)
 		case word == "_":
 			continue
+		case word == "?":
+			b = record.Empty(int64(offset), int64(offset), 0)
 		case word == "+" || word == "!":
 			b = record.NewMarker(builder.ProducerID, 0, record.Marker{Commit: word == "+"}, 1)
 		}
@@ -444,5 +446,14 @@ func TestSavedRecordsKeepTimestampsBeyondTheRangeOfNanoseconds(t *testing.T) {
 	})
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got timestamps %v and error %v, want %v", got, err, want)
+	}
+}
+
+func TestATransactionThatMayHaveLostItsMarkerIsSaved(t *testing.T) {
+	p := partitionOf(t, "1a 2b", "1c ? 2! 3d", "1! 2!")
+	var saved string
+	got, err := p.Read(t.Context(), collect(&saved))
+	if err != nil || saved != "ac" || got.Lost != 2 || got.Unknown != 2 || got.Uncommitted != 1 {
+		t.Errorf("saved %q with %+v and the error %v, want 2 lost records of an unknown outcome, and 1 uncommitted one", saved, got, err)
 	}
 }

@@ -16,7 +16,12 @@ const (
 	Open      Outcome = "open"
 	Committed Outcome = "committed"
 	Aborted   Outcome = "aborted"
+	// Unknown is an open transaction whose marker may have been among the records that repair-log has removed.
+	Unknown Outcome = "unknown"
 )
+
+// MayBeCommitted reports whether the transaction's records must be saved.
+func (o Outcome) MayBeCommitted() bool { return o == Committed || o == Unknown }
 
 // Transaction is the part of a transaction in one partition.
 type Transaction struct {
@@ -36,7 +41,7 @@ func (t *Transaction) spans(cut int64) bool {
 }
 
 // hides reports whether the truncation makes the committed records of a transaction that spans the cut unreadable.
-func (t *Transaction) hides() bool { return t.Here == Committed && t.There != Committed }
+func (t *Transaction) hides() bool { return t.Here.MayBeCommitted() && t.There != Committed }
 
 // transactions has each producer's transactions in offset order. It omits those that are committed on one side
 // of the cut, because their records count like those outside of transactions.
@@ -72,6 +77,10 @@ func (p *Partition) transactions(ctx context.Context, from, to int64) (transacti
 			break
 		}
 		switch t := open[b.ProducerID()]; {
+		case b.Count() == 0 && b.ProducerID() < 0: // compaction leaves no placeholder after a transaction that stays open
+			for _, t := range open {
+				t.Here = Unknown
+			}
 		case b.IsControl() && t != nil:
 			t.marker = b.BaseOffset()
 			t.Here, err = outcomeOf(b)
