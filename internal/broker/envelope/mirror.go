@@ -190,6 +190,7 @@ func (c *call) planReversal(topics []string, plan func() ([]*clusterv1.Command, 
 	result.Reversed, result.LocalOnly = slices.DeleteFunc(result.Reversed, c.hidesTopic), slices.DeleteFunc(result.LocalOnly, c.hidesTopic)
 	result.Stranded, result.Unselected = slices.DeleteFunc(result.Stranded, hidden), slices.DeleteFunc(result.Unselected, c.hidesTopic)
 	result.Superseded, result.CutOver = slices.DeleteFunc(result.Superseded, c.hidesTopic), slices.DeleteFunc(result.CutOver, c.hidesTopic)
+	result.Unprotected = slices.DeleteFunc(result.Unprotected, c.hidesTopic)
 	maps.DeleteFunc(result.Skipped, func(name, _ string) bool { return c.hidesTopic(name) })
 	result.RevertedGroups, result.ActiveGroups = c.maskGroups(result.RevertedGroups), c.maskGroups(result.ActiveGroups)
 	result.KeptGroups, result.UndecidedGroups = c.maskGroups(result.KeptGroups), c.maskGroups(result.UndecidedGroups)

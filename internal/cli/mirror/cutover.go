@@ -351,12 +351,8 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 			c.warnOfDeadLetters(ctx, slices.DeleteFunc(copies(all), func(name string) bool { return slices.Contains(topics, name) }))
 			c.warnOfOpenMirror(ctx, name, action)
 		}
-		if left := inStates(m, mirrors.Truncating); len(left) > 0 {
-			return command.NotFoundf("still being truncated: %s; repeat the command when 'chronik-server mirror describe' shows that this has ended",
-				client.Some(left))
-		}
-		if left := slices.DeleteFunc(m.Topics, mirrors.Topic.Writable); len(left) > 0 {
-			return command.NotFoundf("still read-only: %s; resume and promote, or fail over", client.Some(topicNames(left)))
+		if err := checkWritable(m, action); err != nil {
+			return err
 		}
 		if len(topics) == 0 && m.HiddenReadOnlyTopics > 0 {
 			return command.NotFoundf("still read-only: %s on which you lack DESCRIBE permission; repeat the command to check again",
@@ -368,6 +364,22 @@ func (c *connection) cutOver(cmd *cobra.Command, name string, topics []string, a
 		}
 		return nil
 	})
+}
+
+// checkWritable returns an error if a cutover has left topics read-only.
+func checkWritable(m mirrors.Mirror, action clusterv1.ChangeMirror_Action) error {
+	if left := inStates(m, mirrors.Truncating); len(left) > 0 {
+		return command.NotFoundf("still being truncated: %s; repeat the command when 'chronik-server mirror describe' shows that this has ended",
+			client.Some(left))
+	}
+	left := topicNames(slices.DeleteFunc(m.Topics, mirrors.Topic.Writable))
+	switch {
+	case len(left) == 0:
+		return nil
+	case action == clusterv1.ChangeMirror_ACTION_FAILOVER: // they were being truncated when it started
+		return command.NotFoundf("still read-only: %s; repeat the command", client.Some(left))
+	}
+	return command.NotFoundf("still read-only: %s; resume and promote, or fail over", client.Some(left))
 }
 
 // warnOfOmissions repeats the notes about what is not copied, because they end with the cutover. It skips those in warned.

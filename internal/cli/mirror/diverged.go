@@ -64,7 +64,8 @@ func findDiverged(ctx context.Context, topics []*adminv1.ReverseMirrorResponse_T
 }
 
 const unreadableRemedy = "a log or a tiered object is corrupt or unavailable; " +
-	"follow the advice of 'chronik-server cluster status' in both clusters, or name the other topics"
+	"follow the advice of 'chronik-server cluster status' in both clusters, or name the other topics; repair-log leaves a gap that a reversal " +
+	"does not fill below the cut, so run 'mirror verify' before the next cutover, and delete a copy that lacks records to copy it again"
 
 func unreadable(err error) bool {
 	return errors.Is(err, kerr.CorruptMessage) || errors.Is(err, kerr.KafkaStorageError)

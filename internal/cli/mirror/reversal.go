@@ -239,9 +239,12 @@ func (r *reverser) warnOfOmissions(name string, plan *adminv1.ReverseMirrorRespo
 			"patterns it could take; a mirror that reverses it inherits its patterns, and protects no new topics either; select them with --topics, or afterward with 'chronik-server mirror alter %[1]s --topics'", name))
 	}
 	if topics := plan.GetCutOver(); len(topics) > 0 {
-		r.Warn(fmt.Sprintf("these topics stay cut over to this cluster, and the other cluster lacks their newer records: %s; meanwhile their ACLs, "+
-			"the subjects without a topic and deleted group properties do not follow that cluster; to keep this cluster's records, finish this command "+
-			"with --accept, then reverse and promote these topics there, and repeat this command; to discard them, name the topics in 'chronik-server mirror undo %s', which shows them",
+		r.Warn(fmt.Sprintf("these topics stay cut over to this cluster: %s; meanwhile their ACLs, the subjects without a topic and deleted "+
+			"group properties do not follow the other cluster", client.Some(topics)))
+	}
+	if topics := plan.GetUnprotected(); len(topics) > 0 {
+		r.Warn(fmt.Sprintf("these topics accept writes in both clusters: %s; to keep this cluster's records, finish this command with --accept, "+
+			"and then reverse the topics there; to discard them, name the topics in 'chronik-server mirror undo %s', which shows them",
 			client.Some(topics), name))
 	}
 	if topics := plan.GetSuperseded(); len(topics) > 0 {
@@ -505,7 +508,7 @@ func (r *reverser) checkRoom(topics []*adminv1.ReverseMirrorResponse_Topic) erro
 	}
 	slices.Sort(nodes)
 	problem := fmt.Sprintf("the compacted logs of %s must be emptied and copied again, but node %s has too little disk space for that; "+
-		"add space, or lower mirror.disk.reserve.bytes with 'chronik-server config set'", client.Some(names), client.IDs(slices.Compact(nodes)))
+		"add space or, unless the disk is nearly full, lower mirror.disk.reserve.bytes with 'chronik-server config set'", client.Some(names), client.IDs(slices.Compact(nodes)))
 	if r.undo && r.accept {
 		return errors.New("nothing was changed: " + problem)
 	}

@@ -145,9 +145,11 @@ func TestGroupsThatAPlanHasNotComparedAreUnknown(t *testing.T) {
 func TestAFailbackWarnsOfTheCutoversThatItKeepsAndForgets(t *testing.T) {
 	var stderr strings.Builder
 	r := &reverser{connection: &connection{&command.Client{Globals: &command.Globals{Env: &command.Env{Err: &stderr}}}}}
-	r.warnOfOmissions("standby", &adminv1.ReverseMirrorResponse{CutOver: []string{"kept"}, Superseded: []string{"excluded"}})
+	r.warnOfOmissions("standby", &adminv1.ReverseMirrorResponse{
+		CutOver: []string{"kept", "outdated"}, Unprotected: []string{"outdated"}, Superseded: []string{"excluded"},
+	})
 	for _, want := range []string{
-		"lacks their newer records: kept;", "finish this command with --accept, then reverse and promote these topics there",
+		"stay cut over to this cluster: kept, outdated;", "in both clusters: outdated; to keep this cluster's records, finish this command with --accept",
 		"has taken them back or excluded them: excluded;",
 	} {
 		if !strings.Contains(stderr.String(), want) {

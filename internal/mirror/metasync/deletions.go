@@ -37,7 +37,7 @@ func (p *pass) noteDeletedTopics() {
 		}
 		if !p.deletedOnBoth[e] {
 			p.notes.add(note{kind: kindDeleted, topic: e.Topic, message: "it was deleted here after its cutover, so the source's topic " +
-				"is not copied again; delete it at the source unless you need its records, or copy it with 'chronik-server mirror resync'"})
+				"is not copied again; copy it with 'chronik-server mirror resync', or delete it at the source if no application needs its records"})
 		}
 	}
 }

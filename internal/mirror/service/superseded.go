@@ -58,6 +58,10 @@ func planSuperseded(img *metadata.Image, other *adminv1.DescribeCutoversResponse
 	for _, t := range result.GetTopics() {
 		reversed[t.GetName()] = true
 	}
+	writableThere := map[string]bool{}
+	for _, remote := range other.GetTopics() {
+		writableThere[remote.GetName()] = isCutOver(remote) && !remote.GetFormer()
+	}
 	insert := func(c *clusterv1.AdoptMirrorEntries) {
 		c.Mirror = result.GetMirror().GetName()
 		commands = slices.Insert(commands, first, &clusterv1.Command{Kind: &clusterv1.Command_AdoptMirrorEntries{AdoptMirrorEntries: c}})
@@ -72,6 +76,9 @@ func planSuperseded(img *metadata.Image, other *adminv1.DescribeCutoversResponse
 			result.Superseded, local = append(result.Superseded, t.Name), append(local, t.ID[:])
 		default:
 			result.CutOver = append(result.CutOver, t.Name)
+			if writableThere[t.Name] {
+				result.Unprotected = append(result.Unprotected, t.Name)
+			}
 		}
 	}
 	for batch := range slices.Chunk(ids, entriesPerCommand) {

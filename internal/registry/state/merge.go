@@ -448,6 +448,10 @@ func (m *merger) noteDeleted() {
 	for mark := range m.from.copies.under("") {
 		if m.isDeletedAfterCutover(mark.subject) {
 			text := fmt.Sprintf("the source has deleted subject %q after its cutover; delete it here too, or it returns", mark.subject)
+			if m.Claim(mark.subject) == LocalClaim {
+				text = fmt.Sprintf("the source has deleted subject %q after its cutover, but the records of its topic here need it; "+
+					"delete it only after that topic", mark.subject)
+			}
 			m.Notes = append(m.Notes, text)
 			if !m.More { // a preview collects the changes of all batches
 				m.Changes = append(m.Changes, text)

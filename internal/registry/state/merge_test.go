@@ -216,6 +216,7 @@ func TestAFailbackNotesASubjectThatTheOtherClusterHasDeleted(t *testing.T) {
 	b.remove("s", 1, false, true)
 	a.register("late", "y")
 	wantFindings(t, a.mirror(b, Unclaimed, true).Notes, `the source has deleted subject "s"`, `subject "late" exists only here`)
+	wantFindings(t, a.mirror(b, LocalClaim, true).Notes, `its topic here need it; delete it only after that topic`)
 	a.want("late/1=2 s/1=1")
 	a.remove("s", 1, false, true)
 	wantFindings(t, a.mirror(b, Unclaimed, true).Notes, `subject "late" exists only here`)

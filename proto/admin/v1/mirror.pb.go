@@ -1346,6 +1346,8 @@ type ReverseMirrorResponse struct {
 	Superseded []string `protobuf:"bytes,58,rep,name=superseded,proto3" json:"superseded,omitempty"`
 	// The other topics that stay cut over from the other cluster. Only in a failback.
 	CutOver []string `protobuf:"bytes,59,rep,name=cut_over,json=cutOver,proto3" json:"cut_over,omitempty"`
+	// Those of cut_over that the other cluster has not made copies again, and that accept writes there too.
+	Unprotected []string `protobuf:"bytes,60,rep,name=unprotected,proto3" json:"unprotected,omitempty"`
 	// The quotas and group properties whose values the other cluster's replace. Only without accept.
 	EntryChanges  []*ReverseMirrorResponse_EntryChange `protobuf:"bytes,46,rep,name=entry_changes,json=entryChanges,proto3" json:"entry_changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1539,6 +1541,13 @@ func (x *ReverseMirrorResponse) GetSuperseded() []string {
 func (x *ReverseMirrorResponse) GetCutOver() []string {
 	if x != nil {
 		return x.CutOver
+	}
+	return nil
+}
+
+func (x *ReverseMirrorResponse) GetUnprotected() []string {
+	if x != nil {
+		return x.Unprotected
 	}
 	return nil
 }
@@ -2756,7 +2765,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\n" +
 	"SavedTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
-	"\blog_ends\x18\x02 \x03(\x03R\alogEnds\"\xa9\x0e\n" +
+	"\blog_ends\x18\x02 \x03(\x03R\alogEnds\"\xcb\x0e\n" +
 	"\x15ReverseMirrorResponse\x122\n" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12E\n" +
 	"\x06topics\x18\x02 \x03(\v2-.chronik.admin.v1.ReverseMirrorResponse.TopicR\x06topics\x12\x1a\n" +
@@ -2787,7 +2796,8 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\n" +
 	"superseded\x18: \x03(\tR\n" +
 	"superseded\x12\x19\n" +
-	"\bcut_over\x18; \x03(\tR\acutOver\x12X\n" +
+	"\bcut_over\x18; \x03(\tR\acutOver\x12 \n" +
+	"\vunprotected\x18< \x03(\tR\vunprotected\x12X\n" +
 	"\rentry_changes\x18. \x03(\v23.chronik.admin.v1.ReverseMirrorResponse.EntryChangeR\fentryChanges\x1a\xfa\x03\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +

@@ -282,3 +282,22 @@ func TestAnUndoShowsANamedTopicThatTheSourceHasRecreated(t *testing.T) {
 		wantText(t, b.losses(plan, losses.Open), `orders-0 loses \[drill\]`)
 	})
 }
+
+func TestAFailbackInStagesNamesOnlyTheTopicsThatAreWritableInBothClusters(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startProtectedPair(t)
+		b.failOver("kept", "orders")
+		reverse := func(c *cluster, topic string, accept bool) string {
+			plan, err := mirrors.Reverse(c.Ctx, c.Kafka, &adminv1.ReverseMirrorRequest{Mirror: everything(), Topics: []string{topic}, Accept: accept})
+			c.Must(err)
+			return fmt.Sprint(plan.GetCutOver(), plan.GetUnprotected())
+		}
+		reverse(a, "kept", true)
+		a.awaitTruncated("kept")
+		a.change(clusterv1.ChangeMirror_ACTION_PROMOTE, "kept")
+		a.awaitWritable("kept")
+		wantText(t, reverse(a, "orders", false), `^\[kept\] \[kept\]$`)
+		reverse(b, "kept", true)
+		wantText(t, reverse(a, "orders", false), `^\[kept\] \[\]$`)
+	})
+}
