@@ -227,6 +227,9 @@ func (m *Manager) truncateForFailback(partitions ...*Partition) {
 		}
 		if cut.Err != nil {
 			err := fmt.Errorf("cannot truncate %s-%d for a failback: %w", p.Topic, p.Index, cut.Err)
+			if errors.Is(cut.Err, storage.ErrCorrupt) {
+				err = fmt.Errorf("%w; restart this node, so that it repairs the records from the other cluster", err)
+			}
 			m.opts.Logger.Error("partition is offline", "topic", p.Topic, "partition", p.Index, "error", err)
 			p.fail(err)
 			continue
