@@ -173,6 +173,17 @@ func (s *Schema) Reduced() string {
 	return s.Normalized()
 }
 
+// Encoding is like Reduced, but also omits the common annotations that affect neither the bytes nor the names in a record.
+func (s *Schema) Encoding() string {
+	switch p := s.parsed.(type) {
+	case *avro.Schema:
+		return string(p.Encoding())
+	case *protobuf.Schema:
+		return p.Encoding()
+	}
+	return s.Reduced()
+}
+
 // Reprints reports whether a schema is what a registry may store for another one, which it has received as sent.
 func (s *Schema) Reprints(other *Schema, sent string) bool {
 	switch {

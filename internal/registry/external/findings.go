@@ -32,18 +32,19 @@ type findings struct {
 	// shrunk is set if the topic has lost records, whose IDs only these findings may still have.
 	shrunk bool
 
-	maxID     int32
-	ids       map[string][]int32 // by subject
-	replaced  bool               // the registry is empty, and may have had schemas in a deleted topic
-	contexts  bool               // the topic has schemas in named contexts
-	trimmed   bool               // the topic has lost its first records
-	misplaced bool               // see schemalog.Log.Misplaced
-	shadowed  map[int32][]string // the IDs that have another schema in a named context, with the names of its subjects
-	conflicts []int32            // the IDs with two meanings
-	contested []versionKey       // the versions with two IDs
-	missing   []int32            // the IDs that a copy would add
-	stranded  []int32            // the IDs that a copy would skip
-	late      []versionKey       // the versions that a copy would add, although the registry has their IDs
+	maxID      int32
+	ids        map[string][]int32 // by subject
+	replaced   bool               // the registry is empty, and may have had schemas in a deleted topic
+	contexts   bool               // the topic has schemas in named contexts
+	trimmed    bool               // the topic has lost its first records
+	misplaced  bool               // see schemalog.Log.Misplaced
+	shadowed   map[int32][]string // the IDs that have another schema in a named context, with the names of its subjects
+	conflicts  []int32            // the IDs with two meanings
+	contested  []versionKey       // the versions with two IDs
+	missing    []int32            // the IDs that a copy would add
+	stranded   []int32            // the IDs that a copy would skip
+	late       []versionKey       // the versions that a copy would add, although the registry has their IDs
+	duplicates []versionKey       // the live versions that a copy would skip, because their IDs have another meaning in the topic
 	// awaited has the versions that a copy would add, by their subject and by its aliases.
 	awaited map[string][]awaitedVersion
 }
@@ -90,7 +91,7 @@ func (f *findings) reserve(id int32) {
 // find follows the rules of a copy, so that a subject waits only for a copy that can add to it.
 func (g *Guard) find(t *metadata.Topic, current *state.State) *findings {
 	f := &findings{topic: t.ID, state: current, maxID: g.replay.log.HighestID(), ids: map[string][]int32{}, awaited: map[string][]awaitedVersion{}}
-	f.trimmed, f.shadowed = g.replay.log.Trimmed > 0, g.findShadowed(current)
+	f.trimmed, f.shadowed, f.duplicates = g.replay.log.Trimmed > 0, g.findShadowed(current), g.findDuplicates(current)
 	f.misplaced, f.contexts = g.replay.log.Misplaced() > 0, len(g.replay.log.ForeignVersions()) > 0
 	f.replaced = current.Usage().Versions == 0 && g.image.Load().FirstRegistryEpoch() > 0
 	f.maxID = max(f.maxID, g.orphaned.Load())
@@ -216,6 +217,19 @@ func (g *Guard) findShadowed(current *state.State) map[int32][]string {
 	return shadowed
 }
 
+// findDuplicates omits the versions that an operator has added with a new ID, under their former number or another.
+func (g *Guard) findDuplicates(current *state.State) (lacking []versionKey) {
+	for _, v := range g.replay.log.Duplicates() {
+		replaces := func(ours *state.Version) bool {
+			return ours.Number == v.Number && ours.ID != v.ID || g.same(current, current.SchemaOf(ours), v.Schema)
+		}
+		if !v.Deleted && !slices.ContainsFunc(current.Versions(v.Subject, state.All), replaces) {
+			lacking = append(lacking, keyOf(v))
+		}
+	}
+	return lacking
+}
+
 // skipDependents adds the versions to skipped whose direct or indirect references the registry would resolve differently.
 func (g *Guard) skipDependents(current *state.State, versions []*schemalog.Version, skipped map[versionKey]bool) {
 	differs := func(r schema.Reference) bool {
@@ -287,6 +301,10 @@ func (g *Guard) describe(t *metadata.Topic, f *findings) string {
 	if len(f.contested) > 0 {
 		problems = append(problems, fmt.Sprintf("the schema registry and topic %s have different IDs for %s; "+
 			`follow "Resolve conflicting versions" in %s`, g.o.Topic, describeVersions(f.contested), manualPage))
+	}
+	if len(f.duplicates) > 0 {
+		problems = append(problems, fmt.Sprintf("the schema registry lacks %s, because topic %s has assigned one ID to different schemas; "+
+			`follow "Duplicate IDs in the source" in %s`, describeVersions(f.duplicates), g.o.Topic, manualPage))
 	}
 	if len(f.stranded) > 0 {
 		problems = append(problems, fmt.Sprintf("the schema registry cannot import %s of topic %s; "+

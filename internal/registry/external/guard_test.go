@@ -577,3 +577,23 @@ func TestASubjectDoesNotWaitForAVersionThatARecreatedTopicHasBelowItsLatest(t *t
 		}
 	}
 }
+
+func TestAVersionWithADuplicateIDIsReportedUntilItsSubjectHasIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		local, members string
+		reported       bool
+	}{
+		"lacking":      {local: "first", reported: true},
+		"soft-deleted": {local: "first", members: `,"deleted":true`},
+		"added":        {local: "second"},
+	} {
+		current := registryWith(t, c.local, map[string]string{"first": `"int"`, "second": `"long"`}[c.local])
+		g, topic := watch(t, &leader{subjects: []string{"first"}}, current)
+		g.replay.log.Apply(schemalog.Record{
+			Key: []byte(`{"keytype":"SCHEMA","subject":"second","version":1}`), Value: []byte(`{"id":1,"schema":"\"long\""` + c.members + `}`),
+		})
+		if got := g.describe(topic, g.find(topic, current)); strings.Contains(got, `lacks version 1 of subject "second", because`) != c.reported {
+			t.Errorf("%s: the problem is %q", name, got)
+		}
+	}
+}

@@ -65,8 +65,19 @@ func (w *Writer) reduce(sent, stored *Schema) (file, theirs *descriptorpb.FileDe
 
 // Reduced returns one text for a schema and for the form in which Karapace writes its text again. It is not a valid schema.
 // Stored digests cover it.
-func (s *Schema) Reduced() string {
+func (s *Schema) Reduced() string { return s.reduced(s.descriptor()) }
+
+// Encoding is Reduced without the standard options that only code generators read, such as go_package.
+func (s *Schema) Encoding() string {
 	file := s.descriptor()
+	dropOptions(file, func(option field) bool {
+		isScalarOfFile := option.ContainingMessage().Name() == "FileOptions" && option.Message() == nil // unlike its features
+		return !option.IsExtension() && (isScalarOfFile || option.Name() == "deprecated")
+	})
+	return s.reduced(file)
+}
+
+func (s *Schema) reduced(file *descriptorpb.FileDescriptorProto) string {
 	reduceText(file)
 	dropAggregates(file)
 	text, err := s.rearranged(file, func(*descriptorpb.DescriptorProto) {}, false) // only an import has that marker

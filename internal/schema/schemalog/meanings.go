@@ -44,7 +44,7 @@ func (l *Log) meaningOf(s *Schema) (_ meaning, known bool) {
 		}
 		key := fmt.Sprintf("%q %d", v.Subject, v.Number)
 		if _, seen := reached[key]; !seen {
-			reached[key] = l.digestOf(v.Schema)
+			reached[key] = l.digestsOf(v.Schema).encoding
 			pending = append(pending, v.References...)
 		}
 	}
@@ -55,17 +55,20 @@ func (l *Log) meaningOf(s *Schema) (_ meaning, known bool) {
 	for _, key := range slices.Sorted(maps.Keys(reached)) {
 		all = fmt.Appendf(all, "%s %x\n", key, reached[key])
 	}
-	return meaning{own: l.digestOf(s), referenced: sha256.Sum256(all)}, true
+	return meaning{own: l.digestsOf(s).text, referenced: sha256.Sum256(all)}, true
 }
 
-// digestOf parses each schema only once, because many deleted schemas can reference it.
-func (l *Log) digestOf(s *Schema) digest {
-	if s.unified == (digest{}) {
-		text := s.Text
+// digests identify one schema. A referenced schema with another text but the same encoding leaves the meaning of records intact.
+type digests struct{ text, encoding digest }
+
+// digestsOf parses each schema only once, because many deleted schemas can reference it.
+func (l *Log) digestsOf(s *Schema) *digests {
+	if s.digests == nil {
+		text, encoding := s.Text, s.Text
 		if parsed, err := l.parse(s); err == nil {
-			text = parsed.Reduced()
+			text, encoding = parsed.Reduced(), parsed.Encoding()
 		}
-		s.unified = sha256.Sum256([]byte(schema.Unified(text)))
+		s.digests = &digests{text: sha256.Sum256([]byte(schema.Unified(text))), encoding: sha256.Sum256([]byte(schema.Unified(encoding)))}
 	}
-	return s.unified
+	return s.digests
 }

@@ -1,6 +1,7 @@
 package schemalog
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -30,6 +31,35 @@ func TestKarapaceRestoresADeletedIDOnlyWithItsMeaning(t *testing.T) {
 		}
 		if left := replay(append(records, tombstone("p", 1))...).Duplicates(); len(left) > 0 {
 			t.Errorf("%s: the duplicate outlasts its deletion", name)
+		}
+	}
+}
+
+func TestAnAnnotationInAReferencedSchemaChangesNoMeaning(t *testing.T) {
+	const (
+		reference = `,"references":[{"name":"M","subject":"m","version":1}]`
+		record    = `{"type":"record","name":"M","fields":[{"name":"cents","type":%s}]}`
+		file      = `%s message M { %s }`
+	)
+	avro, protobuf := fmt.Sprintf(record, `"int"`), fmt.Sprintf(file, "", "optional int32 cents = 1;")
+	for next, duplicates := range map[string]int{
+		fmt.Sprintf(record, `"int","doc":"net"`):                                                     0,
+		fmt.Sprintf(record, `{"type":"int","logicalType":"date"}`):                                   1,
+		fmt.Sprintf(file, `option go_package = "p";`, "optional int32 cents = 1;"):                   0,
+		fmt.Sprintf(file, "", "optional int32 cents = 1 [deprecated = true];"):                       0,
+		fmt.Sprintf(file, `option go_package = "p";`, "optional sint32 cents = 1;"):                  1,
+		fmt.Sprintf(file, "", "optional int32 euros = 1;"):                                           1,
+		fmt.Sprintf(file, "", "optional int32 cents = 1 [default = 5];"):                             1,
+		fmt.Sprintf(file, "option features.field_presence = IMPLICIT;", "optional int32 cents = 1;"): 1,
+	} {
+		first, referrer, kind := avro, `{"items":"M","type":"array"}`, ""
+		if !strings.HasPrefix(next, "{") {
+			first, referrer, kind = protobuf, `import "M"; message P { optional M m = 1; }`, `,"schemaType":"PROTOBUF"`
+		}
+		l := replay(version("m", 1, 1, first, kind), version("p", 1, 2, referrer, kind, reference), tombstone("p", 1), tombstone("m", 1),
+			version("m", 1, 3, next, kind), version("p", 1, 2, referrer, kind, reference))
+		if len(l.Duplicates()) != duplicates || len(l.Versions()) != 2-duplicates {
+			t.Errorf("%s: %d duplicates, %d versions", next, len(l.Duplicates()), len(l.Versions()))
 		}
 	}
 }

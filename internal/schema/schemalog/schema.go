@@ -31,7 +31,7 @@ type Schema struct {
 	byKarapace bool
 	uses       int // the number of versions
 	size       int64
-	unified    digest // the result of digestOf, or zero
+	digests    *digests // the result of digestsOf, or nil
 }
 
 // ByKarapace reports whether Karapace has written the schema's record.
