@@ -310,3 +310,15 @@ func TestAProto2DescriptorKeepsItsIDBesideTheCopiedFile(t *testing.T) {
 		)...)
 	}
 }
+
+func TestAKeyWithARoundedDefaultKeepsTheIDOfAnAmbiguousCopy(t *testing.T) {
+	const form = `syntax = "proto2"; message Key { optional double d = 1 [default = %s]; map<string, int32> m = 2; optional N n = 3; message N {} }`
+	sent := descriptorOf(t, fmt.Sprintf(form, "3.14159"))
+	script(t, append(copyProtobuf("a-key", fmt.Sprintf(form, "3.142")),
+		lookUpProtobuf("a-key?normalize=true", sent), `{"id":1}`,
+		registerNormalized("a-key", sent), `{"id":1,"version":1}`,
+		registerNormalized("b-key", sent), `{"id":1}`,
+		lookUpProtobuf("a-key", sent), 40403,
+		lookUpProtobuf("a-key?normalize=true", descriptorOf(t, fmt.Sprintf(form, "3.1"))), 40403,
+	)...)
+}

@@ -42,11 +42,11 @@ func (c *call) entityOf(v *state.Version, s *state.Schema) (*entity, error) {
 		}
 		e.Content = c.state.ForJava(s)
 	}
-	if c.flag(javaParameter) && s.MayHaveEntryConflict() {
+	if c.flag(javaParameter) && s.JavaMayMisread() {
 		if err := c.takeTurn(); err != nil {
 			return nil, err
 		}
-		e.Content = c.state.WithoutEntryConflicts(s)
+		e.Content = c.state.OnlyForJava(s)
 	}
 	if v.EmptyMetadata && e.Metadata == nil { // without it, lookups in a copy could find another ID
 		e.Metadata = new(state.Metadata)

@@ -95,7 +95,9 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 		case c.search.ordered != nil:
 			c.Text = c.search.ordered.Text()
 		default:
-			c.Text, err = writer.Text(s.latestProtobuf(sub.Subject), c.normalized)
+			// A request cannot turn the setting off, so a marked file overrides it. Keys must have one ID in all languages.
+			overrides := protobuf.IsMarkedAsFile(sub.Text) && !sub.Normalize && !c.search.forKey
+			c.Text, err = writer.Text(s.latestProtobuf(sub.Subject), c.normalized && !overrides)
 		}
 	}
 	if err != nil {
@@ -186,17 +188,17 @@ func (s *State) ForJava(stored *Schema) Content {
 	return content
 }
 
-// MayHaveEntryConflict reports whether Confluent's Java client may need the result of WithoutEntryConflicts.
-func (s *Schema) MayHaveEntryConflict() bool {
-	return s.Type == schema.Protobuf && !s.Unparsed && protobuf.MayHaveEntryConflict(s.Text)
+// JavaMayMisread reports whether Confluent's Java client may need the result of OnlyForJava.
+func (s *Schema) JavaMayMisread() bool {
+	return s.Type == schema.Protobuf && !s.Unparsed && (protobuf.MayHaveEntryConflict(s.Text) || protobuf.MayHaveHighByteDefault(s.Text))
 }
 
-// WithoutEntryConflicts is ForJava for a text that only Java reads. It declares the map entries if Java would give one the name of
-// another member.
-func (s *State) WithoutEntryConflicts(stored *Schema) Content {
+// OnlyForJava is ForJava for a text that only Java reads. It declares the map entries if Java would give one the name of
+// another member, and has Java's spelling of the defaults of bytes fields.
+func (s *State) OnlyForJava(stored *Schema) Content {
 	content := stored.Served()
 	if parsed := s.parseProtobuf(stored, false); parsed != nil {
-		content.Text = protobuf.Served(parsed.ForJava().TextWithoutEntryConflicts())
+		content.Text = protobuf.Served(parsed.ForJava().WithBytesDefaultsForJava().TextWithoutEntryConflicts())
 	}
 	return content
 }
@@ -415,8 +417,8 @@ func (p *protobufSearch) compare(stored *Schema, normalized bool) protobuf.Fit {
 			fit = p.writer.Fit(parsed)
 			if fit == protobuf.Doubtful && !p.normalized && p.writer.MissesImport(parsed) {
 				fit = protobuf.Unfit
-			} else if fit == protobuf.Unfit && !stored.HasDerivedGUID() && p.writer.RoundsTo(parsed) {
-				fit = protobuf.Resolves // the producers of a copied version keep their ID
+			} else if fit == protobuf.Unfit && !stored.HasDerivedGUID() { // the producers of a copied version keep their ID
+				fit = min(p.writer.RoundedFit(parsed), protobuf.Resolves)
 			}
 			if p.writer.HasJavaScriptIndexes() {
 				fit = p.fitForJavaScript(fit, stored, parsed)

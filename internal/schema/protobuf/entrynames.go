@@ -57,7 +57,8 @@ func hasEntryConflict(m *descriptorpb.DescriptorProto) bool {
 }
 
 // TextWithoutEntryConflicts returns Text, unless Java's name for a map entry is in use. It then declares all entries, as Java's
-// serializer does. They follow the other messages, which therefore keep their indexes. Go's deserializer rejects such a text.
+// serializer does. Go's deserializer rejects such a text. The entries follow the other messages, which therefore keep their indexes.
+// In an ambiguous text they stay in place, where its writers count them, unless the text says that they do not.
 func (s *Schema) TextWithoutEntryConflicts() string {
 	file, conflicts := s.descriptor(), false
 	eachPart(file, func(m *descriptorpb.DescriptorProto) { conflicts = conflicts || hasEntryConflict(m) })
@@ -65,9 +66,12 @@ func (s *Schema) TextWithoutEntryConflicts() string {
 		return s.text
 	}
 	var all []*descriptorpb.DescriptorProto
+	inPlace := s.Ambiguous() && !s.file.skipsEntries
 	eachPart(file, func(m *descriptorpb.DescriptorProto) {
 		entries := slices.DeleteFunc(slices.Clone(m.NestedType), func(nested *descriptorpb.DescriptorProto) bool { return !isEntry(nested) })
-		m.NestedType = append(slices.DeleteFunc(m.NestedType, isEntry), entries...)
+		if !inPlace {
+			m.NestedType = append(slices.DeleteFunc(m.NestedType, isEntry), entries...)
+		}
 		all = append(all, entries...)
 	})
 	for _, entry := range all {
