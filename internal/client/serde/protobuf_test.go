@@ -47,6 +47,11 @@ func TestProtobufKeepsTheBytesThatJavaWrites(t *testing.T) {
 				float f = 3 [default = 1]; double d = 4 [default = 1]; int32 plain = 5; }`,
 			"0a14" + "0800" + "1200" + "1d00000000" + "210000000000000000" + "2801", `{"l":[{"n":0,"s":"","f":0,"d":0,"plain":1}]}`,
 		},
+		"values that equal proto3 defaults": {
+			proto3 + `message K { int32 n = 1 [default = 5]; string s = 2 [default = 5]; float f = 3 [default = 1e3];
+				double d = 4 [default = -0.0]; }`,
+			"210000000000000000", `{"n":5,"s":"5","f":1000,"d":0}`,
+		},
 		"NaN": {proto3 + `message K { repeated double d = 1; }`, "0a10000000000000f03f000000000000f87f", `{"d":[1,"NaN"]}`},
 		"an Any of a type that is not imported": {
 			withAny, "0a200a1a" + hexOf("t/google.protobuf.Duration") + "12020801", `{"a":{"@type":"t/google.protobuf.Duration","value":"1s"}}`,

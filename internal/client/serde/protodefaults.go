@@ -1,6 +1,7 @@
 package serde
 
 import (
+	"math"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -31,8 +32,9 @@ func reachImplicitDefault(seen map[protoreflect.FullName]bool, messages ...proto
 	})
 }
 
-// keepZeros repeats the zeros of those fields as unknown fields, which Go always writes.
-func keepZeros(root protoreflect.Message) error {
+// applyDefaults makes Go write those fields as Java does. It clears a value that equals the default, and repeats any other zero as an
+// unknown field, which Go always writes.
+func applyDefaults(root protoreflect.Message) error {
 	return protorange.Range(root, func(path protopath.Values) error {
 		m, isMessage := path.Index(-1).Value.Interface().(protoreflect.Message)
 		if !isMessage {
@@ -40,12 +42,25 @@ func keepZeros(root protoreflect.Message) error {
 		}
 		fields := m.Descriptor().Fields()
 		for i := range fields.Len() {
-			if field := fields.Get(i); hasImplicitDefault(field) && !m.Has(field) && !m.Get(field).Equal(field.Default()) {
+			switch field := fields.Get(i); {
+			case !hasImplicitDefault(field):
+			case equalsDefault(m.Get(field), field):
+				m.Clear(field)
+			case !m.Has(field):
 				m.SetUnknown(appendZero(m.GetUnknown(), field))
 			}
 		}
 		return nil
 	})
+}
+
+// equalsDefault distinguishes the signs of a floating-point zero, as Java does.
+func equalsDefault(value protoreflect.Value, field protoreflect.FieldDescriptor) bool {
+	isFloat := field.Kind() == protoreflect.FloatKind || field.Kind() == protoreflect.DoubleKind
+	if isFloat && value.Float() == 0 && math.Signbit(value.Float()) != math.Signbit(field.Default().Float()) {
+		return false
+	}
+	return value.Equal(field.Default())
 }
 
 func appendZero(to []byte, field protoreflect.FieldDescriptor) []byte {

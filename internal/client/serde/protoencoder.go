@@ -46,7 +46,7 @@ func protobufEncoding(text string, used []schema.Dependency, message string) (ap
 				`follow "Replace an ambiguous version" in docs/applications/protobuf.md`, m.Descriptor().FullName())
 		}
 		if hasDefaults {
-			if err := keepZeros(m); err != nil {
+			if err := applyDefaults(m); err != nil {
 				return nil, err
 			}
 		}
