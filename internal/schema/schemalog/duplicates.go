@@ -105,9 +105,22 @@ func contradict(a, b []schema.Reference) bool {
 	})
 }
 
+// referencedInSource is Referenced, but also finds a duplicate, to which the source's references still lead.
+func (l *Log) referencedInSource(r schema.Reference) *Version {
+	if v := l.Referenced(r); v != nil {
+		return v
+	}
+	for _, v := range l.duplicates {
+		if v.Subject == r.Subject && int(v.Number) == r.Version {
+			return v
+		}
+	}
+	return nil
+}
+
 func (l *Log) parse(s *Schema) (*schema.Schema, error) {
 	dependencies, err := schema.Resolve(s.References, func(subject string, number int) (string, []schema.Reference, error) {
-		v := l.Referenced(schema.Reference{Subject: subject, Version: number})
+		v := l.referencedInSource(schema.Reference{Subject: subject, Version: number})
 		if v == nil {
 			return "", nil, fmt.Errorf("version %d of %q does not exist", number, subject)
 		}

@@ -38,7 +38,7 @@ func (l *Log) changesMeaning(s *Schema) bool {
 func (l *Log) meaningOf(s *Schema) (_ meaning, known bool) {
 	reached := map[string]digest{}
 	for pending := slices.Clone(s.References); len(pending) > 0; pending = pending[1:] {
-		v := l.Referenced(pending[0])
+		v := l.referencedInSource(pending[0])
 		if v == nil {
 			return meaning{}, false
 		}

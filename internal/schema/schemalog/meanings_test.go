@@ -2,6 +2,7 @@ package schemalog
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -60,6 +61,24 @@ func TestAnAnnotationInAReferencedSchemaChangesNoMeaning(t *testing.T) {
 			version("m", 1, 3, next, kind), version("p", 1, 2, referrer, kind, reference))
 		if len(l.Duplicates()) != duplicates || len(l.Versions()) != 2-duplicates {
 			t.Errorf("%s: %d duplicates, %d versions", next, len(l.Duplicates()), len(l.Versions()))
+		}
+	}
+}
+
+func TestAnIndirectReferenceChangesTheMeaningOfEachReferrer(t *testing.T) {
+	history := func(field string, id int) []string {
+		records := []string{version("m0", 1, id, `message M0 { optional int32 `+field+` = 1; }`, `,"schemaType":"PROTOBUF"`)}
+		for i := 1; i <= 3; i++ {
+			records = append(records, version(fmt.Sprint("m", i), 1, i+1, fmt.Sprintf(`import "m%d"; message M%d { optional M%[1]d m = 1; }`, i-1, i),
+				fmt.Sprintf(`,"schemaType":"PROTOBUF","references":[{"name":"m%d","subject":"m%[1]d","version":1}]`, i-1)))
+		}
+		return records
+	}
+	purges := []string{tombstone("m3", 1), tombstone("m2", 1), tombstone("m1", 1), tombstone("m0", 1)}
+	for field, duplicates := range map[string]int{"debit": 0, "credit": 3} {
+		l := replay(slices.Concat(history("debit", 1), purges, history(field, 5))...)
+		if len(l.Duplicates()) != duplicates || len(l.Versions()) != 4-duplicates {
+			t.Errorf("%s: %d duplicates, %d versions", field, len(l.Duplicates()), len(l.Versions()))
 		}
 	}
 }
