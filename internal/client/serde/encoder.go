@@ -140,7 +140,7 @@ func (e *partEncoder) replace(part *[]byte, r *kgo.Record, header string) (err e
 		return nil
 	}
 	if len(bytes.TrimSpace(*part)) == 0 {
-		return errors.New("it is empty instead of JSON; remove empty lines from the input")
+		return errors.New("it is empty instead of JSON; if it stands for null, as in a tombstone, use produce -Z; otherwise remove empty lines")
 	}
 	if !utf8.Valid(*part) {
 		return errors.New("the JSON is not valid UTF-8")
