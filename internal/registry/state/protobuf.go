@@ -285,6 +285,8 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 			(p.fit(stored, c.loose) == protobuf.Resolves || p.isConversion(stored, c.loose))
 	case c.step == reducedByKarapace:
 		return stored.mayHave(p.sentFields) && p.sameReferences(c.References, references) && p.isReduction(stored, c.loose)
+	case c.step == importWithOtherIndexes && p.isKeyOfKarapace(c, stored):
+		return true
 	case !slices.Equal(c.References, references):
 		return false
 	}
@@ -361,6 +363,21 @@ func (p *protobufSearch) isSameImport(stored *Schema, normalized bool) bool {
 	}
 	parsed := p.state.parseProtobuf(stored, normalized)
 	return parsed != nil && p.writer.FitsAsImport(parsed)
+}
+
+// isKeyOfKarapace reports whether a copied key with placeholders is what Java's normalizing serializer has registered in Karapace,
+// which keeps the declared entries and the order. Confluent stores a separate schema for that serializer, so no other schema of keys
+// may fit it.
+func (p *protobufSearch) isKeyOfKarapace(c *candidate, stored *Schema) bool {
+	if !p.forKey || !p.writer.IsNormalizingSerializer() || !p.mayFit(stored) || !protobuf.MayHavePlaceholders(stored.Text) {
+		return false
+	}
+	if !p.state.hasUse(stored.ID, func(v *Version) bool { return v.Copied }) || !slices.Equal(c.References, sortedByName(stored.References)) {
+		return false
+	}
+	parsed := p.state.parseProtobuf(stored, true)
+	fits := func(v *Version) bool { return p.fit(p.state.SchemaOf(v), false) != protobuf.Unfit }
+	return parsed != nil && !parsed.Guarded() && p.writer.FitsAsImport(parsed) && !slices.ContainsFunc(p.state.keyVersions(c), fits)
 }
 
 // withoutFeatureFiles drops the imports that Java's serializer registers, and that Python's treats as built in.
