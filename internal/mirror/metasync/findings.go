@@ -252,7 +252,7 @@ func subjects(f *clusterv1.MirrorFindings) map[note]bool {
 	set := map[note]bool{}
 	for _, l := range f.GetLateWrites() {
 		l = proto.CloneOf(l)
-		l.Offsets = 0
+		l.Offsets = min(l.Offsets, 1)
 		set[note{kind: kindLateWrites, message: l.String()}] = true
 	}
 	for _, i := range f.GetIncarnations() {

@@ -26,9 +26,11 @@ const (
 
 // lateWrites is what the source has beyond the cutover of a topic.
 type lateWrites struct {
-	offsets    int64
-	recreated  bool
-	shortened  bool // the source has lost records below a cutover point
+	offsets   int64
+	recreated bool
+	shortened bool // the source has lost records below a cutover point
+	// wasShort is set once a log of the source has ended below its cutover point, even without later records.
+	wasShort   bool
 	failedBack bool
 	// irreversible is set if the source cannot run 'mirror reverse'.
 	irreversible bool
@@ -130,6 +132,7 @@ func (p *pass) findLateWrites(ctx context.Context) {
 			recreated := listed[t.Name].recreated(t)
 			l := lateWrites{offsets: mirror.LateWrites(t, e.Ends, recreated, kept[t.Name]), recreated: recreated, failedBack: mirror.FailedBack(t, e.Ends)}
 			l.shortened = len(kept[t.Name]) > 0
+			l.wasShort = !recreated && !l.failedBack && (p.lateWrites[t.ID].wasShort || len(shortPartitions(t, e)) > 0)
 			if earlier := p.lateWrites[t.ID]; (keptErr != nil || e.partial()) && !l.failedBack {
 				l.offsets, l.shortened = max(l.offsets, earlier.offsets), l.shortened || earlier.shortened
 			}
@@ -239,10 +242,10 @@ func (w *worker) storedLateWrites() (list []*clusterv1.MirrorFindings_LateWrites
 		})
 	}
 	for _, t := range w.cutOverTopics() {
-		if l := w.lateWrites[t.ID]; l.offsets > 0 {
+		if l := w.lateWrites[t.ID]; l.offsets > 0 || l.wasShort {
 			list = append(list, &clusterv1.MirrorFindings_LateWrites{
 				Topic:   &clusterv1.MirrorFindings_LateWrites_TopicId{TopicId: t.ID[:]},
-				Offsets: l.offsets, Recreated: l.recreated, Shortened: l.shortened, Irreversible: l.irreversible,
+				Offsets: l.offsets, Recreated: l.recreated, Shortened: l.shortened || l.wasShort, Irreversible: l.irreversible,
 			})
 		}
 	}
@@ -259,7 +262,9 @@ func (w *worker) restoreLateWrites(stored []*clusterv1.MirrorFindings_LateWrites
 		}
 		var id metadata.ID
 		copy(id[:], l.GetTopicId())
-		w.lateWrites[id] = lateWrites{offsets: l.GetOffsets(), recreated: l.GetRecreated(), shortened: l.GetShortened(), irreversible: l.GetIrreversible()}
+		w.lateWrites[id] = lateWrites{
+			offsets: l.GetOffsets(), recreated: l.GetRecreated(), shortened: l.GetShortened(), wasShort: l.GetShortened(), irreversible: l.GetIrreversible(),
+		}
 	}
 }
 

@@ -263,6 +263,8 @@ func TestLateWritesOfASourceThatReturnsFromASnapshot(t *testing.T) {
 		a.StartAll()
 		a.ProduceWith(a.NewClient(), "t", 0, "late", "writes")
 		b.awaitSyncNote("LATE_WRITES t: the source has 2 offsets", true)
+		a.ProduceWith(a.NewClient(), "t", 0, "past", "the", "point")
+		b.awaitSyncNote("LATE_WRITES t: the source has 5 offsets", true)
 	})
 }
 
