@@ -16,17 +16,25 @@ import (
 // writes them, and they wait while a partition has too few in-sync replicas. The log then shows such a transaction as open.
 type pendingCommits struct {
 	transactions []kadm.DescribedTransaction
-	err          error // the list may be incomplete
+	unfinished   map[int64]bool // the producers of these and all other open transactions
+	err          error          // the lists may be incomplete
 }
 
 func (r *reverser) listCommits(ctx context.Context) (c pendingCommits) {
 	c.err = r.request(ctx, func(ctx context.Context) error {
 		open, err := client.OpenTransactions(ctx, r.Admin)
+		c.unfinished = map[int64]bool{}
+		for _, t := range open {
+			c.unfinished[t.ProducerID] = true
+		}
 		c.transactions = slices.DeleteFunc(open, func(t kadm.DescribedTransaction) bool { return t.State != "PrepareCommit" })
 		return cmp.Or(err, client.CheckCoordinators(ctx, r.Admin))
 	})
 	return c
 }
+
+// hangs implements losses.Partition.Hangs. A transaction that the operator may not describe counts too, because it may be committed.
+func (c pendingCommits) hangs(producer int64) bool { return c.err == nil && !c.unfinished[producer] }
 
 // producers returns the sorted IDs of the producers whose marker a partition lacks.
 func (c pendingCommits) producers(topic string, partition int32) (ids []int64) {

@@ -249,7 +249,8 @@ func (r *reverser) warnOfOmissions(name string, plan *adminv1.ReverseMirrorRespo
 	}
 	if topics := plan.GetSuperseded(); len(topics) > 0 {
 		r.Warn(fmt.Sprintf("these topics no longer count as cut over to this cluster, because the other one has taken them back or excluded them: %s; "+
-			"they no longer keep the subjects without a topic and the deletions of group properties from following that cluster", client.Some(topics)))
+			"unless other topics stay cut over, all subjects except TOPIC-key and TOPIC-value then follow that cluster and are read-only here, "+
+			"and its deletions of group properties apply", client.Some(topics)))
 	}
 	if plan.GetOmitsAcls() {
 		r.Warn(omittedEntries(name, "ACLs"))
@@ -383,7 +384,7 @@ func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, to
 			d.Replaced = d.Cut // the operator may delete the whole topic next
 		}
 		p := clusters.Partition(t, d)
-		p.Committing = r.commits.producers(d.Topic, d.Partition)
+		p.Committing, p.Hangs = r.commits.producers(d.Topic, d.Partition), r.commits.hangs
 		return r.read(ctx, p, &list[i])
 	}
 	update := func() error {

@@ -268,7 +268,7 @@ func (l loss) lossLines() (lines []string) {
 		}
 	}
 	if n := l.Records.Unknown; n > 0 {
-		lines = append(lines, fmt.Sprintf("the loss includes %s of transactions whose markers repair-log may have removed; "+
+		lines = append(lines, fmt.Sprintf("the loss includes %s of transactions that may have lost their markers, as in repair-log, or that you may not describe; "+
 			"check their outcome before you replay them", client.Plural(n, "record")))
 	}
 	if n := l.Records.Uncommitted; n > 0 {

@@ -450,10 +450,22 @@ func TestSavedRecordsKeepTimestampsBeyondTheRangeOfNanoseconds(t *testing.T) {
 }
 
 func TestATransactionThatMayHaveLostItsMarkerIsSaved(t *testing.T) {
-	p := partitionOf(t, "1a 2b", "1c ? 2! 3d", "1! 2!")
-	var saved string
-	got, err := p.Read(t.Context(), collect(&saved))
-	if err != nil || saved != "ac" || got.Lost != 2 || got.Unknown != 2 || got.Uncommitted != 1 {
-		t.Errorf("saved %q with %+v and the error %v, want 2 lost records of an unknown outcome, and 1 uncommitted one", saved, got, err)
+	for _, tt := range []struct {
+		name, shared, here, saved string
+		uncommitted               int64
+	}{
+		{"open after a gap", "1a", "1b ? 2c", "ab", 1},
+		{"the next transaction is aborted", "x", "1a ? 1b 1! 2c", "a", 1},
+		{"it spans the cut", "1a", "1b ? 1c 1!", "ab", 0},
+		{"the gap precedes it", "x", "? 1a 1! 1b", "", 1},
+		{"no coordinator knows it", "x", "1a 3b", "b", 1},
+	} {
+		p := partitionOf(t, tt.shared, tt.here, "1!")
+		p.Hangs = func(producer int64) bool { return producer == 3 }
+		var saved string
+		got, err := p.Read(t.Context(), collect(&saved))
+		if err != nil || saved != tt.saved || got.Unknown != int64(len(tt.saved)) || got.Lost != got.Unknown || got.Uncommitted != tt.uncommitted {
+			t.Errorf("%s: saved %q with %+v and the error %v, want %q and %d uncommitted", tt.name, saved, got, err, tt.saved, tt.uncommitted)
+		}
 	}
 }

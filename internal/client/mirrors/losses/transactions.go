@@ -16,7 +16,7 @@ const (
 	Open      Outcome = "open"
 	Committed Outcome = "committed"
 	Aborted   Outcome = "aborted"
-	// Unknown is an open transaction whose marker may have been among the records that repair-log has removed.
+	// Unknown is a transaction that may have lost its marker, as in repair-log.
 	Unknown Outcome = "unknown"
 )
 
@@ -32,6 +32,7 @@ type Transaction struct {
 	There       Outcome `json:"outcomeThere"`
 
 	marker int64 // the offset of the local marker, or math.MaxInt64
+	gap    int64 // the offset of the last placeholder after its start, or 0
 	orphan bool  // the local marker is replaced, and the other cluster has lost it
 }
 
@@ -77,9 +78,9 @@ func (p *Partition) transactions(ctx context.Context, from, to int64) (transacti
 			break
 		}
 		switch t := open[b.ProducerID()]; {
-		case b.Count() == 0 && b.ProducerID() < 0: // compaction leaves no placeholder after a transaction that stays open
+		case b.Count() == 0 && b.ProducerID() < 0: // compaction leaves no placeholder after an open or aborted record
 			for _, t := range open {
-				t.Here = Unknown
+				t.gap = b.BaseOffset()
 			}
 		case b.IsControl() && t != nil:
 			t.marker = b.BaseOffset()
@@ -88,6 +89,10 @@ func (p *Partition) transactions(ctx context.Context, from, to int64) (transacti
 				return nil, err
 			}
 			delete(open, t.ProducerID)
+			if t.Here == Aborted && t.gap > 0 && t.gap >= p.Cut { // the marker may belong to the producer's next transaction
+				all[t.ProducerID] = append(all[t.ProducerID], &Transaction{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset, Here: Unknown, marker: t.gap})
+				t.FirstOffset = t.gap + 1
+			}
 			if t.Here != Committed || t.spans(p.Cut) {
 				all[t.ProducerID] = append(all[t.ProducerID], t)
 			}
@@ -96,8 +101,11 @@ func (p *Partition) transactions(ctx context.Context, from, to int64) (transacti
 		}
 	}
 	for producer, t := range open {
-		if slices.Contains(p.Committing, producer) {
+		switch {
+		case slices.Contains(p.Committing, producer):
 			t.Here = Committed
+		case t.gap > 0, p.Hangs != nil && p.Hangs(producer):
+			t.Here = Unknown
 		}
 		all[producer] = append(all[producer], t)
 	}
