@@ -185,14 +185,15 @@ func (m *merger) wasShared(v *Version) bool {
 	return m.local.hasCopied(v, m.Source) || m.from.hasCopied(v, m.Cluster)
 }
 
-// holdsID reports whether only a version keeps an ID readable here, which the source has in subjects that are not copied.
+// holdsID reports whether only a version keeps an ID readable here, which the source has in subjects that are not copied, or
+// which local records may need.
 func (m *merger) holdsID(v *Version) bool {
 	for theirs := range m.from.Uses(v.ID) {
 		if m.follows[theirs.Subject] || m.isWanted(theirs) {
 			return false
 		}
 	}
-	return m.from.Schema(v.ID) != nil && !m.local.usedOutside(v.ID, map[*Version]bool{v: true}, All)
+	return (m.KeepsIDs || m.from.Schema(v.ID) != nil) && !m.local.usedOutside(v.ID, map[*Version]bool{v: true}, All)
 }
 
 // awaitsImport reports whether the source may be about to get a version. schema copy sets the mode of all its subjects first.
