@@ -108,6 +108,9 @@ type QuorumReplica struct {
 
 // Options holds a broker's dependencies and settings. A field is required unless its comment says otherwise.
 type Options struct {
+	// DelaysCreation reports whether a topic must not be created automatically yet. It may be nil.
+	DelaysCreation func(img *metadata.Image, topic string) bool
+
 	NodeID     int32
 	Controller Controller
 	Balancer   Balancer

@@ -298,7 +298,7 @@ func (b *Broker) autoCreate(c *call, topics []kmsg.MetadataRequestTopic, rejecte
 			rejected[name] = err
 			continue
 		}
-		if !validTopicName(name) {
+		if !validTopicName(name) || b.opts.DelaysCreation != nil && b.opts.DelaysCreation(img, name) {
 			continue
 		}
 		if img.IsInternalTopic(name) {

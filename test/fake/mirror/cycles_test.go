@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
@@ -182,6 +183,9 @@ func TestAFailbackTreatsAnExcludedTopicAsLocal(t *testing.T) {
 				if notes := a.syncNotes(); strings.Contains(notes, "deleted here") {
 					t.Errorf("the mirror notes:\n%s", notes)
 				}
+				b.callRegistry("DELETE", "/subjects/com.R", "")
+				b.callRegistry("DELETE", "/subjects/com.R?permanent=true", "")
+				a.awaitSchema("/subjects/com.R.displaced-1/versions/1", "first")
 				a.deleteTopic("orders")
 				a.awaitReaders()
 			})
@@ -299,5 +303,29 @@ func TestAFailbackInStagesNamesOnlyTheTopicsThatAreWritableInBothClusters(t *tes
 		wantText(t, reverse(a, "orders", false), `^\[kept\] \[kept\]$`)
 		reverse(b, "kept", true)
 		wantText(t, reverse(a, "orders", false), `^\[kept\] \[\]$`)
+	})
+}
+
+func TestAClientDoesNotCreateATopicThatWasDeletedToBeCopiedAgain(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{Properties: map[string]string{"auto.create.topics.enable": "true"}})
+		request := func(name string) *metadata.Topic {
+			_, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}, AllowAutoTopicCreation: true}).RequestWith(b.Ctx, b.Kafka)
+			b.Must(err)
+			return b.Image().TopicByName(name)
+		}
+		a.CreateTopic("copied", 1, -1)
+		b.mirrorAll()
+		awaitCopied(a, b, "copied")
+		if request("local") == nil {
+			t.Fatal("a new topic was not created immediately")
+		}
+		for name, want := range map[string]bool{"copied": true, "local": false} {
+			b.deleteTopic(name)
+			b.Await("topic "+name, func() bool { return request(name) != nil })
+			if got := b.Image().TopicByName(name).Mirroring(); got != want {
+				t.Errorf("topic %s is a copy: %t, want %t", name, got, want)
+			}
+		}
 	})
 }
