@@ -271,33 +271,3 @@ func TestJavaGetsDeclaredEntriesIfItsNameForOneIsInUse(t *testing.T) {
 		})
 	}
 }
-
-func TestJavaGetsTheEntriesOfAnAmbiguousTextWhereItsWritersCountThem(t *testing.T) {
-	const (
-		member   = "  string labelsEntry = 2;\n"
-		declared = orderHeader + "  repeated .shop.Order.LabelsEntry labels = 1;\n" + member
-		entry    = "  message LabelsEntry {\n    option map_entry = true;\n    string key = 1;\n    string value = 2;\n  }\n"
-	)
-	for comment, nested := range map[string]string{"": entry + printedEvents, "// Map entries have no index.\n": printedEvents + entry} {
-		r, java := newRigOfRelease040(t), comment+declared+nested+"}\n"
-		r.store.records["schema/2/"] = []byte(body(comment+orderHeader+labelsField+member+printedEvents+"}\n", typeProtobuf,
-			`"guid":"b962c35a-e92e-7084-60da-506d63d0539c"`))
-		r.store.load(t)
-		r.want("GET /schemas/ids/2?java=true", body(java))
-		r.want(fromJava(lookUpProtobuf("carts", java)), `{"id":2}`)
-	}
-}
-
-func TestJavaGetsABytesDefaultThatSurvivesUnescapingTwice(t *testing.T) {
-	const form = "syntax = \"proto2\";\nmessage M {\n  optional bytes f = 1 [ctype = CORD, default = \"%s\"];\n" +
-		"  optional string s = 2 [default = \"é\\n\"];\n}\n"
-	for stored, java := range map[string]string{
-		`\377`: `\\377`, `\303\251\n`: `\\303\\251\\n`, `\\\377\"\\`: `\\134\\377\"\\134`, `\\377`: `\\377`, `\001a`: `\001a`,
-	} {
-		script(t,
-			register("a", fmt.Sprintf(form, stored), typeProtobuf), body(fmt.Sprintf(form, stored), `"id":1`),
-			"GET /schemas/ids/1?java=true", body(fmt.Sprintf(form, java)),
-			fromJava(lookUpProtobuf("a", fmt.Sprintf(form, java))), `{"id":1}`,
-		)
-	}
-}

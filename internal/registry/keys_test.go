@@ -84,34 +84,13 @@ func TestAKeyOfRelease040KeepsItsIDInFurtherSubjects(t *testing.T) {
 	r.want(register("top-key", orderHeader+labelsField+uses+printedEvents+"} // the file", typeProtobuf), `{"id":5}`)
 }
 
-func TestGosSerializerAdoptsTheOrderOnWhichAllKeysAgree(t *testing.T) {
-	withUses := func(text string) string {
-		return strings.Replace(text, "labels = 1;", "labels = 1; Paid paid = 2; Refunded refunded = 3;", 1)
-	}
-	sent := printedByGo("Paid paid = 2;", "Refunded refunded = 3;")
-	for _, files := range [][2]string{{orderWithMapLast, orderSource}, {orderSource, orderWithMapLast}} {
-		script(t,
-			register("a-key", withUses(files[0]), typeProtobuf), `{"id":1}`,
-			register("b-key", sent, typeProtobuf), `{"id":1}`,
-			register("b-key", sent, typeProtobuf), `{"id":1,"version":1}`,
-			lookUpProtobuf("b-key", sent), `{"id":1}`,
-			"DELETE /subjects/b-key", `[1]`,
-			register("b-key", sent, typeProtobuf), `{"id":1,"version":2}`,
-			registerNormalized("normalized-key", sent), `{"id":1}`,
-			// The writer may have been compiled from either file.
-			register("c-key", withUses(files[1]), typeProtobuf), `{"id":2}`,
-			register("d-key", sent, typeProtobuf), `{"id":3}`,
-			register("e-key", sent, typeProtobuf), `{"id":3}`,
-			register("b-key", sent, typeProtobuf), `{"id":1}`,
-		)
-		script(t,
-			register("a-key", files[0], typeProtobuf), `{"id":1}`,
-			register("b-key", printedByGo(), typeProtobuf), 42201, // its keys are probably of nested messages
-			register("outdated-key", withUses(files[0]), typeProtobuf), `{"id":2}`,
-			"DELETE /subjects/outdated-key", `[1]`,
-			register("outdated-key", sent, typeProtobuf), `{"id":3}`,
-		)
-	}
+func TestGosSerializerDoesNotAdoptTheOrderOfAnotherSubject(t *testing.T) {
+	const uses = "Paid paid = 2; Refunded refunded = 3;"
+	script(t,
+		register("a-key", strings.Replace(orderWithMapLast, "labels = 1;", "labels = 1; "+uses, 1), typeProtobuf), `{"id":1}`,
+		register("b-key", printedByGo("Paid paid = 2;", "Refunded refunded = 3;"), typeProtobuf), `{"id":2}`,
+		register("c-key", printedByGo("Paid paid = 2;", "Refunded refunded = 3;"), typeProtobuf), `{"id":2}`,
+	)
 }
 
 func TestASharedKeyGrantsNoOtherReferences(t *testing.T) {

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 )
 
@@ -310,50 +309,4 @@ func TestAProto2DescriptorKeepsItsIDBesideTheCopiedFile(t *testing.T) {
 			registerNormalized("order-key", file), ids[file],
 		)...)
 	}
-}
-
-func TestAKeyWithARoundedDefaultKeepsTheIDOfAnAmbiguousCopy(t *testing.T) {
-	const form = `syntax = "proto2"; message Key { optional double d = 1 [default = %s]; map<string, int32> m = 2; optional N n = 3; message N {} }`
-	sent := descriptorOf(t, fmt.Sprintf(form, "3.14159"))
-	script(t, append(copyProtobuf("a-key", fmt.Sprintf(form, "3.142")),
-		lookUpProtobuf("a-key?normalize=true", sent), `{"id":1}`,
-		registerNormalized("a-key", sent), `{"id":1,"version":1}`,
-		registerNormalized("b-key", sent), `{"id":1}`,
-		lookUpProtobuf("a-key", sent), 40403,
-		lookUpProtobuf("a-key?normalize=true", descriptorOf(t, fmt.Sprintf(form, "3.1"))), 40403,
-	)...)
-}
-
-func TestJavasNormalizingSerializerKeepsTheIDOfItsKeyFromKarapace(t *testing.T) {
-	withUses := func(text string) string {
-		return strings.Replace(text, "labels = 1;", "labels = 3; Paid paid = 1; Refunded refunded = 2;", 1)
-	}
-	sent := withUses(orderOfJava)
-	const fields = "  map<string, string> labels = 3;\n  .shop.Order.Paid paid = 1;\n  .shop.Order.Refunded refunded = 2;\n"
-	replaced := strings.Replace(resolvedOrder, labelsField, fields, 1) // as schema copy sends it
-	for _, copied := range []string{sent, replaced} {
-		script(t, append(copyProtobuf("a-key", copied),
-			lookUpProtobuf("a-key?normalize=true", sent), `{"id":1}`,
-			registerNormalized("a-key", sent), `{"id":1,"version":1}`,
-			registerNormalized("b-key", sent), `{"id":1,"version":1}`,
-			registerNormalized("b-key", sent), `{"id":1,"version":1}`,
-			registerNormalized("a-value", sent), `{"id":2}`,
-			registerNormalized("a-key", sent), `{"id":1,"version":1}`,
-		)...)
-	}
-	script(t, register("a-key", replaced, typeProtobuf), `{"id":1}`, lookUpProtobuf("a-key?normalize=true", sent), 40403)
-	// The keys are probably of nested messages, whose indexes differ.
-	script(t, append(copyProtobuf("a-key", orderOfJava), lookUpProtobuf("a-key?normalize=true", orderOfJava), 40403)...)
-	// Confluent has given this serializer another ID.
-	normal := strings.Replace(orderSource, "map<string, string> labels = 1;",
-		"Paid paid = 1; Refunded refunded = 2; map<string, string> labels = 3;", 1)
-	script(t,
-		`PUT /mode {"mode":"IMPORT"}`, `{}`,
-		register("a-key", sent, typeProtobuf, `"id":1,"copied":true`), `{"id":1}`,
-		register("b-key", normal, typeProtobuf, `"id":2,"copied":true`), `{"id":2}`,
-		`PUT /mode {"mode":"READWRITE"}`, `{}`,
-		lookUpProtobuf("a-key?normalize=true", sent), 40403,
-		registerNormalized("a-key", sent), `{"id":2}`,
-		registerNormalized("c-key", sent), `{"id":2}`,
-	)
 }

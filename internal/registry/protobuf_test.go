@@ -10,7 +10,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
-	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 )
 
 const (
@@ -690,28 +689,4 @@ func TestAnEditionCanFollowConfluentsTextWithARequiredField(t *testing.T) {
 
 func registerNormalized(subject, text string, members ...string) string {
 	return "POST /subjects/" + subject + "/versions?normalize=true " + body(text, append(members, typeProtobuf)...)
-}
-
-func TestAMarkedFileGetsPlaceholdersDespiteTheSettingNormalize(t *testing.T) {
-	const uses = "Paid paid = 2; Refunded refunded = 3;"
-	withUses := func(text string) string { return strings.Replace(text, "labels = 1;", "labels = 1; "+uses, 1) }
-	file, java, marked := withUses(orderSource), withUses(orderOfJava), protobuf.MarkAsFile(withUses(orderSource))
-	resolved := strings.Replace(resolvedOrder, labelsField, labelsField+"  .shop.Order.Paid paid = 2;\n  .shop.Order.Refunded refunded = 3;\n", 1)
-	script(t,
-		`PUT /config {"normalize":true}`, `{}`,
-		register("a", file, typeProtobuf), `{"id":1}`,
-		lookUpProtobuf("a?normalize=true", java), `{"id":1}`, // as in Confluent
-		register("a", marked, typeProtobuf), `{"id":1}`,
-		"DELETE /subjects/a", `[1]`,
-		register("a", marked, typeProtobuf), body(resolved, `"id":2`),
-		lookUpProtobuf("a", java), `{"id":2}`,
-		lookUpProtobuf("a", descriptorOf(t, file)), `{"id":2}`,
-		register("a", printedByGo("Paid paid = 2;", "Refunded refunded = 3;"), typeProtobuf), `{"id":2}`,
-		register("a", file, typeProtobuf), `{"id":2}`,
-		registerNormalized("b", marked), `{"id":1}`,
-		register("c-key", marked, typeProtobuf), `{"id":1}`,
-		"DELETE /subjects/c-key", `[1]`,
-		`PUT /config/c-key {"normalize":false}`, `{}`,
-		register("c-key", marked, typeProtobuf), `{"id":2}`,
-	)
 }

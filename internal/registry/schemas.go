@@ -42,11 +42,11 @@ func (c *call) entityOf(v *state.Version, s *state.Schema) (*entity, error) {
 		}
 		e.Content = c.state.ForJava(s)
 	}
-	if c.flag(javaParameter) && s.JavaMayMisread() {
+	if c.flag(javaParameter) && s.MayHaveEntryConflict() {
 		if err := c.takeTurn(); err != nil {
 			return nil, err
 		}
-		e.Content = c.state.OnlyForJava(s)
+		e.Content = c.state.WithoutEntryConflicts(s)
 	}
 	if v.EmptyMetadata && e.Metadata == nil { // without it, lookups in a copy could find another ID
 		e.Metadata = new(state.Metadata)

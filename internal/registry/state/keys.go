@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/schema"
-	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 )
 
 // Joins need equal keys in equal partitions, and the schema ID is part of a key. Equal contents alone do not give a producer one ID
@@ -206,30 +205,10 @@ func (s *State) suitsNewVersion(sub *Submission, c *candidate, v *Version) bool 
 		return true
 	}
 	parsed := s.parseProtobuf(stored, false)
-	if parsed == nil {
-		return false
-	}
-	if c.search.writer.HidesOrder() && !parsed.Ambiguous() && !parsed.Guarded() {
-		return s.hasOrderOfAllKeys(c, stored, parsed)
-	}
-	// Operators soft-delete a version to replace an ambiguous text, or one that release 0.4.0 has altered.
 	isDeleted := s.versions.get(v.key()).Deleted // see preferOwn
-	return !isDeleted || !parsed.Ambiguous() && s.HasForeignGUID(stored)
-}
-
-// hasOrderOfAllKeys reports whether a writer that hides the places of its maps can adopt those of a stored schema. As within a
-// subject, the schema must be live, and no live schema of keys may have the same declarations with other indexes.
-func (s *State) hasOrderOfAllKeys(c *candidate, stored *Schema, parsed *protobuf.Schema) bool {
-	isLive := false
-	for _, v := range s.keyVersions(c) {
-		other := s.SchemaOf(v)
-		switch {
-		case v.Deleted:
-		case other == stored:
-			isLive = true
-		case c.search.compare(other, c.normalized) == protobuf.Resolves && !parsed.SameIndexes(s.parseProtobuf(other, c.normalized)):
-			return false
-		}
+	if parsed == nil || isDeleted && (parsed.Ambiguous() || !s.HasForeignGUID(stored)) {
+		return false // operators soft-delete a version to replace an ambiguous text, or one that release 0.4.0 has altered
 	}
-	return isLive
+	// The file of another subject does not prove where this writer has its maps.
+	return !c.search.writer.HidesOrder() || parsed.Ambiguous() || parsed.Guarded()
 }

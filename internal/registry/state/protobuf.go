@@ -95,9 +95,7 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 		case c.search.ordered != nil:
 			c.Text = c.search.ordered.Text()
 		default:
-			// A request cannot turn the setting off, so a marked file overrides it. Keys must have one ID in all languages.
-			overrides := protobuf.IsMarkedAsFile(sub.Text) && !sub.Normalize && !c.search.forKey
-			c.Text, err = writer.Text(s.latestProtobuf(sub.Subject), c.normalized && !overrides)
+			c.Text, err = writer.Text(s.latestProtobuf(sub.Subject), c.normalized)
 		}
 	}
 	if err != nil {
@@ -188,17 +186,17 @@ func (s *State) ForJava(stored *Schema) Content {
 	return content
 }
 
-// JavaMayMisread reports whether Confluent's Java client may need the result of OnlyForJava.
-func (s *Schema) JavaMayMisread() bool {
-	return s.Type == schema.Protobuf && !s.Unparsed && (protobuf.MayHaveEntryConflict(s.Text) || protobuf.MayHaveHighByteDefault(s.Text))
+// MayHaveEntryConflict reports whether Confluent's Java client may need the result of WithoutEntryConflicts.
+func (s *Schema) MayHaveEntryConflict() bool {
+	return s.Type == schema.Protobuf && !s.Unparsed && protobuf.MayHaveEntryConflict(s.Text)
 }
 
-// OnlyForJava is ForJava for a text that only Java reads. It declares the map entries if Java would give one the name of
-// another member, and has Java's spelling of the defaults of bytes fields.
-func (s *State) OnlyForJava(stored *Schema) Content {
+// WithoutEntryConflicts is ForJava for a text that only Java reads. It declares the map entries if Java would give one the name of
+// another member.
+func (s *State) WithoutEntryConflicts(stored *Schema) Content {
 	content := stored.Served()
 	if parsed := s.parseProtobuf(stored, false); parsed != nil {
-		content.Text = protobuf.Served(parsed.ForJava().WithBytesDefaultsForJava().TextWithoutEntryConflicts())
+		content.Text = protobuf.Served(parsed.ForJava().TextWithoutEntryConflicts())
 	}
 	return content
 }
@@ -285,8 +283,6 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 			(p.fit(stored, c.loose) == protobuf.Resolves || p.isConversion(stored, c.loose))
 	case c.step == reducedByKarapace:
 		return stored.mayHave(p.sentFields) && p.sameReferences(c.References, references) && p.isReduction(stored, c.loose)
-	case c.step == importWithOtherIndexes && p.isKeyOfKarapace(c, stored):
-		return true
 	case !slices.Equal(c.References, references):
 		return false
 	}
@@ -365,21 +361,6 @@ func (p *protobufSearch) isSameImport(stored *Schema, normalized bool) bool {
 	return parsed != nil && p.writer.FitsAsImport(parsed)
 }
 
-// isKeyOfKarapace reports whether a copied key with placeholders is what Java's normalizing serializer has registered in Karapace,
-// which keeps the declared entries and the order. Confluent stores a separate schema for that serializer, so no other schema of keys
-// may fit it.
-func (p *protobufSearch) isKeyOfKarapace(c *candidate, stored *Schema) bool {
-	if !p.forKey || !p.writer.IsNormalizingSerializer() || !p.mayFit(stored) || !protobuf.MayHavePlaceholders(stored.Text) {
-		return false
-	}
-	if !p.state.hasUse(stored.ID, func(v *Version) bool { return v.Copied }) || !slices.Equal(c.References, sortedByName(stored.References)) {
-		return false
-	}
-	parsed := p.state.parseProtobuf(stored, true)
-	fits := func(v *Version) bool { return p.fit(p.state.SchemaOf(v), false) != protobuf.Unfit }
-	return parsed != nil && !parsed.Guarded() && p.writer.FitsAsImport(parsed) && !slices.ContainsFunc(p.state.keyVersions(c), fits)
-}
-
 // withoutFeatureFiles drops the imports that Java's serializer registers, and that Python's treats as built in.
 func withoutFeatureFiles(references []Reference) []Reference {
 	return slices.DeleteFunc(slices.Clone(references), func(r Reference) bool {
@@ -434,8 +415,8 @@ func (p *protobufSearch) compare(stored *Schema, normalized bool) protobuf.Fit {
 			fit = p.writer.Fit(parsed)
 			if fit == protobuf.Doubtful && !p.normalized && p.writer.MissesImport(parsed) {
 				fit = protobuf.Unfit
-			} else if fit == protobuf.Unfit && !stored.HasDerivedGUID() { // the producers of a copied version keep their ID
-				fit = min(p.writer.RoundedFit(parsed), protobuf.Resolves)
+			} else if fit == protobuf.Unfit && !stored.HasDerivedGUID() && p.writer.RoundsTo(parsed) {
+				fit = protobuf.Resolves // the producers of a copied version keep their ID
 			}
 			if p.writer.HasJavaScriptIndexes() {
 				fit = p.fitForJavaScript(fit, stored, parsed)

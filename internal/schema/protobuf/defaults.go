@@ -1,12 +1,9 @@
 package protobuf
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
-	"strings"
 
-	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/bufbuild/protocompile/walk"
 	"google.golang.org/protobuf/proto"
@@ -15,10 +12,8 @@ import (
 )
 
 var (
-	plainInteger = regexp.MustCompile(`^-?(?:\d+|0x[[:xdigit:]]+)$`)
-	plainNumber  = regexp.MustCompile(`^(?:-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?|-?inf|nan)$`)
-	// highByteDefault matches a bytes field up to the end of a default that has an escaped byte above 127.
-	highByteDefault = regexp.MustCompile(`\bbytes \w+ = \d+ \[(?:\s*ctype = \w+,)?\s*default = "(?:[^"\\]|\\.)*\\[23][0-7]{2}(?:[^"\\]|\\.)*"`)
+	plainInteger = regexp.MustCompile(`^-?\d+$`)
+	plainNumber  = regexp.MustCompile(`^-?\d+(?:\.\d+)?$`)
 )
 
 // prepareDefaults lets the printer write the defaults that only Java accepts, and spell them as Java does.
@@ -54,7 +49,6 @@ func correctQuotes(option *descriptorpb.UninterpretedOption, f field) {
 		}
 	case protoreflect.BytesKind, protoreflect.MessageKind, protoreflect.GroupKind:
 	case protoreflect.BoolKind:
-		quoted = strings.ToLower(cmp.Or(option.GetIdentifierValue(), quoted)) // Java ignores the case
 		valid = quoted == "true" || quoted == "false"
 	case protoreflect.EnumKind:
 		valid = f.Enum().Values().ByName(protoreflect.Name(quoted)) != nil
@@ -66,46 +60,6 @@ func correctQuotes(option *descriptorpb.UninterpretedOption, f field) {
 	if valid && !f.IsList() {
 		option.IdentifierValue, option.StringValue = &quoted, nil // the printer writes an identifier verbatim
 	}
-}
-
-// quoteNumericDefaults is correctQuotes for a number as the default of a string. Java keeps its spelling, which only the tree has.
-func quoteNumericDefaults(tree *ast.FileNode) {
-	_ = ast.Walk(tree, &ast.SimpleVisitor{DoVisitFieldNode: func(field *ast.FieldNode) error { // never fails
-		if field.FldType.AsIdentifier() != "string" || field.Label.Repeated {
-			return nil
-		}
-		for _, option := range field.Options.GetElements() {
-			switch option.Val.Value().(type) {
-			case uint64, int64, float64:
-				if option.Name.Parts[0].Value() == "default" {
-					option.Val = ast.NewStringLiteralNode(tree.NodeInfo(option.Val).RawText(), option.Val.Start())
-				}
-			}
-		}
-		return nil
-	}})
-}
-
-// MayHaveHighByteDefault is false only if WithBytesDefaultsForJava changes nothing in a canonical text. It spares parsing that text.
-func MayHaveHighByteDefault(text string) bool {
-	return strings.Contains(text, `default = "`) && highByteDefault.MatchString(text)
-}
-
-// WithBytesDefaultsForJava escapes each default of a bytes field again that is not ASCII. Java removes the escapes twice, and would
-// encode such a byte as a character. Other clients misread the result. It is ASCII, so it stays the same if Java registers it.
-func (s *Schema) WithBytesDefaultsForJava() *Schema {
-	text := highByteDefault.ReplaceAllStringFunc(s.text, func(declaration string) string {
-		start, literal, _ := strings.Cut(declaration, `default = "`)
-		return start + `default = "` + strings.NewReplacer(`\"`, `\"`, `\`, `\\`).Replace(strings.ReplaceAll(literal, `\\`, `\134`))
-	})
-	if text == s.text {
-		return s
-	}
-	converted, err := compileAndPrint(text, s.read)
-	if err != nil {
-		return s
-	}
-	return converted
 }
 
 // addDefaultOption repeats the default of a field without presence as an option, because the printer omits it. Java does not

@@ -22,29 +22,20 @@ func TestTheTextKeepsADefaultInProto3(t *testing.T) {
 
 func TestADefaultGetsTheSpellingOfItsType(t *testing.T) {
 	for sent, want := range map[string]string{
-		`int32 a = 1 [default = "-5"]`:    `int32 a = 1 [default = -5]`,
-		`float a = 1 [default = "1.50"]`:  `float a = 1 [default = 1.5]`,
-		`bool a = 1 [default = "true"]`:   `bool a = 1 [default = true]`,
-		`bool a = 1 [default = True]`:     `bool a = 1 [default = true]`,
-		`E a = 1 [default = "B"]`:         `.E a = 1 [default = B]`,
-		`string a = 1 [default = abc]`:    `string a = 1 [default = "abc"]`,
-		`string a = 1 [default = "5"]`:    `string a = 1 [default = "5"]`,
-		`string a = 1 [default = 5]`:      `string a = 1 [default = "5"]`,
-		`string a = 1 [default = -1.50]`:  `string a = 1 [default = "-1.50"]`,
-		`string a = 1 [default = 0x10]`:   `string a = 1 [default = "0x10"]`,
-		`float a = 1 [default = "1e3"]`:   `float a = 1 [default = 1000]`,
-		`double a = 1 [default = "-inf"]`: `double a = 1 [default = -inf]`,
-		`float a = 1 [default = -1.5f]`:   `float a = 1 [default = -1.5]`,
-		`double a = 1 [default = 10f]`:    `double a = 1 [default = 10]`,
+		`int32 a = 1 [default = "-5"]`:   `int32 a = 1 [default = -5]`,
+		`float a = 1 [default = "1.50"]`: `float a = 1 [default = 1.5]`,
+		`bool a = 1 [default = "true"]`:  `bool a = 1 [default = true]`,
+		`E a = 1 [default = "B"]`:        `.E a = 1 [default = B]`,
+		`string a = 1 [default = abc]`:   `string a = 1 [default = "abc"]`,
+		`string a = 1 [default = "5"]`:   `string a = 1 [default = "5"]`,
+		`float a = 1 [default = -1.5f]`:  `float a = 1 [default = -1.5]`,
+		`double a = 1 [default = 10f]`:   `double a = 1 [default = 10]`,
 	} {
 		for _, start := range []string{proto2 + "message M { optional ", proto3 + "message M { "} {
 			if got := mustParse(t, start+sent+"; } enum E { Z = 0; B = 1; }").Text(); !strings.Contains(got, want) {
 				t.Errorf("%s becomes %s, want %s", sent, got, want)
 			}
 		}
-	}
-	if got := mustParse(t, proto3+`message M { int64 a = 1 [default = "0x10"]; }`).Text(); !strings.Contains(got, "default = 16]") {
-		t.Errorf("a quoted hexadecimal number becomes %s", got)
 	}
 	if s, err := Parse(proto2+`message M { optional string a = 1 [default = 10f]; }`, nil); err == nil {
 		t.Errorf("a string has lost its last letter: %s", s.Text())

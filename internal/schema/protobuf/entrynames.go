@@ -57,8 +57,7 @@ func hasEntryConflict(m *descriptorpb.DescriptorProto) bool {
 }
 
 // TextWithoutEntryConflicts returns Text, unless Java's name for a map entry is in use. It then declares all entries, as Java's
-// serializer does. Go's deserializer rejects such a text. The entries follow the other messages, which therefore keep their indexes.
-// In an ambiguous text they stay in place, where its writers count them, unless the text says that they do not.
+// serializer does. They follow the other messages, which therefore keep their indexes. Go's deserializer rejects such a text.
 func (s *Schema) TextWithoutEntryConflicts() string {
 	file, conflicts := s.descriptor(), false
 	eachPart(file, func(m *descriptorpb.DescriptorProto) { conflicts = conflicts || hasEntryConflict(m) })
@@ -66,12 +65,9 @@ func (s *Schema) TextWithoutEntryConflicts() string {
 		return s.text
 	}
 	var all []*descriptorpb.DescriptorProto
-	inPlace := s.Ambiguous() && !s.file.skipsEntries
 	eachPart(file, func(m *descriptorpb.DescriptorProto) {
 		entries := slices.DeleteFunc(slices.Clone(m.NestedType), func(nested *descriptorpb.DescriptorProto) bool { return !isEntry(nested) })
-		if !inPlace {
-			m.NestedType = append(slices.DeleteFunc(m.NestedType, isEntry), entries...)
-		}
+		m.NestedType = append(slices.DeleteFunc(m.NestedType, isEntry), entries...)
 		all = append(all, entries...)
 	})
 	for _, entry := range all {

@@ -23,23 +23,16 @@ func (w *Writer) HidesOrder() bool {
 	return (w.form == goText || w.form == javaText) && w.countsEntries && w.schema.Ambiguous()
 }
 
-// fileComment ends a file whose writers use the indexes of its generated code.
-const fileComment = "// The declarations are in their original order."
-
-// IsMarkedAsFile reports whether a text has the comment that MarkAsFile adds.
-func IsMarkedAsFile(text string) bool { return strings.HasSuffix(strings.TrimSpace(text), fileComment) }
-
-// MarkAsFile returns a text that the registry cannot mistake for the output of Go's serializer or Java's client, and that the
-// setting normalize does not leave ambiguous. A file that was downloaded from the registry can start with a comment about other
-// writers than the code that is generated from it.
+// MarkAsFile returns a text that the registry cannot mistake for the output of Go's serializer or Java's client. A file
+// that was downloaded from the registry can start with a comment about other writers than the code that is generated from it.
 func MarkAsFile(text string) string {
 	if rest, found := strings.CutPrefix(text, skipsEntriesComment); found && NeedsNormalizingWriters(rest) {
 		text = rest
 	}
-	if form := formOf(text); form != goText && form != javaText && !NeedsNormalizingWriters(text) {
+	if form := formOf(text); form != goText && form != javaText {
 		return text
 	}
-	return text + "\n" + fileComment + "\n"
+	return text + "\n// The declarations are in their original order.\n"
 }
 
 // SameIndexes reports whether two schemas have the same messages, and each client gives them the same indexes in both.

@@ -180,8 +180,7 @@ func (w *Writer) MayBeConverted(stored string) bool {
 	if w.omitsSyntax && groupField.MatchString(stored) || w.Java && strings.Contains(stored, "(.") && w.MayFit(stored) {
 		return true
 	}
-	return JavaRejects(stored) || w.Java && MayHaveHighByteDefault(stored) ||
-		strings.Contains(stored, "lazy = ") || strings.Contains(stored, legacyJSONOption)
+	return JavaRejects(stored) || strings.Contains(stored, "lazy = ") || strings.Contains(stored, legacyJSONOption)
 }
 
 // sumOfFields is a checksum of the field names in a canonical text. It ignores their order and their case, which differs for a group.
@@ -216,8 +215,7 @@ func (w *Writer) Converted(stored *Schema) bool {
 func (w *Writer) Prints(stored *Schema) bool {
 	file := stored.javaDescriptor()
 	dropUnprintedOptions(file)
-	return w.fitsPrinted(stored.withoutEdition(file)) || w.fitsPrinted(stored.ForJava().WithBytesAsCharacters()) ||
-		w.Java && MayHaveHighByteDefault(stored.text) && w.fitsPrinted(stored.ForJava().WithBytesDefaultsForJava().WithBytesAsCharacters())
+	return w.fitsPrinted(stored.withoutEdition(file)) || w.fitsPrinted(stored.ForJava().WithBytesAsCharacters())
 }
 
 // WithBytesAsCharacters returns the schema as Java's parser reads it: an escaped byte in an option becomes the character with that

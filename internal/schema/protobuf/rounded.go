@@ -40,14 +40,8 @@ func roundAsConfluent(value float64) float64 {
 }
 
 // RoundsTo reports whether Confluent has stored a schema for the writer's, by rounding its defaults.
-func (w *Writer) RoundsTo(stored *Schema) bool { return w.RoundedFit(stored) >= Resolves }
-
-// RoundedFit is Fit for the writer's schema with the defaults of Confluent's normal form. It is Unfit if that changes none.
-func (w *Writer) RoundedFit(stored *Schema) Fit {
-	if len(w.rounded) == 0 {
-		return Unfit
-	}
+func (w *Writer) RoundsTo(stored *Schema) bool {
 	rounded := *w
 	rounded.declarations = w.rounded
-	return rounded.Fit(stored)
+	return len(w.rounded) > 0 && rounded.Fit(stored) >= Resolves
 }

@@ -25,9 +25,6 @@ func (c *compiler) parse(name, source string) (parser.Result, error) {
 	}
 	entries := takeMapEntryOptions(tree)
 	respellFloatDefaults(tree)
-	if c.lenient {
-		quoteNumericDefaults(tree)
-	}
 	parsed, err := parser.ResultFromAST(tree, false, c.handler())
 	if fatal(err) {
 		return nil, err

@@ -171,10 +171,6 @@ func SkipsEntries(stored string) bool { return strings.HasPrefix(stored, skipsEn
 // SendsEntries reports whether the writer sends the entry messages of its maps, as the serializers of Java and Python do.
 func (w *Writer) SendsEntries() bool { return !w.sendsMapFields() }
 
-// IsNormalizingSerializer reports whether the writer declares its map entries and gives them no index, as Java's serializer does if it
-// normalizes.
-func (w *Writer) IsNormalizingSerializer() bool { return w.form == declaredText && w.normalizes }
-
 func (w *Writer) sendsMapFields() bool { return w.sendsFile() || w.form == goText }
 
 // sendsFile reports whether the client is a tool that registers a file for others, as opposed to a serializer.
