@@ -48,7 +48,7 @@ func TestProtobufKeepsTheBytesThatJavaWrites(t *testing.T) {
 			"0a14" + "0800" + "1200" + "1d00000000" + "210000000000000000" + "2801", `{"l":[{"n":0,"s":"","f":0,"d":0,"plain":1}]}`,
 		},
 		"values that equal proto3 defaults": {
-			proto3 + `message K { int32 n = 1 [default = 5]; string s = 2 [default = 5]; float f = 3 [default = 1e3];
+			proto3 + `message K { int32 n = 1 [default = 5]; string s = 2 [default = "5"]; float f = 3 [default = 1e3];
 				double d = 4 [default = -0.0]; }`,
 			"210000000000000000", `{"n":5,"s":"5","f":1000,"d":0}`,
 		},
