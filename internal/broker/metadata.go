@@ -298,7 +298,11 @@ func (b *Broker) autoCreate(c *call, topics []kmsg.MetadataRequestTopic, rejecte
 			rejected[name] = err
 			continue
 		}
-		if !validTopicName(name) || b.opts.DelaysCreation != nil && b.opts.DelaysCreation(img, name) {
+		if !validTopicName(name) {
+			continue
+		}
+		if b.opts.DelaysCreation != nil && b.opts.DelaysCreation(img, name) {
+			rejected[name] = errNotCreatedYet // clients keep retrying, unlike for an unknown topic
 			continue
 		}
 		if img.IsInternalTopic(name) {

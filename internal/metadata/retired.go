@@ -31,16 +31,6 @@ func (i *Image) Retired(id ID) *RetiredTopic {
 	return nil
 }
 
-// RetiredByName returns the last deleted topic with a name, or nil.
-func (i *Image) RetiredByName(name string) *RetiredTopic {
-	for _, r := range slices.Backward(i.retired) {
-		if r.Name == name {
-			return r
-		}
-	}
-	return nil
-}
-
 // Record returns the record that restores r from a snapshot.
 func (r *RetiredTopic) Record() *Record {
 	return &Record{Kind: &metadatav1.Record_RetiredTopic{RetiredTopic: &metadatav1.RetiredTopic{

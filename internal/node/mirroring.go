@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/copier"
 	"github.com/chronik-stream/chronik/internal/mirror/metasync"
 	"github.com/chronik-stream/chronik/internal/mirror/mirrorrpc"
@@ -20,15 +21,16 @@ import (
 
 // mirroring has the components of cluster mirroring.
 type mirroring struct {
-	sources  *source.Sources
-	records  *copier.Manager
-	metadata *metasync.Syncer
-	nodes    *mirrorrpc.Gatherer
-	service  *service.Service
+	sources   *source.Sources
+	records   *copier.Manager
+	metadata  *metasync.Syncer
+	nodes     *mirrorrpc.Gatherer
+	service   *service.Service
+	creations *mirror.CreationDelays
 }
 
 func (n *Node) buildMirroring() {
-	n.mirrors.sources = n.newMirrorSources()
+	n.mirrors.sources, n.mirrors.creations = n.newMirrorSources(), new(mirror.CreationDelays)
 	n.buildMirrorFetch()
 	n.buildMirrorSync()
 	n.buildMirrorService()
@@ -40,6 +42,7 @@ func (m *mirroring) components() []component {
 		{name: "mirror sources", stage: recovered, run: m.sources.Run},
 		{name: "mirrored partitions", stage: unfenced, run: m.records.Run, images: m.records},
 		{name: "mirror metadata", stage: unfenced, run: m.metadata.Run, images: m.metadata},
+		{images: m.creations},
 	}
 }
 

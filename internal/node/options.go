@@ -20,7 +20,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/coordinator/binding"
 	"github.com/chronik-stream/chronik/internal/listener"
 	"github.com/chronik-stream/chronik/internal/metadata"
-	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/node/adminhttp"
 	"github.com/chronik-stream/chronik/internal/platform/memory"
 	"github.com/chronik-stream/chronik/internal/quota"
@@ -235,7 +234,7 @@ func (n *Node) newGroups() *binding.Groups {
 func (n *Node) brokerOptions(clientMetrics *telemetry.Receiver) broker.Options {
 	c := n.cfg
 	return broker.Options{
-		DelaysCreation: new(mirror.CreationDelays).Delays,
+		DelaysCreation: n.mirrors.creations.Delays,
 		NodeID:         c.NodeID,
 		Controller:     controller{n.cluster},
 		Balancer:       n.cluster,
