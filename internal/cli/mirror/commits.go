@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/client"
+	"github.com/chronik-stream/chronik/internal/client/mirrors"
 	"github.com/chronik-stream/chronik/internal/client/mirrors/losses"
 )
 
@@ -16,25 +17,38 @@ import (
 // writes them, and they wait while a partition has too few in-sync replicas. The log then shows such a transaction as open.
 type pendingCommits struct {
 	transactions []kadm.DescribedTransaction
-	unfinished   map[int64]bool // the producers of these and all other open transactions
-	err          error          // the lists may be incomplete
+	unfinished   []kadm.DescribedTransaction // these and all other open ones
+	ends         kadm.ListedOffsets          // the log ends before the listing, if they were requested
+	err          error                       // the lists may be incomplete
 }
 
-func (r *reverser) listCommits(ctx context.Context) (c pendingCommits) {
+// listCommits first reads the log ends of the topics in which it must find hanging transactions.
+func (r *reverser) listCommits(ctx context.Context, topics ...string) (c pendingCommits) {
 	c.err = r.request(ctx, func(ctx context.Context) error {
-		open, err := client.OpenTransactions(ctx, r.Admin)
-		c.unfinished = map[int64]bool{}
-		for _, t := range open {
-			c.unfinished[t.ProducerID] = true
+		if len(topics) > 0 {
+			c.ends, _ = mirrors.LogEnds(ctx, r.Admin, topics...) // the preview reports a partition without offsets
 		}
+		open, err := client.OpenTransactions(ctx, r.Admin)
+		c.unfinished = slices.Clone(open)
 		c.transactions = slices.DeleteFunc(open, func(t kadm.DescribedTransaction) bool { return t.State != "PrepareCommit" })
 		return cmp.Or(err, client.CheckCoordinators(ctx, r.Admin))
 	})
 	return c
 }
 
-// hangs implements losses.Partition.Hangs. A transaction that the operator may not describe counts too, because it may be committed.
-func (c pendingCommits) hangs(producer int64) bool { return c.err == nil && !c.unfinished[producer] }
+// hangs returns losses.Partition.Hangs. It is nil if the log has grown, because a transaction may then be newer than the listing.
+// A transaction that the operator may not describe counts too, because it may be committed.
+func (c pendingCommits) hangs(d mirrors.Discard) func(producer int64) bool {
+	end, listed := c.ends.Lookup(d.Topic, d.Partition)
+	if c.err != nil || !listed || end.Offset != d.End+d.Unreplicated {
+		return nil
+	}
+	return func(producer int64) bool {
+		return !slices.ContainsFunc(c.unfinished, func(t kadm.DescribedTransaction) bool {
+			return t.ProducerID == producer && t.Topics.Lookup(d.Topic, d.Partition)
+		})
+	}
+}
 
 // producers returns the sorted IDs of the producers whose marker a partition lacks.
 func (c pendingCommits) producers(topic string, partition int32) (ids []int64) {

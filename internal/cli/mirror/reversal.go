@@ -219,7 +219,7 @@ func (r *reverser) preview(ctx context.Context, name string, topics []string) (*
 	}
 	result.SkippedChanges = recreationChanges(plan.GetStranded())
 	result.ConfigChanges = append(result.ConfigChanges, mirrors.Descriptions(plan.GetEntryChanges())...)
-	r.commits = r.listCommits(ctx)
+	r.commits = r.listCommits(ctx, slices.AppendSeq(slices.Clone(result.Topics), maps.Keys(topicsByName(plan.GetStranded())))...)
 	refresh := func(ctx context.Context) error { return r.refreshStarts(ctx, plan, topics) }
 	result.Partitions, err = r.findLosses(ctx, clusters, plan.GetTopics(), false, refresh)
 	if err != nil {
@@ -384,7 +384,7 @@ func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, to
 			d.Replaced = d.Cut // the operator may delete the whole topic next
 		}
 		p := clusters.Partition(t, d)
-		p.Committing, p.Hangs = r.commits.producers(d.Topic, d.Partition), r.commits.hangs
+		p.Committing, p.Hangs = r.commits.producers(d.Topic, d.Partition), r.commits.hangs(d)
 		return r.read(ctx, p, &list[i])
 	}
 	update := func() error {
