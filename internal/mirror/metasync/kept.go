@@ -75,37 +75,36 @@ func (p *pass) sharedEnd(ctx context.Context, t *metadata.Topic, e kadm.OffsetFo
 	return min(e.EndOffset, ends[0]), nil
 }
 
-// shortPartitions returns the partitions whose logs at the source end below their cutover points.
-func shortPartitions(t *metadata.Topic, e *sourceEnds) map[int]bool {
+// shortPartitions returns the partitions whose logs at the source end below their cutover points, or have done so.
+func (l lateWrites) shortPartitions(t *metadata.Topic, e *sourceEnds) map[int]bool {
 	short := map[int]bool{}
 	for i, end := range e.Ends[:min(len(e.Ends), len(t.Partitions))] {
-		if !e.unread[int32(i)] && end.GetOffset() < t.Partitions[i].Mirror().GetPoint().GetOffset() {
+		point := t.Partitions[i].Mirror().GetPoint()
+		wasShort := l.short[i] || l.wasShort && l.short == nil && point != nil
+		if wasShort || !e.unread[int32(i)] && end.GetOffset() < point.GetOffset() {
 			short[i] = true
 		}
 	}
 	return short
 }
 
-// addReverted lowers kept for the source's logs that end below their cutover points, and for topics that have had such a log.
+// addReverted lowers kept for the source's logs that end below their cutover points, or have done so.
 // A disk from a snapshot uses its leader epochs again, so only the timestamps reveal the records that were written after the
 // copy was last complete. Other logs are not searched, because a producer's clock may be ahead.
 func (p *pass) addReverted(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic,
 	ends map[string]*sourceEnds, kept map[string]map[int32]int64,
 ) (err error) {
-	timestamps, points := map[string]map[int]int64{}, map[string]map[int]int64{}
+	timestamps := map[string]map[int]int64{}
 	var short []*metadata.Topic
 	for _, t := range topics {
 		e := ends[t.Name]
 		if e.err != nil || mirror.FailedBack(t, e.Ends) {
 			continue
 		}
-		after, isShort := map[int]int64{}, shortPartitions(t, e)
-		points[t.Name] = map[int]int64{}
-		for i := range min(len(e.Ends), len(t.Partitions)) {
-			state := t.Partitions[i].Mirror()
-			if isShort[i] || p.lateWrites[t.ID].wasShort && !e.unread[int32(i)] && state.GetPoint() != nil {
-				after[i] = cmp.Or(state.GetProgress().GetSyncedMs(), t.Mirror.GetSinceMs()) + 1
-				points[t.Name][i] = state.GetPoint().GetOffset()
+		after := map[int]int64{}
+		for i := range p.lateWrites[t.ID].shortPartitions(t, e) {
+			if !e.unread[int32(i)] {
+				after[i] = cmp.Or(t.Partitions[i].Mirror().GetProgress().GetSyncedMs(), t.Mirror.GetSinceMs()) + 1
 			}
 		}
 		if len(after) > 0 {
@@ -113,7 +112,9 @@ func (p *pass) addReverted(ctx context.Context, topics []*metadata.Topic, listed
 		}
 	}
 	timestamp := func(t *metadata.Topic, i int) int64 { return cmp.Or(timestamps[t.Name][i], timestampLatest) }
-	for name, found := range p.readOffsetsAt(ctx, short, listed, timestamp) {
+	results := p.readOffsetsAt(ctx, short, listed, timestamp)
+	for _, t := range short {
+		name, found := t.Name, results[t.Name]
 		if found.err != nil {
 			err = found.err
 			continue
@@ -121,7 +122,7 @@ func (p *pass) addReverted(ctx context.Context, topics []*metadata.Topic, listed
 		for i := range timestamps[name] {
 			first := found.Ends[i].GetOffset()
 			earlier, shortened := kept[name][int32(i)]
-			if first >= 0 && first < points[name][i] && (!shortened || first < earlier) {
+			if first >= 0 && first < t.Partitions[i].Mirror().GetPoint().GetOffset() && (!shortened || first < earlier) {
 				kept[name][int32(i)] = first
 			}
 		}

@@ -31,6 +31,7 @@ type lateWrites struct {
 	shortened bool // the source has lost records below a cutover point
 	// wasShort is set once a log of the source has ended below its cutover point, even without later records.
 	wasShort   bool
+	short      map[int]bool // those partitions; nil if only an earlier controller knew them
 	failedBack bool
 	// irreversible is set if the source cannot run 'mirror reverse'.
 	irreversible bool
@@ -132,7 +133,10 @@ func (p *pass) findLateWrites(ctx context.Context) {
 			recreated := listed[t.Name].recreated(t)
 			l := lateWrites{offsets: mirror.LateWrites(t, e.Ends, recreated, kept[t.Name]), recreated: recreated, failedBack: mirror.FailedBack(t, e.Ends)}
 			l.shortened = len(kept[t.Name]) > 0
-			l.wasShort = !recreated && !l.failedBack && (p.lateWrites[t.ID].wasShort || len(shortPartitions(t, e)) > 0)
+			if !recreated && !l.failedBack {
+				l.short = p.lateWrites[t.ID].shortPartitions(t, e)
+				l.wasShort = len(l.short) > 0
+			}
 			if earlier := p.lateWrites[t.ID]; (keptErr != nil || e.partial()) && !l.failedBack {
 				l.offsets, l.shortened = max(l.offsets, earlier.offsets), l.shortened || earlier.shortened
 			}
