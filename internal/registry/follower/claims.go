@@ -38,7 +38,9 @@ func relationWith(img *metadata.Image, source string, others state.Claim, revers
 	for _, name := range reversed {
 		isReversed[name] = true
 	}
+	hasLocalTopic := false
 	for t := range img.Topics() {
+		hasLocalTopic = hasLocalTopic || !isReversed[t.Name] && !t.Mirroring() && !img.IsInternalTopic(t.Name)
 		switch {
 		case isReversed[t.Name]:
 		case t.CutOverFrom(source):
@@ -47,7 +49,7 @@ func relationWith(img *metadata.Image, source string, others state.Claim, revers
 			o.Failback = true
 		}
 	}
-	o.KeepsIDs = hasFormerCopies(img, source)
+	o.KeepsIDs = hasLocalTopic && (o.Failback || len(reversed) > 0)
 	o.Claim = func(subject string) state.Claim {
 		name := topicOf(subject)
 		switch t := img.TopicByName(name); {
@@ -65,17 +67,6 @@ func relationWith(img *metadata.Image, source string, others state.Claim, revers
 	inUse := sync.OnceValue(func() map[string]bool { return sourcesInUse(img) })
 	o.Replaced = func(cluster string) bool { return !inUse()[cluster] }
 	return o
-}
-
-// hasFormerCopies reports whether a failback has made a topic of the source local.
-func hasFormerCopies(img *metadata.Image, source string) bool {
-	isLocal := func(e metadata.MirrorEntry) bool {
-		t := img.TopicByName(e.Topic)
-		return t != nil && t.Mirror != nil && t.Mirror.GetSourceClusterId() == ""
-	}
-	return slices.ContainsFunc(img.Mirrors(), func(m *clusterv1.Mirror) bool {
-		return m.GetSourceClusterId() == source && slices.ContainsFunc(img.DeletedTopics(m.GetName()), isLocal)
-	})
 }
 
 // sourcesInUse includes the sources of deleted mirrors while their topics remain, because their applications may run here.

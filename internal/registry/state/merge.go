@@ -41,7 +41,7 @@ type MergeOptions struct {
 	Failback bool
 	// BuiltIn means that the source's state comes from Chronik's registry, not from a translation.
 	BuiltIn bool
-	// KeepsIDs means that a former copy of a topic is in use here without the source. Its records may need any ID, so a
+	// KeepsIDs means that a topic is writable here after a failback. Its records may need any ID, so a
 	// permanent deletion only displaces the last version that has one.
 	KeepsIDs bool
 	// OfOtherTopic reports whether a subject belongs to a topic here that does not come from the source. It may be nil.
