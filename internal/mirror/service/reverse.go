@@ -29,6 +29,8 @@ const maxPatternBytes = 1000
 
 const (
 	reasonTookOver = "its latest cutover was to this cluster; run the command on the other cluster"
+	reasonReturned = "the other cluster has not cut it over since it moved here, and mirrors it; " +
+		"only if its applications must move there, run 'chronik-server mirror promote' or 'mirror failover' there"
 	reasonTiered   = "the other cluster compacts it, but it is tiered here and cannot be compacted"
 	// deleteObsolete leaves the choice to the operator, because a deleted topic takes the order of the cutovers with it.
 	deleteObsolete = "if the applications use the other cluster's topic, delete this one to copy it from the start; " +
@@ -259,6 +261,9 @@ func (s *Service) planReverse(img *metadata.Image, req *adminv1.ReverseMirrorReq
 		reversals = append(reversals, reverseCommand(name, local, shown, cutoverEpochs(remote), s.o.Clock.NowMillis()))
 		result.Topics = append(result.Topics, shown)
 	}
+	if len(result.GetTopics())+len(result.GetReversed()) > 0 { // a failback in stages has finished with those topics
+		maps.DeleteFunc(result.Skipped, func(_, reason string) bool { return reason == reasonReturned })
+	}
 	if result.Mirror = img.Mirror(name); result.Mirror != nil || len(reversals) == 0 {
 		return reversals, result, nil
 	}
@@ -343,6 +348,8 @@ func obstacle(img *metadata.Image, local *metadata.Topic, remote *adminv1.Mirror
 		return "it was recreated here after it was mirrored; " + deleteObsolete
 	case local.ReadOnly():
 		return "it is still a read-only topic of mirror " + local.Mirror.GetMirror()
+	case !isCutOver(remote) && local.CutOverFrom(otherID):
+		return reasonReturned
 	case !isCutOver(remote):
 		return "the other cluster has not cut it over; run 'chronik-server mirror promote' or 'mirror failover' there"
 	case !isComplete(remote):

@@ -303,6 +303,9 @@ func TestAFailbackInStagesNamesOnlyTheTopicsThatAreWritableInBothClusters(t *tes
 		wantText(t, reverse(a, "orders", false), `^\[kept\] \[kept\]$`)
 		reverse(b, "kept", true)
 		wantText(t, reverse(a, "orders", false), `^\[kept\] \[\]$`)
+		plan, err := a.reverse(false)
+		a.Must(err)
+		wantText(t, plan.GetSkipped(), `^map\[\]$`)
 	})
 }
 
@@ -326,6 +329,11 @@ func TestAClientDoesNotCreateATopicThatWasDeletedToBeCopiedAgain(t *testing.T) {
 			if got := b.Image().TopicByName(name).Mirroring(); got != want {
 				t.Errorf("topic %s is a copy: %t, want %t", name, got, want)
 			}
+		}
+		b.deleteTopic("local")
+		time.Sleep(time.Minute) // the delay starts with the deletion
+		if request("local") == nil {
+			t.Error("a topic that was deleted long ago was not created immediately")
 		}
 	})
 }
