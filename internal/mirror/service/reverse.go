@@ -31,7 +31,7 @@ const (
 	reasonTookOver = "its latest cutover was to this cluster; run the command on the other cluster"
 	reasonReturned = "the other cluster has not cut it over since it moved here, and mirrors it; " +
 		"only if its applications must move there, run 'chronik-server mirror promote' or 'mirror failover' there"
-	reasonTiered   = "the other cluster compacts it, but it is tiered here and cannot be compacted"
+	reasonTiered = "the other cluster compacts it, but it is tiered here and cannot be compacted"
 	// deleteObsolete leaves the choice to the operator, because a deleted topic takes the order of the cutovers with it.
 	deleteObsolete = "if the applications use the other cluster's topic, delete this one to copy it from the start; " +
 		"otherwise run the command on the other cluster"
