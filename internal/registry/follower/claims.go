@@ -49,7 +49,9 @@ func relationWith(img *metadata.Image, source string, others state.Claim, revers
 			o.Failback = true
 		}
 	}
-	o.KeepsIDs = hasLocalTopic && (o.Failback || len(reversed) > 0)
+	if hasLocalTopic && (o.Failback || len(reversed) > 0) { // its applications have run here, and may use a record name strategy
+		o.KeepsIDs = func(subject string) bool { return topicOf(subject) == "" }
+	}
 	o.Claim = func(subject string) state.Claim {
 		name := topicOf(subject)
 		switch t := img.TopicByName(name); {

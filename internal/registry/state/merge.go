@@ -41,9 +41,9 @@ type MergeOptions struct {
 	Failback bool
 	// BuiltIn means that the source's state comes from Chronik's registry, not from a translation.
 	BuiltIn bool
-	// KeepsIDs means that a topic is writable here after a failback. Its records may need any ID, so a
-	// permanent deletion only displaces the last version that has one.
-	KeepsIDs bool
+	// KeepsIDs reports whether the records of a writable topic may need the IDs of a subject that follows the source. A permanent
+	// deletion then only displaces the last version with an ID. It may be nil.
+	KeepsIDs func(subject string) bool
 	// OfOtherTopic reports whether a subject belongs to a topic here that does not come from the source. It may be nil.
 	OfOtherTopic func(subject string) bool
 	// Replaced reports whether neither a mirror nor a topic here refers to a former source. It may be nil.

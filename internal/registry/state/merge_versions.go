@@ -193,7 +193,8 @@ func (m *merger) holdsID(v *Version) bool {
 			return false
 		}
 	}
-	return (m.KeepsIDs || m.from.Schema(v.ID) != nil) && !m.local.usedOutside(v.ID, map[*Version]bool{v: true}, All)
+	needed := m.from.Schema(v.ID) != nil || m.KeepsIDs != nil && m.KeepsIDs(v.Subject)
+	return needed && !m.local.usedOutside(v.ID, map[*Version]bool{v: true}, All)
 }
 
 // awaitsImport reports whether the source may be about to get a version. schema copy sets the mode of all its subjects first.
