@@ -310,6 +310,11 @@ func cutoverEpochs(t *adminv1.MirroredTopic) (epochs []int32) {
 }
 
 func requestedCutovers(other *adminv1.DescribeCutoversResponse, names []string) ([]*adminv1.MirroredTopic, error) {
+	isTopic := func(e *clusterv1.MirrorEntry) bool { return e.GetTopic() != "" }
+	if len(other.GetTopics()) == 0 && slices.ContainsFunc(other.GetDeletedEntries(), isTopic) {
+		return nil, invalidf("cluster %s has deleted or recreated all topics that it has mirrored from this cluster, so none can be reversed; "+
+			"save the records that you need with 'chronik-server consume', delete the topics here, and run 'mirror create'", other.GetClusterId())
+	}
 	if len(other.GetTopics()) == 0 {
 		return nil, invalidf("cluster %s has no topic that was mirrored from this cluster; run the command on the former source, "+
 			"and grant DESCRIBE on the topics to the mirror's user; a cluster that was restored from the former source's backup has another ID, "+

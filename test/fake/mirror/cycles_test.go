@@ -337,3 +337,14 @@ func TestAClientDoesNotCreateATopicThatWasDeletedToBeCopiedAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestAFailbackExplainsThatTheOtherClusterHasDeletedAllCopies(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startProtectedPair(t)
+		b.failOver("kept", "orders")
+		b.deleteTopic("kept")
+		b.deleteTopic("orders")
+		_, err := a.reverse(false)
+		wantText(t, err, "has deleted or recreated all topics")
+	})
+}
