@@ -11,6 +11,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 )
 
+// ConfigsPerPass is the number of topics whose configurations a mirror reads in one sync interval.
+const ConfigsPerPass = 500
+
 // Origin is where the source's value of a topic property comes from.
 type Origin int8
 

@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/client/mirrors"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/platform/text"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -228,7 +229,18 @@ func earlierFailovers(selected, all mirrors.Mirror) []string {
 func failoverRisks(selected, all mirrors.Mirror) []string {
 	return slices.Concat(alreadyPromoted(selected), earlierFailovers(selected, all), unknownNotes(selected), outdatedMetadata(selected, time.Now()),
 		connectOffsets(selected), streamsState(copies(selected)), externalSchemas(copies(selected)), stopCauses(selected), expiringCopies(selected),
-		unaudited(selected.Topics), mirrors.Unreadable(selected.Topics))
+		unaudited(selected.Topics), mirrors.Unreadable(selected.Topics), outdatedConfigs(all))
+}
+
+// outdatedConfigs returns a line if the topics take turns in the copy of their configurations.
+func outdatedConfigs(m mirrors.Mirror) []string {
+	count := len(copies(m))
+	if count <= mirror.ConfigsPerPass {
+		return nil
+	}
+	return []string{fmt.Sprintf("the mirror copies the configurations of %d topics at a time, so they can be %d sync intervals older than the "+
+		"other metadata; if the source has just raised a retention, pause the mirror and raise it here first",
+		mirror.ConfigsPerPass, count/mirror.ConfigsPerPass)}
 }
 
 // leftoverOffsets returns a line about the groups whose offsets the mirror cannot replace, except those in warned, and adds them

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -280,5 +281,14 @@ func TestAFailoverNamesThePromotedTopics(t *testing.T) {
 	}}
 	if risks := strings.Join(failoverRisks(m, m), "\n"); !strings.Contains(risks, "already promoted, first at 1970-01-01T01:00:00Z: moved;") {
 		t.Errorf("the warnings are %q", risks)
+	}
+}
+
+func TestAFailoverOfManyTopicsWarnsOfTheirOlderConfigurations(t *testing.T) {
+	for count, want := range map[int]bool{500: false, 1200: true} {
+		m := mirrors.Mirror{Topics: slices.Repeat([]mirrors.Topic{{Name: "t", State: mirrors.Mirroring}}, count)}
+		if got := strings.Contains(strings.Join(failoverRisks(m, m), "\n"), "can be 2 sync intervals older"); got != want {
+			t.Errorf("the failover of %d topics warns: %t, want %t", count, got, want)
+		}
 	}
 }

@@ -72,10 +72,10 @@ func names(topics []*metadata.Topic) []string {
 func (p *pass) dueConfigs(topics []*metadata.Topic) []*metadata.Topic {
 	first, _ := slices.BinarySearchFunc(topics, p.nextConfigs, func(t *metadata.Topic, name string) int { return strings.Compare(t.Name, name) })
 	due := slices.Concat(topics[first:], topics[:first])
-	if len(due) > batchSize {
-		p.nextConfigs = due[batchSize].Name
-		retried := slices.DeleteFunc(due[batchSize:], func(t *metadata.Topic) bool { return p.failed[t.Name] == nil })
-		due = append(due[:batchSize], retried...)
+	if len(due) > mirror.ConfigsPerPass {
+		p.nextConfigs = due[mirror.ConfigsPerPass].Name
+		retried := slices.DeleteFunc(due[mirror.ConfigsPerPass:], func(t *metadata.Topic) bool { return p.failed[t.Name] == nil })
+		due = append(due[:mirror.ConfigsPerPass], retried...)
 	}
 	return due
 }
