@@ -75,26 +75,39 @@ func (p *pass) sharedEnd(ctx context.Context, t *metadata.Topic, e kadm.OffsetFo
 	return min(e.EndOffset, ends[0]), nil
 }
 
-// shortPartitions returns the partitions whose logs at the source end below their cutover points, or have done so.
-func (l lateWrites) shortPartitions(t *metadata.Topic, e *sourceEnds) map[int]bool {
-	short := map[int]bool{}
+// lowestEnds returns the lowest known ends of the source's logs that end below their cutover points, or have done so. If only
+// an earlier controller knew such an end, it returns the point.
+func (l lateWrites) lowestEnds(t *metadata.Topic, e *sourceEnds) map[int]int64 {
+	lowest := map[int]int64{}
 	for i, end := range e.Ends[:min(len(e.Ends), len(t.Partitions))] {
 		point := t.Partitions[i].Mirror().GetPoint()
-		wasShort := l.short[i] || l.wasShort && l.short == nil && point != nil
-		if wasShort || !e.unread[int32(i)] && end.GetOffset() < point.GetOffset() {
-			short[i] = true
+		offset, wasShort := l.lowest[i]
+		if !wasShort {
+			offset, wasShort = point.GetOffset(), l.wasShort && l.lowest == nil && point != nil
+		}
+		if !e.unread[int32(i)] && end.GetOffset() < offset {
+			offset, wasShort = end.GetOffset(), true
+		}
+		if wasShort {
+			lowest[i] = offset
 		}
 	}
-	return short
+	return lowest
 }
 
-// addReverted lowers kept for the source's logs that end below their cutover points, or have done so.
-// A disk from a snapshot uses its leader epochs again, so only the timestamps reveal the records that were written after the
-// copy was last complete. Other logs are not searched, because a producer's clock may be ahead.
+// addReverted lowers kept for the source's logs that end below their cutover points, or have done so. A disk from a snapshot uses
+// its leader epochs again. The records above the lowest end are new, and only their timestamps reveal earlier ones that were
+// written after the copy was last complete. Other logs are not searched, because a producer's clock may be ahead.
 func (p *pass) addReverted(ctx context.Context, topics []*metadata.Topic, listed map[string]*sourceTopic,
 	ends map[string]*sourceEnds, kept map[string]map[int32]int64,
 ) (err error) {
 	timestamps := map[string]map[int]int64{}
+	lower := func(t *metadata.Topic, i int, offset int64) {
+		earlier, shortened := kept[t.Name][int32(i)]
+		if offset >= 0 && offset < t.Partitions[i].Mirror().GetPoint().GetOffset() && (!shortened || offset < earlier) {
+			kept[t.Name][int32(i)] = offset
+		}
+	}
 	var short []*metadata.Topic
 	for _, t := range topics {
 		e := ends[t.Name]
@@ -102,9 +115,13 @@ func (p *pass) addReverted(ctx context.Context, topics []*metadata.Topic, listed
 			continue
 		}
 		after := map[int]int64{}
-		for i := range p.lateWrites[t.ID].shortPartitions(t, e) {
-			if !e.unread[int32(i)] {
-				after[i] = cmp.Or(t.Partitions[i].Mirror().GetProgress().GetSyncedMs(), t.Mirror.GetSinceMs()) + 1
+		for i, lowest := range p.lateWrites[t.ID].lowestEnds(t, e) {
+			if e.unread[int32(i)] {
+				continue
+			}
+			after[i] = cmp.Or(t.Partitions[i].Mirror().GetProgress().GetSyncedMs(), t.Mirror.GetSinceMs()) + 1
+			if lowest < e.Ends[i].GetOffset() {
+				lower(t, i, lowest)
 			}
 		}
 		if len(after) > 0 {
@@ -114,17 +131,13 @@ func (p *pass) addReverted(ctx context.Context, topics []*metadata.Topic, listed
 	timestamp := func(t *metadata.Topic, i int) int64 { return cmp.Or(timestamps[t.Name][i], timestampLatest) }
 	results := p.readOffsetsAt(ctx, short, listed, timestamp)
 	for _, t := range short {
-		name, found := t.Name, results[t.Name]
+		found := results[t.Name]
 		if found.err != nil {
 			err = found.err
 			continue
 		}
-		for i := range timestamps[name] {
-			first := found.Ends[i].GetOffset()
-			earlier, shortened := kept[name][int32(i)]
-			if first >= 0 && first < t.Partitions[i].Mirror().GetPoint().GetOffset() && (!shortened || first < earlier) {
-				kept[name][int32(i)] = first
-			}
+		for i := range timestamps[t.Name] {
+			lower(t, i, found.Ends[i].GetOffset())
 		}
 	}
 	return err

@@ -31,7 +31,7 @@ type lateWrites struct {
 	shortened bool // the source has lost records below a cutover point
 	// wasShort is set once a log of the source has ended below its cutover point, even without later records.
 	wasShort   bool
-	short      map[int]bool // those partitions; nil if only an earlier controller knew them
+	lowest     map[int]int64 // the ends of those logs; nil if only an earlier controller knew them
 	failedBack bool
 	// irreversible is set if the source cannot run 'mirror reverse'.
 	irreversible bool
@@ -134,8 +134,8 @@ func (p *pass) findLateWrites(ctx context.Context) {
 			l := lateWrites{offsets: mirror.LateWrites(t, e.Ends, recreated, kept[t.Name]), recreated: recreated, failedBack: mirror.FailedBack(t, e.Ends)}
 			l.shortened = len(kept[t.Name]) > 0
 			if !recreated && !l.failedBack {
-				l.short = p.lateWrites[t.ID].shortPartitions(t, e)
-				l.wasShort = len(l.short) > 0
+				l.lowest = p.lateWrites[t.ID].lowestEnds(t, e)
+				l.wasShort = len(l.lowest) > 0
 			}
 			if earlier := p.lateWrites[t.ID]; (keptErr != nil || e.partial()) && !l.failedBack {
 				l.offsets, l.shortened = max(l.offsets, earlier.offsets), l.shortened || earlier.shortened

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/client/groups"
@@ -265,6 +266,28 @@ func TestLateWritesOfASourceThatReturnsFromASnapshot(t *testing.T) {
 		b.awaitSyncNote("LATE_WRITES t: the source has 2 offsets", true)
 		a.ProduceWith(a.NewClient(), "t", 0, "past", "the", "point")
 		b.awaitSyncNote("LATE_WRITES t: the source has 5 offsets", true)
+	})
+}
+
+func TestLateWritesWithEarlierTimestampsAfterASnapshot(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		a.CreateTopic("t", 1, -1)
+		a.Produce("t", 0, "shared")
+		eventTime, n := time.Now(), a.Nodes[0]
+		a.Must(n.Stop())
+		revert := n.Backup()
+		a.StartAll()
+		a.ProduceWith(a.NewClient(), "t", 0, "only", "copied", "records")
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		a.Must(n.Stop())
+		b.failOver("t")
+		revert()
+		a.StartAll()
+		b.AwaitImage("the shorter log", func(img *metadata.Image) bool { return len(img.MirrorFindings(mirrorName).GetLateWrites()) > 0 })
+		a.Must(a.NewClient().ProduceSync(a.Ctx, &kgo.Record{Topic: "t", Timestamp: eventTime}).FirstErr())
+		b.awaitSyncNote("LATE_WRITES t: the source has 1 offset", true)
 	})
 }
 
