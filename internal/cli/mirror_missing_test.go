@@ -21,6 +21,15 @@ func expectNewTopicsToFollow(source, standby mirroring) {
 	standby.await(0, "later +mirroring", "mirror describe dr later")
 }
 
+func TestTheDeletionOfAMirrorWarnsOfItsLateWrites(t *testing.T) {
+	t.Parallel()
+	a, b := startStandby(t)
+	b.expect(0, "", "mirror failover dr --yes")
+	a.expect(0, "", "produce orders late")
+	b.await(3, "late-writes: topic orders", "mirror describe dr")
+	b.expect(0, "the source has records that this cluster lacks in orders", "mirror delete dr")
+}
+
 func TestAPromotionThatOnlyClosesNamesTheTopicsWithoutACopy(t *testing.T) {
 	t.Parallel()
 	a, b := startStandby(t)

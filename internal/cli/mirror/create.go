@@ -192,8 +192,15 @@ func (c *connection) delete() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c.Alters = true
 			return c.run(cmd, false, func(ctx context.Context) error {
+				brief, cancel := context.WithTimeout(ctx, c.Timeout/2)
+				defer cancel()
+				last, _ := c.state(brief, args[0], nil) // only for the warning; the deletion reports its own errors
 				if err := mirrors.Delete(ctx, c.Kafka, args[0]); err != nil {
 					return err
+				}
+				if topics := last.LateWrites(); len(topics) > 0 {
+					c.Warn(fmt.Sprintf("the source has records that this cluster lacks in %s, and no alert reports them any longer; "+
+						"save them before you retire the source", client.Some(topics)))
 				}
 				return c.Print(command.Result{Value: map[string]string{"deleted": args[0]}, Names: args, Table: func(t *command.Table) {
 					t.Line("deleted mirror %s", args[0])

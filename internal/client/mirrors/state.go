@@ -331,6 +331,16 @@ func (m Mirror) Omissions() (notes []Note) {
 	return notes
 }
 
+// LateWrites returns the topics in which the source has records since the cutover.
+func (m Mirror) LateWrites() (topics []string) {
+	for _, n := range m.Notes {
+		if n.Topic != "" && n.Is(mirrorv1.SyncStatus_Note_KIND_LATE_WRITES) {
+			topics = append(topics, n.Topic)
+		}
+	}
+	return topics
+}
+
 // DeletedTopics returns a note for each topic that has no copy because it was deleted here.
 func (m Mirror) DeletedTopics() []Note {
 	return slices.DeleteFunc(slices.Clone(m.Notes), func(n Note) bool { return n.Topic == "" || !n.Is(mirrorv1.SyncStatus_Note_KIND_DELETED) })
