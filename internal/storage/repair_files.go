@@ -154,10 +154,10 @@ func (l *Log) restore(ctx context.Context, sources []patch.Source) error {
 	changed, err := l.restoreEmptyEnd(files.active())
 	for _, c := range files.Corruptions() {
 		// Above the recovery point, the leader epoch of a range is certain only if an intact batch of the same
-		// epoch follows it, and the order of the epochs is not the defect. Otherwise the patch is restricted to
-		// committed records.
-		followed := c.EndPos < c.segment.size && files.EpochAt(c.To) == files.EpochAt(c.From) && !errors.Is(c.Err, segment.ErrEpochOrder)
+		// epoch follows it. Without one, the patch is restricted to committed records.
+		followed := c.EndPos < c.segment.size && files.EpochAt(c.To) == files.EpochAt(c.From)
 		r := &rangeRepair{Corruption: &c, log: files, committed: c.To > l.recovered.unopened.point.offset && !followed}
+		r.mayBeIntact = errors.Is(c.Err, segment.ErrEpochOrder)
 		if failed := r.run(ctx, sources, func(context.Context) error { return l.restoreRange(r) }); failed != nil {
 			err = fmt.Errorf("%s: %w", c.Offsets(), failed)
 		} else {

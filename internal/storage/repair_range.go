@@ -64,6 +64,7 @@ type rangeRepair struct {
 	log         *Log
 	truncations uint64
 	committed   bool          // the patch may use only committed records; see patch.Target.Committed
+	mayBeIntact bool          // only the order of the epochs contradicts the range, so a neighbor may be corrupt instead
 	prefix      []*logSegment // set by widen: the leading segments to replace; Corruption.segment is the last
 
 	patch patch.Patch
@@ -189,14 +190,22 @@ func (r *rangeRepair) build(ctx context.Context, sources []patch.Source) (err er
 	}
 	// Without a complete copy, a corrupt header field that the CRC does not cover can still be corrected from
 	// the neighboring batches. If r.committed is set, the leader epoch is uncertain, so the correction is used
-	// only if there are no sources.
+	// only if there are no sources. A batch that may be intact is not changed while another replica may have it.
 	b := local.Reframe(&r.RangeError, l.EpochAt(r.To-1))
-	if b == nil || r.committed && len(sources) > 0 {
+	if b == nil || r.committed && len(sources) > 0 || r.mayBeIntact && r.mayExistIn(ctx, sources) {
 		return err
 	}
 	r.patch = patch.Patch{Size: int64(len(b))}
 	_, err = r.file.WriteAt(b, 0)
 	return err
+}
+
+// mayExistIn reports whether a source has the start of the range, whatever its epoch, or does not respond.
+func (r *rangeRepair) mayExistIn(ctx context.Context, sources []patch.Source) bool {
+	return slices.ContainsFunc(sources, func(read patch.Source) bool {
+		c, err := read(ctx, r.From, r.To)
+		return err != nil || !c.Missing
+	})
 }
 
 // neighbors implements patch.Target.Neighbors.
