@@ -172,7 +172,7 @@ func (d *CorruptLog) scanSegment(fsys vfs.FS, dir string, s segmentFiles) error 
 			d.epochs = addEpoch(d.epochs, h.LeaderEpoch(), h.BaseOffset())
 		}
 	}
-	return d.layout.Verify(r, intact, func(bad *segment.RangeError) {
+	return d.layout.verifyAfter(epochAt(d.epochs, s.base-1), r, intact, func(bad *segment.RangeError) {
 		d.Reason = cmp.Or(d.Reason, fmt.Errorf("%s, position %d: %w", s.name(), bad.Pos, bad.Err))
 		d.Bytes += bad.EndPos - bad.Pos
 		if errors.Is(bad.Err, syscall.EIO) {

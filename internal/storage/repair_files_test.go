@@ -76,3 +76,31 @@ func TestARestoreLeavesNoWrongEpoch(t *testing.T) {
 		t.Error("no log was restored")
 	}
 }
+
+func TestAnEpochIsCorrectedIfNoReplicaHasItsBatch(t *testing.T) {
+	epochs := []int32{1, 1, 1, 1, 1, 1, 1}
+	intact, l := committedReplica(t, epochs), openWithFlippedEpoch(t, epochs, 0, 4, 0)
+	noError(t, l.Repair(t.Context(), sourcesOf(committedReplica(t, epochs[:2]))))
+	l = l.dir.Reopen(l)
+	noError(t, l.Err())
+	if left := unreadableOffsets(t, l, intact); left != nil {
+		t.Errorf("the offsets %v are unreadable", left)
+	}
+}
+
+// Recovery would take the batch for a torn write once the repair has reset the flushed offset.
+func TestRepairLogCorrectsALowEpochAtTheStartOfASegment(t *testing.T) {
+	epochs := []int32{1, 1, 1, 1, 1, 1, 1}
+	l := openWithFlippedEpoch(t, epochs, 0, 4, 0)
+	disk := l.dir.fs
+	noError(t, l.dir.Close(t.Context()))
+	found, err := FindCorruptLogs(disk, dataDir, "orders-0")
+	if err != nil || len(found) != 1 {
+		t.Fatalf("found %v: %v", found, err)
+	}
+	noError(t, found[0].Repair(disk, dataDir))
+	l = memDirectory(t, disk).Logs()[0]
+	if left := unreadableOffsets(t, l, committedReplica(t, epochs)); left != nil {
+		t.Errorf("the offsets %v are unreadable", left)
+	}
+}
