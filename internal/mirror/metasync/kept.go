@@ -120,7 +120,8 @@ func (p *pass) addReverted(ctx context.Context, topics []*metadata.Topic, listed
 				continue
 			}
 			after[i] = cmp.Or(t.Partitions[i].Mirror().GetProgress().GetSyncedMs(), t.Mirror.GetSinceMs()) + 1
-			if lowest < e.Ends[i].GetOffset() {
+			// A log that returns exactly to the point is probably the original one, as after a start from the wrong disk.
+			if end := e.Ends[i].GetOffset(); lowest < end && end != t.Partitions[i].Mirror().GetPoint().GetOffset() {
 				lower(t, i, lowest)
 			}
 		}

@@ -137,7 +137,8 @@ func (p *pass) findLateWrites(ctx context.Context) {
 				l.lowest = p.lateWrites[t.ID].lowestEnds(t, e)
 				l.wasShort = len(l.lowest) > 0
 			}
-			if earlier := p.lateWrites[t.ID]; (keptErr != nil || e.partial()) && !l.failedBack {
+			// A new controller does not know the lowest ends, so it keeps the count of a log that was short.
+			if earlier := p.lateWrites[t.ID]; (keptErr != nil || e.partial() || l.wasShort) && !l.failedBack {
 				l.offsets, l.shortened = max(l.offsets, earlier.offsets), l.shortened || earlier.shortened
 			}
 			l.irreversible = l.offsets > 0 && !reversible()

@@ -288,6 +288,39 @@ func TestLateWritesWithEarlierTimestampsAfterASnapshot(t *testing.T) {
 		b.AwaitImage("the shorter log", func(img *metadata.Image) bool { return len(img.MirrorFindings(mirrorName).GetLateWrites()) > 0 })
 		a.Must(a.NewClient().ProduceSync(a.Ctx, &kgo.Record{Topic: "t", Timestamp: eventTime}).FirstErr())
 		b.awaitSyncNote("LATE_WRITES t: the source has 1 offset", true)
+
+		b.Must(b.Nodes[0].Stop())
+		b.StartAll()
+		time.Sleep(time.Minute) // the note must outlast the passes of the new controller
+		b.awaitSyncNote("LATE_WRITES t: the source has 1 offset", true)
+	})
+}
+
+func TestASourceThatStartsFromTheWrongDiskOnceHasNoLateWrites(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{})
+		a.CreateTopic("t", 1, -1)
+		a.Produce("t", 0, "shared")
+		n := a.Nodes[0]
+		a.Must(n.Stop())
+		useOldDisk := n.Backup()
+		a.StartAll()
+		a.ProduceWith(a.NewClient(), "t", 0, "copied")
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		a.Must(n.Stop())
+		useRightDisk := n.Backup()
+		b.failOver("t")
+		useOldDisk()
+		a.StartAll()
+		b.AwaitImage("the shorter log", func(img *metadata.Image) bool { return len(img.MirrorFindings(mirrorName).GetLateWrites()) > 0 })
+		a.Must(n.Stop())
+		useRightDisk()
+		a.StartAll()
+		time.Sleep(time.Minute) // no note may follow
+		if notes := b.syncNotes(); strings.Contains(notes, "LATE_WRITES") {
+			t.Errorf("the mirror notes:\n%s", notes)
+		}
 	})
 }
 
