@@ -27,7 +27,7 @@ func TestTheDeletionOfAMirrorWarnsOfItsLateWrites(t *testing.T) {
 	b.expect(0, "", "mirror failover dr --yes")
 	a.expect(0, "", "produce orders late")
 	b.await(3, "late-writes: topic orders", "mirror describe dr")
-	b.expect(0, "the source has records that this cluster lacks in orders", "mirror delete dr")
+	b.expect(0, "the source has records that this cluster lacks, at least in orders", "mirror delete dr")
 }
 
 func TestAPromotionThatOnlyClosesNamesTheTopicsWithoutACopy(t *testing.T) {

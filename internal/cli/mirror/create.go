@@ -199,7 +199,7 @@ func (c *connection) delete() *cobra.Command {
 					return err
 				}
 				if topics := last.LateWrites(); len(topics) > 0 {
-					c.Warn(fmt.Sprintf("the source has records that this cluster lacks in %s, and no alert reports them any longer; "+
+					c.Warn(fmt.Sprintf("the source has records that this cluster lacks, at least in %s, and no alert reports them any longer; "+
 						"save them before you retire the source", client.Some(topics)))
 				}
 				return c.Print(command.Result{Value: map[string]string{"deleted": args[0]}, Names: args, Table: func(t *command.Table) {
