@@ -296,6 +296,7 @@ func (r *recovery) scanSegment(s *logSegment, f segmentFiles, pos, end int64) (i
 	interval := int64(r.log.options.Load().IndexIntervalBytes)
 	for {
 		b, err := w.Next()
+		hasChecksum := err == nil // the checks of the offset and the epoch follow
 		if err == nil && r.infersGaps() && int64(b.Header.Count()) < b.NextOffset()-end { // compaction has removed records
 			r.log.cleaning.point.CompareAndSwap(-1, 0)
 		}
@@ -320,7 +321,7 @@ func (r *recovery) scanSegment(s *logSegment, f segmentFiles, pos, end int64) (i
 			if end < s.log.offsets.start.Load() && r.mayDrop(s.log.offsets.start.Load()) {
 				return end, nil, errDropping
 			}
-			if w.Pos < intact { // intact in the page cache but not on the device: a lost write, so do not treat it strictly
+			if w.Pos < intact && !hasChecksum { // intact in the page cache but not on the device: a lost write, so do not treat it strictly
 				r.strict = false
 			}
 			return end, err, r.cutSegment(s, h, f, w.Pos, end, err)

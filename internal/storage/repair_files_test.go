@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
@@ -31,7 +32,7 @@ func openWithFlippedEpoch(t *testing.T, epochs []int32, checkpointed int, batch 
 	const epochEnd = 16
 	mem, size := crashedLog(t, epochs, checkpointed)
 	noError(t, overwrite(mem, at(batch/4*8, logSuffix), func(p []byte) { p[batch%4*size+epochEnd-1-int64(bit/8)] ^= 1 << (bit % 8) }))
-	return memDirectory(t, mem, func(o *DirectoryOptions) { o.OnCorruption = func() {} }).Logs()[0]
+	return memDirectory(t, mem, func(o *DirectoryOptions) { o.OnCorruption, o.BootID = func() {}, "boot" }).Logs()[0]
 }
 
 func committedReplica(t *testing.T, epochs []int32) *Log {
@@ -88,7 +89,6 @@ func TestAnEpochIsCorrectedIfNoReplicaHasItsBatch(t *testing.T) {
 	}
 }
 
-// Recovery would take the batch for a torn write once the repair has reset the flushed offset.
 func TestRepairLogCorrectsALowEpochAtTheStartOfASegment(t *testing.T) {
 	epochs := []int32{1, 1, 1, 1, 1, 1, 1}
 	l := openWithFlippedEpoch(t, epochs, 0, 4, 0)
@@ -102,5 +102,17 @@ func TestRepairLogCorrectsALowEpochAtTheStartOfASegment(t *testing.T) {
 	l = memDirectory(t, disk).Logs()[0]
 	if left := unreadableOffsets(t, l, committedReplica(t, epochs)); left != nil {
 		t.Errorf("the offsets %v are unreadable", left)
+	}
+}
+
+// Only the write-ahead log may have known the flushed offset at the first start.
+func TestARestartDoesNotTruncateALogWithACorruptEpoch(t *testing.T) {
+	l := openWithFlippedEpoch(t, []int32{1, 1, 1, 1, 1, 1, 1}, 0, 4, 0)
+	disk := l.dir.fs
+	noError(t, l.dir.Close(t.Context()))
+	noError(t, disk.Remove(FlushedOffsetsPath(dataDir)))
+	l = memDirectory(t, disk, func(o *DirectoryOptions) { o.BootID = "boot" }).Logs()[0]
+	if !errors.Is(l.Err(), ErrCorrupt) {
+		t.Errorf("the log ends at %d with the error %v, want it to stay offline", l.End(), l.Err())
 	}
 }
