@@ -296,7 +296,7 @@ func (r *recovery) scanSegment(s *logSegment, f segmentFiles, pos, end int64) (i
 	interval := int64(r.log.options.Load().IndexIntervalBytes)
 	for {
 		b, err := w.Next()
-		hasChecksum := err == nil // the checks of the offset and the epoch follow
+		hasChecksum := err == nil
 		if err == nil && r.infersGaps() && int64(b.Header.Count()) < b.NextOffset()-end { // compaction has removed records
 			r.log.cleaning.point.CompareAndSwap(-1, 0)
 		}
