@@ -75,15 +75,13 @@ func (p *pass) sharedEnd(ctx context.Context, t *metadata.Topic, e kadm.OffsetFo
 	return min(e.EndOffset, ends[0]), nil
 }
 
-// lowestEnds returns the lowest known ends of the source's logs that end below their cutover points, or have done so. If only
-// an earlier controller knew such an end, it returns the point.
+// lowestEnds returns the lowest known ends of the source's logs that end below their cutover points, or have done so.
 func (l lateWrites) lowestEnds(t *metadata.Topic, e *sourceEnds) map[int]int64 {
 	lowest := map[int]int64{}
 	for i, end := range e.Ends[:min(len(e.Ends), len(t.Partitions))] {
-		point := t.Partitions[i].Mirror().GetPoint()
 		offset, wasShort := l.lowest[i]
 		if !wasShort {
-			offset, wasShort = point.GetOffset(), l.wasShort && l.lowest == nil && point != nil
+			offset = t.Partitions[i].Mirror().GetPoint().GetOffset()
 		}
 		if !e.unread[int32(i)] && end.GetOffset() < offset {
 			offset, wasShort = end.GetOffset(), true
@@ -120,8 +118,9 @@ func (p *pass) addReverted(ctx context.Context, topics []*metadata.Topic, listed
 				continue
 			}
 			after[i] = cmp.Or(t.Partitions[i].Mirror().GetProgress().GetSyncedMs(), t.Mirror.GetSinceMs()) + 1
-			// A log that returns exactly to the point is probably the original one, as after a start from the wrong disk.
-			if end := e.Ends[i].GetOffset(); lowest < end && end != t.Partitions[i].Mirror().GetPoint().GetOffset() {
+			// A log that returns to the point in one step is probably the original one, as after a start from the wrong disk.
+			end := e.Ends[i].GetOffset()
+			if lowest < end && (end != t.Partitions[i].Mirror().GetPoint().GetOffset() || p.lateWrites[t.ID].shortened) {
 				lower(t, i, lowest)
 			}
 		}

@@ -29,9 +29,8 @@ type lateWrites struct {
 	offsets   int64
 	recreated bool
 	shortened bool // the source has lost records below a cutover point
-	// wasShort is set once a log of the source has ended below its cutover point, even without later records.
-	wasShort   bool
-	lowest     map[int]int64 // the ends of those logs; nil if only an earlier controller knew them
+	// lowest has the lowest ends of the logs that have ended below their cutover points, even without later records.
+	lowest     map[int]int64
 	failedBack bool
 	// irreversible is set if the source cannot run 'mirror reverse'.
 	irreversible bool
@@ -135,10 +134,8 @@ func (p *pass) findLateWrites(ctx context.Context) {
 			l.shortened = len(kept[t.Name]) > 0
 			if !recreated && !l.failedBack {
 				l.lowest = p.lateWrites[t.ID].lowestEnds(t, e)
-				l.wasShort = len(l.lowest) > 0
 			}
-			// A new controller does not know the lowest ends, so it keeps the count of a log that was short.
-			if earlier := p.lateWrites[t.ID]; (keptErr != nil || e.partial() || l.wasShort) && !l.failedBack {
+			if earlier := p.lateWrites[t.ID]; (keptErr != nil || e.partial()) && !l.failedBack {
 				l.offsets, l.shortened = max(l.offsets, earlier.offsets), l.shortened || earlier.shortened
 			}
 			l.irreversible = l.offsets > 0 && !reversible()
@@ -247,14 +244,21 @@ func (w *worker) storedLateWrites() (list []*clusterv1.MirrorFindings_LateWrites
 		})
 	}
 	for _, t := range w.cutOverTopics() {
-		if l := w.lateWrites[t.ID]; l.offsets > 0 || l.wasShort {
+		if l := w.lateWrites[t.ID]; l.offsets > 0 || len(l.lowest) > 0 {
 			list = append(list, &clusterv1.MirrorFindings_LateWrites{
 				Topic:   &clusterv1.MirrorFindings_LateWrites_TopicId{TopicId: t.ID[:]},
-				Offsets: l.offsets, Recreated: l.recreated, Shortened: l.shortened || l.wasShort, Irreversible: l.irreversible,
+				Offsets: l.offsets, Recreated: l.recreated, Shortened: l.shortened, Irreversible: l.irreversible, LowestEnds: l.storedEnds(),
 			})
 		}
 	}
 	return list
+}
+
+func (l lateWrites) storedEnds() (ends []*clusterv1.MirrorFindings_LowestEnd) {
+	for _, i := range slices.Sorted(maps.Keys(l.lowest)) {
+		ends = append(ends, &clusterv1.MirrorFindings_LowestEnd{Partition: int32(i), Offset: l.lowest[i]})
+	}
+	return ends
 }
 
 // restoreLateWrites continues with the results of an earlier controller, because the source may no longer respond.
@@ -267,8 +271,12 @@ func (w *worker) restoreLateWrites(stored []*clusterv1.MirrorFindings_LateWrites
 		}
 		var id metadata.ID
 		copy(id[:], l.GetTopicId())
+		lowest := map[int]int64{}
+		for _, end := range l.GetLowestEnds() {
+			lowest[int(end.GetPartition())] = end.GetOffset()
+		}
 		w.lateWrites[id] = lateWrites{
-			offsets: l.GetOffsets(), recreated: l.GetRecreated(), shortened: l.GetShortened(), wasShort: l.GetShortened(), irreversible: l.GetIrreversible(),
+			offsets: l.GetOffsets(), recreated: l.GetRecreated(), shortened: l.GetShortened(), irreversible: l.GetIrreversible(), lowest: lowest,
 		}
 	}
 }

@@ -2163,10 +2163,12 @@ type MirrorFindings_LateWrites struct {
 	Topic     isMirrorFindings_LateWrites_Topic `protobuf_oneof:"topic"`
 	Offsets   int64                             `protobuf:"varint,3,opt,name=offsets,proto3" json:"offsets,omitempty"`
 	Recreated bool                              `protobuf:"varint,4,opt,name=recreated,proto3" json:"recreated,omitempty"`
-	// The source has lost records below a failover point.
+	// The source has lost records below a cutover point.
 	Shortened bool `protobuf:"varint,5,opt,name=shortened,proto3" json:"shortened,omitempty"`
 	// The source does not support a failback.
-	Irreversible  bool `protobuf:"varint,6,opt,name=irreversible,proto3" json:"irreversible,omitempty"`
+	Irreversible bool `protobuf:"varint,6,opt,name=irreversible,proto3" json:"irreversible,omitempty"`
+	// The source's logs that have ended below their cutover points, ordered by partition.
+	LowestEnds    []*MirrorFindings_LowestEnd `protobuf:"bytes,7,rep,name=lowest_ends,json=lowestEnds,proto3" json:"lowest_ends,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2254,6 +2256,13 @@ func (x *MirrorFindings_LateWrites) GetIrreversible() bool {
 	return false
 }
 
+func (x *MirrorFindings_LateWrites) GetLowestEnds() []*MirrorFindings_LowestEnd {
+	if x != nil {
+		return x.LowestEnds
+	}
+	return nil
+}
+
 type isMirrorFindings_LateWrites_Topic interface {
 	isMirrorFindings_LateWrites_Topic()
 }
@@ -2270,6 +2279,58 @@ type MirrorFindings_LateWrites_Uncopied struct {
 func (*MirrorFindings_LateWrites_TopicId) isMirrorFindings_LateWrites_Topic() {}
 
 func (*MirrorFindings_LateWrites_Uncopied) isMirrorFindings_LateWrites_Topic() {}
+
+type MirrorFindings_LowestEnd struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Partition     int32                  `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
+	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorFindings_LowestEnd) Reset() {
+	*x = MirrorFindings_LowestEnd{}
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorFindings_LowestEnd) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorFindings_LowestEnd) ProtoMessage() {}
+
+func (x *MirrorFindings_LowestEnd) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorFindings_LowestEnd.ProtoReflect.Descriptor instead.
+func (*MirrorFindings_LowestEnd) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16, 2}
+}
+
+func (x *MirrorFindings_LowestEnd) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *MirrorFindings_LowestEnd) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
 
 // Incarnation has some topics that the source had when one kind of entries was last copied. A source without any of
 // them may have restarted on empty disks.
@@ -2288,7 +2349,7 @@ type MirrorFindings_Incarnation struct {
 
 func (x *MirrorFindings_Incarnation) Reset() {
 	*x = MirrorFindings_Incarnation{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2300,7 +2361,7 @@ func (x *MirrorFindings_Incarnation) String() string {
 func (*MirrorFindings_Incarnation) ProtoMessage() {}
 
 func (x *MirrorFindings_Incarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2313,7 +2374,7 @@ func (x *MirrorFindings_Incarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings_Incarnation.ProtoReflect.Descriptor instead.
 func (*MirrorFindings_Incarnation) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16, 2}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16, 3}
 }
 
 func (x *MirrorFindings_Incarnation) GetCheck() MirrorFindings_Check {
@@ -2367,7 +2428,7 @@ type ReportMirror_Partition struct {
 
 func (x *ReportMirror_Partition) Reset() {
 	*x = ReportMirror_Partition{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[26]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2379,7 +2440,7 @@ func (x *ReportMirror_Partition) String() string {
 func (*ReportMirror_Partition) ProtoMessage() {}
 
 func (x *ReportMirror_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[26]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2531,7 +2592,7 @@ type ReportMirror_Aborting struct {
 
 func (x *ReportMirror_Aborting) Reset() {
 	*x = ReportMirror_Aborting{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[27]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2543,7 +2604,7 @@ func (x *ReportMirror_Aborting) String() string {
 func (*ReportMirror_Aborting) ProtoMessage() {}
 
 func (x *ReportMirror_Aborting) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[27]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2705,7 +2766,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x05Topic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12K\n" +
-	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\xb9\b\n" +
+	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\xcb\t\n" +
 	"\x0eMirrorFindings\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12=\n" +
 	"\x05notes\x18\x02 \x03(\v2'.chronik.cluster.v1.MirrorFindings.NoteR\x05notes\x12N\n" +
@@ -2717,7 +2778,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x04kind\x18\x02 \x01(\x05R\x04kind\x12\x14\n" +
 	"\x05topic\x18\x03 \x01(\tR\x05topic\x12\x14\n" +
 	"\x05group\x18\x04 \x01(\tR\x05group\x12\x18\n" +
-	"\amessage\x18\x05 \x01(\tR\amessage\x1a\xca\x01\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\x1a\x99\x02\n" +
 	"\n" +
 	"LateWrites\x12\x1b\n" +
 	"\btopic_id\x18\x01 \x01(\fH\x00R\atopicId\x12\x1c\n" +
@@ -2725,8 +2786,13 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\aoffsets\x18\x03 \x01(\x03R\aoffsets\x12\x1c\n" +
 	"\trecreated\x18\x04 \x01(\bR\trecreated\x12\x1c\n" +
 	"\tshortened\x18\x05 \x01(\bR\tshortened\x12\"\n" +
-	"\firreversible\x18\x06 \x01(\bR\firreversibleB\a\n" +
-	"\x05topic\x1a\xbb\x01\n" +
+	"\firreversible\x18\x06 \x01(\bR\firreversible\x12M\n" +
+	"\vlowest_ends\x18\a \x03(\v2,.chronik.cluster.v1.MirrorFindings.LowestEndR\n" +
+	"lowestEndsB\a\n" +
+	"\x05topic\x1aA\n" +
+	"\tLowestEnd\x12\x1c\n" +
+	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\x1a\xbb\x01\n" +
 	"\vIncarnation\x12>\n" +
 	"\x05check\x18\x01 \x01(\x0e2(.chronik.cluster.v1.MirrorFindings.CheckR\x05check\x12(\n" +
 	"\x10source_topic_ids\x18\x02 \x03(\fR\x0esourceTopicIds\x12(\n" +
@@ -2809,7 +2875,7 @@ func file_chronik_cluster_v1_mirror_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_cluster_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_chronik_cluster_v1_mirror_proto_goTypes = []any{
 	(MirrorState)(0),                   // 0: chronik.cluster.v1.MirrorState
 	(MirrorPhase)(0),                   // 1: chronik.cluster.v1.MirrorPhase
@@ -2841,9 +2907,10 @@ var file_chronik_cluster_v1_mirror_proto_goTypes = []any{
 	(*SetOffsetsAhead_Topic)(nil),      // 27: chronik.cluster.v1.SetOffsetsAhead.Topic
 	(*MirrorFindings_Note)(nil),        // 28: chronik.cluster.v1.MirrorFindings.Note
 	(*MirrorFindings_LateWrites)(nil),  // 29: chronik.cluster.v1.MirrorFindings.LateWrites
-	(*MirrorFindings_Incarnation)(nil), // 30: chronik.cluster.v1.MirrorFindings.Incarnation
-	(*ReportMirror_Partition)(nil),     // 31: chronik.cluster.v1.ReportMirror.Partition
-	(*ReportMirror_Aborting)(nil),      // 32: chronik.cluster.v1.ReportMirror.Aborting
+	(*MirrorFindings_LowestEnd)(nil),   // 30: chronik.cluster.v1.MirrorFindings.LowestEnd
+	(*MirrorFindings_Incarnation)(nil), // 31: chronik.cluster.v1.MirrorFindings.Incarnation
+	(*ReportMirror_Partition)(nil),     // 32: chronik.cluster.v1.ReportMirror.Partition
+	(*ReportMirror_Aborting)(nil),      // 33: chronik.cluster.v1.ReportMirror.Aborting
 }
 var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	0,  // 0: chronik.cluster.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorState
@@ -2865,25 +2932,26 @@ var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	27, // 16: chronik.cluster.v1.SetOffsetsAhead.topics:type_name -> chronik.cluster.v1.SetOffsetsAhead.Topic
 	28, // 17: chronik.cluster.v1.MirrorFindings.notes:type_name -> chronik.cluster.v1.MirrorFindings.Note
 	29, // 18: chronik.cluster.v1.MirrorFindings.late_writes:type_name -> chronik.cluster.v1.MirrorFindings.LateWrites
-	30, // 19: chronik.cluster.v1.MirrorFindings.incarnations:type_name -> chronik.cluster.v1.MirrorFindings.Incarnation
+	31, // 19: chronik.cluster.v1.MirrorFindings.incarnations:type_name -> chronik.cluster.v1.MirrorFindings.Incarnation
 	21, // 20: chronik.cluster.v1.SetMirrorFindings.findings:type_name -> chronik.cluster.v1.MirrorFindings
 	9,  // 21: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	31, // 22: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
+	32, // 22: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
 	9,  // 23: chronik.cluster.v1.MirrorCutover.Partition.point:type_name -> chronik.cluster.v1.MirrorPoint
 	11, // 24: chronik.cluster.v1.MirrorCutover.Partition.first_aborted:type_name -> chronik.cluster.v1.MirrorTransaction
 	10, // 25: chronik.cluster.v1.MirrorCutover.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
 	8,  // 26: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
 	4,  // 27: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
-	4,  // 28: chronik.cluster.v1.MirrorFindings.Incarnation.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
-	10, // 29: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
-	32, // 30: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
-	9,  // 31: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
-	11, // 32: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
-	33, // [33:33] is the sub-list for method output_type
-	33, // [33:33] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	30, // 28: chronik.cluster.v1.MirrorFindings.LateWrites.lowest_ends:type_name -> chronik.cluster.v1.MirrorFindings.LowestEnd
+	4,  // 29: chronik.cluster.v1.MirrorFindings.Incarnation.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
+	10, // 30: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	33, // 31: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
+	9,  // 32: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
+	11, // 33: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_mirror_proto_init() }
@@ -2897,7 +2965,7 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 		(*MirrorFindings_LateWrites_TopicId)(nil),
 		(*MirrorFindings_LateWrites_Uncopied)(nil),
 	}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[26].OneofWrappers = []any{
+	file_chronik_cluster_v1_mirror_proto_msgTypes[27].OneofWrappers = []any{
 		(*ReportMirror_Partition_RaiseEpoch)(nil),
 		(*ReportMirror_Partition_Stop)(nil),
 		(*ReportMirror_Partition_Aborting)(nil),
@@ -2910,7 +2978,7 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_mirror_proto_rawDesc), len(file_chronik_cluster_v1_mirror_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   28,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

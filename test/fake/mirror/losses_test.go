@@ -291,8 +291,8 @@ func TestLateWritesWithEarlierTimestampsAfterASnapshot(t *testing.T) {
 
 		b.Must(b.Nodes[0].Stop())
 		b.StartAll()
-		time.Sleep(time.Minute) // the note must outlast the passes of the new controller
-		b.awaitSyncNote("LATE_WRITES t: the source has 1 offset", true)
+		a.Must(a.NewClient().ProduceSync(a.Ctx, &kgo.Record{Topic: "t", Timestamp: eventTime}).FirstErr())
+		b.awaitSyncNote("LATE_WRITES t: the source has 2 offsets", true)
 	})
 }
 
