@@ -194,9 +194,12 @@ func (c *connection) delete() *cobra.Command {
 			return c.run(cmd, false, func(ctx context.Context) error {
 				brief, cancel := context.WithTimeout(ctx, c.Timeout/2)
 				defer cancel()
-				last, _ := c.state(brief, args[0], nil) // only for the warning; the deletion reports its own errors
+				last, stateErr := c.state(brief, args[0], nil)
 				if err := mirrors.Delete(ctx, c.Kafka, args[0]); err != nil {
 					return err
+				}
+				if stateErr != nil {
+					c.Warn(fmt.Sprintf("cannot check the source for late writes: %s; check it before you retire it", client.ErrorText(stateErr, "")))
 				}
 				if topics := last.LateWrites(); len(topics) > 0 {
 					c.Warn(fmt.Sprintf("the source has records that this cluster lacks, at least in %s, and no alert reports them any longer; "+
