@@ -36,17 +36,15 @@ func (r *reverser) listCommits(ctx context.Context, topics ...string) (c pending
 	return c
 }
 
-// hangs returns losses.Partition.Hangs. It is nil if the log has grown, because a transaction may then be newer than the listing.
-// A transaction that the operator may not describe counts too, because it may be committed.
-func (c pendingCommits) hangs(d mirrors.Discard) func(producer int64) bool {
+// hangs returns losses.Partition.Hangs. A transaction from the earlier log end on may be newer than the listing. One that the
+// operator may not describe counts as hanging, because it may be committed.
+func (c pendingCommits) hangs(d mirrors.Discard) func(*losses.Transaction) bool {
 	end, listed := c.ends.Lookup(d.Topic, d.Partition)
-	if c.err != nil || !listed || end.Offset != d.End+d.Unreplicated {
-		return nil
-	}
-	return func(producer int64) bool {
-		return !slices.ContainsFunc(c.unfinished, func(t kadm.DescribedTransaction) bool {
-			return t.ProducerID == producer && t.Topics.Lookup(d.Topic, d.Partition)
-		})
+	return func(open *losses.Transaction) bool {
+		isUnfinished := func(t kadm.DescribedTransaction) bool {
+			return t.ProducerID == open.ProducerID && t.Topics.Lookup(d.Topic, d.Partition)
+		}
+		return c.err == nil && listed && open.FirstOffset < end.Offset && !slices.ContainsFunc(c.unfinished, isUnfinished)
 	}
 }
 

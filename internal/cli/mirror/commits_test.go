@@ -32,18 +32,18 @@ func TestAnOpenTransactionMayBeCommitted(t *testing.T) {
 	}
 }
 
-func TestATransactionHangsOnlyInALogThatHasNotGrown(t *testing.T) {
+func TestATransactionHangsOnlyIfItPrecedesTheListing(t *testing.T) {
 	c := pendingCommits{
 		ends:       kadm.ListedOffsets{"t": {0: {Offset: 5}}},
 		unfinished: []kadm.DescribedTransaction{{ProducerID: 1, Topics: kadm.TopicsSet{"t": {0: {}}}}, {ProducerID: 2, Topics: kadm.TopicsSet{"other": {0: {}}}}},
 	}
-	hangs := c.hangs(mirrors.Discard{Topic: "t", End: 5})
+	hangs := c.hangs(mirrors.Discard{Topic: "t", End: 9})
 	for producer, want := range map[int64]bool{1: false, 2: true, 3: true} {
-		if hangs(producer) != want {
+		if hangs(&losses.Transaction{ProducerID: producer, FirstOffset: 4}) != want {
 			t.Errorf("the transaction of producer %d hangs: %t, want %t", producer, !want, want)
 		}
 	}
-	if c.hangs(mirrors.Discard{Topic: "t", End: 6}) != nil {
-		t.Error("a transaction that is newer than the listing can hang")
+	if hangs(&losses.Transaction{ProducerID: 3, FirstOffset: 5}) {
+		t.Error("a transaction that is newer than the listing hangs")
 	}
 }

@@ -31,8 +31,8 @@ type Partition struct {
 	Undecided   Outcome
 	// Committing has the producers whose transaction the local coordinator has committed, although this log lacks the marker.
 	Committing []int64
-	// Hangs reports whether the local coordinators know of no unfinished transaction of a producer. It may be nil.
-	Hangs func(producer int64) bool
+	// Hangs reports whether the local coordinators do not know an open transaction. It may be nil.
+	Hangs func(*Transaction) bool
 }
 
 // Records is the effect of a truncation on what a read_committed consumer receives.

@@ -461,7 +461,7 @@ func TestATransactionThatMayHaveLostItsMarkerIsSaved(t *testing.T) {
 		{"no coordinator knows it", "x", "1a 3b", "b", 1},
 	} {
 		p := partitionOf(t, tt.shared, tt.here, "1!")
-		p.Hangs = func(producer int64) bool { return producer == 3 }
+		p.Hangs = func(open *Transaction) bool { return open.ProducerID == 3 }
 		var saved string
 		got, err := p.Read(t.Context(), collect(&saved))
 		if err != nil || saved != tt.saved || got.Unknown != int64(len(tt.saved)) || got.Lost != got.Unknown || got.Uncommitted != tt.uncommitted {

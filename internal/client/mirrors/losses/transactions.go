@@ -104,7 +104,7 @@ func (p *Partition) transactions(ctx context.Context, from, to int64) (transacti
 		switch {
 		case slices.Contains(p.Committing, producer):
 			t.Here = Committed
-		case t.gap > 0, p.Hangs != nil && p.Hangs(producer):
+		case t.gap > 0, p.Hangs != nil && p.Hangs(t):
 			t.Here = Unknown
 		}
 		all[producer] = append(all[producer], t)
