@@ -50,7 +50,7 @@ func relationWith(img *metadata.Image, source string, others state.Claim, revers
 		}
 	}
 	if hasLocalTopic && (o.Failback || len(reversed) > 0) { // its applications have run here, and may use a record name strategy
-		o.KeepsIDs = func(subject string) bool { return topicOf(subject) == "" && state.Undisplaced(subject) == subject }
+		o.KeepsIDs = func(subject string) bool { return topicOf(state.Undisplaced(subject)) == "" }
 	}
 	o.Claim = func(subject string) state.Claim {
 		name := topicOf(subject)
