@@ -136,7 +136,8 @@ func (m *Manager) lossProblems() (problems []problem.Problem) {
 	for _, id := range m.ledger.partitions() {
 		switch d := m.damageOf(img, id); {
 		case len(d.lost) > 0:
-			remedy := "restore the objects, or give up the records through those offsets with 'chronik-server topic truncate'"
+			remedy := "restore the objects, or give up the records through those offsets with 'chronik-server topic truncate'; " +
+				"first save them from any mirror, which follows the truncation"
 			if img.TopicByID(id.Topic).Mirroring() {
 				remedy = mirroredLossRemedy
 			}
