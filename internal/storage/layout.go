@@ -105,18 +105,19 @@ func (y *Layout) epochAt(offset int64) int32 {
 // missing range. A range whose end is unknown extends to the recovery point, or has To equal to From if it
 // starts above that point. Surplus bytes after the last batch are also reported with To equal to From.
 func (y *Layout) Verify(r segment.Reader, intact func(record.Batch), corrupt func(*segment.RangeError)) error {
-	return y.verifyAfter(record.NoLeaderEpoch, r, intact, corrupt)
+	return y.verifyBetween(record.NoLeaderEpoch, nil, r, intact, corrupt)
 }
 
-// verifyAfter is Verify for a segment that follows a batch of a known leader epoch.
-func (y *Layout) verifyAfter(epoch int32, r segment.Reader, intact func(record.Batch), corrupt func(*segment.RangeError)) error {
+// verifyBetween is Verify with the leader epochs of the batches before and after the segment.
+func (y *Layout) verifyBetween(previous int32, following []int32, r segment.Reader, intact func(record.Batch), corrupt func(*segment.RangeError)) error {
 	end := int64(segment.NoEnd)
 	if i, _ := slices.BinarySearchFunc(y.files, r.Base+1, segmentFiles.compareBase); i < len(y.files) && !y.kafka {
 		end = y.files[i].base
 	}
 	v := r.Verify(segment.Expected{End: end, Sparse: y.sparse || r.Base < y.importedEnd, EpochAt: y.epochAt})
 	defer v.Close()
-	v.FollowEpoch(epoch)
+	v.FollowEpoch(previous)
+	v.PrecedeEpochs(following)
 	for {
 		b, err := v.Next()
 		bad, isRange := errors.AsType[*segment.RangeError](err)

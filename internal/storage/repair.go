@@ -172,7 +172,11 @@ func (d *CorruptLog) scanSegment(fsys vfs.FS, dir string, s segmentFiles) error 
 			d.epochs = addEpoch(d.epochs, h.LeaderEpoch(), h.BaseOffset())
 		}
 	}
-	return d.layout.verifyAfter(epochAt(d.epochs, s.base-1), r, intact, func(bad *segment.RangeError) {
+	var following []int32
+	if i, _ := slices.BinarySearchFunc(d.layout.files, s.base, segmentFiles.compareBase); !last {
+		following = leadingEpochs(fsys, filepath.Join(dir, d.layout.files[i+1].name()))
+	}
+	return d.layout.verifyBetween(epochAt(d.epochs, s.base-1), following, r, intact, func(bad *segment.RangeError) {
 		d.Reason = cmp.Or(d.Reason, fmt.Errorf("%s, position %d: %w", s.name(), bad.Pos, bad.Err))
 		d.Bytes += bad.EndPos - bad.Pos
 		if errors.Is(bad.Err, syscall.EIO) {

@@ -95,8 +95,13 @@ func (l *Log) survey(ctx context.Context) (*Log, error) {
 	saved = cutEpochs(saved, e.point.offset)
 	files.epochs.Store(&saved)
 	r.epochs = slices.Clone(saved)
-	for _, s := range *files.segments.Load() {
-		if err := r.surveySegment(ctx, s); err != nil {
+	all := *files.segments.Load()
+	for i, s := range all {
+		var following []int32
+		if i+1 < len(all) {
+			following = leadingEpochs(l.dir.fs, all[i+1].path(logSuffix))
+		}
+		if err := r.surveySegment(ctx, s, following); err != nil {
 			return nil, err
 		}
 	}
@@ -106,7 +111,23 @@ func (l *Log) survey(ctx context.Context) (*Log, error) {
 	return files, nil
 }
 
-func (r *recovery) surveySegment(ctx context.Context, s *logSegment) error {
+// leadingEpochs returns nil for a segment file that is unreadable. Its own verification reports that.
+func leadingEpochs(fsys vfs.FS, path string) []int32 {
+	f, err := fsys.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return nil
+	}
+	v := segment.Reader{File: f, Size: size}.Verify(segment.Expected{})
+	defer v.Close()
+	return v.LeadingEpochs()
+}
+
+func (r *recovery) surveySegment(ctx context.Context, s *logSegment, following []int32) error {
 	defer s.closeFile()
 	note := func(bad *segment.RangeError) {
 		if bad.To == segment.NoEnd {
@@ -128,6 +149,7 @@ func (r *recovery) surveySegment(ctx context.Context, s *logSegment) error {
 	if n := len(r.epochs); n > 0 && r.epochs[n-1].Start <= s.base {
 		v.FollowEpoch(r.epochs[n-1].Epoch)
 	}
+	v.PrecedeEpochs(following)
 	for ctx.Err() == nil {
 		b, err := v.Next()
 		switch bad, corrupt := errors.AsType[*segment.RangeError](err); {

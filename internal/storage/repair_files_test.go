@@ -89,19 +89,31 @@ func TestAnEpochIsCorrectedIfNoReplicaHasItsBatch(t *testing.T) {
 	}
 }
 
-func TestRepairLogCorrectsALowEpochAtTheStartOfASegment(t *testing.T) {
+func TestAnEpochAtTheBorderOfASegmentIsCorrected(t *testing.T) {
 	epochs := []int32{1, 1, 1, 1, 1, 1, 1}
-	l := openWithFlippedEpoch(t, epochs, 0, 4, 0)
-	disk := l.dir.fs
-	noError(t, l.dir.Close(t.Context()))
-	found, err := FindCorruptLogs(disk, dataDir, "orders-0")
-	if err != nil || len(found) != 1 {
-		t.Fatalf("found %v: %v", found, err)
-	}
-	noError(t, found[0].Repair(disk, dataDir))
-	l = memDirectory(t, disk).Logs()[0]
-	if left := unreadableOffsets(t, l, committedReplica(t, epochs)); left != nil {
-		t.Errorf("the offsets %v are unreadable", left)
+	for name, flip := range map[string]struct {
+		batch int64
+		bit   uint
+	}{"lowered at the start": {4, 0}, "raised at the end": {3, 16}} {
+		intact := committedReplica(t, epochs)
+		check := func(how string, l *Log) {
+			if l.Err() != nil || unreadableOffsets(t, l, intact) != nil {
+				t.Errorf("%s: after %s, the log differs: %v", name, how, l.Err())
+			}
+		}
+		l := openWithFlippedEpoch(t, epochs, 0, flip.batch, flip.bit)
+		noError(t, l.Repair(t.Context(), nil))
+		check("its own repair", l.dir.Reopen(l))
+
+		l = openWithFlippedEpoch(t, epochs, 0, flip.batch, flip.bit)
+		disk := l.dir.fs
+		noError(t, l.dir.Close(t.Context()))
+		found, err := FindCorruptLogs(disk, dataDir, "orders-0")
+		if err != nil || len(found) != 1 {
+			t.Fatalf("%s: found %v: %v", name, found, err)
+		}
+		noError(t, found[0].Repair(disk, dataDir))
+		check("repair-log", memDirectory(t, disk).Logs()[0])
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"io"
 	"math"
+	"slices"
 	"syscall"
 
 	"github.com/chronik-stream/chronik/internal/record"
@@ -59,6 +60,8 @@ type Verifier struct {
 	scan   *Scanner
 	next   int64 // the offset after the previous batch or range
 	epoch  int32 // of the previous batch
+
+	following []int32 // see PrecedeEpochs
 }
 
 // Verify returns a Verifier at the start of the segment. The caller closes it.
@@ -86,6 +89,27 @@ func (v *Verifier) FollowEpoch(previous int32) {
 			v.epoch = previous
 		}
 	}
+}
+
+// LeadingEpochs returns the leader epochs of the first two batches, as far as their headers are readable.
+func (v *Verifier) LeadingEpochs() []int32 { return v.epochsFrom(0) }
+
+// PrecedeEpochs checks the last batches against the LeadingEpochs of the next segment.
+func (v *Verifier) PrecedeEpochs(next []int32) { v.following = next }
+
+// epochsFrom returns the leader epochs of up to two batches from a position on.
+func (v *Verifier) epochsFrom(pos int64) (epochs []int32) {
+	for len(epochs) < 2 {
+		f, ok := v.scan.frameAt(pos)
+		if !ok {
+			break
+		}
+		epochs, pos = append(epochs, f.epoch), f.end
+	}
+	if pos == v.reader.Size {
+		epochs = append(epochs, v.following...)
+	}
+	return epochs[:min(len(epochs), 2)]
 }
 
 // LimitReadAhead avoids reading bytes beyond a position before they are needed.
@@ -221,12 +245,8 @@ func (v *Verifier) checkEpoch(f frame) error {
 
 // epochFalls reports whether the batches after f agree that its epoch is too high.
 func (v *Verifier) epochFalls(f frame) bool {
-	next, ok := v.scan.frameAt(f.end)
-	if !ok || next.epoch >= f.epoch || next.epoch < v.epoch {
-		return false
-	}
-	next, ok = v.scan.frameAt(next.end)
-	return !ok || next.epoch < f.epoch
+	next := v.epochsFrom(f.end)
+	return len(next) > 0 && next[0] >= v.epoch && slices.Max(next) < f.epoch
 }
 
 // resume returns the position and base offset of the first intact batch after a defect at pos, or else the end of
