@@ -220,7 +220,8 @@ func partitionOf(index int32, p *adminv1.MirroredPartition) Partition {
 		Error: status.GetError(), Unaudited: status.GetUnaudited(), Unreadable: status.GetUnreadable(), Fetched: status.GetFetchedMs() != 0,
 		AbortedTransactions: state.GetAbortedCount(), Aborted: []Transaction{}, OwnEpoch: state.GetOwnEpoch(),
 	}
-	if progress := state.GetProgress(); progress != nil && progress.GetSourceEnd() >= 0 {
+	// The progress is stored only from time to time, so an end below the cutover point is outdated.
+	if progress := state.GetProgress(); progress != nil && progress.GetSourceEnd() >= state.GetPoint().GetOffset() {
 		partition.SourceEnd = new(progress.GetSourceEnd())
 	}
 	if status != nil {

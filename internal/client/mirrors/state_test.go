@@ -40,3 +40,12 @@ func TestAWarningAboutHiddenTopicsNamesTheRisk(t *testing.T) {
 		}
 	}
 }
+
+func TestASourceEndBelowTheCutoverPointIsUnknown(t *testing.T) {
+	for stored, known := range map[int64]bool{0: false, 60: true, 70: true} {
+		state := &clusterv1.MirrorPartition{Point: &clusterv1.MirrorPoint{Offset: 60}, Progress: &clusterv1.MirrorProgress{SourceEnd: stored}}
+		if got := partitionOf(0, &adminv1.MirroredPartition{State: state}).SourceEnd; (got != nil) != known {
+			t.Errorf("the stored end %d is shown: %t, want %t", stored, got != nil, known)
+		}
+	}
+}
