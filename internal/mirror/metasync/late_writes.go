@@ -29,6 +29,7 @@ type lateWrites struct {
 	offsets   int64
 	recreated bool
 	shortened bool // the source has lost records below a cutover point
+	lostHere  bool // this cluster has lost such records
 	// lowest has the lowest ends of the logs that have ended below their cutover points, even without later records.
 	lowest     map[int]int64
 	failedBack bool
@@ -121,7 +122,8 @@ func (p *pass) findLateWrites(ctx context.Context) {
 	hidden := p.findHiddenTopics(ctx, names(topics), listed)
 	ends, late := p.readLateEnds(ctx, topics, listed), map[metadata.ID]lateWrites{}
 	kept, keptErr := p.readKept(ctx, topics, ends)
-	keptErr = cmp.Or(keptErr, p.addReverted(ctx, topics, listed, ends, kept))
+	lostHere, lostErr := p.readLostHere(ctx, topics)
+	keptErr = cmp.Or(keptErr, lostErr, p.addReverted(ctx, topics, listed, ends, kept))
 	p.includeUnreplicated(ctx, topics, listed, ends)
 	reversible := sync.OnceValue(func() bool { return p.sourceMayMirror(ctx) })
 	failedOver, failedBack := false, false
@@ -130,13 +132,20 @@ func (p *pass) findLateWrites(ctx context.Context) {
 		switch e := ends[t.Name]; {
 		case e.err == nil:
 			recreated := listed[t.Name].recreated(t)
-			l := lateWrites{offsets: mirror.LateWrites(t, e.Ends, recreated, kept[t.Name]), recreated: recreated, failedBack: mirror.FailedBack(t, e.Ends)}
-			l.shortened = len(kept[t.Name]) > 0
+			l := lateWrites{
+				recreated: recreated, failedBack: mirror.FailedBack(t, e.Ends), shortened: len(kept[t.Name]) > 0, lostHere: len(lostHere[t.ID]) > 0,
+			}
+			for i, end := range lostHere[t.ID] {
+				if there, shortened := kept[t.Name][i]; !shortened || end < there {
+					kept[t.Name][i] = end
+				}
+			}
+			l.offsets = mirror.LateWrites(t, e.Ends, recreated, kept[t.Name])
 			if !recreated && !l.failedBack {
 				l.lowest = p.lateWrites[t.ID].lowestEnds(t, e)
 			}
 			if earlier := p.lateWrites[t.ID]; (keptErr != nil || e.partial()) && !l.failedBack {
-				l.offsets, l.shortened = max(l.offsets, earlier.offsets), l.shortened || earlier.shortened
+				l.offsets, l.shortened, l.lostHere = max(l.offsets, earlier.offsets), l.shortened || earlier.shortened, l.lostHere || earlier.lostHere
 			}
 			l.irreversible = l.offsets > 0 && !reversible()
 			late[t.ID] = l
@@ -300,6 +309,9 @@ func (p *pass) noteLateWrites() {
 		message := fmt.Sprintf("the source's end offsets have risen by %d since the promotion, and those records are not copied; "+
 			"move its producers to this cluster", n)
 		switch {
+		case p.lateWrites[t.ID].lostHere && !p.lateWrites[t.ID].recreated:
+			message = fmt.Sprintf("this cluster has lost copied records since the cutover, as in an unclean election, and lacks %s of the source; "+
+				"keep the source, and save them with 'chronik-server mirror reverse --save' there, or find them with 'mirror verify'", client.Plural(n, "offset"))
 		case t.Mirror.GetState() != stateFailedOver && p.lateWrites[t.ID].shortened:
 			message = fmt.Sprintf("the source has lost the end of its log since the promotion, and has written %s in its place, which are not "+
 				"copied; move its producers to this cluster, and find the records with 'chronik-server mirror verify'", client.Plural(n, "offset"))

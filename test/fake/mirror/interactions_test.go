@@ -207,6 +207,30 @@ func TestFailbackRewindsGroupsToTheCutOfAnUncleanElection(t *testing.T) {
 	})
 }
 
+func TestRecordsThatTheStandbyLosesAfterAFailoverAreReported(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3, Properties: map[string]string{
+			"default.replication.factor": "2", "min.insync.replicas": "1", "unclean.leader.election.enable": "true",
+		}})
+		a.CreateTopic("t", 1, -1)
+		a.Produce("t", 0, "shared")
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		p := b.Image().TopicByName("t").Partitions[0]
+		leader, stale := b.Node(p.Leader), b.Node(p.Replicas[1-slices.Index(p.Replicas, p.Leader)])
+		stale.Kill()
+		b.AwaitImage("the smaller ISR", func(img *metadata.Image) bool { return len(img.TopicByName("t").Partitions[0].ISR) == 1 })
+		a.Produce("t", 0, "lost", "lost")
+		awaitSameOffsets(a, b, "t")
+		b.failOver("t")
+		leader.Kill()
+		stale.Start()
+		b.AwaitImage("the unclean election", func(img *metadata.Image) bool { return img.TopicByName("t").Partitions[0].Leader == stale.ID })
+		b.StartAll()
+		b.awaitSyncNote("LATE_WRITES t: this cluster has lost copied records since the cutover, as in an unclean election, and lacks 2 offsets", true)
+	})
+}
+
 func TestAnUndoContinuesWhenAFullDiskHasSpaceAgain(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
