@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"slices"
 	"time"
@@ -233,9 +234,16 @@ func (a *abortScan) segment(s *logSegment, from, to int64) (entries []txnindex.E
 	if a.state == nil || a.at != from {
 		a.state, err = l.producersAt(from)
 	}
+	found := func(t producers.Aborted) { entries = append(entries, txnindex.Entry(t)) }
 	if err == nil {
-		found := func(t producers.Aborted) { entries = append(entries, txnindex.Entry(t)) }
 		err = s.walk(from, to, func(b *segment.Batch, w *segment.Scanner) error { return s.replay(a.state, b, w, from, found) })
+	}
+	if bad, corrupt := errors.AsType[*CorruptionError](err); corrupt && from == s.base && bad.Offset < l.LocalStart() {
+		entries = nil
+		a.state, err = l.producersAt(from)
+		if err == nil {
+			err = s.replayTrimmed(a.state, to, found)
+		}
 	}
 	a.at = to
 	if err == nil {
@@ -247,4 +255,42 @@ func (a *abortScan) segment(s *logSegment, from, to int64) (entries []txnindex.E
 	l.maint.aborted.rebuildAt = time.Now().Add(rebuildAgain)
 	l.suspectCorrupt(err)
 	return nil, false
+}
+
+// replayTrimmed replays the segment up to an offset. It skips the corrupt ranges below the local start,
+// because no repair replaces them. The outcomes of the later records do not depend on those ranges.
+func (s *logSegment) replayTrimmed(state *producers.State, to int64, aborted func(producers.Aborted)) error {
+	v, done, err := s.verifier()
+	if err != nil {
+		return err
+	}
+	defer done()
+	for v.Offset() < to {
+		b, err := v.Next()
+		switch bad, corrupt := errors.AsType[*segment.RangeError](err); {
+		case corrupt && bad.To <= s.log.LocalStart():
+			continue
+		case corrupt:
+			return s.dataError(bad.Pos, bad.From, bad.Err)
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return s.log.readFailed(s.path(logSuffix), err)
+		case b.Header.BaseOffset() >= to || !b.Header.HasProducerID():
+			continue
+		}
+		whole, err := v.Whole(&b)
+		if err != nil {
+			return s.log.readFailed(s.path(logSuffix), err)
+		}
+		a, aborts, err := state.Apply(whole, s.log.dir.clock.NowMillis())
+		if err != nil {
+			return fmt.Errorf("control batch at offset %d: %w", whole.BaseOffset(), err)
+		}
+		if aborts {
+			aborted(a)
+		}
+		state.Limit(MaxProducers)
+	}
+	return nil
 }

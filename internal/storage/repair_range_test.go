@@ -301,3 +301,30 @@ func TestOldWritesAreVerified(t *testing.T) {
 		}
 	})
 }
+
+// No repair replaces records below the log start, and no reader needs them.
+func TestCorruptionBelowTheLogStartDoesNotBlockATransactionIndex(t *testing.T) {
+	old := newCleanable(t, LogOptions{SegmentBytes: 4096}, CleanerOptions{})
+	for _, entry := range []string{"x=1", "x=2", "x=3"} {
+		old.put(entry)
+	}
+	old.batch(func(b *record.Builder) {
+		b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Transactional = 5, 0, 0, true
+	}, "a=1")
+	old.marker(5, false)
+	old.seal()
+	old.put("y=1")
+	second := int64(len(firstAt(old.Log, 0)))
+	old.SetRetentionBound(old.End())
+	noError(t, old.TrimBefore(3))
+	noError(t, old.dir.Close(t.Context()))
+	noError(t, old.mem.Remove(old.file(txnCheckpointName)))
+	noError(t, overwrite(old.mem, old.file(offsetName(0, logSuffix)), func(p []byte) { p[second+3] ^= 0x20 }))
+
+	l := reopened(t, old.mem)
+	s, aborted, err := l.ReadCommitted(3, l.End(), 1<<20, true)
+	s.Release()
+	if want := []record.AbortedTxn{{ProducerID: 5, First: 3}}; err != nil || !slices.Equal(aborted, want) {
+		t.Errorf("aborted transactions: %v, %v; want %v", aborted, err, want)
+	}
+}
