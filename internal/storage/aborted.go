@@ -283,14 +283,9 @@ func (s *logSegment) replayTrimmed(state *producers.State, to int64, aborted fun
 		if err != nil {
 			return s.log.readFailed(s.path(logSuffix), err)
 		}
-		a, aborts, err := state.Apply(whole, s.log.dir.clock.NowMillis())
-		if err != nil {
-			return fmt.Errorf("control batch at offset %d: %w", whole.BaseOffset(), err)
+		if err := s.apply(state, whole, aborted); err != nil {
+			return err
 		}
-		if aborts {
-			aborted(a)
-		}
-		state.Limit(MaxProducers)
 	}
 	return nil
 }

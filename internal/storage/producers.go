@@ -115,7 +115,7 @@ func (l *Log) producersAt(offset int64) (*producers.State, error) {
 // that ends below the offset from. If the batch aborts a transaction and aborted is not nil, replay calls
 // aborted with that transaction.
 func (s *logSegment) replay(state *producers.State, b *segment.Batch, w *segment.Scanner, from int64, aborted func(producers.Aborted)) error {
-	h, base := b.Header, b.Header.BaseOffset()
+	h := b.Header
 	// Compare the last offset, because the first batch of a log may start below from.
 	if !h.HasProducerID() && !h.IsTransactional() || h.LastOffset() < from {
 		return nil
@@ -128,9 +128,14 @@ func (s *logSegment) replay(state *producers.State, b *segment.Batch, w *segment
 			return err
 		}
 	}
-	a, aborts, err := state.Apply(h, s.log.dir.clock.NowMillis())
+	return s.apply(state, h, aborted)
+}
+
+// apply is replay for a trusted batch that has a producer id.
+func (s *logSegment) apply(state *producers.State, b record.Batch, aborted func(producers.Aborted)) error {
+	a, aborts, err := state.Apply(b, s.log.dir.clock.NowMillis())
 	if err != nil {
-		return fmt.Errorf("control batch at offset %d: %w", base, err)
+		return fmt.Errorf("control batch at offset %d: %w", b.BaseOffset(), err)
 	}
 	if aborts && aborted != nil {
 		aborted(a)
