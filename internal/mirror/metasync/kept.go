@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/mirror/mirrorrpc"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
@@ -77,42 +78,25 @@ func (p *pass) sharedEnd(ctx context.Context, t *metadata.Topic, e kadm.OffsetFo
 
 // readLostHere returns where the local logs stop having the mirrored records, if that is below their cutover points, as after an
 // unclean election. Only the source then has the records in between.
-func (p *pass) readLostHere(ctx context.Context, topics []*metadata.Topic) (lost map[metadata.ID]map[int32]int64, failed error) {
-	img, byLeader := p.img.Load(), map[int32][]*mirrorv1.EpochEndsRequest_Partition{}
+func (p *pass) readLostHere(ctx context.Context, topics []*metadata.Topic) (lost map[metadata.ID][]mirrorrpc.Cut, failed error) {
+	img, search := p.img.Load(), mirrorrpc.CutSearch{}
 	for _, t := range topics {
 		if current := img.TopicByID(t.ID); current == nil || current.Mirroring() { // a later failback has shown its losses
 			continue
 		}
 		for _, local := range t.Partitions {
-			point := local.Mirror().GetPoint()
-			if point == nil || point.GetLeaderEpoch() < 0 || local.LeaderEpoch <= local.Mirror().GetOwnEpoch() {
-				continue
+			switch point := local.Mirror().GetPoint(); {
+			case point == nil || point.GetLeaderEpoch() < 0 || local.LeaderEpoch <= local.Mirror().GetOwnEpoch():
+			case local.Leader == metadata.NoLeader:
+				failed = kerr.LeaderNotAvailable
+			default:
+				search.Add(t.ID, local, point)
 			}
-			byLeader[local.Leader] = append(byLeader[local.Leader],
-				&mirrorv1.EpochEndsRequest_Partition{TopicId: t.ID[:], Index: local.Index, LeaderEpoch: point.GetLeaderEpoch()})
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	lost = map[metadata.ID]map[int32]int64{}
-	for leader, partitions := range byLeader {
-		if leader == metadata.NoLeader {
-			failed = kerr.LeaderNotAvailable
-			continue
-		}
-		resp, err := p.o.Nodes.EpochEnds(ctx, leader, &mirrorv1.EpochEndsRequest{Partitions: partitions})
-		failed = cmp.Or(failed, err)
-		for i, end := range resp.GetOffsets()[:min(len(resp.GetOffsets()), len(partitions))] {
-			id, index := metadata.ID(partitions[i].GetTopicId()), partitions[i].GetIndex()
-			if end < 0 || end >= img.Partition(id, index).Mirror().GetPoint().GetOffset() {
-				continue
-			}
-			if lost[id] == nil {
-				lost[id] = map[int32]int64{}
-			}
-			lost[id][index] = end
-		}
-	}
+	lost = search.Run(ctx, p.o.Nodes.EpochEnds, func(_ int32, err error) { failed = cmp.Or(failed, err) })
 	return lost, failed
 }
 

@@ -135,9 +135,9 @@ func (p *pass) findLateWrites(ctx context.Context) {
 			l := lateWrites{
 				recreated: recreated, failedBack: mirror.FailedBack(t, e.Ends), shortened: len(kept[t.Name]) > 0, lostHere: len(lostHere[t.ID]) > 0,
 			}
-			for i, end := range lostHere[t.ID] {
-				if there, shortened := kept[t.Name][i]; !shortened || end < there {
-					kept[t.Name][i] = end
+			for _, cut := range lostHere[t.ID] {
+				if there, shortened := kept[t.Name][cut.Index]; !shortened || cut.Offset < there {
+					kept[t.Name][cut.Index] = cut.Offset
 				}
 			}
 			l.offsets = mirror.LateWrites(t, e.Ends, recreated, kept[t.Name])

@@ -2,8 +2,8 @@ package service
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/mirror/metasync"
+	"github.com/chronik-stream/chronik/internal/mirror/mirrorrpc"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	"github.com/chronik-stream/chronik/internal/platform/clock"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -180,15 +181,9 @@ func unreachableOffsets(err error) error {
 		"cannot check or change the offsets of all groups: %v; check 'chronik-server cluster status', and repeat the command", err)
 }
 
-// cut is where a reversal truncates a partition.
-type cut struct {
-	index  int32
-	offset int64
-}
-
 // findEarlyCuts returns by topic the cuts that lie below the cutover's points, as after an unclean election here. The cutover
 // has not recorded which transactions are open at such a cut, and each may have another outcome in the other cluster.
-func (s *Service) findEarlyCuts(ctx context.Context, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) (map[metadata.ID][]cut, error) {
+func (s *Service) findEarlyCuts(ctx context.Context, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) (map[metadata.ID][]mirrorrpc.Cut, error) {
 	for retries := 0; ; retries++ {
 		cuts, err := s.readEarlyCuts(ctx, img, topics)
 		// A former source that has just restarted elects its preferred leaders.
@@ -199,38 +194,27 @@ func (s *Service) findEarlyCuts(ctx context.Context, img *metadata.Image, topics
 	}
 }
 
-func (s *Service) readEarlyCuts(ctx context.Context, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) (map[metadata.ID][]cut, error) {
-	partitions, points := map[int32][]*mirrorv1.EpochEndsRequest_Partition{}, map[int32][]int64{}
+func (s *Service) readEarlyCuts(ctx context.Context, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) (map[metadata.ID][]mirrorrpc.Cut, error) {
+	search := mirrorrpc.CutSearch{}
 	for _, shown := range topics {
 		t := img.TopicByName(shown.GetName())
 		if t == nil || len(t.Partitions) < len(shown.GetPoints()) {
 			return nil, invalidf("topic %s was deleted meanwhile, and nothing was changed; repeat the command", shown.GetName())
 		}
 		for i, point := range shown.GetPoints() {
-			leader := t.Partitions[i].Leader
-			if leader == metadata.NoLeader {
+			if t.Partitions[i].Leader == metadata.NoLeader {
 				return nil, errLeaderless
 			}
-			points[leader] = append(points[leader], point.GetOffset())
-			partitions[leader] = append(partitions[leader], &mirrorv1.EpochEndsRequest_Partition{
-				TopicId: t.ID[:], Index: int32(i), LeaderEpoch: point.GetLeaderEpoch(),
-			})
+			search.Add(t.ID, t.Partitions[i], point)
 		}
 	}
-	cuts := map[metadata.ID][]cut{}
-	for _, node := range slices.Sorted(maps.Keys(points)) {
-		resp, err := s.o.EpochEnds(ctx, node, &mirrorv1.EpochEndsRequest{Partitions: partitions[node]})
-		if err != nil && status.Code(err) != codes.Unimplemented { // release 0.4.0
-			return nil, uncheckedLogs(node, err)
+	var failed error
+	cuts := search.Run(ctx, s.o.EpochEnds, func(node int32, err error) {
+		if status.Code(err) != codes.Unimplemented { // release 0.4.0
+			failed = cmp.Or(failed, uncheckedLogs(node, err))
 		}
-		for i, p := range partitions[node] {
-			if ends := resp.GetOffsets(); i < len(ends) && ends[i] >= 0 && ends[i] < points[node][i] {
-				id := metadata.ID(p.GetTopicId())
-				cuts[id] = append(cuts[id], cut{p.GetIndex(), ends[i]})
-			}
-		}
-	}
-	return cuts, nil
+	})
+	return cuts, failed
 }
 
 // lowerPoints applies the early cuts of a plan to its commands. Groups are rewound only to the points, and would skip the
@@ -246,8 +230,8 @@ func (s *Service) lowerPoints(ctx context.Context, img *metadata.Image, plan *ad
 			continue
 		}
 		for _, c := range cuts[metadata.ID(r.GetTopicId())] {
-			r.Points[c.index] = &clusterv1.MirrorPoint{Offset: c.offset, LeaderEpoch: r.Points[c.index].GetLeaderEpoch()}
-			r.StableOffsets[c.index] = 0
+			r.Points[c.Index] = &clusterv1.MirrorPoint{Offset: c.Offset, LeaderEpoch: r.Points[c.Index].GetLeaderEpoch()}
+			r.StableOffsets[c.Index] = 0
 		}
 	}
 	return nil
@@ -314,7 +298,7 @@ func (s *Service) addRecopyStarts(ctx context.Context, img *metadata.Image, topi
 	for _, shown := range tiered {
 		t := img.TopicByName(shown.GetName())
 		for _, c := range cuts[t.ID] {
-			shown.TransactionStarts[c.index] = 0 // as in lowerPoints
+			shown.TransactionStarts[c.Index] = 0 // as in lowerPoints
 		}
 		shown.RecopyStarts = make([]int64, len(t.Partitions))
 		for i, p := range t.Partitions {

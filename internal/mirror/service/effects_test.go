@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror/mirrorrpc"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
@@ -88,7 +89,7 @@ func TestAPlanFollowsANewLeader(t *testing.T) {
 		}
 		topics := []*adminv1.ReverseMirrorResponse_Topic{{Name: "t", Points: []*clusterv1.MirrorPoint{{Offset: 5}}}}
 		cuts, err := s.findEarlyCuts(t.Context(), ledBy(1), topics)
-		if err != nil || !slices.Equal(cuts[id], []cut{{0, 3}}) {
+		if err != nil || !slices.Equal(cuts[id], []mirrorrpc.Cut{{Index: 0, Offset: 3}}) {
 			t.Errorf("got %v and %v, want a cut at offset 3", cuts, err)
 		}
 	})
