@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
-	"github.com/chronik-stream/chronik/internal/storage/segment"
 	"github.com/chronik-stream/chronik/internal/storage/txnindex"
 )
 
@@ -236,13 +234,13 @@ func (a *abortScan) segment(s *logSegment, from, to int64) (entries []txnindex.E
 	}
 	found := func(t producers.Aborted) { entries = append(entries, txnindex.Entry(t)) }
 	if err == nil {
-		err = s.walk(from, to, func(b *segment.Batch, w *segment.Scanner) error { return s.replay(a.state, b, w, from, found) })
+		err = s.replayRange(a.state, from, to, found)
 	}
-	if bad, corrupt := errors.AsType[*CorruptionError](err); corrupt && from == s.base && bad.Offset < l.LocalStart() {
+	if l.corruptBelowStart(err) {
 		entries = nil
 		a.state, err = l.producersAt(from)
 		if err == nil {
-			err = s.replayTrimmed(a.state, to, found)
+			err = s.replayTrimmed(a.state, from, to, found)
 		}
 	}
 	a.at = to
@@ -255,37 +253,4 @@ func (a *abortScan) segment(s *logSegment, from, to int64) (entries []txnindex.E
 	l.maint.aborted.rebuildAt = time.Now().Add(rebuildAgain)
 	l.suspectCorrupt(err)
 	return nil, false
-}
-
-// replayTrimmed replays the segment up to an offset. It skips the corrupt ranges below the local start,
-// because no repair replaces them. The outcomes of the later records do not depend on those ranges.
-func (s *logSegment) replayTrimmed(state *producers.State, to int64, aborted func(producers.Aborted)) error {
-	v, done, err := s.verifier()
-	if err != nil {
-		return err
-	}
-	defer done()
-	for v.Offset() < to {
-		b, err := v.Next()
-		switch bad, corrupt := errors.AsType[*segment.RangeError](err); {
-		case corrupt && bad.To <= s.log.LocalStart():
-			continue
-		case corrupt:
-			return s.dataError(bad.Pos, bad.From, bad.Err)
-		case errors.Is(err, io.EOF):
-			return nil
-		case err != nil:
-			return s.log.readFailed(s.path(logSuffix), err)
-		case b.Header.BaseOffset() >= to || !b.Header.HasProducerID():
-			continue
-		}
-		whole, err := v.Whole(&b)
-		if err != nil {
-			return s.log.readFailed(s.path(logSuffix), err)
-		}
-		if err := s.apply(state, whole, aborted); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -5,9 +5,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs"
-	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
-	"github.com/chronik-stream/chronik/internal/storage/segment"
 )
 
 // A producer id costs a client nothing, but costs the log about 300 bytes until it expires. A log therefore
@@ -74,6 +72,14 @@ func (l *Log) countProducersLocked() {
 // producersAt rebuilds the producer state at an offset by replaying batches. It starts from the newest usable
 // snapshot at or below the offset, or with an empty state at checkpoint.noProducers or at the first segment.
 func (l *Log) producersAt(offset int64) (*producers.State, error) {
+	state, err := l.replayProducers(offset, (*logSegment).replayRange)
+	if l.corruptBelowStart(err) {
+		return l.replayProducers(offset, (*logSegment).replayTrimmed)
+	}
+	return state, err
+}
+
+func (l *Log) replayProducers(offset int64, replay rangeReplay) (*producers.State, error) {
 	segments := *l.segments.Load()
 	state, from := producers.New(), segments[0].base
 	if l.mu.checkpoint.noProducers <= offset {
@@ -104,58 +110,11 @@ func (l *Log) producersAt(offset int64) (*producers.State, error) {
 	state.Touch(l.dir.clock.NowMillis())
 	state.SetWatermark(min(offset, max(l.RetentionBound(), l.dir.watermarks.stored(l.id.String()))))
 	for _, s := range segments {
-		if err := s.walk(from, offset, func(b *segment.Batch, w *segment.Scanner) error { return s.replay(state, b, w, from, nil) }); err != nil {
+		if err := replay(s, state, from, offset, nil); err != nil {
 			return state, err
 		}
 	}
 	return state, nil
-}
-
-// replay applies a batch of the segment to the producer state. It skips a batch that has no producer id, or
-// that ends below the offset from. If the batch aborts a transaction and aborted is not nil, replay calls
-// aborted with that transaction.
-func (s *logSegment) replay(state *producers.State, b *segment.Batch, w *segment.Scanner, from int64, aborted func(producers.Aborted)) error {
-	h := b.Header
-	// Compare the last offset, because the first batch of a log may start below from.
-	if !h.HasProducerID() && !h.IsTransactional() || h.LastOffset() < from {
-		return nil
-	}
-	// Trust a header that continues its producer's previous batch. Otherwise read the whole batch and verify
-	// its checksum.
-	if !state.Continues(h) {
-		var err error
-		if h, err = s.verifiedBatch(b, w); err != nil || !h.HasProducerID() {
-			return err
-		}
-	}
-	return s.apply(state, h, aborted)
-}
-
-// apply is replay for a trusted batch that has a producer id.
-func (s *logSegment) apply(state *producers.State, b record.Batch, aborted func(producers.Aborted)) error {
-	a, aborts, err := state.Apply(b, s.log.dir.clock.NowMillis())
-	if err != nil {
-		return fmt.Errorf("control batch at offset %d: %w", b.BaseOffset(), err)
-	}
-	if aborts && aborted != nil {
-		aborted(a)
-	}
-	state.Limit(MaxProducers)
-	return nil
-}
-
-// verifiedBatch reads the batch that w has just returned. It verifies the checksum, because a single bit
-// distinguishes a commit from an abort, or one producer from another.
-func (s *logSegment) verifiedBatch(b *segment.Batch, w *segment.Scanner) (record.Batch, error) {
-	base := b.Header.BaseOffset()
-	whole, err := w.Whole(b)
-	if err == nil {
-		err = whole.Check()
-	}
-	if err != nil {
-		return nil, s.dataError(b.Pos, base, err)
-	}
-	return whole, nil
 }
 
 // snapshotEvery is the minimum number of bytes appended between two snapshots that saveSnapshot writes. It

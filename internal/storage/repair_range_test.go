@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/patch"
+	"github.com/chronik-stream/chronik/internal/storage/producers"
 )
 
 func sourcesOf(logs ...*Log) (sources []patch.Source) {
@@ -326,5 +327,36 @@ func TestCorruptionBelowTheLogStartDoesNotBlockATransactionIndex(t *testing.T) {
 	s.Release()
 	if want := []record.AbortedTxn{{ProducerID: 5, First: 3}}; err != nil || !slices.Equal(aborted, want) {
 		t.Errorf("aborted transactions: %v, %v; want %v", aborted, err, want)
+	}
+}
+
+func TestCorruptionBelowTheLogStartDoesNotBlockTheProducerState(t *testing.T) {
+	for corrupt := range 3 { // a record, its commit marker, and the start of a transaction that stays open
+		old := newCleanable(t, LogOptions{SegmentBytes: 4096}, CleanerOptions{})
+		write := func(producer int64, sequence int32) {
+			old.batch(func(b *record.Builder) {
+				b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Transactional = producer, 0, sequence, true
+			}, "a=1")
+		}
+		write(5, 0)
+		old.marker(5, true)
+		write(6, 0)
+		write(6, 1)
+		end := 0
+		for offset := range corrupt + 1 {
+			end += len(firstAt(old.Log, int64(offset)))
+		}
+		old.SetRetentionBound(old.End())
+		noError(t, old.TrimBefore(3))
+		noError(t, old.dir.Close(t.Context()))
+		noError(t, old.mem.Remove(old.file(offsetName(4, snapshotSuffix))))
+		noError(t, overwrite(old.mem, old.file(offsetName(0, logSuffix)), func(p []byte) { p[end-1] ^= 1 }))
+
+		l := reopened(t, old.mem)
+		noError(t, l.Err())
+		open := slices.DeleteFunc(l.Producers(), func(p producers.Producer) bool { return p.TxnStartOffset < 0 })
+		if len(open) != 1 || open[0].ProducerID != 6 || open[0].LastSequence != 1 {
+			t.Errorf("with a corrupt offset %d, the open transactions are %v; want that of producer 6", corrupt, open)
+		}
 	}
 }

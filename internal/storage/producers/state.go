@@ -232,6 +232,13 @@ func (s *State) Expire(before int64) {
 	}
 }
 
+// Clear forgets all producers and transactions of a state that is being rebuilt, because it has missed some batches.
+func (s *State) Clear() {
+	clear(s.byID)
+	s.txns, s.limited = newTransactions(), true
+	s.txns.Release(s.watermark)
+}
+
 func (s *State) forget(id int64) {
 	s.forgottenMarker = max(s.forgottenMarker, s.byID[id].marker)
 	delete(s.byID, id)
