@@ -9,7 +9,6 @@ import (
 	"maps"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,7 +17,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/controller"
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
-	"github.com/chronik-stream/chronik/internal/mirror/metasync"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -31,7 +29,6 @@ const (
 	reasonTookOver = "its latest cutover was to this cluster; run the command on the other cluster"
 	reasonReturned = "the other cluster has not cut it over since it moved here, and mirrors it; " +
 		"only if its applications must move there, run 'chronik-server mirror promote' or 'mirror failover' there"
-	reasonTiered = "the other cluster compacts it, but it is tiered here and cannot be compacted"
 	// deleteObsolete leaves the choice to the operator, because a deleted topic takes the order of the cutovers with it.
 	deleteObsolete = "if the applications use the other cluster's topic, delete this one to copy it from the start; " +
 		"otherwise run the command on the other cluster"
@@ -79,11 +76,11 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	for _, t := range topics {
 		local = append(local, img.TopicByName(t.GetName()))
 	}
-	conflicts, err := tieringConflicts(ctx, client, img, local)
+	configs, err := s.readRemoteConfigs(ctx, client, img, local)
 	if err != nil {
 		return nil, nil, s.sourceError(name, err)
 	}
-	commands, result, err := s.planReverse(img, req, other, topics, shortened, conflicts)
+	commands, result, err := s.planReverse(img, req, other, topics, shortened, configs)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -105,8 +102,8 @@ func (s *Service) PlanReverse(ctx context.Context, req *adminv1.ReverseMirrorReq
 	if err := addSourceStarts(ctx, client, result); err != nil {
 		return nil, nil, s.sourceError(name, err)
 	}
-	if err := s.checkCompaction(ctx, client, img, name, result.Topics); err != nil {
-		return nil, nil, err
+	if err := configs.check(result.Topics); err != nil {
+		return nil, nil, s.sourceError(name, err)
 	}
 	if req.GetAccept() {
 		return commands, result, s.lowerPoints(ctx, img, result, commands)
@@ -128,55 +125,6 @@ func (s *Service) planMetadata(ctx context.Context, client *source.Client, img *
 	}
 	commands = planSuperseded(img, other, absent, commands, result)
 	return planDeletions(img, other, absent, commands, result)
-}
-
-// checkCompaction rejects a topic that only the other cluster compacts. That cluster may have purged tombstones, and the
-// replicas here copy a log from the start only if it is compacted here.
-func (s *Service) checkCompaction(ctx context.Context, client *source.Client, img *metadata.Image, name string, topics []*adminv1.ReverseMirrorResponse_Topic) error {
-	var kept []string
-	for _, t := range topics {
-		if !s.compacted(img.TopicByName(t.GetName())) {
-			kept = append(kept, t.GetName())
-		}
-	}
-	if len(kept) == 0 {
-		return nil
-	}
-	configs, err := metasync.ReadConfigs(ctx, client, img, kept)
-	if err != nil {
-		return s.sourceError(name, err)
-	}
-	for _, topic := range kept {
-		switch c := configs[topic]; {
-		case c.Err != nil:
-			return s.sourceError(name, fmt.Errorf("the configuration of topic %s: %w", topic, c.Err))
-		case strings.Contains(c.Settings["cleanup.policy"].Value, "compact"):
-			return invalidf("topic %s is compacted only on the other cluster; set the same cleanup.policy here, so that it is copied from the start", topic)
-		}
-	}
-	return nil
-}
-
-// tieringConflicts returns the names of the tiered topics that the other cluster compacts. The remedy of checkCompaction would
-// delete their tiered records before they are shown or saved. A topic may be nil.
-func tieringConflicts(ctx context.Context, client *source.Client, img *metadata.Image, topics []*metadata.Topic) (map[string]bool, error) {
-	var tiered []string
-	for _, t := range topics {
-		if t != nil && t.Tiered() {
-			tiered = append(tiered, t.Name)
-		}
-	}
-	configs, err := metasync.ReadConfigs(ctx, client, img, tiered)
-	conflicts := map[string]bool{}
-	for name, c := range configs { // checkCompaction reports the errors of the topics that are not skipped
-		conflicts[name] = strings.Contains(c.Settings["cleanup.policy"].Value, "compact")
-	}
-	return conflicts, err
-}
-
-func (s *Service) compacted(t *metadata.Topic) bool {
-	c := s.o.Resolve(t.Configs)
-	return c.Compacted()
 }
 
 func describeCutovers(ctx context.Context, cl *source.Client, ownID string) (*adminv1.DescribeCutoversResponse, error) {
@@ -210,7 +158,7 @@ func (s *Service) requestCutovers(ctx context.Context, cl *source.Client, name, 
 }
 
 func (s *Service) planReverse(img *metadata.Image, req *adminv1.ReverseMirrorRequest, other *adminv1.DescribeCutoversResponse,
-	topics []*adminv1.MirroredTopic, shortened map[string]shortenedTopic, conflicts map[string]bool,
+	topics []*adminv1.MirroredTopic, shortened map[string]shortenedTopic, configs remoteConfigs,
 ) ([]*clusterv1.Command, *adminv1.ReverseMirrorResponse, error) {
 	name, otherID := req.GetMirror().GetName(), other.GetClusterId()
 	result := &adminv1.ReverseMirrorResponse{SourceClusterId: otherID, Skipped: map[string]string{}}
@@ -237,8 +185,10 @@ func (s *Service) planReverse(img *metadata.Image, req *adminv1.ReverseMirrorReq
 		case reason != "":
 		case len(req.GetTopics()) == 0 && !selection.Topic(local.Name):
 			reason = "the patterns do not select it; to reverse it anyway, name it"
-		case conflicts[local.Name]:
+		case configs.compacts(local.Name) && local.Tiered():
 			reason = reasonTiered + "; save its records with --save and without naming topics, and delete it here to copy it from the start"
+		case configs.compacts(local.Name):
+			reason = reasonCompacted + "; without naming topics, " + enableCompaction
 		case remote.GetOrigin().GetWasCompacted() && !s.compacted(local):
 			// The replicas would keep a log in which discarded records may have replaced earlier ones.
 			reason = "its compaction was disabled after the cutover, and may have removed records below the cut; " +

@@ -49,13 +49,13 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 				"'chronik-server mirror resync', or exclude it from the mirror"
 		}
 	}
-	conflicts, err := tieringConflicts(ctx, client, img, topics)
+	configs, err := s.readRemoteConfigs(ctx, client, img, topics)
 	if err != nil {
 		return nil, nil, s.sourceError(m.GetName(), err)
 	}
 	var commands []*clusterv1.Command
 	for _, t := range topics {
-		if reason := cmp.Or(origins.obstacle(img, t), s.compactionObstacle(t, conflicts[t.Name])); reason != "" {
+		if reason := cmp.Or(origins.obstacle(img, t), s.compactionObstacle(t, configs)); reason != "" {
 			shown := origins.stranded(t)
 			isShown := shown != nil && !req.GetAccept() // the records of a named topic must also be shown before its deletion
 			if len(req.GetTopics()) > 0 && !isShown {
@@ -74,8 +74,8 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 	if err := addSourceStarts(ctx, client, result); err != nil {
 		return nil, nil, s.sourceError(m.GetName(), err)
 	}
-	if err := s.checkCompaction(ctx, client, img, m.GetName(), result.Topics); err != nil {
-		return nil, nil, err
+	if err := configs.check(result.Topics); err != nil {
+		return nil, nil, s.sourceError(m.GetName(), err)
 	}
 	if err := s.addGroups(ctx, img, req, result); err != nil {
 		return nil, nil, err
@@ -86,15 +86,17 @@ func (s *Service) PlanUndo(ctx context.Context, req *adminv1.UndoCutoverRequest)
 	return commands, result, s.addPreview(ctx, client, img, m, nil, result)
 }
 
-// compactionObstacle covers a drill that has disabled compaction again, because the replicas empty only a compacted log.
-func (s *Service) compactionObstacle(t *metadata.Topic, tieringConflict bool) string {
-	if tieringConflict {
+// compactionObstacle also covers a drill that has disabled compaction again, because the replicas empty only a compacted log.
+func (s *Service) compactionObstacle(t *metadata.Topic, configs remoteConfigs) string {
+	switch {
+	case configs.compacts(t.Name) && t.Tiered():
 		return reasonTiered + "; to discard it, delete it here and run 'chronik-server mirror resync'"
+	case t.Mirror.GetWasCompacted() && !s.compacted(t):
+		return "compaction may have removed records since its cutover; " + enableCompaction
+	case configs.compacts(t.Name):
+		return reasonCompacted + "; " + enableCompaction
 	}
-	if s.compacted(t) || !t.Mirror.GetWasCompacted() {
-		return ""
-	}
-	return "compaction may have removed records since its cutover; set cleanup.policy=compact here, so that it is copied from the start"
+	return ""
 }
 
 // topicsToUndo also returns the topics that an earlier request has undone. A promoted topic must be named, because

@@ -284,14 +284,17 @@ func TestReverseOfATopicThatIsCompactedSinceTheCutover(t *testing.T) {
 		awaitCopied(from, to, "orders")
 		to.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
 		to.awaitWritable("orders")
-		compactAndReverse := func(c *cluster) error {
+		compactAndReverse := func(c *cluster) *adminv1.ReverseMirrorResponse {
 			_, err := c.Admin.AlterTopicConfigs(c.Ctx, []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}, "orders")
-			testcluster.Must(t, err)
-			_, err = from.reverse(true)
-			return err
+			c.Must(err)
+			plan, err := from.reverse(true)
+			c.Must(err)
+			return plan
 		}
-		wantText(t, compactAndReverse(to), "orders is compacted only on the other cluster")
-		testcluster.Must(t, compactAndReverse(from))
+		plan := compactAndReverse(to)
+		wantText(t, plan.GetSkipped(), "orders:only the other cluster compacts it")
+		wantText(t, plan.GetStranded(), "orders") // its records can be saved before compaction removes them
+		wantText(t, compactAndReverse(from).GetTopics(), "orders")
 	})
 }
 
