@@ -236,7 +236,7 @@ func (a *abortScan) segment(s *logSegment, from, to int64) (entries []txnindex.E
 	if err == nil {
 		err = s.replayRange(a.state, from, to, found)
 	}
-	if l.corruptBelowStart(err) {
+	if l.mayBeBelowStart(err) {
 		entries = nil
 		a.state, err = l.producersAt(from)
 		if err == nil {

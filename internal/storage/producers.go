@@ -73,7 +73,7 @@ func (l *Log) countProducersLocked() {
 // snapshot at or below the offset, or with an empty state at checkpoint.noProducers or at the first segment.
 func (l *Log) producersAt(offset int64) (*producers.State, error) {
 	state, err := l.replayProducers(offset, (*logSegment).replayRange)
-	if l.corruptBelowStart(err) {
+	if l.mayBeBelowStart(err) {
 		return l.replayProducers(offset, (*logSegment).replayTrimmed)
 	}
 	return state, err

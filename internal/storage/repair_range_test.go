@@ -305,28 +305,31 @@ func TestOldWritesAreVerified(t *testing.T) {
 
 // No repair replaces records below the log start, and no reader needs them.
 func TestCorruptionBelowTheLogStartDoesNotBlockATransactionIndex(t *testing.T) {
-	old := newCleanable(t, LogOptions{SegmentBytes: 4096}, CleanerOptions{})
-	for _, entry := range []string{"x=1", "x=2", "x=3"} {
-		old.put(entry)
-	}
-	old.batch(func(b *record.Builder) {
-		b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Transactional = 5, 0, 0, true
-	}, "a=1")
-	old.marker(5, false)
-	old.seal()
-	old.put("y=1")
-	second := int64(len(firstAt(old.Log, 0)))
-	old.SetRetentionBound(old.End())
-	noError(t, old.TrimBefore(3))
-	noError(t, old.dir.Close(t.Context()))
-	noError(t, old.mem.Remove(old.file(txnCheckpointName)))
-	noError(t, overwrite(old.mem, old.file(offsetName(0, logSuffix)), func(p []byte) { p[second+3] ^= 0x20 }))
+	fields := map[string]struct{ batch, at int }{"base offset": {1, 3}, "length of the last deleted batch": {2, 11}}
+	for name, f := range fields {
+		old := newCleanable(t, LogOptions{SegmentBytes: 4096}, CleanerOptions{})
+		for _, entry := range []string{"x=1", "x=2", "x=3"} {
+			old.put(entry)
+		}
+		old.batch(func(b *record.Builder) {
+			b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Transactional = 5, 0, 0, true
+		}, "a=1")
+		old.marker(5, false)
+		old.seal()
+		old.put("y=1")
+		size := len(firstAt(old.Log, 0))
+		old.SetRetentionBound(old.End())
+		noError(t, old.TrimBefore(3))
+		noError(t, old.dir.Close(t.Context()))
+		noError(t, old.mem.Remove(old.file(txnCheckpointName)))
+		noError(t, overwrite(old.mem, old.file(offsetName(0, logSuffix)), func(p []byte) { p[f.batch*size+f.at] ^= 1 }))
 
-	l := reopened(t, old.mem)
-	s, aborted, err := l.ReadCommitted(3, l.End(), 1<<20, true)
-	s.Release()
-	if want := []record.AbortedTxn{{ProducerID: 5, First: 3}}; err != nil || !slices.Equal(aborted, want) {
-		t.Errorf("aborted transactions: %v, %v; want %v", aborted, err, want)
+		l := reopened(t, old.mem)
+		s, aborted, err := l.ReadCommitted(3, l.End(), 1<<20, true)
+		s.Release()
+		if want := []record.AbortedTxn{{ProducerID: 5, First: 3}}; err != nil || !slices.Equal(aborted, want) {
+			t.Errorf("aborted transactions with a corrupt %s: %v, %v; want %v", name, aborted, err, want)
+		}
 	}
 }
 

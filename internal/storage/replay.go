@@ -18,10 +18,11 @@ func (s *logSegment) replayRange(state *producers.State, from, to int64, aborted
 	return s.walk(from, to, func(b *segment.Batch, w *segment.Scanner) error { return s.replay(state, b, w, from, aborted) })
 }
 
-// corruptBelowStart reports whether replayTrimmed may overcome an error of replayRange.
-func (l *Log) corruptBelowStart(err error) bool {
-	bad, corrupt := errors.AsType[*CorruptionError](err)
-	return corrupt && bad.Offset < l.LocalStart()
+// mayBeBelowStart reports whether replayTrimmed may overcome an error of replayRange. The error's offset does not tell, because
+// a corrupt header can show only at a later batch.
+func (l *Log) mayBeBelowStart(err error) bool {
+	_, corrupt := errors.AsType[*CorruptionError](err)
+	return corrupt && (*l.segments.Load())[0].base < l.LocalStart()
 }
 
 // replayTrimmed is the rangeReplay that skips the corrupt ranges below the local start, because no repair replaces them.
