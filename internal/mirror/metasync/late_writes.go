@@ -21,7 +21,8 @@ import (
 const (
 	stateFailedOver = clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER
 
-	unwatched = "writes to the source after the cutover cannot be detected"
+	unwatched     = "writes to the source after the cutover cannot be detected"
+	saveFromKafka = `follow "Save the records of a Kafka source" in docs/operations/failback-losses.md`
 )
 
 // lateWrites is what the source has beyond the cutover of a topic.
@@ -256,7 +257,8 @@ func (w *worker) storedLateWrites() (list []*clusterv1.MirrorFindings_LateWrites
 		if l := w.lateWrites[t.ID]; l.offsets > 0 || len(l.lowest) > 0 {
 			list = append(list, &clusterv1.MirrorFindings_LateWrites{
 				Topic:   &clusterv1.MirrorFindings_LateWrites_TopicId{TopicId: t.ID[:]},
-				Offsets: l.offsets, Recreated: l.recreated, Shortened: l.shortened, Irreversible: l.irreversible, LowestEnds: l.storedEnds(),
+				Offsets: l.offsets, Recreated: l.recreated, Shortened: l.shortened, LostHere: l.lostHere,
+				Irreversible: l.irreversible, LowestEnds: l.storedEnds(),
 			})
 		}
 	}
@@ -285,7 +287,8 @@ func (w *worker) restoreLateWrites(stored []*clusterv1.MirrorFindings_LateWrites
 			lowest[int(end.GetPartition())] = end.GetOffset()
 		}
 		w.lateWrites[id] = lateWrites{
-			offsets: l.GetOffsets(), recreated: l.GetRecreated(), shortened: l.GetShortened(), irreversible: l.GetIrreversible(), lowest: lowest,
+			offsets: l.GetOffsets(), recreated: l.GetRecreated(), shortened: l.GetShortened(), lostHere: l.GetLostHere(),
+			irreversible: l.GetIrreversible(), lowest: lowest,
 		}
 	}
 }
@@ -302,43 +305,48 @@ func (p *pass) noteLateWrites() {
 			client.Plural(p.lateTopics[name], "offset"), remedy)})
 	}
 	for _, t := range watched {
-		n := p.lateWrites[t.ID].offsets
-		if n == 0 {
-			continue
+		if l := p.lateWrites[t.ID]; l.offsets > 0 {
+			p.notes.add(note{kind: kindLateWrites, topic: t.Name, message: l.message(t.Mirror.GetState() == stateFailedOver)})
 		}
-		message := fmt.Sprintf("the source's end offsets have risen by %d since the promotion, and those records are not copied; "+
-			"move its producers to this cluster", n)
-		switch {
-		case p.lateWrites[t.ID].lostHere && !p.lateWrites[t.ID].recreated:
-			message = fmt.Sprintf("this cluster has lost copied records since the cutover, as in an unclean election, and lacks %s of the source; "+
-				"keep the source, and save them with 'chronik-server mirror reverse --save' there, or find them with 'mirror verify'", client.Plural(n, "offset"))
-		case t.Mirror.GetState() != stateFailedOver && p.lateWrites[t.ID].shortened:
-			message = fmt.Sprintf("the source has lost the end of its log since the promotion, and has written %s in its place, which are not "+
-				"copied; move its producers to this cluster, and find the records with 'chronik-server mirror verify'", client.Plural(n, "offset"))
-		case t.Mirror.GetState() != stateFailedOver:
-		case p.lateWrites[t.ID].irreversible:
-			message = p.lateWrites[t.ID].savingRemedy()
-		case p.lateWrites[t.ID].recreated: // possibly after a failback, so either topic may be the one in use
-			message = fmt.Sprintf("the source has recreated the topic, and this cluster lacks its %s; in the cluster whose topic is obsolete, "+
-				"save the records with 'chronik-server mirror reverse --save', and delete the topic", client.Plural(n, "offset"))
-		default:
-			message = fmt.Sprintf("the source has %s that this cluster lacks since the failover; stop its producers and run "+
-				"'chronik-server mirror reverse --save' there, or end a drill with 'mirror undo'", client.Plural(n, "offset"))
-		}
-		p.notes.add(note{kind: kindLateWrites, topic: t.Name, message: message})
 	}
+}
+
+// message returns the note of a topic that was failed over or promoted.
+func (l lateWrites) message(failedOver bool) string {
+	offsets := client.Plural(l.offsets, "offset")
+	switch {
+	case l.lostHere && !l.recreated:
+		remedy := "save them with 'chronik-server mirror reverse --save' there, or find them with 'mirror verify'"
+		if l.irreversible {
+			remedy = "start at the beginning when you " + saveFromKafka
+		}
+		return fmt.Sprintf("this cluster has lost copied records since the cutover, as in an unclean election, and lacks %s of the source; "+
+			"keep the source, and %s", offsets, remedy)
+	case !failedOver && l.shortened:
+		return fmt.Sprintf("the source has lost the end of its log since the promotion, and has written %s in its place, which are not "+
+			"copied; move its producers to this cluster, and find the records with 'chronik-server mirror verify'", offsets)
+	case !failedOver:
+		return fmt.Sprintf("the source's end offsets have risen by %d since the promotion, and those records are not copied; "+
+			"move its producers to this cluster", l.offsets)
+	case l.irreversible:
+		return l.savingRemedy()
+	case l.recreated: // possibly after a failback, so either topic may be the one in use
+		return fmt.Sprintf("the source has recreated the topic, and this cluster lacks its %s; in the cluster whose topic is obsolete, "+
+			"save the records with 'chronik-server mirror reverse --save', and delete the topic", offsets)
+	}
+	return fmt.Sprintf("the source has %s that this cluster lacks since the failover; stop its producers and run "+
+		"'chronik-server mirror reverse --save' there, or end a drill with 'mirror undo'", offsets)
 }
 
 // savingRemedy is the note for a source without a failback. The operator must learn if the missing records start below the
 // failover points, because no command finds them there.
 func (l lateWrites) savingRemedy() string {
-	const save = `follow "Save the records of a Kafka source" in docs/operations/failback-losses.md`
 	lacks := fmt.Sprintf("the source has %s that this cluster lacks since the failover, and does not support a failback; ", client.Plural(l.offsets, "offset"))
 	switch {
 	case l.recreated:
-		return lacks + "it has recreated the topic, so start at the beginning when you " + save
+		return lacks + "it has recreated the topic, so start at the beginning when you " + saveFromKafka
 	case l.shortened:
-		return lacks + "it has lost the end of its log and reused offsets, so start at the beginning when you " + save
+		return lacks + "it has lost the end of its log and reused offsets, so start at the beginning when you " + saveFromKafka
 	}
-	return lacks + save + ", or end a drill with 'mirror undo'"
+	return lacks + saveFromKafka + ", or end a drill with 'mirror undo'"
 }

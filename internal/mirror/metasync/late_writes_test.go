@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -283,4 +284,16 @@ func TestLateWritesBelowThePointOfAPromotionAreReported(t *testing.T) {
 		})
 		r.wantNote(r.pass(), "LATE_WRITES a: the source has lost the end of its log since the promotion, and has written 2 offsets")
 	}, kfake.SeedTopics(1, "a"))
+}
+
+func TestRecordsThatAreLostHereCanBeSavedFromKafka(t *testing.T) {
+	id, w := metadata.ID{1}, &worker{}
+	w.restoreLateWrites([]*clusterv1.MirrorFindings_LateWrites{{
+		Topic: &clusterv1.MirrorFindings_LateWrites_TopicId{TopicId: id[:]}, Offsets: 2, LostHere: true, Irreversible: true,
+	}})
+	for _, failedOver := range []bool{false, true} {
+		if got := w.lateWrites[id].message(failedOver); !strings.HasSuffix(got, "keep the source, and start at the beginning when you "+saveFromKafka) {
+			t.Errorf("got %q", got)
+		}
+	}
 }

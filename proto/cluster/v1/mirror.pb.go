@@ -2168,7 +2168,9 @@ type MirrorFindings_LateWrites struct {
 	// The source does not support a failback.
 	Irreversible bool `protobuf:"varint,6,opt,name=irreversible,proto3" json:"irreversible,omitempty"`
 	// The source's logs that have ended below their cutover points, ordered by partition.
-	LowestEnds    []*MirrorFindings_LowestEnd `protobuf:"bytes,7,rep,name=lowest_ends,json=lowestEnds,proto3" json:"lowest_ends,omitempty"`
+	LowestEnds []*MirrorFindings_LowestEnd `protobuf:"bytes,7,rep,name=lowest_ends,json=lowestEnds,proto3" json:"lowest_ends,omitempty"`
+	// This cluster has lost records below a cutover point.
+	LostHere      bool `protobuf:"varint,8,opt,name=lost_here,json=lostHere,proto3" json:"lost_here,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2261,6 +2263,13 @@ func (x *MirrorFindings_LateWrites) GetLowestEnds() []*MirrorFindings_LowestEnd 
 		return x.LowestEnds
 	}
 	return nil
+}
+
+func (x *MirrorFindings_LateWrites) GetLostHere() bool {
+	if x != nil {
+		return x.LostHere
+	}
+	return false
 }
 
 type isMirrorFindings_LateWrites_Topic interface {
@@ -2766,7 +2775,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x05Topic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12K\n" +
-	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\xcb\t\n" +
+	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\xe8\t\n" +
 	"\x0eMirrorFindings\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12=\n" +
 	"\x05notes\x18\x02 \x03(\v2'.chronik.cluster.v1.MirrorFindings.NoteR\x05notes\x12N\n" +
@@ -2778,7 +2787,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x04kind\x18\x02 \x01(\x05R\x04kind\x12\x14\n" +
 	"\x05topic\x18\x03 \x01(\tR\x05topic\x12\x14\n" +
 	"\x05group\x18\x04 \x01(\tR\x05group\x12\x18\n" +
-	"\amessage\x18\x05 \x01(\tR\amessage\x1a\x99\x02\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\x1a\xb6\x02\n" +
 	"\n" +
 	"LateWrites\x12\x1b\n" +
 	"\btopic_id\x18\x01 \x01(\fH\x00R\atopicId\x12\x1c\n" +
@@ -2788,7 +2797,8 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\tshortened\x18\x05 \x01(\bR\tshortened\x12\"\n" +
 	"\firreversible\x18\x06 \x01(\bR\firreversible\x12M\n" +
 	"\vlowest_ends\x18\a \x03(\v2,.chronik.cluster.v1.MirrorFindings.LowestEndR\n" +
-	"lowestEndsB\a\n" +
+	"lowestEnds\x12\x1b\n" +
+	"\tlost_here\x18\b \x01(\bR\blostHereB\a\n" +
 	"\x05topic\x1aA\n" +
 	"\tLowestEnd\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
