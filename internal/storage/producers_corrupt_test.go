@@ -33,3 +33,25 @@ func TestProducerStateIsNotRebuiltFromCorruptHeaders(t *testing.T) {
 		}
 	}
 }
+
+func TestProducerStateIsNotRebuiltWithoutAHiddenMarker(t *testing.T) {
+	fields := map[string]func(plain []byte, markerSize int){
+		"length":            func(p []byte, markerSize int) { p[11] += byte(markerSize) },
+		"last offset delta": func(p []byte, _ int) { p[26] = 2 },
+	}
+	for name, corrupt := range fields {
+		l := newCleanable(t, LogOptions{SegmentBytes: 4096}, CleanerOptions{})
+		l.batch(func(b *record.Builder) {
+			b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Transactional = 5, 0, 0, true
+		}, "a=1")
+		l.put("x=1")
+		l.marker(5, true)
+		l.put("x=2")
+		plain, markerSize := len(firstAt(l.Log, 0)), len(firstAt(l.Log, 2))
+		noError(t, overwrite(l.mem, l.file(offsetName(0, logSuffix)), func(p []byte) { corrupt(p[plain:], markerSize) }))
+		l.active().closeFile()
+		if _, err := l.producersAt(l.End()); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

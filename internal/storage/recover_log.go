@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -453,52 +452,4 @@ func (r *recovery) noteEpoch(b record.Batch) {
 	if e.Epoch >= 0 && (len(r.epochs) == 0 || e.Epoch > r.epochs[len(r.epochs)-1].Epoch) {
 		r.epochs = addEpoch(r.epochs, e.Epoch, e.Start)
 	}
-}
-
-// walk visits the segment's batches that overlap the offset range [from, to). It reads only their headers.
-func (s *logSegment) walk(from, to int64, visit func(*segment.Batch, *segment.Scanner) error) error {
-	s.mu.Lock()
-	size, end, view := s.size, s.end, s.index.view()
-	s.mu.Unlock()
-	if from >= end || to <= s.base || size == 0 && end <= max(s.base, s.log.LocalStart()) {
-		return nil
-	}
-	h, err := s.acquire()
-	if err != nil {
-		return s.openFailed(err)
-	}
-	defer h.release()
-	w, b, err := s.seek(h, view, size, max(from, s.base))
-	if err != nil {
-		return err
-	}
-	defer w.Close()
-	next := max(from, s.base)
-	for first := true; err == nil; b, err = w.Next() {
-		base := b.Header.BaseOffset()
-		if base < next && !first || b.NextOffset() > end {
-			return s.dataError(b.Pos, next, fmt.Errorf("%w: base offset %d, expected %d", record.ErrCorrupt, base, next))
-		}
-		if next >= to && !first {
-			return nil
-		}
-		gap := base > next
-		first, next = false, b.NextOffset() // read the offset first, because visit may overwrite the scanner's buffer
-		if base < to {
-			if err := visit(&b, w); err != nil {
-				return err
-			}
-		}
-		// No checksum covers a base offset, so only the following batch tells a gap from corruption that would end the walk early.
-		if next >= to && !gap {
-			return nil
-		}
-	}
-	if errors.Is(err, io.EOF) && max(next, s.log.LocalStart()) < end {
-		err = fmt.Errorf("%w %d", segment.ErrMissing, next)
-	}
-	if !errors.Is(err, io.EOF) {
-		return s.dataError(w.Pos, next, err)
-	}
-	return nil
 }
