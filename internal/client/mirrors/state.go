@@ -2,6 +2,7 @@ package mirrors
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -220,13 +221,14 @@ func partitionOf(index int32, p *adminv1.MirroredPartition) Partition {
 		Error: status.GetError(), Unaudited: status.GetUnaudited(), Unreadable: status.GetUnreadable(), Fetched: status.GetFetchedMs() != 0,
 		AbortedTransactions: state.GetAbortedCount(), Aborted: []Transaction{}, OwnEpoch: state.GetOwnEpoch(),
 	}
-	// The progress is stored only from time to time, so an end below the cutover point is outdated.
-	if progress := state.GetProgress(); progress != nil && progress.GetSourceEnd() >= state.GetPoint().GetOffset() {
+	// The progress is stored only from time to time, so an end below the copied records is outdated.
+	copied := cmp.Or(state.GetPoint().GetOffset(), status.GetHighWatermark())
+	if progress := state.GetProgress(); progress != nil && progress.GetSourceEnd() >= copied {
 		partition.SourceEnd = new(progress.GetSourceEnd())
 	}
 	if status != nil {
 		partition.Start, partition.End = new(status.GetLogStart()), new(status.GetHighWatermark())
-		if status.GetSourceEnd() >= 0 {
+		if status.GetSourceEnd() >= copied || status.GetSourceEnd() >= 0 && partition.Fetched {
 			partition.SourceEnd = new(status.GetSourceEnd())
 		}
 	}

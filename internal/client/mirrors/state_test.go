@@ -6,6 +6,7 @@ import (
 
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
 func TestOmissionsIncludeTheDeletionsOfEntries(t *testing.T) {
@@ -45,6 +46,18 @@ func TestASourceEndBelowTheCutoverPointIsUnknown(t *testing.T) {
 	for stored, known := range map[int64]bool{0: false, 60: true, 70: true} {
 		state := &clusterv1.MirrorPartition{Point: &clusterv1.MirrorPoint{Offset: 60}, Progress: &clusterv1.MirrorProgress{SourceEnd: stored}}
 		if got := partitionOf(0, &adminv1.MirroredPartition{State: state}).SourceEnd; (got != nil) != known {
+			t.Errorf("the stored end %d is shown: %t, want %t", stored, got != nil, known)
+		}
+	}
+}
+
+func TestAStoredSourceEndBelowTheCopiedRecordsIsUnknown(t *testing.T) {
+	for stored, known := range map[int64]bool{5: false, 60: true} {
+		p := &adminv1.MirroredPartition{
+			State:  &clusterv1.MirrorPartition{Progress: &clusterv1.MirrorProgress{SourceEnd: stored}},
+			Status: &mirrorv1.PartitionStatus{HighWatermark: 60, SourceEnd: stored},
+		}
+		if got := partitionOf(0, p).SourceEnd; (got != nil) != known {
 			t.Errorf("the stored end %d is shown: %t, want %t", stored, got != nil, known)
 		}
 	}
