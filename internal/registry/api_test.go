@@ -555,6 +555,7 @@ func TestMetadataAndRules(t *testing.T) {
 		register("a", record("x"), `"schemaTagsToAdd":[{}]`), 42201,
 		`PUT /config/b {"overrideMetadata":{"properties":{"owner":"ops"}}}`, `{}`,
 		register("b", record("x"), metadata), `{"metadata":{"properties":{"owner":"ops"}}}`,
+		register("c", record("x"), `"metadata":{"tags":{"R.x":[]}}`), `{"metadata":{"tags":{"R.x":[]}}}`,
 	)
 }
 

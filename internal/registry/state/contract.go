@@ -15,6 +15,18 @@ type Metadata struct {
 	Sensitive  []string            `json:"sensitive,omitempty"`
 }
 
+// MarshalJSON writes an empty list of tags as [], because Java's clients fail on null.
+func (m Metadata) MarshalJSON() ([]byte, error) {
+	type plain Metadata
+	m.Tags = maps.Clone(m.Tags)
+	for path, list := range m.Tags {
+		if list == nil {
+			m.Tags[path] = []string{}
+		}
+	}
+	return encodeJSON(plain(m)), nil
+}
+
 // versionProperty holds the version of a schema that was registered with an explicit version.
 const versionProperty = "confluent:version"
 

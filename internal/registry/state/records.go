@@ -70,11 +70,15 @@ func (k Key) encode() []byte { return fmt.Appendf(nil, "%s/%d/%s", k.Kind, k.Num
 func (k Key) tombstone() coordinator.Record { return coordinator.Record{Key: k.encode()} }
 
 func (k Key) record(value any) coordinator.Record {
+	return coordinator.Record{Key: k.encode(), Value: encodeJSON(value)}
+}
+
+func encodeJSON(value any) []byte {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	_ = e.Encode(value) // values consist of texts, integers and booleans
-	return coordinator.Record{Key: k.encode(), Value: bytes.TrimSpace(b.Bytes())}
+	return bytes.TrimSpace(b.Bytes())
 }
 
 // Schema is the meaning of an ID.
