@@ -125,8 +125,8 @@ func (f *field) compare(value string, isNumber bool) bool {
 	return ok && strings.IndexByte(f.operator, "<=>"[order+1]) >= 0
 }
 
-// order compares a value to the operand as numbers, times or strings. Integers are compared exactly: ids exceed a
-// float's precision.
+// order compares a value to the operand as numbers, times or strings. Numbers without an exponent are compared
+// exactly, because IDs and decimals exceed a float's precision.
 func (f *field) order(value string, isNumber bool) (order int, ok bool) {
 	if !f.instant.IsZero() {
 		if at, ok := client.ParseDate(value); ok {
@@ -139,8 +139,11 @@ func (f *field) order(value string, isNumber bool) (order int, ok bool) {
 	if n := parseNumber(value); n != f.number {
 		return cmp.Compare(n, f.number), !math.IsNaN(n)
 	}
-	i, okI := new(big.Int).SetString(value, 10)
-	j, okJ := new(big.Int).SetString(f.operand, 10)
+	if strings.ContainsAny(value+f.operand, "eEpP") {
+		return 0, true
+	}
+	i, okI := new(big.Rat).SetString(value)
+	j, okJ := new(big.Rat).SetString(f.operand)
 	if okI && okJ {
 		return i.Cmp(j), true
 	}

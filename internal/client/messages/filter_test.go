@@ -10,14 +10,14 @@ import (
 )
 
 func TestFieldConditions(t *testing.T) {
-	value := []byte(`{"id":9007199254740993,"total":12.50,"zip":"007","long":"100","@type":"Order","a.b":1,"none":null,
+	value := []byte(`{"id":9007199254740993,"total":12.50,"sum":12345678901234567890.11,"zip":"007","long":"100","@type":"Order","a.b":1,"none":null,
 		"day":"2026-01-02","tags":["x","y"],"empty":[],"items":[{"sku":"a=b"},{"sku":"c d"}]}`)
 	for want, conditions := range map[bool][]string{
 		true: {
 			"id=9007199254740993", "id>9007199254740992", "total=12.5", "$.total >= 12.5", "total<100", "long>20", "@type~ORD", `a\.b==1`, "none=null",
-			"day>2025-12-31", "tags=y", "tags[*]=y", "items[0].sku=a=b", `items[*].sku="c d"`, "zip", "empty", "zip!=7", "trace.id=t1",
+			"day>2025-12-31", "tags=y", "tags[*]=y", "items[0].sku=a=b", `items[*].sku="c d"`, "zip", "empty", "zip!=7", "sum>12345678901234567890.10", "trace.id=t1",
 		},
-		false: {"id=9007199254740992", "total>12.5", "zip=7", "@type=order", "@type>5", "none>5", "missing", "missing!=1", "items[*].missing", "items[1].sku=a=b"},
+		false: {"id=9007199254740992", "total>12.5", "sum=12345678901234567890.10", "zip=7", "@type=order", "@type>5", "none>5", "missing", "missing!=1", "items[*].missing", "items[1].sku=a=b"},
 	} {
 		for _, c := range conditions {
 			f, err := Criteria{Fields: []string{c}}.Compile()
