@@ -79,9 +79,9 @@ func (p *pass) sharedEnd(ctx context.Context, t *metadata.Topic, e kadm.OffsetFo
 // readLostHere returns where the local logs stop having the mirrored records, if that is below their cutover points, as after an
 // unclean election. Only the source then has the records in between.
 func (p *pass) readLostHere(ctx context.Context, topics []*metadata.Topic) (lost map[metadata.ID][]mirrorrpc.Cut, failed error) {
-	img, search := p.img.Load(), mirrorrpc.CutSearch{}
+	search := mirrorrpc.CutSearch{}
 	for _, t := range topics {
-		if current := img.TopicByID(t.ID); current == nil || current.Mirroring() { // a later failback has shown its losses
+		if p.copiesAgain(t) {
 			continue
 		}
 		for _, local := range t.Partitions {
@@ -98,6 +98,12 @@ func (p *pass) readLostHere(ctx context.Context, topics []*metadata.Topic) (lost
 	defer cancel()
 	lost = search.Run(ctx, p.o.Nodes.EpochEnds, func(_ int32, err error) { failed = cmp.Or(failed, err) })
 	return lost, failed
+}
+
+// copiesAgain reports whether a later failback has replaced the local log of a topic, and has shown its losses.
+func (p *pass) copiesAgain(t *metadata.Topic) bool {
+	current := p.img.Load().TopicByID(t.ID)
+	return current == nil || current.Mirroring()
 }
 
 // lowestEnds returns the lowest known ends of the source's logs that end below their cutover points, or have done so.

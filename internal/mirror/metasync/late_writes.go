@@ -145,7 +145,10 @@ func (p *pass) findLateWrites(ctx context.Context) {
 			if !recreated && !l.failedBack {
 				l.lowest = p.lateWrites[t.ID].lowestEnds(t, e)
 			}
-			if earlier := p.lateWrites[t.ID]; (keptErr != nil || e.partial()) && !l.failedBack {
+			// A loss here no longer shows once retention has passed the cutover point.
+			earlier := p.lateWrites[t.ID]
+			expired := earlier.lostHere && !l.lostHere && !recreated && !p.copiesAgain(t)
+			if (keptErr != nil || e.partial() || expired) && !l.failedBack {
 				l.offsets, l.shortened, l.lostHere = max(l.offsets, earlier.offsets), l.shortened || earlier.shortened, l.lostHere || earlier.lostHere
 			}
 			l.irreversible = l.offsets > 0 && !reversible()

@@ -227,7 +227,14 @@ func TestRecordsThatTheStandbyLosesAfterAFailoverAreReported(t *testing.T) {
 		stale.Start()
 		b.AwaitImage("the unclean election", func(img *metadata.Image) bool { return img.TopicByName("t").Partitions[0].Leader == stale.ID })
 		b.StartAll()
-		b.awaitSyncNote("LATE_WRITES t: this cluster has lost copied records since the cutover, as in an unclean election, and lacks 2 offsets", true)
+		const noted = "LATE_WRITES t: this cluster has lost copied records since the cutover, as in an unclean election, and lacks "
+		b.awaitSyncNote(noted+"2 offsets", true)
+
+		b.ProduceWith(b.NewClient(), "t", 0, "new", "new", "new")
+		_, err := b.Admin.DeleteRecords(b.Ctx, kadm.Offsets{"t": {0: {Topic: "t", At: 4}}})
+		b.Must(err)
+		a.Produce("t", 0, "late", "late", "late")
+		b.awaitSyncNote(noted+"3 offsets", true)
 	})
 }
 
