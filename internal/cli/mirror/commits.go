@@ -26,7 +26,7 @@ type pendingCommits struct {
 func (r *reverser) listCommits(ctx context.Context, topics ...string) (c pendingCommits) {
 	c.err = r.request(ctx, func(ctx context.Context) error {
 		if len(topics) > 0 {
-			c.ends, _ = mirrors.LogEnds(ctx, r.Admin, topics...) // the preview reports a partition without offsets
+			c.ends, _ = mirrors.LogEnds(ctx, r.Admin, topics...) // see hangs for an unknown end
 		}
 		open, err := client.OpenTransactions(ctx, r.Admin)
 		c.unfinished = slices.Clone(open)
@@ -37,14 +37,14 @@ func (r *reverser) listCommits(ctx context.Context, topics ...string) (c pending
 }
 
 // hangs returns losses.Partition.Hangs. A transaction from the earlier log end on may be newer than the listing. One that the
-// operator may not describe counts as hanging, because it may be committed.
+// operator may not describe counts as hanging, because it may be committed. So does any unlisted one if that end is unknown.
 func (c pendingCommits) hangs(d mirrors.Discard) func(*losses.Transaction) bool {
 	end, listed := c.ends.Lookup(d.Topic, d.Partition)
 	return func(open *losses.Transaction) bool {
 		isUnfinished := func(t kadm.DescribedTransaction) bool {
 			return t.ProducerID == open.ProducerID && t.Topics.Lookup(d.Topic, d.Partition)
 		}
-		return c.err == nil && listed && open.FirstOffset < end.Offset && !slices.ContainsFunc(c.unfinished, isUnfinished)
+		return c.err == nil && (!listed || open.FirstOffset < end.Offset) && !slices.ContainsFunc(c.unfinished, isUnfinished)
 	}
 }
 

@@ -46,4 +46,7 @@ func TestATransactionHangsOnlyIfItPrecedesTheListing(t *testing.T) {
 	if hangs(&losses.Transaction{ProducerID: 3, FirstOffset: 5}) {
 		t.Error("a transaction that is newer than the listing hangs")
 	}
+	if !c.hangs(mirrors.Discard{Topic: "other"})(&losses.Transaction{ProducerID: 3, FirstOffset: 5}) {
+		t.Error("a transaction counts as open, although its partition's earlier end is unknown")
+	}
 }
