@@ -55,7 +55,6 @@ type Type struct {
 
 	isError       bool
 	referenced    bool     // defined by a dependency
-	redefined     bool     // the schema repeats an earlier definition
 	homonyms      []string // for a name without a namespace: the namespaces in which a dependency defines that name too
 	doc           *input.Value
 	aliases       []string // full names

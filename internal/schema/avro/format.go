@@ -114,12 +114,8 @@ func (p *printer) named(t *Type, enclosing string) {
 	if p.outline {
 		byName = t != p.root
 	}
-	shadowed := namespace == "" && (p.defined[enclosing+"."+name] || !p.inline && slices.Contains(t.homonyms, enclosing))
-	if shadowed && t.redefined && !p.outline && !p.identity { // Java rejects a leading dot, but accepts a second definition
-		byName = false
-	}
 	if byName || p.defined[t.Name] {
-		if shadowed {
+		if namespace == "" && (p.defined[enclosing+"."+name] || !p.inline && slices.Contains(t.homonyms, enclosing)) {
 			p.string("." + name)
 		} else {
 			p.string(relative(t.Name, enclosing))

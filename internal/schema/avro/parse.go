@@ -41,9 +41,6 @@ func parse(text string, dependencies []input.Dependency, lax bool) (*Schema, err
 	if p.err != nil {
 		return nil, p.err
 	}
-	for _, t := range p.repeated {
-		p.named[t.Name].redefined = true
-	}
 	for _, t := range p.named {
 		if namespace, name := splitName(t.Name); t.referenced && namespace != "" && p.named[name] != nil {
 			p.named[name].homonyms = append(p.named[name].homonyms, namespace)
