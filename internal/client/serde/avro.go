@@ -23,6 +23,9 @@ func (s *Schema) compileAvro(references []schema.Dependency) error {
 	}
 	root := parsed.Root()
 	s.Format = Avro
+	if err := checkAvroNames(parsed); err != nil {
+		s.doubt = fmt.Errorf("the values may be wrong: in %s, %w", s.Name, err)
+	}
 	s.decode = func(payload []byte, framed bool) (Payload, error) {
 		if framed && root.Kind == avro.Bytes { // Confluent's serializers omit the length
 			payload = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
@@ -37,6 +40,15 @@ func (s *Schema) compileAvro(references []schema.Dependency) error {
 		return p, err
 	}
 	return nil
+}
+
+// checkAvroNames rejects a schema whose meaning depends on the client.
+func checkAvroNames(s *avro.Schema) error {
+	if s.AmbiguousName() == "" {
+		return nil
+	}
+	return client.Invalidf("record %s uses a name that also belongs to a type without a namespace, and clients disagree on which is meant; "+
+		"rename one of the types", s.AmbiguousName())
 }
 
 // decodeAvro returns the plain and the readable form of a payload, and whether a union's value has a wrapper in either.

@@ -19,6 +19,9 @@ import (
 // avroEncoding reads the JSON that the decoder writes, and also the wrapped unions of Avro's JSON encoding.
 func avroEncoding(text string, used []schema.Dependency) (appendFunc, error) {
 	parsed, err := avro.ParseLax(text, used)
+	if err == nil {
+		err = checkAvroNames(parsed)
+	}
 	return func(to, document []byte) ([]byte, error) {
 		v, err := input.ParseJSON(document)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/schema/avro"
 )
 
@@ -361,5 +362,19 @@ func TestTheFieldsOfOtherBranchesTakeNoWork(t *testing.T) {
 	got, err := encode(nil, []byte("["+strings.Repeat(`{"f1":1},`, count-1)+`{"f1":1}]`))
 	if want := string(binary.AppendVarint(nil, count)) + strings.Repeat("\x00\x02", count) + "\x00"; err != nil || string(got) != want {
 		t.Errorf("got %d bytes, %v; want %d", len(got), err, len(want))
+	}
+}
+
+func TestANameThatAvroClientsResolveDifferentlyIsReported(t *testing.T) {
+	used := []schema.Dependency{{Name: "Price", Text: `{"type":"record","name":"Price","fields":[{"name":"cents","type":"long"}]}`}}
+	for name, ambiguous := range map[string]bool{"shop.Price": true, "shop.Order": false} {
+		s := &Schema{Source: `{"type":"record","name":"` + name + `","fields":[{"name":"old","type":["null","Price"]}]}`}
+		if err := s.compileAvro(used); err != nil {
+			t.Fatal(err)
+		}
+		_, err := avroEncoding(s.Source, used)
+		if p := s.apply([]byte{0}, []byte{0}, true); (p.Warning != nil) != ambiguous || (err != nil) != ambiguous {
+			t.Errorf("%s: the decoder warns of %v, and the encoder fails with %v", name, p.Warning, err)
+		}
 	}
 }

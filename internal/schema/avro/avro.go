@@ -54,6 +54,7 @@ type Type struct {
 	Digits   int    // the precision of a decimal
 
 	isError       bool
+	open          bool     // the parser is inside the definition
 	referenced    bool     // defined by a dependency
 	homonyms      []string // for a name without a namespace: the namespaces in which a dependency defines that name too
 	doc           *input.Value
@@ -94,7 +95,12 @@ type Schema struct {
 	root      *Type
 	text      string
 	irregular bool
+	ambiguous string
 }
+
+// AmbiguousName returns a record that uses its own simple name, although an earlier type without a namespace has that name too, or "".
+// The specification and this package select the record, but Avro 1.12.1 for Java selects the other type.
+func (s *Schema) AmbiguousName() string { return s.ambiguous }
 
 // Irregular reports whether the schema or a dependency has a name that the specification forbids, but Confluent accepts.
 func (s *Schema) Irregular() bool { return s.irregular }

@@ -51,7 +51,7 @@ func parse(text string, dependencies []input.Dependency, lax bool) (*Schema, err
 	if err := input.CheckLimits(string(printed)); err != nil {
 		return nil, err
 	}
-	return &Schema{root: root, text: string(printed), irregular: p.irregular}, nil
+	return &Schema{root: root, text: string(printed), irregular: p.irregular, ambiguous: p.ambiguous}, nil
 }
 
 // parser builds the types of a schema and its dependencies. After an error, its results are incomplete but not nil.
@@ -60,7 +60,8 @@ type parser struct {
 	forward   []*Type // used before their definition
 	repeated  []*Type // further definitions of a name
 	lax       bool
-	irregular bool // see Schema.Irregular
+	irregular bool   // see Schema.Irregular
+	ambiguous string // see Schema.AmbiguousName
 	err       error
 }
 
@@ -157,6 +158,9 @@ func (p *parser) find(name, namespace string) *Type {
 		return &Type{Kind: kind}
 	}
 	full := qualify(name, namespace)
+	if own, bare := p.named[full], p.named[name]; own != nil && own.open && bare != nil && bare.Kind != undefined && !bare.open {
+		p.ambiguous = cmp.Or(p.ambiguous, full)
+	}
 	for _, t := range []*Type{p.named[full], p.named[name]} {
 		if t != nil && t.Kind != undefined {
 			return t
@@ -213,7 +217,9 @@ func (p *parser) define(v *input.Value, namespace string, kind Kind, body func(*
 		p.checkName(simple)
 		t.aliases = append(t.aliases, alias)
 	}
+	t.open = true
 	body(t, v)
+	t.open = false
 	t.annotate(v)
 	return p.named[full]
 }
