@@ -1,13 +1,18 @@
 package records
 
 import (
+	"context"
+	"encoding/json"
 	"fmt"
+	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/cli/command"
 	"github.com/chronik-stream/chronik/internal/client/serde"
+	"github.com/chronik-stream/chronik/internal/client/subjects"
 )
 
 // schemaEncoding has the flags with which produce encodes JSON.
@@ -61,16 +66,33 @@ func (s *schemaEncoding) encoded(cmd *cobra.Command, c *command.Client, next nex
 	if err != nil {
 		return nil, c.ExplainRegistryBesideKafka(err)
 	}
-	n := 0
+	n, checkKeys := 0, sync.OnceFunc(func() { s.warnOfPlainKeys(cmd.Context(), c, registry) })
 	return func() (*kgo.Record, error) {
 		r, err := next()
 		if err != nil {
 			return nil, err
 		}
 		n++
+		if s.key.Subject == "" && json.Valid(r.Key) {
+			checkKeys()
+		}
 		if err := encoder.Encode(r); err != nil {
 			return nil, fmt.Errorf("record %d: %w", n, err)
 		}
 		return r, nil
 	}, nil
+}
+
+// warnOfPlainKeys covers a pipe from consume, which has decoded the keys too.
+func (s *schemaEncoding) warnOfPlainKeys(ctx context.Context, c *command.Client, registry *subjects.Client) {
+	topic, byTopic := strings.CutSuffix(s.value.Subject, "-value")
+	if !byTopic {
+		return
+	}
+	defer registry.Close()
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	if _, err := registry.Versions(ctx, topic+"-key", false); err == nil {
+		c.Warn(fmt.Sprintf("the keys are written as plain JSON, although the subject %q exists; add --key-subject to encode them", topic+"-key"))
+	}
 }
