@@ -653,6 +653,29 @@ func TestCleaningDamagedData(t *testing.T) {
 	}
 }
 
+func TestTheCleanerDoesNotOverlookACorruptMarker(t *testing.T) {
+	const attributes, transactional, control = 22, 0x10, 0x20
+	for _, mask := range []byte{transactional, control, transactional | control} {
+		l := newCleanable(t, LogOptions{SegmentBytes: 4096}, CleanerOptions{})
+		l.put("a=1")
+		l.transact(1, 0, "a=2")
+		l.seal()
+		marker, _ := l.active().extent()
+		l.marker(1, true)
+		l.transact(1, 1, "a=3")
+		l.marker(1, false)
+		mustFlush(t, l.dir)
+		l.SetRetentionBound(l.End())
+		noError(t, overwrite(l.mem, l.active().path(logSuffix), func(p []byte) { p[marker+attributes] ^= mask }))
+		l.active().closeFile()
+		l.SetReplicated(true)
+		l.dir.cleaner.cleanAll(t.Context())
+		if got := record.Batch(firstAt(l.Log, 1)); !l.Uncleanable() || got.BaseOffset() != 1 || got.Count() != 1 {
+			t.Errorf("with the attributes %#x flipped, the log is uncleanable: %t, and offset 1 has %d records", mask, l.Uncleanable(), got.Count())
+		}
+	}
+}
+
 // A truncation under a pass ends it, and below the clean point nothing is clean any more, also after a crash.
 func TestTruncationBelowTheCleanPoint(t *testing.T) {
 	l := newCleanable(t, LogOptions{}, CleanerOptions{})

@@ -133,13 +133,18 @@ func (r *cleaning) scanHeaders() error {
 }
 
 func (r *cleaning) scanHeader(s *logSegment, b *segment.Batch, w *segment.Scanner) error {
-	if !b.Header.IsControl() || !b.Header.IsTransactional() {
-		r.pass.Scan(b.Header)
+	// A marker with corrupt attributes still has a producer id without a sequence.
+	if h := b.Header; !h.IsControl() && (!h.HasProducerID() || h.BaseSequence() >= 0) {
+		r.pass.Scan(h)
 		return nil
 	}
 	whole, err := s.verifiedBatch(b, w)
 	if err != nil {
 		return err
+	}
+	if !whole.IsControl() || !whole.IsTransactional() {
+		r.pass.Scan(whole)
+		return nil
 	}
 	m, decided, err := whole.Marker()
 	if err != nil {
