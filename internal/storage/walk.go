@@ -70,9 +70,7 @@ func (s *logSegment) walk(from, to int64, visit func(*segment.Batch, *segment.Sc
 
 // verifyAt verifies the checksum of the batch at a mark.
 func (s *logSegment) verifyAt(f io.ReaderAt, at mark, size int64) error {
-	w := segment.NewScanner(f, at.pos, size, segment.Checksums)
-	defer w.Close()
-	if _, err := w.Next(); err != nil {
+	if err := segment.Check(f, at.pos, size); err != nil {
 		return s.dataError(at.pos, at.offset, err)
 	}
 	return nil

@@ -83,6 +83,15 @@ func (r Reader) Find(offset int64, hint Hint, sparse bool) (*Scanner, Found, err
 	return s, found, nil
 }
 
+// Check verifies the checksum of the batch at pos, in a file of the given size.
+func Check(file io.ReaderAt, pos, size int64) error {
+	s := NewScanner(file, pos, size, Checksums)
+	defer s.Close()
+	s.ahead = pos
+	_, err := s.Next()
+	return err
+}
+
 // boundary is a position between two batches, and the lowest offset that may follow it.
 type boundary struct{ pos, offset int64 }
 
@@ -105,6 +114,11 @@ func (f *Found) byHeaders(s *Scanner, start boundary, offset int64, sparse bool)
 		}
 		if next, ok := s.frameAt(b.End()); b.End() < s.end && !(ok && next.continues(header.next, sparse)) {
 			return errDiscontinuous
+		}
+		if header.base > offset && previous < b.Pos { // a corrupt length or last offset can look like a gap
+			if err := Check(s.file, previous, s.end); err != nil {
+				return err
+			}
 		}
 		f.Walked = previous - start.pos
 		return nil

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -115,6 +116,17 @@ func TestFindInACorruptSegment(t *testing.T) {
 	if _, _, err := inMemory(p[:len(p)-1]).Find(kafkaEnd-1, Hint{}, false); !errors.Is(err, ErrTorn) {
 		t.Errorf("in a torn batch: %v", err)
 	}
+}
+
+func TestFindDoesNotTakeACorruptLengthForAGap(t *testing.T) {
+	const second, third = 98, 348 // the positions of offsets 1 and 6
+	p := kafkaFile(t, kafkaBase+".log")
+	binary.BigEndian.PutUint32(p[8:], third-12)
+	s, found, err := inMemory(p).Find(2, Hint{}, true)
+	if err != nil || found.Pos != second {
+		t.Fatalf("got %+v and %v, want the second batch", found, err)
+	}
+	s.Close()
 }
 
 func TestNextUncheckedReturnsEveryByte(t *testing.T) {
