@@ -76,6 +76,24 @@ func (p *pass) sharedEnd(ctx context.Context, t *metadata.Topic, e kadm.OffsetFo
 	return min(e.EndOffset, ends[0]), nil
 }
 
+// findLossesHere needs no source, which may be down until retention has hidden such a loss.
+func (p *pass) findLossesHere(ctx context.Context) {
+	topics := p.watchedTopics()
+	p.lostHere, p.lostHereErr = p.readLostHere(ctx, topics)
+	for _, t := range topics {
+		l := p.lateWrites[t.ID]
+		if len(p.lostHere[t.ID]) == 0 || l.lostHere || l.failedBack {
+			continue
+		}
+		for _, cut := range p.lostHere[t.ID] {
+			l.offsets += t.Partitions[cut.Index].Mirror().GetPoint().GetOffset() - cut.Offset
+		}
+		l.lostHere = true
+		p.lateWrites[t.ID] = l
+		p.log.Warn("copied records were lost after the cutover", "topic", t.Name, "offsets", l.offsets)
+	}
+}
+
 // readLostHere returns where the local logs stop having the mirrored records, if that is below their cutover points, as after an
 // unclean election. Only the source then has the records in between.
 func (p *pass) readLostHere(ctx context.Context, topics []*metadata.Topic) (lost map[metadata.ID][]mirrorrpc.Cut, failed error) {

@@ -123,8 +123,7 @@ func (p *pass) findLateWrites(ctx context.Context) {
 	hidden := p.findHiddenTopics(ctx, names(topics), listed)
 	ends, late := p.readLateEnds(ctx, topics, listed), map[metadata.ID]lateWrites{}
 	kept, keptErr := p.readKept(ctx, topics, ends)
-	lostHere, lostErr := p.readLostHere(ctx, topics)
-	keptErr = cmp.Or(keptErr, lostErr, p.addReverted(ctx, topics, listed, ends, kept))
+	keptErr = cmp.Or(keptErr, p.lostHereErr, p.addReverted(ctx, topics, listed, ends, kept))
 	p.includeUnreplicated(ctx, topics, listed, ends)
 	reversible := sync.OnceValue(func() bool { return p.sourceMayMirror(ctx) })
 	failedOver, failedBack := false, false
@@ -134,9 +133,9 @@ func (p *pass) findLateWrites(ctx context.Context) {
 		case e.err == nil:
 			recreated := listed[t.Name].recreated(t)
 			l := lateWrites{
-				recreated: recreated, failedBack: mirror.FailedBack(t, e.Ends), shortened: len(kept[t.Name]) > 0, lostHere: len(lostHere[t.ID]) > 0,
+				recreated: recreated, failedBack: mirror.FailedBack(t, e.Ends), shortened: len(kept[t.Name]) > 0, lostHere: len(p.lostHere[t.ID]) > 0,
 			}
-			for _, cut := range lostHere[t.ID] {
+			for _, cut := range p.lostHere[t.ID] {
 				if there, shortened := kept[t.Name][cut.Index]; !shortened || cut.Offset < there {
 					kept[t.Name][cut.Index] = cut.Offset
 				}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/mirror/mirrorrpc"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -186,6 +187,9 @@ type pass struct {
 	hung      []kgo.Broker            // see readAtBrokers
 	notes     notes
 
+	lostHere    map[metadata.ID][]mirrorrpc.Cut // see findLossesHere
+	lostHereErr error                           // why lostHere may be incomplete
+
 	entryFailures []string       // why ACLs, quotas or group configurations are outdated
 	unreadGroups  []note         // about the group configurations that promotions wait for
 	checked       map[check]bool // the checks that have succeeded
@@ -193,6 +197,7 @@ type pass struct {
 
 func (p *pass) run(ctx context.Context) {
 	p.trackLeftBehind()
+	p.findLossesHere(ctx)
 	switch {
 	case p.mirror.GetPaused():
 		p.blockPromotions("the mirror is paused; resume it")
