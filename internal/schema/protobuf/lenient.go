@@ -49,6 +49,7 @@ func fatal(err error) bool { return err != nil && !errors.Is(err, reporter.ErrIn
 func (c *compiler) linkLeniently(parsed parser.Result, imports linker.Files) (linker.Result, error) {
 	file := parsed.FileDescriptorProto()
 	repairMapEntries(file)
+	qualifyShadowedTypes(file, imports)
 	restoreNames := scopeNames(file)
 	linked, err := linker.Link(parsed, imports, &c.symbols, c.handler())
 	restoreNames()

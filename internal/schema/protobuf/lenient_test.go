@@ -183,3 +183,16 @@ func TestAnImportFromTheCurrentDirectoryGetsTheNameOfItsReference(t *testing.T) 
 		}
 	}
 }
+
+func TestAShadowedTypeResolvesInAnOuterScope(t *testing.T) {
+	const order = "message Order { message Item {} }"
+	imported := input.Dependency{Name: "order.proto", Text: proto3 + "package shop; " + order}
+	for rest, used := range map[string][]input.Dependency{order: nil, `import "order.proto";`: {imported}} {
+		text := func(item string) string {
+			return mustParse(t, proto3+"package shop; "+rest+" message Refund { message Order {} "+item+" item = 1; }", used...).Text()
+		}
+		if got, want := text("Order.Item"), text(".shop.Order.Item"); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
