@@ -84,6 +84,7 @@ type loss struct {
 	Removed int64       `json:"removedRecords"`
 	Files   []savedFile `json:"files"`
 
+	skipped   bool
 	unrelated bool // the other cluster's topic shares no record with it
 }
 
@@ -376,7 +377,7 @@ func (r *reverser) findLosses(ctx context.Context, clusters *losses.Clusters, to
 		if skipped { // a new copy starts at the other cluster's log start
 			d.Returning, d.Missing = d.Returning+d.Missing, 0
 		}
-		list[i] = loss{Discard: d, Files: []savedFile{}, unrelated: skipped && len(t.GetSourceTopicId()) == 0}
+		list[i] = loss{Discard: d, Files: []savedFile{}, skipped: skipped, unrelated: skipped && len(t.GetSourceTopicId()) == 0}
 		if list[i].unrelated && r.saveDir == "" {
 			return nil // all records of an unrelated topic would be read, only to count them
 		}

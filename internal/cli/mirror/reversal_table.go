@@ -257,7 +257,7 @@ func (l loss) lossLines() (lines []string) {
 	}
 	if l.Removed > 0 {
 		cause := "lost"
-		if l.FormerlyCompacted {
+		if l.FormerlyCompacted || l.skipped {
 			cause = "lost or compacted"
 		}
 		lines = append(lines, fmt.Sprintf("the loss includes %s below the cut, which the other cluster has %s", client.Plural(l.Removed, "record"), cause))
