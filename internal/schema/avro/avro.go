@@ -55,6 +55,7 @@ type Type struct {
 
 	isError       bool
 	open          bool     // the parser is inside the definition
+	ambiguous     bool     // see Schema.AmbiguousName
 	referenced    bool     // defined by a dependency
 	homonyms      []string // for a name without a namespace: the namespaces in which a dependency defines that name too
 	doc           *input.Value
@@ -95,12 +96,28 @@ type Schema struct {
 	root      *Type
 	text      string
 	irregular bool
-	ambiguous string
 }
 
 // AmbiguousName returns a record that uses its own simple name, although an earlier type without a namespace has that name too, or "".
 // The specification and this package select the record, but Avro 1.12.1 for Java selects the other type.
-func (s *Schema) AmbiguousName() string { return s.ambiguous }
+func (s *Schema) AmbiguousName() string {
+	seen := map[*Type]bool{}
+	for pending := []*Type{s.root}; len(pending) > 0; pending = pending[1:] {
+		t := pending[0]
+		if t == nil || seen[t] {
+			continue
+		}
+		if t.ambiguous {
+			return t.Name
+		}
+		seen[t] = true
+		pending = append(append(pending, t.Element), t.Branches...)
+		for _, f := range t.Fields {
+			pending = append(pending, f.Type)
+		}
+	}
+	return ""
+}
 
 // Irregular reports whether the schema or a dependency has a name that the specification forbids, but Confluent accepts.
 func (s *Schema) Irregular() bool { return s.irregular }

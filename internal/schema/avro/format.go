@@ -11,7 +11,7 @@ import (
 type style struct {
 	sorted bool // sort properties and aliases
 	inline bool // define the types of dependencies
-	// outline writes only what two definitions of a name must agree on: no docs, aliases or enum defaults, and other named types by name.
+	// outline writes only what two definitions of a name must agree on: no docs, no aliases, and other named types by name.
 	outline  bool
 	identity bool // see Schema.Identity
 	coerced  bool // see Schema.CoercedIdentity
@@ -144,9 +144,7 @@ func (p *printer) named(t *Type, enclosing string) {
 		p.fields(t.Fields, namespace)
 	case Enum:
 		p.strings("symbols", t.Symbols)
-		if !p.outline {
-			p.member("default", t.defaultSymbol)
-		}
+		p.member("default", t.defaultSymbol)
 	case Fixed:
 		p.key("size")
 		p.raw(strconv.Itoa(t.Size))

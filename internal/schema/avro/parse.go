@@ -51,7 +51,7 @@ func parse(text string, dependencies []input.Dependency, lax bool) (*Schema, err
 	if err := input.CheckLimits(string(printed)); err != nil {
 		return nil, err
 	}
-	return &Schema{root: root, text: string(printed), irregular: p.irregular, ambiguous: p.ambiguous}, nil
+	return &Schema{root: root, text: string(printed), irregular: p.irregular}, nil
 }
 
 // parser builds the types of a schema and its dependencies. After an error, its results are incomplete but not nil.
@@ -60,8 +60,7 @@ type parser struct {
 	forward   []*Type // used before their definition
 	repeated  []*Type // further definitions of a name
 	lax       bool
-	irregular bool   // see Schema.Irregular
-	ambiguous string // see Schema.AmbiguousName
+	irregular bool // see Schema.Irregular
 	err       error
 }
 
@@ -159,7 +158,7 @@ func (p *parser) find(name, namespace string) *Type {
 	}
 	full := qualify(name, namespace)
 	if own, bare := p.named[full], p.named[name]; own != nil && own.open && bare != nil && bare.Kind != undefined && !bare.open {
-		p.ambiguous = cmp.Or(p.ambiguous, full)
+		own.ambiguous = true
 	}
 	for _, t := range []*Type{p.named[full], p.named[name]} {
 		if t != nil && t.Kind != undefined {
