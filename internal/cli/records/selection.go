@@ -3,6 +3,7 @@ package records
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -76,8 +77,12 @@ func (s *selection) accept(ctx context.Context, r *kgo.Record) (matches, interru
 		return false, true
 	}
 	if s.tally.Undecoded == 1 && s.decoded.Problem() != nil {
-		s.warn("chronik-server: warning: using the raw bytes of records and fields that cannot be decoded, first %s-%d@%d: %s",
-			r.Topic, r.Partition, r.Offset, text.Printable(s.tally.DecodeErr.Error()))
+		effect := "using the raw bytes of records and fields that cannot be decoded"
+		if errors.Is(s.decoded.Problem(), serde.ErrDoubtful) {
+			effect = "decoding ambiguous records"
+		}
+		s.warn("chronik-server: warning: %s, first %s-%d@%d: %s",
+			effect, r.Topic, r.Partition, r.Offset, text.Printable(s.tally.DecodeErr.Error()))
 	}
 	if s.reproducible { // with such a header, a deserializer would read the decoded text as Avro or Protobuf
 		stale := s.decoded.StaleHeaders(r)

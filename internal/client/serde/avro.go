@@ -24,13 +24,19 @@ func (s *Schema) compileAvro(references []schema.Dependency) error {
 	root := parsed.Root()
 	s.Format = Avro
 	if err := checkAvroNames(parsed); err != nil {
-		s.doubt = fmt.Errorf("the values may be wrong: in %s, %w", s.Name, err)
+		s.doubt = fmt.Errorf("%w: in %s, %w", ErrDoubtful, s.Name, err)
 	}
 	s.decode = func(payload []byte, framed bool) (Payload, error) {
+		var doubt error
 		if framed && root.Kind == avro.Bytes { // Confluent's serializers omit the length
+			if n, size := binary.Varint(payload); root.Logical != "" && n > 0 && n == int64(len(payload)-size) {
+				doubt = fmt.Errorf("%w: a decimal of %s starts with what could be its length, which some clients write and Confluent's omit; "+
+					"it was read as part of the number", ErrDoubtful, s.Name)
+			}
 			payload = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
 		}
 		p, hasWrapper, err := decodeAvro(root, payload, false)
+		p.Warning = cmp.Or(p.Warning, doubt)
 		p.named = func(p Payload) Payload { return withAvroNames(p, root, payload) }
 		if err != nil || !hasWrapper {
 			return p, err
@@ -44,11 +50,12 @@ func (s *Schema) compileAvro(references []schema.Dependency) error {
 
 // checkAvroNames rejects a schema whose meaning depends on the client.
 func checkAvroNames(s *avro.Schema) error {
-	if s.AmbiguousName() == "" {
+	name := s.AmbiguousName()
+	if name == "" {
 		return nil
 	}
 	return client.Invalidf("record %s uses a name that also belongs to a type without a namespace, and clients disagree on which is meant; "+
-		"rename one of the types", s.AmbiguousName())
+		"rename one of the types", name)
 }
 
 // decodeAvro returns the plain and the readable form of a payload, and whether a union's value has a wrapper in either.

@@ -221,8 +221,8 @@ func (r *Registry) fetchWithin(ctx context.Context, key cacheKey, timeout time.D
 		s.textBytes += len(d.Text)
 	}
 	if conflict != "" {
-		s.doubt = fmt.Errorf("the values may be wrong: in %s, %s; decode them with the writer's schema, with --value-schema or --key-schema",
-			s.Name, conflict)
+		s.doubt = fmt.Errorf("%w: in %s, %s; decode them with the writer's schema, with --value-schema or --key-schema",
+			ErrDoubtful, s.Name, conflict)
 	}
 	switch {
 	case err != nil:

@@ -3,6 +3,7 @@ package serde
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"math/big"
@@ -366,7 +367,10 @@ func TestTheFieldsOfOtherBranchesTakeNoWork(t *testing.T) {
 }
 
 func TestANameThatAvroClientsResolveDifferentlyIsReported(t *testing.T) {
-	used := []schema.Dependency{{Name: "Price", Text: `{"type":"record","name":"Price","fields":[{"name":"cents","type":"long"}]}`}}
+	used := []schema.Dependency{
+		{Name: "Price", Text: `{"type":"record","name":"Price","fields":[{"name":"cents","type":"long"}]}`},
+		{Name: "unused.Price", Text: `{"type":"record","name":"unused.Price","fields":[{"name":"old","type":["null","Price"]}]}`},
+	}
 	for name, ambiguous := range map[string]bool{"shop.Price": true, "shop.Order": false} {
 		s := &Schema{Source: `{"type":"record","name":"` + name + `","fields":[{"name":"old","type":["null","Price"]}]}`}
 		if err := s.compileAvro(used); err != nil {
@@ -375,6 +379,18 @@ func TestANameThatAvroClientsResolveDifferentlyIsReported(t *testing.T) {
 		_, err := avroEncoding(s.Source, used)
 		if p := s.apply([]byte{0}, []byte{0}, true); (p.Warning != nil) != ambiguous || (err != nil) != ambiguous {
 			t.Errorf("%s: the decoder warns of %v, and the encoder fails with %v", name, p.Warning, err)
+		}
+	}
+}
+
+func TestADecimalThatMayStartWithItsLengthIsReported(t *testing.T) {
+	s := &Schema{Source: `{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}`}
+	if err := s.compileAvro(nil); err != nil {
+		t.Fatal(err)
+	}
+	for payload, doubtful := range map[string]bool{"\x04\xd2": false, "\x00": false, "\x04\x04\xd2": true} {
+		if p := s.apply([]byte(payload), []byte(payload), true); errors.Is(p.Warning, ErrDoubtful) != doubtful {
+			t.Errorf("%x: the warning is %v", payload, p.Warning)
 		}
 	}
 }

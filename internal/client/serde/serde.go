@@ -110,6 +110,9 @@ func (p Payload) Shown() []byte {
 	return p.Data
 }
 
+// ErrDoubtful is the Warning of a payload that is decoded completely, but has several meanings.
+var ErrDoubtful = errors.New("the values may be wrong")
+
 // apply decodes the body of data.
 func (s *Schema) apply(data, body []byte, framed bool) Payload {
 	p, err := s.decode(body, framed)
