@@ -3,6 +3,8 @@ package schema
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/schema/avro"
 	"github.com/chronik-stream/chronik/internal/schema/input"
@@ -140,4 +142,27 @@ func checkTotals(references, size int) error {
 		return fmt.Errorf("%w: %w", ErrInvalid, input.Exceeded("the schema and its references are larger than %d bytes", MaxTotalSize))
 	}
 	return nil
+}
+
+// SortingChangesMeaning reports whether an Avro schema means something else once its references are sorted by name, as in
+// normalization. Their order selects between two versions of a type, and between types with the same simple name.
+func SortingChangesMeaning(text string, references []Reference, lookup Lookup) bool {
+	byName := func(a, b Reference) int { return strings.Compare(a.Name, b.Name) }
+	if slices.IsSortedFunc(references, byName) {
+		return false
+	}
+	meaning := func(references []Reference) (resolved, ambiguous string) {
+		dependencies, err := Resolve(references, lookup)
+		if err != nil {
+			return "", ""
+		}
+		parsed, err := avro.ParseLax(text, dependencies)
+		if err != nil {
+			return "", ""
+		}
+		return parsed.Identity(true), parsed.AmbiguousName()
+	}
+	resolved, ambiguous := meaning(references)
+	sortedResolved, sortedAmbiguous := meaning(slices.SortedStableFunc(slices.Values(references), byName))
+	return resolved != sortedResolved || ambiguous != sortedAmbiguous
 }

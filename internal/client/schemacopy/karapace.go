@@ -135,6 +135,9 @@ func (s *snapshot) normalize(v subjects.Entry) (_ subjects.Entry, ok bool) {
 		return v, false
 	}
 	v.Text = parsed.Normalized()
+	if schema.Type(v.Type) == schema.Avro && schema.SortingChangesMeaning(v.Text, v.References, s.lookup) {
+		return v, true
+	}
 	v.References = slices.SortedStableFunc(slices.Values(v.References), func(a, b subjects.Reference) int {
 		return strings.Compare(a.Name, b.Name)
 	})

@@ -140,7 +140,11 @@ func (c *candidate) parse(s *State, sub *Submission) error {
 	}
 	// An import ignores the setting, which may have been enabled after the source registered the schema.
 	if setting := s.Config(sub.Subject).Normalize; sub.Normalize || setting != nil && *setting && sub.ID == 0 {
-		c.normalized, c.References = true, sortedByName(c.References)
+		c.normalized = true
+		// A copied ID has records, which were written with the source's order.
+		if !sub.Copied || c.Type != schema.Avro || !schema.SortingChangesMeaning(sub.Text, convertReferences(c.References), s.lookupFor(nil)) {
+			c.References = sortedByName(c.References)
+		}
 		if c.parsed, err = schema.Parse(c.Type, c.parsed.Normalized(), dependencies); err != nil {
 			return err
 		}

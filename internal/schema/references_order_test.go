@@ -1,0 +1,33 @@
+package schema
+
+import "testing"
+
+func TestSortingReferencesCanChangeTheMeaning(t *testing.T) {
+	record := func(name, fields string) string {
+		return `{"type":"record","name":"` + name + `","fields":[` + fields + `]}`
+	}
+	const net, tax = `{"name":"net","type":"long"}`, `{"name":"tax","type":"long"}`
+	texts := map[string]string{
+		"money1": record("Money", net+","+tax), "money2": record("Money", tax+","+net), "customer": record("Customer", `{"name":"m","type":"Money"}`),
+		"node": record("shop.Price", `{"name":"next","type":["null","Price"]}`), "bare": record("Price", net),
+	}
+	lookup := func(subject string, _ int) (string, []Reference, error) {
+		if subject == "customer" {
+			return texts[subject], []Reference{{Name: "Money", Subject: "money1", Version: 1}}, nil
+		}
+		return texts[subject], nil, nil
+	}
+	for _, c := range []struct {
+		names, subjects [2]string
+		want            bool
+	}{
+		{[2]string{"Money", "Customer"}, [2]string{"money1", "customer"}, false},
+		{[2]string{"Money", "Customer"}, [2]string{"money2", "customer"}, true},
+		{[2]string{"shop.Price", "Price"}, [2]string{"node", "bare"}, true},
+	} {
+		references := []Reference{{Name: c.names[0], Subject: c.subjects[0], Version: 1}, {Name: c.names[1], Subject: c.subjects[1], Version: 1}}
+		if got := SortingChangesMeaning(`["`+c.names[0]+`","`+c.names[1]+`"]`, references, lookup); got != c.want {
+			t.Errorf("%v: got %t, want %t", c.subjects, got, c.want)
+		}
+	}
+}
