@@ -304,3 +304,15 @@ func TestARegistrationFindsACopiedVersionWhoseReferenceIsSoftDeleted(t *testing.
 		register("other", holder, holderRef), 42201,
 	)
 }
+
+func TestNormalizationKeepsAnOrderOfReferencesThatSelectsAType(t *testing.T) {
+	const (
+		node       = `{"type":"record","name":"shop.Money","fields":[{"name":"next","type":["null","Money"]}]}`
+		references = `"references":[{"name":"shop.Money","subject":"node","version":1},{"name":"Money","subject":"money","version":1}]`
+	)
+	script(t,
+		register("money", netFirst), `{"id":1}`,
+		register("node", node), `{"id":2}`,
+		"POST /subjects/order/versions?normalize=true "+body(`["shop.Money","Money"]`, references), `{"id":3,`+references+`}`,
+	)
+}

@@ -61,7 +61,7 @@ type candidate struct {
 	parsed         *schema.Schema
 	nullProperties []string // see Submission
 	firstLevel     bool     // likewise
-	// normalized means that Text is in normal form, and that References are sorted.
+	// normalized means that Text is in normal form, and that References are sorted unless their order selects a type.
 	normalized bool
 	// loose makes the candidate match every schema with its normal form.
 	loose bool
@@ -141,8 +141,7 @@ func (c *candidate) parse(s *State, sub *Submission) error {
 	// An import ignores the setting, which may have been enabled after the source registered the schema.
 	if setting := s.Config(sub.Subject).Normalize; sub.Normalize || setting != nil && *setting && sub.ID == 0 {
 		c.normalized = true
-		// A copied ID has records, which were written with the source's order.
-		if !sub.Copied || c.Type != schema.Avro || !schema.SortingChangesMeaning(sub.Text, convertReferences(c.References), s.lookupFor(nil)) {
+		if c.Type != schema.Avro || !schema.SortingChangesMeaning(sub.Text, convertReferences(c.References), s.lookupFor(nil)) {
 			c.References = sortedByName(c.References)
 		}
 		if c.parsed, err = schema.Parse(c.Type, c.parsed.Normalized(), dependencies); err != nil {
