@@ -157,6 +157,8 @@ func (p *pass) findLateWrites(ctx context.Context) {
 			p.noteUnwatched(t.Name, e.err)
 		case hidden[t.Name]:
 			late[t.ID] = p.lateWrites[t.ID]
+		default: // the source has deleted the topic, so findLossesHere must not report a known loss again
+			late[t.ID] = lateWrites{lostHere: p.lateWrites[t.ID].lostHere}
 		}
 		failedBack = failedBack || late[t.ID].failedBack
 		if late[t.ID].offsets > 0 && p.lateWrites[t.ID].offsets == 0 {
@@ -256,7 +258,7 @@ func (w *worker) storedLateWrites() (list []*clusterv1.MirrorFindings_LateWrites
 		})
 	}
 	for _, t := range w.cutOverTopics() {
-		if l := w.lateWrites[t.ID]; l.offsets > 0 || len(l.lowest) > 0 {
+		if l := w.lateWrites[t.ID]; l.offsets > 0 || len(l.lowest) > 0 || l.lostHere {
 			list = append(list, &clusterv1.MirrorFindings_LateWrites{
 				Topic:   &clusterv1.MirrorFindings_LateWrites_TopicId{TopicId: t.ID[:]},
 				Offsets: l.offsets, Recreated: l.recreated, Shortened: l.shortened, LostHere: l.lostHere,

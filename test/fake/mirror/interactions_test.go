@@ -237,6 +237,10 @@ func TestRecordsThatTheStandbyLosesAfterAFailoverAreReported(t *testing.T) {
 		a.StartAll()
 		a.Produce("t", 0, "late", "late", "late")
 		b.awaitSyncNote(noted+"3 offsets", true)
+
+		_, err = a.Admin.DeleteTopic(a.Ctx, "t")
+		a.Must(err)
+		b.awaitSyncNote(noted, false)
 	})
 }
 
