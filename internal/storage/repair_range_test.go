@@ -359,7 +359,7 @@ func TestCorruptionBelowTheLogStartDoesNotBlockTheProducerState(t *testing.T) {
 		noError(t, l.Err())
 		open := slices.DeleteFunc(l.Producers(), func(p producers.Producer) bool { return p.TxnStartOffset < 0 })
 		if len(open) != 1 || open[0].ProducerID != 6 || open[0].LastSequence != 1 {
-			t.Errorf("with a corrupt offset %d, the open transactions are %v; want that of producer 6", corrupt, open)
+			t.Errorf("corrupt batch at offset %d: got open transactions %v, want the transaction of producer 6", corrupt, open)
 		}
 	}
 }

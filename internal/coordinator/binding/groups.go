@@ -98,7 +98,7 @@ func (g *Groups) isDeleted(topicID [16]byte) bool { return g.Image().TopicByID(t
 func (g *Groups) importedID(topic string) [16]byte { return g.Image().ImportedID(topic) }
 
 // pausedUntil keeps the offsets of a restored or mirrored topic, which would otherwise expire before their consumers
-// arrive. The retention of mirrored offsets starts with the cutover.
+// arrive. The retention of mirrored offsets starts with the cutover at the earliest.
 func (g *Groups) pausedUntil(topic string) (until int64) {
 	img := g.Image()
 	t := img.TopicByName(topic)

@@ -264,6 +264,9 @@ func (m *Machine) due(now coordinator.Now, c Committed, since int64) bool {
 	if m.o.PausedUntil != nil && now.Millis < m.o.PausedUntil(c.Topic) {
 		return false
 	}
+	if m.mayRunAtSource(&c) {
+		return false
+	}
 	if c.ExpireMillis >= 0 {
 		return now.Millis >= c.ExpireMillis
 	}

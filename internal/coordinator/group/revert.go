@@ -80,6 +80,17 @@ func (m *Machine) markMirrored(id string, c *Committed, expires bool) {
 // wasCopied reports whether an offset in a mirrored topic is the source's, or has replaced the source's.
 func (c *Committed) wasCopied() bool { return c.Replaced == nil || c.Replaced.Offset >= 0 }
 
+// mayRunAtSource reports whether a group may be idle here only because a failover is a drill. Its offset must not expire then,
+// because the source can still be lost. The deletion of the mirror ends that doubt.
+func (m *Machine) mayRunAtSource(c *Committed) bool {
+	if m.o.Mirroring == nil || m.o.FailoverPoint == nil || !c.wasCopied() {
+		return false
+	}
+	mirrored, _ := m.o.Mirroring(c.Topic, c.Partition)
+	_, failedOver := m.o.FailoverPoint(c.TopicPartition)
+	return mirrored && failedOver
+}
+
 // Drill describes the cutovers that are being undone.
 type Drill struct {
 	// Topics are those in which groups may have committed because of the cutovers.

@@ -149,8 +149,13 @@ func TestGroupOffsetsFollowTheSourceUntilTheCutover(t *testing.T) {
 		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE) // so that an expired offset is not copied again
 		time.Sleep(80 * time.Second)
 		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		dst.awaitState("orders", clusterv1.MirrorState_MIRROR_STATE_FAILED_OVER)
+		dst.commitOffset("new", "orders", 1)
+		dst.awaitOffset("new", "orders", -1)
 		time.Sleep(20 * time.Second)
-		dst.awaitOffset("g", "orders", 2)
+		dst.awaitOffset("g", "orders", 2) // the failover may be a drill
+
+		dst.Must(mirrors.Delete(dst.Ctx, dst.Kafka, mirrorName))
 		dst.awaitOffset("g", "orders", -1)
 	})
 }
