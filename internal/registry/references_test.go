@@ -316,3 +316,18 @@ func TestNormalizationKeepsAnOrderOfReferencesThatSelectsAType(t *testing.T) {
 		"POST /subjects/order/versions?normalize=true "+body(`["shop.Money","Money"]`, references), `{"id":3,`+references+`}`,
 	)
 }
+
+func TestANormalizingLookupComparesAnOrderOfReferencesThatSelectsAType(t *testing.T) {
+	const (
+		node         = `{"type":"record","name":"shop.Money","fields":[{"name":"next","type":["null","Money"]}]}`
+		order        = `{"type":"array","items":["shop.Money","Money"],"z":1,"a":2}`
+		inner, outer = `{"name":"shop.Money","subject":"node","version":1}`, `{"name":"Money","subject":"money","version":1}`
+	)
+	script(t,
+		register("money", netFirst), `{"id":1}`,
+		register("node", node), `{"id":2}`,
+		register("order", order, `"references":[`+inner+`,`+outer+`]`), `{"id":3}`,
+		"POST /subjects/order?normalize=true "+body(order, `"references":[`+inner+`,`+outer+`]`), `{"id":3}`,
+		"POST /subjects/order?normalize=true "+body(order, `"references":[`+outer+`,`+inner+`]`), 40403,
+	)
+}

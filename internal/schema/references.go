@@ -144,14 +144,14 @@ func checkTotals(references, size int) error {
 	return nil
 }
 
-// SortingChangesMeaning reports whether an Avro schema means something else once its references are sorted by name, as in
+// SortingChangesMeaning reports whether an Avro schema decodes data differently once its references are sorted by name, as in
 // normalization. Their order selects between two versions of a type, and between types with the same simple name.
 func SortingChangesMeaning(text string, references []Reference, lookup Lookup) bool {
 	byName := func(a, b Reference) int { return strings.Compare(a.Name, b.Name) }
 	if slices.IsSortedFunc(references, byName) {
 		return false
 	}
-	meaning := func(references []Reference) (resolved, ambiguous string) {
+	meaning := func(references []Reference) (encoding, ambiguous string) {
 		dependencies, err := Resolve(references, lookup)
 		if err != nil {
 			return "", ""
@@ -160,9 +160,9 @@ func SortingChangesMeaning(text string, references []Reference, lookup Lookup) b
 		if err != nil {
 			return "", ""
 		}
-		return parsed.Identity(true), parsed.AmbiguousName()
+		return string(parsed.Encoding()), parsed.AmbiguousName()
 	}
-	resolved, ambiguous := meaning(references)
-	sortedResolved, sortedAmbiguous := meaning(slices.SortedStableFunc(slices.Values(references), byName))
-	return resolved != sortedResolved || ambiguous != sortedAmbiguous
+	encoding, ambiguous := meaning(references)
+	sortedEncoding, sortedAmbiguous := meaning(slices.SortedStableFunc(slices.Values(references), byName))
+	return encoding != sortedEncoding || ambiguous != sortedAmbiguous
 }

@@ -9,7 +9,7 @@ func TestSortingReferencesCanChangeTheMeaning(t *testing.T) {
 	const net, tax = `{"name":"net","type":"long"}`, `{"name":"tax","type":"long"}`
 	texts := map[string]string{
 		"money1": record("Money", net+","+tax), "money2": record("Money", tax+","+net), "customer": record("Customer", `{"name":"m","type":"Money"}`),
-		"node": record("shop.Price", `{"name":"next","type":["null","Price"]}`), "bare": record("Price", net),
+		"documented": record("Money", net+`,{"name":"tax","type":"long","doc":"cents","default":0}`), "node": record("shop.Price", `{"name":"next","type":["null","Price"]}`), "bare": record("Price", net),
 	}
 	lookup := func(subject string, _ int) (string, []Reference, error) {
 		if subject == "customer" {
@@ -22,6 +22,7 @@ func TestSortingReferencesCanChangeTheMeaning(t *testing.T) {
 		want            bool
 	}{
 		{[2]string{"Money", "Customer"}, [2]string{"money1", "customer"}, false},
+		{[2]string{"Money", "Customer"}, [2]string{"documented", "customer"}, false},
 		{[2]string{"Money", "Customer"}, [2]string{"money2", "customer"}, true},
 		{[2]string{"shop.Price", "Price"}, [2]string{"node", "bare"}, true},
 	} {

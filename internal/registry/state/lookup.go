@@ -141,9 +141,7 @@ func (c *candidate) parse(s *State, sub *Submission) error {
 	// An import ignores the setting, which may have been enabled after the source registered the schema.
 	if setting := s.Config(sub.Subject).Normalize; sub.Normalize || setting != nil && *setting && sub.ID == 0 {
 		c.normalized = true
-		if c.Type != schema.Avro || !schema.SortingChangesMeaning(sub.Text, convertReferences(c.References), s.lookupFor(nil)) {
-			c.References = sortedByName(c.References)
-		}
+		c.References = s.normalReferences(c.Type, sub.Text, c.References)
 		if c.parsed, err = schema.Parse(c.Type, c.parsed.Normalized(), dependencies); err != nil {
 			return err
 		}
@@ -153,6 +151,14 @@ func (c *candidate) parse(s *State, sub *Submission) error {
 		return s.chooseProtobufText(c, sub, dependencies)
 	}
 	return nil
+}
+
+// normalReferences sorts the references of a schema, unless their order selects an Avro type.
+func (s *State) normalReferences(t schema.Type, text string, references []Reference) []Reference {
+	if t == schema.Avro && schema.SortingChangesMeaning(text, convertReferences(references), s.lookupFor(nil)) {
+		return references
+	}
+	return sortedByName(references)
 }
 
 func sortedByName(references []Reference) []Reference {
@@ -409,8 +415,9 @@ func (s *State) sameSchema(c *candidate, stored *Schema) bool {
 		parsed, err := s.Parse(stored, nil)
 		return err == nil && parsed.Format("resolved") == c.Text
 	}
-	if c.loose && c.Type == stored.Type && slices.Equal(c.References, sortedByName(stored.References)) {
-		if !stored.Unparsed && !schema.MayBeEqual(c.Text, stored.Text) {
+	if c.loose && c.Type == stored.Type && slices.Equal(sortedByName(c.References), sortedByName(stored.References)) {
+		if !stored.Unparsed && !schema.MayBeEqual(c.Text, stored.Text) ||
+			!slices.Equal(c.References, s.normalReferences(stored.Type, stored.Text, stored.References)) {
 			return false
 		}
 		parsed, err := s.Parse(stored, nil)
