@@ -95,8 +95,8 @@ func (n *Node) buildMirrorSync() {
 }
 
 func (n *Node) formerlyCompacted() (logs []*mirrorv1.FormerlyCompactedResponse_Log) {
-	for _, p := range n.replicas.FormerlyCompacted() {
-		logs = append(logs, &mirrorv1.FormerlyCompactedResponse_Log{Topic: p.Topic, Partition: p.Index})
+	for p, reach := range n.replicas.FormerlyCompacted() {
+		logs = append(logs, &mirrorv1.FormerlyCompactedResponse_Log{Topic: p.Topic, Partition: p.Index, Reach: reach})
 	}
 	return logs
 }

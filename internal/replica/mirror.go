@@ -262,7 +262,7 @@ func (m *Manager) failbackCut(log *storage.Log, w *want) (storage.Truncation, Tr
 	// replica that has confirmed its truncation in an earlier leader epoch keeps its end, because it would not report
 	// the change.
 	confirmed := offset == log.End() && !slices.Contains(w.state.Mirror().GetUnconfirmed(), m.opts.NodeID)
-	if (offset <= log.Start() || wasCompacted(log)) && !confirmed {
+	if (offset <= log.Start() || wasCompacted(log, w.state)) && !confirmed {
 		return reset, Emptied
 	}
 	return storage.Truncation{Log: log, Offset: offset, LeaderEpoch: w.epoch}, Truncated
@@ -285,20 +285,38 @@ func batchStart(log *storage.Log, offset int64) int64 {
 	return min(offset, header.BaseOffset())
 }
 
-// wasCompacted reports whether compaction may have removed records that a log would otherwise have. A tiered log does
-// not count, because a reset does not replace its uploaded records.
-func wasCompacted(log *storage.Log) bool {
-	return !log.Options().Tiered && max(log.CleanPoint(), log.CompactionReach()) > log.Start()
+// wasCompacted reports whether compaction may have removed records that a log would otherwise have. A log with uploaded records
+// does not count, because a reset does not replace those; the plan of the failback drops them instead. In an undo, gaps
+// alone do not count, because a copy has the gaps of its source.
+func wasCompacted(log *storage.Log, state *metadata.Partition) bool {
+	if log.Options().Tiered && !state.Tier().Empty() {
+		return false
+	}
+	return compactionReach(log) > 0 || state.Mirror().GetFailback() && log.GapsUnexplained()
 }
 
-// FormerlyCompacted returns the replicas whose logs a failback empties although their topics are no longer compacted.
-func (m *Manager) FormerlyCompacted() (partitions []*Partition) {
+// compactionReach returns the offset up to which compaction has worked on this replica, or 0 if the log starts at or above it.
+func compactionReach(log *storage.Log) int64 {
+	if reach := max(log.CleanPoint(), log.CompactionReach()); reach > log.Start() {
+		return reach
+	}
+	return 0
+}
+
+// FormerlyCompacted returns the replicas that compaction may have changed, although their topics are no longer compacted.
+// Each has the offset up to which it has done so, or 0 if only the gaps of the log suggest it.
+func (m *Manager) FormerlyCompacted() map[*Partition]int64 {
+	reaches := map[*Partition]int64{}
 	for _, p := range m.all() {
-		if log := p.LocalLog(); log != nil && wasCompacted(log) && !p.Config().Compacted() {
-			partitions = append(partitions, p)
+		log := p.LocalLog()
+		if log == nil || p.Config().Compacted() {
+			continue
+		}
+		if reach := compactionReach(log); reach > 0 || log.GapsUnexplained() {
+			reaches[p] = reach
 		}
 	}
-	return partitions
+	return reaches
 }
 
 // outdatesLog reports whether a new replica of a mirrored partition must not use a log that it finds. After the

@@ -99,6 +99,10 @@ func (l *Log) CompactionReach() int64 { return l.cleaning.reach.Load() }
 // start only after it has removed the superseded records.
 func (l *Log) CleanPoint() int64 { return max(l.cleaning.point.Load(), 0) }
 
+// GapsUnexplained reports whether the log may have offset gaps, although it has no record of a compaction. A replica
+// that has copied a compacted log is in that state until it compacts that log itself.
+func (l *Log) GapsUnexplained() bool { return l.cleaning.point.Load() == 0 }
+
 func (l *Log) snapshot(from, below int64, capture func(snap *Snapshot, segments []*logSegment, from, below int64) error) (*Snapshot, error) {
 	l.maint.Lock() // excludes truncation, retention and the cleaner's replacements
 	defer l.maint.Unlock()

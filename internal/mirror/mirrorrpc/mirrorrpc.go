@@ -36,7 +36,7 @@ type Local struct {
 	Schemas func(mirror string) *mirrorv1.SchemaStatus
 	// PreviewSchemas fails unless the node copies schemas.
 	PreviewSchemas func(context.Context, *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error)
-	// FormerlyCompacted returns the node's logs that a failback empties because of an earlier compaction.
+	// FormerlyCompacted returns the node's logs that an earlier compaction may have changed.
 	FormerlyCompacted func() []*mirrorv1.FormerlyCompactedResponse_Log
 	// EpochEnd returns where a leader epoch ends in a partition that the node leads, or -1.
 	EpochEnd func(ctx context.Context, topic metadata.ID, index, leaderEpoch int32) (int64, error)
@@ -132,7 +132,7 @@ func (g *Gatherer) statusOf(ctx context.Context, node int32, req *mirrorv1.Statu
 	return mirrorv1.NewMirrorsClient(g.network.Conn(node)).Status(ctx, req)
 }
 
-// FormerlyCompacted returns the logs of a node that a failback empties because of an earlier compaction.
+// FormerlyCompacted returns the logs of a node that an earlier compaction may have changed.
 func (g *Gatherer) FormerlyCompacted(ctx context.Context, node int32) ([]*mirrorv1.FormerlyCompactedResponse_Log, error) {
 	if node == g.self {
 		return g.local.local.FormerlyCompacted(), nil

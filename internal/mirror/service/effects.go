@@ -219,15 +219,27 @@ func (s *Service) readEarlyCuts(ctx context.Context, img *metadata.Image, topics
 
 // lowerPoints applies the early cuts of a plan to its commands. Groups are rewound only to the points, and would skip the
 // records that return in between. Any object of a tiered log may have the wrong outcome of a transaction, so none remains.
+// Neither does an object from which compaction may have removed records.
 func (s *Service) lowerPoints(ctx context.Context, img *metadata.Image, plan *adminv1.ReverseMirrorResponse, commands []*clusterv1.Command) error {
 	cuts, err := s.findEarlyCuts(ctx, img, plan.GetTopics())
 	if err != nil {
 		return err
 	}
+	tiered := tieredTopics(img, plan.GetTopics())
+	if err := s.addFormerlyCompacted(ctx, img, tiered, false); err != nil {
+		return err
+	}
+	compacted := map[metadata.ID][]int32{}
+	for _, shown := range tiered {
+		compacted[img.TopicByName(shown.GetName()).ID] = shown.GetFormerlyCompacted()
+	}
 	for _, command := range commands {
 		r := command.GetReverseMirrorTopic()
 		if r == nil {
 			continue
+		}
+		for _, index := range compacted[metadata.ID(r.GetTopicId())] {
+			r.StableOffsets[index] = 0
 		}
 		for _, c := range cuts[metadata.ID(r.GetTopicId())] {
 			r.Points[c.Index] = &clusterv1.MirrorPoint{Offset: c.Offset, LeaderEpoch: r.Points[c.Index].GetLeaderEpoch()}
@@ -245,10 +257,10 @@ func (s *Service) addPreview(ctx context.Context, client *source.Client, img *me
 	if err := s.addConfigChanges(ctx, client, img, plan); err != nil {
 		return s.sourceError(m.GetName(), err)
 	}
-	if err := s.addRecopyStarts(ctx, img, plan.GetTopics()); err != nil {
+	if err := s.addFormerlyCompacted(ctx, img, plan.GetTopics(), other != nil); err != nil {
 		return err
 	}
-	if err := s.addFormerlyCompacted(ctx, img, plan.GetTopics()); err != nil {
+	if err := s.addRecopyStarts(ctx, img, plan.GetTopics()); err != nil {
 		return err
 	}
 	if err := s.addNodesWithoutRoom(ctx, client, img, plan); err != nil {
@@ -286,9 +298,13 @@ func (s *Service) addEntryChanges(ctx context.Context, client *source.Client, im
 	return nil
 }
 
+func tieredTopics(img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) []*adminv1.ReverseMirrorResponse_Topic {
+	return slices.DeleteFunc(slices.Clone(topics), func(t *adminv1.ReverseMirrorResponse_Topic) bool { return !img.TopicByName(t.GetName()).Tiered() })
+}
+
 // addRecopyStarts finds the records below the points that tiered topics drop, because the other cluster may lack some.
 func (s *Service) addRecopyStarts(ctx context.Context, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) error {
-	tiered := slices.DeleteFunc(slices.Clone(topics), func(t *adminv1.ReverseMirrorResponse_Topic) bool { return !img.TopicByName(t.GetName()).Tiered() })
+	tiered := tieredTopics(img, topics)
 	cuts, err := s.findEarlyCuts(ctx, img, tiered)
 	if err != nil {
 		return err
@@ -299,6 +315,9 @@ func (s *Service) addRecopyStarts(ctx context.Context, img *metadata.Image, topi
 		t := img.TopicByName(shown.GetName())
 		for _, c := range cuts[t.ID] {
 			shown.TransactionStarts[c.Index] = 0 // as in lowerPoints
+		}
+		for _, index := range shown.GetFormerlyCompacted() {
+			shown.TransactionStarts[index] = 0
 		}
 		shown.RecopyStarts = make([]int64, len(t.Partitions))
 		for i, p := range t.Partitions {
@@ -322,7 +341,7 @@ func (s *Service) addRecopyStarts(ctx context.Context, img *metadata.Image, topi
 
 // addFormerlyCompacted finds the logs that are emptied although the metadata does not show it. Only the leaders matter,
 // because an emptied follower copies its leader's records.
-func (s *Service) addFormerlyCompacted(ctx context.Context, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) error {
+func (s *Service) addFormerlyCompacted(ctx context.Context, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic, failback bool) error {
 	byName, leaders := map[string]*adminv1.ReverseMirrorResponse_Topic{}, map[int32]bool{}
 	for _, shown := range topics {
 		byName[shown.GetName()] = shown
@@ -343,7 +362,16 @@ func (s *Service) addFormerlyCompacted(ctx context.Context, img *metadata.Image,
 			if shown == nil {
 				continue
 			}
-			if p := img.Partition(img.TopicByName(log.GetTopic()).ID, log.GetPartition()); p != nil && p.Leader == node {
+			t := img.TopicByName(log.GetTopic())
+			p := img.Partition(t.ID, log.GetPartition())
+			if p == nil || p.Leader != node {
+				continue
+			}
+			emptied := log.GetReach() > 0 || failback // as the replicas decide
+			if t.Tiered() && !p.Tier().Empty() {      // the history may be large, so only a compaction beyond the point drops it
+				emptied = log.GetReach() > shown.GetPoints()[p.Index].GetOffset()
+			}
+			if emptied {
 				shown.FormerlyCompacted = append(shown.FormerlyCompacted, p.Index)
 			}
 		}

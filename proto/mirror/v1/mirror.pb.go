@@ -1060,9 +1060,11 @@ func (x *EpochEndsRequest_Partition) GetLeaderEpoch() int32 {
 }
 
 type FormerlyCompactedResponse_Log struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	Partition     int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Topic     string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	// The offset up to which compaction has worked on the log, or 0 if only its gaps suggest a compaction.
+	Reach         int64 `protobuf:"varint,3,opt,name=reach,proto3" json:"reach,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1107,6 +1109,13 @@ func (x *FormerlyCompactedResponse_Log) GetTopic() string {
 func (x *FormerlyCompactedResponse_Log) GetPartition() int32 {
 	if x != nil {
 		return x.Partition
+	}
+	return 0
+}
+
+func (x *FormerlyCompactedResponse_Log) GetReach() int64 {
+	if x != nil {
+		return x.Reach
 	}
 	return 0
 }
@@ -1203,12 +1212,13 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\"-\n" +
 	"\x11EpochEndsResponse\x12\x18\n" +
 	"\aoffsets\x18\x01 \x03(\x12R\aoffsets\"\x1a\n" +
-	"\x18FormerlyCompactedRequest\"\x9c\x01\n" +
+	"\x18FormerlyCompactedRequest\"\xb2\x01\n" +
 	"\x19FormerlyCompactedResponse\x12D\n" +
-	"\x04logs\x18\x01 \x03(\v20.chronik.mirror.v1.FormerlyCompactedResponse.LogR\x04logs\x1a9\n" +
+	"\x04logs\x18\x01 \x03(\v20.chronik.mirror.v1.FormerlyCompactedResponse.LogR\x04logs\x1aO\n" +
 	"\x03Log\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1c\n" +
-	"\tpartition\x18\x02 \x01(\x05R\tpartition\"\xab\x01\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x14\n" +
+	"\x05reach\x18\x03 \x01(\x03R\x05reach\"\xab\x01\n" +
 	"\x15PreviewSchemasRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12*\n" +
 	"\x11source_cluster_id\x18\x02 \x01(\tR\x0fsourceClusterId\x12\x16\n" +

@@ -38,7 +38,7 @@ type MirrorsClient interface {
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
 	// PreviewSchemas returns what the registry loses when topics become copies again. The receiving node must copy the schemas.
 	PreviewSchemas(ctx context.Context, in *PreviewSchemasRequest, opts ...grpc.CallOption) (*PreviewSchemasResponse, error)
-	// FormerlyCompacted returns the receiving node's logs that a failback empties although their topics are no longer compacted.
+	// FormerlyCompacted returns the receiving node's logs that compaction may have changed, although their topics are no longer compacted.
 	FormerlyCompacted(ctx context.Context, in *FormerlyCompactedRequest, opts ...grpc.CallOption) (*FormerlyCompactedResponse, error)
 	// EpochEnds returns where leader epochs end. The receiving node must lead the partitions.
 	EpochEnds(ctx context.Context, in *EpochEndsRequest, opts ...grpc.CallOption) (*EpochEndsResponse, error)
@@ -114,7 +114,7 @@ type MirrorsServer interface {
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
 	// PreviewSchemas returns what the registry loses when topics become copies again. The receiving node must copy the schemas.
 	PreviewSchemas(context.Context, *PreviewSchemasRequest) (*PreviewSchemasResponse, error)
-	// FormerlyCompacted returns the receiving node's logs that a failback empties although their topics are no longer compacted.
+	// FormerlyCompacted returns the receiving node's logs that compaction may have changed, although their topics are no longer compacted.
 	FormerlyCompacted(context.Context, *FormerlyCompactedRequest) (*FormerlyCompactedResponse, error)
 	// EpochEnds returns where leader epochs end. The receiving node must lead the partitions.
 	EpochEnds(context.Context, *EpochEndsRequest) (*EpochEndsResponse, error)

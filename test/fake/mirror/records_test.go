@@ -292,38 +292,6 @@ func TestAFailbackTakesEmptiedReplicasOutOfTheISR(t *testing.T) {
 	})
 }
 
-// A discarded record has replaced a mirrored one, and no setting reveals that any longer.
-func TestAFailbackRestoresWhatATemporaryCompactionRemoved(t *testing.T) {
-	testcluster.RunLong(t, func(t *testing.T) {
-		a, b := startPair(t, testcluster.Options{Properties: map[string]string{"log.cleaner.backoff.ms": "200"}}, testcluster.Options{})
-		a.CreateTopic("t", 1, -1, "segment.ms=500", "min.cleanable.dirty.ratio=0")
-		a.Produce("t", 0, "replaced", "kept")
-		b.mirrorAll()
-		awaitCopied(a, b, "t")
-		b.failOver("t")
-		b.Produce("t", 0, "new")
-		setPolicy := func(policy string) {
-			_, err := a.Admin.AlterTopicConfigs(a.Ctx, []kadm.AlterConfig{{Name: "cleanup.policy", Value: &policy}}, "t")
-			a.Must(err)
-		}
-		setPolicy("compact")
-		a.Produce("t", 0, "replaced")
-		wait.For(t, "the compaction", func() error {
-			a.Produce("t", 0, "filler")
-			if keys := a.committedKeys("t"); keys[0] != "kept" {
-				return fmt.Errorf("the keys are %q", keys)
-			}
-			return nil
-		})
-		setPolicy("delete")
-
-		_, err := a.reverse(true)
-		a.Must(err)
-		awaitCopied(b, a, "t")
-		a.wantCommittedKeys("t", "replaced", "kept", "new")
-	})
-}
-
 func TestTheRateLimitApplies(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})

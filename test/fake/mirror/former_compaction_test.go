@@ -1,0 +1,75 @@
+package mirror_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
+	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
+)
+
+// A discarded record has replaced a mirrored one, and no setting reveals that any longer.
+func TestAFailbackRestoresWhatATemporaryCompactionRemoved(t *testing.T) {
+	for name, afterCompaction := range map[string]func(*cluster){
+		"same replica": func(*cluster) {},
+		"new replica":  func(c *cluster) { c.moveToOtherNode("t") },
+		"tiered": func(c *cluster) {
+			c.setTopic("t", "remote.storage.enable", "true")
+			c.setTopic("t", "local.retention.bytes", "0")
+			c.awaitEvicted("t", 3)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.RunLong(t, func(t *testing.T) {
+				store := storetest.NewMem()
+				options := withTiering(store, 2, 0)
+				options.Properties["log.cleaner.backoff.ms"] = "200"
+				a, b := startPair(t, options, withTiering(store, 1, 0))
+				a.CreateTopic("t", 1, 1, "segment.ms=500", "min.cleanable.dirty.ratio=0")
+				a.Produce("t", 0, "first")
+				a.Produce("t", 0, "replaced")
+				a.Produce("t", 0, "kept")
+				b.mirrorAll()
+				awaitCopied(a, b, "t")
+				b.failOver("t")
+				b.Produce("t", 0, "new")
+				a.setTopic("t", "cleanup.policy", "compact")
+				a.Produce("t", 0, "replaced")
+				wait.For(t, "the compaction", func() error {
+					a.Produce("t", 0, "filler")
+					if keys := a.committedKeys("t"); keys[1] != "kept" {
+						return fmt.Errorf("the keys are %q", keys)
+					}
+					return nil
+				})
+				a.setTopic("t", "cleanup.policy", "delete")
+				afterCompaction(a)
+
+				plan, err := a.reverse(false)
+				a.Must(err)
+				if got := plan.GetTopics()[0].GetFormerlyCompacted(); !slices.Equal(got, []int32{0}) {
+					t.Errorf("the preview empties the partitions %v, want partition 0", got)
+				}
+				_, err = a.reverse(true)
+				a.Must(err)
+				awaitSameOffsets(b, a, "t")
+				a.wantCommittedKeys("t", "first", "replaced", "kept", "new")
+			})
+		})
+	}
+}
+
+// moveToOtherNode moves the only replica of a topic in a cluster of two nodes.
+func (c *cluster) moveToOtherNode(topic string) {
+	c.T.Helper()
+	to := []int32{3 - c.Image().TopicByName(topic).Partitions[0].Leader}
+	moved, err := c.Admin.AlterPartitionAssignments(c.Ctx, kadm.AlterPartitionAssignmentsReq{topic: {0: to}})
+	c.Must(err)
+	c.Must(moved.Error())
+	c.AwaitImage("the move", func(img *metadata.Image) bool { return slices.Equal(img.TopicByName(topic).Partitions[0].Replicas, to) })
+}
