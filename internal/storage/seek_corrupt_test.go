@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"testing"
@@ -92,4 +93,29 @@ func TestTruncationAfterACorruptHeaderReportsIt(t *testing.T) {
 			t.Errorf("the corrupt ranges are %v, want one from offset 14", found)
 		}
 	})
+}
+
+func TestTruncationDoesNotFollowACorruptLengthToALaterBatch(t *testing.T) {
+	for _, c := range []struct {
+		sparse  bool
+		covered int
+	}{{sparse: true, covered: 2}, {sparse: false, covered: 3}} {
+		mem := vfstest.NewMem()
+		l := createLog(t, memDirectory(t, mem), "orders", LogOptions{IndexIntervalBytes: 1 << 20})
+		for range 4 {
+			mustAppend(t, l, 0, simpleBatch(2, 16))
+		}
+		if c.sparse {
+			noError(t, l.dir.cleaner.expectHoles(l))
+		}
+		noError(t, overwrite(mem, at(0, logSuffix), func(p []byte) {
+			size := len(p) / 4
+			binary.BigEndian.PutUint32(p[size+8:], uint32(c.covered*size-12))
+		}))
+		cut := []Truncation{{Log: l, Offset: 4}}
+		l.dir.TruncateTo(cut)
+		if !errors.Is(cut[0].Err, ErrCorrupt) {
+			t.Errorf("%+v: got error %v, want a corrupt batch", c, cut[0].Err)
+		}
+	}
 }

@@ -303,6 +303,11 @@ func (s *logSegment) positionOf(offset int64) (pos, after int64, err error) {
 	defer w.Close()
 	switch base, next := b.Header.BaseOffset(), b.NextOffset(); {
 	case next == offset:
+		if following, err := w.Next(); err != nil || following.Header.BaseOffset() != offset { // a corrupt length can look like a gap
+			if err := s.verifyAt(h, mark{offset: base, pos: b.Pos}, size); err != nil {
+				return 0, 0, err
+			}
+		}
 		return b.End(), offset, nil
 	case base >= offset:
 		return b.Pos, b.After, nil
