@@ -196,3 +196,30 @@ func TestAShadowedTypeResolvesInAnOuterScope(t *testing.T) {
 		}
 	}
 }
+
+func TestATypeThatAPackageShadowsResolvesInAnOuterScope(t *testing.T) {
+	money := input.Dependency{Name: "money.proto", Text: proto3 + "package common; message Money {}"}
+	for pkg, other := range map[string]string{"shop.common": "", "shop": "package shop.common;", "shop.eu": "package shop; message common {}"} {
+		text := func(name string) string {
+			file := proto3 + "package " + pkg + `; import "money.proto"; import "other.proto"; message Order { ` + name + " total = 1; }"
+			return mustParse(t, file, money, input.Dependency{Name: "other.proto", Text: proto3 + other}).Text()
+		}
+		if got, want := text("common.Money"), text(".common.Money"); got != want {
+			t.Errorf("package %s: got %s, want %s", pkg, got, want)
+		}
+	}
+}
+
+func TestAnInnerTypeOfAPublicImportHidesAnOuterType(t *testing.T) {
+	used := []input.Dependency{
+		{Name: "outer.proto", Text: proto3 + "package common; message Money {}"},
+		{Name: "inner.proto", Text: proto3 + "package shop.common; message Money {}"},
+		{Name: "all.proto", Text: proto3 + `import public "inner.proto";`},
+	}
+	text := func(name string) string {
+		return mustParse(t, proto3+`package shop; import "outer.proto"; import "all.proto"; message Order { `+name+" total = 1; }", used...).Text()
+	}
+	if got, want := text("common.Money"), text(".shop.common.Money"); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -1,6 +1,7 @@
 package protobuf
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/bufbuild/protocompile/linker"
@@ -10,8 +11,8 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// qualifyShadowedTypes resolves a field's type whose first part is also a nested type that lacks the rest. protoc fails there, but
-// Confluent continues in the outer scopes, and Go's serializer prints such names.
+// qualifyShadowedTypes resolves a field's type whose first part is also an inner type or package that lacks the rest. protoc fails
+// there, but Confluent continues in the outer scopes, and Go's serializer prints such names.
 func qualifyShadowedTypes(file *descriptorpb.FileDescriptorProto, imports linker.Files) {
 	local, fields := map[protoreflect.FullName]bool{}, map[*descriptorpb.FieldDescriptorProto]protoreflect.FullName{}
 	_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, part proto.Message) error {
@@ -25,22 +26,58 @@ func qualifyShadowedTypes(file *descriptorpb.FileDescriptorProto, imports linker
 		}
 		return nil // so the walk cannot fail
 	})
+	visible := withPublicImports(imports)
+	packages := packagesOf(file, visible)
 	exists := func(name protoreflect.FullName) bool {
-		_, err := imports.AsResolver().FindDescriptorByName(name)
+		_, err := visible.AsResolver().FindDescriptorByName(name)
 		return local[name] || err == nil
 	}
 	for f, scope := range fields {
 		first, _, _ := strings.Cut(f.GetTypeName(), ".")
 		for shadowed := false; scope != ""; {
 			scope = scope.Parent()
-			name := scope.Append(protoreflect.Name(f.GetTypeName()))
-			if local[name] || shadowed && exists(name) {
+			if name := scope.Append(protoreflect.Name(f.GetTypeName())); exists(name) {
 				if shadowed {
 					f.TypeName = new("." + string(name))
 				}
 				break
 			}
-			shadowed = shadowed || local[scope.Append(protoreflect.Name(first))]
+			start := scope.Append(protoreflect.Name(first))
+			shadowed = shadowed || packages[start] || exists(start)
 		}
 	}
+}
+
+// withPublicImports returns the files whose types a file with the given imports can use.
+func withPublicImports(imports linker.Files) linker.Files {
+	visible, seen := slices.Clone(imports), map[string]bool{}
+	for i := 0; i < len(visible); i++ {
+		list := visible[i].Imports()
+		for j := range list.Len() {
+			imported := list.Get(j)
+			if !imported.IsPublic || seen[imported.Path()] {
+				continue
+			}
+			seen[imported.Path()] = true
+			if f := visible[i].FindImportByPath(imported.Path()); f != nil {
+				visible = append(visible, f)
+			}
+		}
+	}
+	return visible
+}
+
+// packagesOf returns the packages of a file and its imports, with their parents.
+func packagesOf(file *descriptorpb.FileDescriptorProto, imports linker.Files) map[protoreflect.FullName]bool {
+	packages := map[protoreflect.FullName]bool{}
+	add := func(name protoreflect.FullName) {
+		for ; name != ""; name = name.Parent() {
+			packages[name] = true
+		}
+	}
+	add(protoreflect.FullName(file.GetPackage()))
+	for _, f := range imports {
+		add(f.Package())
+	}
+	return packages
 }
