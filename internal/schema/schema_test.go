@@ -299,6 +299,8 @@ var compatibilityCases = []struct {
 	{JSON, `{"properties":{"n":{"$ref":"#"},"a":{"type":"number"}}}`, `{"properties":{"n":{"$ref":"#"},"a":{"type":"integer"}}}`, ""},
 	{JSON, `{"properties":{"n":{"$ref":"#"},"a":{"type":"integer"}}}`, `{"properties":{"n":{"$ref":"#"},"a":{"type":"number"}}}`, "TYPE_NARROWED"},
 	{JSON, `{` + modern + `,"prefixItems":[{"type":"string"}],"items":false}`, `{"items":[{"type":"string"}],"additionalItems":false}`, ""},
+	{JSON, `{"items":{"type":"string"}}`, `{"items":{"type":"string"},"additionalItems":false}`, ""},
+	{JSON, `{"items":[{"type":"string"}],"additionalItems":false}`, `{"items":{"type":"string"},"additionalItems":false}`, "ITEM_ADDED_TO_OPEN_CONTENT_MODEL"},
 	{JSON, `{` + modern + `,"prefixItems":[{"type":"string"}],"items":false}`, `{` + modern + `,"items":false}`, ""},
 	{ // b seems compatible while a is tried as an alternative for x, and a then fails
 		JSON, `{"properties":{"x":{"anyOf":[{"$ref":"#/$defs/a"},{}]},"y":{"$ref":"#/$defs/b"}},` + mutual("integer") + `}`,

@@ -300,6 +300,8 @@ func (k keywords) arrayRules() *arrayRules {
 		r.additionalItems, r.items = r.items, nil
 	} else if k.n.resource.draft >= draft2020 && r.items != nil && r.items.never { // a closed tuple without items
 		r.tuple, r.additionalItems, r.items = []*node{}, r.items, nil
+	} else if r.items != nil && r.additionalItems != nil && r.additionalItems.never { // no effect without a tuple
+		r.additionalItems = nil
 	}
 	return r
 }
