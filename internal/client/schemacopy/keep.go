@@ -17,6 +17,7 @@ const levelSetting = "compatibility"
 // keepChanges adopts the deletions and the settings of the destination, so that a repeated copy does not undo them.
 func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client, to *snapshot) error {
 	copied, referenced := map[string]bool{}, map[string]bool{} // subjects
+	restarted := map[string]bool{}                             // subjects that have reused the number of a purged version
 	for _, v := range s.ordered() {
 		if _, retired := to.retired[v.ID]; retired {
 			same, err := destination.IsRetired(ctx, v.Version)
@@ -25,8 +26,11 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 			}
 			if same {
 				copied[v.Subject] = true
+				restarted[v.Subject] = restarted[v.Subject] || to.versions[keyOf(v)].ID != 0
 				s.purge(v)
 			}
+		} else if restarted[v.Subject] && to.versions[keyOf(v)].ID != v.ID && to.hasSchema(v, s) {
+			s.purge(v) // a number is reused only after the deletion of all later versions
 		} else if existing := to.versions[keyOf(v)]; existing.ID == v.ID || to.hasReplaced(v, s) {
 			if existing.ID != v.ID || sameContent(s, v, to, existing) { // both registries may have assigned the ID
 				copied[v.Subject] = true
@@ -73,6 +77,16 @@ func (s *snapshot) keepChanges(ctx context.Context, destination *subjects.Client
 		}
 	}
 	return s.keepStartupLevel(ctx, destination, to)
+}
+
+// hasSchema reports whether any version of a registry has the ID and the schema of a version from another one.
+func (s *snapshot) hasSchema(v subjects.Entry, from *snapshot) bool {
+	for _, other := range s.versions {
+		if other.ID == v.ID {
+			return sameContent(from, v, s, other)
+		}
+	}
+	return false
 }
 
 // isFirstCopy reports whether the destination shares versions with a topic only because applications have registered them in both.

@@ -45,3 +45,23 @@ func TestAConflictingIDDoesNotMakeACopyARepetition(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyRevivesNoVersionOfARestartedSubject(t *testing.T) {
+	from, to := newSnapshot(), newSnapshot()
+	from.fromTopic, to.retired = true, map[int]string{1: ""}
+	putVersion(from, "orders", 1, 1)
+	first := from.subjects["orders"].versions[0]
+	second := first
+	second.Number, second.ID = 2, 2
+	from.put(subject{name: "orders", config: subjects.Config{}, versions: []subjects.Entry{first, second}})
+	putVersion(from, "retry", 1, 2)
+	putVersion(to, "retry", 1, 2)
+	putVersion(to, "orders", 1, 100_001)
+	destination := fixedRegistry(t, map[string]any{"/chronik/retired-ids": map[string]bool{"retired": true}})
+	if err := from.keepChanges(t.Context(), destination, to); err != nil {
+		t.Fatal(err)
+	}
+	if plan := newPlan(from, to); len(plan.Imports) > 0 || len(plan.Omitted) > 0 {
+		t.Errorf("got imports %v and omissions %v, want none", plan.Imports, plan.Omitted)
+	}
+}

@@ -101,7 +101,7 @@ func (g *Guard) find(t *metadata.Topic, current *state.State) *findings {
 	f.reserve(f.maxID)
 	f.shrunk = f.trimmed || g.replay.log.HighestID() < f.maxID
 	var absent []*schemalog.Version
-	skipped, conflicting := map[versionKey]bool{}, map[string]bool{}
+	skipped, conflicting, restarted := map[versionKey]bool{}, map[string]bool{}, map[string]bool{}
 	versions := g.replay.log.Versions()
 	for _, v := range versions {
 		f.ids[v.Subject] = append(f.ids[v.Subject], v.ID)
@@ -116,11 +116,15 @@ func (g *Guard) find(t *metadata.Topic, current *state.State) *findings {
 			f.conflicts = append(f.conflicts, v.ID)
 			skipped[keyOf(v)], conflicting[v.Subject] = true, true
 		case ours != nil && ours.Retired != "":
+			skipped[keyOf(v)], restarted[v.Subject] = true, restarted[v.Subject] || existing != nil
+		case ours != nil && restarted[v.Subject] && (existing == nil || existing.ID != v.ID): // deleted with its subject
 			skipped[keyOf(v)] = true
 		case existing == nil:
 			absent = append(absent, v)
 		case existing.ID != v.ID:
-			f.contested = append(f.contested, keyOf(v))
+			if !current.FollowsCopy(existing, v) {
+				f.contested = append(f.contested, keyOf(v))
+			}
 			skipped[keyOf(v)], conflicting[v.Subject] = true, true
 		}
 	}

@@ -597,3 +597,27 @@ func TestAVersionWithADuplicateIDIsReportedUntilItsSubjectHasIt(t *testing.T) {
 		}
 	}
 }
+
+func TestAVersionThatReplacesACopiedOneIsNoConflict(t *testing.T) {
+	for registered, conflicts := range map[int64]bool{copiedAt - 1: true, copiedAt + 1: false} {
+		current := copyVersion(t, state.Empty(""), "retry", 50)
+		r, err := current.Prepare(t.Context(), &state.Submission{Subject: "orders", Content: state.Content{Text: `"long"`}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, _, records, err := r.Commit(current, registered)
+		if err == nil {
+			current, err = current.Apply(records...)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		g, topic := watch(t, &leader{subjects: []string{"retry"}}, current)
+		g.replay.log.Apply(schemalog.Record{
+			Millis: 50, Key: []byte(`{"keytype":"SCHEMA","subject":"orders","version":1}`), Value: []byte(`{"id":1,"schema":"\"int\""}`),
+		})
+		if got := g.describe(topic, g.find(topic, current)); strings.Contains(got, "different IDs") != conflicts {
+			t.Errorf("registered at %d: got the problem %q, want a conflict: %t", registered, got, conflicts)
+		}
+	}
+}

@@ -30,6 +30,17 @@ func (s *State) LastCopyMillis(source []*schemalog.Version) (millis int64) {
 	return millis
 }
 
+// FollowsCopy reports whether a version was registered after a copy had read another registry's version with that number.
+// The copied version was then deleted permanently, which leaves no trace while its ID is in use.
+func (s *State) FollowsCopy(ours *Version, theirs *schemalog.Version) bool {
+	for v := range s.uses.under(number(theirs.ID)) {
+		if ours.Registered && v.ReadMillis > 0 && theirs.Millis <= v.ReadMillis && v.addedMillis() <= ours.Millis {
+			return true
+		}
+	}
+	return false
+}
+
 // NeverCopied reports whether the registry is known to have received no copy, which would have imported a version or reserved IDs.
 func (s *State) NeverCopied() bool {
 	for v := range s.versions.under("") {
