@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"time"
@@ -122,13 +123,17 @@ func (n *Node) openPartition(ctx context.Context, topic metadata.ID, index int32
 	return p, p.WaitOpen(ctx)
 }
 
-func (n *Node) epochEnd(ctx context.Context, topic metadata.ID, index, leaderEpoch int32) (int64, error) {
+func (n *Node) epochEnd(ctx context.Context, topic metadata.ID, index, leaderEpoch int32) (end, logStart int64, _ error) {
 	p, err := n.openPartition(ctx, topic, index)
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	_, end, err := p.EpochEnd(replica.AnyEpoch, leaderEpoch)
-	return end, err
+	_, end, err = p.EpochEnd(replica.AnyEpoch, leaderEpoch)
+	log := p.LocalLog()
+	if log == nil {
+		return 0, 0, cmp.Or(err, replica.ErrNotLeader)
+	}
+	return end, log.Start(), err // after the end, so that it covers a concurrent deletion
 }
 
 func (n *Node) freeze(ctx context.Context, topic metadata.ID, index, leaderEpoch int32, d time.Duration) (int64, error) {

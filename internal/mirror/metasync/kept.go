@@ -9,7 +9,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
-	"github.com/chronik-stream/chronik/internal/mirror/mirrorrpc"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
 )
 
@@ -74,54 +73,6 @@ func (p *pass) sharedEnd(ctx context.Context, t *metadata.Topic, e kadm.OffsetFo
 		return e.EndOffset, err
 	}
 	return min(e.EndOffset, ends[0]), nil
-}
-
-// findLossesHere needs no source, which may be down until retention has hidden such a loss.
-func (p *pass) findLossesHere(ctx context.Context) {
-	topics := p.watchedTopics()
-	p.lostHere, p.lostHereErr = p.readLostHere(ctx, topics)
-	for _, t := range topics {
-		l := p.lateWrites[t.ID]
-		if len(p.lostHere[t.ID]) == 0 || l.lostHere || l.failedBack {
-			continue
-		}
-		for _, cut := range p.lostHere[t.ID] {
-			l.offsets += t.Partitions[cut.Index].Mirror().GetPoint().GetOffset() - cut.Offset
-		}
-		l.lostHere = true
-		p.lateWrites[t.ID] = l
-		p.log.Warn("copied records were lost after the cutover", "topic", t.Name, "offsets", l.offsets)
-	}
-}
-
-// readLostHere returns where the local logs stop having the mirrored records, if that is below their cutover points, as after an
-// unclean election. Only the source then has the records in between.
-func (p *pass) readLostHere(ctx context.Context, topics []*metadata.Topic) (lost map[metadata.ID][]mirrorrpc.Cut, failed error) {
-	search := mirrorrpc.CutSearch{}
-	for _, t := range topics {
-		if p.copiesAgain(t) {
-			continue
-		}
-		for _, local := range t.Partitions {
-			switch point := local.Mirror().GetPoint(); {
-			case point == nil || point.GetLeaderEpoch() < 0 || local.LeaderEpoch <= local.Mirror().GetOwnEpoch():
-			case local.Leader == metadata.NoLeader:
-				failed = kerr.LeaderNotAvailable
-			default:
-				search.Add(t.ID, local, point)
-			}
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	lost = search.Run(ctx, p.o.Nodes.EpochEnds, func(_ int32, err error) { failed = cmp.Or(failed, err) })
-	return lost, failed
-}
-
-// copiesAgain reports whether a later failback has replaced the local log of a topic, and has shown its losses.
-func (p *pass) copiesAgain(t *metadata.Topic) bool {
-	current := p.img.Load().TopicByID(t.ID)
-	return current == nil || current.Mirroring()
 }
 
 // lowestEnds returns the lowest known ends of the source's logs that end below their cutover points, or have done so.

@@ -30,7 +30,8 @@ type lateWrites struct {
 	offsets   int64
 	recreated bool
 	shortened bool // the source has lost records below a cutover point
-	lostHere  bool // this cluster has lost such records
+	// localEnds has the ends of the mirrored records in the local logs that have lost some.
+	localEnds map[int]int64
 	// lowest has the lowest ends of the logs that have ended below their cutover points, even without later records.
 	lowest     map[int]int64
 	failedBack bool
@@ -123,7 +124,7 @@ func (p *pass) findLateWrites(ctx context.Context) {
 	hidden := p.findHiddenTopics(ctx, names(topics), listed)
 	ends, late := p.readLateEnds(ctx, topics, listed), map[metadata.ID]lateWrites{}
 	kept, keptErr := p.readKept(ctx, topics, ends)
-	keptErr = cmp.Or(keptErr, p.lostHereErr, p.addReverted(ctx, topics, listed, ends, kept))
+	keptErr = cmp.Or(keptErr, p.addReverted(ctx, topics, listed, ends, kept))
 	p.includeUnreplicated(ctx, topics, listed, ends)
 	reversible := sync.OnceValue(func() bool { return p.sourceMayMirror(ctx) })
 	failedOver, failedBack := false, false
@@ -132,23 +133,19 @@ func (p *pass) findLateWrites(ctx context.Context) {
 		switch e := ends[t.Name]; {
 		case e.err == nil:
 			recreated := listed[t.Name].recreated(t)
-			l := lateWrites{
-				recreated: recreated, failedBack: mirror.FailedBack(t, e.Ends), shortened: len(kept[t.Name]) > 0, lostHere: len(p.lostHere[t.ID]) > 0,
-			}
-			for _, cut := range p.lostHere[t.ID] {
-				if there, shortened := kept[t.Name][cut.Index]; !shortened || cut.Offset < there {
-					kept[t.Name][cut.Index] = cut.Offset
+			earlier := p.lateWrites[t.ID]
+			l := lateWrites{recreated: recreated, failedBack: mirror.FailedBack(t, e.Ends), shortened: len(kept[t.Name]) > 0, localEnds: earlier.localEnds}
+			for i, end := range l.localEnds {
+				if there, shortened := kept[t.Name][int32(i)]; !shortened || end < there {
+					kept[t.Name][int32(i)] = end
 				}
 			}
 			l.offsets = mirror.LateWrites(t, e.Ends, recreated, kept[t.Name])
 			if !recreated && !l.failedBack {
-				l.lowest = p.lateWrites[t.ID].lowestEnds(t, e)
+				l.lowest = earlier.lowestEnds(t, e)
 			}
-			// A loss here no longer shows once retention has passed the cutover point.
-			earlier := p.lateWrites[t.ID]
-			expired := earlier.lostHere && !l.lostHere && !recreated && !p.copiesAgain(t)
-			if (keptErr != nil || e.partial() || expired) && !l.failedBack {
-				l.offsets, l.shortened, l.lostHere = max(l.offsets, earlier.offsets), l.shortened || earlier.shortened, l.lostHere || earlier.lostHere
+			if (keptErr != nil || e.partial()) && !l.failedBack {
+				l.offsets, l.shortened = max(l.offsets, earlier.offsets), l.shortened || earlier.shortened
 			}
 			l.irreversible = l.offsets > 0 && !reversible()
 			late[t.ID] = l
@@ -158,7 +155,7 @@ func (p *pass) findLateWrites(ctx context.Context) {
 		case hidden[t.Name]:
 			late[t.ID] = p.lateWrites[t.ID]
 		default: // the source has deleted the topic, so findLossesHere must not report a known loss again
-			late[t.ID] = lateWrites{lostHere: p.lateWrites[t.ID].lostHere}
+			late[t.ID] = lateWrites{localEnds: p.lateWrites[t.ID].localEnds}
 		}
 		failedBack = failedBack || late[t.ID].failedBack
 		if late[t.ID].offsets > 0 && p.lateWrites[t.ID].offsets == 0 {
@@ -258,20 +255,28 @@ func (w *worker) storedLateWrites() (list []*clusterv1.MirrorFindings_LateWrites
 		})
 	}
 	for _, t := range w.cutOverTopics() {
-		if l := w.lateWrites[t.ID]; l.offsets > 0 || len(l.lowest) > 0 || l.lostHere {
+		if l := w.lateWrites[t.ID]; l.offsets > 0 || len(l.lowest) > 0 || len(l.localEnds) > 0 {
 			list = append(list, &clusterv1.MirrorFindings_LateWrites{
 				Topic:   &clusterv1.MirrorFindings_LateWrites_TopicId{TopicId: t.ID[:]},
-				Offsets: l.offsets, Recreated: l.recreated, Shortened: l.shortened, LostHere: l.lostHere,
-				Irreversible: l.irreversible, LowestEnds: l.storedEnds(),
+				Offsets: l.offsets, Recreated: l.recreated, Shortened: l.shortened,
+				Irreversible: l.irreversible, LowestEnds: storedEnds(l.lowest), LocalEnds: storedEnds(l.localEnds),
 			})
 		}
 	}
 	return list
 }
 
-func (l lateWrites) storedEnds() (ends []*clusterv1.MirrorFindings_LowestEnd) {
-	for _, i := range slices.Sorted(maps.Keys(l.lowest)) {
-		ends = append(ends, &clusterv1.MirrorFindings_LowestEnd{Partition: int32(i), Offset: l.lowest[i]})
+func storedEnds(ends map[int]int64) (stored []*clusterv1.MirrorFindings_LowestEnd) {
+	for _, i := range slices.Sorted(maps.Keys(ends)) {
+		stored = append(stored, &clusterv1.MirrorFindings_LowestEnd{Partition: int32(i), Offset: ends[i]})
+	}
+	return stored
+}
+
+func restoredEnds(stored []*clusterv1.MirrorFindings_LowestEnd) map[int]int64 {
+	ends := map[int]int64{}
+	for _, end := range stored {
+		ends[int(end.GetPartition())] = end.GetOffset()
 	}
 	return ends
 }
@@ -286,13 +291,9 @@ func (w *worker) restoreLateWrites(stored []*clusterv1.MirrorFindings_LateWrites
 		}
 		var id metadata.ID
 		copy(id[:], l.GetTopicId())
-		lowest := map[int]int64{}
-		for _, end := range l.GetLowestEnds() {
-			lowest[int(end.GetPartition())] = end.GetOffset()
-		}
 		w.lateWrites[id] = lateWrites{
-			offsets: l.GetOffsets(), recreated: l.GetRecreated(), shortened: l.GetShortened(), lostHere: l.GetLostHere(),
-			irreversible: l.GetIrreversible(), lowest: lowest,
+			offsets: l.GetOffsets(), recreated: l.GetRecreated(), shortened: l.GetShortened(), irreversible: l.GetIrreversible(),
+			lowest: restoredEnds(l.GetLowestEnds()), localEnds: restoredEnds(l.GetLocalEnds()),
 		}
 	}
 }
@@ -319,7 +320,7 @@ func (p *pass) noteLateWrites() {
 func (l lateWrites) message(failedOver bool) string {
 	offsets := client.Plural(l.offsets, "offset")
 	switch {
-	case l.lostHere && !l.recreated:
+	case len(l.localEnds) > 0 && !l.recreated:
 		remedy := "save them with 'chronik-server mirror reverse --save' there, or find them with 'mirror verify'"
 		if l.irreversible {
 			remedy = "start at the beginning when you " + saveFromKafka

@@ -289,7 +289,8 @@ func TestLateWritesBelowThePointOfAPromotionAreReported(t *testing.T) {
 func TestRecordsThatAreLostHereCanBeSavedFromKafka(t *testing.T) {
 	id, w := metadata.ID{1}, &worker{}
 	w.restoreLateWrites([]*clusterv1.MirrorFindings_LateWrites{{
-		Topic: &clusterv1.MirrorFindings_LateWrites_TopicId{TopicId: id[:]}, Offsets: 2, LostHere: true, Irreversible: true,
+		Topic: &clusterv1.MirrorFindings_LateWrites_TopicId{TopicId: id[:]}, Offsets: 2, Irreversible: true,
+		LocalEnds: []*clusterv1.MirrorFindings_LowestEnd{{Offset: 1}},
 	}})
 	for _, failedOver := range []bool{false, true} {
 		if got := w.lateWrites[id].message(failedOver); !strings.HasSuffix(got, "keep the source, and start at the beginning when you "+saveFromKafka) {

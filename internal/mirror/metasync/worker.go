@@ -15,7 +15,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror"
-	"github.com/chronik-stream/chronik/internal/mirror/mirrorrpc"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -186,9 +185,6 @@ type pass struct {
 	tracked   bool                    // localOffsets was compared with the coordinators
 	hung      []kgo.Broker            // see readAtBrokers
 	notes     notes
-
-	lostHere    map[metadata.ID][]mirrorrpc.Cut // see findLossesHere
-	lostHereErr error                           // why lostHere may be incomplete
 
 	entryFailures []string       // why ACLs, quotas or group configurations are outdated
 	unreadGroups  []note         // about the group configurations that promotions wait for

@@ -17,6 +17,10 @@ type EpochEndsFunc func(ctx context.Context, node int32, req *mirrorv1.EpochEnds
 type Cut struct {
 	Index  int32
 	Offset int64
+	// Lost means that Offset is below the cutover point.
+	Lost bool
+	// Expired means that the log has no mirrored record left, so an earlier cut may have been lower.
+	Expired bool
 }
 
 // CutSearch finds the local logs that have lost records below their cutover points, as in an unclean election.
@@ -40,6 +44,15 @@ func (s CutSearch) Add(topic metadata.ID, p *metadata.Partition, point *clusterv
 
 // Run returns by topic the cuts that lie below the points. It continues after an error, and passes it to failed.
 func (s CutSearch) Run(ctx context.Context, call EpochEndsFunc, failed func(node int32, err error)) map[metadata.ID][]Cut {
+	cuts := s.RunAll(ctx, call, failed)
+	for id := range cuts {
+		cuts[id] = slices.DeleteFunc(cuts[id], func(c Cut) bool { return !c.Lost })
+	}
+	return cuts
+}
+
+// RunAll is Run for all logs whose cuts are known.
+func (s CutSearch) RunAll(ctx context.Context, call EpochEndsFunc, failed func(node int32, err error)) map[metadata.ID][]Cut {
 	cuts := map[metadata.ID][]Cut{}
 	for _, node := range slices.Sorted(maps.Keys(s)) {
 		l := s[node]
@@ -47,11 +60,11 @@ func (s CutSearch) Run(ctx context.Context, call EpochEndsFunc, failed func(node
 		if err != nil {
 			failed(node, err)
 		}
-		ends := resp.GetOffsets()
+		ends, starts := resp.GetOffsets(), resp.GetLogStarts()
 		for i, p := range l.partitions[:min(len(ends), len(l.partitions))] {
-			if ends[i] >= 0 && ends[i] < l.points[i] {
-				id := metadata.ID(p.GetTopicId())
-				cuts[id] = append(cuts[id], Cut{Index: p.GetIndex(), Offset: ends[i]})
+			if ends[i] >= 0 {
+				id, expired := metadata.ID(p.GetTopicId()), i >= len(starts) || ends[i] <= starts[i]
+				cuts[id] = append(cuts[id], Cut{Index: p.GetIndex(), Offset: ends[i], Lost: ends[i] < l.points[i], Expired: expired})
 			}
 		}
 	}

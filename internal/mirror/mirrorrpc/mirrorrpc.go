@@ -38,8 +38,8 @@ type Local struct {
 	PreviewSchemas func(context.Context, *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error)
 	// FormerlyCompacted returns the node's logs that an earlier compaction may have changed.
 	FormerlyCompacted func() []*mirrorv1.FormerlyCompactedResponse_Log
-	// EpochEnd returns where a leader epoch ends in a partition that the node leads, or -1.
-	EpochEnd func(ctx context.Context, topic metadata.ID, index, leaderEpoch int32) (int64, error)
+	// EpochEnd returns where a leader epoch ends in a partition that the node leads, or -1, and where its log starts.
+	EpochEnd func(ctx context.Context, topic metadata.ID, index, leaderEpoch int32) (end, logStart int64, _ error)
 	// Freeze makes a partition that the node leads in an epoch reject producers for a time, and returns its log end offset.
 	Freeze func(ctx context.Context, topic metadata.ID, index, leaderEpoch int32, d time.Duration) (int64, error)
 	// CopyOffsets stores offsets in the groups that the node coordinates.
@@ -334,11 +334,11 @@ func (s *server) EpochEnds(ctx context.Context, req *mirrorv1.EpochEndsRequest) 
 	for _, p := range req.GetPartitions() {
 		var topic metadata.ID
 		copy(topic[:], p.GetTopicId())
-		end, err := s.local.EpochEnd(ctx, topic, p.GetIndex(), p.GetLeaderEpoch())
+		end, logStart, err := s.local.EpochEnd(ctx, topic, p.GetIndex(), p.GetLeaderEpoch())
 		if err != nil {
 			return nil, err
 		}
-		resp.Offsets = append(resp.Offsets, end)
+		resp.Offsets, resp.LogStarts = append(resp.Offsets, end), append(resp.LogStarts, logStart)
 	}
 	return resp, nil
 }

@@ -85,11 +85,11 @@ func TestAPlanFollowsANewLeader(t *testing.T) {
 			if node != 2 {
 				return nil, errors.New("not the leader")
 			}
-			return &mirrorv1.EpochEndsResponse{Offsets: []int64{3}}, nil
+			return &mirrorv1.EpochEndsResponse{Offsets: []int64{3}, LogStarts: []int64{0}}, nil
 		}
 		topics := []*adminv1.ReverseMirrorResponse_Topic{{Name: "t", Points: []*clusterv1.MirrorPoint{{Offset: 5}}}}
 		cuts, err := s.findEarlyCuts(t.Context(), ledBy(1), topics)
-		if err != nil || !slices.Equal(cuts[id], []mirrorrpc.Cut{{Index: 0, Offset: 3}}) {
+		if err != nil || !slices.Equal(cuts[id], []mirrorrpc.Cut{{Index: 0, Offset: 3, Lost: true}}) {
 			t.Errorf("got %v and %v, want a cut at offset 3", cuts, err)
 		}
 	})

@@ -112,7 +112,7 @@ func noteProblem(d *adminv1.MirrorDescription, note *mirrorv1.SyncStatus_Note, n
 			p.Message = fmt.Sprintf("conflicts of mirror %s: %s", name, note.GetMessage())
 		}
 	case mirrorv1.SyncStatus_Note_KIND_LATE_WRITES:
-		p.Message = "of mirror " + name + " written to at the source after the cutover; 'chronik-server mirror describe' shows the remedy"
+		p.Message = "of mirror " + name + " with records that only the former source has; 'chronik-server mirror describe' shows the remedy"
 		if p.Topic == "" { // the number of omitted notes
 			p.Message = fmt.Sprintf("topics of mirror %s with late writes: %s", name, note.GetMessage())
 		}

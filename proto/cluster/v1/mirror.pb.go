@@ -2169,8 +2169,8 @@ type MirrorFindings_LateWrites struct {
 	Irreversible bool `protobuf:"varint,6,opt,name=irreversible,proto3" json:"irreversible,omitempty"`
 	// The source's logs that have ended below their cutover points, ordered by partition.
 	LowestEnds []*MirrorFindings_LowestEnd `protobuf:"bytes,7,rep,name=lowest_ends,json=lowestEnds,proto3" json:"lowest_ends,omitempty"`
-	// This cluster has lost records below a cutover point.
-	LostHere      bool `protobuf:"varint,8,opt,name=lost_here,json=lostHere,proto3" json:"lost_here,omitempty"`
+	// Where this cluster's logs stop having the mirrored records, if that is below their cutover points. Ordered by partition.
+	LocalEnds     []*MirrorFindings_LowestEnd `protobuf:"bytes,9,rep,name=local_ends,json=localEnds,proto3" json:"local_ends,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2265,11 +2265,11 @@ func (x *MirrorFindings_LateWrites) GetLowestEnds() []*MirrorFindings_LowestEnd 
 	return nil
 }
 
-func (x *MirrorFindings_LateWrites) GetLostHere() bool {
+func (x *MirrorFindings_LateWrites) GetLocalEnds() []*MirrorFindings_LowestEnd {
 	if x != nil {
-		return x.LostHere
+		return x.LocalEnds
 	}
-	return false
+	return nil
 }
 
 type isMirrorFindings_LateWrites_Topic interface {
@@ -2775,7 +2775,8 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x05Topic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x03R\asinceMs\x12K\n" +
-	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\xe8\t\n" +
+	"\roffsets_ahead\x18\x03 \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\"\x9e\n" +
+	"\n" +
 	"\x0eMirrorFindings\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12=\n" +
 	"\x05notes\x18\x02 \x03(\v2'.chronik.cluster.v1.MirrorFindings.NoteR\x05notes\x12N\n" +
@@ -2787,7 +2788,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x04kind\x18\x02 \x01(\x05R\x04kind\x12\x14\n" +
 	"\x05topic\x18\x03 \x01(\tR\x05topic\x12\x14\n" +
 	"\x05group\x18\x04 \x01(\tR\x05group\x12\x18\n" +
-	"\amessage\x18\x05 \x01(\tR\amessage\x1a\xb6\x02\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\x1a\xec\x02\n" +
 	"\n" +
 	"LateWrites\x12\x1b\n" +
 	"\btopic_id\x18\x01 \x01(\fH\x00R\atopicId\x12\x1c\n" +
@@ -2797,9 +2798,10 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\tshortened\x18\x05 \x01(\bR\tshortened\x12\"\n" +
 	"\firreversible\x18\x06 \x01(\bR\firreversible\x12M\n" +
 	"\vlowest_ends\x18\a \x03(\v2,.chronik.cluster.v1.MirrorFindings.LowestEndR\n" +
-	"lowestEnds\x12\x1b\n" +
-	"\tlost_here\x18\b \x01(\bR\blostHereB\a\n" +
-	"\x05topic\x1aA\n" +
+	"lowestEnds\x12K\n" +
+	"\n" +
+	"local_ends\x18\t \x03(\v2,.chronik.cluster.v1.MirrorFindings.LowestEndR\tlocalEndsB\a\n" +
+	"\x05topicJ\x04\b\b\x10\t\x1aA\n" +
 	"\tLowestEnd\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x1a\xbb\x01\n" +
@@ -2952,16 +2954,17 @@ var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	8,  // 26: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
 	4,  // 27: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
 	30, // 28: chronik.cluster.v1.MirrorFindings.LateWrites.lowest_ends:type_name -> chronik.cluster.v1.MirrorFindings.LowestEnd
-	4,  // 29: chronik.cluster.v1.MirrorFindings.Incarnation.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
-	10, // 30: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
-	33, // 31: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
-	9,  // 32: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
-	11, // 33: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
-	34, // [34:34] is the sub-list for method output_type
-	34, // [34:34] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	30, // 29: chronik.cluster.v1.MirrorFindings.LateWrites.local_ends:type_name -> chronik.cluster.v1.MirrorFindings.LowestEnd
+	4,  // 30: chronik.cluster.v1.MirrorFindings.Incarnation.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
+	10, // 31: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	33, // 32: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
+	9,  // 33: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
+	11, // 34: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
+	35, // [35:35] is the sub-list for method output_type
+	35, // [35:35] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_mirror_proto_init() }

@@ -317,7 +317,9 @@ func (x *EpochEndsRequest) GetPartitions() []*EpochEndsRequest_Partition {
 type EpochEndsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In the order of the request. -1 if the end is unknown.
-	Offsets       []int64 `protobuf:"zigzag64,1,rep,packed,name=offsets,proto3" json:"offsets,omitempty"`
+	Offsets []int64 `protobuf:"zigzag64,1,rep,packed,name=offsets,proto3" json:"offsets,omitempty"`
+	// The log start offsets, in the same order. An epoch whose records are deleted ends there.
+	LogStarts     []int64 `protobuf:"varint,2,rep,packed,name=log_starts,json=logStarts,proto3" json:"log_starts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -355,6 +357,13 @@ func (*EpochEndsResponse) Descriptor() ([]byte, []int) {
 func (x *EpochEndsResponse) GetOffsets() []int64 {
 	if x != nil {
 		return x.Offsets
+	}
+	return nil
+}
+
+func (x *EpochEndsResponse) GetLogStarts() []int64 {
+	if x != nil {
+		return x.LogStarts
 	}
 	return nil
 }
@@ -1209,9 +1218,11 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
-	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\"-\n" +
+	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\"L\n" +
 	"\x11EpochEndsResponse\x12\x18\n" +
-	"\aoffsets\x18\x01 \x03(\x12R\aoffsets\"\x1a\n" +
+	"\aoffsets\x18\x01 \x03(\x12R\aoffsets\x12\x1d\n" +
+	"\n" +
+	"log_starts\x18\x02 \x03(\x03R\tlogStarts\"\x1a\n" +
 	"\x18FormerlyCompactedRequest\"\xb2\x01\n" +
 	"\x19FormerlyCompactedResponse\x12D\n" +
 	"\x04logs\x18\x01 \x03(\v20.chronik.mirror.v1.FormerlyCompactedResponse.LogR\x04logs\x1aO\n" +

@@ -236,10 +236,13 @@ func TestRecordsThatTheStandbyLosesAfterAFailoverAreReported(t *testing.T) {
 		b.Must(err)
 		a.StartAll()
 		a.Produce("t", 0, "late", "late", "late")
-		b.awaitSyncNote(noted+"3 offsets", true)
+		b.awaitSyncNote(noted+"5 offsets", true)
 
 		_, err = a.Admin.DeleteTopic(a.Ctx, "t")
 		a.Must(err)
+		b.awaitSyncNote(noted, false)
+		a.Node(1).Kill()
+		time.Sleep(10 * time.Second)
 		b.awaitSyncNote(noted, false)
 	})
 }
