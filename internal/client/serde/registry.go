@@ -244,37 +244,3 @@ func (r *Registry) isOnlyForValues(key cacheKey) bool {
 	names, err := r.client.SubjectsOf(ctx, int(key.id.ID), key.subject)
 	return err == nil && len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return !strings.HasSuffix(name, "-value") })
 }
-
-// dependencies returns the schemas that a version references, and the result of schema.AvroConflict.
-func dependencies(ctx context.Context, client *subjects.Client, v subjects.Version) (_ []schema.Dependency, conflict string, _ error) {
-	fetched := map[schema.Reference]subjects.Version{}
-	lookup := func(subject string, version int) (_ string, _ []schema.Reference, err error) {
-		key := schema.Reference{Subject: subject, Version: version}
-		used, known := fetched[key]
-		if !known { // old records may need a version that has since been soft-deleted
-			used, err = client.Version(ctx, subject, version, true)
-			if err != nil {
-				return "", nil, requestError{err}
-			}
-			fetched[key] = used
-		}
-		return used.Text, qualifiedReferences(used), nil
-	}
-	used, err := schema.Resolve(qualifiedReferences(v), lookup)
-	if err == nil && schema.Type(v.Type) == schema.Avro {
-		conflict, err = schema.AvroConflict(qualifiedReferences(v), lookup)
-	}
-	return used, conflict, err
-}
-
-// qualifiedReferences returns the references of a version. A subject without a context is in the context of the version.
-func qualifiedReferences(v subjects.Version) []schema.Reference {
-	inherited, _ := schema.SplitContext(v.Subject)
-	references := slices.Clone(v.References)
-	for i, r := range references {
-		if prefix, name := schema.SplitContext(r.Subject); prefix == "" {
-			references[i].Subject = inherited + name
-		}
-	}
-	return references
-}
