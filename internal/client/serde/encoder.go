@@ -78,7 +78,7 @@ func (s Selection) load(ctx context.Context, registry *subjects.Client) (*partEn
 		err = rejectTransforms(v.RuleSet)
 	}
 	if err == nil {
-		used, conflict, err = dependencies(ctx, registry, v)
+		used, conflict, err = dependencies(ctx, v, registry.Version)
 	}
 	if conflict != "" {
 		err = client.Invalidf("%s; register a version that references only one of them", conflict)

@@ -1,45 +1,30 @@
 package serde
 
 import (
-	"encoding/json"
+	"context"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
-	"sync"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/client/subjects"
+	"github.com/chronik-stream/chronik/internal/platform/clock"
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
-func TestReferencesAreRequestedConcurrentlyAndOnce(t *testing.T) {
-	var requests atomic.Int32
-	all := make(chan struct{})
-	arrive := sync.OnceFunc(func() { close(all) })
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if requests.Add(1) == subjects.Parallelism {
-			arrive()
+func TestEachReferenceHasASeparateTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var v subjects.Version
+		for i := range 400 {
+			v.References = append(v.References, schema.Reference{Name: fmt.Sprint("T", i), Subject: fmt.Sprint("s", i), Version: 1})
 		}
-		select {
-		case <-all:
-		case <-r.Context().Done():
+		for latency, succeeds := range map[time.Duration]bool{50 * time.Millisecond: true, time.Second: false, time.Hour: false} {
+			request := func(ctx context.Context, _ string, _ int, _ bool) (subjects.Version, error) {
+				return subjects.Version{}, clock.Sleep(ctx, latency)
+			}
+			if _, _, err := dependenciesWithin(t.Context(), v, request, lookupTimeout); (err == nil) != succeeds {
+				t.Errorf("latency %v: got the error %v, want success: %t", latency, err, succeeds)
+			}
 		}
-		_ = json.NewEncoder(w).Encode(map[string]any{"id": 1, "version": 1, "schema": `"int"`})
-	}))
-	t.Cleanup(server.Close)
-	client, err := subjects.New(server.URL, subjects.Access{Timeout: lookupTimeout})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(client.Close)
-
-	var v subjects.Version
-	for i := range 2 * subjects.Parallelism {
-		v.References = append(v.References, schema.Reference{Name: fmt.Sprint("T", i), Subject: fmt.Sprint("s", i/2), Version: 1})
-	}
-	used, _, err := dependencies(t.Context(), client, v)
-	if err != nil || len(used) != len(v.References) || requests.Load() != subjects.Parallelism {
-		t.Errorf("got %d schemas and %v after %d requests", len(used), err, requests.Load())
-	}
+	})
 }

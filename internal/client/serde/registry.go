@@ -204,9 +204,9 @@ func (r *Registry) lookup(ctx context.Context, key cacheKey) (subjects.Version, 
 }
 
 func (r *Registry) fetchWithin(ctx context.Context, key cacheKey, timeout time.Duration) (*Schema, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	stored, err := r.lookup(ctx, key)
+	lookupCtx, cancelLookup := context.WithTimeout(ctx, timeout)
+	defer cancelLookup()
+	stored, err := r.lookup(lookupCtx, key)
 	if err != nil {
 		return nil, requestError{err}
 	}
@@ -216,7 +216,7 @@ func (r *Registry) fetchWithin(ctx context.Context, key cacheKey, timeout time.D
 		s.Format, s.decode = JSONSchema, decodeJSON
 		return s, nil
 	}
-	used, conflict, err := dependencies(ctx, r.client, stored)
+	used, conflict, err := dependenciesWithin(ctx, stored, r.client.Version, timeout)
 	for _, d := range used {
 		s.textBytes += len(d.Text)
 	}
