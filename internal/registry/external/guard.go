@@ -33,6 +33,8 @@ const (
 	recheckInterval = 10 * time.Second
 	// oversizedInterval is the time between replays of a topic that exceeds the limit.
 	oversizedInterval = 5 * time.Minute
+	// transactionalInterval is the time between replays of a topic with transactions, while subjects wait for its copy.
+	transactionalInterval = 30 * time.Second
 	// lookupTimeout bounds how long a request for an ID waits for the topic.
 	lookupTimeout = 2 * time.Second
 	// mirrorPatience is how long the registry may lack the schemas of a mirrored topic without a warning.

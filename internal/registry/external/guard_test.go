@@ -601,23 +601,40 @@ func TestAVersionWithADuplicateIDIsReportedUntilItsSubjectHasIt(t *testing.T) {
 func TestAVersionThatReplacesACopiedOneIsNoConflict(t *testing.T) {
 	for registered, conflicts := range map[int64]bool{copiedAt - 1: true, copiedAt + 1: false} {
 		current := copyVersion(t, state.Empty(""), "retry", 50)
-		r, err := current.Prepare(t.Context(), &state.Submission{Subject: "orders", Content: state.Content{Text: `"long"`}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, _, records, err := r.Commit(current, registered)
-		if err == nil {
-			current, err = current.Apply(records...)
-		}
-		if err != nil {
-			t.Fatal(err)
+		for i, text := range []string{`"float"`, `"double"`} { // only the first may precede the copy
+			r, err := current.Prepare(t.Context(), &state.Submission{Subject: "orders", Content: state.Content{Text: text}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, _, records, err := r.Commit(current, registered+int64(i)*copiedAt)
+			if err == nil {
+				current, err = current.Apply(records...)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
 		g, topic := watch(t, &leader{subjects: []string{"retry"}}, current)
 		g.replay.log.Apply(schemalog.Record{
-			Millis: 50, Key: []byte(`{"keytype":"SCHEMA","subject":"orders","version":1}`), Value: []byte(`{"id":1,"schema":"\"int\""}`),
+			Millis: 50, Key: []byte(`{"keytype":"SCHEMA","subject":"orders","version":2}`), Value: []byte(`{"id":1,"schema":"\"int\""}`),
 		})
 		if got := g.describe(topic, g.find(topic, current)); strings.Contains(got, "different IDs") != conflicts {
 			t.Errorf("registered at %d: got the problem %q, want a conflict: %t", registered, got, conflicts)
 		}
 	}
+}
+
+func TestASubjectStopsWaitingOnceItsAbortedVersionIsCompacted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		current := state.Empty("")
+		source := &leader{subjects: []string{"committed", "aborted"}}
+		g, topic := watch(t, source, current)
+		g.replay.apply(record.NewMarker(1, 0, record.Marker{}, 0), 0)
+		source.corrupt = map[int64]bool{1: true} // as after a compaction
+		time.Sleep(transactionalInterval)
+		g.poll(t.Context(), topic)
+		if _, err := g.Admit(t.Context(), current, "aborted"); err != nil {
+			t.Error(err)
+		}
+	})
 }

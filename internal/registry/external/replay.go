@@ -36,6 +36,8 @@ type replay struct {
 	log    *schemalog.Log
 	begun  bool
 	behind bool // a leader has reported records that were not replayed
+	// transactional means that the replay may have aborted records, which compaction removes.
+	transactional bool
 
 	oversized  bool // log has exceeded the limit, so the replay only collects tombstones
 	tombstones tombstones
@@ -70,8 +72,11 @@ func (r *replay) continues(t *metadata.Topic) bool {
 // mayFitNow reports whether an oversized replay is due to be repeated. Nothing shows that compaction has shrunk a topic.
 func (r *replay) mayFitNow() bool { return r.oversized && time.Since(r.startedAt) >= oversizedInterval }
 
-// outlivesRecords reports whether retention or a deletion has removed records that were replayed.
+// outlivesRecords reports whether retention or a deletion has removed records that were replayed, or compaction may have.
 func (r *replay) outlivesRecords(ctx context.Context, source Source, t *metadata.Topic) bool {
+	if r.transactional && time.Since(r.startedAt) >= transactionalInterval {
+		return true
+	}
 	for i, p := range t.Partitions {
 		if p.Leader == metadata.NoLeader || r.starts[i] == r.next[i] {
 			continue
@@ -148,6 +153,7 @@ func (r *replay) catchUp(ctx context.Context, source Source, t *metadata.Topic, 
 // apply replays the records of a batch. A log can start inside a batch.
 func (r *replay) apply(b record.Batch, partition int) {
 	if b.IsControl() {
+		r.transactional = true
 		return
 	}
 	// No registry can read a batch whose records are malformed either.

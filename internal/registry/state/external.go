@@ -33,8 +33,15 @@ func (s *State) LastCopyMillis(source []*schemalog.Version) (millis int64) {
 // FollowsCopy reports whether a version was registered after a copy had read another registry's version with that number.
 // The copied version was then deleted permanently, which leaves no trace while its ID is in use.
 func (s *State) FollowsCopy(ours *Version, theirs *schemalog.Version) bool {
+	first, err := s.Version(ours.Subject, 1, All)
+	if err != nil || !ours.Registered {
+		return false
+	}
+	if first.Registered { // a copy skips a whole subject if any of its versions conflicts
+		ours = first
+	}
 	for v := range s.uses.under(number(theirs.ID)) {
-		if ours.Registered && v.ReadMillis > 0 && theirs.Millis <= v.ReadMillis && v.addedMillis() <= ours.Millis {
+		if v.ReadMillis > 0 && theirs.Millis <= v.ReadMillis && v.addedMillis() <= ours.Millis {
 			return true
 		}
 	}
