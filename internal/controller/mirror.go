@@ -134,17 +134,22 @@ func (d *decision) checkMirroredProperties(c *metadatav1.Config) *metadata.Error
 	return nil
 }
 
-// rememberCompaction precedes a client's change of properties. If that ends the compaction of a topic after its
-// cutover, an undo or a failback must still know that either log may lack records.
+// rememberCompaction precedes a client's change of properties. If that ends the compaction of a topic, an undo or a
+// failback must still know that a log may lack records. After a cutover, the other cluster must know it too.
 func (d *decision) rememberCompaction(c *metadatav1.Config) {
 	t := d.img.TopicByName(c.GetName())
-	if c.GetType() != metadatav1.ConfigType_CONFIG_TYPE_TOPIC || t == nil || t.Mirror == nil ||
-		d.img.FeatureLevel(metadata.MirrorVersion) < metadata.LevelStandby {
+	if c.GetType() != metadatav1.ConfigType_CONFIG_TYPE_TOPIC || t == nil || d.img.FeatureLevel(metadata.MirrorVersion) < metadata.LevelStandby {
 		return
 	}
 	const policy = "cleanup.policy"
 	changes := slices.ContainsFunc(c.GetEntries(), func(e *metadatav1.Config_Entry) bool { return e.GetName() == policy })
-	if changes && strings.Contains(t.Configs[policy], "compact") {
+	if !changes || !strings.Contains(t.Configs[policy], "compact") {
+		return
+	}
+	if !t.OnceCompacted {
+		d.emitAndApply(metadata.CompactionEndedRecord(t.ID))
+	}
+	if t.Mirror != nil {
 		origin := proto.CloneOf(t.Mirror)
 		origin.WasCompacted = true
 		d.emitAndApply(metadata.MirrorTopicRecord(t.ID, origin))

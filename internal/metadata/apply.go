@@ -130,16 +130,6 @@ func (d *Draft) apply(r *Record) {
 		d.setStoreOwner(k.StoreOwner)
 	case *metadatav1.Record_Backup:
 		d.setBackup(k.Backup)
-	case *metadatav1.Record_Mirror:
-		d.putMirror(k.Mirror)
-	case *metadatav1.Record_MirrorRemoved:
-		d.deleteMirror(k.MirrorRemoved.GetName())
-	case *metadatav1.Record_MirrorFindings:
-		d.setFindings(k.MirrorFindings)
-	case *metadatav1.Record_MirrorTopic:
-		d.setMirrorTopic(k.MirrorTopic)
-	case *metadatav1.Record_MirrorPartition:
-		d.setMirrorPartition(k.MirrorPartition)
 	case *metadatav1.Record_Config:
 		d.changeConfig(k.Config)
 	case *metadatav1.Record_ClientQuota:
@@ -152,12 +142,31 @@ func (d *Draft) apply(r *Record) {
 		d.addACL(k.Acl)
 	case *metadatav1.Record_AclRemoved:
 		d.removeACL(k.AclRemoved)
-	case *metadatav1.Record_MirrorOwner:
-		d.setOwner(k.MirrorOwner)
 	case *metadatav1.Record_ProducerIds:
 		d.setProducerIDs(k.ProducerIds)
 	case *metadatav1.Record_CommandResult:
 		d.keepResult(k.CommandResult)
+	default:
+		d.applyMirroring(r)
+	}
+}
+
+func (d *Draft) applyMirroring(r *Record) {
+	switch k := r.GetKind().(type) {
+	case *metadatav1.Record_Mirror:
+		d.putMirror(k.Mirror)
+	case *metadatav1.Record_MirrorRemoved:
+		d.deleteMirror(k.MirrorRemoved.GetName())
+	case *metadatav1.Record_MirrorFindings:
+		d.setFindings(k.MirrorFindings)
+	case *metadatav1.Record_CompactionEnded:
+		d.markOnceCompacted(toID(k.CompactionEnded.GetTopicId()))
+	case *metadatav1.Record_MirrorTopic:
+		d.setMirrorTopic(k.MirrorTopic)
+	case *metadatav1.Record_MirrorPartition:
+		d.setMirrorPartition(k.MirrorPartition)
+	case *metadatav1.Record_MirrorOwner:
+		d.setOwner(k.MirrorOwner)
 	}
 }
 

@@ -25,6 +25,14 @@ import (
 // sample is an image in which every field of every kind is set.
 func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 	tb.Helper()
+	_, recs := sampleWithoutEndedCompaction(tb)
+	recs = append(recs, metadata.CompactionEndedRecord(metadata.ID{4}))
+	img, _ := metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})
+	return img, recs
+}
+
+func sampleWithoutEndedCompaction(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
+	tb.Helper()
 	_, recs := sampleWithoutEarlierCutovers(tb)
 	state := recs[slices.IndexFunc(recs, func(r *metadatav1.Record) bool { return r.GetMirrorTopic() != nil })].GetMirrorTopic().GetState()
 	state.Earlier = []*clusterv1.MirrorCutover{{
@@ -549,6 +557,8 @@ func TestSizes(t *testing.T) {
 // those with number 4 all disks are well; those with number 5 have no users; those with number 6 have no ACLs; those with number 7 have no node states.
 func TestGolden(t *testing.T) {
 	img, recs := sample(t)
+	testGolden(t, "16", img, recs)
+	img, recs = sampleWithoutEndedCompaction(t)
 	testGolden(t, "15", img, recs)
 	img, recs = sampleWithoutEarlierCutovers(t)
 	testGolden(t, "14", img, recs)

@@ -118,6 +118,7 @@ func hashTopic(t *Topic) uint64 {
 	c.nodes(4, t.ImportEpochs)
 	c.restore(73, t.Restore)
 	c.message(92, t.Mirror)
+	c.flag(95, t.OnceCompacted)
 	return c.sum()
 }
 

@@ -104,6 +104,22 @@ func MirrorRemovedRecord(name string) *Record {
 	return &Record{Kind: &metadatav1.Record_MirrorRemoved{MirrorRemoved: &metadatav1.MirrorRemoved{Name: name}}}
 }
 
+// CompactionEndedRecord sets Topic.OnceCompacted.
+func CompactionEndedRecord(topic ID) *Record {
+	return &Record{Kind: &metadatav1.Record_CompactionEnded{CompactionEnded: &metadatav1.CompactionEnded{TopicId: topic[:]}}}
+}
+
+func (d *Draft) markOnceCompacted(topic ID) {
+	t := d.img.TopicByID(topic)
+	if t == nil {
+		return
+	}
+	s, t := d.ownTopic(t)
+	t.OnceCompacted = true
+	d.rehash(s, t)
+	d.delta.touchTopic(t.ID, t.Name).Configs = true
+}
+
 // MirrorTopicRecord returns the record that sets Topic.Mirror.
 func MirrorTopicRecord(topic ID, m *clusterv1.MirrorTopic) *Record {
 	return &Record{Kind: &metadatav1.Record_MirrorTopic{MirrorTopic: &metadatav1.MirrorTopic{TopicId: topic[:], State: m}}}
@@ -163,7 +179,7 @@ func (i *Image) mirrorRecords(yield func(*Record) bool) bool {
 		}
 	}
 	for t := range i.Topics() {
-		if t.Mirror != nil && !yield(MirrorTopicRecord(t.ID, t.Mirror)) {
+		if t.Mirror != nil && !yield(MirrorTopicRecord(t.ID, t.Mirror)) || t.OnceCompacted && !yield(CompactionEndedRecord(t.ID)) {
 			return false
 		}
 		for _, p := range t.Partitions {

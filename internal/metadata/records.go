@@ -213,6 +213,8 @@ func checkShape(r *Record) error {
 		return checkText("mirror name", k.Mirror.GetName())
 	case *metadatav1.Record_MirrorTopic:
 		return checkID("topic id", k.MirrorTopic.GetTopicId())
+	case *metadatav1.Record_CompactionEnded:
+		return checkID("topic id", k.CompactionEnded.GetTopicId())
 	case *metadatav1.Record_MirrorPartition:
 		return checkPartitionKey(k.MirrorPartition.GetTopicId(), k.MirrorPartition.GetIndex(), nil)
 	case *metadatav1.Record_Config:

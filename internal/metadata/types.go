@@ -169,6 +169,8 @@ type Topic struct {
 	// ImportEpochs has the first leader epoch after an import, for each partition that existed in Kafka. Imports before
 	// LevelDirectories have none.
 	ImportEpochs []int32
+	// OnceCompacted means that a client has changed the cleanup policy while the topic was compacted. It is set from LevelStandby on.
+	OnceCompacted bool
 
 	hash uint64
 }

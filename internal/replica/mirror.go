@@ -262,7 +262,7 @@ func (m *Manager) failbackCut(log *storage.Log, w *want) (storage.Truncation, Tr
 	// replica that has confirmed its truncation in an earlier leader epoch keeps its end, because it would not report
 	// the change.
 	confirmed := offset == log.End() && !slices.Contains(w.state.Mirror().GetUnconfirmed(), m.opts.NodeID)
-	if (offset <= log.Start() || wasCompacted(log, w.state)) && !confirmed {
+	if (offset <= log.Start() || m.wasCompacted(log, w)) && !confirmed {
 		return reset, Emptied
 	}
 	return storage.Truncation{Log: log, Offset: offset, LeaderEpoch: w.epoch}, Truncated
@@ -286,25 +286,24 @@ func batchStart(log *storage.Log, offset int64) int64 {
 }
 
 // wasCompacted reports whether compaction may have removed records that a log would otherwise have. A log with uploaded records
-// does not count, because a reset does not replace those; the plan of the failback drops them instead. In an undo, gaps
-// alone do not count, because a copy has the gaps of its source.
-func wasCompacted(log *storage.Log, state *metadata.Partition) bool {
-	if log.Options().Tiered && !state.Tier().Empty() {
-		return false
-	}
-	return compactionReach(log) > 0 || state.Mirror().GetFailback() && log.GapsUnexplained()
+// does not count, because a reset does not replace those; the plan of the failback drops them instead.
+func (m *Manager) wasCompacted(log *storage.Log, w *want) bool {
+	_, compacted := m.formerCompaction(log)
+	return compacted && (!log.Options().Tiered || w.state.Tier().Empty())
 }
 
-// compactionReach returns the offset up to which compaction has worked on this replica, or 0 if the log starts at or above it.
-func compactionReach(log *storage.Log) int64 {
-	if reach := max(log.CleanPoint(), log.CompactionReach()); reach > log.Start() {
-		return reach
+// formerCompaction returns the offset up to which compaction has worked on a log. That is 0 for a replica that has only copied the
+// gaps of a compacted log. Gaps alone prove nothing, because a log that starts inside a batch allows them too.
+func (m *Manager) formerCompaction(log *storage.Log) (reach int64, compacted bool) {
+	if reach = max(log.CleanPoint(), log.CompactionReach()); reach > log.Start() {
+		return reach, true
 	}
-	return 0
+	t := m.img.Load().TopicByID(log.ID().TopicID)
+	return 0, t != nil && t.OnceCompacted && log.GapsUnexplained()
 }
 
 // FormerlyCompacted returns the replicas that compaction may have changed, although their topics are no longer compacted.
-// Each has the offset up to which it has done so, or 0 if only the gaps of the log suggest it.
+// Each has the offset up to which it has done so, or 0 if that is unknown.
 func (m *Manager) FormerlyCompacted() map[*Partition]int64 {
 	reaches := map[*Partition]int64{}
 	for _, p := range m.all() {
@@ -312,7 +311,7 @@ func (m *Manager) FormerlyCompacted() map[*Partition]int64 {
 		if log == nil || p.Config().Compacted() {
 			continue
 		}
-		if reach := compactionReach(log); reach > 0 || log.GapsUnexplained() {
+		if reach, compacted := m.formerCompaction(log); compacted {
 			reaches[p] = reach
 		}
 	}

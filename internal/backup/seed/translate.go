@@ -153,6 +153,9 @@ func (t *translator) topic(from *metadata.Topic) error {
 	if from.Mirror != nil {
 		t.emit(metadata.MirrorTopicRecord(from.ID, from.Mirror))
 	}
+	if from.OnceCompacted {
+		t.emit(metadata.CompactionEndedRecord(from.ID))
+	}
 	ends, factor := &metadatav1.RestoreOrigin_Ends{TopicId: from.ID[:]}, 0
 	for _, p := range from.Partitions {
 		l := t.index.Log(from.ID, p.Index)

@@ -232,7 +232,7 @@ func (l loss) note() string {
 	case l.Recopied:
 		return "compacted, so it is copied from the start"
 	case l.FormerlyCompacted:
-		return "compaction may have removed records, so it is copied from the start"
+		return "formerly compacted, so it is copied from the start"
 	case l.Expired:
 		return "the other cluster has deleted the next records, so the copy continues at its log start"
 	}

@@ -241,7 +241,7 @@ func (x MirrorOwner_Claim) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorOwner_Claim.Descriptor instead.
 func (MirrorOwner_Claim) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{28, 0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{29, 0}
 }
 
 // Envelope is the data of one entry.
@@ -356,6 +356,7 @@ type Record struct {
 	//	*Record_MirrorTopic
 	//	*Record_MirrorPartition
 	//	*Record_MirrorFindings
+	//	*Record_CompactionEnded
 	//	*Record_RetiredTopic
 	Kind          isRecord_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
@@ -705,6 +706,15 @@ func (x *Record) GetMirrorFindings() *v1.MirrorFindings {
 	return nil
 }
 
+func (x *Record) GetCompactionEnded() *CompactionEnded {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_CompactionEnded); ok {
+			return x.CompactionEnded
+		}
+	}
+	return nil
+}
+
 func (x *Record) GetRetiredTopic() *RetiredTopic {
 	if x != nil {
 		if x, ok := x.Kind.(*Record_RetiredTopic); ok {
@@ -871,6 +881,10 @@ type Record_MirrorFindings struct {
 	MirrorFindings *v1.MirrorFindings `protobuf:"bytes,94,opt,name=mirror_findings,json=mirrorFindings,proto3,oneof"`
 }
 
+type Record_CompactionEnded struct {
+	CompactionEnded *CompactionEnded `protobuf:"bytes,95,opt,name=compaction_ended,json=compactionEnded,proto3,oneof"`
+}
+
 type Record_RetiredTopic struct {
 	// Written only in snapshots, from chronik.mirror.version 2 on.
 	RetiredTopic *RetiredTopic `protobuf:"bytes,60,opt,name=retired_topic,json=retiredTopic,proto3,oneof"`
@@ -943,6 +957,8 @@ func (*Record_MirrorTopic) isRecord_Kind() {}
 func (*Record_MirrorPartition) isRecord_Kind() {}
 
 func (*Record_MirrorFindings) isRecord_Kind() {}
+
+func (*Record_CompactionEnded) isRecord_Kind() {}
 
 func (*Record_RetiredTopic) isRecord_Kind() {}
 
@@ -2536,6 +2552,51 @@ func (x *MirrorRemoved) GetName() string {
 	return ""
 }
 
+// CompactionEnded records that a topic was compacted before a change of its cleanup policy.
+type CompactionEnded struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompactionEnded) Reset() {
+	*x = CompactionEnded{}
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompactionEnded) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompactionEnded) ProtoMessage() {}
+
+func (x *CompactionEnded) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompactionEnded.ProtoReflect.Descriptor instead.
+func (*CompactionEnded) Descriptor() ([]byte, []int) {
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *CompactionEnded) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
 // MirrorTopic replaces the origin and the state of a mirrored topic.
 type MirrorTopic struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2547,7 +2608,7 @@ type MirrorTopic struct {
 
 func (x *MirrorTopic) Reset() {
 	*x = MirrorTopic{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2559,7 +2620,7 @@ func (x *MirrorTopic) String() string {
 func (*MirrorTopic) ProtoMessage() {}
 
 func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[21]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2572,7 +2633,7 @@ func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorTopic.ProtoReflect.Descriptor instead.
 func (*MirrorTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{21}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *MirrorTopic) GetTopicId() []byte {
@@ -2601,7 +2662,7 @@ type MirrorPartition struct {
 
 func (x *MirrorPartition) Reset() {
 	*x = MirrorPartition{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2613,7 +2674,7 @@ func (x *MirrorPartition) String() string {
 func (*MirrorPartition) ProtoMessage() {}
 
 func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[22]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2626,7 +2687,7 @@ func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorPartition.ProtoReflect.Descriptor instead.
 func (*MirrorPartition) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{22}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MirrorPartition) GetTopicId() []byte {
@@ -2662,7 +2723,7 @@ type Tier struct {
 
 func (x *Tier) Reset() {
 	*x = Tier{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2674,7 +2735,7 @@ func (x *Tier) String() string {
 func (*Tier) ProtoMessage() {}
 
 func (x *Tier) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[23]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2687,7 +2748,7 @@ func (x *Tier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tier.ProtoReflect.Descriptor instead.
 func (*Tier) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{23}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Tier) GetTopicId() []byte {
@@ -2721,7 +2782,7 @@ type TierRemoved struct {
 
 func (x *TierRemoved) Reset() {
 	*x = TierRemoved{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2733,7 +2794,7 @@ func (x *TierRemoved) String() string {
 func (*TierRemoved) ProtoMessage() {}
 
 func (x *TierRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[24]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2746,7 +2807,7 @@ func (x *TierRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRemoved.ProtoReflect.Descriptor instead.
 func (*TierRemoved) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{24}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *TierRemoved) GetTopicId() []byte {
@@ -2770,7 +2831,7 @@ type StoreOwner struct {
 
 func (x *StoreOwner) Reset() {
 	*x = StoreOwner{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2782,7 +2843,7 @@ func (x *StoreOwner) String() string {
 func (*StoreOwner) ProtoMessage() {}
 
 func (x *StoreOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[25]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2795,7 +2856,7 @@ func (x *StoreOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreOwner.ProtoReflect.Descriptor instead.
 func (*StoreOwner) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{25}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *StoreOwner) GetSequence() int64 {
@@ -2845,7 +2906,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2857,7 +2918,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[26]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2870,7 +2931,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{26}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Config) GetType() ConfigType {
@@ -2905,7 +2966,7 @@ type ClientQuota struct {
 
 func (x *ClientQuota) Reset() {
 	*x = ClientQuota{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2917,7 +2978,7 @@ func (x *ClientQuota) String() string {
 func (*ClientQuota) ProtoMessage() {}
 
 func (x *ClientQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[27]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2930,7 +2991,7 @@ func (x *ClientQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientQuota.ProtoReflect.Descriptor instead.
 func (*ClientQuota) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{27}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ClientQuota) GetEntity() *v1.QuotaEntity {
@@ -2961,7 +3022,7 @@ type MirrorOwner struct {
 
 func (x *MirrorOwner) Reset() {
 	*x = MirrorOwner{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2973,7 +3034,7 @@ func (x *MirrorOwner) String() string {
 func (*MirrorOwner) ProtoMessage() {}
 
 func (x *MirrorOwner) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[28]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2986,7 +3047,7 @@ func (x *MirrorOwner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorOwner.ProtoReflect.Descriptor instead.
 func (*MirrorOwner) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{28}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *MirrorOwner) GetMirror() string {
@@ -3025,7 +3086,7 @@ type ScramCredential struct {
 
 func (x *ScramCredential) Reset() {
 	*x = ScramCredential{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3037,7 +3098,7 @@ func (x *ScramCredential) String() string {
 func (*ScramCredential) ProtoMessage() {}
 
 func (x *ScramCredential) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[29]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3050,7 +3111,7 @@ func (x *ScramCredential) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
 func (*ScramCredential) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{29}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ScramCredential) GetUser() string {
@@ -3106,7 +3167,7 @@ type LoginSecret struct {
 
 func (x *LoginSecret) Reset() {
 	*x = LoginSecret{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3118,7 +3179,7 @@ func (x *LoginSecret) String() string {
 func (*LoginSecret) ProtoMessage() {}
 
 func (x *LoginSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[30]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3131,7 +3192,7 @@ func (x *LoginSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginSecret.ProtoReflect.Descriptor instead.
 func (*LoginSecret) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{30}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *LoginSecret) GetSecret() []byte {
@@ -3156,7 +3217,7 @@ type ProducerIds struct {
 
 func (x *ProducerIds) Reset() {
 	*x = ProducerIds{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3168,7 +3229,7 @@ func (x *ProducerIds) String() string {
 func (*ProducerIds) ProtoMessage() {}
 
 func (x *ProducerIds) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[31]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3181,7 +3242,7 @@ func (x *ProducerIds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProducerIds.ProtoReflect.Descriptor instead.
 func (*ProducerIds) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{31}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ProducerIds) GetNext() int64 {
@@ -3218,7 +3279,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3230,7 +3291,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[32]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3243,7 +3304,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{32}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CommandResult) GetRequestId() *v1.RequestId {
@@ -3277,7 +3338,7 @@ type KafkaOrigin_Broker struct {
 
 func (x *KafkaOrigin_Broker) Reset() {
 	*x = KafkaOrigin_Broker{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3289,7 +3350,7 @@ func (x *KafkaOrigin_Broker) String() string {
 func (*KafkaOrigin_Broker) ProtoMessage() {}
 
 func (x *KafkaOrigin_Broker) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[33]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3331,7 +3392,7 @@ type RestoreOrigin_Lowered struct {
 
 func (x *RestoreOrigin_Lowered) Reset() {
 	*x = RestoreOrigin_Lowered{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[34]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3343,7 +3404,7 @@ func (x *RestoreOrigin_Lowered) String() string {
 func (*RestoreOrigin_Lowered) ProtoMessage() {}
 
 func (x *RestoreOrigin_Lowered) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[34]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3391,7 +3452,7 @@ type RestoreOrigin_Ends struct {
 
 func (x *RestoreOrigin_Ends) Reset() {
 	*x = RestoreOrigin_Ends{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[35]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3403,7 +3464,7 @@ func (x *RestoreOrigin_Ends) String() string {
 func (*RestoreOrigin_Ends) ProtoMessage() {}
 
 func (x *RestoreOrigin_Ends) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[35]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3442,7 +3503,7 @@ type PartitionChange_Nodes struct {
 
 func (x *PartitionChange_Nodes) Reset() {
 	*x = PartitionChange_Nodes{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[36]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3454,7 +3515,7 @@ func (x *PartitionChange_Nodes) String() string {
 func (*PartitionChange_Nodes) ProtoMessage() {}
 
 func (x *PartitionChange_Nodes) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[36]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3486,7 +3547,7 @@ type PartitionChange_Directories struct {
 
 func (x *PartitionChange_Directories) Reset() {
 	*x = PartitionChange_Directories{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[37]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3498,7 +3559,7 @@ func (x *PartitionChange_Directories) String() string {
 func (*PartitionChange_Directories) ProtoMessage() {}
 
 func (x *PartitionChange_Directories) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[37]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3531,7 +3592,7 @@ type Config_Entry struct {
 
 func (x *Config_Entry) Reset() {
 	*x = Config_Entry{}
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[38]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3543,7 +3604,7 @@ func (x *Config_Entry) String() string {
 func (*Config_Entry) ProtoMessage() {}
 
 func (x *Config_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[38]
+	mi := &file_chronik_metadata_v1_metadata_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3556,7 +3617,7 @@ func (x *Config_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config_Entry.ProtoReflect.Descriptor instead.
 func (*Config_Entry) Descriptor() ([]byte, []int) {
-	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{26, 0}
+	return file_chronik_metadata_v1_metadata_proto_rawDescGZIP(), []int{27, 0}
 }
 
 func (x *Config_Entry) GetName() string {
@@ -3582,7 +3643,7 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x15\n" +
 	"\x06now_ms\x18\x03 \x01(\x03R\x05nowMs\x125\n" +
-	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xf1\x12\n" +
+	"\arecords\x18\x04 \x03(\v2\x1b.chronik.metadata.v1.RecordR\arecords\"\xc4\x13\n" +
 	"\x06Record\x12K\n" +
 	"\x0ecluster_formed\x18\x01 \x01(\v2\".chronik.metadata.v1.ClusterFormedH\x00R\rclusterFormed\x12T\n" +
 	"\x11controller_active\x18\x02 \x01(\v2%.chronik.metadata.v1.ControllerActiveH\x00R\x10controllerActive\x12H\n" +
@@ -3621,7 +3682,8 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\x0emirror_removed\x18[ \x01(\v2\".chronik.metadata.v1.MirrorRemovedH\x00R\rmirrorRemoved\x12E\n" +
 	"\fmirror_topic\x18\\ \x01(\v2 .chronik.metadata.v1.MirrorTopicH\x00R\vmirrorTopic\x12Q\n" +
 	"\x10mirror_partition\x18] \x01(\v2$.chronik.metadata.v1.MirrorPartitionH\x00R\x0fmirrorPartition\x12M\n" +
-	"\x0fmirror_findings\x18^ \x01(\v2\".chronik.cluster.v1.MirrorFindingsH\x00R\x0emirrorFindings\x12H\n" +
+	"\x0fmirror_findings\x18^ \x01(\v2\".chronik.cluster.v1.MirrorFindingsH\x00R\x0emirrorFindings\x12Q\n" +
+	"\x10compaction_ended\x18_ \x01(\v2$.chronik.metadata.v1.CompactionEndedH\x00R\x0fcompactionEnded\x12H\n" +
 	"\rretired_topic\x18< \x01(\v2!.chronik.metadata.v1.RetiredTopicH\x00R\fretiredTopicB\x06\n" +
 	"\x04kind\"\x87\x01\n" +
 	"\rClusterFormed\x12\x1d\n" +
@@ -3789,7 +3851,9 @@ const file_chronik_metadata_v1_metadata_proto_rawDesc = "" +
 	"\n" +
 	"_restoring\"#\n" +
 	"\rMirrorRemoved\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"_\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\",\n" +
+	"\x0fCompactionEnded\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\"_\n" +
 	"\vMirrorTopic\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x125\n" +
 	"\x05state\x18\x02 \x01(\v2\x1f.chronik.cluster.v1.MirrorTopicR\x05state\"}\n" +
@@ -3881,7 +3945,7 @@ func file_chronik_metadata_v1_metadata_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_metadata_v1_metadata_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_chronik_metadata_v1_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(Recovery)(0),                       // 0: chronik.metadata.v1.Recovery
 	(ConfigType)(0),                     // 1: chronik.metadata.v1.ConfigType
@@ -3908,45 +3972,46 @@ var file_chronik_metadata_v1_metadata_proto_goTypes = []any{
 	(*Restore)(nil),                     // 22: chronik.metadata.v1.Restore
 	(*PartitionChange)(nil),             // 23: chronik.metadata.v1.PartitionChange
 	(*MirrorRemoved)(nil),               // 24: chronik.metadata.v1.MirrorRemoved
-	(*MirrorTopic)(nil),                 // 25: chronik.metadata.v1.MirrorTopic
-	(*MirrorPartition)(nil),             // 26: chronik.metadata.v1.MirrorPartition
-	(*Tier)(nil),                        // 27: chronik.metadata.v1.Tier
-	(*TierRemoved)(nil),                 // 28: chronik.metadata.v1.TierRemoved
-	(*StoreOwner)(nil),                  // 29: chronik.metadata.v1.StoreOwner
-	(*Config)(nil),                      // 30: chronik.metadata.v1.Config
-	(*ClientQuota)(nil),                 // 31: chronik.metadata.v1.ClientQuota
-	(*MirrorOwner)(nil),                 // 32: chronik.metadata.v1.MirrorOwner
-	(*ScramCredential)(nil),             // 33: chronik.metadata.v1.ScramCredential
-	(*LoginSecret)(nil),                 // 34: chronik.metadata.v1.LoginSecret
-	(*ProducerIds)(nil),                 // 35: chronik.metadata.v1.ProducerIds
-	(*CommandResult)(nil),               // 36: chronik.metadata.v1.CommandResult
-	(*KafkaOrigin_Broker)(nil),          // 37: chronik.metadata.v1.KafkaOrigin.Broker
-	(*RestoreOrigin_Lowered)(nil),       // 38: chronik.metadata.v1.RestoreOrigin.Lowered
-	(*RestoreOrigin_Ends)(nil),          // 39: chronik.metadata.v1.RestoreOrigin.Ends
-	(*PartitionChange_Nodes)(nil),       // 40: chronik.metadata.v1.PartitionChange.Nodes
-	(*PartitionChange_Directories)(nil), // 41: chronik.metadata.v1.PartitionChange.Directories
-	(*Config_Entry)(nil),                // 42: chronik.metadata.v1.Config.Entry
-	(*v1.Acl)(nil),                      // 43: chronik.cluster.v1.Acl
-	(*v1.BackupState)(nil),              // 44: chronik.cluster.v1.BackupState
-	(*v1.Mirror)(nil),                   // 45: chronik.cluster.v1.Mirror
-	(*v1.MirrorFindings)(nil),           // 46: chronik.cluster.v1.MirrorFindings
-	(*v1.Founder)(nil),                  // 47: chronik.cluster.v1.Founder
-	(*v1.Listener)(nil),                 // 48: chronik.cluster.v1.Listener
-	(*v1.FeatureRange)(nil),             // 49: chronik.cluster.v1.FeatureRange
-	(v1.Storage)(0),                     // 50: chronik.cluster.v1.Storage
-	(v1.Roles)(0),                       // 51: chronik.cluster.v1.Roles
-	(*v1.DirectoryState)(nil),           // 52: chronik.cluster.v1.DirectoryState
-	(v1.AdminState)(0),                  // 53: chronik.cluster.v1.AdminState
-	(*v1.KafkaPosition)(nil),            // 54: chronik.cluster.v1.KafkaPosition
-	(*v1.BackupPoint)(nil),              // 55: chronik.cluster.v1.BackupPoint
-	(*v1.MirrorTopic)(nil),              // 56: chronik.cluster.v1.MirrorTopic
-	(*v1.MirrorPartition)(nil),          // 57: chronik.cluster.v1.MirrorPartition
-	(*v1.TierPointer)(nil),              // 58: chronik.cluster.v1.TierPointer
-	(*v1.QuotaEntity)(nil),              // 59: chronik.cluster.v1.QuotaEntity
-	(*v1.QuotaValue)(nil),               // 60: chronik.cluster.v1.QuotaValue
-	(*v1.MirrorEntry)(nil),              // 61: chronik.cluster.v1.MirrorEntry
-	(*v1.RequestId)(nil),                // 62: chronik.cluster.v1.RequestId
-	(*v1.Answer)(nil),                   // 63: chronik.cluster.v1.Answer
+	(*CompactionEnded)(nil),             // 25: chronik.metadata.v1.CompactionEnded
+	(*MirrorTopic)(nil),                 // 26: chronik.metadata.v1.MirrorTopic
+	(*MirrorPartition)(nil),             // 27: chronik.metadata.v1.MirrorPartition
+	(*Tier)(nil),                        // 28: chronik.metadata.v1.Tier
+	(*TierRemoved)(nil),                 // 29: chronik.metadata.v1.TierRemoved
+	(*StoreOwner)(nil),                  // 30: chronik.metadata.v1.StoreOwner
+	(*Config)(nil),                      // 31: chronik.metadata.v1.Config
+	(*ClientQuota)(nil),                 // 32: chronik.metadata.v1.ClientQuota
+	(*MirrorOwner)(nil),                 // 33: chronik.metadata.v1.MirrorOwner
+	(*ScramCredential)(nil),             // 34: chronik.metadata.v1.ScramCredential
+	(*LoginSecret)(nil),                 // 35: chronik.metadata.v1.LoginSecret
+	(*ProducerIds)(nil),                 // 36: chronik.metadata.v1.ProducerIds
+	(*CommandResult)(nil),               // 37: chronik.metadata.v1.CommandResult
+	(*KafkaOrigin_Broker)(nil),          // 38: chronik.metadata.v1.KafkaOrigin.Broker
+	(*RestoreOrigin_Lowered)(nil),       // 39: chronik.metadata.v1.RestoreOrigin.Lowered
+	(*RestoreOrigin_Ends)(nil),          // 40: chronik.metadata.v1.RestoreOrigin.Ends
+	(*PartitionChange_Nodes)(nil),       // 41: chronik.metadata.v1.PartitionChange.Nodes
+	(*PartitionChange_Directories)(nil), // 42: chronik.metadata.v1.PartitionChange.Directories
+	(*Config_Entry)(nil),                // 43: chronik.metadata.v1.Config.Entry
+	(*v1.Acl)(nil),                      // 44: chronik.cluster.v1.Acl
+	(*v1.BackupState)(nil),              // 45: chronik.cluster.v1.BackupState
+	(*v1.Mirror)(nil),                   // 46: chronik.cluster.v1.Mirror
+	(*v1.MirrorFindings)(nil),           // 47: chronik.cluster.v1.MirrorFindings
+	(*v1.Founder)(nil),                  // 48: chronik.cluster.v1.Founder
+	(*v1.Listener)(nil),                 // 49: chronik.cluster.v1.Listener
+	(*v1.FeatureRange)(nil),             // 50: chronik.cluster.v1.FeatureRange
+	(v1.Storage)(0),                     // 51: chronik.cluster.v1.Storage
+	(v1.Roles)(0),                       // 52: chronik.cluster.v1.Roles
+	(*v1.DirectoryState)(nil),           // 53: chronik.cluster.v1.DirectoryState
+	(v1.AdminState)(0),                  // 54: chronik.cluster.v1.AdminState
+	(*v1.KafkaPosition)(nil),            // 55: chronik.cluster.v1.KafkaPosition
+	(*v1.BackupPoint)(nil),              // 56: chronik.cluster.v1.BackupPoint
+	(*v1.MirrorTopic)(nil),              // 57: chronik.cluster.v1.MirrorTopic
+	(*v1.MirrorPartition)(nil),          // 58: chronik.cluster.v1.MirrorPartition
+	(*v1.TierPointer)(nil),              // 59: chronik.cluster.v1.TierPointer
+	(*v1.QuotaEntity)(nil),              // 60: chronik.cluster.v1.QuotaEntity
+	(*v1.QuotaValue)(nil),               // 61: chronik.cluster.v1.QuotaValue
+	(*v1.MirrorEntry)(nil),              // 62: chronik.cluster.v1.MirrorEntry
+	(*v1.RequestId)(nil),                // 63: chronik.cluster.v1.RequestId
+	(*v1.Answer)(nil),                   // 64: chronik.cluster.v1.Answer
 }
 var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	5,  // 0: chronik.metadata.v1.Envelope.records:type_name -> chronik.metadata.v1.Record
@@ -3966,67 +4031,68 @@ var file_chronik_metadata_v1_metadata_proto_depIdxs = []int32{
 	20, // 14: chronik.metadata.v1.Record.partition:type_name -> chronik.metadata.v1.Partition
 	23, // 15: chronik.metadata.v1.Record.partition_change:type_name -> chronik.metadata.v1.PartitionChange
 	22, // 16: chronik.metadata.v1.Record.restore:type_name -> chronik.metadata.v1.Restore
-	30, // 17: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
-	31, // 18: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
-	33, // 19: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
-	34, // 20: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
-	43, // 21: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
-	43, // 22: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
-	32, // 23: chronik.metadata.v1.Record.mirror_owner:type_name -> chronik.metadata.v1.MirrorOwner
-	35, // 24: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
-	36, // 25: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
-	27, // 26: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
-	28, // 27: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
-	29, // 28: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
-	44, // 29: chronik.metadata.v1.Record.backup:type_name -> chronik.cluster.v1.BackupState
-	45, // 30: chronik.metadata.v1.Record.mirror:type_name -> chronik.cluster.v1.Mirror
+	31, // 17: chronik.metadata.v1.Record.config:type_name -> chronik.metadata.v1.Config
+	32, // 18: chronik.metadata.v1.Record.client_quota:type_name -> chronik.metadata.v1.ClientQuota
+	34, // 19: chronik.metadata.v1.Record.scram_credential:type_name -> chronik.metadata.v1.ScramCredential
+	35, // 20: chronik.metadata.v1.Record.login_secret:type_name -> chronik.metadata.v1.LoginSecret
+	44, // 21: chronik.metadata.v1.Record.acl:type_name -> chronik.cluster.v1.Acl
+	44, // 22: chronik.metadata.v1.Record.acl_removed:type_name -> chronik.cluster.v1.Acl
+	33, // 23: chronik.metadata.v1.Record.mirror_owner:type_name -> chronik.metadata.v1.MirrorOwner
+	36, // 24: chronik.metadata.v1.Record.producer_ids:type_name -> chronik.metadata.v1.ProducerIds
+	37, // 25: chronik.metadata.v1.Record.command_result:type_name -> chronik.metadata.v1.CommandResult
+	28, // 26: chronik.metadata.v1.Record.tier:type_name -> chronik.metadata.v1.Tier
+	29, // 27: chronik.metadata.v1.Record.tier_removed:type_name -> chronik.metadata.v1.TierRemoved
+	30, // 28: chronik.metadata.v1.Record.store_owner:type_name -> chronik.metadata.v1.StoreOwner
+	45, // 29: chronik.metadata.v1.Record.backup:type_name -> chronik.cluster.v1.BackupState
+	46, // 30: chronik.metadata.v1.Record.mirror:type_name -> chronik.cluster.v1.Mirror
 	24, // 31: chronik.metadata.v1.Record.mirror_removed:type_name -> chronik.metadata.v1.MirrorRemoved
-	25, // 32: chronik.metadata.v1.Record.mirror_topic:type_name -> chronik.metadata.v1.MirrorTopic
-	26, // 33: chronik.metadata.v1.Record.mirror_partition:type_name -> chronik.metadata.v1.MirrorPartition
-	46, // 34: chronik.metadata.v1.Record.mirror_findings:type_name -> chronik.cluster.v1.MirrorFindings
-	19, // 35: chronik.metadata.v1.Record.retired_topic:type_name -> chronik.metadata.v1.RetiredTopic
-	47, // 36: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
-	48, // 37: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
-	49, // 38: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
-	50, // 39: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
-	51, // 40: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
-	52, // 41: chronik.metadata.v1.Broker.impaired:type_name -> chronik.cluster.v1.DirectoryState
-	50, // 42: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
-	53, // 43: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
-	54, // 44: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
-	8,  // 45: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
-	37, // 46: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
-	38, // 47: chronik.metadata.v1.RestoreOrigin.lowered:type_name -> chronik.metadata.v1.RestoreOrigin.Lowered
-	39, // 48: chronik.metadata.v1.RestoreOrigin.ends:type_name -> chronik.metadata.v1.RestoreOrigin.Ends
-	0,  // 49: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
-	21, // 50: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
-	55, // 51: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
-	40, // 52: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	41, // 53: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
-	40, // 54: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	40, // 55: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	0,  // 56: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
-	40, // 57: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	40, // 58: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	40, // 59: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
-	21, // 60: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
-	56, // 61: chronik.metadata.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorTopic
-	57, // 62: chronik.metadata.v1.MirrorPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
-	58, // 63: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
-	1,  // 64: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
-	42, // 65: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
-	59, // 66: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
-	60, // 67: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
-	61, // 68: chronik.metadata.v1.MirrorOwner.entry:type_name -> chronik.cluster.v1.MirrorEntry
-	3,  // 69: chronik.metadata.v1.MirrorOwner.claim:type_name -> chronik.metadata.v1.MirrorOwner.Claim
-	2,  // 70: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
-	62, // 71: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
-	63, // 72: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
-	73, // [73:73] is the sub-list for method output_type
-	73, // [73:73] is the sub-list for method input_type
-	73, // [73:73] is the sub-list for extension type_name
-	73, // [73:73] is the sub-list for extension extendee
-	0,  // [0:73] is the sub-list for field type_name
+	26, // 32: chronik.metadata.v1.Record.mirror_topic:type_name -> chronik.metadata.v1.MirrorTopic
+	27, // 33: chronik.metadata.v1.Record.mirror_partition:type_name -> chronik.metadata.v1.MirrorPartition
+	47, // 34: chronik.metadata.v1.Record.mirror_findings:type_name -> chronik.cluster.v1.MirrorFindings
+	25, // 35: chronik.metadata.v1.Record.compaction_ended:type_name -> chronik.metadata.v1.CompactionEnded
+	19, // 36: chronik.metadata.v1.Record.retired_topic:type_name -> chronik.metadata.v1.RetiredTopic
+	48, // 37: chronik.metadata.v1.ClusterFormed.founders:type_name -> chronik.cluster.v1.Founder
+	49, // 38: chronik.metadata.v1.Broker.listeners:type_name -> chronik.cluster.v1.Listener
+	50, // 39: chronik.metadata.v1.Broker.features:type_name -> chronik.cluster.v1.FeatureRange
+	51, // 40: chronik.metadata.v1.Broker.storage:type_name -> chronik.cluster.v1.Storage
+	52, // 41: chronik.metadata.v1.Broker.roles:type_name -> chronik.cluster.v1.Roles
+	53, // 42: chronik.metadata.v1.Broker.impaired:type_name -> chronik.cluster.v1.DirectoryState
+	51, // 43: chronik.metadata.v1.BrokerChange.storage:type_name -> chronik.cluster.v1.Storage
+	54, // 44: chronik.metadata.v1.NodeStateChange.state:type_name -> chronik.cluster.v1.AdminState
+	55, // 45: chronik.metadata.v1.KafkaOrigin.metadata_end:type_name -> chronik.cluster.v1.KafkaPosition
+	8,  // 46: chronik.metadata.v1.KafkaOrigin.features:type_name -> chronik.metadata.v1.FeatureLevel
+	38, // 47: chronik.metadata.v1.KafkaOrigin.brokers:type_name -> chronik.metadata.v1.KafkaOrigin.Broker
+	39, // 48: chronik.metadata.v1.RestoreOrigin.lowered:type_name -> chronik.metadata.v1.RestoreOrigin.Lowered
+	40, // 49: chronik.metadata.v1.RestoreOrigin.ends:type_name -> chronik.metadata.v1.RestoreOrigin.Ends
+	0,  // 50: chronik.metadata.v1.Partition.recovery:type_name -> chronik.metadata.v1.Recovery
+	21, // 51: chronik.metadata.v1.Partition.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	56, // 52: chronik.metadata.v1.Restore.point:type_name -> chronik.cluster.v1.BackupPoint
+	41, // 53: chronik.metadata.v1.PartitionChange.replicas:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	42, // 54: chronik.metadata.v1.PartitionChange.directories:type_name -> chronik.metadata.v1.PartitionChange.Directories
+	41, // 55: chronik.metadata.v1.PartitionChange.isr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	41, // 56: chronik.metadata.v1.PartitionChange.last_known_elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	0,  // 57: chronik.metadata.v1.PartitionChange.recovery:type_name -> chronik.metadata.v1.Recovery
+	41, // 58: chronik.metadata.v1.PartitionChange.elr:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	41, // 59: chronik.metadata.v1.PartitionChange.adding:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	41, // 60: chronik.metadata.v1.PartitionChange.removing:type_name -> chronik.metadata.v1.PartitionChange.Nodes
+	21, // 61: chronik.metadata.v1.PartitionChange.barrier:type_name -> chronik.metadata.v1.ProducerBarrier
+	57, // 62: chronik.metadata.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorTopic
+	58, // 63: chronik.metadata.v1.MirrorPartition.state:type_name -> chronik.cluster.v1.MirrorPartition
+	59, // 64: chronik.metadata.v1.Tier.pointer:type_name -> chronik.cluster.v1.TierPointer
+	1,  // 65: chronik.metadata.v1.Config.type:type_name -> chronik.metadata.v1.ConfigType
+	43, // 66: chronik.metadata.v1.Config.entries:type_name -> chronik.metadata.v1.Config.Entry
+	60, // 67: chronik.metadata.v1.ClientQuota.entity:type_name -> chronik.cluster.v1.QuotaEntity
+	61, // 68: chronik.metadata.v1.ClientQuota.values:type_name -> chronik.cluster.v1.QuotaValue
+	62, // 69: chronik.metadata.v1.MirrorOwner.entry:type_name -> chronik.cluster.v1.MirrorEntry
+	3,  // 70: chronik.metadata.v1.MirrorOwner.claim:type_name -> chronik.metadata.v1.MirrorOwner.Claim
+	2,  // 71: chronik.metadata.v1.ScramCredential.mechanism:type_name -> chronik.metadata.v1.ScramMechanism
+	63, // 72: chronik.metadata.v1.CommandResult.request_id:type_name -> chronik.cluster.v1.RequestId
+	64, // 73: chronik.metadata.v1.CommandResult.answer:type_name -> chronik.cluster.v1.Answer
+	74, // [74:74] is the sub-list for method output_type
+	74, // [74:74] is the sub-list for method input_type
+	74, // [74:74] is the sub-list for extension type_name
+	74, // [74:74] is the sub-list for extension extendee
+	0,  // [0:74] is the sub-list for field type_name
 }
 
 func init() { file_chronik_metadata_v1_metadata_proto_init() }
@@ -4069,18 +4135,19 @@ func file_chronik_metadata_v1_metadata_proto_init() {
 		(*Record_MirrorTopic)(nil),
 		(*Record_MirrorPartition)(nil),
 		(*Record_MirrorFindings)(nil),
+		(*Record_CompactionEnded)(nil),
 		(*Record_RetiredTopic)(nil),
 	}
 	file_chronik_metadata_v1_metadata_proto_msgTypes[6].OneofWrappers = []any{}
 	file_chronik_metadata_v1_metadata_proto_msgTypes[19].OneofWrappers = []any{}
-	file_chronik_metadata_v1_metadata_proto_msgTypes[38].OneofWrappers = []any{}
+	file_chronik_metadata_v1_metadata_proto_msgTypes[39].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_metadata_v1_metadata_proto_rawDesc), len(file_chronik_metadata_v1_metadata_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   39,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1072,7 +1072,7 @@ type FormerlyCompactedResponse_Log struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Topic     string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// The offset up to which compaction has worked on the log, or 0 if only its gaps suggest a compaction.
+	// The offset up to which compaction has worked on the log, or 0 if that is unknown.
 	Reach         int64 `protobuf:"varint,3,opt,name=reach,proto3" json:"reach,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
@@ -72,4 +74,22 @@ func (c *cluster) moveToOtherNode(topic string) {
 	c.Must(err)
 	c.Must(moved.Error())
 	c.AwaitImage("the move", func(img *metadata.Image) bool { return slices.Equal(img.TopicByName(topic).Partitions[0].Replicas, to) })
+}
+
+func TestAFailbackKeepsALogThatStartsInsideABatch(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{Nodes: 2}, testcluster.Options{})
+		a.CreateTopic("t", 1, 1)
+		a.ProduceWith(a.NewClient(kgo.ProducerLinger(time.Second)), "t", 0, "deleted", "kept")
+		a.Must(a.deleteBefore("t", 1))
+		a.moveToOtherNode("t")
+		b.mirrorAll()
+		awaitSameOffsets(a, b, "t")
+		b.failOver("t")
+		plan, err := a.reverse(false)
+		a.Must(err)
+		if got := plan.GetTopics()[0].GetFormerlyCompacted(); len(got) > 0 {
+			t.Errorf("the preview empties the partitions %v, want none", got)
+		}
+	})
 }
