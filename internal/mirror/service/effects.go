@@ -367,8 +367,8 @@ func (s *Service) addFormerlyCompacted(ctx context.Context, img *metadata.Image,
 			if p == nil || p.Leader != node {
 				continue
 			}
-			// Uploaded history may be large, so only a compaction beyond the point drops it.
-			if !t.Tiered() || p.Tier().Empty() || log.GetReach() > shown.GetPoints()[p.Index].GetOffset() {
+			// Uploaded history may be large. It is dropped only if compaction has used records that the truncation discards or may abort.
+			if !t.Tiered() || p.Tier().Empty() || log.GetReach() > shown.GetTransactionStarts()[p.Index] {
 				shown.FormerlyCompacted = append(shown.FormerlyCompacted, p.Index)
 			}
 		}

@@ -76,6 +76,40 @@ func (c *cluster) moveToOtherNode(topic string) {
 	c.AwaitImage("the move", func(img *metadata.Image) bool { return slices.Equal(img.TopicByName(topic).Partitions[0].Replicas, to) })
 }
 
+func TestAFailbackRestoresWhatAnAbortedTransactionReplacedInATieredLog(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		store := storetest.NewMem()
+		options := withTiering(store, 1, 0)
+		options.Properties["log.cleaner.backoff.ms"] = "200"
+		a, b := startPair(t, options, withTiering(store, 1, 0))
+		a.CreateTopic("t", 1, 1, "segment.ms=500", "min.cleanable.dirty.ratio=0")
+		a.Produce("t", 0, "first", "replaced")
+		open := a.beginTransaction("open", "t", "replaced")
+		b.mirrorAll()
+		awaitSameOffsets(a, b, "t")
+		b.failOver("t")
+		time.Sleep(time.Second) // the marker starts a segment, so compaction ends at the point
+		a.Must(open.EndTransaction(a.Ctx, kgo.TryCommit))
+		a.setTopic("t", "segment.ms", "600000000")
+		a.setTopic("t", "cleanup.policy", "compact")
+		a.Await("the compaction", func() bool { return a.Node(1).Node().Replicas().Directories().Log("t", 0).CleanPoint() == 3 })
+		a.setTopic("t", "cleanup.policy", "delete")
+		a.setTopic("t", "remote.storage.enable", "true")
+		a.setTopic("t", "local.retention.bytes", "0")
+		a.awaitEvicted("t", 3)
+
+		plan, err := a.reverse(false)
+		a.Must(err)
+		if got := plan.GetTopics()[0].GetFormerlyCompacted(); !slices.Equal(got, []int32{0}) {
+			t.Errorf("the preview empties the partitions %v, want partition 0", got)
+		}
+		_, err = a.reverse(true)
+		a.Must(err)
+		awaitSameOffsets(b, a, "t")
+		a.wantCommittedKeys("t", "first", "replaced")
+	})
+}
+
 func TestAFailbackKeepsALogThatStartsInsideABatch(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		a, b := startPair(t, testcluster.Options{Nodes: 2}, testcluster.Options{})
