@@ -16,13 +16,16 @@ func (p *pass) findLossesHere(ctx context.Context) {
 	for _, t := range topics {
 		l := p.lateWrites[t.ID]
 		var ends map[int]int64
-		if !l.failedBack && !p.copiesAgain(t) {
+		if !p.copiesAgain(t) {
 			ends = updatedEnds(l.localEnds, cuts[t.ID])
 		}
 		if maps.Equal(ends, l.localEnds) {
 			continue
 		}
 		change := lostOffsets(t, ends) - lostOffsets(t, l.localEnds)
+		if l.failedBack { // the source has discarded those records
+			change = 0
+		}
 		l.localEnds, l.offsets = ends, max(0, l.offsets+change)
 		p.lateWrites[t.ID] = l
 		if change > 0 {
