@@ -122,15 +122,16 @@ func (m *Manager) unmeasured() (ids [][]byte) {
 }
 
 // MirrorRoom returns the free bytes that mirrored topics may use on all disks, and on the one with the most. Both are nil if that
-// is unknown.
-func (m *Manager) MirrorRoom() (room, largest *int64) {
+// is unknown. excess is how much the disks that are beyond the limit must free to reach it.
+func (m *Manager) MirrorRoom() (room, largest *int64, excess int64) {
 	for _, d := range m.volumes() {
 		if own := d.space.copyRoom.Load(); own != nil && !d.cordoned {
-			room = new(*cmp.Or(room, new(int64)) + *own)
-			largest = new(max(*cmp.Or(largest, own), *own))
+			room = new(*cmp.Or(room, new(int64)) + max(*own, 0))
+			largest = new(max(*cmp.Or(largest, own), *own, 0))
+			excess += max(-*own, 0)
 		}
 	}
-	return room, largest
+	return room, largest, excess
 }
 
 // Status describes a data directory.

@@ -35,7 +35,7 @@ type space struct {
 	noInodes atomic.Bool
 	linked   atomic.Bool           // imported at the last check, so that err does not access the disk
 	released bool                  // the reserve was released at the last check
-	copyRoom atomic.Pointer[int64] // the free bytes that mirrored topics may use; nil if unknown
+	copyRoom atomic.Pointer[int64] // the free bytes that mirrored topics may use, negative beyond their limit; nil if unknown
 	lacking  bool                  // there was too little at the last check
 	loggedAt time.Time             // when that was last logged
 
@@ -172,9 +172,10 @@ func (d *space) checkCopies(total, free int64) {
 		reserve = min(total/10, 10<<30)
 	}
 	// A disk that lacks space rejects the copies whatever their reserve is. A full one has released its own reserve, which counts as free.
-	room := max(free-max(reserve, int64(storage.LowSpace(uint64(total)))), 0)
+	limit := max(reserve, int64(storage.LowSpace(uint64(total))))
+	room := free - limit
 	if d.reserve.Full() {
-		room = 0
+		room = -limit
 	}
 	d.copyRoom.Store(&room)
 	d.limitCopies(free, reserve)

@@ -104,20 +104,37 @@ func dependentPartitions(img *metadata.Image, node int32) (lagging, unreplicated
 // caughtUp returns the checks that pass if this node is ready and has rejoined its ISRs.
 func (n *Node) caughtUp() []adminhttp.Check {
 	return append(n.readiness(), n.clusterCheck("raft-leader"), n.imageCheck("replicas", func(img *metadata.Image) error {
-		if behind := replicasBehind(img, n.cfg.NodeID); behind > 0 {
+		if behind := n.replicasBehind(img); behind > 0 {
 			return fmt.Errorf("%d replicas of this node are not in sync yet", behind)
 		}
 		return nil
 	}))
 }
 
-// replicasBehind counts the replicas of a node that are outside the ISR. It omits those that a reassignment adds
-// or removes, which can take hours, and those without a leader to copy from.
-func replicasBehind(img *metadata.Image, node int32) (behind int) {
-	for _, p := range img.BrokerPartitions(node, metadata.RoleReplica) {
-		if p.Leader != metadata.NoLeader && !slices.Contains(p.ISR, node) && !slices.Contains(p.Adding, node) && !slices.Contains(p.Removing, node) {
+// replicasBehind counts the replicas of this node that are outside the ISR. It omits those that a reassignment adds
+// or removes, which can take hours, those without a leader to copy from, and paused copies.
+func (n *Node) replicasBehind(img *metadata.Image) (behind int) {
+	node := n.cfg.NodeID
+	for t, p := range img.BrokerPartitions(node, metadata.RoleReplica) {
+		reassigned := slices.Contains(p.Adding, node) || slices.Contains(p.Removing, node)
+		if p.Leader != metadata.NoLeader && !slices.Contains(p.ISR, node) && !reassigned && !n.copyIsPaused(t, p) {
 			behind++
 		}
 	}
 	return behind
+}
+
+// copyIsPaused reports whether a mirrored replica waits at the reserve of its disk. Equal disks reach it together, and a cluster
+// without a ready node would be unreachable for the clients of its other topics too.
+func (n *Node) copyIsPaused(t *metadata.Topic, p *metadata.Partition) bool {
+	r, err := n.replicas.ByID(t.ID, p.Index)
+	if err != nil {
+		return false
+	}
+	log := r.LocalLog()
+	if log == nil {
+		return false
+	}
+	mirrored, _ := log.Mirrored()
+	return mirrored && log.Directory().CopyRoom() <= 0
 }

@@ -62,10 +62,10 @@ func (s *Service) probe(ctx context.Context, req *adminv1.ProbeSourceRequest) *a
 		return &adminv1.ProbeSourceResponse{Error: metadata.Clip(cause)}
 	}
 	resp := &adminv1.ProbeSourceResponse{ClusterId: metadata.Clip(id)}
-	resp.RoomBytes, resp.LargestRoomBytes = s.o.Room()
+	resp.RoomBytes, resp.LargestRoomBytes, resp.ExcessBytes = s.o.Room()
 	for _, log := range req.GetLogs() {
 		if len(log.GetTopicId()) == len(metadata.ID{}) {
-			resp.LogBytes += s.o.LogBytes(metadata.ID(log.GetTopicId()), log.GetPartition())
+			resp.LogBytes += s.o.LogBytes(metadata.ID(log.GetTopicId()), log.GetPartition(), log.GetFromOffset())
 		}
 	}
 	return resp

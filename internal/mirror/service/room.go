@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -32,6 +33,22 @@ func (s *Service) emptiedLogs(img *metadata.Image, topics []*adminv1.ReverseMirr
 	return logs
 }
 
+// discardedParts returns the parts of all logs that a failback or an undo frees.
+func (s *Service) discardedParts(img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) (parts []*adminv1.ProbeSourceRequest_Log) {
+	for _, shown := range topics {
+		t := img.TopicByName(shown.GetName())
+		compacted := s.compacted(t)
+		for i, point := range shown.GetPoints() {
+			part := &adminv1.ProbeSourceRequest_Log{TopicId: t.ID[:], Partition: int32(i)}
+			if !compacted && !slices.Contains(shown.GetFormerlyCompacted(), part.Partition) {
+				part.FromOffset = point.GetOffset()
+			}
+			parts = append(parts, part)
+		}
+	}
+	return parts
+}
+
 // addNodesWithoutRoom finds the nodes that would empty logs, and then pause at the reserve of their disks before they have
 // copied them again. Followers count too, because consumers cannot read a copy that too few replicas have.
 // The command reports the nodes that are down.
@@ -43,12 +60,8 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer cancel()
-	measured := make([]*adminv1.ProbeSourceRequest_Log, len(logs))
-	for i, l := range logs {
-		measured[i] = &adminv1.ProbeSourceRequest_Log{TopicId: l.topic.ID[:], Partition: l.partition.Index}
-	}
-	nodes, results, _ := s.probeNodes(ctx, img, plan.GetMirror().GetName(), measured...)
-	// A mirror needs no permission to read the sizes. Without them, only the nodes that are already at the reserve count.
+	nodes, results, _ := s.probeNodes(ctx, img, plan.GetMirror().GetName(), s.discardedParts(img, plan.GetTopics())...)
+	// A mirror needs no permission to read the sizes. Without them, only the nodes that stay at the reserve count.
 	sizes, _ := localSizes(ctx, kadm.NewClient(client.Client))
 	needs := map[int32]int64{}
 	for _, l := range logs {
@@ -63,7 +76,7 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 		case !affected:
 		case r.GetError() != "":
 			return invalidf("node %d must copy compacted logs again, but cannot read the source of mirror %s: %s", node, plan.GetMirror().GetName(), r.GetError())
-		case r.RoomBytes != nil && (r.GetRoomBytes() == 0 || need > r.GetRoomBytes()+r.GetLogBytes()):
+		case r.RoomBytes != nil && need >= cmp.Or(r.GetRoomBytes(), -r.GetExcessBytes())+r.GetLogBytes():
 			addNodeWithoutRoom(logs, node)
 		}
 	}

@@ -1,6 +1,7 @@
 package mirror_test
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
+	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -361,5 +363,48 @@ func TestAFullDiskHasNoRoomForAnUndoWithoutAReserve(t *testing.T) {
 			plan, err := dst.undo(false)
 			return err == nil && len(plan.GetTopics()[0].GetNodesWithoutRoom()) == 1
 		})
+	})
+}
+
+func TestAnUndoCountsTheSpaceThatADrillFrees(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		const capacity = 32 << 20
+		o := testcluster.Options{Capacity: capacity, Properties: map[string]string{"mirror.disk.reserve.bytes": fmt.Sprint(capacity / 2)}}
+		src, dst := startPair(t, testcluster.Options{}, o)
+		src.CreateTopic("compacted", 1, -1, "cleanup.policy=compact")
+		src.CreateTopic("plain", 1, -1)
+		src.produceBulk("compacted", 0, 1)
+		dst.mirrorAll()
+		awaitSameOffsets(src, dst, "compacted")
+		awaitSameOffsets(src, dst, "plain")
+		dst.failOver("compacted", "plain")
+		dst.produceBulk("plain", 0, capacity/2/bulkSize+8)
+		time.Sleep(15 * time.Second)
+		plan, err := dst.undo(false)
+		dst.Must(err)
+		for _, topic := range plan.GetTopics() {
+			if nodes := topic.GetNodesWithoutRoom(); len(nodes) > 0 {
+				t.Errorf("%s: the nodes %v have no room, although the undo frees half of the disk", topic.GetName(), nodes)
+			}
+		}
+	})
+}
+
+func TestAFollowerAtTheReserveOfItsDiskStaysReady(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		const capacity = 32 << 20
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3, Capacity: capacity})
+		src.CreateTopic("t", 1, -1)
+		src.Produce("t", 0, "first")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "t")
+		follower := dst.Node(dst.Image().TopicByName("t").Partitions[0].Leader%3 + 1)
+		resized, err := dst.Admin.AlterBrokerConfigs(dst.Ctx, []kadm.AlterConfig{{Name: "mirror.disk.reserve.bytes", Value: new(fmt.Sprint(capacity))}}, follower.ID)
+		dst.Must(err)
+		dst.Must(resized[0].Err)
+		time.Sleep(15 * time.Second)
+		src.Produce("t", 0, "second")
+		dst.AwaitImage("the smaller ISR", func(img *metadata.Image) bool { return len(img.TopicByName("t").Partitions[0].ISR) == 2 })
+		wait.For(t, "the probe", func() error { return follower.Node().CaughtUp(dst.Ctx) })
 	})
 }
