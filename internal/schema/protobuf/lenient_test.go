@@ -223,3 +223,16 @@ func TestAnInnerTypeOfAPublicImportHidesAnOuterType(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestAShadowedTypeResolvesInMethodsAndExtensions(t *testing.T) {
+	const proto2 = `syntax = "proto2"; `
+	base := input.Dependency{Name: "base.proto", Text: proto2 + "package common; message Base { extensions 100 to 200; }"}
+	for _, use := range []string{"service Orders { rpc Put(NAME) returns (NAME); }", "extend NAME { optional int32 x = 100; optional NAME y = 101; }"} {
+		text := func(name string) string {
+			return mustParse(t, proto2+`package shop.common; import "base.proto"; message Order {} `+strings.ReplaceAll(use, "NAME", name), base).Text()
+		}
+		if got, want := text("common.Base"), text(".common.Base"); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

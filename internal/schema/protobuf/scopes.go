@@ -11,17 +11,23 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// qualifyShadowedTypes resolves a field's type whose first part is also an inner type or package that lacks the rest. protoc fails
+// qualifyShadowedTypes resolves a type name whose first part is also an inner type or package that lacks the rest. protoc fails
 // there, but Confluent continues in the outer scopes, and Go's serializer prints such names.
 func qualifyShadowedTypes(file *descriptorpb.FileDescriptorProto, imports linker.Files) {
-	local, fields := map[protoreflect.FullName]bool{}, map[*descriptorpb.FieldDescriptorProto]protoreflect.FullName{}
+	local, uses := map[protoreflect.FullName]bool{}, map[*string]protoreflect.FullName{}
 	_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, part proto.Message) error {
+		var used []*string
 		switch part := part.(type) {
 		case *descriptorpb.DescriptorProto, *descriptorpb.EnumDescriptorProto:
 			local[name] = true
 		case *descriptorpb.FieldDescriptorProto:
-			if strings.Index(part.GetTypeName(), ".") > 0 {
-				fields[part] = name
+			used = []*string{part.TypeName, part.Extendee}
+		case *descriptorpb.MethodDescriptorProto:
+			used = []*string{part.InputType, part.OutputType}
+		}
+		for _, typeName := range used {
+			if typeName != nil && strings.Index(*typeName, ".") > 0 {
+				uses[typeName] = name
 			}
 		}
 		return nil // so the walk cannot fail
@@ -32,13 +38,13 @@ func qualifyShadowedTypes(file *descriptorpb.FileDescriptorProto, imports linker
 		_, err := visible.AsResolver().FindDescriptorByName(name)
 		return local[name] || err == nil
 	}
-	for f, scope := range fields {
-		first, _, _ := strings.Cut(f.GetTypeName(), ".")
+	for typeName, scope := range uses {
+		first, _, _ := strings.Cut(*typeName, ".")
 		for shadowed := false; scope != ""; {
 			scope = scope.Parent()
-			if name := scope.Append(protoreflect.Name(f.GetTypeName())); exists(name) {
+			if name := scope.Append(protoreflect.Name(*typeName)); exists(name) {
 				if shadowed {
-					f.TypeName = new("." + string(name))
+					*typeName = "." + string(name)
 				}
 				break
 			}
