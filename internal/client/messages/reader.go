@@ -213,6 +213,9 @@ func (r *Reader) fetchIsolated(ctx context.Context, partition int32, at int64, s
 	if err != nil {
 		return nil, 0, err
 	}
+	if err := r.checkOffsets(ctx, partition, at, resp); err != nil {
+		return nil, 0, err
+	}
 	parse := func(level kgo.IsolationLevel) (kgo.FetchPartition, int64) {
 		opts := kgo.ProcessFetchPartitionOpts{Offset: at, Topic: r.topic.Load().Topic, Partition: partition, IsolationLevel: level}
 		return kgo.ProcessFetchPartition(opts, resp, r.decompressor, nil)
