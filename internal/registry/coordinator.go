@@ -50,6 +50,8 @@ type Schemas struct {
 	idFloor     atomic.Int32
 	unannounced chan struct{} // has a token if the node's registration may lack the registry
 	unreserved  chan struct{} // has a token if the metadata may not have reserved the IDs of the published state
+
+	reserveUsed atomic.Int64 // the bytes that were written since the disk became full
 }
 
 type publishedSchemas struct {
@@ -236,9 +238,8 @@ func (s *Schemas) update(ctx context.Context, change state.Change) (wrote bool, 
 		return false, err
 	case absent:
 		return false, s.createFor(ctx, change)
-	case s.isDiskFull():
-		change = s.rejectRecords(change)
 	}
+	change = s.limitToSpace(change)
 	write := func(m *state.Machine, now coordinator.Now, done func(bool, error)) coordinator.Result {
 		return m.Update(now, change, done)
 	}
@@ -253,28 +254,6 @@ func (s *Schemas) update(ctx context.Context, change state.Change) (wrote bool, 
 		return false, state.Errorf(state.CodeTooLarge, "The change exceeds %d bytes; split it into smaller ones.", s.options.Topic.MaxEventBytes())
 	}
 	return wrote || errors.Is(err, coordinator.ErrTimedOut), err
-}
-
-// isDiskFull reports whether this node's replica is known to reject appends for lack of space.
-func (s *Schemas) isDiskFull() bool {
-	p, err := s.options.Replicas.ByName([]byte(state.Topic), 0)
-	if err != nil {
-		return false
-	}
-	log := p.LocalLog()
-	return log != nil && !log.HasRoomToFollow()
-}
-
-// rejectRecords keeps a change from the full disk. A failed append would unload the state, and interrupt all reads. The error is
-// temporary, because another replica may become the leader.
-func (s *Schemas) rejectRecords(change state.Change) state.Change {
-	return func(current *state.State, nowMillis int64) ([]coordinator.Record, error) {
-		records, err := change(current, nowMillis)
-		if err == nil && len(records) > 0 {
-			err = fmt.Errorf("the disk of node %d is full; delete topics, or add space", s.options.NodeID)
-		}
-		return records, err
-	}
 }
 
 // createFor creates the topic if a change of the empty registry has records. The request must then be sent to the leader.

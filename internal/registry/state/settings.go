@@ -192,7 +192,11 @@ func wrongMode(subject string, mode, needed Mode) error {
 	if subject == Global {
 		what = "The registry"
 	}
-	return Errorf(CodeNotPermitted, "%s is in mode %s, and the request requires mode %s.", what, mode, needed)
+	remedy := ""
+	if mode == Import {
+		remedy = " If 'chronik-server schema copy' was interrupted, repeat it."
+	}
+	return Errorf(CodeNotPermitted, "%s is in mode %s, and the request requires mode %s.%s", what, mode, needed, remedy)
 }
 
 // SetMode sets the mode of a subject. Without force, Import requires that no live version is affected, and deletes the

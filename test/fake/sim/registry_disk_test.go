@@ -31,7 +31,7 @@ func TestTheRegistryReportsAFullDiskAndKeepsServing(t *testing.T) {
 		}
 		fill(t, k, "big")
 		response := "200 "
-		for i := 0; i < 1000 && strings.HasPrefix(response, "200 "); i++ { // internal topics may use half of the reserve
+		for i := 0; i < 15 && strings.HasPrefix(response, "200 "); i++ { // the registry may use 256 KiB of the reserve
 			response = r.send(n, registerFixed(strconv.Itoa(i), strconv.Itoa(i)+strings.Repeat("x", 20_000)))
 		}
 		if !strings.Contains(response, "unavailable: the disk of node 1 is full;") {
