@@ -331,3 +331,24 @@ func TestANormalizingLookupComparesAnOrderOfReferencesThatSelectsAType(t *testin
 		"POST /subjects/order?normalize=true "+body(order, `"references":[`+outer+`,`+inner+`]`), 40403,
 	)
 }
+
+func TestNormalizationFindsBothOrdersOfReferencesThatSelectOnlyADefault(t *testing.T) {
+	money := func(currency string) string {
+		return `{"type":"record","name":"Money","fields":[{"name":"currency","type":"string","default":"` + currency + `"}]}`
+	}
+	const (
+		customer      = `{"type":"record","name":"Customer","fields":[{"name":"credit","type":"Money"}]}`
+		order         = `["Money","Customer"]`
+		direct, other = `{"name":"Money","subject":"eur","version":1}`, `{"name":"Customer","subject":"customer","version":1}`
+		sent, sorted  = `"references":[` + direct + `,` + other + `]`, `"references":[` + other + `,` + direct + `]`
+	)
+	script(t,
+		register("usd", money("USD")), `{"id":1}`,
+		register("eur", money("EUR")), `{"id":2}`,
+		register("customer", customer, `"references":[{"name":"Money","subject":"usd","version":1}]`), `{"id":3}`,
+		register("kept", order, sent), `{"id":4}`,
+		register("sorted", order, sorted), `{"id":5}`,
+		"POST /subjects/kept/versions?normalize=true "+body(order, sent), `{"id":4}`,
+		"POST /subjects/sorted/versions?normalize=true "+body(order, sent), `{"id":5}`,
+	)
+}

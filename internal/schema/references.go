@@ -144,25 +144,42 @@ func checkTotals(references, size int) error {
 	return nil
 }
 
-// SortingChangesMeaning reports whether an Avro schema decodes data differently once its references are sorted by name, as in
-// normalization. Their order selects between two versions of a type, and between types with the same simple name.
-func SortingChangesMeaning(text string, references []Reference, lookup Lookup) bool {
+// SortEffect is how an Avro schema changes once its references are sorted by name, as in normalization. Their order selects
+// between two versions of a type, and between types with the same simple name.
+type SortEffect int
+
+// The effects of sorting, in the order of their harm.
+const (
+	SortKeepsSchema SortEffect = iota
+	// SortChangesDetails means that all data decodes as before, but a default, a doc or a property differs.
+	SortChangesDetails
+	SortChangesEncoding
+)
+
+// EffectOfSorting compares an Avro schema with the same text and sorted references.
+func EffectOfSorting(text string, references []Reference, lookup Lookup) SortEffect {
 	byName := func(a, b Reference) int { return strings.Compare(a.Name, b.Name) }
 	if slices.IsSortedFunc(references, byName) {
-		return false
+		return SortKeepsSchema
 	}
-	meaning := func(references []Reference) (encoding, ambiguous string) {
+	type meaning struct{ identity, encoding, ambiguous string }
+	meaningOf := func(references []Reference) meaning {
 		dependencies, err := Resolve(references, lookup)
 		if err != nil {
-			return "", ""
+			return meaning{}
 		}
 		parsed, err := avro.ParseLax(text, dependencies)
 		if err != nil {
-			return "", ""
+			return meaning{}
 		}
-		return string(parsed.Encoding()), parsed.AmbiguousName()
+		return meaning{parsed.Identity(true), string(parsed.Encoding()), parsed.AmbiguousName()}
 	}
-	encoding, ambiguous := meaning(references)
-	sortedEncoding, sortedAmbiguous := meaning(slices.SortedStableFunc(slices.Values(references), byName))
-	return encoding != sortedEncoding || ambiguous != sortedAmbiguous
+	sent, sorted := meaningOf(references), meaningOf(slices.SortedStableFunc(slices.Values(references), byName))
+	switch {
+	case sent.encoding != sorted.encoding || sent.ambiguous != sorted.ambiguous:
+		return SortChangesEncoding
+	case sent.identity != sorted.identity:
+		return SortChangesDetails
+	}
+	return SortKeepsSchema
 }

@@ -19,16 +19,16 @@ func TestSortingReferencesCanChangeTheMeaning(t *testing.T) {
 	}
 	for _, c := range []struct {
 		names, subjects [2]string
-		want            bool
+		want            SortEffect
 	}{
-		{[2]string{"Money", "Customer"}, [2]string{"money1", "customer"}, false},
-		{[2]string{"Money", "Customer"}, [2]string{"documented", "customer"}, false},
-		{[2]string{"Money", "Customer"}, [2]string{"money2", "customer"}, true},
-		{[2]string{"shop.Price", "Price"}, [2]string{"node", "bare"}, true},
+		{[2]string{"Money", "Customer"}, [2]string{"money1", "customer"}, SortKeepsSchema},
+		{[2]string{"Money", "Customer"}, [2]string{"documented", "customer"}, SortChangesDetails},
+		{[2]string{"Money", "Customer"}, [2]string{"money2", "customer"}, SortChangesEncoding},
+		{[2]string{"shop.Price", "Price"}, [2]string{"node", "bare"}, SortChangesEncoding},
 	} {
 		references := []Reference{{Name: c.names[0], Subject: c.subjects[0], Version: 1}, {Name: c.names[1], Subject: c.subjects[1], Version: 1}}
-		if got := SortingChangesMeaning(`["`+c.names[0]+`","`+c.names[1]+`"]`, references, lookup); got != c.want {
-			t.Errorf("%v: got %t, want %t", c.subjects, got, c.want)
+		if got := EffectOfSorting(`["`+c.names[0]+`","`+c.names[1]+`"]`, references, lookup); got != c.want {
+			t.Errorf("%v: got %d, want %d", c.subjects, got, c.want)
 		}
 	}
 }

@@ -135,7 +135,7 @@ func (s *snapshot) normalize(v subjects.Entry) (_ subjects.Entry, ok bool) {
 		return v, false
 	}
 	v.Text = parsed.Normalized()
-	if schema.Type(v.Type) == schema.Avro && schema.SortingChangesMeaning(v.Text, v.References, s.lookup) {
+	if schema.Type(v.Type) == schema.Avro && schema.EffectOfSorting(v.Text, v.References, s.lookup) != schema.SortKeepsSchema {
 		return v, true
 	}
 	v.References = slices.SortedStableFunc(slices.Values(v.References), func(a, b subjects.Reference) int {

@@ -63,6 +63,8 @@ type candidate struct {
 	firstLevel     bool     // likewise
 	// normalized means that Text is in normal form, and that References are sorted unless their order selects a type.
 	normalized bool
+	// unsorted has the references as they were sent, if sorting has selected other details of a type. A copy keeps that order.
+	unsorted []Reference
 	// loose makes the candidate match every schema with its normal form.
 	loose bool
 	// equal makes an Avro or JSON candidate match the schemas that Confluent considers equal. For Avro, they have its identity.
@@ -141,7 +143,12 @@ func (c *candidate) parse(s *State, sub *Submission) error {
 	// An import ignores the setting, which may have been enabled after the source registered the schema.
 	if setting := s.Config(sub.Subject).Normalize; sub.Normalize || setting != nil && *setting && sub.ID == 0 {
 		c.normalized = true
-		c.References = s.normalReferences(c.Type, sub.Text, c.References)
+		switch effect := s.effectOfSorting(c.Type, sub.Text, c.References); {
+		case effect == schema.SortKeepsSchema:
+			c.References = sortedByName(c.References)
+		case effect == schema.SortChangesDetails && !sub.Copied: // as Confluent does; a copied ID must keep its defaults
+			c.unsorted, c.References = c.References, sortedByName(c.References)
+		}
 		if c.parsed, err = schema.Parse(c.Type, c.parsed.Normalized(), dependencies); err != nil {
 			return err
 		}
@@ -153,12 +160,19 @@ func (c *candidate) parse(s *State, sub *Submission) error {
 	return nil
 }
 
-// normalReferences sorts the references of a schema, unless their order selects an Avro type.
-func (s *State) normalReferences(t schema.Type, text string, references []Reference) []Reference {
-	if t == schema.Avro && schema.SortingChangesMeaning(text, convertReferences(references), s.lookupFor(nil)) {
-		return references
+func (s *State) effectOfSorting(t schema.Type, text string, references []Reference) schema.SortEffect {
+	if t != schema.Avro {
+		return schema.SortKeepsSchema
 	}
-	return sortedByName(references)
+	return schema.EffectOfSorting(text, convertReferences(references), s.lookupFor(nil))
+}
+
+// normalReferences sorts the references of a schema, unless their order selects another Avro encoding.
+func (s *State) normalReferences(stored *Schema) []Reference {
+	if s.effectOfSorting(stored.Type, stored.Text, stored.References) == schema.SortChangesEncoding {
+		return stored.References
+	}
+	return sortedByName(stored.References)
 }
 
 func sortedByName(references []Reference) []Reference {
@@ -243,6 +257,9 @@ func (s *State) find(ctx context.Context, versions []*Version, sub *Submission, 
 		if distinct := withDistinctReferences(candidates); distinct != nil {
 			return s.find(ctx, versions, sub, distinct...)
 		}
+		if unsorted := candidates[0].unsorted; unsorted != nil {
+			return s.find(ctx, versions, sub, withReferences(candidates, unsorted)...)
+		}
 	}
 	if v == nil || sub.Metadata != nil || !v.EmptyMetadata {
 		return v, err
@@ -263,15 +280,19 @@ func (s *State) find(ctx context.Context, versions []*Version, sub *Submission, 
 
 // withDistinctReferences returns normalized candidates without their repeated references, or nil if they have none. Go's
 // serializer sends the reference of a public import twice, and Confluent's normalization stores it once.
-func withDistinctReferences(candidates []*candidate) (all []*candidate) {
+func withDistinctReferences(candidates []*candidate) []*candidate {
 	references := slices.Compact(slices.Clone(candidates[0].References))
 	if len(references) == len(candidates[0].References) {
 		return nil
 	}
+	return withReferences(candidates, references)
+}
+
+func withReferences(candidates []*candidate, references []Reference) (all []*candidate) {
 	for _, c := range candidates {
-		distinct := *c
-		distinct.References = references
-		all = append(all, &distinct)
+		other := *c
+		other.References, other.unsorted = references, nil
+		all = append(all, &other)
 	}
 	return all
 }
@@ -417,7 +438,7 @@ func (s *State) sameSchema(c *candidate, stored *Schema) bool {
 	}
 	if c.loose && c.Type == stored.Type && slices.Equal(sortedByName(c.References), sortedByName(stored.References)) {
 		if !stored.Unparsed && !schema.MayBeEqual(c.Text, stored.Text) ||
-			!slices.Equal(c.References, s.normalReferences(stored.Type, stored.Text, stored.References)) {
+			!slices.Equal(c.References, s.normalReferences(stored)) {
 			return false
 		}
 		parsed, err := s.Parse(stored, nil)
