@@ -110,6 +110,7 @@ func (s *Schemas) Run(ctx context.Context) error {
 
 // OnImage implements metadata.Subscriber.
 func (s *Schemas) OnImage(img *metadata.Image, d *metadata.Delta) {
+	s.renewReserveShare(img)
 	if !img.HasRegistry() {
 		return // a topic with the registry's name belongs to a user
 	}

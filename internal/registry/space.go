@@ -4,7 +4,9 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/coordinator"
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/registry/state"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // reserveShare bounds the writes to a full disk. It admits the schemas of some producers, but a copy must not use up the reserve
@@ -33,5 +35,12 @@ func (s *Schemas) limitToSpace(change state.Change) state.Change {
 		}
 		s.reserveUsed.Add(int64(coordinator.Size(records)))
 		return records, nil
+	}
+}
+
+// renewReserveShare covers a disk that has had space again while no schema has changed.
+func (s *Schemas) renewReserveShare(img *metadata.Image) {
+	if b := img.Broker(s.options.NodeID); b != nil && b.Storage != clusterv1.Storage_STORAGE_FULL && len(b.Impaired) == 0 {
+		s.reserveUsed.Store(0)
 	}
 }
