@@ -102,7 +102,7 @@ func (n *Node) formerlyCompacted() (logs []*mirrorv1.FormerlyCompactedResponse_L
 	return logs
 }
 
-func (n *Node) logBytes(topic metadata.ID, index int32, from int64) int64 {
+func (n *Node) logBytes(topic metadata.ID, index int32) int64 {
 	p, err := n.replicas.ByID(topic, index)
 	if err != nil {
 		return 0
@@ -111,7 +111,7 @@ func (n *Node) logBytes(topic metadata.ID, index int32, from int64) int64 {
 	if log == nil {
 		return 0
 	}
-	return log.BytesFrom(from)
+	return log.Size()
 }
 
 // openPartition waits for the log of a partition, because during a drain some replica is nearly always paused.

@@ -286,10 +286,11 @@ func batchStart(log *storage.Log, offset int64) int64 {
 }
 
 // wasCompacted reports whether compaction may have removed records that a log would otherwise have. A log with uploaded records
-// does not count, because a reset does not replace those; the plan of the failback drops them instead.
+// does not count, because a reset does not replace those; the plan of the failback drops them instead. In an undo, gaps alone do
+// not count, because a copy has the gaps of its source.
 func (m *Manager) wasCompacted(log *storage.Log, w *want) bool {
-	_, compacted := m.formerCompaction(log)
-	return compacted && (!log.Options().Tiered || w.state.Tier().Empty())
+	reach, compacted := m.formerCompaction(log)
+	return compacted && (reach > 0 || w.state.Mirror().GetFailback()) && (!log.Options().Tiered || w.state.Tier().Empty())
 }
 
 // formerCompaction returns the offset up to which compaction has worked on a log. That is 0 for a replica that has only copied the

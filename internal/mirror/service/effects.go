@@ -226,7 +226,7 @@ func (s *Service) lowerPoints(ctx context.Context, img *metadata.Image, plan *ad
 		return err
 	}
 	tiered := tieredTopics(img, plan.GetTopics())
-	if err := s.addFormerlyCompacted(ctx, img, tiered); err != nil {
+	if err := s.addFormerlyCompacted(ctx, img, tiered, false); err != nil {
 		return err
 	}
 	compacted := map[metadata.ID][]int32{}
@@ -257,7 +257,7 @@ func (s *Service) addPreview(ctx context.Context, client *source.Client, img *me
 	if err := s.addConfigChanges(ctx, client, img, plan); err != nil {
 		return s.sourceError(m.GetName(), err)
 	}
-	if err := s.addFormerlyCompacted(ctx, img, plan.GetTopics()); err != nil {
+	if err := s.addFormerlyCompacted(ctx, img, plan.GetTopics(), other != nil); err != nil {
 		return err
 	}
 	if err := s.addRecopyStarts(ctx, img, plan.GetTopics()); err != nil {
@@ -341,7 +341,7 @@ func (s *Service) addRecopyStarts(ctx context.Context, img *metadata.Image, topi
 
 // addFormerlyCompacted finds the logs that are emptied although the metadata does not show it. Only the leaders matter,
 // because an emptied follower copies its leader's records.
-func (s *Service) addFormerlyCompacted(ctx context.Context, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) error {
+func (s *Service) addFormerlyCompacted(ctx context.Context, img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic, failback bool) error {
 	byName, leaders := map[string]*adminv1.ReverseMirrorResponse_Topic{}, map[int32]bool{}
 	for _, shown := range topics {
 		byName[shown.GetName()] = shown
@@ -364,7 +364,7 @@ func (s *Service) addFormerlyCompacted(ctx context.Context, img *metadata.Image,
 			}
 			t := img.TopicByName(log.GetTopic())
 			p := img.Partition(t.ID, log.GetPartition())
-			if p == nil || p.Leader != node {
+			if p == nil || p.Leader != node || log.GetReach() == 0 && !failback { // as the replicas decide
 				continue
 			}
 			// Uploaded history may be large. It is dropped only if compaction has used records that the truncation discards or may abort.

@@ -64,8 +64,12 @@ func (s *Service) probe(ctx context.Context, req *adminv1.ProbeSourceRequest) *a
 	resp := &adminv1.ProbeSourceResponse{ClusterId: metadata.Clip(id)}
 	resp.RoomBytes, resp.LargestRoomBytes, resp.ExcessBytes = s.o.Room()
 	for _, log := range req.GetLogs() {
-		if len(log.GetTopicId()) == len(metadata.ID{}) {
-			resp.LogBytes += s.o.LogBytes(metadata.ID(log.GetTopicId()), log.GetPartition(), log.GetFromOffset())
+		switch {
+		case len(log.GetTopicId()) != len(metadata.ID{}):
+		case log.GetTruncated():
+			resp.TruncatedLogBytes += s.o.LogBytes(metadata.ID(log.GetTopicId()), log.GetPartition())
+		default:
+			resp.LogBytes += s.o.LogBytes(metadata.ID(log.GetTopicId()), log.GetPartition())
 		}
 	}
 	return resp

@@ -33,22 +33,6 @@ func (s *Service) emptiedLogs(img *metadata.Image, topics []*adminv1.ReverseMirr
 	return logs
 }
 
-// discardedParts returns the parts of all logs that a failback or an undo frees.
-func (s *Service) discardedParts(img *metadata.Image, topics []*adminv1.ReverseMirrorResponse_Topic) (parts []*adminv1.ProbeSourceRequest_Log) {
-	for _, shown := range topics {
-		t := img.TopicByName(shown.GetName())
-		compacted := s.compacted(t)
-		for i, point := range shown.GetPoints() {
-			part := &adminv1.ProbeSourceRequest_Log{TopicId: t.ID[:], Partition: int32(i)}
-			if !compacted && !slices.Contains(shown.GetFormerlyCompacted(), part.Partition) {
-				part.FromOffset = point.GetOffset()
-			}
-			parts = append(parts, part)
-		}
-	}
-	return parts
-}
-
 // addNodesWithoutRoom finds the nodes that would empty logs, and then pause at the reserve of their disks before they have
 // copied them again. Followers count too, because consumers cannot read a copy that too few replicas have.
 // The command reports the nodes that are down.
@@ -60,15 +44,25 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer cancel()
-	nodes, results, _ := s.probeNodes(ctx, img, plan.GetMirror().GetName(), s.discardedParts(img, plan.GetTopics())...)
-	// A mirror needs no permission to read the sizes. Without them, only the nodes that stay at the reserve count.
-	sizes, _ := localSizes(ctx, kadm.NewClient(client.Client))
-	needs := map[int32]int64{}
-	for _, l := range logs {
-		for _, node := range l.partition.Replicas {
-			needs[node] += sizes[l.topic.Name][l.partition.Index]
+	// A mirror needs no permission to read the sizes. Without them, only the nodes that are already at the reserve count.
+	sizes, sizesErr := localSizes(ctx, kadm.NewClient(client.Client))
+	var measured []*adminv1.ProbeSourceRequest_Log
+	needs, totals := map[int32]int64{}, map[int32]int64{} // by node, for the emptied logs and for all logs
+	for _, shown := range plan.GetTopics() {
+		t := img.TopicByName(shown.GetName())
+		compacted := s.compacted(t)
+		for _, p := range t.Partitions {
+			emptied := compacted || slices.Contains(shown.GetFormerlyCompacted(), p.Index)
+			measured = append(measured, &adminv1.ProbeSourceRequest_Log{TopicId: t.ID[:], Partition: p.Index, Truncated: !emptied})
+			for _, node := range p.Replicas {
+				totals[node] += sizes[t.Name][p.Index]
+				if emptied {
+					needs[node] += sizes[t.Name][p.Index]
+				}
+			}
 		}
 	}
+	nodes, results, _ := s.probeNodes(ctx, img, plan.GetMirror().GetName(), measured...)
 	for i, node := range nodes {
 		need, affected := needs[node]
 		r := results[i]
@@ -76,7 +70,10 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 		case !affected:
 		case r.GetError() != "":
 			return invalidf("node %d must copy compacted logs again, but cannot read the source of mirror %s: %s", node, plan.GetMirror().GetName(), r.GetError())
-		case r.RoomBytes != nil && need >= cmp.Or(r.GetRoomBytes(), -r.GetExcessBytes())+r.GetLogBytes():
+		case r.RoomBytes == nil, r.GetRoomBytes() > 0 && need <= r.GetRoomBytes()+r.GetLogBytes():
+		case sizesErr == nil && totals[node] < cmp.Or(r.GetRoomBytes(), -r.GetExcessBytes())+r.GetLogBytes()+r.GetTruncatedLogBytes():
+			// The truncations free space, and the records that those logs then copy leave enough of it.
+		default:
 			addNodeWithoutRoom(logs, node)
 		}
 	}

@@ -95,8 +95,9 @@ type ProbeSourceResponse struct {
 	RoomBytes *int64 `protobuf:"varint,150,opt,name=room_bytes,json=roomBytes,proto3,oneof" json:"room_bytes,omitempty"`
 	// The largest part of room_bytes that is on one disk. Absent if that is unknown, and in release 0.4.0.
 	LargestRoomBytes *int64 `protobuf:"varint,151,opt,name=largest_room_bytes,json=largestRoomBytes,proto3,oneof" json:"largest_room_bytes,omitempty"`
-	// The size of the node's replicas of the request's logs.
-	LogBytes int64 `protobuf:"varint,152,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"`
+	// The size of the node's replicas of the request's emptied logs, and of its truncated logs.
+	LogBytes          int64 `protobuf:"varint,152,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"`
+	TruncatedLogBytes int64 `protobuf:"varint,154,opt,name=truncated_log_bytes,json=truncatedLogBytes,proto3" json:"truncated_log_bytes,omitempty"`
 	// How much the disks that are beyond the limit of copies must free to reach it.
 	ExcessBytes   int64 `protobuf:"varint,153,opt,name=excess_bytes,json=excessBytes,proto3" json:"excess_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -164,6 +165,13 @@ func (x *ProbeSourceResponse) GetLargestRoomBytes() int64 {
 func (x *ProbeSourceResponse) GetLogBytes() int64 {
 	if x != nil {
 		return x.LogBytes
+	}
+	return 0
+}
+
+func (x *ProbeSourceResponse) GetTruncatedLogBytes() int64 {
+	if x != nil {
+		return x.TruncatedLogBytes
 	}
 	return 0
 }
@@ -2098,8 +2106,8 @@ type ProbeSourceRequest_Log struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	TopicId   []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	Partition int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
-	// The records below it are not measured.
-	FromOffset    int64 `protobuf:"varint,3,opt,name=from_offset,json=fromOffset,proto3" json:"from_offset,omitempty"`
+	// The log is truncated instead of emptied.
+	Truncated     bool `protobuf:"varint,3,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2148,11 +2156,11 @@ func (x *ProbeSourceRequest_Log) GetPartition() int32 {
 	return 0
 }
 
-func (x *ProbeSourceRequest_Log) GetFromOffset() int64 {
+func (x *ProbeSourceRequest_Log) GetTruncated() bool {
 	if x != nil {
-		return x.FromOffset
+		return x.Truncated
 	}
-	return 0
+	return false
 }
 
 type DescribeCutoversResponse_Originals struct {
@@ -2660,17 +2668,16 @@ var File_chronik_admin_v1_mirror_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\n" +
-	"\x1dchronik/admin/v1/mirror.proto\x12\x10chronik.admin.v1\x1a chronik/cluster/v1/cluster.proto\x1a\x1fchronik/cluster/v1/mirror.proto\x1a\x1echronik/mirror/v1/mirror.proto\"\xea\x01\n" +
+	"\x1dchronik/admin/v1/mirror.proto\x12\x10chronik.admin.v1\x1a chronik/cluster/v1/cluster.proto\x1a\x1fchronik/cluster/v1/mirror.proto\x1a\x1echronik/mirror/v1/mirror.proto\"\xe7\x01\n" +
 	"\x12ProbeSourceRequest\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x02 \x01(\x05R\ttimeoutMs\x12<\n" +
-	"\x04logs\x18\x03 \x03(\v2(.chronik.admin.v1.ProbeSourceRequest.LogR\x04logs\x1a_\n" +
+	"\x04logs\x18\x03 \x03(\v2(.chronik.admin.v1.ProbeSourceRequest.LogR\x04logs\x1a\\\n" +
 	"\x03Log\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
-	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1f\n" +
-	"\vfrom_offset\x18\x03 \x01(\x03R\n" +
-	"fromOffset\"\x8b\x02\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1c\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\xbc\x02\n" +
 	"\x13ProbeSourceResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
@@ -2678,7 +2685,8 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\n" +
 	"room_bytes\x18\x96\x01 \x01(\x03H\x00R\troomBytes\x88\x01\x01\x122\n" +
 	"\x12largest_room_bytes\x18\x97\x01 \x01(\x03H\x01R\x10largestRoomBytes\x88\x01\x01\x12\x1c\n" +
-	"\tlog_bytes\x18\x98\x01 \x01(\x03R\blogBytes\x12\"\n" +
+	"\tlog_bytes\x18\x98\x01 \x01(\x03R\blogBytes\x12/\n" +
+	"\x13truncated_log_bytes\x18\x9a\x01 \x01(\x03R\x11truncatedLogBytes\x12\"\n" +
 	"\fexcess_bytes\x18\x99\x01 \x01(\x03R\vexcessBytesB\r\n" +
 	"\v_room_bytesB\x15\n" +
 	"\x13_largest_room_bytes\"\xbe\x01\n" +

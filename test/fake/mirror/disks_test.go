@@ -380,12 +380,17 @@ func TestAnUndoCountsTheSpaceThatADrillFrees(t *testing.T) {
 		dst.failOver("compacted", "plain")
 		dst.produceBulk("plain", 0, capacity/2/bulkSize+8)
 		time.Sleep(15 * time.Second)
-		plan, err := dst.undo(false)
-		dst.Must(err)
-		for _, topic := range plan.GetTopics() {
-			if nodes := topic.GetNodesWithoutRoom(); len(nodes) > 0 {
-				t.Errorf("%s: the nodes %v have no room, although the undo frees half of the disk", topic.GetName(), nodes)
-			}
+		lacksRoom := func() bool {
+			plan, err := dst.undo(false)
+			dst.Must(err)
+			return len(plan.GetTopics()[0].GetNodesWithoutRoom())+len(plan.GetTopics()[1].GetNodesWithoutRoom()) > 0
+		}
+		if lacksRoom() {
+			t.Error("the node has no room, although the undo frees half of the disk")
+		}
+		src.produceBulk("plain", 0, capacity/bulkSize)
+		if !lacksRoom() {
+			t.Error("the node has room, although the backlog of the other topic fills the disk again")
 		}
 	})
 }

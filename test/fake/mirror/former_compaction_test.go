@@ -110,6 +110,29 @@ func TestAFailbackRestoresWhatAnAbortedTransactionReplacedInATieredLog(t *testin
 	})
 }
 
+func TestAnUndoKeepsACopyWithTheGapsOfItsSource(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{Properties: map[string]string{"log.cleaner.backoff.ms": "200"}}, testcluster.Options{})
+		a.CreateTopic("t", 1, 1, "cleanup.policy=compact", "segment.ms=500", "min.cleanable.dirty.ratio=0")
+		a.Produce("t", 0, "first")
+		a.Await("a gap", func() bool {
+			a.Produce("t", 0, "replaced")
+			return a.Node(1).Node().Replicas().Directories().Log("t", 0).CleanPoint() > 4
+		})
+		a.setTopic("t", "segment.ms", "600000000")
+		b.mirrorAll()
+		awaitSameOffsets(a, b, "t")
+		a.setTopic("t", "cleanup.policy", "delete")
+		b.AwaitImage("the new policy", func(img *metadata.Image) bool { return img.TopicByName("t").Configs["cleanup.policy"] == "delete" })
+		b.failOver("t")
+		plan, err := b.undo(false)
+		b.Must(err)
+		if got := plan.GetTopics()[0].GetFormerlyCompacted(); len(got) > 0 {
+			t.Errorf("the preview empties the partitions %v, want none", got)
+		}
+	})
+}
+
 func TestAFailbackKeepsALogThatStartsInsideABatch(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		a, b := startPair(t, testcluster.Options{Nodes: 2}, testcluster.Options{})
