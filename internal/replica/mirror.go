@@ -296,7 +296,8 @@ func (m *Manager) wasCompacted(log *storage.Log, w *want) bool {
 // formerCompaction returns the offset up to which compaction has worked on a log. That is 0 for a replica that has only copied the
 // gaps of a compacted log. Gaps alone prove nothing, because a log that starts inside a batch allows them too.
 func (m *Manager) formerCompaction(log *storage.Log) (reach int64, compacted bool) {
-	if reach = max(log.CleanPoint(), log.CompactionReach()); reach > log.Start() {
+	reach = max(log.CleanPoint(), log.CompactionReach())
+	if reach > log.Start() {
 		return reach, true
 	}
 	t := m.img.Load().TopicByID(log.ID().TopicID)
