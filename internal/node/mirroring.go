@@ -95,8 +95,8 @@ func (n *Node) buildMirrorSync() {
 	})
 }
 
-func (n *Node) formerlyCompacted() (logs []*mirrorv1.FormerlyCompactedResponse_Log) {
-	for p, reach := range n.replicas.FormerlyCompacted() {
+func (n *Node) formerlyCompacted(failback bool) (logs []*mirrorv1.FormerlyCompactedResponse_Log) {
+	for p, reach := range n.replicas.FormerlyCompacted(failback) {
 		logs = append(logs, &mirrorv1.FormerlyCompactedResponse_Log{Topic: p.Topic, Partition: p.Index, Reach: reach})
 	}
 	return logs

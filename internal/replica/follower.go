@@ -119,8 +119,10 @@ func (m *Manager) QueueFetched(list []Fetched, flushed func()) (waiting bool) {
 			}
 			cuts = append(cuts, storage.Truncation{Log: log, Offset: at, Reset: act == resetLog, Prefix: f.Leader.Prefix, LeaderEpoch: f.LeaderEpoch})
 			cutOf = append(cutOf, f)
-		case len(f.Batches) > 0:
-			appends = append(appends, storage.Replicated{Log: log, Batches: f.Batches, LeaderEpoch: f.LeaderEpoch, PurgeOffset: f.Leader.PurgeOffset})
+		case len(f.Batches) > 0 || log.InheritsReach(f.Leader.CompactedTo):
+			appends = append(appends, storage.Replicated{
+				Log: log, Batches: f.Batches, LeaderEpoch: f.LeaderEpoch, PurgeOffset: f.Leader.PurgeOffset, CompactedTo: f.Leader.CompactedTo,
+			})
 			appendOf = append(appendOf, f)
 		}
 	}

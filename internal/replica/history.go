@@ -87,6 +87,8 @@ type LeaderLog struct {
 	// which neither reports its purge offset nor checks fetches against it (see purges.go).
 	PurgeOffset int64
 	Legacy      bool
+
+	CompactedTo int64 // see Partition.CompactedToFor
 }
 
 // compare checks a follower's fetch against the leader's log, and returns the response.

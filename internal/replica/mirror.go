@@ -286,34 +286,34 @@ func batchStart(log *storage.Log, offset int64) int64 {
 }
 
 // wasCompacted reports whether compaction may have removed records that a log would otherwise have. A log with uploaded records
-// does not count, because a reset does not replace those; the plan of the failback drops them instead. In an undo, gaps alone do
-// not count, because a copy has the gaps of its source.
+// does not count, because a reset does not replace those; the plan of the failback drops them instead.
 func (m *Manager) wasCompacted(log *storage.Log, w *want) bool {
-	reach, compacted := m.formerCompaction(log)
-	return compacted && (reach > 0 || w.state.Mirror().GetFailback()) && (!log.Options().Tiered || w.state.Tier().Empty())
+	_, compacted := m.formerCompaction(log, w.state.Mirror().GetFailback())
+	return compacted && (!log.Options().Tiered || w.state.Tier().Empty())
 }
 
-// formerCompaction returns the offset up to which compaction has worked on a log. That is 0 for a replica that has only copied the
-// gaps of a compacted log. Gaps alone prove nothing, because a log that starts inside a batch allows them too.
-func (m *Manager) formerCompaction(log *storage.Log) (reach int64, compacted bool) {
-	reach = max(log.CleanPoint(), log.CompactionReach())
+// formerCompaction returns the offset up to which compaction has worked on a log. That is 0 for a log that has only the gaps of a
+// compacted one, as after a restore. Gaps alone prove nothing, because a log that starts inside a batch allows them too. They do not
+// count in an undo, because a copy has the gaps of its source.
+func (m *Manager) formerCompaction(log *storage.Log, failback bool) (reach int64, compacted bool) {
+	reach = log.CompactedTo()
 	if reach > log.Start() {
 		return reach, true
 	}
 	t := m.img.Load().TopicByID(log.ID().TopicID)
-	return 0, t != nil && t.OnceCompacted && log.GapsUnexplained()
+	return 0, failback && t != nil && t.OnceCompacted && log.GapsUnexplained()
 }
 
 // FormerlyCompacted returns the replicas that compaction may have changed, although their topics are no longer compacted.
 // Each has the offset up to which it has done so, or 0 if that is unknown.
-func (m *Manager) FormerlyCompacted() map[*Partition]int64 {
+func (m *Manager) FormerlyCompacted(failback bool) map[*Partition]int64 {
 	reaches := map[*Partition]int64{}
 	for _, p := range m.all() {
 		log := p.LocalLog()
 		if log == nil || p.Config().Compacted() {
 			continue
 		}
-		if reach, compacted := m.formerCompaction(log); compacted {
+		if reach, compacted := m.formerCompaction(log, failback); compacted {
 			reaches[p] = reach
 		}
 	}

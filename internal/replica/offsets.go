@@ -59,6 +59,20 @@ func (p *Partition) PurgeOffset() (int64, error) {
 	return v.log.PurgeOffset(), nil
 }
 
+// CompactedToFor returns the storage.Log.CompactedTo of the leader's log, or 0 if a follower whose log ends at end does not need it.
+// While the topic is compacted, a follower that is ahead of the leader's cleaner has received all records, and compacts them itself.
+func (p *Partition) CompactedToFor(end int64) int64 {
+	v := p.view.Load()
+	if v.err != nil {
+		return 0
+	}
+	to := v.log.CompactedTo()
+	if to <= v.log.Start() || to <= end && p.Config().Compacted() {
+		return 0
+	}
+	return to
+}
+
 // EpochAt returns the leader epoch in which an offset was written, or the current epoch if the log has none for it.
 // A mirrored partition returns -1 instead, because its next records will have a lower epoch than the current one.
 func (p *Partition) EpochAt(offset int64) int32 {

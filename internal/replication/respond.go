@@ -276,6 +276,7 @@ func (p *served) next(maxBytes int, minOne bool) (a *replicav1.Records_Partition
 	if purged > end {
 		a.PurgeOffset = purged
 	}
+	a.CompactedTo = partition.CompactedToFor(end)
 	p.watermark, p.start = a.Watermark, a.Start
 	return a, records, false
 }

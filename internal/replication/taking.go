@@ -56,7 +56,7 @@ func (f *fetcher) take(ctx context.Context, a *response) {
 		t := replica.Fetched{Partition: p.Partition, LeaderEpoch: q.GetLeaderEpoch(), FetchOffset: q.GetAsked(), Leader: replica.LeaderLog{
 			Start: q.GetStart(), End: q.GetEnd(), Watermark: q.GetWatermark(), OutOfRange: q.GetOutOfRange(),
 			Diverges: q.GetDiverges(), Epoch: q.GetEpoch(), EpochEnd: q.GetEpochEnd(), Prefix: prefixOf(q.GetPrefix()),
-			PurgeOffset: q.GetPurgeOffset(), Legacy: !a.message.GetChecksPurges(),
+			PurgeOffset: q.GetPurgeOffset(), Legacy: !a.message.GetChecksPurges(), CompactedTo: q.GetCompactedTo(),
 		}}
 		err := rejectionError(q.GetRefusal())
 		if err == nil {

@@ -93,6 +93,7 @@ type Directory struct {
 	reads         readChecks
 
 	inheritedPurges *offsetFile
+	inheritedReach  *offsetFile
 	imports         imports
 	preallocator    *preallocator
 
@@ -112,7 +113,7 @@ type logKey struct {
 func (id LogID) key() logKey { return logKey{id.Topic, id.Partition} }
 
 func (d *Directory) offsetFiles() []*offsetFile {
-	return []*offsetFile{d.cleaner.points, d.watermarks.offsetFile, d.inheritedPurges, d.imports.ends}
+	return []*offsetFile{d.cleaner.points, d.watermarks.offsetFile, d.inheritedPurges, d.inheritedReach, d.imports.ends}
 }
 
 // SetProducerExpiration changes how long a producer must be idle before its state expires.
@@ -165,7 +166,7 @@ func OpenDirectory(o DirectoryOptions) (*Directory, error) {
 	d.reads = newReadChecks(d)
 	d.cleaner = newCleaner(d, o.Cleaner)
 	d.watermarks = newWatermarks(d, o.WatermarkInterval)
-	d.inheritedPurges = newInheritedPurges(d)
+	d.inheritedPurges, d.inheritedReach = newInheritedPurges(d), newInheritedReach(d)
 	d.imports = newImports(d)
 	d.preallocator = newPreallocator(d)
 	d.clockWatch = newClockWatch(d)

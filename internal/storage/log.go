@@ -61,6 +61,8 @@ type Log struct {
 		reach  atomic.Int64 // the highest end of a dirty part that a pass has worked on; see CompactionReach
 		passed atomic.Int64 // where the last pass of this process ended; see trustedCleanPoint
 
+		inheritedReach atomic.Int64 // see inherited_reach.go
+
 		deferredUntil atomic.Pointer[<-chan struct{}] // see DeferCompaction
 		postponed     atomic.Bool                     // see cleaner.postpones
 

@@ -204,6 +204,7 @@ func (m *Move) install(old *Log) (*Log, error) {
 	l.importedEnd.Store(old.ImportedEnd())
 	l.cleaning.point.Store(old.cleaning.point.Load())
 	l.cleaning.reach.Store(old.cleaning.reach.Load())
+	l.cleaning.inheritedReach.Store(old.cleaning.inheritedReach.Load())
 	l.cleaning.holes.Store(old.cleaning.holes.Load())
 	if err := m.takeName(l); err != nil {
 		return nil, err

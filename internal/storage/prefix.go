@@ -12,6 +12,8 @@ type Prefix struct {
 	End       int64
 	Epochs    []Epoch // from the log start to End
 	Producers []byte  // the producer state at End, in the format of a .snapshot file
+	// CompactedTo is the offset up to which compaction has worked on the records, or 0 if that is unknown.
+	CompactedTo int64
 }
 
 // Prefix returns the prefix that ends at an offset between LocalStart and End, inclusive. It may read from the
@@ -33,7 +35,8 @@ func (l *Log) Prefix(end int64) (*Prefix, error) {
 	l.mu.Lock()
 	state.AddIdle(l.mu.producers, end)
 	l.mu.Unlock()
-	return &Prefix{End: end, Epochs: cutEpochs(trimEpochs(*l.epochs.Load(), l.Start()), end), Producers: state.Encode()}, nil
+	epochs := cutEpochs(trimEpochs(*l.epochs.Load(), l.Start()), end)
+	return &Prefix{End: end, Epochs: epochs, Producers: state.Encode(), CompactedTo: min(l.CompactedTo(), end)}, nil
 }
 
 // inherit validates the prefix with which an emptied log continues, and stores its end offset, leader epochs
@@ -45,7 +48,7 @@ func (cut *truncation) inherit(p *Prefix) (err error) {
 	if err != nil { // do not wrap ErrCorrupt: the defect is in the prefix, not in this log
 		return fmt.Errorf("%w: %s: invalid state for offset %d: %s", ErrStorage, cut.log.id, p.End, err.Error())
 	}
-	cut.offset, cut.base = p.End, p.End
+	cut.offset, cut.base, cut.prefixReach = p.End, p.End, p.CompactedTo
 	cut.prefixProducers.Touch(cut.log.dir.clock.NowMillis())
 	cut.prefixProducers.SetWatermark(p.End)
 	return nil
@@ -56,6 +59,12 @@ func (cut *truncation) inherit(p *Prefix) (err error) {
 // the leader that the follower lacks that state.
 func (cut *truncation) savePrefix() error {
 	l := cut.log
+	if cut.prefixReach > 0 {
+		l.cleaning.inheritedReach.Store(cut.prefixReach)
+		if err := l.dir.inheritedReach.save(); err != nil {
+			return err
+		}
+	}
 	l.mu.Lock()
 	state := l.mu.producers.Encode()
 	l.mu.Unlock()

@@ -99,25 +99,13 @@ func (l *Log) lowerPurges(end int64) {
 // offset. One write serves all logs. If the write fails, it sets Err of the appends that needed it. It clears
 // Err of all other appends.
 func (d *Directory) inheritPurges(appends []Replicated) {
-	type change struct {
-		to     *Replicated
-		before int64
-	}
-	var changes []change
+	var changes []inheritance
 	for i := range appends {
 		a := &appends[i]
 		a.Err = nil
 		if inherited := &a.Log.cleaning.inherited; a.PurgeOffset > max(a.Log.End(), inherited.Load()) {
-			changes = append(changes, change{a, inherited.Swap(a.PurgeOffset)})
+			changes = append(changes, inherit(a, inherited, a.PurgeOffset))
 		}
 	}
-	if len(changes) == 0 {
-		return
-	}
-	if err := d.inheritedPurges.save(); err != nil {
-		for _, c := range changes {
-			c.to.Log.cleaning.inherited.Store(c.before)
-			c.to.Err = err
-		}
-	}
+	saveInherited(d.inheritedPurges, changes)
 }

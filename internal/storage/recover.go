@@ -48,6 +48,9 @@ func (d *Directory) Recover(ctx context.Context) error {
 	if err := d.inheritedPurges.load("purge offsets are estimated from clean points and high watermarks"); err != nil {
 		return fmt.Errorf("recover %s: %w", d.path, err)
 	}
+	if err := d.inheritedReach.load("replicas take the extent of earlier compaction from their leaders again"); err != nil {
+		return fmt.Errorf("recover %s: %w", d.path, err)
+	}
 	if err := d.imports.load(); err != nil {
 		return fmt.Errorf("recover %s: %w", d.path, err)
 	}
@@ -128,7 +131,8 @@ func (d *Directory) keepRecoveryPoints(err error) {
 
 // checkpointFiles are the files in the data directory whose leftover temporary copies sweep removes.
 var checkpointFiles = []string{
-	checkpointName, trimmedStartsName, cleanPointsName, watermarksName, inheritedPurgesName, importedEndsName, wal.CheckpointName,
+	checkpointName, trimmedStartsName, cleanPointsName, watermarksName, inheritedPurgesName, inheritedReachName, importedEndsName,
+	wal.CheckpointName,
 }
 
 // sweep lists the directory's logs, removes unfinished checkpoint files, and schedules the removal of deleted
@@ -190,6 +194,7 @@ func (d *Directory) recoverLog(name string, replayed map[wal.Key]*replayedLog, p
 	l := newLog(d, LogID{Topic: topic, Partition: partition}, filepath.Join(d.path, name), d.defaults)
 	l.cleaning.point.Store(d.cleaner.points.stored(name))
 	l.cleaning.holes.Store(l.cleaning.point.Load() >= 0)
+	l.cleaning.inheritedReach.Store(d.inheritedReach.stored(name))
 	l.importedEnd.Store(d.imports.ends.stored(name))
 	r := &recovery{log: l}
 	if d.loaded != nil {

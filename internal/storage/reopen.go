@@ -36,6 +36,7 @@ func (d *Directory) Reopen(old *Log) *Log {
 	l := newLog(d, old.id, path, old.Options())
 	l.cleaning.point.Store(old.cleaning.point.Load())
 	l.cleaning.reach.Store(old.cleaning.reach.Load())
+	l.cleaning.inheritedReach.Store(old.cleaning.inheritedReach.Load())
 	l.cleaning.holes.Store(old.cleaning.holes.Load())
 	l.importedEnd.Store(d.imports.ends.stored(l.id.String()))
 	l.health.scrubDue.Store(old.health.scrubDue.Load())

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage/producers"
@@ -28,6 +29,8 @@ type Replicated struct {
 	// PurgeOffset is the purge offset of the leader's log, read after the batches. A log that ends below it
 	// inherits it.
 	PurgeOffset int64
+	// CompactedTo is the result of the leader's Log.CompactedTo, read after the batches, or 0. The log inherits it.
+	CompactedTo int64
 	// Err is set if some or all batches were not appended. Log.End shows how many were.
 	Err error
 
@@ -40,7 +43,7 @@ type Replicated struct {
 // There may be an offset gap before any batch, because the leader's log may be compacted. The first batch of an
 // empty log may span the log start, because the leader's log may start inside a batch. AppendReplicated waits
 // for a sync in three cases: at the log's first offset gap, when it needs a new segment for a batch that spans
-// the log start, and when the log inherits a purge offset.
+// the log start, and when the log inherits an offset from the leader.
 //
 // AppendReplicated queues the logs for one round, which the caller starts with StartRound or RunRound, and
 // reports whether a flush is pending. If so, flushed is called once the appends are durable. A log with write
@@ -50,6 +53,7 @@ type Replicated struct {
 // The committer calls flushed after OnFlush. Neither callback may wait for the disk.
 func (d *Directory) AppendReplicated(appends []Replicated, flushed func()) (waiting bool) {
 	d.inheritPurges(appends)
+	d.inheritReach(appends)
 	var holes []*Log
 	for i := range appends {
 		a := &appends[i]
@@ -70,6 +74,30 @@ func (d *Directory) AppendReplicated(appends []Replicated, flushed func()) (wait
 		}
 	}
 	return d.committer.enqueueAppends(appends, flushed)
+}
+
+// inheritance is an offset that an append has taken from the leader, and that is not durable yet.
+type inheritance struct {
+	append *Replicated
+	offset *atomic.Int64
+	before int64
+}
+
+func inherit(a *Replicated, offset *atomic.Int64, value int64) inheritance {
+	return inheritance{append: a, offset: offset, before: offset.Swap(value)}
+}
+
+// saveInherited reverts the changes and fails their appends if it cannot write the file.
+func saveInherited(f *offsetFile, changes []inheritance) {
+	if len(changes) == 0 {
+		return
+	}
+	if err := f.save(); err != nil {
+		for _, c := range changes {
+			c.offset.Store(c.before)
+			c.append.Err = err
+		}
+	}
 }
 
 // WhenFlushed arranges for flushed to be called, as in AppendReplicated, once the log's current records are

@@ -72,6 +72,7 @@ type truncation struct {
 
 	prefixEpochs    []Epoch
 	prefixProducers *producers.State // nil without a Prefix
+	prefixReach     int64
 
 	start int64 // the new local start
 	keep  *logSegment
@@ -513,6 +514,7 @@ func (cut *truncation) finish(ctx context.Context) error {
 // must be durable before appends resume, or compaction would treat new records as already cleaned after a crash.
 func (d *Directory) saveCuts(ctx context.Context, cuts []*truncation) {
 	var moved, cleaned []*truncation
+	inherited := false
 	for _, cut := range cuts {
 		switch {
 		case cut.err != nil:
@@ -526,6 +528,10 @@ func (d *Directory) saveCuts(ctx context.Context, cuts []*truncation) {
 		if cut.log.cleaning.point.Load() > cut.offset {
 			cut.log.cleaning.point.Store(cut.offset)
 			cleaned = append(cleaned, cut)
+		}
+		if cut.log.cleaning.inheritedReach.Load() > cut.offset {
+			cut.log.cleaning.inheritedReach.Store(cut.offset)
+			inherited = true
 		}
 	}
 	if len(moved) > 0 {
@@ -542,6 +548,9 @@ func (d *Directory) saveCuts(ctx context.Context, cuts []*truncation) {
 		for _, cut := range cleaned {
 			cut.failed(err)
 		}
+	}
+	if inherited {
+		_ = d.inheritedReach.save() // an offset that stays too high can only cause a needless copy
 	}
 }
 

@@ -37,7 +37,7 @@ type Local struct {
 	// PreviewSchemas fails unless the node copies schemas.
 	PreviewSchemas func(context.Context, *mirrorv1.PreviewSchemasRequest) (*mirrorv1.PreviewSchemasResponse, error)
 	// FormerlyCompacted returns the node's logs that an earlier compaction may have changed.
-	FormerlyCompacted func() []*mirrorv1.FormerlyCompactedResponse_Log
+	FormerlyCompacted func(failback bool) []*mirrorv1.FormerlyCompactedResponse_Log
 	// EpochEnd returns where a leader epoch ends in a partition that the node leads, or -1, and where its log starts.
 	EpochEnd func(ctx context.Context, topic metadata.ID, index, leaderEpoch int32) (end, logStart int64, _ error)
 	// Freeze makes a partition that the node leads in an epoch reject producers for a time, and returns its log end offset.
@@ -133,11 +133,11 @@ func (g *Gatherer) statusOf(ctx context.Context, node int32, req *mirrorv1.Statu
 }
 
 // FormerlyCompacted returns the logs of a node that an earlier compaction may have changed.
-func (g *Gatherer) FormerlyCompacted(ctx context.Context, node int32) ([]*mirrorv1.FormerlyCompactedResponse_Log, error) {
+func (g *Gatherer) FormerlyCompacted(ctx context.Context, node int32, failback bool) ([]*mirrorv1.FormerlyCompactedResponse_Log, error) {
 	if node == g.self {
-		return g.local.local.FormerlyCompacted(), nil
+		return g.local.local.FormerlyCompacted(failback), nil
 	}
-	resp, err := mirrorv1.NewMirrorsClient(g.network.Conn(node)).FormerlyCompacted(ctx, &mirrorv1.FormerlyCompactedRequest{})
+	resp, err := mirrorv1.NewMirrorsClient(g.network.Conn(node)).FormerlyCompacted(ctx, &mirrorv1.FormerlyCompactedRequest{Failback: failback})
 	return resp.GetLogs(), err
 }
 
@@ -324,8 +324,8 @@ func (s *server) PreviewSchemas(ctx context.Context, req *mirrorv1.PreviewSchema
 }
 
 // FormerlyCompacted implements mirrorv1.MirrorsServer.
-func (s *server) FormerlyCompacted(context.Context, *mirrorv1.FormerlyCompactedRequest) (*mirrorv1.FormerlyCompactedResponse, error) {
-	return &mirrorv1.FormerlyCompactedResponse{Logs: s.local.FormerlyCompacted()}, nil
+func (s *server) FormerlyCompacted(_ context.Context, req *mirrorv1.FormerlyCompactedRequest) (*mirrorv1.FormerlyCompactedResponse, error) {
+	return &mirrorv1.FormerlyCompactedResponse{Logs: s.local.FormerlyCompacted(req.GetFailback())}, nil
 }
 
 // EpochEnds implements mirrorv1.MirrorsServer.

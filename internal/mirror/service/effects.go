@@ -353,7 +353,7 @@ func (s *Service) addFormerlyCompacted(ctx context.Context, img *metadata.Image,
 		}
 	}
 	for node := range leaders {
-		logs, err := s.o.FormerlyCompacted(ctx, node)
+		logs, err := s.o.FormerlyCompacted(ctx, node, failback)
 		if err != nil && status.Code(err) != codes.Unimplemented { // release 0.4.0 keeps such logs
 			return uncheckedLogs(node, err)
 		}
@@ -364,7 +364,7 @@ func (s *Service) addFormerlyCompacted(ctx context.Context, img *metadata.Image,
 			}
 			t := img.TopicByName(log.GetTopic())
 			p := img.Partition(t.ID, log.GetPartition())
-			if p == nil || p.Leader != node || log.GetReach() == 0 && !failback { // as the replicas decide
+			if p == nil || p.Leader != node {
 				continue
 			}
 			// Uploaded history may be large. It is dropped only if compaction has used records that the truncation discards or may abort.

@@ -60,7 +60,7 @@ type Options struct {
 	// Progress returns the groups that have consumed some topics.
 	Progress func(ctx context.Context, img *metadata.Image, topics []string) ([]*mirrorv1.Group, error)
 	// FormerlyCompacted returns the logs of a node that an earlier compaction may have changed.
-	FormerlyCompacted func(ctx context.Context, node int32) ([]*mirrorv1.FormerlyCompactedResponse_Log, error)
+	FormerlyCompacted func(ctx context.Context, node int32, failback bool) ([]*mirrorv1.FormerlyCompactedResponse_Log, error)
 	// EpochEnds calls the leader of some partitions.
 	EpochEnds func(ctx context.Context, node int32, req *mirrorv1.EpochEndsRequest) (*mirrorv1.EpochEndsResponse, error)
 	// Freeze makes the leader of some partitions reject producers for a time.

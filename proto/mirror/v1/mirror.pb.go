@@ -369,7 +369,9 @@ func (x *EpochEndsResponse) GetLogStarts() []int64 {
 }
 
 type FormerlyCompactedRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Unset in an undo.
+	Failback      bool `protobuf:"varint,1,opt,name=failback,proto3" json:"failback,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -402,6 +404,13 @@ func (x *FormerlyCompactedRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use FormerlyCompactedRequest.ProtoReflect.Descriptor instead.
 func (*FormerlyCompactedRequest) Descriptor() ([]byte, []int) {
 	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *FormerlyCompactedRequest) GetFailback() bool {
+	if x != nil {
+		return x.Failback
+	}
+	return false
 }
 
 type FormerlyCompactedResponse struct {
@@ -1222,8 +1231,9 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\x11EpochEndsResponse\x12\x18\n" +
 	"\aoffsets\x18\x01 \x03(\x12R\aoffsets\x12\x1d\n" +
 	"\n" +
-	"log_starts\x18\x02 \x03(\x03R\tlogStarts\"\x1a\n" +
-	"\x18FormerlyCompactedRequest\"\xb2\x01\n" +
+	"log_starts\x18\x02 \x03(\x03R\tlogStarts\"6\n" +
+	"\x18FormerlyCompactedRequest\x12\x1a\n" +
+	"\bfailback\x18\x01 \x01(\bR\bfailback\"\xb2\x01\n" +
 	"\x19FormerlyCompactedResponse\x12D\n" +
 	"\x04logs\x18\x01 \x03(\v20.chronik.mirror.v1.FormerlyCompactedResponse.LogR\x04logs\x1aO\n" +
 	"\x03Log\x12\x14\n" +

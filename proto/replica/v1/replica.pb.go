@@ -234,7 +234,9 @@ type Prefix struct {
 	End    int64                  `protobuf:"varint,1,opt,name=end,proto3" json:"end,omitempty"`
 	Epochs []*Prefix_Epoch        `protobuf:"bytes,2,rep,name=epochs,proto3" json:"epochs,omitempty"`
 	// The producer state at `end`, in the format of a .snapshot file.
-	Producers     []byte `protobuf:"bytes,3,opt,name=producers,proto3" json:"producers,omitempty"`
+	Producers []byte `protobuf:"bytes,3,opt,name=producers,proto3" json:"producers,omitempty"`
+	// The offset up to which compaction has worked on the records.
+	CompactedTo   int64 `protobuf:"varint,4,opt,name=compacted_to,json=compactedTo,proto3" json:"compacted_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -288,6 +290,13 @@ func (x *Prefix) GetProducers() []byte {
 		return x.Producers
 	}
 	return nil
+}
+
+func (x *Prefix) GetCompactedTo() int64 {
+	if x != nil {
+		return x.CompactedTo
+	}
+	return 0
 }
 
 // Ticket stands in for a batch whose payload the follower has downloaded from the object store.
@@ -530,7 +539,9 @@ type Records_Partition struct {
 	// With out_of_range, for a tiered log: the follower empties its log and continues after the prefix.
 	Prefix *Prefix `protobuf:"bytes,16,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// The batches that the follower has staged (chronik.relay.v1), in log order.
-	Tickets       []*Ticket `protobuf:"bytes,17,rep,name=tickets,proto3" json:"tickets,omitempty"`
+	Tickets []*Ticket `protobuf:"bytes,17,rep,name=tickets,proto3" json:"tickets,omitempty"`
+	// The offset up to which compaction has worked on the leader's log, if the follower may not know it otherwise.
+	CompactedTo   int64 `protobuf:"varint,18,opt,name=compacted_to,json=compactedTo,proto3" json:"compacted_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -684,6 +695,13 @@ func (x *Records_Partition) GetTickets() []*Ticket {
 	return nil
 }
 
+func (x *Records_Partition) GetCompactedTo() int64 {
+	if x != nil {
+		return x.CompactedTo
+	}
+	return 0
+}
+
 type Prefix_Epoch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Epoch         int32                  `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
@@ -764,12 +782,12 @@ const file_chronik_replica_v1_replica_proto_rawDesc = "" +
 	"\awatched\x18\n" +
 	" \x01(\bR\awatched\x12\x18\n" +
 	"\adamaged\x18\v \x01(\bR\adamaged\x12!\n" +
-	"\fskips_tiered\x18\f \x01(\bR\vskipsTiered\"\x84\x06\n" +
+	"\fskips_tiered\x18\f \x01(\bR\vskipsTiered\"\xa7\x06\n" +
 	"\aRecords\x12E\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2%.chronik.replica.v1.Records.PartitionR\n" +
 	"partitions\x12#\n" +
-	"\rchecks_purges\x18\x02 \x01(\bR\fchecksPurges\x1a\xa9\x04\n" +
+	"\rchecks_purges\x18\x02 \x01(\bR\fchecksPurges\x1a\xcc\x04\n" +
 	"\tPartition\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x14\n" +
 	"\x05asked\x18\x02 \x01(\x03R\x05asked\x12!\n" +
@@ -789,16 +807,18 @@ const file_chronik_replica_v1_replica_proto_rawDesc = "" +
 	"\fpurge_offset\x18\x0e \x01(\x03R\vpurgeOffset\x12\x16\n" +
 	"\x06sparse\x18\x0f \x01(\bR\x06sparse\x122\n" +
 	"\x06prefix\x18\x10 \x01(\v2\x1a.chronik.replica.v1.PrefixR\x06prefix\x124\n" +
-	"\atickets\x18\x11 \x03(\v2\x1a.chronik.replica.v1.TicketR\atickets\"a\n" +
+	"\atickets\x18\x11 \x03(\v2\x1a.chronik.replica.v1.TicketR\atickets\x12!\n" +
+	"\fcompacted_to\x18\x12 \x01(\x03R\vcompactedTo\"a\n" +
 	"\aRefusal\x12\x10\n" +
 	"\fREFUSAL_NONE\x10\x00\x12\x16\n" +
 	"\x12REFUSAL_NOT_LEADER\x10\x01\x12\x17\n" +
 	"\x13REFUSAL_NOT_REPLICA\x10\x02\x12\x13\n" +
-	"\x0fREFUSAL_STORAGE\x10\x03\"\xa7\x01\n" +
+	"\x0fREFUSAL_STORAGE\x10\x03\"\xca\x01\n" +
 	"\x06Prefix\x12\x10\n" +
 	"\x03end\x18\x01 \x01(\x03R\x03end\x128\n" +
 	"\x06epochs\x18\x02 \x03(\v2 .chronik.replica.v1.Prefix.EpochR\x06epochs\x12\x1c\n" +
-	"\tproducers\x18\x03 \x01(\fR\tproducers\x1a3\n" +
+	"\tproducers\x18\x03 \x01(\fR\tproducers\x12!\n" +
+	"\fcompacted_to\x18\x04 \x01(\x03R\vcompactedTo\x1a3\n" +
 	"\x05Epoch\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x05R\x05epoch\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\x03R\x05start\"d\n" +

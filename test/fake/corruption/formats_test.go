@@ -49,6 +49,7 @@ var kinds = []kind{
 	{glob: "flushed-offsets.tmp", fields: layout("", at(0), "topic-id:16 partition:4 offset:8 crc:4")},
 	{glob: "cleaner-offset-checkpoint", fields: offsetFile("price")},
 	{glob: "purge-offset-checkpoint", fields: offsetFile("price")},
+	{glob: "compaction-reach-checkpoint", fields: offsetFile("price")},
 	{glob: "replication-offset-checkpoint", replicated: true, fields: offsetFile("order")},
 	{glob: "shared.wal", onlyAfter: powerLoss, records: true, fields: slices.Concat(
 		layout("", frameFromEnd(2), frameLayout), layout("last-", frameFromEnd(0), frameLayout))},

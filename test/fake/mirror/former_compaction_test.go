@@ -17,13 +17,26 @@ import (
 
 // A discarded record has replaced a mirrored one, and no setting reveals that any longer.
 func TestAFailbackRestoresWhatATemporaryCompactionRemoved(t *testing.T) {
+	tier := func(c *cluster) {
+		c.setTopic("t", "remote.storage.enable", "true")
+		c.setTopic("t", "local.retention.bytes", "0")
+		c.awaitEvicted("t", 3)
+	}
 	for name, afterCompaction := range map[string]func(*cluster){
 		"same replica": func(*cluster) {},
 		"new replica":  func(c *cluster) { c.moveToOtherNode("t") },
-		"tiered": func(c *cluster) {
-			c.setTopic("t", "remote.storage.enable", "true")
-			c.setTopic("t", "local.retention.bytes", "0")
-			c.awaitEvicted("t", 3)
+		"tiered":       tier,
+		"tiered, then new replica": func(c *cluster) {
+			tier(c)
+			c.moveToOtherNode("t")
+		},
+		"new replica, restarted, then tiered": func(c *cluster) {
+			c.moveToOtherNode("t")
+			leader := c.Node(c.Image().TopicByName("t").Partitions[0].Leader)
+			c.Must(leader.Stop())
+			leader.Start()
+			c.Await("the restart", leader.Ready)
+			tier(c)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -64,6 +77,38 @@ func TestAFailbackRestoresWhatATemporaryCompactionRemoved(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Neither the metadata nor a gap between batches reveals the compaction.
+func TestAFailbackRestoresWhatADefaultCompactionRemovedFromABatch(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{Nodes: 2, Properties: map[string]string{"log.cleaner.backoff.ms": "200"}}, testcluster.Options{})
+		setDefault := func(policy string) {
+			results, err := a.Admin.AlterBrokerConfigs(a.Ctx, []kadm.AlterConfig{{Name: "log.cleanup.policy", Value: &policy}})
+			a.Must(err)
+			a.Must(results[0].Err)
+		}
+		a.CreateTopic("t", 1, 1, "segment.ms=500", "min.cleanable.dirty.ratio=0")
+		a.ProduceWith(a.NewClient(kgo.ProducerLinger(time.Second)), "t", 0, "first", "replaced", "kept")
+		b.mirrorAll()
+		awaitCopied(a, b, "t")
+		b.failOver("t")
+		setDefault("compact")
+		a.Produce("t", 0, "replaced")
+		fillers := 0
+		a.Await("the compaction", func() bool {
+			fillers++
+			a.Produce("t", 0, fmt.Sprint(fillers))
+			return a.committedKeys("t")[1] == "kept"
+		})
+		setDefault("delete")
+		a.moveToOtherNode("t")
+
+		_, err := a.reverse(true)
+		a.Must(err)
+		awaitSameOffsets(b, a, "t")
+		a.wantCommittedKeys("t", "first", "replaced", "kept")
+	})
 }
 
 // moveToOtherNode moves the only replica of a topic in a cluster of two nodes.
