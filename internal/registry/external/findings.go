@@ -34,7 +34,7 @@ type findings struct {
 
 	maxID      int32
 	ids        map[string][]int32 // by subject
-	replaced   bool               // the registry is empty, and may have had schemas in a deleted topic
+	replaced   bool               // the registry has none of the topic's IDs, and may have had them in a deleted topic
 	contexts   bool               // the topic has schemas in named contexts
 	trimmed    bool               // the topic has lost its first records
 	misplaced  bool               // see schemalog.Log.Misplaced
@@ -93,7 +93,7 @@ func (g *Guard) find(t *metadata.Topic, current *state.State) *findings {
 	f := &findings{topic: t.ID, state: current, maxID: g.replay.log.HighestID(), ids: map[string][]int32{}, awaited: map[string][]awaitedVersion{}}
 	f.trimmed, f.shadowed, f.duplicates = g.replay.log.Trimmed > 0, g.findShadowed(current), g.findDuplicates(current)
 	f.misplaced, f.contexts = g.replay.log.Misplaced() > 0, len(g.replay.log.ForeignVersions()) > 0
-	f.replaced = current.Usage().Versions == 0 && g.image.Load().FirstRegistryEpoch() > 0
+	f.replaced = g.image.Load().FirstRegistryEpoch() > 0
 	f.maxID = max(f.maxID, g.orphaned.Load())
 	if g.findings != nil { // records keep the IDs that the topic has lost
 		f.maxID, f.reservable = max(f.maxID, g.findings.maxID), g.findings.reservable
@@ -108,6 +108,7 @@ func (g *Guard) find(t *metadata.Topic, current *state.State) *findings {
 		f.reserve(v.ID)
 		_, invalid := state.ParseSubject(v.Subject)
 		ours := current.Assigned(v.ID)
+		f.replaced = f.replaced && ours == nil
 		existing, _ := current.Version(v.Subject, v.Number, state.All) // nil if there is none
 		switch {
 		case invalid != nil:

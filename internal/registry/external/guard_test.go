@@ -533,10 +533,16 @@ func TestAnIDConflictsIfItsReferenceDoes(t *testing.T) {
 func TestTheRecoveryOfADeletedRegistryPrecedesTheCopy(t *testing.T) {
 	for _, test := range []struct {
 		deleted  bool
+		first    string // the topic's subject with the ID 1
 		current  *state.State
 		recovers bool
-	}{{true, state.Empty(""), true}, {false, state.Empty(""), false}, {true, registryWith(t, "own", `"int"`), false}} {
-		g, topic := watch(t, &leader{subjects: []string{"-unused", "a"}}, test.current)
+	}{
+		{true, "-unused", state.Empty(""), true},
+		{false, "-unused", state.Empty(""), false},
+		{true, "-unused", registryWith(t, "new", `"int"`), true},
+		{true, "recovered", registryWith(t, "recovered", `"int"`), false},
+	} {
+		g, topic := watch(t, &leader{subjects: []string{test.first, "a"}}, test.current)
 		if test.deleted {
 			img, _ := g.image.Load().Apply(2, []*metadata.Record{(&metadata.RetiredTopic{ID: metadata.ID{3}, Name: state.Topic, Partitions: 1}).Record()})
 			g.OnImage(img, nil)
