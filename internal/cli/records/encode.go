@@ -62,7 +62,9 @@ func (s *schemaEncoding) encoded(cmd *cobra.Command, c *command.Client, next nex
 	}
 	defer registry.Close()
 	s.key.KeepsHeader = !cmd.Flags().Changed("key-schema-header")
+	registry.RetryFor(c.Timeout)
 	encoder, err := serde.NewEncoder(cmd.Context(), registry, s.key, s.value)
+	registry.RetryFor(0)
 	if err != nil {
 		return nil, c.ExplainRegistryBesideKafka(err)
 	}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -192,5 +194,31 @@ func TestProduceWaitsForItsCoordinator(t *testing.T) {
 	code := produce(t.Context(), env, "orders", "x", "--transactional-id", "till", "--timeout", "5m", "-b", cluster.ListenAddrs()[0])
 	if code != 0 {
 		t.Errorf("exit code %d after %d attempts: %s%s", code, attempts.Load(), &out, &log)
+	}
+}
+
+func TestProduceWaitsForARegistryWithoutALeader(t *testing.T) {
+	t.Parallel()
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	var requests atomic.Int32
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		body := `{"subject":"orders-value","version":1,"id":1,"schema":"\"int\""}`
+		if requests.Add(1) <= 2 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			body = `{"error_code":50003,"message":"no leader"}`
+		}
+		_, _ = io.WriteString(w, body)
+	}))
+	defer registry.Close()
+
+	var out, log bytes.Buffer
+	env := command.Env{In: strings.NewReader("42\n"), Out: &out, Err: &log}
+	code := produce(t.Context(), env, "orders", "--schema-registry", registry.URL, "--value-subject", "orders-value", "-b", cluster.ListenAddrs()[0])
+	if code != 0 {
+		t.Errorf("exit code %d: %s", code, &log)
 	}
 }
