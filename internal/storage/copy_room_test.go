@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -55,6 +56,18 @@ func TestACopyDeletesAnActiveSegmentThatItsSourceHasExpired(t *testing.T) {
 		d.retain(t.Context(), d.clock.NowMillis())
 		if kept := l.Size() / int64(len(b)); kept != step.kept || l.Start() != step.start {
 			t.Errorf("%+v: the log starts at %d, and stores %d batches", step, l.Start(), kept)
+		}
+	}
+}
+
+func TestCompactionFreesTheSegmentsOfAMirroredLogImmediately(t *testing.T) {
+	for _, copied := range []bool{false, true} {
+		l := newCleanable(t, LogOptions{Copied: copied, FileDeleteDelay: time.Hour}, CleanerOptions{})
+		l.put("a=1")
+		l.put("a=2")
+		l.clean()
+		if due, _ := l.dir.remover.take(); (len(due) > 0) != copied {
+			t.Errorf("with Copied=%v, %d files are due for removal", copied, len(due))
 		}
 	}
 }

@@ -328,6 +328,9 @@ func (l *Log) dropSegments(segments []*logSegment, reason string) error {
 		if _, end := s.extent(); 0 < end && end <= l.TieredEnd() {
 			delay = 0 // the object store has these records, and Reclaim may need the space immediately
 		}
+		if reason == deletedByCompaction && l.Options().Copied {
+			delay = 0 // a pass would otherwise double the log, and use the reserve of the other logs
+		}
 		for _, suffix := range segmentSuffixes {
 			name := s.path(suffix)
 			err := l.dir.fs.Rename(name, name+deletedSuffix)
