@@ -122,10 +122,11 @@ func (m *Manager) unmeasured() (ids [][]byte) {
 }
 
 // MirrorRoom returns the free bytes that mirrored topics may use on all disks, and on the one with the most. Both are nil if that
-// is unknown. excess is how much the disks that are beyond the limit must free to reach it.
-func (m *Manager) MirrorRoom() (room, largest *int64, excess int64) {
+// is unknown. excess is how much the disks that are beyond the limit must free to reach it. Cordoned disks receive no new logs,
+// so they count only with existing set.
+func (m *Manager) MirrorRoom(existing bool) (room, largest *int64, excess int64) {
 	for _, d := range m.volumes() {
-		if own := d.space.copyRoom.Load(); own != nil && !d.cordoned {
+		if own := d.space.copyRoom.Load(); own != nil && (existing || !d.cordoned) {
 			room = new(*cmp.Or(room, new(int64)) + max(*own, 0))
 			largest = new(max(*cmp.Or(largest, own), *own, 0))
 			excess += max(-*own, 0)

@@ -62,7 +62,7 @@ func (s *Service) probe(ctx context.Context, req *adminv1.ProbeSourceRequest) *a
 		return &adminv1.ProbeSourceResponse{Error: metadata.Clip(cause)}
 	}
 	resp := &adminv1.ProbeSourceResponse{ClusterId: metadata.Clip(id)}
-	resp.RoomBytes, resp.LargestRoomBytes, resp.ExcessBytes = s.o.Room()
+	resp.RoomBytes, resp.LargestRoomBytes, resp.ExcessBytes = s.o.Room(len(req.GetLogs()) > 0)
 	for _, log := range req.GetLogs() {
 		switch {
 		case len(log.GetTopicId()) != len(metadata.ID{}):

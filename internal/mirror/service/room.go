@@ -45,39 +45,66 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer cancel()
 	// A mirror needs no permission to read the sizes. Without them, only the nodes that are already at the reserve count.
-	sizes, sizesErr := localSizes(ctx, kadm.NewClient(client.Client))
+	sizes, sizesErr := sourceSizes(ctx, client, img, plan.GetTopics())
 	var measured []*adminv1.ProbeSourceRequest_Log
-	needs, totals := map[int32]int64{}, map[int32]int64{} // by node, for the emptied logs and for all logs
+	affected, needs := map[int32]bool{}, map[int32]int64{} // by node
 	for _, shown := range plan.GetTopics() {
 		t := img.TopicByName(shown.GetName())
 		compacted := s.compacted(t)
 		for _, p := range t.Partitions {
 			emptied := compacted || slices.Contains(shown.GetFormerlyCompacted(), p.Index)
+			size, known := sizes[t.Name][p.Index]
+			if !emptied && (!known || t.Tiered()) {
+				continue
+			}
 			measured = append(measured, &adminv1.ProbeSourceRequest_Log{TopicId: t.ID[:], Partition: p.Index, Truncated: !emptied})
 			for _, node := range p.Replicas {
-				totals[node] += sizes[t.Name][p.Index]
-				if emptied {
-					needs[node] += sizes[t.Name][p.Index]
+				affected[node] = affected[node] || emptied
+				if !t.Tiered() { // an upload frees the space again
+					needs[node] += size
 				}
 			}
 		}
 	}
 	nodes, results, _ := s.probeNodes(ctx, img, plan.GetMirror().GetName(), measured...)
 	for i, node := range nodes {
-		need, affected := needs[node]
 		r := results[i]
 		switch {
-		case !affected:
+		case !affected[node]:
 		case r.GetError() != "":
 			return invalidf("node %d must copy compacted logs again, but cannot read the source of mirror %s: %s", node, plan.GetMirror().GetName(), r.GetError())
-		case r.RoomBytes == nil, r.GetRoomBytes() > 0 && need <= r.GetRoomBytes()+r.GetLogBytes():
-		case sizesErr == nil && totals[node] < cmp.Or(r.GetRoomBytes(), -r.GetExcessBytes())+r.GetLogBytes()+r.GetTruncatedLogBytes():
-			// The truncations free space, and the records that those logs then copy leave enough of it.
+		case r.RoomBytes == nil, sizesErr != nil && r.GetRoomBytes() > 0:
+		case sizesErr == nil && needs[node] < cmp.Or(r.GetRoomBytes(), -r.GetExcessBytes())+r.GetLogBytes()+r.GetTruncatedLogBytes():
+			// All logs must fit, because the backlog of the truncated ones competes for the space that the emptied ones free.
 		default:
 			addNodeWithoutRoom(logs, node)
 		}
 	}
 	return nil
+}
+
+// sourceSizes returns the sizes of the partitions in the other cluster, with their tiered records. It omits the topics whose
+// sizes are unknown.
+func sourceSizes(ctx context.Context, client *source.Client, img *metadata.Image, shown []*adminv1.ReverseMirrorResponse_Topic,
+) (map[string]map[int32]int64, error) {
+	var names []string
+	for _, t := range shown {
+		names = append(names, t.GetName())
+	}
+	topics, err := surveyTopics(ctx, client, img, names)
+	if err == nil {
+		err = measure(ctx, kadm.NewClient(client.Client), topics)
+	}
+	if err != nil {
+		return nil, err
+	}
+	sizes := map[string]map[int32]int64{}
+	for _, t := range topics {
+		if !t.Unmeasured {
+			sizes[t.Name] = t.PartitionBytes
+		}
+	}
+	return sizes, nil
 }
 
 func addNodeWithoutRoom(logs []emptiedLog, node int32) {

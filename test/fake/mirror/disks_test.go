@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/platform/vfs/vfstest"
 	"github.com/chronik-stream/chronik/internal/storage"
+	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -304,16 +305,18 @@ func TestAnUndoFindsTheNodesThatCannotCopyACompactedLogAgain(t *testing.T) {
 			results, err := dst.Admin.AlterBrokerConfigs(dst.Ctx, []kadm.AlterConfig{{Name: "mirror.disk.reserve.bytes", Value: &c.reserve}})
 			dst.Must(err)
 			dst.Must(results[0].Err)
-			time.Sleep(15 * time.Second)
-			plan, err := dst.undo(false)
-			dst.Must(err)
-			got := map[string]int{}
-			for _, topic := range plan.GetTopics() {
-				got[topic.GetName()] = len(topic.GetNodesWithoutRoom())
-			}
-			if len(got) != 2 || got["compacted"] != c.nodes || got["plain"] != 0 {
-				t.Errorf("with a reserve of %s bytes, the numbers of nodes without room are %v", c.reserve, got)
-			}
+			wait.For(t, "a plan with the reserve "+c.reserve, func() error {
+				plan, err := dst.undo(false)
+				dst.Must(err)
+				got := map[string]int{}
+				for _, topic := range plan.GetTopics() {
+					got[topic.GetName()] = len(topic.GetNodesWithoutRoom())
+				}
+				if len(got) != 2 || got["compacted"] != c.nodes || got["plain"] != 0 {
+					return fmt.Errorf("the numbers of nodes without room are %v", got)
+				}
+				return nil
+			})
 		}
 	})
 }
@@ -392,6 +395,26 @@ func TestAnUndoCountsTheSpaceThatADrillFrees(t *testing.T) {
 		if !lacksRoom() {
 			t.Error("the node has room, although the backlog of the other topic fills the disk again")
 		}
+	})
+}
+
+func TestAnUndoCountsTheBacklogOfATopicThatTheSourceTiers(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		const capacity = 32 << 20
+		src, dst := startPair(t, withTiering(storetest.NewMem(), 1, 0), testcluster.Options{Capacity: capacity})
+		src.CreateTopic("compacted", 1, -1, "cleanup.policy=compact")
+		src.CreateTopic("history", 1, -1, "remote.storage.enable=true", "segment.bytes=1048576", "local.retention.bytes=2097152")
+		src.produceBulk("compacted", 0, 1)
+		dst.mirrorAll()
+		awaitSameOffsets(src, dst, "compacted")
+		awaitSameOffsets(src, dst, "history")
+		dst.failOver("compacted", "history")
+		src.produceBulk("history", 0, 2*capacity/bulkSize)
+		src.awaitEvicted("history", 3*capacity/2/bulkSize)
+		dst.Await("a plan without room", func() bool {
+			plan, err := dst.undo(false)
+			return err == nil && len(plan.GetTopics()[0].GetNodesWithoutRoom())+len(plan.GetTopics()[1].GetNodesWithoutRoom()) == 1
+		})
 	})
 }
 
