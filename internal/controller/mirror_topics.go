@@ -247,6 +247,7 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 			state.Failback = true
 		default:
 			state.Undone = &clusterv1.MirrorUndone{TruncatedEpoch: p.Mirror().GetTruncatedEpoch(), OwnEpoch: p.Mirror().GetOwnEpoch()}
+			state.Kept = keptByUndo(p.Mirror().GetProgress(), origin.GetSinceMs())
 		}
 		stable := point.GetOffset()
 		if i < len(c.GetStableOffsets()) {
@@ -261,6 +262,14 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 		d.emit(d.phaseRecords(id, p, state, minEpoch)...)
 	}
 	return d.ok(), nil
+}
+
+// keptByUndo returns nil if the copy had not caught up since its log was last empty.
+func keptByUndo(before *clusterv1.MirrorProgress, nowMillis int64) *clusterv1.MirrorKept {
+	if before.GetSyncedMs() == 0 || before.GetSyncedOffset() <= before.GetBeganOffset() {
+		return nil
+	}
+	return &clusterv1.MirrorKept{SyncedOffset: before.GetSyncedOffset(), SyncedMs: before.GetSyncedMs(), UndoMs: nowMillis}
 }
 
 func inLeaderEpoch(p *metadata.Partition, epoch int32) bool { return p.LeaderEpoch == epoch }

@@ -237,7 +237,7 @@ func TestTheLocalEpochStaysAboveTheCopiedOnes(t *testing.T) {
 	}
 }
 
-func TestAGapStopsACompactedTopicOnlyAfterALongLag(t *testing.T) {
+func TestAGapStopsATopicOnlyAfterALongLag(t *testing.T) {
 	for _, tc := range []struct {
 		name, policy string
 		lag          time.Duration
@@ -246,7 +246,8 @@ func TestAGapStopsACompactedTopicOnlyAfterALongLag(t *testing.T) {
 	}{
 		{"within delete.retention.ms", "compact", 10 * time.Second, nil, false},
 		{"beyond delete.retention.ms", "compact", 30 * time.Second, nil, true},
-		{"without compaction", "delete", 30 * time.Second, nil, false},
+		{"after a temporary compaction", "delete", 30 * time.Second, nil, true},
+		{"after a recent temporary compaction", "delete", 10 * time.Second, nil, false},
 		{"beyond a lowered delete.retention.ms", "compact", 10 * time.Second, map[string]string{deleteRetention: "1000"}, true},
 		{"within a raised delete.retention.ms", "compact", 30 * time.Second, map[string]string{deleteRetention: "60000"}, false},
 		{"after compaction was enabled", "delete", 30 * time.Second, map[string]string{cleanupPolicy: "compact"}, true},
@@ -364,6 +365,29 @@ func TestAnEmptyBatchThatTheSourceSkipsIsAGap(t *testing.T) {
 		pass(time.Second)
 		b.wantEnd(6)
 	})
+}
+
+func TestARepairAtTheSourceDoesNotStopALaggingTopic(t *testing.T) {
+	for _, before := range []int{0, 1} { // the records between the copy and the lost range
+		onBroker(t, func(_ *testing.T, b *broker) {
+			b.source.produce(0, 2)
+			b.mirrorTopic("delete.retention.ms=20000")
+			b.change(pause)
+			pass(30 * time.Second)
+			b.source.change(func(s *sourceState) {
+				s.logs[0].skipsEmpty = true
+				for range before {
+					s.produce(0, 1)
+				}
+				s.appendBatch(0, record.Empty(s.logs[0].end, s.logs[0].end+2, s.epoch))
+				s.produce(0, 1)
+			})
+			b.change(resume)
+			pass(15 * time.Second)
+			b.wantNotStopped()
+			b.wantEnd(int64(6 + before))
+		})
+	}
 }
 
 func TestAGapInOnlyOneResponseIsNotCopied(t *testing.T) {

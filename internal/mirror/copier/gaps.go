@@ -58,11 +58,14 @@ func (g *gapCheck) check(p *partition, batches []record.Batch, end, lagMillis in
 	if err != nil {
 		return fmt.Errorf("cannot read the source's %s: %w", deleteRetention, err)
 	}
+	if !compacted {
+		return g.checkUncompacted(p, batches, end, gap, lagMillis, retentionMillis)
+	}
 	p.mu.Lock()
 	recent := lagMillis <= retentionMillis && !p.progress.Refilling(end)
 	firstCopy := p.progress.FirstCopy() && p.stored.GetProgress().GetSyncedMs() == 0
 	p.mu.Unlock()
-	if !compacted || recent {
+	if recent {
 		return nil
 	}
 	if !firstCopy || !p.replica.Config().Compacted() { // a later leader audits only a stored first copy that is compacted here
@@ -75,6 +78,58 @@ func (g *gapCheck) check(p *partition, batches []record.Batch, end, lagMillis in
 	defer p.mu.Unlock()
 	p.progress.Unaudited = batches[len(batches)-1].LastOffset() + 1
 	return nil
+}
+
+// checkUncompacted is check for a topic that may have been compacted only while the copy lagged. The gaps that a first copy
+// meets are as old as its records. An undo starts a first copy too, but keeps records from before the cutover.
+func (g *gapCheck) checkUncompacted(p *partition, batches []record.Batch, end, gap, lagMillis, retentionMillis int64) error {
+	p.mu.Lock()
+	filling, began, kept := p.progress.Filling(), p.progress.Began, p.stored.GetKept()
+	p.mu.Unlock()
+	if filling {
+		emptied := began.Millis > kept.GetUndoMs()
+		if kept == nil || emptied || gap < kept.GetSyncedOffset() {
+			return nil
+		}
+		lagMillis = p.m.o.Clock.NowMillis() - kept.GetSyncedMs()
+	}
+	if lagMillis <= retentionMillis {
+		return nil
+	}
+	if found, err := g.showsCompaction(p, batches, end); !found {
+		return err
+	}
+	return mirror.Purged(gap, lagMillis)
+}
+
+// showsCompaction reports whether the batches that continue a copy at end lack records for another reason than repair-log.
+// That command leaves an empty batch without a producer for each lost range.
+func (g *gapCheck) showsCompaction(p *partition, batches []record.Batch, end int64) (bool, error) {
+	next := batches[0].BaseOffset()
+	for _, b := range batches {
+		isPlaceholder := b.Count() == 0 && b.ProducerID() < 0
+		if b.BaseOffset() > next || b.Count() <= b.LastOffsetDelta() && !isPlaceholder {
+			return true, nil
+		}
+		next = b.LastOffset() + 1
+	}
+	if batches[0].BaseOffset() <= end {
+		return false, nil
+	}
+	// Chronik omits empty batches at the start of a response, so only a fetch of the preceding batch shows a placeholder.
+	copied, err := p.copy.LastHeader()
+	if err != nil || copied == nil {
+		return false, err
+	}
+	records, err := g.peer.fetchAt(p, copied.BaseOffset(), copied.Length()+record.HeaderSize)
+	for len(records) >= record.HeaderSize {
+		header := record.Batch(records)
+		if header.LastOffset() >= end {
+			return header.BaseOffset() > end || header.ProducerID() >= 0, nil
+		}
+		records = records[min(max(header.Length(), record.HeaderSize), len(records)):]
+	}
+	return false, err
 }
 
 // compaction returns whether a topic is compacted on either side, and how long the source keeps its tombstones.

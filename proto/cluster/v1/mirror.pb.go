@@ -259,7 +259,7 @@ func (x ChangeMirror_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMirror_Action.Descriptor instead.
 func (ChangeMirror_Action) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{13, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14, 0}
 }
 
 // The comparisons with the source. If there are too many notes, those of topic configurations are omitted first.
@@ -341,7 +341,7 @@ func (x MirrorFindings_Check) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorFindings_Check.Descriptor instead.
 func (MirrorFindings_Check) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17, 0}
 }
 
 // Mirror selects what is copied from a source cluster. The source's addresses and credentials are node settings.
@@ -978,7 +978,9 @@ type MirrorPartition struct {
 	// lower stamp may have discarded records.
 	Stamp int32 `protobuf:"varint,153,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	// TRUNCATING: set in an undo. From chronik.mirror.version 2 on.
-	Undone        *MirrorUndone `protobuf:"bytes,154,opt,name=undone,proto3" json:"undone,omitempty"`
+	Undone *MirrorUndone `protobuf:"bytes,154,opt,name=undone,proto3" json:"undone,omitempty"`
+	// TRUNCATING and COPYING: set by an undo if the copy had caught up before its cutover. From chronik.mirror.version 2 on.
+	Kept          *MirrorKept `protobuf:"bytes,155,opt,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1104,6 +1106,75 @@ func (x *MirrorPartition) GetUndone() *MirrorUndone {
 	return nil
 }
 
+func (x *MirrorPartition) GetKept() *MirrorKept {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
+// MirrorKept is the age of the records that an undo keeps.
+type MirrorKept struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The source's log ended at synced_offset at the time synced_ms.
+	SyncedOffset  int64 `protobuf:"varint,1,opt,name=synced_offset,json=syncedOffset,proto3" json:"synced_offset,omitempty"`
+	SyncedMs      int64 `protobuf:"varint,2,opt,name=synced_ms,json=syncedMs,proto3" json:"synced_ms,omitempty"`
+	UndoMs        int64 `protobuf:"varint,3,opt,name=undo_ms,json=undoMs,proto3" json:"undo_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorKept) Reset() {
+	*x = MirrorKept{}
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorKept) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorKept) ProtoMessage() {}
+
+func (x *MirrorKept) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorKept.ProtoReflect.Descriptor instead.
+func (*MirrorKept) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *MirrorKept) GetSyncedOffset() int64 {
+	if x != nil {
+		return x.SyncedOffset
+	}
+	return 0
+}
+
+func (x *MirrorKept) GetSyncedMs() int64 {
+	if x != nil {
+		return x.SyncedMs
+	}
+	return 0
+}
+
+func (x *MirrorKept) GetUndoMs() int64 {
+	if x != nil {
+		return x.UndoMs
+	}
+	return 0
+}
+
 // MirrorUndone has the epochs of a MirrorPartition before an undo. The partition was a copy between them.
 type MirrorUndone struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -1115,7 +1186,7 @@ type MirrorUndone struct {
 
 func (x *MirrorUndone) Reset() {
 	*x = MirrorUndone{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[8]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1127,7 +1198,7 @@ func (x *MirrorUndone) String() string {
 func (*MirrorUndone) ProtoMessage() {}
 
 func (x *MirrorUndone) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[8]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1140,7 +1211,7 @@ func (x *MirrorUndone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorUndone.ProtoReflect.Descriptor instead.
 func (*MirrorUndone) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{8}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MirrorUndone) GetTruncatedEpoch() int32 {
@@ -1168,7 +1239,7 @@ type PutMirror struct {
 
 func (x *PutMirror) Reset() {
 	*x = PutMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[9]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1180,7 +1251,7 @@ func (x *PutMirror) String() string {
 func (*PutMirror) ProtoMessage() {}
 
 func (x *PutMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[9]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1193,7 +1264,7 @@ func (x *PutMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutMirror.ProtoReflect.Descriptor instead.
 func (*PutMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{9}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PutMirror) GetMirror() *Mirror {
@@ -1220,7 +1291,7 @@ type DeleteMirror struct {
 
 func (x *DeleteMirror) Reset() {
 	*x = DeleteMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[10]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1232,7 +1303,7 @@ func (x *DeleteMirror) String() string {
 func (*DeleteMirror) ProtoMessage() {}
 
 func (x *DeleteMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[10]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1245,7 +1316,7 @@ func (x *DeleteMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteMirror.ProtoReflect.Descriptor instead.
 func (*DeleteMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{10}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DeleteMirror) GetName() string {
@@ -1270,7 +1341,7 @@ type MirrorSourceTopic struct {
 
 func (x *MirrorSourceTopic) Reset() {
 	*x = MirrorSourceTopic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[11]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1282,7 +1353,7 @@ func (x *MirrorSourceTopic) String() string {
 func (*MirrorSourceTopic) ProtoMessage() {}
 
 func (x *MirrorSourceTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[11]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1295,7 +1366,7 @@ func (x *MirrorSourceTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorSourceTopic.ProtoReflect.Descriptor instead.
 func (*MirrorSourceTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{11}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MirrorSourceTopic) GetName() string {
@@ -1342,7 +1413,7 @@ type SyncMirrorTopic struct {
 
 func (x *SyncMirrorTopic) Reset() {
 	*x = SyncMirrorTopic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[12]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1354,7 +1425,7 @@ func (x *SyncMirrorTopic) String() string {
 func (*SyncMirrorTopic) ProtoMessage() {}
 
 func (x *SyncMirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[12]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1367,7 +1438,7 @@ func (x *SyncMirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncMirrorTopic.ProtoReflect.Descriptor instead.
 func (*SyncMirrorTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{12}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SyncMirrorTopic) GetMirror() string {
@@ -1412,7 +1483,7 @@ type ChangeMirror struct {
 
 func (x *ChangeMirror) Reset() {
 	*x = ChangeMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1424,7 +1495,7 @@ func (x *ChangeMirror) String() string {
 func (*ChangeMirror) ProtoMessage() {}
 
 func (x *ChangeMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1437,7 +1508,7 @@ func (x *ChangeMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMirror.ProtoReflect.Descriptor instead.
 func (*ChangeMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{13}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ChangeMirror) GetMirror() string {
@@ -1483,7 +1554,7 @@ type FinishPromotion struct {
 
 func (x *FinishPromotion) Reset() {
 	*x = FinishPromotion{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1495,7 +1566,7 @@ func (x *FinishPromotion) String() string {
 func (*FinishPromotion) ProtoMessage() {}
 
 func (x *FinishPromotion) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1508,7 +1579,7 @@ func (x *FinishPromotion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishPromotion.ProtoReflect.Descriptor instead.
 func (*FinishPromotion) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FinishPromotion) GetTopicId() []byte {
@@ -1552,7 +1623,7 @@ type SetOffsetsAhead struct {
 
 func (x *SetOffsetsAhead) Reset() {
 	*x = SetOffsetsAhead{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1564,7 +1635,7 @@ func (x *SetOffsetsAhead) String() string {
 func (*SetOffsetsAhead) ProtoMessage() {}
 
 func (x *SetOffsetsAhead) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1577,7 +1648,7 @@ func (x *SetOffsetsAhead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOffsetsAhead.ProtoReflect.Descriptor instead.
 func (*SetOffsetsAhead) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SetOffsetsAhead) GetTerm() uint64 {
@@ -1608,7 +1679,7 @@ type MirrorFindings struct {
 
 func (x *MirrorFindings) Reset() {
 	*x = MirrorFindings{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1620,7 +1691,7 @@ func (x *MirrorFindings) String() string {
 func (*MirrorFindings) ProtoMessage() {}
 
 func (x *MirrorFindings) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1633,7 +1704,7 @@ func (x *MirrorFindings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings.ProtoReflect.Descriptor instead.
 func (*MirrorFindings) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *MirrorFindings) GetMirror() string {
@@ -1677,7 +1748,7 @@ type SetMirrorFindings struct {
 
 func (x *SetMirrorFindings) Reset() {
 	*x = SetMirrorFindings{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1689,7 +1760,7 @@ func (x *SetMirrorFindings) String() string {
 func (*SetMirrorFindings) ProtoMessage() {}
 
 func (x *SetMirrorFindings) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1702,7 +1773,7 @@ func (x *SetMirrorFindings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMirrorFindings.ProtoReflect.Descriptor instead.
 func (*SetMirrorFindings) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SetMirrorFindings) GetTerm() uint64 {
@@ -1740,7 +1811,7 @@ type ReverseMirrorTopic struct {
 
 func (x *ReverseMirrorTopic) Reset() {
 	*x = ReverseMirrorTopic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1752,7 +1823,7 @@ func (x *ReverseMirrorTopic) String() string {
 func (*ReverseMirrorTopic) ProtoMessage() {}
 
 func (x *ReverseMirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1765,7 +1836,7 @@ func (x *ReverseMirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReverseMirrorTopic.ProtoReflect.Descriptor instead.
 func (*ReverseMirrorTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{18}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReverseMirrorTopic) GetMirror() string {
@@ -1836,7 +1907,7 @@ type ReportMirror struct {
 
 func (x *ReportMirror) Reset() {
 	*x = ReportMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1848,7 +1919,7 @@ func (x *ReportMirror) String() string {
 func (*ReportMirror) ProtoMessage() {}
 
 func (x *ReportMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1861,7 +1932,7 @@ func (x *ReportMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror.ProtoReflect.Descriptor instead.
 func (*ReportMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{19}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReportMirror) GetBrokerId() int32 {
@@ -1899,7 +1970,7 @@ type MirrorCutover_Partition struct {
 
 func (x *MirrorCutover_Partition) Reset() {
 	*x = MirrorCutover_Partition{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1911,7 +1982,7 @@ func (x *MirrorCutover_Partition) String() string {
 func (*MirrorCutover_Partition) ProtoMessage() {}
 
 func (x *MirrorCutover_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1973,7 +2044,7 @@ type MirrorSourceTopic_Config struct {
 
 func (x *MirrorSourceTopic_Config) Reset() {
 	*x = MirrorSourceTopic_Config{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1985,7 +2056,7 @@ func (x *MirrorSourceTopic_Config) String() string {
 func (*MirrorSourceTopic_Config) ProtoMessage() {}
 
 func (x *MirrorSourceTopic_Config) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1998,7 +2069,7 @@ func (x *MirrorSourceTopic_Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorSourceTopic_Config.ProtoReflect.Descriptor instead.
 func (*MirrorSourceTopic_Config) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{11, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{12, 0}
 }
 
 func (x *MirrorSourceTopic_Config) GetName() string {
@@ -2027,7 +2098,7 @@ type SetOffsetsAhead_Topic struct {
 
 func (x *SetOffsetsAhead_Topic) Reset() {
 	*x = SetOffsetsAhead_Topic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2039,7 +2110,7 @@ func (x *SetOffsetsAhead_Topic) String() string {
 func (*SetOffsetsAhead_Topic) ProtoMessage() {}
 
 func (x *SetOffsetsAhead_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2052,7 +2123,7 @@ func (x *SetOffsetsAhead_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOffsetsAhead_Topic.ProtoReflect.Descriptor instead.
 func (*SetOffsetsAhead_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16, 0}
 }
 
 func (x *SetOffsetsAhead_Topic) GetTopicId() []byte {
@@ -2090,7 +2161,7 @@ type MirrorFindings_Note struct {
 
 func (x *MirrorFindings_Note) Reset() {
 	*x = MirrorFindings_Note{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2102,7 +2173,7 @@ func (x *MirrorFindings_Note) String() string {
 func (*MirrorFindings_Note) ProtoMessage() {}
 
 func (x *MirrorFindings_Note) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2115,7 +2186,7 @@ func (x *MirrorFindings_Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings_Note.ProtoReflect.Descriptor instead.
 func (*MirrorFindings_Note) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17, 0}
 }
 
 func (x *MirrorFindings_Note) GetCheck() MirrorFindings_Check {
@@ -2177,7 +2248,7 @@ type MirrorFindings_LateWrites struct {
 
 func (x *MirrorFindings_LateWrites) Reset() {
 	*x = MirrorFindings_LateWrites{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2189,7 +2260,7 @@ func (x *MirrorFindings_LateWrites) String() string {
 func (*MirrorFindings_LateWrites) ProtoMessage() {}
 
 func (x *MirrorFindings_LateWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2202,7 +2273,7 @@ func (x *MirrorFindings_LateWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings_LateWrites.ProtoReflect.Descriptor instead.
 func (*MirrorFindings_LateWrites) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16, 1}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17, 1}
 }
 
 func (x *MirrorFindings_LateWrites) GetTopic() isMirrorFindings_LateWrites_Topic {
@@ -2299,7 +2370,7 @@ type MirrorFindings_LowestEnd struct {
 
 func (x *MirrorFindings_LowestEnd) Reset() {
 	*x = MirrorFindings_LowestEnd{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2311,7 +2382,7 @@ func (x *MirrorFindings_LowestEnd) String() string {
 func (*MirrorFindings_LowestEnd) ProtoMessage() {}
 
 func (x *MirrorFindings_LowestEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2324,7 +2395,7 @@ func (x *MirrorFindings_LowestEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings_LowestEnd.ProtoReflect.Descriptor instead.
 func (*MirrorFindings_LowestEnd) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16, 2}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17, 2}
 }
 
 func (x *MirrorFindings_LowestEnd) GetPartition() int32 {
@@ -2358,7 +2429,7 @@ type MirrorFindings_Incarnation struct {
 
 func (x *MirrorFindings_Incarnation) Reset() {
 	*x = MirrorFindings_Incarnation{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[26]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2370,7 +2441,7 @@ func (x *MirrorFindings_Incarnation) String() string {
 func (*MirrorFindings_Incarnation) ProtoMessage() {}
 
 func (x *MirrorFindings_Incarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[26]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2383,7 +2454,7 @@ func (x *MirrorFindings_Incarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings_Incarnation.ProtoReflect.Descriptor instead.
 func (*MirrorFindings_Incarnation) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16, 3}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17, 3}
 }
 
 func (x *MirrorFindings_Incarnation) GetCheck() MirrorFindings_Check {
@@ -2437,7 +2508,7 @@ type ReportMirror_Partition struct {
 
 func (x *ReportMirror_Partition) Reset() {
 	*x = ReportMirror_Partition{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[27]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2449,7 +2520,7 @@ func (x *ReportMirror_Partition) String() string {
 func (*ReportMirror_Partition) ProtoMessage() {}
 
 func (x *ReportMirror_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[27]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2462,7 +2533,7 @@ func (x *ReportMirror_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror_Partition.ProtoReflect.Descriptor instead.
 func (*ReportMirror_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{19, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{20, 0}
 }
 
 func (x *ReportMirror_Partition) GetTopicId() []byte {
@@ -2601,7 +2672,7 @@ type ReportMirror_Aborting struct {
 
 func (x *ReportMirror_Aborting) Reset() {
 	*x = ReportMirror_Aborting{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[28]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2613,7 +2684,7 @@ func (x *ReportMirror_Aborting) String() string {
 func (*ReportMirror_Aborting) ProtoMessage() {}
 
 func (x *ReportMirror_Aborting) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[28]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2626,7 +2697,7 @@ func (x *ReportMirror_Aborting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror_Aborting.ProtoReflect.Descriptor instead.
 func (*ReportMirror_Aborting) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{19, 1}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{20, 1}
 }
 
 func (x *ReportMirror_Aborting) GetTransactions() []*MirrorTransaction {
@@ -2712,7 +2783,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\vproducer_id\x18\x01 \x01(\x03R\n" +
 	"producerId\x12%\n" +
 	"\x0eproducer_epoch\x18\x02 \x01(\x05R\rproducerEpoch\x12!\n" +
-	"\ffirst_offset\x18\x03 \x01(\x03R\vfirstOffset\"\xca\x04\n" +
+	"\ffirst_offset\x18\x03 \x01(\x03R\vfirstOffset\"\xff\x04\n" +
 	"\x0fMirrorPartition\x125\n" +
 	"\x05phase\x18\x01 \x01(\x0e2\x1f.chronik.cluster.v1.MirrorPhaseR\x05phase\x12>\n" +
 	"\bprogress\x18\x02 \x01(\v2\".chronik.cluster.v1.MirrorProgressR\bprogress\x125\n" +
@@ -2727,8 +2798,14 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\bfailback\x18\x97\x01 \x01(\bR\bfailback\x12\x17\n" +
 	"\x06stamps\x18\x98\x01 \x01(\bR\x06stamps\x12\x15\n" +
 	"\x05stamp\x18\x99\x01 \x01(\x05R\x05stamp\x129\n" +
-	"\x06undone\x18\x9a\x01 \x01(\v2 .chronik.cluster.v1.MirrorUndoneR\x06undoneB\r\n" +
-	"\v_tier_limit\"T\n" +
+	"\x06undone\x18\x9a\x01 \x01(\v2 .chronik.cluster.v1.MirrorUndoneR\x06undone\x123\n" +
+	"\x04kept\x18\x9b\x01 \x01(\v2\x1e.chronik.cluster.v1.MirrorKeptR\x04keptB\r\n" +
+	"\v_tier_limit\"g\n" +
+	"\n" +
+	"MirrorKept\x12#\n" +
+	"\rsynced_offset\x18\x01 \x01(\x03R\fsyncedOffset\x12\x1b\n" +
+	"\tsynced_ms\x18\x02 \x01(\x03R\bsyncedMs\x12\x17\n" +
+	"\aundo_ms\x18\x03 \x01(\x03R\x06undoMs\"T\n" +
 	"\fMirrorUndone\x12'\n" +
 	"\x0ftruncated_epoch\x18\x01 \x01(\x05R\x0etruncatedEpoch\x12\x1b\n" +
 	"\town_epoch\x18\x02 \x01(\x05R\bownEpoch\"W\n" +
@@ -2887,7 +2964,7 @@ func file_chronik_cluster_v1_mirror_proto_rawDescGZIP() []byte {
 }
 
 var file_chronik_cluster_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_chronik_cluster_v1_mirror_proto_goTypes = []any{
 	(MirrorState)(0),                   // 0: chronik.cluster.v1.MirrorState
 	(MirrorPhase)(0),                   // 1: chronik.cluster.v1.MirrorPhase
@@ -2902,69 +2979,71 @@ var file_chronik_cluster_v1_mirror_proto_goTypes = []any{
 	(*MirrorProgress)(nil),             // 10: chronik.cluster.v1.MirrorProgress
 	(*MirrorTransaction)(nil),          // 11: chronik.cluster.v1.MirrorTransaction
 	(*MirrorPartition)(nil),            // 12: chronik.cluster.v1.MirrorPartition
-	(*MirrorUndone)(nil),               // 13: chronik.cluster.v1.MirrorUndone
-	(*PutMirror)(nil),                  // 14: chronik.cluster.v1.PutMirror
-	(*DeleteMirror)(nil),               // 15: chronik.cluster.v1.DeleteMirror
-	(*MirrorSourceTopic)(nil),          // 16: chronik.cluster.v1.MirrorSourceTopic
-	(*SyncMirrorTopic)(nil),            // 17: chronik.cluster.v1.SyncMirrorTopic
-	(*ChangeMirror)(nil),               // 18: chronik.cluster.v1.ChangeMirror
-	(*FinishPromotion)(nil),            // 19: chronik.cluster.v1.FinishPromotion
-	(*SetOffsetsAhead)(nil),            // 20: chronik.cluster.v1.SetOffsetsAhead
-	(*MirrorFindings)(nil),             // 21: chronik.cluster.v1.MirrorFindings
-	(*SetMirrorFindings)(nil),          // 22: chronik.cluster.v1.SetMirrorFindings
-	(*ReverseMirrorTopic)(nil),         // 23: chronik.cluster.v1.ReverseMirrorTopic
-	(*ReportMirror)(nil),               // 24: chronik.cluster.v1.ReportMirror
-	(*MirrorCutover_Partition)(nil),    // 25: chronik.cluster.v1.MirrorCutover.Partition
-	(*MirrorSourceTopic_Config)(nil),   // 26: chronik.cluster.v1.MirrorSourceTopic.Config
-	(*SetOffsetsAhead_Topic)(nil),      // 27: chronik.cluster.v1.SetOffsetsAhead.Topic
-	(*MirrorFindings_Note)(nil),        // 28: chronik.cluster.v1.MirrorFindings.Note
-	(*MirrorFindings_LateWrites)(nil),  // 29: chronik.cluster.v1.MirrorFindings.LateWrites
-	(*MirrorFindings_LowestEnd)(nil),   // 30: chronik.cluster.v1.MirrorFindings.LowestEnd
-	(*MirrorFindings_Incarnation)(nil), // 31: chronik.cluster.v1.MirrorFindings.Incarnation
-	(*ReportMirror_Partition)(nil),     // 32: chronik.cluster.v1.ReportMirror.Partition
-	(*ReportMirror_Aborting)(nil),      // 33: chronik.cluster.v1.ReportMirror.Aborting
+	(*MirrorKept)(nil),                 // 13: chronik.cluster.v1.MirrorKept
+	(*MirrorUndone)(nil),               // 14: chronik.cluster.v1.MirrorUndone
+	(*PutMirror)(nil),                  // 15: chronik.cluster.v1.PutMirror
+	(*DeleteMirror)(nil),               // 16: chronik.cluster.v1.DeleteMirror
+	(*MirrorSourceTopic)(nil),          // 17: chronik.cluster.v1.MirrorSourceTopic
+	(*SyncMirrorTopic)(nil),            // 18: chronik.cluster.v1.SyncMirrorTopic
+	(*ChangeMirror)(nil),               // 19: chronik.cluster.v1.ChangeMirror
+	(*FinishPromotion)(nil),            // 20: chronik.cluster.v1.FinishPromotion
+	(*SetOffsetsAhead)(nil),            // 21: chronik.cluster.v1.SetOffsetsAhead
+	(*MirrorFindings)(nil),             // 22: chronik.cluster.v1.MirrorFindings
+	(*SetMirrorFindings)(nil),          // 23: chronik.cluster.v1.SetMirrorFindings
+	(*ReverseMirrorTopic)(nil),         // 24: chronik.cluster.v1.ReverseMirrorTopic
+	(*ReportMirror)(nil),               // 25: chronik.cluster.v1.ReportMirror
+	(*MirrorCutover_Partition)(nil),    // 26: chronik.cluster.v1.MirrorCutover.Partition
+	(*MirrorSourceTopic_Config)(nil),   // 27: chronik.cluster.v1.MirrorSourceTopic.Config
+	(*SetOffsetsAhead_Topic)(nil),      // 28: chronik.cluster.v1.SetOffsetsAhead.Topic
+	(*MirrorFindings_Note)(nil),        // 29: chronik.cluster.v1.MirrorFindings.Note
+	(*MirrorFindings_LateWrites)(nil),  // 30: chronik.cluster.v1.MirrorFindings.LateWrites
+	(*MirrorFindings_LowestEnd)(nil),   // 31: chronik.cluster.v1.MirrorFindings.LowestEnd
+	(*MirrorFindings_Incarnation)(nil), // 32: chronik.cluster.v1.MirrorFindings.Incarnation
+	(*ReportMirror_Partition)(nil),     // 33: chronik.cluster.v1.ReportMirror.Partition
+	(*ReportMirror_Aborting)(nil),      // 34: chronik.cluster.v1.ReportMirror.Aborting
 }
 var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	0,  // 0: chronik.cluster.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorState
 	8,  // 1: chronik.cluster.v1.MirrorTopic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
 	7,  // 2: chronik.cluster.v1.MirrorTopic.earlier:type_name -> chronik.cluster.v1.MirrorCutover
 	0,  // 3: chronik.cluster.v1.MirrorCutover.state:type_name -> chronik.cluster.v1.MirrorState
-	25, // 4: chronik.cluster.v1.MirrorCutover.partitions:type_name -> chronik.cluster.v1.MirrorCutover.Partition
+	26, // 4: chronik.cluster.v1.MirrorCutover.partitions:type_name -> chronik.cluster.v1.MirrorCutover.Partition
 	2,  // 5: chronik.cluster.v1.MirrorOffsetsAhead.exemption:type_name -> chronik.cluster.v1.MirrorOffsetsAhead.Exemption
 	1,  // 6: chronik.cluster.v1.MirrorPartition.phase:type_name -> chronik.cluster.v1.MirrorPhase
 	10, // 7: chronik.cluster.v1.MirrorPartition.progress:type_name -> chronik.cluster.v1.MirrorProgress
 	9,  // 8: chronik.cluster.v1.MirrorPartition.point:type_name -> chronik.cluster.v1.MirrorPoint
 	11, // 9: chronik.cluster.v1.MirrorPartition.aborted:type_name -> chronik.cluster.v1.MirrorTransaction
-	13, // 10: chronik.cluster.v1.MirrorPartition.undone:type_name -> chronik.cluster.v1.MirrorUndone
-	5,  // 11: chronik.cluster.v1.PutMirror.mirror:type_name -> chronik.cluster.v1.Mirror
-	26, // 12: chronik.cluster.v1.MirrorSourceTopic.configs:type_name -> chronik.cluster.v1.MirrorSourceTopic.Config
-	16, // 13: chronik.cluster.v1.SyncMirrorTopic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	3,  // 14: chronik.cluster.v1.ChangeMirror.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
-	9,  // 15: chronik.cluster.v1.FinishPromotion.source_ends:type_name -> chronik.cluster.v1.MirrorPoint
-	27, // 16: chronik.cluster.v1.SetOffsetsAhead.topics:type_name -> chronik.cluster.v1.SetOffsetsAhead.Topic
-	28, // 17: chronik.cluster.v1.MirrorFindings.notes:type_name -> chronik.cluster.v1.MirrorFindings.Note
-	29, // 18: chronik.cluster.v1.MirrorFindings.late_writes:type_name -> chronik.cluster.v1.MirrorFindings.LateWrites
-	31, // 19: chronik.cluster.v1.MirrorFindings.incarnations:type_name -> chronik.cluster.v1.MirrorFindings.Incarnation
-	21, // 20: chronik.cluster.v1.SetMirrorFindings.findings:type_name -> chronik.cluster.v1.MirrorFindings
-	9,  // 21: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	32, // 22: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
-	9,  // 23: chronik.cluster.v1.MirrorCutover.Partition.point:type_name -> chronik.cluster.v1.MirrorPoint
-	11, // 24: chronik.cluster.v1.MirrorCutover.Partition.first_aborted:type_name -> chronik.cluster.v1.MirrorTransaction
-	10, // 25: chronik.cluster.v1.MirrorCutover.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
-	8,  // 26: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
-	4,  // 27: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
-	30, // 28: chronik.cluster.v1.MirrorFindings.LateWrites.lowest_ends:type_name -> chronik.cluster.v1.MirrorFindings.LowestEnd
-	30, // 29: chronik.cluster.v1.MirrorFindings.LateWrites.local_ends:type_name -> chronik.cluster.v1.MirrorFindings.LowestEnd
-	4,  // 30: chronik.cluster.v1.MirrorFindings.Incarnation.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
-	10, // 31: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
-	33, // 32: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
-	9,  // 33: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
-	11, // 34: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
-	35, // [35:35] is the sub-list for method output_type
-	35, // [35:35] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	14, // 10: chronik.cluster.v1.MirrorPartition.undone:type_name -> chronik.cluster.v1.MirrorUndone
+	13, // 11: chronik.cluster.v1.MirrorPartition.kept:type_name -> chronik.cluster.v1.MirrorKept
+	5,  // 12: chronik.cluster.v1.PutMirror.mirror:type_name -> chronik.cluster.v1.Mirror
+	27, // 13: chronik.cluster.v1.MirrorSourceTopic.configs:type_name -> chronik.cluster.v1.MirrorSourceTopic.Config
+	17, // 14: chronik.cluster.v1.SyncMirrorTopic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	3,  // 15: chronik.cluster.v1.ChangeMirror.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
+	9,  // 16: chronik.cluster.v1.FinishPromotion.source_ends:type_name -> chronik.cluster.v1.MirrorPoint
+	28, // 17: chronik.cluster.v1.SetOffsetsAhead.topics:type_name -> chronik.cluster.v1.SetOffsetsAhead.Topic
+	29, // 18: chronik.cluster.v1.MirrorFindings.notes:type_name -> chronik.cluster.v1.MirrorFindings.Note
+	30, // 19: chronik.cluster.v1.MirrorFindings.late_writes:type_name -> chronik.cluster.v1.MirrorFindings.LateWrites
+	32, // 20: chronik.cluster.v1.MirrorFindings.incarnations:type_name -> chronik.cluster.v1.MirrorFindings.Incarnation
+	22, // 21: chronik.cluster.v1.SetMirrorFindings.findings:type_name -> chronik.cluster.v1.MirrorFindings
+	9,  // 22: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	33, // 23: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
+	9,  // 24: chronik.cluster.v1.MirrorCutover.Partition.point:type_name -> chronik.cluster.v1.MirrorPoint
+	11, // 25: chronik.cluster.v1.MirrorCutover.Partition.first_aborted:type_name -> chronik.cluster.v1.MirrorTransaction
+	10, // 26: chronik.cluster.v1.MirrorCutover.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	8,  // 27: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
+	4,  // 28: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
+	31, // 29: chronik.cluster.v1.MirrorFindings.LateWrites.lowest_ends:type_name -> chronik.cluster.v1.MirrorFindings.LowestEnd
+	31, // 30: chronik.cluster.v1.MirrorFindings.LateWrites.local_ends:type_name -> chronik.cluster.v1.MirrorFindings.LowestEnd
+	4,  // 31: chronik.cluster.v1.MirrorFindings.Incarnation.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
+	10, // 32: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	34, // 33: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
+	9,  // 34: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
+	11, // 35: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_mirror_proto_init() }
@@ -2973,12 +3052,12 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 		return
 	}
 	file_chronik_cluster_v1_mirror_proto_msgTypes[7].OneofWrappers = []any{}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[21].OneofWrappers = []any{}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[24].OneofWrappers = []any{
+	file_chronik_cluster_v1_mirror_proto_msgTypes[22].OneofWrappers = []any{}
+	file_chronik_cluster_v1_mirror_proto_msgTypes[25].OneofWrappers = []any{
 		(*MirrorFindings_LateWrites_TopicId)(nil),
 		(*MirrorFindings_LateWrites_Uncopied)(nil),
 	}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[27].OneofWrappers = []any{
+	file_chronik_cluster_v1_mirror_proto_msgTypes[28].OneofWrappers = []any{
 		(*ReportMirror_Partition_RaiseEpoch)(nil),
 		(*ReportMirror_Partition_Stop)(nil),
 		(*ReportMirror_Partition_Aborting)(nil),
@@ -2991,7 +3070,7 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_mirror_proto_rawDesc), len(file_chronik_cluster_v1_mirror_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -3,6 +3,7 @@ package mirror_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -193,5 +194,32 @@ func TestAFailbackKeepsALogThatStartsInsideABatch(t *testing.T) {
 		if got := plan.GetTopics()[0].GetFormerlyCompacted(); len(got) > 0 {
 			t.Errorf("the preview empties the partitions %v, want none", got)
 		}
+	})
+}
+
+func TestAnUndoStopsATopicWhoseSourceHasPurgedATombstoneDuringTheDrill(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		a, b := startPair(t, testcluster.Options{Properties: map[string]string{"log.cleaner.backoff.ms": "200"}}, testcluster.Options{})
+		a.CreateTopic("t", 1, 1, "segment.ms=500", "min.cleanable.dirty.ratio=0", "delete.retention.ms=1000")
+		a.Produce("t", 0, "erased", "kept")
+		b.mirrorAll()
+		b.AwaitImage("a stored lag", func(img *metadata.Image) bool {
+			topic := img.TopicByName("t")
+			return topic != nil && topic.Partitions[0].Mirror().GetProgress().GetSyncedMs() > 0
+		})
+		b.failOver("t")
+		a.setTopic("t", "cleanup.policy", "compact")
+		a.Must(a.NewClient().ProduceSync(a.Ctx, &kgo.Record{Topic: "t", Key: []byte("erased")}).FirstErr())
+		a.Await("the purge", func() bool {
+			a.Produce("t", 0, "filler")
+			return !slices.Contains(a.committedKeys("t"), "erased")
+		})
+		a.setTopic("t", "cleanup.policy", "delete")
+
+		_, err := b.undo(true)
+		b.Must(err)
+		b.AwaitImage("the stop", func(img *metadata.Image) bool {
+			return strings.Contains(img.TopicByName("t").Mirror.GetReason(), "a tombstone or transaction marker may be missing")
+		})
 	})
 }
