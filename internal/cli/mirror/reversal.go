@@ -509,8 +509,9 @@ func (r *reverser) checkRoom(topics []*adminv1.ReverseMirrorResponse_Topic) erro
 		return nil
 	}
 	slices.Sort(nodes)
-	problem := fmt.Sprintf("the compacted logs of %s must be emptied and copied again, but node %s has too little disk space for that; "+
-		"add space or, unless the disk is nearly full, lower mirror.disk.reserve.bytes with 'chronik-server config set'", client.Some(names), client.IDs(slices.Compact(nodes)))
+	problem := fmt.Sprintf("the compacted logs of %s must be emptied and copied again, but node %s has too little disk space for that "+
+		"beside the backlog of the other topics; name fewer topics, add space or, unless the disk is nearly full, lower mirror.disk.reserve.bytes "+
+		"with 'chronik-server config set'", client.Some(names), client.IDs(slices.Compact(nodes)))
 	if r.undo && r.accept {
 		return errors.New("nothing was changed: " + problem)
 	}
