@@ -352,3 +352,16 @@ func TestNormalizationFindsBothOrdersOfReferencesThatSelectOnlyADefault(t *testi
 		"POST /subjects/sorted/versions?normalize=true "+body(order, sent), `{"id":5}`,
 	)
 }
+
+func TestARecordIsRejectedIfItsStoredNameWouldSelectAnotherType(t *testing.T) {
+	const (
+		node      = `{"type":"record","name":"shop.Money","fields":[{"name":"next","type":["null","shop.Money"]}]}`
+		reference = `"references":[{"name":"Money","subject":"money","version":1}]`
+	)
+	script(t,
+		register("money", netFirst), `{"id":1}`,
+		register("node", node, reference), 42201,
+		"POST /subjects/node/versions?normalize=true "+body(node, reference), 42201,
+		register("node", node), `{"id":2}`,
+	)
+}

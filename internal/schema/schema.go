@@ -108,6 +108,14 @@ func (s *Schema) Normalized() string { return s.parsed.Normalized() }
 // that lack level 2 of the registry's feature cannot parse such a schema.
 func (s *Schema) Irregular() bool { return s.parsed.Irregular() }
 
+// BlurredName returns the full name of an Avro record that Java would take for another type in the canonical text, or "".
+func (s *Schema) BlurredName() string {
+	if p, ok := s.parsed.(*avro.Schema); ok {
+		return p.BlurredName()
+	}
+	return ""
+}
+
 // AvroIdentity returns avro.Schema.Identity, or "" for the other formats.
 func (s *Schema) AvroIdentity(inline bool) string {
 	if p, ok := s.parsed.(*avro.Schema); ok {

@@ -75,6 +75,8 @@ type candidate struct {
 	rewritten bool
 	// displaced is a Protobuf message whose index Text cannot keep.
 	displaced string
+	// blurred is schema.Schema.BlurredName for the text as it was sent.
+	blurred string
 	// search is set for Protobuf, except in an import. step selects its criterion.
 	search *protobufSearch
 	step   searchStep
@@ -137,6 +139,7 @@ func (c *candidate) parse(s *State, sub *Submission) error {
 	if c.parsed, err = schema.Parse(c.Type, sub.Text, dependencies); err != nil {
 		return err
 	}
+	c.blurred = c.parsed.BlurredName()
 	if c.Type == schema.Protobuf {
 		c.displaced = c.parsed.Protobuf().Displaced()
 	}

@@ -164,6 +164,10 @@ func (s *State) prepareVersion(ctx context.Context, sub *Submission, c *candidat
 	if err := cmp.Or(c.checkOrder(sub.Subject), s.checkReferences(c)); err != nil {
 		return nil, err
 	}
+	if c.blurred != "" {
+		return nil, invalidSchema("record %s uses itself, and a type without a namespace has the same simple name, which Java would read instead; "+
+			"rename one of the types.", c.blurred)
+	}
 	shared, err := s.sharedKey(ctx, sub, c)
 	if err != nil {
 		return nil, err

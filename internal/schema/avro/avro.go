@@ -96,7 +96,11 @@ type Schema struct {
 	root      *Type
 	text      string
 	irregular bool
+	blurred   string
 }
+
+// BlurredName returns a record that uses its own full name, which Text shortens to an AmbiguousName, or "".
+func (s *Schema) BlurredName() string { return s.blurred }
 
 // AmbiguousName returns a record that uses its own simple name, although an earlier type without a namespace has that name too, or "".
 // The specification and this package select the record, but Avro 1.12.1 for Java selects the other type.

@@ -51,7 +51,7 @@ func parse(text string, dependencies []input.Dependency, lax bool) (*Schema, err
 	if err := input.CheckLimits(string(printed)); err != nil {
 		return nil, err
 	}
-	return &Schema{root: root, text: string(printed), irregular: p.irregular}, nil
+	return &Schema{root: root, text: string(printed), irregular: p.irregular, blurred: p.blurred}, nil
 }
 
 // parser builds the types of a schema and its dependencies. After an error, its results are incomplete but not nil.
@@ -60,7 +60,8 @@ type parser struct {
 	forward   []*Type // used before their definition
 	repeated  []*Type // further definitions of a name
 	lax       bool
-	irregular bool // see Schema.Irregular
+	irregular bool   // see Schema.Irregular
+	blurred   string // see Schema.BlurredName
 	err       error
 }
 
@@ -159,6 +160,11 @@ func (p *parser) find(name, namespace string) *Type {
 	full := qualify(name, namespace)
 	if own, bare := p.named[full], p.named[name]; own != nil && own.open && bare != nil && bare.Kind != undefined && !bare.open {
 		own.ambiguous = true
+	}
+	if own := p.named[name]; own != nil && own.open {
+		if short := relative(name, namespace); short != name && p.named[short] != nil && p.named[short].Kind != undefined && !p.named[short].open {
+			p.blurred = name
+		}
 	}
 	for _, t := range []*Type{p.named[full], p.named[name]} {
 		if t != nil && t.Kind != undefined {
