@@ -74,3 +74,15 @@ func TestACopyRecordsHowFarItHasRead(t *testing.T) {
 		t.Errorf("got %d and %v, want the timestamp of the last version", current.LastCopyMillis(source), err)
 	}
 }
+
+func TestARepeatedCopyDeletesAVersionThatTheSourceStillReferences(t *testing.T) {
+	topic := []string{
+		`SCHEMA address {"id":1,"schema":"{\"type\":\"fixed\",\"name\":\"A\",\"size\":1}"}`,
+		`SCHEMA order {"id":2,"schema":"[\"A\"]","references":[{"name":"A","subject":"address","version":1}]}`,
+	}
+	r := newRig(t)
+	r.copyTopic(topic...)
+	r.copyTopic(append(topic, strings.Replace(topic[0], `"id":1`, `"id":1,"deleted":true`, 1))...)
+	r.want("GET /subjects", `["order"]`)
+	r.want("GET /mode/address?defaultToGlobal=true", `{"mode":"READWRITE"}`)
+}

@@ -181,7 +181,7 @@ func (p *Plan) writeVersions(ctx context.Context, destination *subjects.Client) 
 	}
 	var deleted []subjects.Entry
 	for _, v := range p.Deletions { // Chronik has imported some as deleted, and no longer finds them
-		switch _, err := destination.DeleteVersion(ctx, v.Subject, v.Number, false); {
+		switch err := p.softDelete(ctx, destination, v); {
 		case isRejection(err):
 			p.Omitted = append(p.Omitted, fmt.Errorf("the deletion of %v: %w", keyOf(v), err))
 		case err != nil && !subjects.IsNotFound(err):

@@ -144,6 +144,38 @@ func (p *Plan) deleteAheadOfReferrers(ctx context.Context, destination *subjects
 	return nil
 }
 
+// softDelete also deletes a version that live ones reference, if the source has them all. Confluent allows that in some cases.
+// Chronik rejects the deletion, but accepts it as an import.
+func (p *Plan) softDelete(ctx context.Context, destination *subjects.Client, v subjects.Entry) error {
+	_, err := destination.DeleteVersion(ctx, v.Subject, v.Number, false)
+	isChronik := p.to.retired != nil
+	if !isRejection(err) || !isChronik || !p.from.versions[keyOf(v)].Deleted || !p.hasOnlyCopiedReferrers(v) {
+		return err
+	}
+	if destination.SetMode(ctx, v.Subject, subjects.Import, true) != nil { // an earlier deletion may have ended the mode
+		return err
+	}
+	return p.importVersion(ctx, destination, v)
+}
+
+// hasOnlyCopiedReferrers reports whether the destination has live versions that reference v, and the source has them all.
+func (p *Plan) hasOnlyCopiedReferrers(v subjects.Entry) (found bool) {
+	for _, other := range p.to.versions {
+		references := slices.ContainsFunc(other.References, func(r subjects.Reference) bool {
+			used, _ := p.to.referenced(r.Subject, r.Version)
+			return keyOf(used) == keyOf(v)
+		})
+		if !references || other.Deleted {
+			continue
+		}
+		if p.from.versions[keyOf(other)].ID != other.ID {
+			return false
+		}
+		found = true
+	}
+	return found
+}
+
 // earlyDeletions returns the deletions of the destination's versions that a live import references, and those of their referrers.
 func (p *Plan) earlyDeletions() (early []subjects.Entry) {
 	needed, isEarly := map[key]bool{}, map[key]bool{}
