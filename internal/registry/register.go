@@ -158,6 +158,9 @@ func (c *call) commit(sub *state.Submission, r *state.Registration) (_ *entity, 
 	} else if r.Rewritten {
 		err = c.o.RequireLevel("imports of Protobuf schemas with a nested message after a map")
 	}
+	if err == nil && sub.ID != 0 {
+		err = c.o.AdmitImport(c.state, sub.Subject, r.Schema())
+	}
 	if err == nil && sub.ID == 0 {
 		if err := c.checkStartupSettings(sub.Subject); err != nil {
 			return nil, err

@@ -284,6 +284,9 @@ func (s *State) contractsToKeep(sub *Submission, sent, completed *candidate) []*
 // Number returns the number of the version that Commit adds.
 func (r *Registration) Number() int32 { return r.version.Number }
 
+// Schema returns the schema of the new version, which the caller must not change. Only an import has its ID before Commit.
+func (r *Registration) Schema() *Schema { return &r.schema }
+
 // Commit returns the new version with its schema and its records. s is the newest state. The error is ErrChanged if
 // anything that Prepare read differs in it.
 func (r *Registration) Commit(s *State, nowMillis int64) (*Version, *Schema, []coordinator.Record, error) {
