@@ -271,3 +271,19 @@ func TestJavaGetsDeclaredEntriesIfItsNameForOneIsInUse(t *testing.T) {
 		})
 	}
 }
+
+func TestJavaGetsAMessageForAGroupThatItCannotParse(t *testing.T) {
+	const header = "syntax = \"proto2\";\nmessage M {\n"
+	for members, served := range map[string]string{
+		"optional group G = 1 { optional int32 x = 2; }": "  optional group G = 1 {\n    optional int32 x = 2;\n  }\n",
+		"optional group G = 1 [deprecated = true] {}":    "  optional .M.G g = 1 [deprecated = true];\n  message G {\n  }\n",
+		"optional group G = 1 { message N {} }":          "  optional .M.G g = 1;\n  message G {\n    message N {\n    }\n  }\n",
+		"optional group G = 1 {} optional G other = 2;":  "  optional .M.G g = 1;\n  optional .M.G other = 2;\n  message G {\n  }\n",
+	} {
+		script(t,
+			register("a", header+members+"}", typeProtobuf), `{"id":1}`,
+			"GET /schemas/ids/1?java=true", body(header+served+"}\n"),
+			fromJava(lookUpProtobuf("a", header+served+"}")), `{"id":1}`,
+		)
+	}
+}

@@ -16,7 +16,7 @@ import (
 
 // What a Protobuf schema can lose in another registry.
 const (
-	lacksSyntax     = "are copied as Java clients receive them, without an edition or options with an Any value"
+	lacksSyntax     = "are copied as Java clients receive them, without an edition, complex groups or options with an Any value"
 	losesMaps       = "get repeated messages in place of maps, which keeps their message indexes, but is incompatible with their producers' files"
 	shiftsIndexes   = "can get other indexes for nested messages, so Go consumers can read a record of such a message as another type"
 	hasPlaceholders = "have placeholder messages, so the destination can reject their producers' files as incompatible"

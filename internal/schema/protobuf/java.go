@@ -59,7 +59,7 @@ func completeParam(token string) string {
 }
 
 // JavaRejects reports whether a canonical text has syntax that the parser of Confluent's Java client lacks.
-func JavaRejects(text string) bool { return hasEdition(text) || hasExpandedAny(text) }
+func JavaRejects(text string) bool { return hasEdition(text) || hasExpandedAny(text) || hasComplexGroup(text) }
 
 // JavaHidesEncoding reports whether Java's serializer may print a canonical text as a schema with another encoding.
 func JavaHidesEncoding(text string) bool { return hasEdition(text) || groupField.MatchString(text) }
@@ -72,10 +72,14 @@ func hasExpandedAny(text string) bool {
 	return strings.Contains(text, "]: {") && expandedAny.MatchString(text)
 }
 
-// ForJava returns the schema without the syntax that JavaRejects finds. Java derives the same encoding and message indexes from it.
+// ForJava returns the schema without the syntax that JavaRejects finds. Java derives the same message indexes from it, and
+// the same encoding except for groups.
 func (s *Schema) ForJava() *Schema {
 	if !JavaRejects(s.text) {
 		return s
+	}
+	if hasComplexGroup(s.text) {
+		return s.withGroupsAsMessages()
 	}
 	return s.withoutEdition(s.javaDescriptor(), s.markPacked)
 }
@@ -267,11 +271,7 @@ func mayBeGroup(f field) bool {
 // hasGroupsAsMessages reports whether a stored schema is the writer's, with a message field in place of each group.
 func (w *Writer) hasGroupsAsMessages(stored *Schema) bool {
 	file := w.schema.keptByConfluent()
-	eachPart(file, func(f *descriptorpb.FieldDescriptorProto) {
-		if f.GetType() == descriptorpb.FieldDescriptorProto_TYPE_GROUP {
-			f.Type = descriptorpb.FieldDescriptorProto_TYPE_MESSAGE.Enum()
-		}
-	})
+	eachPart(file, groupToMessage)
 	return !stored.Ambiguous() && w.hasIndexesOf(stored) && bytes.Equal(declarations(file), declarations(stored.descriptor()))
 }
 
