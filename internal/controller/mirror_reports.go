@@ -61,8 +61,7 @@ func (d *decision) confirmTruncation(topic metadata.ID, p *metadata.Partition, b
 	state.Unconfirmed = without(state.GetUnconfirmed(), func(b int32) bool { return b == broker || !slices.Contains(p.Replicas, b) })
 	switch {
 	case len(state.GetUnconfirmed()) == 0 && !p.CutsTier():
-		copying := &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_COPYING, Kept: state.GetKept()}
-		d.emitAndApply(d.phaseRecords(topic, p, copying, 0)...)
+		d.emitAndApply(d.phaseRecords(topic, p, &clusterv1.MirrorPartition{Phase: clusterv1.MirrorPhase_MIRROR_PHASE_COPYING}, 0)...)
 	case !proto.Equal(state, p.Mirror()):
 		d.emitAndApply(metadata.MirrorPartitionRecord(topic, p.Index, state))
 	}

@@ -194,6 +194,9 @@ func (d *decision) phaseRecords(topic metadata.ID, p *metadata.Partition, state 
 	} else if p.Mirror().GetStamps() {
 		state.Stamp = max(state.GetStamp(), state.GetTruncatedEpoch())
 	}
+	if state.GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_TRUNCATING {
+		state.Kept = p.Mirror().GetKept()
+	}
 	return []*metadata.Record{d.changeRecord(topic, p, n), metadata.MirrorPartitionRecord(topic, p.Index, state)}
 }
 
@@ -247,7 +250,7 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 			state.Failback = true
 		default:
 			state.Undone = &clusterv1.MirrorUndone{TruncatedEpoch: p.Mirror().GetTruncatedEpoch(), OwnEpoch: p.Mirror().GetOwnEpoch()}
-			state.Kept = keptByUndo(p.Mirror().GetProgress(), origin.GetSinceMs())
+			state.Kept = keptByUndo(p.Mirror(), t.Mirror.GetSinceMs(), origin.GetSinceMs())
 		}
 		stable := point.GetOffset()
 		if i < len(c.GetStableOffsets()) {
@@ -264,12 +267,18 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 	return d.ok(), nil
 }
 
-// keptByUndo returns nil if the copy had not caught up since its log was last empty.
-func keptByUndo(before *clusterv1.MirrorProgress, nowMillis int64) *clusterv1.MirrorKept {
-	if before.GetSyncedMs() == 0 || before.GetSyncedOffset() <= before.GetBeganOffset() {
-		return nil
+// keptByUndo returns the source's end that the copy has last reached, or else the earliest known one since the copy was empty.
+// It returns nil if there is none.
+func keptByUndo(before *clusterv1.MirrorPartition, cutoverMillis, nowMillis int64) *clusterv1.MirrorKept {
+	switch progress, earlier := before.GetProgress(), before.GetKept(); {
+	case progress.GetSyncedMs() > 0 && progress.GetSyncedOffset() > progress.GetBeganOffset():
+		return &clusterv1.MirrorKept{SourceEnd: progress.GetSyncedOffset(), ObservedMs: progress.GetSyncedMs(), UndoMs: nowMillis}
+	case earlier != nil && progress.GetBeganMs() <= earlier.GetUndoMs():
+		return &clusterv1.MirrorKept{SourceEnd: earlier.GetSourceEnd(), ObservedMs: earlier.GetObservedMs(), UndoMs: nowMillis}
+	case progress != nil:
+		return &clusterv1.MirrorKept{SourceEnd: progress.GetSourceEnd(), ObservedMs: cutoverMillis, UndoMs: nowMillis}
 	}
-	return &clusterv1.MirrorKept{SyncedOffset: before.GetSyncedOffset(), SyncedMs: before.GetSyncedMs(), UndoMs: nowMillis}
+	return nil
 }
 
 func inLeaderEpoch(p *metadata.Partition, epoch int32) bool { return p.LeaderEpoch == epoch }

@@ -126,6 +126,14 @@ func (p *Progress) Observe(o Observation, sourceEpoch int32) {
 	}
 }
 
+// FirstEnd returns the source's end that a Filling copy has reached, or else the oldest one that this leader has observed.
+func (p *Progress) FirstEnd() Observation {
+	if p.Synced.Offset > p.Began.Offset && p.Synced.Millis > 0 {
+		return p.Synced
+	}
+	return p.oldest
+}
+
 // Commit records the local high watermark.
 func (p *Progress) Commit(highWatermark int64) {
 	for _, o := range [...]Observation{p.oldest, p.latest} {

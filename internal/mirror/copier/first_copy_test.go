@@ -70,6 +70,29 @@ func (s *sourceState) write(words string) {
 	}
 }
 
+func TestAFirstCopyStopsOnlyAtAGapThatIsNewerThanItself(t *testing.T) {
+	for removed, stops := range map[int64]bool{5: false, 7: true} {
+		onBroker(t, func(_ *testing.T, b *broker) {
+			b.limitRate(slowBatch)
+			b.source.change(func(s *sourceState) { s.write("a . . . . b c") })
+			b.mirrorTopic("delete.retention.ms=20000")
+			b.change(pause)
+			b.source.change(func(s *sourceState) {
+				s.write("-a d")
+				s.compact(removed)
+			})
+			pass(30 * time.Second)
+			b.change(resume)
+			pass(20 * time.Second)
+			if stops {
+				b.wantStopped("a tombstone or transaction marker may be missing")
+			} else {
+				b.wantEnd(9)
+			}
+		})
+	}
+}
+
 func TestASlowFirstCopyOfACompactedTopicIsAudited(t *testing.T) {
 	const missed = "purged the tombstone or transaction marker for offset 0; raise delete.retention.ms at the source"
 	for _, tc := range []struct {

@@ -59,7 +59,7 @@ func (g *gapCheck) check(p *partition, batches []record.Batch, end, lagMillis in
 		return fmt.Errorf("cannot read the source's %s: %w", deleteRetention, err)
 	}
 	if !compacted {
-		return g.checkUncompacted(p, batches, end, gap, lagMillis, retentionMillis)
+		return g.checkUncompacted(p, batches, end, lagMillis, retentionMillis)
 	}
 	p.mu.Lock()
 	recent := lagMillis <= retentionMillis && !p.progress.Refilling(end)
@@ -80,56 +80,70 @@ func (g *gapCheck) check(p *partition, batches []record.Batch, end, lagMillis in
 	return nil
 }
 
-// checkUncompacted is check for a topic that may have been compacted only while the copy lagged. The gaps that a first copy
-// meets are as old as its records. An undo starts a first copy too, but keeps records from before the cutover.
-func (g *gapCheck) checkUncompacted(p *partition, batches []record.Batch, end, gap, lagMillis, retentionMillis int64) error {
+// checkUncompacted is check for a topic that may have been compacted only while the copy lagged.
+func (g *gapCheck) checkUncompacted(p *partition, batches []record.Batch, end, lagMillis, retentionMillis int64) error {
 	p.mu.Lock()
-	filling, began, kept := p.progress.Filling(), p.progress.Began, p.stored.GetKept()
-	p.mu.Unlock()
-	if filling {
-		emptied := began.Millis > kept.GetUndoMs()
-		if kept == nil || emptied || gap < kept.GetSyncedOffset() {
-			return nil
-		}
-		lagMillis = p.m.o.Clock.NowMillis() - kept.GetSyncedMs()
+	from := end
+	if p.progress.Filling() { // earlier gaps can be older than the copy
+		known := p.firstSourceEnd()
+		from, lagMillis = max(end, known.Offset), p.m.o.Clock.NowMillis()-known.Millis
 	}
+	p.mu.Unlock()
 	if lagMillis <= retentionMillis {
 		return nil
 	}
-	if found, err := g.showsCompaction(p, batches, end); !found {
+	if found, err := g.showsCompaction(p, batches, end, from); !found {
 		return err
 	}
-	return mirror.Purged(gap, lagMillis)
+	return mirror.Purged(from, lagMillis)
 }
 
-// showsCompaction reports whether the batches that continue a copy at end lack records for another reason than repair-log.
-// That command leaves an empty batch without a producer for each lost range.
-func (g *gapCheck) showsCompaction(p *partition, batches []record.Batch, end int64) (bool, error) {
+// firstSourceEnd returns the earliest known end of the source's log since the copy was empty. An undo starts a first copy, but
+// keeps the records from before the cutover. The caller holds mu.
+func (p *partition) firstSourceEnd() mirror.Observation {
+	if kept := p.stored.GetKept(); kept != nil && p.progress.Began.Millis <= kept.GetUndoMs() {
+		return mirror.Observation{Offset: kept.GetSourceEnd(), Millis: kept.GetObservedMs()}
+	}
+	return p.progress.FirstEnd()
+}
+
+// showsCompaction reports whether the batches that continue a copy at end lack records from an offset on, for another reason than
+// repair-log.
+func (g *gapCheck) showsCompaction(p *partition, batches []record.Batch, end, from int64) (bool, error) {
 	next := batches[0].BaseOffset()
 	for _, b := range batches {
-		isPlaceholder := b.Count() == 0 && b.ProducerID() < 0
-		if b.BaseOffset() > next || b.Count() <= b.LastOffsetDelta() && !isPlaceholder {
+		lacksRecords := b.Count() <= b.LastOffsetDelta() && !isPlaceholder(b)
+		if b.BaseOffset() > max(next, from) || lacksRecords && b.LastOffset() >= from {
 			return true, nil
 		}
 		next = b.LastOffset() + 1
 	}
-	if batches[0].BaseOffset() <= end {
+	if batches[0].BaseOffset() <= from {
 		return false, nil
 	}
-	// Chronik omits empty batches at the start of a response, so only a fetch of the preceding batch shows a placeholder.
+	// Chronik omits empty batches at the start of a response, so only a fetch of the preceding batch shows a placeholder. At the
+	// end of a segment it shows none, and the gap counts as compaction.
 	copied, err := p.copy.LastHeader()
 	if err != nil || copied == nil {
 		return false, err
 	}
 	records, err := g.peer.fetchAt(p, copied.BaseOffset(), copied.Length()+record.HeaderSize)
+	if err != nil {
+		return false, err
+	}
 	for len(records) >= record.HeaderSize {
 		header := record.Batch(records)
 		if header.LastOffset() >= end {
-			return header.BaseOffset() > end || header.ProducerID() >= 0, nil
+			return header.BaseOffset() > end || !isPlaceholder(header), nil
 		}
 		records = records[min(max(header.Length(), record.HeaderSize), len(records)):]
 	}
-	return false, err
+	return true, nil
+}
+
+// isPlaceholder reports whether repair-log may have written a batch. The empty batches of compaction keep their timestamps.
+func isPlaceholder(b record.Batch) bool {
+	return b.Count() == 0 && b.ProducerID() < 0 && b.MaxTimestamp() < 0
 }
 
 // compaction returns whether a topic is compacted on either side, and how long the source keeps its tombstones.

@@ -979,7 +979,7 @@ type MirrorPartition struct {
 	Stamp int32 `protobuf:"varint,153,opt,name=stamp,proto3" json:"stamp,omitempty"`
 	// TRUNCATING: set in an undo. From chronik.mirror.version 2 on.
 	Undone *MirrorUndone `protobuf:"bytes,154,opt,name=undone,proto3" json:"undone,omitempty"`
-	// TRUNCATING and COPYING: set by an undo if the copy had caught up before its cutover. From chronik.mirror.version 2 on.
+	// Set by an undo. It remains in later phases. From chronik.mirror.version 2 on.
 	Kept          *MirrorKept `protobuf:"bytes,155,opt,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1116,9 +1116,9 @@ func (x *MirrorPartition) GetKept() *MirrorKept {
 // MirrorKept is the age of the records that an undo keeps.
 type MirrorKept struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The source's log ended at synced_offset at the time synced_ms.
-	SyncedOffset  int64 `protobuf:"varint,1,opt,name=synced_offset,json=syncedOffset,proto3" json:"synced_offset,omitempty"`
-	SyncedMs      int64 `protobuf:"varint,2,opt,name=synced_ms,json=syncedMs,proto3" json:"synced_ms,omitempty"`
+	// The source's log ended at source_end at the time observed_ms.
+	SourceEnd     int64 `protobuf:"varint,1,opt,name=source_end,json=sourceEnd,proto3" json:"source_end,omitempty"`
+	ObservedMs    int64 `protobuf:"varint,2,opt,name=observed_ms,json=observedMs,proto3" json:"observed_ms,omitempty"`
 	UndoMs        int64 `protobuf:"varint,3,opt,name=undo_ms,json=undoMs,proto3" json:"undo_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1154,16 +1154,16 @@ func (*MirrorKept) Descriptor() ([]byte, []int) {
 	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{8}
 }
 
-func (x *MirrorKept) GetSyncedOffset() int64 {
+func (x *MirrorKept) GetSourceEnd() int64 {
 	if x != nil {
-		return x.SyncedOffset
+		return x.SourceEnd
 	}
 	return 0
 }
 
-func (x *MirrorKept) GetSyncedMs() int64 {
+func (x *MirrorKept) GetObservedMs() int64 {
 	if x != nil {
-		return x.SyncedMs
+		return x.ObservedMs
 	}
 	return 0
 }
@@ -2800,11 +2800,13 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x05stamp\x18\x99\x01 \x01(\x05R\x05stamp\x129\n" +
 	"\x06undone\x18\x9a\x01 \x01(\v2 .chronik.cluster.v1.MirrorUndoneR\x06undone\x123\n" +
 	"\x04kept\x18\x9b\x01 \x01(\v2\x1e.chronik.cluster.v1.MirrorKeptR\x04keptB\r\n" +
-	"\v_tier_limit\"g\n" +
+	"\v_tier_limit\"e\n" +
 	"\n" +
-	"MirrorKept\x12#\n" +
-	"\rsynced_offset\x18\x01 \x01(\x03R\fsyncedOffset\x12\x1b\n" +
-	"\tsynced_ms\x18\x02 \x01(\x03R\bsyncedMs\x12\x17\n" +
+	"MirrorKept\x12\x1d\n" +
+	"\n" +
+	"source_end\x18\x01 \x01(\x03R\tsourceEnd\x12\x1f\n" +
+	"\vobserved_ms\x18\x02 \x01(\x03R\n" +
+	"observedMs\x12\x17\n" +
 	"\aundo_ms\x18\x03 \x01(\x03R\x06undoMs\"T\n" +
 	"\fMirrorUndone\x12'\n" +
 	"\x0ftruncated_epoch\x18\x01 \x01(\x05R\x0etruncatedEpoch\x12\x1b\n" +

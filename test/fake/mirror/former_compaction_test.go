@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/objectstore/storetest"
 	"github.com/chronik-stream/chronik/internal/testutil/testcluster"
 	"github.com/chronik-stream/chronik/internal/testutil/wait"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // A discarded record has replaced a mirrored one, and no setting reveals that any longer.
@@ -216,10 +217,14 @@ func TestAnUndoStopsATopicWhoseSourceHasPurgedATombstoneDuringTheDrill(t *testin
 		})
 		a.setTopic("t", "cleanup.policy", "delete")
 
-		_, err := b.undo(true)
-		b.Must(err)
-		b.AwaitImage("the stop", func(img *metadata.Image) bool {
-			return strings.Contains(img.TopicByName("t").Mirror.GetReason(), "a tombstone or transaction marker may be missing")
-		})
+		for range 2 { // another drill does not hide the gap
+			_, err := b.undo(true)
+			b.Must(err)
+			b.AwaitImage("the stop", func(img *metadata.Image) bool {
+				origin := img.TopicByName("t").Mirror
+				return origin.GetState() == clusterv1.MirrorState_MIRROR_STATE_STOPPED && strings.Contains(origin.GetReason(), "a tombstone")
+			})
+			b.failOver("t")
+		}
 	})
 }
