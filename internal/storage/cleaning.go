@@ -319,6 +319,11 @@ func (r *cleaning) flush(f io.WriterAt, at *int64) error {
 	if err := r.pacer.Pay(r.ctx, len(r.out), r.opts.BytesPerSecond); err != nil {
 		return err
 	}
+	if r.plan.options.Copied {
+		if err := r.dir.checkCleaningRoom(*at + int64(len(r.out))); err != nil {
+			return err
+		}
+	}
 	if _, err := f.WriteAt(r.out, *at); err != nil {
 		return err
 	}

@@ -2,9 +2,11 @@ package storage
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -66,6 +68,19 @@ func (d *Directory) CopyReserve() int64 {
 		return room.reserve
 	}
 	return 0
+}
+
+// checkCleaningRoom returns an error if the compaction of a mirrored log must abandon a new segment of some size. It may use
+// half of the reserve, and a small segment always passes, because only compaction lets a paused copy continue.
+func (d *Directory) checkCleaningRoom(size int64) error {
+	room := d.copyRoom.Load()
+	if room == nil || size <= room.reserve/4 {
+		return nil
+	}
+	if _, free, err := d.fs.Usage(d.path); err == nil && int64(free) < room.reserve/2 {
+		return fmt.Errorf("a new segment would use more than half of mirror.disk.reserve.bytes: %w", syscall.ENOSPC)
+	}
+	return nil
 }
 
 // Mirrored reports whether a mirror writes the log, and whether tiered storage can then free its space.

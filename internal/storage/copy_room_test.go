@@ -2,8 +2,10 @@ package storage
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -68,6 +70,27 @@ func TestCompactionFreesTheSegmentsOfAMirroredLogImmediately(t *testing.T) {
 		l.clean()
 		if due, _ := l.dir.remover.take(); (len(due) > 0) != copied {
 			t.Errorf("with Copied=%v, %d files are due for removal", copied, len(due))
+		}
+	}
+}
+
+func TestCompactionOfAMirroredLogLeavesHalfOfTheReserve(t *testing.T) {
+	l := newCleanable(t, LogOptions{Copied: true, SegmentBytes: 1 << 20}, CleanerOptions{BufferBytes: 8 << 10})
+	for i := range 2000 {
+		l.put(fmt.Sprintf("k%d=1", i))
+	}
+	l.seal()
+	l.mem.SetCapacity(1<<30, 0)
+	total, free, _ := l.mem.Usage(dataDir)
+	for _, c := range []struct {
+		free     int64
+		compacts bool
+	}{{l.Size() * 5 / 4, false}, {2 * l.Size(), true}} {
+		l.mem.SetCapacity(total-free+uint64(c.free), 0)
+		l.dir.LimitCopies(c.free, l.Size(), syscall.ENOSPC)
+		l.dir.cleaner.cleanAll(t.Context())
+		if compacted := l.CleanPoint() > 0; compacted != c.compacts {
+			t.Errorf("with %d bytes free for a log of %d, the clean point is %d", c.free, l.Size(), l.CleanPoint())
 		}
 	}
 }
