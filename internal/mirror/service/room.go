@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/mirror/source"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
@@ -45,7 +43,7 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 	ctx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer cancel()
 	// A mirror needs no permission to read the sizes. Without them, only the nodes that are already at the reserve count.
-	sizes, sizesErr := sourceSizes(ctx, client, img, plan.GetTopics())
+	sizes, sizesErr := readSourceSizes(ctx, client, img, plan)
 	var measured []*adminv1.ProbeSourceRequest_Log
 	affected, needs := map[int32]bool{}, map[int32]int64{} // by node
 	for _, shown := range plan.GetTopics() {
@@ -53,18 +51,24 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 		compacted := s.compacted(t)
 		for _, p := range t.Partitions {
 			emptied := compacted || slices.Contains(shown.GetFormerlyCompacted(), p.Index)
-			size, known := sizes[t.Name][p.Index]
-			if !emptied && (!known || t.Tiered()) {
-				continue
+			size, known := sizes.logs[t.Name][p.Index]
+			switch {
+			case t.Tiered(): // an upload frees the space again
+				size.bytes = 0
+			case !emptied && size.estimated: // its difference from the local size would be mostly an error
+				size.bytes = size.above(shown.GetPoints()[p.Index].GetOffset())
 			}
-			measured = append(measured, &adminv1.ProbeSourceRequest_Log{TopicId: t.ID[:], Partition: p.Index, Truncated: !emptied})
+			if emptied || known && !size.estimated && !t.Tiered() {
+				measured = append(measured, &adminv1.ProbeSourceRequest_Log{TopicId: t.ID[:], Partition: p.Index, Truncated: !emptied})
+			}
 			for _, node := range p.Replicas {
-				affected[node] = affected[node] || emptied
-				if !t.Tiered() { // an upload frees the space again
-					needs[node] += size
-				}
+				affected[node], needs[node] = affected[node] || emptied, needs[node]+size.bytes
 			}
 		}
+	}
+	brokers := max(len(img.DataBrokers()), 1)
+	for node := range needs { // the placement of new topics is not known yet
+		needs[node] += sizes.newBytes * int64(min(s.defaultFactor(img), brokers)) / int64(brokers)
 	}
 	nodes, results, _ := s.probeNodes(ctx, img, plan.GetMirror().GetName(), measured...)
 	for i, node := range nodes {
@@ -81,30 +85,6 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 		}
 	}
 	return nil
-}
-
-// sourceSizes returns the sizes of the partitions in the other cluster, with their tiered records. It omits the topics whose
-// sizes are unknown.
-func sourceSizes(ctx context.Context, client *source.Client, img *metadata.Image, shown []*adminv1.ReverseMirrorResponse_Topic,
-) (map[string]map[int32]int64, error) {
-	var names []string
-	for _, t := range shown {
-		names = append(names, t.GetName())
-	}
-	topics, err := surveyTopics(ctx, client, img, names)
-	if err == nil {
-		err = measure(ctx, kadm.NewClient(client.Client), topics)
-	}
-	if err != nil {
-		return nil, err
-	}
-	sizes := map[string]map[int32]int64{}
-	for _, t := range topics {
-		if !t.Unmeasured {
-			sizes[t.Name] = t.PartitionBytes
-		}
-	}
-	return sizes, nil
 }
 
 func addNodeWithoutRoom(logs []emptiedLog, node int32) {

@@ -418,6 +418,24 @@ func TestAnUndoCountsTheBacklogOfATopicThatTheSourceTiers(t *testing.T) {
 	})
 }
 
+func TestAnUndoCountsTheTopicsThatItsMirrorStartsToCopy(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		const capacity = 32 << 20
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Capacity: capacity})
+		src.CreateTopic("compacted", 1, -1, "cleanup.policy=compact")
+		src.produceBulk("compacted", 0, 1)
+		dst.mirrorAll()
+		awaitSameOffsets(src, dst, "compacted")
+		dst.failOver()
+		src.CreateTopic("new", 1, -1)
+		src.produceBulk("new", 0, capacity/bulkSize)
+		dst.Await("a plan without room", func() bool {
+			plan, err := dst.undo(false)
+			return err == nil && len(plan.GetTopics()[0].GetNodesWithoutRoom()) == 1
+		})
+	})
+}
+
 func TestAFollowerAtTheReserveOfItsDiskStaysReady(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		const capacity = 32 << 20
