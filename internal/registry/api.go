@@ -40,7 +40,7 @@ type APIOptions struct {
 	// Admit precedes a new version that is no import. It returns an ID that the ID of a new schema must exceed.
 	Admit func(ctx context.Context, state *state.State, subject string) (floor int32, _ error)
 	// AdmitImport precedes an imported version.
-	AdmitImport func(state *state.State, subject string, imported *state.Schema) error
+	AdmitImport func(ctx context.Context, state *state.State, subject string, imported *state.Schema) error
 	// Shadowed reports whether another registry has an ID with another schema, for a subject of that name in a named context.
 	Shadowed func(ctx context.Context, state *state.State, id int32, subject string) bool
 	// Writable returns an error if a subject accepts no changes, because a mirror copies it.

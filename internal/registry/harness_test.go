@@ -100,7 +100,7 @@ func newRig(t testing.TB) *rig {
 			return nil
 		},
 		Admit:       func(context.Context, *state.State, string) (int32, error) { return 0, nil },
-		AdmitImport: func(*state.State, string, *state.Schema) error { return nil },
+		AdmitImport: func(context.Context, *state.State, string, *state.Schema) error { return nil },
 		Shadowed:    func(_ context.Context, _ *state.State, _ int32, subject string) bool { return subject == "shadowed" },
 		Writable:    func(*state.State, string) error { return r.unwritable },
 		Denied: func(who audit.Who, op acl.Operation, _ acl.ResourceType, name, rule string) {

@@ -159,7 +159,8 @@ func (c *call) commit(sub *state.Submission, r *state.Registration) (_ *entity, 
 		err = c.o.RequireLevel("imports of Protobuf schemas with a nested message after a map")
 	}
 	if err == nil && sub.ID != 0 {
-		err = c.o.AdmitImport(c.state, sub.Subject, r.Schema())
+		c.giveTurn()
+		err = c.o.AdmitImport(c.ctx, c.state, sub.Subject, r.Schema())
 	}
 	if err == nil && sub.ID == 0 {
 		if err := c.checkStartupSettings(sub.Subject); err != nil {

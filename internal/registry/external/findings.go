@@ -35,7 +35,6 @@ type findings struct {
 	maxID      int32
 	ids        map[string][]int32 // by subject
 	replaced   bool               // the registry has none of the topic's IDs, and may have had them in a deleted topic
-	karapace   bool               // Karapace has written some schemas
 	contexts   bool               // the topic has schemas in named contexts
 	trimmed    bool               // the topic has lost its first records
 	misplaced  bool               // see schemalog.Log.Misplaced
@@ -47,15 +46,8 @@ type findings struct {
 	late       []versionKey       // the versions that a copy would add, although the registry has their IDs
 	duplicates []versionKey       // the live versions that a copy would skip, because their IDs have another meaning in the topic
 	// awaited has the versions that a copy would add, by their subject and by its aliases.
-	awaited map[string][]awaitedVersion
-	// uncopied has the versions whose IDs the registry lacks, by ID.
-	uncopied map[int32][]uncopiedVersion
-}
-
-// uncopiedVersion has a copy of its schema, because the replay continues while an import reads it.
-type uncopiedVersion struct {
-	subject string
-	schema  schemalog.Schema
+	awaited  map[string][]awaitedVersion
+	uncopied uncopied
 }
 
 type versionKey struct {
@@ -115,7 +107,6 @@ func (g *Guard) find(t *metadata.Topic, current *state.State) *findings {
 	for _, v := range versions {
 		f.ids[v.Subject] = append(f.ids[v.Subject], v.ID)
 		f.reserve(v.ID)
-		f.karapace = f.karapace || v.ByKarapace()
 		_, invalid := state.ParseSubject(v.Subject)
 		ours := current.Assigned(v.ID)
 		f.replaced = f.replaced && ours == nil
@@ -171,18 +162,8 @@ func (g *Guard) find(t *metadata.Topic, current *state.State) *findings {
 		f.awaited[v.Subject] = append(f.awaited[v.Subject], awaitedVersion{keyOf(v), v.ID})
 	}
 	g.addAliases(current, f)
-	f.uncopied = findUncopied(current, slices.Concat(versions, g.replay.log.Duplicates()))
+	f.uncopied = findUncopied(current, g.replay.log, versions)
 	return f
-}
-
-func findUncopied(current *state.State, versions []*schemalog.Version) map[int32][]uncopiedVersion {
-	uncopied := map[int32][]uncopiedVersion{}
-	for _, v := range versions {
-		if current.Assigned(v.ID) == nil {
-			uncopied[v.ID] = append(uncopied[v.ID], uncopiedVersion{v.Subject, *v.Schema})
-		}
-	}
-	return uncopied
 }
 
 // findMisled returns the IDs of live versions that the registry has too, but whose references lead to other schemas there.

@@ -117,25 +117,6 @@ func (g *Guard) Admit(ctx context.Context, current *state.State, subject string)
 	return schema.RoomAbove(f.maxID), nil
 }
 
-// AdmitImport returns an error if an import would give another meaning to an ID that only the topic has. It does not wait for
-// the topic, because a recovery must work without it.
-func (g *Guard) AdmitImport(current *state.State, subject string, imported *state.Schema) error {
-	t, f := g.image.Load().TopicByName(g.o.Topic), g.latest.Load()
-	isReservation := subject == schema.PlaceholderSubject || subject == schema.ReservedSubject
-	if t == nil || f == nil || f.topic != t.ID || isReservation || current.Assigned(imported.ID) != nil {
-		return nil
-	}
-	agrees := func(v uncopiedVersion) bool {
-		// A running Karapace serves some schemas in another form than its topic has.
-		return f.karapace && v.subject == subject || current.Matches(imported, &v.schema)
-	}
-	if theirs := f.uncopied[imported.ID]; len(theirs) > 0 && !slices.ContainsFunc(theirs, agrees) {
-		return state.Errorf(state.CodeNotPermitted, "ID %d has another schema in subject '%s' of topic %s, whose records would then decode wrongly; "+
-			"check the source of the import, or set registry.external.topic= if no record uses that topic's IDs.", imported.ID, theirs[0].subject, t.Name)
-	}
-	return nil
-}
-
 // Shadowed reports whether the topic has an ID with another schema than the registry, for a subject of some name in a named
 // context. Confluent serves that schema to a client that sends the name. While the topic is unknown, it reports false, so that
 // consumers do not depend on it.

@@ -17,7 +17,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/registry/state"
-	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
@@ -104,27 +103,6 @@ func TestAnAliasWaitsForTheCopyOfItsTarget(t *testing.T) {
 		g.findings.outdated = true
 		if _, err := g.Admit(t.Context(), current, "alias"); state.IsRejection(err) != waits {
 			t.Errorf("with a version of %q, a registration in the alias returns %v", local, err)
-		}
-	}
-}
-
-func TestAnImportGivesNoUncopiedIDAnotherSchema(t *testing.T) {
-	current := state.Empty("")
-	g, _ := watch(t, &leader{subjects: []string{"a"}}, current)
-	for _, c := range []struct {
-		subject, text string
-		id            int32
-		rejected      bool
-	}{
-		{"a", `"long"`, 1, true},
-		{"b", `"long"`, 1, true},
-		{"b", `{"type":"int"}`, 1, false},
-		{"b", `"long"`, 2, false},
-		{schema.PlaceholderSubject, `"long"`, 1, false},
-	} {
-		imported := &state.Schema{ID: c.id, Content: state.Content{Type: schema.Avro, Text: c.text}}
-		if err := g.AdmitImport(current, c.subject, imported); state.IsRejection(err) != c.rejected {
-			t.Errorf("the import of %+v returns %v", c, err)
 		}
 	}
 }

@@ -1,0 +1,66 @@
+package external
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/registry/state"
+	"github.com/chronik-stream/chronik/internal/schema"
+	"github.com/chronik-stream/chronik/internal/schema/schemalog"
+)
+
+func TestAnImportGivesNoUncopiedIDAnotherSchema(t *testing.T) {
+	current := state.Empty("")
+	g, _ := watch(t, &leader{subjects: []string{"a"}}, current)
+	for _, c := range []struct {
+		subject, text string
+		id            int32
+		rejected      bool
+	}{
+		{"a", `"long"`, 1, true},
+		{"b", `"long"`, 1, true},
+		{"b", `{"type":"int"}`, 1, false},
+		{"b", `"long"`, 2, false},
+		{schema.PlaceholderSubject, `"long"`, 1, false},
+	} {
+		g.latest.Store(nil) // as before the first replay
+		g.findings = nil
+		imported := &state.Schema{ID: c.id, Content: state.Content{Type: schema.Avro, Text: c.text}}
+		if err := g.AdmitImport(t.Context(), current, c.subject, imported); state.IsRejection(err) != c.rejected {
+			t.Errorf("the import of %+v returns %v", c, err)
+		}
+	}
+}
+
+func TestAnImportIsComparedWithTheMeaningOfItsReferences(t *testing.T) {
+	fixed := func(size int) string { return fmt.Sprintf(`{"type":"fixed","name":"Money","size":%d}`, size) }
+	for size, rejected := range map[int]bool{8: false, 4: true} {
+		current := registryWith(t, "renamed", fixed(size))
+		g, topic := watch(t, &leader{subjects: []string{"-unused"}}, current)
+		for subject, value := range map[string]string{
+			"money": fmt.Sprintf(`{"id":5,"schema":%q}`, fixed(8)),
+			"order": `{"id":6,"schema":"[\"Money\"]","references":[{"name":"Money","subject":"money","version":1}]}`,
+		} {
+			key := fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1}`, subject)
+			g.replay.log.Apply(schemalog.Record{Key: key, Value: []byte(value)})
+		}
+		g.latest.Store(g.find(topic, current))
+		imported := &state.Schema{ID: 6, Content: state.Content{
+			Type: schema.Avro, Text: `["Money"]`, References: []state.Reference{{Name: "Money", Subject: "renamed", Version: 1}},
+		}}
+		if err := g.AdmitImport(t.Context(), current, "order", imported); state.IsRejection(err) != rejected {
+			t.Errorf("if the referenced type has %d bytes, the import returns %v", size, err)
+		}
+	}
+}
+
+func TestARecoveryRestoresAnIDThatTheTopicHasAssignedAgain(t *testing.T) {
+	current := state.Empty("")
+	g, _ := watch(t, &leader{subjects: []string{"later"}}, current)
+	img, _ := g.image.Load().Apply(2, []*metadata.Record{(&metadata.RetiredTopic{ID: metadata.ID{3}, Name: state.Topic}).Record()})
+	g.OnImage(img, nil)
+	if err := g.AdmitImport(t.Context(), current, "earlier", &state.Schema{ID: 1, Content: state.Content{Type: schema.Avro, Text: `"long"`}}); err != nil {
+		t.Error(err)
+	}
+}
