@@ -102,6 +102,9 @@ func (s *snapshot) adaptKarapace(byKarapace func(id int) bool) {
 		if schema.Type(v.Type) == schema.Protobuf || !byKarapace(v.ID) {
 			continue
 		}
+		if parsed, err := s.parse(v); err == nil && parsed.BlurredName() != "" { // the normal form no longer shows that
+			s.warnf("%s", describeBlurred(v, parsed))
+		}
 		if normalized, ok := s.normalize(v); ok { // otherwise, it is copied as text
 			normalized.Sorted = true
 			s.replace(normalized)

@@ -224,8 +224,11 @@ func newPlan(from, to *snapshot) *Plan {
 	p.checkSuppliedReferences()
 	p.Imports = slices.DeleteFunc(p.Imports, p.omitDependent)
 	for _, v := range p.Imports {
-		if err := p.checkParsable(v); err != nil {
+		switch parsed, err := p.parseImport(v); {
+		case err != nil:
 			p.Warnings = append(p.Warnings, fmt.Sprintf("%v (ID %d) is copied as unparsed text: %v", keyOf(v), v.ID, err))
+		case parsed.BlurredName() != "":
+			p.Warnings = append(p.Warnings, describeBlurred(v, parsed))
 		}
 	}
 	p.omitShadowed()

@@ -82,16 +82,21 @@ func (s *snapshot) latest(subject string) (number, count int) {
 	return cmp.Or(live, last, 1), len(versions)
 }
 
-// checkParsable returns an error if the destination cannot parse an import. Unlike its clients, a registry follows no alias in a reference.
-func (p *Plan) checkParsable(v subjects.Entry) error {
-	_, err := parseWith(v, func(subject string, number int) (string, []schema.Reference, error) {
+// parseImport returns an error if the destination cannot parse an import. Unlike its clients, a registry follows no alias in a reference.
+func (p *Plan) parseImport(v subjects.Entry) (*schema.Schema, error) {
+	return parseWith(v, func(subject string, number int) (string, []schema.Reference, error) {
 		wanted := key{subject, number}
 		if used, ok := p.from.referenced(subject, number); ok && keyOf(used) != wanted && p.to.versions[wanted].ID == 0 {
 			return "", nil, fmt.Errorf("it references %v through an alias, which only clients follow", wanted)
 		}
 		return p.from.lookup(subject, number)
 	})
-	return err
+}
+
+// describeBlurred returns the warning for a version that has a schema.Schema.BlurredName.
+func describeBlurred(v subjects.Entry, parsed *schema.Schema) string {
+	return fmt.Sprintf("in the copy of %v (ID %d), Java reads record %s as the type without a namespace that has its simple name; "+
+		"keep the old registry for Java consumers of those records", keyOf(v), v.ID, parsed.BlurredName())
 }
 
 const conflictAdvice = `follow "Resolve conflicting references" in docs/migration/schemas.md`

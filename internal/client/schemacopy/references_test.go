@@ -35,3 +35,14 @@ func TestACopyWarnsThatAReferenceThroughAnAliasStaysUnparsed(t *testing.T) {
 		t.Errorf("warns %q", warnings)
 	}
 }
+
+func TestACopyWarnsOfARecordWhoseStoredNameSelectsAnotherType(t *testing.T) {
+	const text = `{"type":"record","name":"x.Node","fields":[{"name":"head","type":{"type":"fixed","name":"Node","namespace":"","size":1}},` +
+		`{"name":"next","type":["null","x.Node"]}]}`
+	from, v := newSnapshot(), avroVersion("a", 1, text)
+	v.Number, v.Type = 1, "AVRO"
+	from.put(subject{name: "a", versions: []subjects.Entry{{Version: v}}})
+	if warnings := strings.Join(newPlan(from, newSnapshot()).Warnings, "\n"); !strings.Contains(warnings, "Java reads record x.Node as") {
+		t.Errorf("warns %q", warnings)
+	}
+}
