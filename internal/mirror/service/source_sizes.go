@@ -16,7 +16,7 @@ import (
 // sourceSizes is what a failback or an undo copies from the other cluster.
 type sourceSizes struct {
 	logs map[string]map[int32]logSize // of the plan's topics
-	// newBytes is the size of one replica of the selected topics that this cluster lacks, and would not tier.
+	// newBytes is the size of one replica of the selected topics and partitions that this cluster lacks, and would not tier.
 	newBytes int64
 }
 
@@ -55,15 +55,15 @@ func readSourceSizes(ctx context.Context, client *source.Client, img *metadata.I
 	sizes := sourceSizes{logs: map[string]map[int32]logSize{}}
 	var tiered []string
 	for _, t := range topics {
-		isNew, isTiered := img.TopicByName(t.Name) == nil, mirror.TieringConfigs(t.Settings) != nil
+		local, isTiered := img.TopicByName(t.Name), mirror.TieringConfigs(t.Settings) != nil
 		sizes.logs[t.Name] = map[int32]logSize{}
 		for index, bytes := range t.PartitionBytes {
 			sizes.logs[t.Name][index] = logSize{bytes: bytes}
-			if isNew && !(isTiered && metasync.CanTier(img)) {
+			if local == nil && !(isTiered && metasync.CanTier(img)) || local != nil && !local.Tiered() && int(index) >= len(local.Partitions) {
 				sizes.newBytes += bytes
 			}
 		}
-		if isTiered && !isNew {
+		if isTiered && local != nil {
 			tiered = append(tiered, t.Name)
 		}
 	}
