@@ -38,3 +38,17 @@ func (d *Directory) inheritReach(appends []Replicated) {
 	}
 	saveInherited(d.inheritedReach, changes)
 }
+
+// lowerInheritedReach caps the offsets at the new log ends. One that stays too high in the file can only cause a needless copy.
+func (d *Directory) lowerInheritedReach(cuts []*truncation) {
+	lowered := false
+	for _, cut := range cuts {
+		if reach := &cut.log.cleaning.inheritedReach; cut.err == nil && reach.Load() > cut.offset {
+			reach.Store(cut.offset)
+			lowered = true
+		}
+	}
+	if lowered {
+		_ = d.inheritedReach.save()
+	}
+}

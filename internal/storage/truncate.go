@@ -514,7 +514,6 @@ func (cut *truncation) finish(ctx context.Context) error {
 // must be durable before appends resume, or compaction would treat new records as already cleaned after a crash.
 func (d *Directory) saveCuts(ctx context.Context, cuts []*truncation) {
 	var moved, cleaned []*truncation
-	inherited := false
 	for _, cut := range cuts {
 		switch {
 		case cut.err != nil:
@@ -528,10 +527,6 @@ func (d *Directory) saveCuts(ctx context.Context, cuts []*truncation) {
 		if cut.log.cleaning.point.Load() > cut.offset {
 			cut.log.cleaning.point.Store(cut.offset)
 			cleaned = append(cleaned, cut)
-		}
-		if cut.log.cleaning.inheritedReach.Load() > cut.offset {
-			cut.log.cleaning.inheritedReach.Store(cut.offset)
-			inherited = true
 		}
 	}
 	if len(moved) > 0 {
@@ -549,9 +544,7 @@ func (d *Directory) saveCuts(ctx context.Context, cuts []*truncation) {
 			cut.failed(err)
 		}
 	}
-	if inherited {
-		_ = d.inheritedReach.save() // an offset that stays too high can only cause a needless copy
-	}
+	d.lowerInheritedReach(cuts)
 }
 
 // makeFile creates the file of an empty segment.
