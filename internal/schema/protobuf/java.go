@@ -59,7 +59,9 @@ func completeParam(token string) string {
 }
 
 // JavaRejects reports whether a canonical text has syntax that the parser of Confluent's Java client lacks.
-func JavaRejects(text string) bool { return hasEdition(text) || hasExpandedAny(text) || hasComplexGroup(text) }
+func JavaRejects(text string) bool {
+	return hasEdition(text) || hasExpandedAny(text) || hasComplexGroup(text)
+}
 
 // JavaHidesEncoding reports whether Java's serializer may print a canonical text as a schema with another encoding.
 func JavaHidesEncoding(text string) bool { return hasEdition(text) || groupField.MatchString(text) }

@@ -94,6 +94,9 @@ func (l *Log) losesBackslashes(original *Schema, rewritten *schema.Schema) bool 
 
 // contradict reports whether two lists resolve one name to different versions.
 func contradict(a, b []schema.Reference) bool {
+	if slices.Equal(a, b) { // Karapace accepts a repeated name
+		return false
+	}
 	named := map[string]schema.Reference{}
 	for _, r := range a {
 		named[r.Name] = r

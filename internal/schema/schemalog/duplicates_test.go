@@ -25,3 +25,14 @@ func TestKarapacesSpellingOfAnOptionIsNoDuplicate(t *testing.T) {
 		}
 	}
 }
+
+func TestARepeatedReferenceNameIsNoDuplicate(t *testing.T) {
+	const value = `{"id":3,"schema":"\"int\"","references":[{"name":"A","subject":"a","version":1},{"name":"A","subject":"a","version":2}]}`
+	l := New()
+	for _, subject := range []string{"first", "second"} {
+		l.Apply(Record{Key: []byte(`{"keytype":"SCHEMA","version":1,"subject":"` + subject + `"}`), Value: []byte(value)})
+	}
+	if versions, duplicates := l.Versions(), l.Duplicates(); len(versions) != 2 || len(duplicates) > 0 {
+		t.Errorf("the log has %d versions and %d duplicates, want 2 and 0", len(versions), len(duplicates))
+	}
+}
