@@ -202,7 +202,7 @@ func (m *mlog) compare(l *Log, found []record.Batch, start, end int64) error {
 		if !ok || !bytes.Equal(want.bytes, b) {
 			ok = false
 			for _, g := range m.ghosts[base] {
-				if base >= m.acked && bytes.Equal(g.bytes, b) {
+				if max(base, start) >= m.acked && bytes.Equal(g.bytes, b) { // a follower's first batch can span the log start
 					want, ok = g, true
 				}
 			}
