@@ -19,11 +19,13 @@ func TestACopyInheritsHowFarItsLeaderHasCompacted(t *testing.T) {
 	}
 	appends := []Replicated{{Log: l.Log, Batches: batches, LeaderEpoch: anyEpoch, CompactedTo: 3}}
 	fault := l.fs.Inject(vfstest.Rule{Ops: vfstest.OpCreate, Path: inheritedReachName + "*", Err: syscall.EIO})
-	if l.dir.AppendReplicated(appends, func() {}); !errors.Is(appends[0].Err, syscall.EIO) || l.End() != 0 {
+	l.dir.AppendReplicated(appends, func() {})
+	if !errors.Is(appends[0].Err, syscall.EIO) || l.End() != 0 {
 		t.Fatalf("without a durable offset the append returned %v and the log ends at %d", appends[0].Err, l.End())
 	}
 	fault.Heal()
-	if l.dir.AppendReplicated(appends, func() {}); appends[0].Err != nil {
+	l.dir.AppendReplicated(appends, func() {})
+	if appends[0].Err != nil {
 		t.Fatal(appends[0].Err)
 	}
 	want(3)
