@@ -21,6 +21,7 @@ func (n *Node) newSchemaFollower() *follower.Follower {
 		Open:          func(m *clusterv1.Mirror) follower.Reader { return schemasource.New(n.schemaSource(m)) },
 		OpenExternal:  func(m *clusterv1.Mirror) follower.Reader { return schemasource.NewExternal(n.schemaSource(m)) },
 		ExternalTopic: n.cfg.RegistryExternalTopic,
+		Objections:    n.registry.external.Objections,
 		EnforcesACLs:  n.authorization != nil,
 		Logger:        n.loggers.Logger("mirror"),
 	})

@@ -219,6 +219,10 @@ func (c *call) importRetiredID() (any, error) {
 	if err := c.decode(&body); err != nil {
 		return nil, err
 	}
+	body.Record.ID = body.ID
+	if err := c.o.AdmitImport(c.ctx, c.state, "", &body.Record); err != nil {
+		return nil, err
+	}
 	action := "import deleted schema " + strconv.Itoa(int(body.ID))
 	return struct{}{}, c.update(action, state.Global, func(s *state.State, _ int64) ([]coordinator.Record, error) {
 		return s.ImportRetired(body.ID, body.Record)

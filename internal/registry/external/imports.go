@@ -52,31 +52,73 @@ func findUncopied(current *state.State, log *schemalog.Log, versions []*schemalo
 }
 
 // AdmitImport returns an error if an import would give another meaning to an ID that only the topic has. It waits for the first
-// replay. A recovery must be able to restore the earlier meaning of an ID, so any import passes if the topic is unavailable, or if
-// the registry may have lost schemas.
+// replay. Any import passes while the topic is unavailable, because a recovery may have to restore the earlier meaning of an ID.
 func (g *Guard) AdmitImport(ctx context.Context, current *state.State, subject string, imported *state.Schema) error {
-	img := g.image.Load()
-	t, f := img.TopicByName(g.o.Topic), g.latest.Load()
-	mayRecover := metadata.SchemaIDFloor(img.RegistryEpoch()) > 0
+	t := g.protected()
 	isReservation := subject == schema.PlaceholderSubject || subject == schema.ReservedSubject
-	if t == nil || isReservation || mayRecover || current.Assigned(imported.ID) != nil {
+	if t == nil || isReservation || current.Assigned(imported.ID) != nil {
 		return nil
 	}
-	if f == nil || f.topic != t.ID {
-		var err error
-		switch f, err = g.compare(ctx, t, current, func(*findings) bool { return false }); {
-		case err != nil && ctx.Err() != nil:
-			return fmt.Errorf("cannot read the schema IDs in topic %s (registry.external.topic): %w", t.Name, err)
-		case err != nil:
-			return nil
-		}
+	u, err := g.readUncopied(ctx, t, current)
+	if err != nil && ctx.Err() != nil {
+		return err
 	}
-	agrees := func(v *version) bool {
-		return v.subject == subject && f.uncopied.mayBeServedDifferently(v) || v.means(current, imported, map[*version]bool{})
-	}
-	if theirs := f.uncopied.byID[imported.ID]; len(theirs) > 0 && !slices.ContainsFunc(theirs, agrees) {
+	if theirs := u.contradicting(current, subject, imported); theirs != nil {
 		return state.Errorf(state.CodeNotPermitted, "ID %d has another schema in subject '%s' of topic %s, whose records would then decode wrongly; "+
-			"check the source of the import, or set registry.external.topic= if no record uses that topic's IDs.", imported.ID, theirs[0].subject, t.Name)
+			"check the source of the import, or set registry.external.topic= if no record uses that topic's IDs.", imported.ID, theirs.subject, t.Name)
+	}
+	return nil
+}
+
+// Objections returns the check of the schemas that a mirror copies from a source cluster, or nil if they need none. It fails while
+// the IDs in the topic are unknown.
+func (g *Guard) Objections(ctx context.Context, current *state.State, source string) (state.Objection, error) {
+	t := g.protected()
+	if t == nil || t.Mirror.GetSourceClusterId() == source {
+		return nil, nil
+	}
+	u, err := g.readUncopied(ctx, t, current)
+	if err != nil {
+		return nil, err
+	}
+	return func(from *state.State, subject string, copied *state.Schema) string {
+		theirs := u.contradicting(from, subject, copied)
+		if theirs == nil {
+			return ""
+		}
+		return fmt.Sprintf("its ID has another schema in subject %q of this cluster's topic %s, so its records do not decode; "+
+			"if no record uses that topic's IDs, set registry.external.topic=", theirs.subject, t.Name)
+	}, nil
+}
+
+// protected returns the topic, unless the registry may have lost schemas. Their recovery must not depend on a topic that may have
+// assigned their IDs again.
+func (g *Guard) protected() *metadata.Topic {
+	img := g.image.Load()
+	if metadata.SchemaIDFloor(img.RegistryEpoch()) > 0 {
+		return nil
+	}
+	return img.TopicByName(g.o.Topic)
+}
+
+func (g *Guard) readUncopied(ctx context.Context, t *metadata.Topic, current *state.State) (uncopied, error) {
+	if f := g.latest.Load(); f != nil && f.topic == t.ID {
+		return f.uncopied, nil
+	}
+	f, err := g.compare(ctx, t, current, func(*findings) bool { return false })
+	if err != nil {
+		return uncopied{}, fmt.Errorf("cannot read the schema IDs in topic %s (registry.external.topic): %w", t.Name, err)
+	}
+	return f.uncopied, nil
+}
+
+// contradicting returns a version that gives another meaning to the ID of a schema, or nil. The owner resolves its references.
+func (u uncopied) contradicting(owner *state.State, subject string, s *state.Schema) *version {
+	agrees := func(v *version) bool {
+		return v.subject == subject && u.mayBeServedDifferently(v) || v.means(owner, s, map[*version]bool{})
+	}
+	if theirs := u.byID[s.ID]; len(theirs) > 0 && !slices.ContainsFunc(theirs, agrees) {
+		return theirs[0]
 	}
 	return nil
 }
@@ -95,6 +137,9 @@ func (v *version) means(current *state.State, ours *state.Schema, visited map[*v
 		return true
 	}
 	visited[v] = true
+	if ours.Retired != "" { // its digest covers the references
+		return current.Matches(ours, &v.schema)
+	}
 	theirs := v.schema
 	theirs.References = nil
 	for _, r := range ours.References {

@@ -64,3 +64,38 @@ func TestARecoveryRestoresAnIDThatTheTopicHasAssignedAgain(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestAMirrorGivesNoUncopiedIDAnotherSchema(t *testing.T) {
+	current := state.Empty("")
+	g, _ := watch(t, &leader{subjects: []string{"a"}}, current)
+	objection, err := g.Objections(t.Context(), current, "source")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for text, objects := range map[string]bool{`"int"`: false, `"long"`: true} {
+		source := registryWith(t, "b", text)
+		if got := objection(source, "b", source.Schema(1)); (got != "") != objects {
+			t.Errorf("the objection to %s is %q", text, got)
+		}
+	}
+}
+
+func TestNoPermanentDeletionOfAnotherSchemaTakesAnUncopiedID(t *testing.T) {
+	current := state.Empty("")
+	g, _ := watch(t, &leader{subjects: []string{"a"}}, current)
+	for text, rejected := range map[string]bool{`"int"`: false, `"long"`: true} {
+		source := registryWith(t, "b", text)
+		for _, permanent := range []bool{false, true} {
+			_, records, err := source.DeleteVersion("b", 1, permanent)
+			if err == nil {
+				source, err = source.Apply(records...)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := g.AdmitImport(t.Context(), current, "", source.Assigned(1)); state.IsRejection(err) != rejected {
+			t.Errorf("the import of the deleted %s returns %v", text, err)
+		}
+	}
+}

@@ -59,8 +59,10 @@ type Options struct {
 	// OpenExternal returns a reader of the source's ExternalTopic, also if the source has its own registry.
 	OpenExternal  func(*clusterv1.Mirror) Reader
 	ExternalTopic string // registry.external.topic
-	EnforcesACLs  bool
-	Logger        *slog.Logger
+	// Objections returns the check of a source cluster's schemas against this cluster's ExternalTopic, or nil.
+	Objections   func(ctx context.Context, local *state.State, source string) (state.Objection, error)
+	EnforcesACLs bool
+	Logger       *slog.Logger
 }
 
 // Follower copies the schemas of all mirrors while its node leads the registry.

@@ -38,7 +38,12 @@ func (f *Follower) Preview(ctx context.Context, req *mirrorv1.PreviewSchemasRequ
 	if req.GetResync() {
 		relationAfter = relationAfterResync
 	}
-	changes, conflicts, err := simulate(local, source, relationAfter(img, req.GetSourceClusterId(), req.GetTopics()...))
+	options := relationAfter(img, req.GetSourceClusterId(), req.GetTopics()...)
+	options.Objection, err = f.objections(ctx, local, req.GetSourceClusterId())
+	if err != nil {
+		return nil, err
+	}
+	changes, conflicts, err := simulate(local, source, options)
 	if err != nil {
 		return nil, err
 	}

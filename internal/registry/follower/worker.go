@@ -154,6 +154,12 @@ func (w *worker) readLocal(ctx context.Context) (*state.State, error) {
 	return local, nil
 }
 
+func (f *Follower) objections(ctx context.Context, local *state.State, source string) (state.Objection, error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	return f.o.Objections(ctx, local, source)
+}
+
 func (w *worker) apply(chunk schemalog.Chunk) error {
 	if chunk.First {
 		w.replay, w.hasRecords = newReplay(chunk.Topic), false
@@ -220,6 +226,10 @@ func (w *worker) mergeOnce(ctx context.Context, p *progress, update state.Update
 	img, sourceID := w.image.Load(), w.mirror.GetSourceClusterId()
 	options := relation(img, sourceID)
 	options.BuiltIn = p.topic == state.Topic
+	options.Objection, err = w.objections(ctx, local, sourceID)
+	if err != nil {
+		return false, err
+	}
 	merge, err := local.Merge(source, options)
 	if err != nil {
 		return false, err

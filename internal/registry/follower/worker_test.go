@@ -43,9 +43,40 @@ func (s *busyStore) update(_ context.Context, change state.Change) (bool, error)
 	return true, err
 }
 
+func noObjections(context.Context, *state.State, string) (state.Objection, error) { return nil, nil }
+
+func TestAnIDOfTheLocalExternalTopicIsAConflict(t *testing.T) {
+	store, unavailable := &busyStore{current: state.Empty("")}, errors.New("offline")
+	objections := func(context.Context, *state.State, string) (state.Objection, error) {
+		return func(_ *state.State, _ string, copied *state.Schema) string {
+			return map[int32]string{1: "taken"}[copied.ID]
+		}, unavailable
+	}
+	f := New(Options{Store: store, Objections: objections, MaxBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler)})
+	w := newWorker(f, &clusterv1.Mirror{Name: "m", SourceClusterId: "source"}, nil)
+	source := fixedReader{Topic: "_schemas", First: true, Last: true, Records: []schemalog.Record{
+		{Key: []byte(`{"keytype":"SCHEMA","subject":"a","version":1}`), Value: []byte(`{"id":1,"schema":"\"int\""}`)},
+		{Key: []byte(`{"keytype":"SCHEMA","subject":"b","version":1}`), Value: []byte(`{"id":2,"schema":"\"long\""}`)},
+	}}
+	if _, err := w.step(t.Context(), source); !errors.Is(err, unavailable) || store.current.HasVersions() {
+		t.Fatalf("while the local IDs are unknown, a merge returns %v", err)
+	}
+	unavailable = nil
+	if _, err := w.step(t.Context(), source); err != nil {
+		t.Fatal(err)
+	}
+	if store.current.Assigned(1) != nil || store.current.Schema(2) == nil {
+		t.Error("the registry must have only ID 2")
+	}
+	const want = `version 1 of subject "a" (ID 1) is not copied: taken`
+	if got := w.progress.Load().conflicts; len(got) != 1 || string(got[0]) != want {
+		t.Errorf("the conflicts are %q", got)
+	}
+}
+
 func TestSteadyLocalWritesDoNotStallAMerge(t *testing.T) {
 	store := &busyStore{current: state.Empty("")}
-	f := New(Options{Store: store, MaxBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler)})
+	f := New(Options{Store: store, Objections: noObjections, MaxBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler)})
 	w := newWorker(f, &clusterv1.Mirror{Name: "m", SourceClusterId: "source"}, nil)
 	record := schemalog.Record{Key: []byte(`{"keytype":"SCHEMA","subject":"s","version":1}`), Value: []byte(`{"id":1,"schema":"\"int\""}`)}
 	err := w.apply(schemalog.Chunk{Topic: "_schemas", First: true, Records: []schemalog.Record{record}})
@@ -68,7 +99,7 @@ func (fixedReader) Close() {}
 func TestAPreviewFailsIfCopiedSchemasAreNoLongerReadable(t *testing.T) {
 	store, m := &busyStore{current: state.Empty("")}, &clusterv1.Mirror{Name: "m", SourceClusterId: "source"}
 	f := New(Options{
-		Store: store, MaxBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler),
+		Store: store, Objections: noObjections, MaxBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler),
 		Open: func(*clusterv1.Mirror) Reader { return fixedReader{Obstacle: "denied"} },
 	})
 	if _, _, err := f.readSource(t.Context(), m, store.current); err != nil {
@@ -87,7 +118,7 @@ func TestATopicThatHasBecomeEmptyIsAnError(t *testing.T) {
 	empty := fixedReader{Topic: "_schemas", First: true, Last: true}
 	filled := empty
 	filled.Records = []schemalog.Record{{Key: []byte(`{"keytype":"SCHEMA","subject":"s","version":1}`), Value: []byte(`{"id":1,"schema":"\"int\""}`)}}
-	f := New(Options{Store: store, MaxBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler), Open: func(*clusterv1.Mirror) Reader { return empty }})
+	f := New(Options{Store: store, Objections: noObjections, MaxBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler), Open: func(*clusterv1.Mirror) Reader { return empty }})
 	w := newWorker(f, m, nil)
 	for i, reader := range []fixedReader{empty, empty, filled, {Topic: "_schemas", Last: true}} {
 		if _, err := w.step(t.Context(), reader); err != nil {

@@ -92,7 +92,7 @@ func ExplicitGUID(theirs *schemalog.Schema) string {
 func (s *State) Matches(stored *Schema, theirs *schemalog.Schema) bool {
 	content := contentOf(theirs, theirs.References)
 	if stored.Retired != "" {
-		return s.IsRetired(&Submission{Content: content, ID: stored.ID, GUID: ExplicitGUID(theirs), Normalize: theirs.Sorted, Copied: true})
+		return s.retiredMatches(stored, &Submission{Content: content, ID: stored.ID, GUID: ExplicitGUID(theirs), Normalize: theirs.Sorted, Copied: true})
 	}
 	sameReferences := slices.EqualFunc(sortedByName(stored.References), sortedByName(content.References), func(a, b Reference) bool {
 		return a.Name == b.Name && a.Subject == b.Subject && (a.Version == b.Version || b.Version == Latest) // a copy pins Latest
@@ -113,12 +113,13 @@ func (s *State) Matches(stored *Schema, theirs *schemalog.Schema) bool {
 // IsRetired reports whether an import is of a permanently deleted schema. Only the GUID and the digest remain to be compared.
 func (s *State) IsRetired(sub *Submission) bool {
 	stored := s.Assigned(sub.ID)
-	if stored == nil || stored.Retired == "" {
-		return false
-	}
+	return stored != nil && stored.Retired != "" && s.retiredMatches(stored, sub)
+}
+
+func (s *State) retiredMatches(stored *Schema, sub *Submission) bool {
 	if guid, _ := ParseGUID(sub.GUID); guid == stored.GUID || sub.guid() == stored.GUID {
 		return true
 	}
 	c, err := s.compileImport(sub)
-	return err == nil && c.digest() == stored.digest
+	return err == nil && c.digest() == stored.Retired
 }

@@ -48,7 +48,12 @@ type MergeOptions struct {
 	OfOtherTopic func(subject string) bool
 	// Replaced reports whether neither a mirror nor a topic here refers to a former source. It may be nil.
 	Replaced func(cluster string) bool
+	// Objection protects the IDs that this cluster uses, but that its registry has not copied yet. It may be nil.
+	Objection Objection
 }
+
+// Objection returns why a source's schema cannot get its ID here, or "".
+type Objection func(from *State, subject string, copied *Schema) string
 
 // Merge has the records that bring a registry closer to its source. No ID changes its meaning, and none becomes unreadable
 // unless the source has deleted it permanently.
@@ -73,6 +78,7 @@ type merger struct {
 	follows     map[string]bool
 	diverged    map[string]bool   // the subjects that the source's new versions cannot join
 	needed      map[*Version]bool // the source's versions that a copied schema references
+	objections  map[*Version]string
 	bytes       int
 	err         error
 }
@@ -86,7 +92,7 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 	source.level = s.level // the records lack the startup level, so operators set the same one in both clusters
 	m := &merger{
 		MergeOptions: o, local: s, from: &source,
-		follows: map[string]bool{}, diverged: map[string]bool{}, needed: map[*Version]bool{},
+		follows: map[string]bool{}, diverged: map[string]bool{}, needed: map[*Version]bool{}, objections: map[*Version]string{},
 	}
 	m.write(Key{Kind: KindSource, Subject: o.Source}.replace(s.sources.get(o.Source), &sourceValue{
 		IDFloor: s.floorFor(o.Pair, from), Unused: s.unusedBy(o.Source, from), BuiltIn: s.HasMergedBuiltIn(o.Source) || o.BuiltIn && from.HasVersions(),

@@ -19,7 +19,20 @@ func byID(a, b *Version) int { return cmp.Compare(a.ID, b.ID) }
 // hasTwoMeanings reports whether the ID of one of the source's versions belongs to another schema here.
 func (m *merger) hasTwoMeanings(v *Version) bool {
 	ours := m.local.Assigned(v.ID)
-	return ours != nil && !m.sameMeaning(ours, m.from.SchemaOf(v), map[[2]int32]bool{})
+	if ours == nil {
+		return m.objection(v) != ""
+	}
+	return !m.sameMeaning(ours, m.from.SchemaOf(v), map[[2]int32]bool{})
+}
+
+// objection keeps the results of MergeOptions.Objection, which may have to parse the schema.
+func (m *merger) objection(v *Version) string {
+	text, known := m.objections[v]
+	if !known && m.Objection != nil && !isPlaceholder(v.Subject) {
+		text = m.Objection(m.from, v.Subject, m.from.SchemaOf(v))
+		m.objections[v] = text
+	}
+	return text
 }
 
 // sameExceptForNumber reports whether two schemas with separate IDs differ at most in versionProperty, which a schema gains if a
@@ -307,6 +320,9 @@ func (m *merger) addVersion(v *Version) (conflict string) {
 
 // describeMeanings explains a conflict that hasTwoMeanings has found.
 func (m *merger) describeMeanings(v *Version) string {
+	if m.local.Assigned(v.ID) == nil {
+		return m.objection(v)
+	}
 	ours := m.local.Schema(v.ID)
 	if ours == nil {
 		return "its ID belongs to another schema that was deleted permanently, here or in a source, so its records do not decode"
@@ -422,7 +438,8 @@ func (m *merger) addRetired() {
 		return
 	}
 	for theirs := range m.from.Retired() {
-		if !m.More && m.local.Assigned(theirs.ID) == nil && m.from.Assigned(theirs.ID) != nil { // which omits reservations
+		lacks := !m.More && m.local.Assigned(theirs.ID) == nil && m.from.Assigned(theirs.ID) != nil // which omits reservations
+		if lacks && (m.Objection == nil || m.Objection(m.from, "", theirs) == "") {
 			retired := *theirs
 			retired.ByMirror = true
 			m.write(m.withCounter(retired.ID, retired.record())...)
