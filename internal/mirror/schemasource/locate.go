@@ -1,6 +1,7 @@
 package schemasource
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -158,6 +159,17 @@ func (r *Reader) identify(ctx context.Context) error {
 // isRecent reports whether an earlier response still applies. A promotion ends the copy, so it needs current ones.
 func (r *Reader) isRecent(at time.Time) bool {
 	return time.Since(at) < recheckInterval && !r.o.Promoting()
+}
+
+// HasTopic reports whether the source still has a topic. An empty ID matches any. It must follow a successful Read.
+func (r *Reader) HasTopic(ctx context.Context, name string, id []byte) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	t, err := r.describe(ctx, name)
+	if err != nil {
+		return false, fmt.Errorf("cannot describe the source's topic %s: %w", name, err)
+	}
+	return t != nil && !isDenied(t) && (len(id) == 0 || bytes.Equal(id, t.TopicID[:])), nil
 }
 
 // describe returns nil for a topic that the source reports as unknown.

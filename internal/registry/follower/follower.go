@@ -43,6 +43,8 @@ type Store interface {
 type Reader interface {
 	// Read waits briefly at the end of the topic. It can be repeated after an error.
 	Read(ctx context.Context) (schemalog.Chunk, error)
+	// HasTopic reports whether the source still has a topic with an ID, which is empty if the source has no topic IDs.
+	HasTopic(ctx context.Context, name string, id []byte) (bool, error)
 	Close()
 }
 

@@ -1,6 +1,7 @@
 package follower
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,7 +105,7 @@ func (w *worker) step(ctx context.Context, reader Reader) (idle bool, _ error) {
 		return len(chunk.Records) == 0, nil
 	}
 	next := *w.progress.Load()
-	if err := w.merge(ctx, &next); err != nil {
+	if err := w.merge(ctx, reader, &next); err != nil {
 		return false, err
 	}
 	next.syncedAt = began
@@ -191,7 +192,7 @@ func (w *worker) result(local *state.State) (*state.State, state.Omissions, erro
 }
 
 // merge writes until the registry lacks nothing that can be copied, and puts the findings into p.
-func (w *worker) merge(ctx context.Context, p *progress) error {
+func (w *worker) merge(ctx context.Context, reader Reader, p *progress) error {
 	if local := w.o.Store.Served(); local != nil && local == w.merged.local {
 		source, _, err := w.result(local)
 		if err != nil || w.merged == (inputs{local, source, w.changes.Load()}) {
@@ -199,10 +200,10 @@ func (w *worker) merge(ctx context.Context, p *progress) error {
 		}
 	}
 	for {
-		done, err := w.mergeOnce(ctx, p, w.o.Store.Update)
+		done, err := w.mergeOnce(ctx, reader, p, w.o.Store.Update)
 		if errors.Is(err, state.ErrChanged) { // in a large registry, steady registrations would overtake every merge
 			err = w.o.Store.Exclusive(ctx, func(update state.Updater) (err error) {
-				done, err = w.mergeOnce(ctx, p, update)
+				done, err = w.mergeOnce(ctx, reader, p, update)
 				return err
 			})
 		}
@@ -212,7 +213,7 @@ func (w *worker) merge(ctx context.Context, p *progress) error {
 	}
 }
 
-func (w *worker) mergeOnce(ctx context.Context, p *progress, update state.Updater) (done bool, _ error) {
+func (w *worker) mergeOnce(ctx context.Context, reader Reader, p *progress, update state.Updater) (done bool, _ error) {
 	local, err := w.readLocal(ctx)
 	if err != nil {
 		return false, err
@@ -230,8 +231,13 @@ func (w *worker) mergeOnce(ctx context.Context, p *progress, update state.Update
 	if err != nil {
 		return false, err
 	}
+	orphans := newOrphans(img, sourceID, func(t *metadata.Topic) (bool, error) {
+		return reader.HasTopic(ctx, t.Name, t.Mirror.GetSourceTopicId())
+	})
+	keepsIDs := options.KeepsIDs
+	options.KeepsIDs = func(subject string) bool { return keepsIDs != nil && keepsIDs(subject) || orphans.mayUse(subject) }
 	merge, err := local.Merge(source, options)
-	if err != nil {
+	if err := cmp.Or(err, orphans.err); err != nil {
 		return false, err
 	}
 	if len(merge.Records) > 0 {

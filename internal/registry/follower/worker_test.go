@@ -83,7 +83,7 @@ func TestSteadyLocalWritesDoNotStallAMerge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = w.merge(t.Context(), &progress{})
+	err = w.merge(t.Context(), fixedReader{}, &progress{})
 	if err != nil || store.current.Schema(1) == nil {
 		t.Errorf("the schema is not copied: %v", err)
 	}
@@ -93,6 +93,8 @@ func TestSteadyLocalWritesDoNotStallAMerge(t *testing.T) {
 type fixedReader schemalog.Chunk
 
 func (r fixedReader) Read(context.Context) (schemalog.Chunk, error) { return schemalog.Chunk(r), nil }
+
+func (fixedReader) HasTopic(context.Context, string, []byte) (bool, error) { return true, nil }
 
 func (fixedReader) Close() {}
 

@@ -41,7 +41,7 @@ type MergeOptions struct {
 	Failback bool
 	// BuiltIn means that the source's state comes from Chronik's registry, not from a translation.
 	BuiltIn bool
-	// KeepsIDs reports whether the records of a writable topic may need the IDs of a subject that follows the source. A permanent
+	// KeepsIDs reports whether the records of a topic here may need the IDs of a subject that follows the source. A permanent
 	// deletion then only displaces the last version with an ID. It may be nil.
 	KeepsIDs func(subject string) bool
 	// OfOtherTopic reports whether a subject belongs to a topic here that does not come from the source. It may be nil.

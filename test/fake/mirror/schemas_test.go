@@ -162,6 +162,41 @@ func TestSchemasAfterAnUndoneDrill(t *testing.T) {
 	})
 }
 
+func TestTheCopyOfADeletedTopicKeepsItsSchemas(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, withRegistry(), withRegistry())
+		for _, topic := range []string{"orders", "refunds"} {
+			src.CreateTopic(topic, 1, -1)
+			src.Produce(topic, 0, "a")
+			src.registerSchema(topic+"-value", topic)
+		}
+		src.registerSchema("shop.Order", "named")
+		dst.mirrorAll()
+		dst.awaitSchema("/schemas/ids/3", "named")
+		awaitCopied(src, dst, "orders")
+		purge := func(subject string) {
+			src.callRegistry(http.MethodDelete, "/subjects/"+subject, "")
+			wantText(t, src.callRegistry(http.MethodDelete, "/subjects/"+subject+"?permanent=true", ""), `^\[1\]`)
+		}
+
+		_, err := src.Admin.DeleteTopic(src.Ctx, "orders")
+		testcluster.Must(t, err)
+		purge("refunds-value")
+		purge("orders-value")
+		dst.awaitSchema("/subjects/orders-value.displaced-1/versions/1", "orders")
+		wantText(t, dst.callRegistry(http.MethodGet, "/schemas/ids/2", ""), "not found")
+
+		wait.For(t, "the copy to stop", func() error {
+			if state := dst.Image().TopicByName("orders").Mirror.GetState(); state != clusterv1.MirrorState_MIRROR_STATE_STOPPED {
+				return errors.New(state.String())
+			}
+			return nil
+		})
+		purge("shop.Order")
+		dst.awaitSchema("/subjects/shop.Order.displaced-3/versions/1", "named")
+	})
+}
+
 func TestAnUndoRevertsTheSchemasOfADeletedTopicsDrill(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, withRegistry(), withRegistry())
