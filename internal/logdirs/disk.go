@@ -113,7 +113,10 @@ func (d *disk) open(metadataOnly bool) (err error) {
 	d.space.noLogs = func() bool { return (metadataOnly || m.set.Several()) && !d.hasLogs() }
 	d.space.imported = d.logs.KeepsOriginals
 	d.space.paused = d.logs.RetentionPaused
-	d.space.limitCopies = func(free, reserve int64) { d.logs.LimitCopies(free, reserve, m.o.NoCopyRoom(reserve)) }
+	d.space.limitCopies = func(total, free, reserve int64) {
+		d.logs.SetCapacity(uint64(total))
+		d.logs.LimitCopies(free, reserve, m.o.NoCopyRoom(reserve))
+	}
 	d.space.mirrorReserve = func() int64 { return m.o.Config().MirrorDiskReserve }
 	return nil
 }

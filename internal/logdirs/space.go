@@ -47,7 +47,7 @@ type space struct {
 	setSpace func(storage.Space, error)
 	reclaim  func(free int64) // see storage.Directory.Reclaim
 	// limitCopies calls storage.Directory.LimitCopies, and mirrorReserve returns mirror.disk.reserve.bytes. Both may be nil.
-	limitCopies   func(free, reserve int64)
+	limitCopies   func(total, free, reserve int64)
 	mirrorReserve func() int64
 }
 
@@ -178,7 +178,7 @@ func (d *space) checkCopies(total, free int64) {
 		room = -limit
 	}
 	d.copyRoom.Store(&room)
-	d.limitCopies(free, reserve)
+	d.limitCopies(total, free, reserve)
 }
 
 // checkInodes treats a disk that is running out of inodes as full.

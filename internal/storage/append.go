@@ -242,7 +242,7 @@ func (l *Log) mustRollLocked(b record.Batch, o *LogOptions, now int64) bool {
 	if size == 0 {
 		return false
 	}
-	return size+int64(len(b)) > int64(o.SegmentBytes) || b.LastOffset()-s.base > math.MaxInt32 || s.index.full(o.SegmentIndexBytes) ||
+	return size+int64(len(b)) > l.dir.segmentBytes(o) || b.LastOffset()-s.base > math.MaxInt32 || s.index.full(o.SegmentIndexBytes) ||
 		l.tooOldLocked(s, b, o, now)
 }
 

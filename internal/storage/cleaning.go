@@ -245,7 +245,8 @@ func (r *cleaning) fits(s *logSegment, last int64, first, i int) bool {
 	offsets := len(s.index.offsets) + next.index.nOffset + len(next.index.offsets)
 	times := len(s.index.times) + next.index.nTime + len(next.index.times)
 	limit := int(p.options.SegmentIndexBytes)
-	return s.size+next.size <= int64(p.options.SegmentBytes) && s.size+grown(last+next.size) <= math.MaxInt32 && offsets*segment.OffsetEntrySize <= limit && times*segment.TimeEntrySize <= limit
+	return s.size+next.size <= r.dir.segmentBytes(&p.options) && s.size+grown(last+next.size) <= math.MaxInt32 &&
+		offsets*segment.OffsetEntrySize <= limit && times*segment.TimeEntrySize <= limit
 }
 
 // grown returns the size to which batches of the given size may grow when a delete horizon lengthens the
@@ -318,11 +319,6 @@ func (r *cleaning) flush(f io.WriterAt, at *int64) error {
 	}
 	if err := r.pacer.Pay(r.ctx, len(r.out), r.opts.BytesPerSecond); err != nil {
 		return err
-	}
-	if r.plan.options.Copied {
-		if err := r.dir.checkCleaningRoom(*at + int64(len(r.out))); err != nil {
-			return err
-		}
 	}
 	if _, err := f.WriteAt(r.out, *at); err != nil {
 		return err

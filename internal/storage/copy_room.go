@@ -2,11 +2,9 @@ package storage
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 	"sync/atomic"
-	"syscall"
 
 	"github.com/chronik-stream/chronik/internal/platform/chans"
 	"github.com/chronik-stream/chronik/internal/record"
@@ -70,17 +68,16 @@ func (d *Directory) CopyReserve() int64 {
 	return 0
 }
 
-// checkCleaningRoom returns an error if the compaction of a mirrored log must abandon a new segment of some size. It may use
-// half of the reserve, and a small segment always passes, because only compaction lets a paused copy continue.
-func (d *Directory) checkCleaningRoom(size int64) error {
-	room := d.copyRoom.Load()
-	if room == nil || size <= room.reserve/4 {
-		return nil
+// SetCapacity sets the size of the disk in bytes, which limits the segments of compacted mirrored logs.
+func (d *Directory) SetCapacity(total uint64) { d.copiedSegmentBytes.Store(int64(LowSpace(total))) }
+
+// segmentBytes returns the size limit of a log's segments. Only compaction lets a compacted copy continue at the reserve, and it
+// needs space for one new segment, so that segment must fit into half of the default reserve.
+func (d *Directory) segmentBytes(o *LogOptions) int64 {
+	if limit := d.copiedSegmentBytes.Load(); o.Copied && o.Compacted && limit > 0 {
+		return min(int64(o.SegmentBytes), limit)
 	}
-	if _, free, err := d.fs.Usage(d.path); err == nil && int64(free) < room.reserve/2 {
-		return fmt.Errorf("a new segment would use more than half of mirror.disk.reserve.bytes: %w", syscall.ENOSPC)
-	}
-	return nil
+	return int64(o.SegmentBytes)
 }
 
 // Mirrored reports whether a mirror writes the log, and whether tiered storage can then free its space.

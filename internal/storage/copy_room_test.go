@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
@@ -74,23 +73,23 @@ func TestCompactionFreesTheSegmentsOfAMirroredLogImmediately(t *testing.T) {
 	}
 }
 
-func TestCompactionOfAMirroredLogLeavesHalfOfTheReserve(t *testing.T) {
-	l := newCleanable(t, LogOptions{Copied: true, SegmentBytes: 1 << 20}, CleanerOptions{BufferBytes: 8 << 10})
-	for i := range 2000 {
-		l.put(fmt.Sprintf("k%d=1", i))
-	}
-	l.seal()
-	l.mem.SetCapacity(1<<30, 0)
-	total, free, _ := l.mem.Usage(dataDir)
-	for _, c := range []struct {
-		free     int64
-		compacts bool
-	}{{l.Size() * 5 / 4, false}, {2 * l.Size(), true}} {
-		l.mem.SetCapacity(total-free+uint64(c.free), 0)
-		l.dir.LimitCopies(c.free, l.Size(), syscall.ENOSPC)
+func TestACompactedCopyHasSegmentsThatFitIntoTheReserve(t *testing.T) {
+	const capacity, limit = 400_000, 20_000
+	for _, copied := range []bool{true, false} {
+		l := newCleanable(t, LogOptions{Copied: copied, SegmentBytes: 1 << 20}, CleanerOptions{BufferBytes: 1 << 20})
+		l.dir.SetCapacity(capacity)
+		for i := range 2000 {
+			l.put(fmt.Sprintf("k%d=1", i%1500))
+		}
+		l.seal()
 		l.dir.cleaner.cleanAll(t.Context())
-		if compacted := l.CleanPoint() > 0; compacted != c.compacts {
-			t.Errorf("with %d bytes free for a log of %d, the clean point is %d", c.free, l.Size(), l.CleanPoint())
+		var largest int64
+		for _, s := range *l.segments.Load() {
+			size, _ := s.extent()
+			largest = max(largest, size)
+		}
+		if l.CleanPoint() == 0 || (largest <= limit) != copied {
+			t.Errorf("with Copied=%v, the clean point is %d, and the largest segment has %d bytes", copied, l.CleanPoint(), largest)
 		}
 	}
 }

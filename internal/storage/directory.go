@@ -86,11 +86,13 @@ type Directory struct {
 	retainNow     chan struct{} // capacity 1: starts retention before its next interval
 	reclaims      chan int64    // capacity 1: the free bytes that Reclaim has requested
 	copiesCramped chan struct{} // capacity 1: starts makeRoomForCopies
-	dropCache     func()        // deletes the cached remote records; see SetCache
-	onEviction    func()        // called when a log requests an eviction; see OnEviction
-	trails        trails
-	searches      searches
-	reads         readChecks
+
+	copiedSegmentBytes atomic.Int64 // 0 until SetCapacity is called; see segmentBytes
+	dropCache          func()       // deletes the cached remote records; see SetCache
+	onEviction         func()       // called when a log requests an eviction; see OnEviction
+	trails             trails
+	searches           searches
+	reads              readChecks
 
 	inheritedPurges *offsetFile
 	inheritedReach  *offsetFile
