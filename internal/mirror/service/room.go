@@ -53,12 +53,12 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 			emptied := compacted || slices.Contains(shown.GetFormerlyCompacted(), p.Index)
 			size, known := sizes.logs[t.Name][p.Index]
 			switch {
-			case t.Tiered(): // an upload frees the space again
+			case t.Tiered(): // an upload frees the space again, also that of the local records
 				size.bytes = 0
 			case !emptied && size.estimated: // its difference from the local size would be mostly an error
 				size.bytes = size.above(shown.GetPoints()[p.Index].GetOffset())
 			}
-			if emptied || known && !size.estimated && !t.Tiered() {
+			if emptied || t.Tiered() || known && !size.estimated {
 				measured = append(measured, &adminv1.ProbeSourceRequest_Log{TopicId: t.ID[:], Partition: p.Index, Truncated: !emptied})
 			}
 			for _, node := range p.Replicas {

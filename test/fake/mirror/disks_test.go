@@ -418,6 +418,32 @@ func TestAnUndoCountsTheBacklogOfATopicThatTheSourceTiers(t *testing.T) {
 	})
 }
 
+func TestAnUndoCountsTheLocalRecordsOfATieredTopicAsFreeSpace(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		const capacity = 32 << 20
+		standby := withTiering(storetest.NewMem(), 1, 0)
+		standby.Capacity = capacity
+		src, dst := startPair(t, withTiering(storetest.NewMem(), 1, 0), standby)
+		src.CreateTopic("compacted", 1, -1, "cleanup.policy=compact")
+		src.CreateTopic("history", 1, -1, "remote.storage.enable=true", "segment.bytes=1048576")
+		src.CreateTopic("events", 1, -1)
+		src.produceBulk("compacted", 0, 1)
+		src.produceBulk("history", 0, capacity/2/bulkSize)
+		dst.mirrorAll()
+		for _, topic := range []string{"compacted", "history", "events"} {
+			awaitSameOffsets(src, dst, topic)
+		}
+		dst.failOver("compacted", "history", "events")
+		src.produceBulk("events", 0, capacity/2/bulkSize)
+		dst.Await("a plan with room", func() bool {
+			plan, err := dst.undo(false)
+			return err == nil && !slices.ContainsFunc(plan.GetTopics(), func(t *adminv1.ReverseMirrorResponse_Topic) bool {
+				return len(t.GetNodesWithoutRoom()) > 0
+			})
+		})
+	})
+}
+
 func TestAnUndoCountsTheTopicsThatItsMirrorStartsToCopy(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		const capacity = 32 << 20
