@@ -124,6 +124,12 @@ func (c *Copy) FollowStart(offset int64) {
 	}
 }
 
+// MayHaveGaps reports whether the log may lack offsets, as after a compaction here or in its source.
+func (c *Copy) MayHaveGaps() bool { return c.log.GapsUnexplained() || c.log.CleanPoint() > 0 }
+
+// Tiered reports whether the log is uploaded to the object store.
+func (c *Copy) Tiered() bool { return c.log.Options().Tiered }
+
 // Directory returns the data directory of the log.
 func (c *Copy) Directory() *storage.Directory { return c.log.Directory() }
 

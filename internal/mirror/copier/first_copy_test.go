@@ -93,6 +93,37 @@ func TestAFirstCopyStopsOnlyAtAGapThatIsNewerThanItself(t *testing.T) {
 	}
 }
 
+func TestAFirstCopyFindsAnOldTombstoneThatATemporaryCompactionHasPurged(t *testing.T) {
+	const missed = "purged the tombstone or transaction marker for offset 0"
+	for records, stops := range map[string]bool{"a . . . . -a b": true, "+a . . . . abort b": true, "a . . . . a a": false} {
+		for _, election := range []bool{false, true} {
+			onBroker(t, func(_ *testing.T, b *broker) {
+				b.limitRate(slowBatch)
+				b.source.change(func(s *sourceState) { s.write(records + " . . . . . . c") })
+				b.mirrorTopic("delete.retention.ms=20000")
+				b.change(pause)
+				b.source.change(func(s *sourceState) { s.compact(0, 5) })
+				pass(30 * time.Second)
+				b.change(resume)
+				pass(6 * time.Second)
+				if election {
+					b.elect(2, 2)
+					b.elect(1, 1)
+				}
+				pass(40 * time.Second)
+				if stops {
+					b.wantStopped(missed)
+					return
+				}
+				b.wantNotStopped()
+				if s := b.status(0); s.GetUnaudited() || s.GetSyncedMs() == 0 {
+					t.Errorf("the first copy has not ended: %v", s)
+				}
+			})
+		}
+	}
+}
+
 func TestASlowFirstCopyOfACompactedTopicIsAudited(t *testing.T) {
 	const missed = "purged the tombstone or transaction marker for offset 0; raise delete.retention.ms at the source"
 	for _, tc := range []struct {

@@ -59,18 +59,28 @@ func (g *gapCheck) check(p *partition, batches []record.Batch, end, lagMillis in
 		return fmt.Errorf("cannot read the source's %s: %w", deleteRetention, err)
 	}
 	if !compacted {
-		return g.checkUncompacted(p, batches, end, lagMillis, retentionMillis)
+		return g.checkUncompacted(p, batches, end, gap, lagMillis, retentionMillis)
 	}
 	p.mu.Lock()
 	recent := lagMillis <= retentionMillis && !p.progress.Refilling(end)
-	firstCopy := p.progress.FirstCopy() && p.stored.GetProgress().GetSyncedMs() == 0
+	firstCopy := p.auditableLocked()
 	p.mu.Unlock()
 	if recent {
 		return nil
 	}
-	if !firstCopy || !p.replica.Config().Compacted() { // a later leader audits only a stored first copy that is compacted here
+	if !firstCopy || !p.replica.Config().Compacted() {
 		return mirror.Purged(gap, lagMillis)
 	}
+	return g.passUntilAudit(p, batches, gap)
+}
+
+// auditableLocked reports whether the partition is in a stored first copy. A later leader audits only those.
+func (p *partition) auditableLocked() bool {
+	return p.progress.FirstCopy() && p.stored.GetProgress().GetSyncedMs() == 0
+}
+
+// passUntilAudit lets a first copy pass a gap that may have had a tombstone.
+func (g *gapCheck) passUntilAudit(p *partition, batches []record.Batch, gap int64) error {
 	if err := g.checkMarkers(p, batches, gap); err != nil {
 		return err
 	}
@@ -81,21 +91,36 @@ func (g *gapCheck) check(p *partition, batches []record.Batch, end, lagMillis in
 }
 
 // checkUncompacted is check for a topic that may have been compacted only while the copy lagged.
-func (g *gapCheck) checkUncompacted(p *partition, batches []record.Batch, end, lagMillis, retentionMillis int64) error {
+func (g *gapCheck) checkUncompacted(p *partition, batches []record.Batch, end, gap, lagMillis, retentionMillis int64) error {
 	p.mu.Lock()
-	from := end
+	from, now := end, p.m.o.Clock.NowMillis()
 	if p.progress.Filling() { // earlier gaps can be older than the copy
 		known := p.firstSourceEnd()
-		from, lagMillis = max(end, known.Offset), p.m.o.Clock.NowMillis()-known.Millis
+		from, lagMillis = max(end, known.Offset), now-known.Millis
 	}
+	audits := p.auditableLocked() && p.outlastsLocked(retentionMillis)
 	p.mu.Unlock()
-	if lagMillis <= retentionMillis {
+	if lagMillis > retentionMillis {
+		switch found, err := g.showsCompaction(p, batches, end, from); {
+		case err != nil:
+			return err
+		case found:
+			return mirror.Purged(from, lagMillis)
+		}
+	}
+	if !audits {
 		return nil
 	}
-	if found, err := g.showsCompaction(p, batches, end, from); !found {
+	if found, err := g.showsCompaction(p, batches, end, end); !found {
 		return err
 	}
-	return mirror.Purged(from, lagMillis)
+	return g.passUntilAudit(p, batches, gap)
+}
+
+// outlastsLocked reports whether a temporary compaction may have purged a tombstone since the log was empty. Tiered topics are
+// exempt, because they cannot be compacted.
+func (p *partition) outlastsLocked(retentionMillis int64) bool {
+	return p.m.o.Clock.NowMillis()-p.progress.Began.Millis > retentionMillis && !p.copy.Tiered()
 }
 
 // firstSourceEnd returns the earliest known end of the source's log since the copy was empty. An undo starts a first copy, but

@@ -155,7 +155,8 @@ func (p *partition) open() error {
 	log := p.copy.State()
 	lost := log.End < p.progress.Synced.Offset
 	p.progress.Open(log.End)
-	if log.Start < log.End && r.Config().Compacted() { // an earlier leader may have passed gaps
+	wasCompacted := p.progress.FirstCopy() && p.copy.MayHaveGaps() && p.outlastsLocked(r.Config().DeleteRetentionMillis)
+	if log.Start < log.End && (r.Config().Compacted() || wasCompacted) { // an earlier leader may have passed gaps
 		p.progress.PassGap(log.Start, log.HighWatermark)
 		if p.progress.FirstCopy() || lost { // the age of lost records is unknown, so only an audit can judge their gaps
 			p.progress.Unaudited = log.End
