@@ -3,6 +3,7 @@ package external
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -115,7 +116,7 @@ func (g *Guard) readUncopied(ctx context.Context, t *metadata.Topic, current *st
 // contradicting returns a version that gives another meaning to the ID of a schema, or nil. The owner resolves its references.
 func (u uncopied) contradicting(owner *state.State, subject string, s *state.Schema) *version {
 	agrees := func(v *version) bool {
-		return v.subject == subject && u.mayBeServedDifferently(v) || v.means(owner, s, map[*version]bool{})
+		return v.subject == subject && u.mayBeServedDifferently(v) || v.means(owner, s, comparisons{})
 	}
 	if theirs := u.byID[s.ID]; len(theirs) > 0 && !slices.ContainsFunc(theirs, agrees) {
 		return theirs[0]
@@ -131,23 +132,51 @@ func (u uncopied) mayBeServedDifferently(v *version) bool {
 	return v.schema.Type == schema.Avro && v.schema.ByKarapace() && !strings.Contains(v.schema.Text, "{")
 }
 
-// means reports whether the version and its references have the meaning of a schema, whatever their subjects and numbers.
-func (v *version) means(current *state.State, ours *state.Schema, visited map[*version]bool) bool {
-	if visited[v] {
-		return true
+// comparisons has the results of version.means, by version and by the registry's ID.
+type comparisons map[comparison]bool
+
+type comparison struct {
+	theirs *version
+	ours   int32
+}
+
+// means reports whether the version and its references have the meaning of a schema, whatever their names, subjects and numbers.
+func (v *version) means(current *state.State, ours *state.Schema, known comparisons) bool {
+	key := comparison{v, ours.ID}
+	if _, found := known[key]; !found {
+		known[key] = true // ends a cycle
+		known[key] = v.compare(current, ours, known)
 	}
-	visited[v] = true
+	return known[key]
+}
+
+func (v *version) compare(current *state.State, ours *state.Schema, known comparisons) bool {
 	if ours.Retired != "" { // its digest covers the references
 		return current.Matches(ours, &v.schema)
+	}
+	if len(ours.References) != len(v.schema.References) {
+		return false
 	}
 	theirs := v.schema
 	theirs.References = nil
 	for _, r := range ours.References {
 		theirs.References = append(theirs.References, schema.Reference{Name: r.Name, Subject: r.Subject, Version: int(r.Version)})
-		wanted, used := v.referenced[r.Name], current.Referenced(r)
-		if wanted != nil && used != nil && used.ID != wanted.schema.ID && !wanted.means(current, current.SchemaOf(used), visited) {
+		used := current.Referenced(r)
+		agrees := func(wanted *version) bool {
+			return wanted == nil || used.ID == wanted.schema.ID || wanted.means(current, current.SchemaOf(used), known)
+		}
+		if used != nil && !slices.ContainsFunc(v.counterparts(r.Name), agrees) {
 			return false
 		}
 	}
-	return len(ours.References) == len(v.schema.References) && current.Matches(ours, &theirs)
+	return current.Matches(ours, &theirs)
+}
+
+// counterparts returns the versions that may take the place of a reference. Avro ignores its name, so another registry can
+// have a different one.
+func (v *version) counterparts(name string) []*version {
+	if wanted, named := v.referenced[name]; named {
+		return []*version{wanted}
+	}
+	return slices.Collect(maps.Values(v.referenced))
 }

@@ -46,11 +46,13 @@ func TestAnImportIsComparedWithTheMeaningOfItsReferences(t *testing.T) {
 			g.replay.log.Apply(schemalog.Record{Key: key, Value: []byte(value)})
 		}
 		g.latest.Store(g.find(topic, current))
-		imported := &state.Schema{ID: 6, Content: state.Content{
-			Type: schema.Avro, Text: `["Money"]`, References: []state.Reference{{Name: "Money", Subject: "renamed", Version: 1}},
-		}}
-		if err := g.AdmitImport(t.Context(), current, "order", imported); state.IsRejection(err) != rejected {
-			t.Errorf("if the referenced type has %d bytes, the import returns %v", size, err)
+		for _, name := range []string{"Money", "money.avsc"} {
+			imported := &state.Schema{ID: 6, Content: state.Content{
+				Type: schema.Avro, Text: `["Money"]`, References: []state.Reference{{Name: name, Subject: "renamed", Version: 1}},
+			}}
+			if err := g.AdmitImport(t.Context(), current, "order", imported); state.IsRejection(err) != rejected {
+				t.Errorf("if the referenced type %s has %d bytes, the import returns %v", name, size, err)
+			}
 		}
 	}
 }
