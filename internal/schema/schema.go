@@ -116,6 +116,14 @@ func (s *Schema) BlurredName() string {
 	return ""
 }
 
+// AmbiguousName returns avro.Schema.AmbiguousName, or "" for the other formats.
+func (s *Schema) AmbiguousName() string {
+	if p, ok := s.parsed.(*avro.Schema); ok {
+		return p.AmbiguousName()
+	}
+	return ""
+}
+
 // AvroIdentity returns avro.Schema.Identity, or "" for the other formats.
 func (s *Schema) AvroIdentity(inline bool) string {
 	if p, ok := s.parsed.(*avro.Schema); ok {

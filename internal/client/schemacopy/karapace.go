@@ -1,6 +1,7 @@
 package schemacopy
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -102,8 +103,10 @@ func (s *snapshot) adaptKarapace(byKarapace func(id int) bool) {
 		if schema.Type(v.Type) == schema.Protobuf || !byKarapace(v.ID) {
 			continue
 		}
-		if parsed, err := s.parse(v); err == nil && parsed.BlurredName() != "" { // the normal form no longer shows that
-			s.warnf("%s", describeBlurred(v, parsed))
+		if parsed, err := s.parse(v); err == nil { // its references already have their normal form, which shortens names
+			if name := cmp.Or(parsed.BlurredName(), parsed.AmbiguousName()); name != "" {
+				s.warnf("%s", describeBlurred(v, name))
+			}
 		}
 		if normalized, ok := s.normalize(v); ok { // otherwise, it is copied as text
 			normalized.Sorted = true

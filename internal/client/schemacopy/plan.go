@@ -228,7 +228,7 @@ func newPlan(from, to *snapshot) *Plan {
 		case err != nil:
 			p.Warnings = append(p.Warnings, fmt.Sprintf("%v (ID %d) is copied as unparsed text: %v", keyOf(v), v.ID, err))
 		case parsed.BlurredName() != "":
-			p.Warnings = append(p.Warnings, describeBlurred(v, parsed))
+			p.Warnings = append(p.Warnings, describeBlurred(v, parsed.BlurredName()))
 		}
 	}
 	p.omitShadowed()

@@ -93,10 +93,10 @@ func (p *Plan) parseImport(v subjects.Entry) (*schema.Schema, error) {
 	})
 }
 
-// describeBlurred returns the warning for a version that has a schema.Schema.BlurredName.
-func describeBlurred(v subjects.Entry, parsed *schema.Schema) string {
+// describeBlurred returns the warning for a version whose copy shortens the name of a record, so that Java selects another type.
+func describeBlurred(v subjects.Entry, record string) string {
 	return fmt.Sprintf("in the copy of %v (ID %d), Java reads record %s as the type without a namespace that has its simple name; "+
-		"keep the old registry for Java consumers of those records", keyOf(v), v.ID, parsed.BlurredName())
+		"keep the old registry for Java consumers of those records", keyOf(v), v.ID, record)
 }
 
 const conflictAdvice = `follow "Resolve conflicting references" in docs/migration/schemas.md`

@@ -46,3 +46,19 @@ func TestACopyWarnsOfARecordWhoseStoredNameSelectsAnotherType(t *testing.T) {
 		t.Errorf("warns %q", warnings)
 	}
 }
+
+func TestACopyFromKarapaceWarnsIfTwoReferencesMakeAShortenedNameAmbiguous(t *testing.T) {
+	from := newSnapshot()
+	put := func(name string, id int, text string, references ...subjects.Reference) {
+		v := avroVersion(name, id, text, references...)
+		v.Number, v.Type = 1, "AVRO"
+		from.put(subject{name: name, config: subjects.Config{}, versions: []subjects.Entry{{Version: v}}})
+	}
+	put("plain", 1, `{"type":"fixed","name":"Node","size":1}`)
+	put("node", 2, `{"type":"record","name":"x.Node","fields":[{"name":"next","type":["null","x.Node"]}]}`)
+	put("both", 3, `["Node","x.Node"]`, subjects.Reference{Name: "Node", Subject: "plain", Version: 1}, subjects.Reference{Name: "x.Node", Subject: "node", Version: 1})
+	from.adaptKarapace(func(int) bool { return true })
+	if len(from.warnings) != 1 || !strings.Contains(from.warnings[0], "(ID 3), Java reads record x.Node as") {
+		t.Errorf("warns %q", from.warnings)
+	}
+}
