@@ -119,7 +119,8 @@ func (c *connection) explainResume(before mirrors.Mirror, changes bool) error {
 }
 
 func cutOverText(mirror string, topics []string) string {
-	return fmt.Sprintf("topics are not copied after their cutover (%s); 'chronik-server mirror undo %s' makes them copies again", client.Some(topics), mirror)
+	return fmt.Sprintf("topics are not copied after their cutover (%s); only to end a drill, run 'chronik-server mirror undo %s', "+
+		"which discards their new records", client.Some(topics), mirror)
 }
 
 // checkChange precedes a change, and returns the state of the named topics and of all topics. Describing them first

@@ -238,7 +238,7 @@ func partitionOf(index int32, p *adminv1.MirroredPartition) Partition {
 	case !open && p.GetLeader() < 0:
 		partition.Error = "no leader; check 'chronik-server cluster status'"
 	case len(state.GetUnconfirmed()) > 0 && partition.Error == "":
-		partition.Error = fmt.Sprintf("node %s has not confirmed the truncation", client.IDs(state.GetUnconfirmed()))
+		partition.Error = fmt.Sprintf("node %s has not confirmed the truncation", client.IDs(slices.Sorted(slices.Values(state.GetUnconfirmed()))))
 		if state.TierLimit != nil {
 			partition.Error += ", which also needs the object store; check 'chronik-server cluster status'"
 		}
