@@ -111,6 +111,9 @@ func (n *Node) logBytes(topic metadata.ID, index int32) int64 {
 	if log == nil {
 		return 0
 	}
+	if log.Options().Tiered {
+		return log.BytesFrom(log.TieredEnd())
+	}
 	return log.Size()
 }
 

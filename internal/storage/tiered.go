@@ -153,6 +153,12 @@ func (d *Directory) evictUploaded(bytes int64) (lacking int64) {
 	return lacking
 }
 
+// UploadedBytes returns the size of the local segments that the directory can delete for space, because they are uploaded.
+func (d *Directory) UploadedBytes() int64 {
+	_, lacking := d.oldestUploaded(math.MaxInt64)
+	return math.MaxInt64 - lacking
+}
+
 // oldestUploaded selects uploaded segments until their sizes add up to bytes or none is left: first the
 // segments of mirrored logs, and then the oldest. It skips logs that are failed or closed, or whose eviction is
 // blocked. For each affected log, it returns the local start that would delete the selected segments.

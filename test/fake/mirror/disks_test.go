@@ -435,12 +435,13 @@ func TestAnUndoCountsTheLocalRecordsOfATieredTopicAsFreeSpace(t *testing.T) {
 		}
 		dst.failOver("compacted", "history", "events")
 		src.produceBulk("events", 0, capacity/2/bulkSize)
-		dst.Await("a plan with room", func() bool {
-			plan, err := dst.undo(false)
-			return err == nil && !slices.ContainsFunc(plan.GetTopics(), func(t *adminv1.ReverseMirrorResponse_Topic) bool {
-				return len(t.GetNodesWithoutRoom()) > 0
+		lacksRoom := func(t *adminv1.ReverseMirrorResponse_Topic) bool { return len(t.GetNodesWithoutRoom()) > 0 }
+		for _, topics := range [][]string{nil, {"compacted", "events"}} {
+			dst.Await("a plan with room", func() bool {
+				plan, err := dst.undo(false, topics...)
+				return err == nil && !slices.ContainsFunc(plan.GetTopics(), lacksRoom)
 			})
-		})
+		}
 	})
 }
 
