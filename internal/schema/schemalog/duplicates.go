@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/schema"
 )
 
-// Duplicates returns the versions that Versions omits, because an earlier version has their ID with another schema. Two
+// Duplicates returns the versions that Versions omits, because another version has their ID with another schema. Two
 // registries that both act as the leader write such records. Confluent keeps the first meaning, and Karapace the last.
 // It also returns the versions with which Karapace has changed the meaning of a permanently deleted ID.
 func (l *Log) Duplicates() []*Version { return slices.Clip(l.duplicates) }
@@ -18,7 +18,7 @@ func (l *Log) describeDuplicate(v *Version) string {
 		return fmt.Sprintf("version %d of %q has ID %d, which a permanently deleted version had with other referenced schemas, "+
 			"so its records can have either meaning", v.Number, v.Subject, v.ID)
 	}
-	return fmt.Sprintf("version %d of %q has ID %d, which an earlier version has with another schema, so its records decode with that schema",
+	return fmt.Sprintf("version %d of %q has ID %d, which another version has with another schema, so its records decode with that schema",
 		v.Number, v.Subject, v.ID)
 }
 
@@ -32,24 +32,6 @@ func (l *Log) removeDuplicate(subject string, number int32) {
 	if i >= 0 {
 		l.bytes -= l.duplicates[i].size
 		l.duplicates = slices.Delete(l.duplicates, i, i+1)
-	}
-}
-
-// removeUnserved frees the ID of a new version from an invalid schema. Karapace can write a schema that it cannot read back. It
-// never serves that one, and assigns its ID again after a restart.
-func (l *Log) removeUnserved(next *Version) {
-	known := l.schemas[next.ID]
-	if known == nil || !known.byKarapace || known.Type != schema.Protobuf || l.same(known, next.Schema) {
-		return
-	}
-	if _, err := l.parse(known); err == nil {
-		return
-	}
-	for _, v := range l.Versions() {
-		if v.Schema == known {
-			l.warnf("skipped version %d of %q, because it is invalid, and Karapace has assigned its ID %d again", v.Number, v.Subject, v.ID)
-			l.remove(v.Subject, v.Number, Overwritten)
-		}
 	}
 }
 

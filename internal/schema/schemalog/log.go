@@ -301,6 +301,9 @@ func (l *Log) applySchema(key recordKey, r Record) error {
 	if key.Subject == Global || key.Version <= 0 {
 		return fmt.Errorf("schema %d has no subject or no version", value.ID)
 	}
+	if l.schemas[value.ID] == nil && value.isUnserved() {
+		return fmt.Errorf("the registration of version %d of %q has failed, because Karapace cannot read its own text of it", key.Version, key.Subject)
+	}
 	if l.purgedConfigs[key.Subject] && value.byKarapace { // it has applied the tombstone, whichever registry wrote the settings
 		l.dropConfig(key.Subject)
 	}
@@ -312,7 +315,7 @@ func (l *Log) applySchema(key recordKey, r Record) error {
 // put adds or replaces a version. The first meaning of an ID stays, as in Confluent.
 func (l *Log) put(v *Version) {
 	l.removeDuplicate(v.Subject, v.Number)
-	l.removeUnserved(v)
+	l.yieldID(v)
 	switch known := l.schemas[v.ID]; {
 	case known == nil && l.changesMeaning(v.Schema):
 		l.addDuplicate(v)
