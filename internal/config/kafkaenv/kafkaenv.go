@@ -69,11 +69,16 @@ func Translator(host kafkaconf.Host) config.Translator {
 // that applications commonly have, such as KAFKA_BROKERS.
 func BrokerVariables(environ []string) []string {
 	all := variables(environ)
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool {
 		configures := strings.HasPrefix(name, bitnamiPrefix) || setupVariable.MatchString(name) ||
 			kafkaconf.IsProperty(propertyName(name)) || strings.Contains(all[name], kafkaconf.JAASOption)
 		return !configures || all[name] == "" || !strings.HasPrefix(name, prefix)
 	})
+	registry := slices.Sorted(maps.Keys(registryVariables(environ)))
+	if slices.ContainsFunc(registry, configuresRegistry) {
+		names = append(names, registry...)
+	}
+	return names
 }
 
 // variables returns the variables that are meant for Kafka.

@@ -98,6 +98,14 @@ func TestRejections(t *testing.T) {
 	}
 }
 
+func TestBrokerVariablesIncludeThoseOfARegistry(t *testing.T) {
+	for environ, want := range map[string]int{"SCHEMA_REGISTRY_API_KEY=k": 0, "SCHEMA_REGISTRY_LISTENERS=l SCHEMA_REGISTRY_DEBUG=true": 2} {
+		if got := BrokerVariables(strings.Fields(environ)); len(got) != want {
+			t.Errorf("%s: got %v", environ, got)
+		}
+	}
+}
+
 func TestBrokerVariables(t *testing.T) {
 	want := []string{"KAFKA_BROKER_ID", "KAFKA_CFG_LISTENERS", "KAFKA_CLIENT_USERS", "KAFKA_OPTS"}
 	got := BrokerVariables(strings.Fields(`KAFKA_BROKER_ID=1 KAFKA_CFG_LISTENERS=x KAFKA_CLIENT_USERS=a KAFKA_LOG_DIRS= CLUSTER_ID=x

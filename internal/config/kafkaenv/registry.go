@@ -44,8 +44,8 @@ var (
 	listenerHost = regexp.MustCompile(`://([^:/\[\],]+|\[[^\],]+\]):`)
 )
 
-// readRegistry translates or reports the variables of the registry's image.
-func (r *reader) readRegistry(environ []string) {
+// registryVariables returns the variables of the registry's image.
+func registryVariables(environ []string) map[string]string {
 	values := map[string]string{}
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
@@ -54,6 +54,17 @@ func (r *reader) readRegistry(environ []string) {
 			values[name] = value
 		}
 	}
+	return values
+}
+
+// configuresRegistry reports whether only a registry has a variable. Its clients use the same prefix.
+func configuresRegistry(name string) bool {
+	return name == registryListeners || strings.HasPrefix(name, registryPrefix+"KAFKASTORE_")
+}
+
+// readRegistry translates or reports the variables of the registry's image.
+func (r *reader) readRegistry(environ []string) {
+	values := registryVariables(environ)
 	names := slices.Sorted(maps.Keys(values))
 	translate := func(variable, property, value string) {
 		r.Note(config.Note{Name: variable, Origin: origin(variable), Outcome: config.Translated})
