@@ -3,7 +3,6 @@ package external
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -24,7 +23,7 @@ type uncopied struct {
 type version struct {
 	subject    string
 	schema     schemalog.Schema
-	referenced map[string]*version // by the name of the reference; nil if the topic lacks it
+	referenced []*version // for each reference; nil if the topic lacks it
 }
 
 func findUncopied(current *state.State, log *schemalog.Log, versions []*schemalog.Version) uncopied {
@@ -34,10 +33,10 @@ func findUncopied(current *state.State, log *schemalog.Log, versions []*schemalo
 		if v == nil || copies[v] != nil {
 			return copies[v]
 		}
-		c := &version{subject: v.Subject, schema: *v.Schema, referenced: map[string]*version{}}
+		c := &version{subject: v.Subject, schema: *v.Schema}
 		copies[v] = c
 		for _, r := range v.References {
-			c.referenced[r.Name] = copyOf(log.Referenced(r))
+			c.referenced = append(c.referenced, copyOf(log.Referenced(r)))
 		}
 		return c
 	}
@@ -174,9 +173,14 @@ func (v *version) compare(current *state.State, ours *state.Schema, known compar
 
 // counterparts returns the versions that may take the place of a reference. Avro ignores its name, so another registry can
 // have a different one.
-func (v *version) counterparts(name string) []*version {
-	if wanted, named := v.referenced[name]; named {
-		return []*version{wanted}
+func (v *version) counterparts(name string) (named []*version) {
+	for i, r := range v.schema.References {
+		if r.Name == name {
+			named = append(named, v.referenced[i])
+		}
 	}
-	return slices.Collect(maps.Values(v.referenced))
+	if len(named) == 0 {
+		return v.referenced
+	}
+	return named
 }

@@ -57,6 +57,20 @@ func TestAnImportIsComparedWithTheMeaningOfItsReferences(t *testing.T) {
 	}
 }
 
+func TestAnImportMayRepeatTheNameOfAReference(t *testing.T) {
+	current := registryWith(t, "a", `"int"`)
+	other := &version{schema: schemalog.Schema{ID: 2, Type: schema.Avro, Text: `"long"`}}
+	theirs := &version{referenced: []*version{{schema: schemalog.Schema{ID: 1}}, other}, schema: schemalog.Schema{
+		Type: schema.Avro, Text: `"int"`, References: []schema.Reference{{Name: "A", Subject: "a", Version: 1}, {Name: "A", Subject: "a", Version: 2}},
+	}}
+	imported := &state.Schema{ID: 3, Content: state.Content{
+		Type: schema.Avro, Text: `"int"`, References: []state.Reference{{Name: "A", Subject: "a", Version: 1}, {Name: "A", Subject: "a", Version: 2}},
+	}}
+	if !theirs.means(current, imported, comparisons{}) {
+		t.Error("the schema differs from itself")
+	}
+}
+
 func TestARecoveryRestoresAnIDThatTheTopicHasAssignedAgain(t *testing.T) {
 	current := state.Empty("")
 	g, _ := watch(t, &leader{subjects: []string{"later"}}, current)
