@@ -222,6 +222,7 @@ func newPlan(from, to *snapshot) *Plan {
 	}
 	p.omitConflicting()
 	p.checkSuppliedReferences()
+	p.omitExcess()
 	p.Imports = slices.DeleteFunc(p.Imports, p.omitDependent)
 	for _, v := range p.Imports {
 		switch parsed, err := p.parseImport(v); {

@@ -139,7 +139,7 @@ func TestAFullSubjectCanBeDeletedInOneBatch(t *testing.T) {
 	const maxBatch = 8 << 20
 	subject := strings.Repeat("s", maxSubjectBytes)
 	records := []coordinator.Record{Key{Kind: KindConfig}.record(Config{Level: schema.None})}
-	for i := range int32(maxVersions) {
+	for i := range int32(schema.MaxVersions) {
 		stored := &Schema{ID: 1<<30 + i, Content: Content{Type: schema.Avro, Text: `"int"`}}
 		stored.GUID = stored.guid()
 		records = append(records, stored.record(), (&Version{Subject: subject, Number: stored.ID, ID: stored.ID, Millis: 1 << 42}).record())

@@ -297,8 +297,8 @@ func (r *Registration) Commit(s *State, nowMillis int64) (*Version, *Schema, []c
 	if s.isReferenced(v.Subject, v.Number) && !r.base.isReferenced(v.Subject, v.Number) || r.missesKeyIn(s) {
 		return nil, nil, nil, ErrChanged
 	}
-	if counts := s.subjects.get(v.Subject); counts != nil && counts.versions >= maxVersions && s.versions.get(v.key()) == nil {
-		return nil, nil, nil, Errorf(CodeNotPermitted, "Subject '%s' has the maximum of %d versions; delete some permanently.", v.Subject, maxVersions)
+	if s.IsFull(v.Subject) && s.versions.get(v.key()) == nil {
+		return nil, nil, nil, Errorf(CodeNotPermitted, "Subject '%s' has the maximum of %d versions; delete some permanently.", v.Subject, schema.MaxVersions)
 	}
 	stored, records, err := r.identifyIn(s)
 	if err != nil {

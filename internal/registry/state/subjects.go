@@ -6,6 +6,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 const (
@@ -15,7 +17,6 @@ const (
 	Latest int32 = -1
 
 	maxSubjectBytes = 512
-	maxVersions     = 10_000 // of a subject, so that one batch can delete them
 )
 
 // ParseSubject returns a subject without the prefix of the default context. The context alone is Global.
@@ -123,4 +124,10 @@ func (s *State) LatestWith(subject string, properties map[string]string, f Filte
 		}
 	}
 	return nil, ErrNotFound
+}
+
+// IsFull reports whether a subject has the maximum number of versions.
+func (s *State) IsFull(subject string) bool {
+	counts := s.subjects.get(subject)
+	return counts != nil && counts.versions >= schema.MaxVersions
 }
