@@ -100,13 +100,15 @@ func (s *snapshot) isRewritten(v subjects.Entry, to *snapshot, existing subjects
 func (s *snapshot) adaptKarapace(byKarapace func(id int) bool) {
 	sorted, reordered := map[string]bool{}, map[string]bool{} // subjects
 	for _, v := range s.ordered() {
-		if schema.Type(v.Type) == schema.Protobuf || !byKarapace(v.ID) {
+		if schema.Type(v.Type) == schema.Protobuf {
 			continue
 		}
-		if parsed, err := s.parse(v); err == nil { // its references already have their normal form, which shortens names
-			if name := cmp.Or(parsed.BlurredName(), parsed.AmbiguousName()); name != "" {
-				s.warnf("%s", describeBlurred(v, name))
-			}
+		// The record of a union does not show its writer.
+		if byKarapace(v.ID) || slices.ContainsFunc(v.References, func(r subjects.Reference) bool { return sorted[r.Subject] }) {
+			s.warnOfShortenedName(v)
+		}
+		if !byKarapace(v.ID) {
+			continue
 		}
 		if normalized, ok := s.normalize(v); ok { // otherwise, it is copied as text
 			normalized.Sorted = true
@@ -129,6 +131,17 @@ func (s *snapshot) adaptKarapace(byKarapace func(id int) bool) {
 	}
 	if len(keys) > 0 {
 		s.warnf("%s", schema.SortedKeysWarning(strings.Join(keys, ", ")))
+	}
+}
+
+// warnOfShortenedName must follow the normalization of a version's references, and precede its own.
+func (s *snapshot) warnOfShortenedName(v subjects.Entry) {
+	parsed, err := s.parse(v)
+	if err != nil {
+		return
+	}
+	if name := cmp.Or(parsed.BlurredName(), parsed.AmbiguousName()); name != "" {
+		s.warnf("%s", describeBlurred(v, name))
 	}
 }
 

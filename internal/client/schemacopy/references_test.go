@@ -57,7 +57,7 @@ func TestACopyFromKarapaceWarnsIfTwoReferencesMakeAShortenedNameAmbiguous(t *tes
 	put("plain", 1, `{"type":"fixed","name":"Node","size":1}`)
 	put("node", 2, `{"type":"record","name":"x.Node","fields":[{"name":"next","type":["null","x.Node"]}]}`)
 	put("both", 3, `["Node","x.Node"]`, subjects.Reference{Name: "Node", Subject: "plain", Version: 1}, subjects.Reference{Name: "x.Node", Subject: "node", Version: 1})
-	from.adaptKarapace(func(int) bool { return true })
+	from.adaptKarapace(func(id int) bool { return id != 3 })
 	if len(from.warnings) != 1 || !strings.Contains(from.warnings[0], "(ID 3), Java reads record x.Node as") {
 		t.Errorf("warns %q", from.warnings)
 	}
