@@ -75,7 +75,12 @@ func (l *leadership) missedPurge(q *FollowerFetch, purged int64, m *moment) (boo
 	if q.End <= q.Start && q.End < purged {
 		f.copier = q.BrokerEpoch
 	}
-	return q.End < purged && !l.exempt(f), nil
+	if q.End >= purged || l.exempt(f) {
+		return false, nil
+	}
+	f.end, f.synced, f.early = -1, -1, nil // its earlier fetches must not bring it into the ISR with an empty log
+	f.outOfSync()
+	return true, nil
 }
 
 // noteRepairs ends the exemptions of the copies that overlap a repair; see storage.Log.PurgingRepairs.
@@ -123,11 +128,11 @@ func (l *leadership) foreignTail(q *FollowerFetch, hw int64) (offset int64, foun
 }
 
 // exempt reports whether a follower may read below the purge offset. That applies to a follower that copies the
-// log from the beginning, and to members of the ISR and the ELR (eligible leader replicas). Those members have
+// log from the beginning, and to members of the ISR, the proposed ISR and the ELR (eligible leader replicas). They have
 // all committed records, so they fetch below the purge offset only if it is too high. They can be elected and
 // must never discard their logs.
 func (l *leadership) exempt(f *follower) bool {
-	return f.copier != 0 || slices.Contains(l.isr, f.id) || slices.Contains(l.elr, f.id)
+	return f.copier != 0 || slices.Contains(l.isr, f.id) || slices.Contains(l.proposed, f.id) || slices.Contains(l.elr, f.id)
 }
 
 // purgeLimit returns the lowest flushed offset of the followers that are live or copying. A fenced or offline

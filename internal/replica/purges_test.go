@@ -11,6 +11,24 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/patch"
 )
 
+func TestAFollowerEitherJoinsTheISROrDiscardsItsLog(t *testing.T) {
+	for _, proposedFirst := range []bool{false, true} {
+		l, m := ledPartition(t, 1, 2)
+		if err := l.note(at(3, 100, 100), m); err != nil {
+			t.Fatal(err)
+		}
+		if proposedFirst {
+			l.change(100, m, true)
+		}
+		l.sourcePurges = 200
+		discards, err := l.missedPurge(at(3, 100, 100), 0, m)
+		l.change(100, m, true)
+		if joins := len(l.proposed) == 3; joins != proposedFirst || discards == joins || err != nil {
+			t.Errorf("the leader proposes %v, and the follower discards its log: %v, %v", l.proposed, discards, err)
+		}
+	}
+}
+
 func TestWhoHasMissedAPurge(t *testing.T) {
 	const purged = 50
 	l, m := ledPartition(t, 1, 2)
