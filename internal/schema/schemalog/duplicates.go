@@ -53,6 +53,9 @@ func (l *Log) same(a, b *Schema) bool {
 	if schema.SameText(a.Text, b.Text) {
 		return true
 	}
+	if a.byKarapace && b.byKarapace && a.Type == schema.Protobuf && withoutBackslashes(a.Text) == withoutBackslashes(b.Text) {
+		return true // each of its writes drops some
+	}
 	parsedA, errA := l.parse(a)
 	parsedB, errB := l.parse(b)
 	if errA != nil || errB != nil {
@@ -61,6 +64,8 @@ func (l *Log) same(a, b *Schema) bool {
 	return parsedA.Text() == parsedB.Text() || a.byKarapace != b.byKarapace &&
 		(parsedA.SameInKarapace(parsedB) || l.losesBackslashes(a, parsedB) || l.losesBackslashes(b, parsedA))
 }
+
+func withoutBackslashes(text string) string { return strings.ReplaceAll(text, `\`, "") }
 
 // losesBackslashes reports whether Karapace writes a Protobuf schema of Confluent as another one. It does not escape the
 // backslashes in the strings of options.

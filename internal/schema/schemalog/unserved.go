@@ -3,7 +3,6 @@ package schemalog
 import (
 	"regexp"
 	"strings"
-	"unicode"
 
 	"github.com/chronik-stream/chronik/internal/schema"
 )
@@ -11,8 +10,11 @@ import (
 // Karapace stores its own print of a Protobuf file, and cannot always read that back. The registration then fails, but its record
 // stays. Karapace never serves that schema, and assigns its ID again after a restart.
 
-// unlabeledField matches a field of a top-level message, or a numeric option.
-var unlabeledField = regexp.MustCompile(`(?m)^  ([\w.]+) \w+ = \d`)
+var (
+	// unlabeledField matches a field of a top-level message, or a numeric option.
+	unlabeledField = regexp.MustCompile(`(?m)^  ([\w.]+) \w+ = \d`)
+	syntaxLine     = regexp.MustCompile(`(?m)^\s*(syntax|edition)\s*=`)
+)
 
 // isUnserved reports whether Karapace has written a schema that it certainly rejects.
 func (s *Schema) isUnserved() bool {
@@ -21,7 +23,7 @@ func (s *Schema) isUnserved() bool {
 
 // lacksLabels recognizes the print of a proto2 descriptor.
 func lacksLabels(text string) bool {
-	if strings.Contains(text, "syntax") || strings.Contains(text, "edition") {
+	if syntaxLine.MatchString(text) {
 		return false
 	}
 	for _, field := range unlabeledField.FindAllStringSubmatch(text, -1) {
@@ -32,7 +34,7 @@ func lacksLabels(text string) bool {
 	return false
 }
 
-// hasUnescapedQuote reports whether a string is unterminated, or directly followed by a name or a number.
+// hasUnescapedQuote reports whether a string is unterminated, or touches a character that belongs inside it.
 func hasUnescapedQuote(text string) bool {
 	for i := 0; i < len(text); i++ {
 		switch rest := text[i:]; {
@@ -43,13 +45,18 @@ func hasUnescapedQuote(text string) bool {
 			i += len(line)
 		case rest[0] == '"' || rest[0] == '\'':
 			end := closingQuote(rest)
-			if end < 0 || end+1 < len(rest) && (unicode.IsLetter(rune(rest[end+1])) || unicode.IsDigit(rune(rest[end+1]))) {
+			if end < 0 || !isSeparator(text, i-1, "=:,([{") || !isSeparator(rest, end+1, ",;)]}>") {
 				return true
 			}
 			i += end
 		}
 	}
 	return false
+}
+
+// isSeparator reports whether a text has a space, a quote, some other byte or its end at an index.
+func isSeparator(text string, i int, others string) bool {
+	return i < 0 || i >= len(text) || strings.IndexByte(" \t\r\n\"'"+others, text[i]) >= 0
 }
 
 // closingQuote returns the end of the string with which a text starts, or -1.

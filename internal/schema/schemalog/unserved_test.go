@@ -11,6 +11,10 @@ func TestARegistrationThatHasFailedInKarapaceIsSkipped(t *testing.T) {
 	for text, served := range map[string]bool{
 		header + `  string s = 1 [(o) = "^[^"]+$"];` + "\n}\n":                   false,
 		header + `  string s = 1 [(o) = "{"a": "b"}"];` + "\n}\n":                false,
+		header + `  string s = 1 [(o) = "json:"-""];` + "\n}\n":                  false,
+		header + `  string s = 1 [(o) = "^[^"]+$", (p) = "^[^"]+$"];` + "\n}\n":  false,
+		header + `  string s = 1 [(o) = {a: ["x", "y"], b: "z"}];` + "\n}\n":     true,
+		"message M {\n  int64 edition = 1;\n}\n":                                 false,
 		"package p;\n\nmessage M {\n  int64 km = 1;\n}\n":                        false,
 		header + `  string s = 1 [(o) = "it's \d+ \" // 2"];` + "\n}\n":          true,
 		header + "  // it's 5\" long\n  int64 km = 1;\n}\n":                      true,
@@ -30,5 +34,15 @@ func TestAProtobufIDThatKarapaceAssignsAgainHasItsLastMeaning(t *testing.T) {
 		if versions := l.Versions(); len(versions) != 1 || versions[0].Text != last || len(l.Duplicates()) != duplicates {
 			t.Errorf("after a registration in %q, the log has %d versions and the warnings %q", subject, len(versions), l.Warnings())
 		}
+	}
+}
+
+func TestKarapacesRewriteOfAPatternIsNoDuplicate(t *testing.T) {
+	file := func(pattern string) string {
+		return `syntax = "proto3"; message M { string s = 1 [(o) = "` + pattern + `"]; }`
+	}
+	l := replay(byKarapace("a", 1, 1, file(`[\u4e00]`)), byKarapace("b", 1, 1, file(`[u4e00]`)))
+	if len(l.Versions()) != 2 || len(l.Duplicates()) > 0 {
+		t.Errorf("warns %q", l.Warnings())
 	}
 }
