@@ -87,7 +87,7 @@ func (g *Guard) Objections(ctx context.Context, current *state.State, source str
 			return ""
 		}
 		return fmt.Sprintf("its ID has another schema in subject %q of this cluster's topic %s, so its records do not decode; "+
-			"if no record uses that topic's IDs, set registry.external.topic=", theirs.subject, t.Name)
+			"if no record and no registry uses that topic, delete it", theirs.subject, t.Name)
 	}, nil
 }
 
