@@ -14,9 +14,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/schema/protobuf"
 )
 
-// MaxVersions limits the versions of a subject in Chronik's registry, so that one batch can delete them.
-const MaxVersions = 10_000
-
 // Type is a schema format, spelled as in the registry's API.
 type Type string
 

@@ -222,7 +222,6 @@ func newPlan(from, to *snapshot) *Plan {
 	}
 	p.omitConflicting()
 	p.checkSuppliedReferences()
-	p.omitExcess()
 	p.Imports = slices.DeleteFunc(p.Imports, p.omitDependent)
 	for _, v := range p.Imports {
 		switch parsed, err := p.parseImport(v); {

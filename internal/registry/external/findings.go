@@ -142,8 +142,7 @@ func (g *Guard) find(t *metadata.Topic, current *state.State) *findings {
 	}
 	for _, v := range absent {
 		isAlias := current.Target(v.Subject) != v.Subject // which accepts no import
-		skipped[keyOf(v)] = conflicting[v.Subject] || isAlias || g.omitsAlias(current, v.Subject) || !g.fits(v.Schema) ||
-			current.IsFull(v.Subject)
+		skipped[keyOf(v)] = conflicting[v.Subject] || isAlias || g.omitsAlias(current, v.Subject) || !g.fits(v.Schema)
 	}
 	g.skipDependents(current, versions, skipped)
 	copied := copiedUntil(t, current, versions)

@@ -44,6 +44,9 @@ func (s *State) DeleteSubject(subject string, permanent bool) (numbers []int32, 
 		numbers = append(numbers, v.Number)
 	}
 	records, err := s.delete(subject, versions, permanent)
+	if len(versions) > maxVersions && coordinator.Size(records) > maxDeletionBytes { // imports can exceed the limit
+		return nil, nil, Errorf(CodeNotPermitted, "Subject '%s' has too many versions to delete them together; first delete some separately.", subject)
+	}
 	return numbers, records, err
 }
 

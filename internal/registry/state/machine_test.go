@@ -136,10 +136,9 @@ func TestAFullSubjectCanBeDeletedInOneBatch(t *testing.T) {
 	if testing.Short() {
 		t.Skip("fills a subject")
 	}
-	const maxBatch = 8 << 20
 	subject := strings.Repeat("s", maxSubjectBytes)
 	records := []coordinator.Record{Key{Kind: KindConfig}.record(Config{Level: schema.None})}
-	for i := range int32(schema.MaxVersions) {
+	for i := range int32(maxVersions) {
 		stored := &Schema{ID: 1<<30 + i, Content: Content{Type: schema.Avro, Text: `"int"`}}
 		stored.GUID = stored.guid()
 		records = append(records, stored.record(), (&Version{Subject: subject, Number: stored.ID, ID: stored.ID, Millis: 1 << 42}).record())
@@ -155,8 +154,16 @@ func TestAFullSubjectCanBeDeletedInOneBatch(t *testing.T) {
 	if _, _, _, err := r.Commit(s, 0); err == nil || !strings.Contains(err.Error(), "maximum") {
 		t.Errorf("one more version: %v", err)
 	}
+	importing, _ := s.Apply(Key{Kind: KindMode, Subject: subject}.record(modeValue{Mode: Import}))
+	r, err = importing.Prepare(t.Context(), &Submission{Subject: subject, ID: 1, Version: 1, Content: Content{Text: `"long"`}})
+	if err == nil {
+		_, _, _, err = r.Commit(importing, 0)
+	}
+	if err != nil {
+		t.Errorf("one more imported version: %v", err)
+	}
 	for _, permanent := range []bool{false, true} {
-		if _, records, err = s.DeleteSubject(subject, permanent); err != nil || coordinator.Size(records) > maxBatch {
+		if _, records, err = s.DeleteSubject(subject, permanent); err != nil || coordinator.Size(records) > maxDeletionBytes {
 			t.Fatalf("the deletion has %d bytes: %v", coordinator.Size(records), err)
 		}
 		if !permanent {

@@ -297,8 +297,9 @@ func (r *Registration) Commit(s *State, nowMillis int64) (*Version, *Schema, []c
 	if s.isReferenced(v.Subject, v.Number) && !r.base.isReferenced(v.Subject, v.Number) || r.missesKeyIn(s) {
 		return nil, nil, nil, ErrChanged
 	}
-	if s.IsFull(v.Subject) && s.versions.get(v.key()) == nil {
-		return nil, nil, nil, Errorf(CodeNotPermitted, "Subject '%s' has the maximum of %d versions; delete some permanently.", v.Subject, schema.MaxVersions)
+	// An import must keep the IDs of a registry that has no limit.
+	if counts := s.subjects.get(v.Subject); counts != nil && counts.versions >= maxVersions && r.schema.ID == 0 && s.versions.get(v.key()) == nil {
+		return nil, nil, nil, Errorf(CodeNotPermitted, "Subject '%s' has the maximum of %d versions; delete some permanently.", v.Subject, maxVersions)
 	}
 	stored, records, err := r.identifyIn(s)
 	if err != nil {

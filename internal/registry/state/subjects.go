@@ -6,8 +6,6 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
-
-	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 const (
@@ -16,7 +14,9 @@ const (
 	// Latest stands for the highest version that is not deleted.
 	Latest int32 = -1
 
-	maxSubjectBytes = 512
+	maxSubjectBytes  = 512
+	maxVersions      = 10_000  // of a subject, so that one batch can delete them
+	maxDeletionBytes = 8 << 20 // the size of that batch
 )
 
 // ParseSubject returns a subject without the prefix of the default context. The context alone is Global.
@@ -124,10 +124,4 @@ func (s *State) LatestWith(subject string, properties map[string]string, f Filte
 		}
 	}
 	return nil, ErrNotFound
-}
-
-// IsFull reports whether a subject has the maximum number of versions.
-func (s *State) IsFull(subject string) bool {
-	counts := s.subjects.get(subject)
-	return counts != nil && counts.versions >= schema.MaxVersions
 }
