@@ -68,13 +68,14 @@ func (d *Directory) CopyReserve() int64 {
 	return 0
 }
 
-// SetCapacity sets the size of the disk in bytes, which limits the segments of compacted mirrored logs.
+// SetCapacity sets the size of the disk in bytes, which limits the segments of mirrored logs.
 func (d *Directory) SetCapacity(total uint64) { d.copiedSegmentBytes.Store(int64(LowSpace(total))) }
 
 // segmentBytes returns the size limit of a log's segments. Only compaction lets a compacted copy continue at the reserve, and it
-// needs space for one new segment, so that segment must fit into half of the default reserve.
+// needs space for one new segment, so that segment must fit into half of the default reserve. Any log that is not tiered
+// may become compacted.
 func (d *Directory) segmentBytes(o *LogOptions) int64 {
-	if limit := d.copiedSegmentBytes.Load(); o.Copied && o.Compacted && limit > 0 {
+	if limit := d.copiedSegmentBytes.Load(); o.Copied && !o.Tiered && limit > 0 {
 		return min(int64(o.SegmentBytes), limit)
 	}
 	return int64(o.SegmentBytes)
