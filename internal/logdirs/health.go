@@ -121,13 +121,16 @@ func (m *Manager) unmeasured() (ids [][]byte) {
 	return ids
 }
 
-// MirrorRoom returns the bytes that mirrored topics may use on all disks, and on the one with the most. They include the uploaded
-// segments, which a copy evicts. Both are nil if that is unknown. excess is how much the disks that are beyond the limit must free
+// MirrorRoom returns the bytes that mirrored topics may use on all disks, and on the one with the most. With evicts, they include
+// the uploaded segments. Both are nil if that is unknown. excess is how much the disks that are beyond the limit must free
 // to reach it. Cordoned disks receive no new logs, so they count only with existing set.
-func (m *Manager) MirrorRoom(existing bool) (room, largest *int64, excess int64) {
+func (m *Manager) MirrorRoom(existing, evicts bool) (room, largest *int64, excess int64) {
 	for _, d := range m.volumes() {
 		if free := d.space.copyRoom.Load(); free != nil && (existing || !d.cordoned) {
-			own := *free + d.logs.UploadedBytes()
+			own := *free
+			if evicts {
+				own += d.logs.UploadedBytes()
+			}
 			room = new(*cmp.Or(room, new(int64)) + max(own, 0))
 			largest = new(max(*cmp.Or(largest, &own), own, 0))
 			excess += max(-own, 0)

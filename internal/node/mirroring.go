@@ -111,10 +111,17 @@ func (n *Node) logBytes(topic metadata.ID, index int32) int64 {
 	if log == nil {
 		return 0
 	}
-	if log.Options().Tiered {
+	switch {
+	case !log.Options().Tiered:
+		return log.Size()
+	case n.storeUsable():
 		return log.BytesFrom(log.TieredEnd())
 	}
-	return log.Size()
+	return 0
+}
+
+func (n *Node) mirrorRoom(existing bool) (all, largest *int64, excess int64) {
+	return n.dirs.MirrorRoom(existing, n.storeUsable())
 }
 
 // openPartition waits for the log of a partition, because during a drain some replica is nearly always paused.
@@ -151,7 +158,7 @@ func (n *Node) freeze(ctx context.Context, topic metadata.ID, index, leaderEpoch
 func (n *Node) buildMirrorService() {
 	n.mirrors.service = service.New(service.Options{
 		NodeID: n.cfg.NodeID, Cluster: n.cluster, Sources: n.mirrors.sources, Resolve: n.live.Topic, Describe: n.live.DescribeTopic,
-		Room: n.dirs.MirrorRoom, LogBytes: n.logBytes, DefaultFactor: int32(n.cfg.DefaultReplicationFactor), MemoryLimit: n.cfg.MemoryLimit,
+		Room: n.mirrorRoom, LogBytes: n.logBytes, DefaultFactor: int32(n.cfg.DefaultReplicationFactor), MemoryLimit: n.cfg.MemoryLimit,
 		Local: func(mirror string) *mirrorv1.StatusResponse {
 			return &mirrorv1.StatusResponse{Partitions: n.mirrors.records.Status(mirror), Sync: n.mirrors.metadata.Status(mirror)}
 		},

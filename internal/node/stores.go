@@ -166,6 +166,9 @@ func (n *Node) checkStored(topic metadata.ID, index int32, occasion int64) error
 	return n.stores.tier.CheckStored(manifest.Partition{Topic: topic, Index: index}, occasion)
 }
 
+// storeUsable is tier.Manager.Usable on any broker.
+func (n *Node) storeUsable() bool { return n.stores.tier != nil && n.stores.tier.Usable() }
+
 // storeLoss is tier.Manager.Loss on any broker.
 func (n *Node) storeLoss(topic metadata.ID, index int32) string {
 	if n.stores.tier == nil {

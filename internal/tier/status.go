@@ -71,6 +71,14 @@ func (m *Manager) AwaitsAdoption() bool {
 	return errors.Is(f.err, errForeign) || errors.Is(f.err, errOtherPlace)
 }
 
+// Usable reports whether the last owner check has passed, so that uploads and evictions are likely to work.
+func (m *Manager) Usable() bool {
+	f := &m.ownerFailure
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.err == nil && m.Owned()
+}
+
 // Problems implements problem.Source.
 func (m *Manager) Problems() []problem.Problem {
 	return slices.Concat(m.storeProblems(), m.lossProblems(), m.discardProblems(), m.strayProblems(), dependencies(m.o.Cluster.Image()))

@@ -48,17 +48,17 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 	affected, needs := map[int32]bool{}, map[int32]int64{} // by node
 	for _, shown := range plan.GetTopics() {
 		t := img.TopicByName(shown.GetName())
-		compacted := s.compacted(t)
+		compacted, uploads := s.compacted(t), t.Tiered() && !s.o.Resolve(t.Configs).RemoteLogCopyDisable
 		for _, p := range t.Partitions {
 			emptied := compacted || slices.Contains(shown.GetFormerlyCompacted(), p.Index)
 			size, known := sizes.logs[t.Name][p.Index]
 			switch {
-			case t.Tiered(): // an upload frees the space again, also that of the local records
+			case uploads: // an upload frees the space again, also that of the local records
 				size.bytes = 0
 			case !emptied && size.estimated: // its difference from the local size would be mostly an error
 				size.bytes = size.above(shown.GetPoints()[p.Index].GetOffset())
 			}
-			if emptied || t.Tiered() || known && !size.estimated {
+			if emptied || uploads || known && !size.estimated {
 				measured = append(measured, &adminv1.ProbeSourceRequest_Log{TopicId: t.ID[:], Partition: p.Index, Truncated: !emptied})
 			}
 			for _, node := range p.Replicas {

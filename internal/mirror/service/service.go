@@ -40,8 +40,8 @@ type Options struct {
 	// Room returns the free bytes that copies may use on all disks of this node, and on the one with the most; nil if unknown.
 	// excess is how much the disks that are beyond the limit of copies must free. With existing, cordoned disks count too.
 	Room func(existing bool) (all, largest *int64, excess int64)
-	// LogBytes returns the size of this node's replica of a partition, or 0 if it has none. It omits the uploaded records, which
-	// Room includes.
+	// LogBytes returns the size of this node's replica of a partition, or 0 if it has none. Of a tiered log, it has only
+	// the records that an upload would free, because Room includes the uploaded ones.
 	LogBytes func(topic metadata.ID, index int32) int64
 	// DefaultFactor is default.replication.factor, or 0 if that is unset.
 	DefaultFactor int32
