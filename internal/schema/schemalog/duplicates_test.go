@@ -19,8 +19,8 @@ func TestKarapacesSpellingOfAnOptionIsNoDuplicate(t *testing.T) {
 	} {
 		const declared = ` import "google/protobuf/descriptor.proto"; message O { int32 n = 1; } extend google.protobuf.FieldOptions { O o = 5000; }`
 		first := strings.Replace(version("a", 1, 1, file(c.confluent)+declared), `"schema":`, `"schemaType":"PROTOBUF","schema":`, 1)
-		l := replay(first, version("a", 1, 1, file(c.karapace)+declared, `,"schemaType":"PROTOBUF","deleted":true`))
-		if same := len(l.Duplicates()) == 0; same != c.same || l.Versions()[0].Deleted != c.same {
+		l := replay(first, version("b", 1, 1, file(c.karapace)+declared, `,"schemaType":"PROTOBUF"`))
+		if same := len(l.Duplicates()) == 0; same != c.same {
 			t.Errorf("%s and %s: warnings %q", c.confluent, c.karapace, l.Warnings())
 		}
 	}

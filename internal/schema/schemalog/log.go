@@ -315,6 +315,9 @@ func (l *Log) applySchema(key recordKey, r Record) error {
 // put adds or replaces a version. The first meaning of an ID stays, as in Confluent.
 func (l *Log) put(v *Version) {
 	l.removeDuplicate(v.Subject, v.Number)
+	if old := l.subjects[v.Subject][v.Number]; old != nil && v.isDeletionByKarapace(old) {
+		v.Schema = old.Schema
+	}
 	l.yieldID(v)
 	switch known := l.schemas[v.ID]; {
 	case known == nil && l.changesMeaning(v.Schema):

@@ -72,6 +72,11 @@ func closingQuote(text string) int {
 	return -1
 }
 
+// isDeletionByKarapace reports whether a record soft-deletes a Protobuf version. Karapace then prints the file again, and may alter it.
+func (v *Version) isDeletionByKarapace(old *Version) bool {
+	return v.Deleted && v.byKarapace && v.ID == old.ID && v.Type == schema.Protobuf && old.Type == schema.Protobuf
+}
+
 // yieldID frees the ID of a new version from a schema that Karapace no longer serves under it. If that schema is valid, records may
 // have it, so its version becomes a duplicate.
 func (l *Log) yieldID(next *Version) {

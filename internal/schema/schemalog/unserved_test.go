@@ -1,6 +1,9 @@
 package schemalog
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func byKarapace(subject string, number, id int, text string) string {
 	return version(subject, number, id, text, `,"deleted":false,"schemaType":"PROTOBUF"`)
@@ -44,5 +47,13 @@ func TestKarapacesRewriteOfAPatternIsNoDuplicate(t *testing.T) {
 	l := replay(byKarapace("a", 1, 1, file(`[\u4e00]`)), byKarapace("b", 1, 1, file(`[u4e00]`)))
 	if len(l.Versions()) != 2 || len(l.Duplicates()) > 0 {
 		t.Errorf("warns %q", l.Warnings())
+	}
+}
+
+func TestKarapacesSoftDeletionKeepsTheFirstText(t *testing.T) {
+	const first = `syntax = "proto3"; message M { string s = 1 [(o) = "\r"]; }`
+	l := replay(byKarapace("a", 1, 1, first), version("a", 1, 1, strings.Replace(first, `\r`, "\n", 1), `,"deleted":true,"schemaType":"PROTOBUF"`))
+	if v := l.Versions()[0]; !v.Deleted || v.Text != first || len(l.Duplicates()) > 0 {
+		t.Errorf("the version is %+v, with the warnings %q", v, l.Warnings())
 	}
 }
