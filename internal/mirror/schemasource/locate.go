@@ -84,13 +84,26 @@ func (r *Reader) locate(ctx context.Context) (location, error) {
 	return r.locateOther(ctx)
 }
 
+// locateDisabled reports an obstacle if the setting has interrupted a copy. It also disables the guard of this cluster's own topic,
+// which may have been the operator's only intention.
+func (r *Reader) locateDisabled(ctx context.Context) (found location, _ error) {
+	if !r.isChronik { // otherwise the mirror still watches for the topic of the source's own registry
+		found.skipped = "registry.external.topic is empty"
+	}
+	if !r.o.ServesRegistry() {
+		return found, nil
+	}
+	copies, err := r.o.Copies(ctx)
+	if copies.Any && !copies.BuiltIn {
+		found.obstacle = "registry.external.topic is empty, but also names the source's topic; restore it, or add __schema_registry to --exclude-topics"
+	}
+	return found, err
+}
+
 // locateOther returns the location of another registry's topic.
 func (r *Reader) locateOther(ctx context.Context) (location, error) {
 	if r.o.ExternalTopic == "" {
-		if r.isChronik { // the mirror still watches for the topic of the source's own registry
-			return location{}, nil
-		}
-		return location{skipped: "registry.external.topic is empty"}, nil
+		return r.locateDisabled(ctx)
 	}
 	t, err := r.describe(ctx, r.o.ExternalTopic)
 	switch {

@@ -183,10 +183,13 @@ func TestADedicatedControllerCopiesNoSchemas(t *testing.T) {
 }
 
 func TestADisabledCopyIsNotAnEmptySource(t *testing.T) {
-	r, _ := openEmpty(t)
-	r.o.ExternalTopic = ""
-	if chunk, err := r.Read(t.Context()); err != nil || chunk.Skipped == "" {
-		t.Errorf("got %+v, %v, want the reason for reading nothing", chunk, err)
+	for _, interrupted := range []bool{false, true} {
+		r, _ := openEmpty(t)
+		r.o.ExternalTopic = ""
+		r.o.Copies = func(context.Context) (Copies, error) { return Copies{Any: interrupted}, nil }
+		if chunk, err := r.Read(t.Context()); err != nil || chunk.Skipped == "" || (chunk.Obstacle != "") != interrupted {
+			t.Errorf("got %+v, %v, want the reason for reading nothing, and an obstacle: %v", chunk, err, interrupted)
+		}
 	}
 }
 
