@@ -42,7 +42,7 @@ type MergeOptions struct {
 	// BuiltIn means that the source's state comes from Chronik's registry, not from a translation.
 	BuiltIn bool
 	// KeepsIDs reports whether the records of a topic here may need the IDs of a subject that follows the source. A permanent
-	// deletion then only displaces the last version with an ID. It may be nil.
+	// deletion then only displaces the version. It may be nil.
 	KeepsIDs func(subject string) bool
 	// OfOtherTopic reports whether a subject belongs to a topic here that does not come from the source. It may be nil.
 	OfOtherTopic func(subject string) bool

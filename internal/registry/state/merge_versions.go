@@ -198,16 +198,19 @@ func (m *merger) wasShared(v *Version) bool {
 	return m.local.hasCopied(v, m.Source) || m.from.hasCopied(v, m.Cluster)
 }
 
-// holdsID reports whether only a version keeps an ID readable here, which the source has in subjects that are not copied, or
-// which local records may need.
+// holdsID reports whether local records may need the ID of a version, or whether only that version keeps an ID readable here
+// which the source has in subjects that are not copied.
 func (m *merger) holdsID(v *Version) bool {
+	renumbered := first(m.from.uses.under(number(v.ID)+name(v.Subject))) != nil
+	if !renumbered && m.KeepsIDs != nil && m.KeepsIDs(v.Subject) { // another subject with the ID may lose it later
+		return true
+	}
 	for theirs := range m.from.Uses(v.ID) {
 		if m.follows[theirs.Subject] || m.isWanted(theirs) {
 			return false
 		}
 	}
-	needed := m.from.Schema(v.ID) != nil || m.KeepsIDs != nil && m.KeepsIDs(v.Subject)
-	return needed && !m.local.usedOutside(v.ID, map[*Version]bool{v: true}, All)
+	return m.from.Schema(v.ID) != nil && !m.local.usedOutside(v.ID, map[*Version]bool{v: true}, All)
 }
 
 // awaitsImport reports whether the source may be about to get a version. schema copy sets the mode of all its subjects first.

@@ -171,8 +171,10 @@ func TestTheCopyOfADeletedTopicKeepsItsSchemas(t *testing.T) {
 			src.registerSchema(topic+"-value", topic)
 		}
 		src.registerSchema("shop.Order", "named")
+		src.CreateTopic("retries", 1, -1)
+		src.registerSchema("retries-value", "orders")
 		dst.mirrorAll()
-		dst.awaitSchema("/schemas/ids/3", "named")
+		dst.awaitSchema("/subjects/retries-value/versions/1", "orders")
 		awaitCopied(src, dst, "orders")
 		purge := func(subject string) {
 			src.callRegistry(http.MethodDelete, "/subjects/"+subject, "")
