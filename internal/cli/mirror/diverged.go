@@ -54,7 +54,8 @@ func findDiverged(ctx context.Context, topics []*adminv1.ReverseMirrorResponse_T
 				d.Cut-1, d.Topic, d.Partition, unreadableRemedy)
 		case err != nil:
 			return nil, fmt.Errorf("cannot compare offset %d of %s-%d with the other cluster, and nothing was changed: %w; "+
-				"check 'chronik-server cluster status' in both clusters, or name the other topics", d.Cut-1, d.Topic, d.Partition, explain(err))
+				"check 'chronik-server cluster status' in both clusters, or name the other topics; if the other cluster has lost that record, "+
+				"restore its object, because a truncation there also deletes this cluster's earlier records", d.Cut-1, d.Topic, d.Partition, explain(err))
 		case mirror.Differ(here, there):
 			reasons[d.Topic] = fmt.Sprintf("the clusters have different records at offset %d of partition %d, as after the restore of a disk; "+
 				"save its records with --save, and delete it to copy it from the start", d.Cut-1, d.Partition)
