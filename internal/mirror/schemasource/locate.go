@@ -95,7 +95,7 @@ func (r *Reader) locateDisabled(ctx context.Context) (found location, _ error) {
 	}
 	copies, err := r.o.Copies(ctx)
 	if copies.Any && !copies.BuiltIn {
-		found.obstacle = "registry.external.topic is empty, but also names the source's topic; restore it, or add __schema_registry to --exclude-topics"
+		found.obstacle = "registry.external.topic is empty, but also names the source's topic; restore it"
 	}
 	return found, err
 }
