@@ -280,6 +280,7 @@ func TestALookupFindsWhatKarapaceHasKeptOfADescriptor(t *testing.T) {
 		{`import "confluent/meta.proto"; `, `option (confluent.file_meta).doc = "d";`, "message M {}", found},
 		{"import ", "weak", ` "google/protobuf/any.proto"; message M {}`, found},
 		{"message M { ", "extensions 5 to 9;", "}", found},
+		{"message M { map<string, int32> m = 1; } ", "service S { rpc R(M) returns (M); }", "", found},
 		{"message M { required int32 a = 1 ", "[default = 5]", "; }", found},
 		{"message M { oneof o { int32 a = 1 ", "[default = 5]", "; } }", found},
 		{"message M { optional int32 a = 1 ", "[default = 5]", "; }", 40403},

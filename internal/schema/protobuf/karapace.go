@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/bufbuild/protocompile/walk"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
@@ -56,6 +57,7 @@ func (w *Writer) reduce(sent, stored *Schema) (file, theirs *descriptorpb.FileDe
 	if w.form == descriptorForm && file.Edition == nil { // Karapace stores no edition, whose options can select an encoding
 		reduceDescriptor(file)
 		dropOptimizeFor(theirs)
+		sent.unmarkEntries(theirs)
 	} else if hasInvalidAggregate(theirs) && slices.Equal(aggregateValues(sent.text), aggregateValues(stored.text)) {
 		dropAggregates(file)
 		dropAggregates(theirs)
@@ -125,6 +127,17 @@ func reduceDescriptor(file *descriptorpb.FileDescriptorProto) {
 		if f.OneofIndex != nil || f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REQUIRED {
 			f.DefaultValue = nil
 		}
+	})
+}
+
+// unmarkEntries turns the map entries that a file shares with the schema into ordinary messages. Only some versions of Karapace do.
+func (s *Schema) unmarkEntries(file *descriptorpb.FileDescriptorProto) {
+	_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, part proto.Message) error { // never fails
+		m, isMessage := part.(*descriptorpb.DescriptorProto)
+		if own, found := s.file.FindDescriptorByName(name).(protoreflect.MessageDescriptor); isMessage && found && own.IsMapEntry() {
+			m.Options = nil
+		}
+		return nil
 	})
 }
 
