@@ -57,7 +57,9 @@ func (w *Writer) reduce(sent, stored *Schema) (file, theirs *descriptorpb.FileDe
 	if w.form == descriptorForm && file.Edition == nil { // Karapace stores no edition, whose options can select an encoding
 		reduceDescriptor(file)
 		dropOptimizeFor(theirs)
-		sent.unmarkEntries(theirs)
+		if !stored.Ambiguous() { // otherwise its readers may resolve other indexes
+			sent.unmarkEntries(theirs)
+		}
 	} else if hasInvalidAggregate(theirs) && slices.Equal(aggregateValues(sent.text), aggregateValues(stored.text)) {
 		dropAggregates(file)
 		dropAggregates(theirs)
