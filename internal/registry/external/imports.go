@@ -74,7 +74,7 @@ func (g *Guard) AdmitImport(ctx context.Context, current *state.State, subject s
 // the IDs in the topic are unknown.
 func (g *Guard) Objections(ctx context.Context, current *state.State, source string) (state.Objection, error) {
 	t := g.protected()
-	if t == nil || t.Mirror.GetSourceClusterId() == source {
+	if t == nil || t.Mirroring() && t.Mirror.GetSourceClusterId() == source {
 		return nil, nil
 	}
 	u, err := g.readUncopied(ctx, t, current)

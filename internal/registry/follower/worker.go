@@ -26,7 +26,9 @@ const (
 	tolerance = 5 * time.Second
 	// restartPause precedes another attempt to replay a topic that is invalid or too large.
 	restartPause = time.Minute
-	storeTimeout = 30 * time.Second
+	// objectionPause is how long a conflict with this cluster's external topic is reported without another merge.
+	objectionPause = 10 * time.Second
+	storeTimeout   = 30 * time.Second
 )
 
 // worker copies the schemas of one source cluster.
@@ -41,8 +43,9 @@ type worker struct {
 
 	// The remaining fields belong to the worker's goroutine.
 	replay       replay
-	hasRecords   bool   // in replay
-	merged       inputs // of the last merge that changed nothing
+	hasRecords   bool      // in replay
+	merged       inputs    // of the last merge that changed nothing
+	objectedAt   time.Time // of that merge, if its conflicts may also end through a change in the external topic
 	failingSince time.Time
 }
 
@@ -193,7 +196,8 @@ func (w *worker) result(local *state.State) (*state.State, state.Omissions, erro
 
 // merge writes until the registry lacks nothing that can be copied, and puts the findings into p.
 func (w *worker) merge(ctx context.Context, reader Reader, p *progress) error {
-	if local := w.o.Store.Served(); local != nil && local == w.merged.local {
+	expired := !w.objectedAt.IsZero() && time.Since(w.objectedAt) >= objectionPause
+	if local := w.o.Store.Served(); local != nil && local == w.merged.local && !expired {
 		source, _, err := w.result(local)
 		if err != nil || w.merged == (inputs{local, source, w.changes.Load()}) {
 			return err
@@ -243,7 +247,10 @@ func (w *worker) mergeOnce(ctx context.Context, reader Reader, p *progress, upda
 	if len(merge.Records) > 0 {
 		return false, w.write(ctx, update, local, merge.Records)
 	}
-	w.merged = current
+	w.merged, w.objectedAt = current, time.Time{}
+	if options.Objection != nil && len(merge.Conflicts) > 0 {
+		w.objectedAt = time.Now()
+	}
 	p.subjects, p.versions = merge.Subjects, merge.Versions
 	p.conflicts = findings(slices.Concat(merge.Conflicts, omitted.Conflicts))
 	p.notes = findings(slices.Concat(w.accessNotes(p.topic, source), deletionNotes(img, sourceID), merge.Notes, omitted.Notes))

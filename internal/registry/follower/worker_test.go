@@ -47,9 +47,10 @@ func noObjections(context.Context, *state.State, string) (state.Objection, error
 
 func TestAnIDOfTheLocalExternalTopicIsAConflict(t *testing.T) {
 	store, unavailable := &busyStore{current: state.Empty("")}, errors.New("offline")
+	taken := map[int32]string{1: "taken"}
 	objections := func(context.Context, *state.State, string) (state.Objection, error) {
 		return func(_ *state.State, _ string, copied *state.Schema) string {
-			return map[int32]string{1: "taken"}[copied.ID]
+			return taken[copied.ID]
 		}, unavailable
 	}
 	f := New(Options{Store: store, Objections: objections, MaxBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler)})
@@ -71,6 +72,11 @@ func TestAnIDOfTheLocalExternalTopicIsAConflict(t *testing.T) {
 	const want = `version 1 of subject "a" (ID 1) is not copied: taken`
 	if got := w.progress.Load().conflicts; len(got) != 1 || string(got[0]) != want {
 		t.Errorf("the conflicts are %q", got)
+	}
+	delete(taken, 1)
+	w.objectedAt = w.objectedAt.Add(-objectionPause)
+	if _, err := w.step(t.Context(), fixedReader{Topic: "_schemas", Last: true}); err != nil || store.current.Schema(1) == nil {
+		t.Errorf("ID 1 is not copied after the local topic has deleted it: %v", err)
 	}
 }
 
