@@ -181,8 +181,9 @@ func TestCleanedSegmentsFitTheirIndex(t *testing.T) {
 	l := newCleanable(t, LogOptions{SegmentBytes: math.MaxInt32}, CleanerOptions{})
 	written, next := newSegment(l.Log, 0), newSegment(l.Log, 10)
 	r := &cleaning{
-		plan: &cleaningPlan{options: l.Options(), segments: []*logSegment{newSegment(l.Log, 0), next}, bases: []int64{0, 10, 20}},
-		pass: compaction.New(compaction.Options{To: 20}),
+		cleaner: &l.dir.cleaner,
+		plan:    &cleaningPlan{options: l.Options(), segments: []*logSegment{newSegment(l.Log, 0), next}, bases: []int64{0, 10, 20}},
+		pass:    compaction.New(compaction.Options{To: 20}),
 	}
 	for _, spare := range []int64{-1, 0} {
 		written.size, next.size = 1<<30, (math.MaxInt32-1<<30)/3*2-last-2*spare
