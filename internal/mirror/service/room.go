@@ -53,7 +53,7 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 			emptied := compacted || slices.Contains(shown.GetFormerlyCompacted(), p.Index)
 			size, known := sizes.logs[t.Name][p.Index]
 			switch {
-			case uploads: // an upload frees the space again, also that of the local records
+			case uploads: // uploads free the space of both the backlog and the local records
 				size.bytes = 0
 			case !emptied && size.estimated: // its difference from the local size would be mostly an error
 				size.bytes = size.above(shown.GetPoints()[p.Index].GetOffset())
