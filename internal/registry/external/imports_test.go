@@ -8,6 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 func TestAnImportGivesNoUncopiedIDAnotherSchema(t *testing.T) {
@@ -112,6 +113,27 @@ func TestNoPermanentDeletionOfAnotherSchemaTakesAnUncopiedID(t *testing.T) {
 		}
 		if err := g.AdmitImport(t.Context(), current, "", source.Assigned(1)); state.IsRejection(err) != rejected {
 			t.Errorf("the import of the deleted %s returns %v", text, err)
+		}
+	}
+}
+
+func TestAMirrorIsComparedWithItsOwnTopicOnlyAfterTheCutover(t *testing.T) {
+	current := state.Empty("")
+	g, topic := watch(t, &leader{subjects: []string{"a"}}, current)
+	for _, c := range []struct {
+		state    clusterv1.MirrorState
+		source   string
+		compared bool
+	}{
+		{clusterv1.MirrorState_MIRROR_STATE_MIRRORING, "source", false},
+		{clusterv1.MirrorState_MIRROR_STATE_MIRRORING, "other", true},
+		{clusterv1.MirrorState_MIRROR_STATE_PROMOTED, "source", true},
+	} {
+		link := &clusterv1.MirrorTopic{Mirror: "m", SourceClusterId: c.source, State: c.state}
+		img, _ := g.image.Load().Apply(g.image.Load().Index()+1, []*metadata.Record{metadata.MirrorTopicRecord(topic.ID, link)})
+		g.OnImage(img, nil)
+		if objection, err := g.Objections(t.Context(), current, "source"); err != nil || (objection != nil) != c.compared {
+			t.Errorf("%+v: compared is %t: %v", c, objection != nil, err)
 		}
 	}
 }

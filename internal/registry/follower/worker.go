@@ -203,11 +203,12 @@ func (w *worker) merge(ctx context.Context, reader Reader, p *progress) error {
 			return err
 		}
 	}
+	topics := &sourceTopics{reader: reader, exists: map[string]bool{}}
 	for {
-		done, err := w.mergeOnce(ctx, reader, p, w.o.Store.Update)
+		done, err := w.mergeOnce(ctx, topics.request, p, w.o.Store.Update)
 		if errors.Is(err, state.ErrChanged) { // in a large registry, steady registrations would overtake every merge
 			err = w.o.Store.Exclusive(ctx, func(update state.Updater) (err error) {
-				done, err = w.mergeOnce(ctx, reader, p, update)
+				done, err = w.mergeOnce(ctx, topics.known, p, update)
 				return err
 			})
 		}
@@ -217,7 +218,7 @@ func (w *worker) merge(ctx context.Context, reader Reader, p *progress) error {
 	}
 }
 
-func (w *worker) mergeOnce(ctx context.Context, reader Reader, p *progress, update state.Updater) (done bool, _ error) {
+func (w *worker) mergeOnce(ctx context.Context, sourceHas topicCheck, p *progress, update state.Updater) (done bool, _ error) {
 	local, err := w.readLocal(ctx)
 	if err != nil {
 		return false, err
@@ -235,9 +236,7 @@ func (w *worker) mergeOnce(ctx context.Context, reader Reader, p *progress, upda
 	if err != nil {
 		return false, err
 	}
-	orphans := newOrphans(img, sourceID, func(t *metadata.Topic) (bool, error) {
-		return reader.HasTopic(ctx, t.Name, t.Mirror.GetSourceTopicId())
-	})
+	orphans := newOrphans(img, sourceID, func(t *metadata.Topic) (bool, error) { return sourceHas(ctx, t) })
 	keepsIDs := options.KeepsIDs
 	options.KeepsIDs = func(subject string) bool { return keepsIDs != nil && keepsIDs(subject) || orphans.mayUse(subject) }
 	merge, err := local.Merge(source, options)

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
@@ -15,6 +16,7 @@ import (
 type busyStore struct {
 	current   *state.State
 	overtaken int
+	locked    bool
 }
 
 func (s *busyStore) Served() *state.State { return s.current }
@@ -31,6 +33,8 @@ func (s *busyStore) Update(ctx context.Context, change state.Change) (bool, erro
 }
 
 func (s *busyStore) Exclusive(_ context.Context, work func(state.Updater) error) error {
+	s.locked = true
+	defer func() { s.locked = false }()
 	return work(s.update)
 }
 
@@ -92,6 +96,47 @@ func TestSteadyLocalWritesDoNotStallAMerge(t *testing.T) {
 	err = w.merge(t.Context(), fixedReader{}, &progress{})
 	if err != nil || store.current.Schema(1) == nil {
 		t.Errorf("the schema is not copied: %v", err)
+	}
+}
+
+// deletingReader is a source that has deleted all topics.
+type deletingReader struct {
+	fixedReader
+	onRequest func()
+}
+
+func (r deletingReader) HasTopic(context.Context, string, []byte) (bool, error) {
+	r.onRequest()
+	return false, nil
+}
+
+func TestRegistrationsDoNotWaitForARequestToTheSource(t *testing.T) {
+	store, id := &busyStore{current: state.Empty("")}, metadata.ID{1}
+	img, _ := metadata.Empty().Apply(1, []*metadata.Record{
+		metadata.TopicRecord(id, "orders"),
+		metadata.PartitionRecord(id, &metadata.Partition{Leader: metadata.NoLeader, Replicas: []int32{1}, Directories: make([]metadata.ID, 1)}),
+		metadata.MirrorTopicRecord(id, &clusterv1.MirrorTopic{Mirror: "m", SourceClusterId: "source", State: clusterv1.MirrorState_MIRROR_STATE_MIRRORING}),
+	})
+	f := New(Options{Store: store, Objections: noObjections, MaxBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler)})
+	f.image.Store(img)
+	w := newWorker(f, &clusterv1.Mirror{Name: "m", SourceClusterId: "source"}, nil)
+	key := []byte(`{"keytype":"SCHEMA","subject":"orders-value","version":1}`)
+	registered := fixedReader{Topic: "_schemas", First: true, Last: true, Records: []schemalog.Record{{Key: key, Value: []byte(`{"id":1,"schema":"\"int\""}`)}}}
+	if _, err := w.step(t.Context(), registered); err != nil {
+		t.Fatal(err)
+	}
+	requests := 0
+	deleted := deletingReader{fixedReader{Topic: "_schemas", Last: true, Records: []schemalog.Record{{Offset: 1, Key: key}}}, func() {
+		requests++
+		if store.locked {
+			t.Error("the merge sends a request while it blocks registrations")
+		}
+	}}
+	if _, err := w.step(t.Context(), deleted); err != nil {
+		t.Fatal(err)
+	}
+	if requests != 1 || store.current.Schema(1) == nil {
+		t.Errorf("after %d requests, ID 1 has the schema %v", requests, store.current.Schema(1))
 	}
 }
 

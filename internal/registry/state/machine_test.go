@@ -172,6 +172,26 @@ func TestAFullSubjectCanBeDeletedInOneBatch(t *testing.T) {
 	}
 }
 
+func TestASubjectThatExceedsOneBatchIsNotDeleted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("fills a subject")
+	}
+	subject := strings.Repeat("s", maxSubjectBytes)
+	stored := &Schema{ID: 1, Content: Content{Type: schema.Avro, Text: `"int"`}}
+	stored.GUID = stored.guid()
+	records := []coordinator.Record{stored.record()}
+	for i := range int32(maxDeletionBytes / maxSubjectBytes) {
+		records = append(records, (&Version{Subject: subject, Number: i + 1, ID: stored.ID}).record())
+	}
+	s, err := new(State).Apply(records...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, records, err = s.DeleteSubject(subject, false); !IsRejection(err) || len(records) > 0 {
+		t.Errorf("the deletion has %d records: %v", len(records), err)
+	}
+}
+
 func TestResolveAppliesAliases(t *testing.T) {
 	s := new(State)
 	apply := func(records ...coordinator.Record) {
