@@ -158,7 +158,8 @@ func (n *Node) freeze(ctx context.Context, topic metadata.ID, index, leaderEpoch
 func (n *Node) buildMirrorService() {
 	n.mirrors.service = service.New(service.Options{
 		NodeID: n.cfg.NodeID, Cluster: n.cluster, Sources: n.mirrors.sources, Resolve: n.live.Topic, Describe: n.live.DescribeTopic,
-		Room: n.mirrorRoom, LogBytes: n.logBytes, DefaultFactor: int32(n.cfg.DefaultReplicationFactor), MemoryLimit: n.cfg.MemoryLimit,
+		Room: n.mirrorRoom, LogBytes: n.logBytes, StoreUsable: n.storeUsable,
+		DefaultFactor: int32(n.cfg.DefaultReplicationFactor), MemoryLimit: n.cfg.MemoryLimit,
 		Local: func(mirror string) *mirrorv1.StatusResponse {
 			return &mirrorv1.StatusResponse{Partitions: n.mirrors.records.Status(mirror), Sync: n.mirrors.metadata.Status(mirror)}
 		},

@@ -71,12 +71,18 @@ func (m *Manager) AwaitsAdoption() bool {
 	return errors.Is(f.err, errForeign) || errors.Is(f.err, errOtherPlace)
 }
 
-// Usable reports whether the last owner check has passed, so that uploads and evictions are likely to work.
+// Usable reports whether uploads and evictions are likely to work. The owner check alone would miss a store that accepts
+// only small objects, as near its quota.
 func (m *Manager) Usable() bool {
+	for _, l := range *m.leaders.Load() {
+		if l.failure.problem() != nil {
+			return false
+		}
+	}
 	f := &m.ownerFailure
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.err == nil && m.Owned()
+	return f.err == nil && m.Owned() && m.evictFailure.problem() == nil
 }
 
 // Problems implements problem.Source.

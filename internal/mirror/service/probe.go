@@ -61,7 +61,7 @@ func (s *Service) probe(ctx context.Context, req *adminv1.ProbeSourceRequest) *a
 		cause := strings.TrimPrefix(err.Error(), fmt.Sprintf("node %d: ", s.o.NodeID)) // nodes with the same cause share a message
 		return &adminv1.ProbeSourceResponse{Error: metadata.Clip(cause)}
 	}
-	resp := &adminv1.ProbeSourceResponse{ClusterId: metadata.Clip(id)}
+	resp := &adminv1.ProbeSourceResponse{ClusterId: metadata.Clip(id), StoreUnusable: !s.o.StoreUsable()}
 	resp.RoomBytes, resp.LargestRoomBytes, resp.ExcessBytes = s.o.Room(len(req.GetLogs()) > 0)
 	for _, log := range req.GetLogs() {
 		switch {

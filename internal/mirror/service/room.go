@@ -44,12 +44,14 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 	defer cancel()
 	// A mirror needs no permission to read the sizes. Without them, only the nodes that are already at the reserve count.
 	sizes, sizesErr := readSourceSizes(ctx, client, img, plan)
+	withoutStore := s.nodesWithoutStore(ctx, img, plan)
 	var measured []*adminv1.ProbeSourceRequest_Log
 	affected, needs := map[int32]bool{}, map[int32]int64{} // by node
 	for _, shown := range plan.GetTopics() {
 		t := img.TopicByName(shown.GetName())
-		compacted, uploads := s.compacted(t), t.Tiered() && !s.o.Resolve(t.Configs).RemoteLogCopyDisable
+		compacted, tiers := s.compacted(t), t.Tiered() && !s.o.Resolve(t.Configs).RemoteLogCopyDisable
 		for _, p := range t.Partitions {
+			uploads := tiers && !slices.ContainsFunc(p.Replicas, func(node int32) bool { return withoutStore[node] })
 			emptied := compacted || slices.Contains(shown.GetFormerlyCompacted(), p.Index)
 			size, known := sizes.logs[t.Name][p.Index]
 			switch {
@@ -85,6 +87,20 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 		}
 	}
 	return nil
+}
+
+// nodesWithoutStore returns the nodes on which the backlog of a tiered topic would stay.
+func (s *Service) nodesWithoutStore(ctx context.Context, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) map[int32]bool {
+	isTiered := func(t *adminv1.ReverseMirrorResponse_Topic) bool { return img.TopicByName(t.GetName()).Tiered() }
+	if !slices.ContainsFunc(plan.GetTopics(), isTiered) {
+		return nil
+	}
+	nodes, results, _ := s.probeNodes(ctx, img, plan.GetMirror().GetName())
+	unusable := map[int32]bool{}
+	for i, node := range nodes {
+		unusable[node] = results[i].GetStoreUnusable()
+	}
+	return unusable
 }
 
 func addNodeWithoutRoom(logs []emptiedLog, node int32) {

@@ -43,6 +43,8 @@ type Options struct {
 	// LogBytes returns the size of this node's replica of a partition, or 0 if it has none. Of a tiered log, it has only
 	// the records that an upload would free, because Room includes the uploaded ones.
 	LogBytes func(topic metadata.ID, index int32) int64
+	// StoreUsable reports whether this node can upload and evict tiered records.
+	StoreUsable func() bool
 	// DefaultFactor is default.replication.factor, or 0 if that is unset.
 	DefaultFactor int32
 	// MemoryLimit is memory.limit in bytes, or 0 if there is none.

@@ -99,7 +99,9 @@ type ProbeSourceResponse struct {
 	LogBytes          int64 `protobuf:"varint,152,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"`
 	TruncatedLogBytes int64 `protobuf:"varint,154,opt,name=truncated_log_bytes,json=truncatedLogBytes,proto3" json:"truncated_log_bytes,omitempty"`
 	// How much the disks that are beyond the limit of copies must free to reach it.
-	ExcessBytes   int64 `protobuf:"varint,153,opt,name=excess_bytes,json=excessBytes,proto3" json:"excess_bytes,omitempty"`
+	ExcessBytes int64 `protobuf:"varint,153,opt,name=excess_bytes,json=excessBytes,proto3" json:"excess_bytes,omitempty"`
+	// The node cannot upload or evict tiered records, so they stay on its disks.
+	StoreUnusable bool `protobuf:"varint,155,opt,name=store_unusable,json=storeUnusable,proto3" json:"store_unusable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -181,6 +183,13 @@ func (x *ProbeSourceResponse) GetExcessBytes() int64 {
 		return x.ExcessBytes
 	}
 	return 0
+}
+
+func (x *ProbeSourceResponse) GetStoreUnusable() bool {
+	if x != nil {
+		return x.StoreUnusable
+	}
+	return false
 }
 
 type CreateMirrorRequest struct {
@@ -2677,7 +2686,7 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x03Log\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1c\n" +
-	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\xbc\x02\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\xe4\x02\n" +
 	"\x13ProbeSourceResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
@@ -2687,7 +2696,8 @@ const file_chronik_admin_v1_mirror_proto_rawDesc = "" +
 	"\x12largest_room_bytes\x18\x97\x01 \x01(\x03H\x01R\x10largestRoomBytes\x88\x01\x01\x12\x1c\n" +
 	"\tlog_bytes\x18\x98\x01 \x01(\x03R\blogBytes\x12/\n" +
 	"\x13truncated_log_bytes\x18\x9a\x01 \x01(\x03R\x11truncatedLogBytes\x12\"\n" +
-	"\fexcess_bytes\x18\x99\x01 \x01(\x03R\vexcessBytesB\r\n" +
+	"\fexcess_bytes\x18\x99\x01 \x01(\x03R\vexcessBytes\x12&\n" +
+	"\x0estore_unusable\x18\x9b\x01 \x01(\bR\rstoreUnusableB\r\n" +
 	"\v_room_bytesB\x15\n" +
 	"\x13_largest_room_bytes\"\xbe\x01\n" +
 	"\x13CreateMirrorRequest\x122\n" +

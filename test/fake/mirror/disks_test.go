@@ -445,6 +445,35 @@ func TestAnUndoCountsTheLocalRecordsOfATieredTopicAsFreeSpace(t *testing.T) {
 	})
 }
 
+func TestAnUndoCountsTheBacklogOfATieredTopicWhileUploadsFail(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		const capacity = 32 << 20
+		store := storetest.NewFaults(storetest.NewMem())
+		src, dst := startPair(t, withTiering(storetest.NewMem(), 1, 0), withTiering(store, 1, capacity))
+		src.CreateTopic("compacted", 1, -1, "cleanup.policy=compact")
+		src.CreateTopic("history", 1, -1, "remote.storage.enable=true", "segment.bytes=1048576")
+		src.produceBulk("compacted", 0, 1)
+		dst.mirrorAll()
+		awaitSameOffsets(src, dst, "compacted")
+		awaitSameOffsets(src, dst, "history")
+		dst.failOver("compacted", "history")
+		src.produceBulk("history", 0, 2*capacity/bulkSize)
+		awaitRoom := func(what string, want bool) {
+			lacksRoom := func(t *adminv1.ReverseMirrorResponse_Topic) bool { return len(t.GetNodesWithoutRoom()) > 0 }
+			dst.Await(what, func() bool {
+				plan, err := dst.undo(false)
+				return err == nil && slices.ContainsFunc(plan.GetTopics(), lacksRoom) != want
+			})
+		}
+		awaitRoom("a plan with room", true)
+		heal := store.Inject(storetest.Rule{Ops: storetest.Put, Key: ".data", Mode: storetest.Fail})
+		dst.produceBulk("history", 0, 20)
+		awaitRoom("a plan without room", false)
+		heal()
+		awaitRoom("a plan with room again", true)
+	})
+}
+
 func TestAnUndoCountsTheTopicsThatItsMirrorStartsToCopy(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		const capacity = 32 << 20
