@@ -281,7 +281,8 @@ func (w *worker) relocate(partitions []*partition) error {
 
 // mayStartAt reports whether the copy may be emptied and continue at the source's log start, which lies above its end. A
 // first copy starts with the records that expire next, so retention often overtakes it. The source has then deleted all
-// copied records too. A copy that was once complete is kept, because the source may have deleted them by mistake.
+// copied records too. A copy that was once complete is kept, because the source may have deleted them by mistake, unless such
+// deletions are routine.
 func (p *partition) mayStartAt(sourceStart int64) bool {
 	log := p.copy.State()
 	p.mu.Lock()
@@ -291,12 +292,16 @@ func (p *partition) mayStartAt(sourceStart int64) bool {
 	if complete { // at least the expired records are missing, which the lag and the report of a failover must show
 		p.progress.SourceEnd = max(p.progress.SourceEnd, sourceStart)
 	}
-	return !complete && sourceStart > log.End
+	return (!complete || p.isPurgedRoutinely()) && sourceStart > log.End
+}
+
+func (p *partition) isPurgedRoutinely() bool {
+	return mirror.IsRepartitionTopic(p.name) && !p.replica.Config().Compacted()
 }
 
 // logSkip warns that retention has overtaken a first copy. If that recurs, the copy is slower than the producers.
 func (p *partition) logSkip(sourceStart int64) {
-	if log := p.copy.State(); log.Start < log.End {
+	if log := p.copy.State(); log.Start < log.End && !p.isPurgedRoutinely() {
 		p.m.o.Logger.Warn("the source has deleted records during the first copy; continuing at its log start offset",
 			"mirror", p.mirror, "topic", p.name, "partition", p.index, "copied_end", log.End, "log_start", sourceStart)
 	}

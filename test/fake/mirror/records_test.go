@@ -308,3 +308,36 @@ func TestTheRateLimitApplies(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyARepartitionTopicContinuesAfterRecordsThatWereDeletedBeforeTheirCopy(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		const repartition = "app-counts-repartition"
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3})
+		topics := []string{repartition, "events"}
+		for _, topic := range topics {
+			src.CreateTopic(topic, 1, 1, "retention.ms=-1")
+			src.Produce(topic, 0, "copied")
+		}
+		src.commitOffset("app", repartition, 1)
+		dst.mirrorAll()
+		dst.awaitOffset("app", repartition, 1)
+		dst.AwaitImage("the end of the first copies", func(img *metadata.Image) bool {
+			return !slices.ContainsFunc(topics, func(topic string) bool {
+				return img.TopicByName(topic).Partitions[0].Mirror().GetProgress().GetSyncedMs() == 0
+			})
+		})
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		for _, topic := range topics {
+			src.Produce(topic, 0, "processed")
+			src.Produce(topic, 0, "pending")
+			src.Must(src.deleteBefore(topic, 2))
+		}
+		src.commitOffset("app", repartition, 2)
+		dst.change(clusterv1.ChangeMirror_ACTION_RESUME)
+		wantText(t, dst.awaitState("events", clusterv1.MirrorState_MIRROR_STATE_STOPPED), "expired offsets 1 to 1")
+		awaitSameOffsets(src, dst, repartition)
+		dst.awaitOffset("app", repartition, 2)
+		dst.failOver(repartition)
+		dst.wantCommittedKeys(repartition, "pending")
+	})
+}

@@ -1,0 +1,10 @@
+package mirror
+
+import "regexp"
+
+var repartitionSuffix = regexp.MustCompile(
+	`-(repartition|subscription-(registration|response)-topic|KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-\d+-topic)$`)
+
+// IsRepartitionTopic reports whether a topic has a name under which Kafka Streams passes records between its tasks. Streams deletes
+// those records as soon as it has processed them, often before they are copied.
+func IsRepartitionTopic(name string) bool { return repartitionSuffix.MatchString(name) }
