@@ -18,6 +18,12 @@ func (t *Topic) LocalRetention() (millis, bytes int64) {
 		substitute(t.LocalRetentionBytes, sameAsRetention, t.RetentionBytes)
 }
 
+// UploadsImmediately reports whether the closed segments of a tiered topic are uploaded without a delay.
+func (t *Topic) UploadsImmediately() bool {
+	millis, bytes := t.CopyLag()
+	return !t.RemoteLogCopyDisable && (millis == 0 || bytes == 0)
+}
+
 // CopyLag returns the age of a closed segment, and the bytes after it, at which it is uploaded. A negative value
 // means no limit.
 func (t *Topic) CopyLag() (millis, bytes int64) {

@@ -49,7 +49,8 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 	affected, needs := map[int32]bool{}, map[int32]int64{} // by node
 	for _, shown := range plan.GetTopics() {
 		t := img.TopicByName(shown.GetName())
-		compacted, tiers := s.compacted(t), t.Tiered() && !s.o.Resolve(t.Configs).RemoteLogCopyDisable
+		settings := s.o.Resolve(t.Configs)
+		compacted, tiers := s.compacted(t), t.Tiered() && settings.UploadsImmediately()
 		for _, p := range t.Partitions {
 			uploads := tiers && !slices.ContainsFunc(p.Replicas, func(node int32) bool { return withoutStore[node] })
 			emptied := compacted || slices.Contains(shown.GetFormerlyCompacted(), p.Index)

@@ -445,7 +445,7 @@ func TestAnUndoCountsTheLocalRecordsOfATieredTopicAsFreeSpace(t *testing.T) {
 	})
 }
 
-func TestAnUndoCountsTheBacklogOfATieredTopicWhileUploadsFail(t *testing.T) {
+func TestAnUndoCountsTheBacklogOfATieredTopicWhileUploadsFailOrWait(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		const capacity = 32 << 20
 		store := storetest.NewFaults(storetest.NewMem())
@@ -471,6 +471,12 @@ func TestAnUndoCountsTheBacklogOfATieredTopicWhileUploadsFail(t *testing.T) {
 		awaitRoom("a plan without room", false)
 		heal()
 		awaitRoom("a plan with room again", true)
+		dst.setTopic("history", "remote.copy.lag.ms", "3600000")
+		awaitRoom("a plan that counts delayed uploads", false)
+		dst.setTopic("history", "remote.copy.lag.ms", "0")
+		awaitRoom("a plan without the delay", true)
+		dst.setTopic("history", "remote.log.copy.disable", "true")
+		awaitRoom("a plan that counts disabled uploads", false)
 	})
 }
 
