@@ -137,8 +137,11 @@ func (g *Guard) Shadowed(ctx context.Context, current *state.State, id int32, su
 // remedy puts a mirror first, because its subjects reject a copy, and the setting would stop it from copying schemas.
 func remedy(t *metadata.Topic) string {
 	text := fmt.Sprintf("run 'chronik-server schema copy --from-topic %s', or set registry.external.topic= to keep the registries separate", t.Name)
-	if t.Mirroring() {
+	switch {
+	case t.Mirroring():
 		return "check the mirror's progress with 'chronik-server mirror describe'; only if it takes no schemas from that topic, " + text
+	case t.Mirror != nil:
+		return text + "; a mirror of that topic needs the setting until its last cutover"
 	}
 	return text
 }

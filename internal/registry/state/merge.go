@@ -69,6 +69,8 @@ type Merge struct {
 	// the settings that they replace. It also has the versions that only a reference keeps in place, and the subjects that a
 	// failback keeps.
 	Changes []string
+	// Withheld has the source's IDs that are not copied because of MergeOptions.Objection.
+	Withheld []int32
 }
 
 type merger struct {
@@ -358,6 +360,7 @@ func (m *merger) review(subject string) {
 	case !m.from.has(subject):
 		m.release(subject, ours)
 	case m.Claim(subject) == LocalClaim:
+	case len(ours) == 0 && slices.ContainsFunc(theirs, m.isWithheld): // a conflict explains it
 	case subject == Global && !m.sameConfig(Global):
 		m.Notes = append(m.Notes, "the global settings differ from the source's, and are kept")
 	case !equal || !m.sameConfig(subject) && !m.keepsLostConfig(subject):

@@ -31,9 +31,14 @@ func (m *merger) objection(v *Version) string {
 	if !known && m.Objection != nil && !isPlaceholder(v.Subject) {
 		text = m.Objection(m.from, v.Subject, m.from.SchemaOf(v))
 		m.objections[v] = text
+		if text != "" {
+			m.Withheld = append(m.Withheld, v.ID)
+		}
 	}
 	return text
 }
+
+func (m *merger) isWithheld(v *Version) bool { return m.objections[v] != "" }
 
 // sameExceptForNumber reports whether two schemas with separate IDs differ at most in versionProperty, which a schema gains if a
 // client names the number of a lost version.
