@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -158,8 +159,21 @@ func (s *Schemas) Problems() []problem.Problem {
 	case p.corrupt != nil:
 		return []problem.Problem{{Kind: problem.Registry, Message: fmt.Sprintf("node %d cannot serve schemas: %v", s.options.NodeID, p.corrupt)}}
 	default:
-		return s.sizeWarnings(p.state.Usage().Bytes)
+		return append(s.sizeWarnings(p.state.Usage().Bytes), importWarnings(p.state)...)
 	}
+}
+
+// importWarnings reports what an interrupted copy leaves, which producers would notice only with their next schema.
+func importWarnings(current *state.State) []problem.Problem {
+	importing := slices.DeleteFunc(current.SubjectsWithMode(), func(subject string) bool {
+		return subject == state.Global || current.Mode(subject) != state.Import
+	})
+	if len(importing) == 0 {
+		return nil
+	}
+	return []problem.Problem{{Kind: problem.Registry, Warning: true, Message: fmt.Sprintf(
+		"the mode IMPORT rejects registrations in subjects such as %q (%d in total); unless a copy is running, "+
+			"repeat 'chronik-server schema copy', or run 'chronik-server schema config SUBJECT --mode READWRITE'", importing[0], len(importing))}}
 }
 
 // sizeWarnings allows the schemas a quarter of the memory, because a mirror and the topic of another registry add further copies.

@@ -3,6 +3,8 @@ package registry
 import (
 	"strings"
 	"testing"
+
+	"github.com/chronik-stream/chronik/internal/registry/state"
 )
 
 func TestTheSizeIsComparedWithBothLimits(t *testing.T) {
@@ -25,6 +27,26 @@ func TestTheSizeIsComparedWithBothLimits(t *testing.T) {
 			if !p.Warning || !strings.Contains(p.Message, c.want[i]) {
 				t.Errorf("%+v: got %v", c, p)
 			}
+		}
+	}
+}
+
+func TestSubjectsInTheModeImportAreReported(t *testing.T) {
+	current := state.Empty("")
+	for _, c := range []struct {
+		subject string
+		mode    state.Mode
+		want    int
+	}{{state.Global, state.Import, 0}, {"a", state.ReadOnly, 0}, {"a", state.Import, 1}, {"a", state.ReadWrite, 0}} {
+		records, err := current.SetMode(c.subject, c.mode, true)
+		if err == nil {
+			current, err = current.Apply(records...)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := importWarnings(current); len(got) != c.want {
+			t.Errorf("%+v: the warnings are %v", c, got)
 		}
 	}
 }
