@@ -281,6 +281,7 @@ func TestALookupFindsWhatKarapaceHasKeptOfADescriptor(t *testing.T) {
 		{"import ", "weak", ` "google/protobuf/any.proto"; message M {}`, found},
 		{"message M { ", "extensions 5 to 9;", "}", found},
 		{"message M { map<string, int32> m = 1; } ", "service S { rpc R(M) returns (M); }", "", found},
+		{"message M { option deprecated = true; } ", "service S { rpc R(M) returns (M); }", "", found},
 		{"message M { required int32 a = 1 ", "[default = 5]", "; }", found},
 		{"message M { oneof o { int32 a = 1 ", "[default = 5]", "; } }", found},
 		{"message M { optional int32 a = 1 ", "[default = 5]", "; }", 40403},
@@ -295,6 +296,18 @@ func TestALookupFindsWhatKarapaceHasKeptOfADescriptor(t *testing.T) {
 			script(t, register("a", c.before+c.after, typeProtobuf), found, lookUpProtobuf("a", descriptorOf(t, c.before+c.dropped+c.after)), c.want)
 		})
 	}
+}
+
+func TestALookupFindsAReducedFileOnlyWithTheIndexesOfItsWriter(t *testing.T) {
+	const (
+		entries, nested = "map<string, int32> m = 1; ", "message N {} "
+		service         = "service S { rpc R(M) returns (M); }"
+	)
+	script(t,
+		register("a", descriptorOf(t, "message M { "+entries+nested+"}"), typeProtobuf), `{"id":1}`,
+		lookUpProtobuf("a", descriptorOf(t, "message M { "+entries+nested+"}"+service)), `{"id":1}`,
+		lookUpProtobuf("a", descriptorOf(t, "message M { "+nested+entries+"}"+service)), 40403,
+	)
 }
 
 func descriptorOf(t *testing.T, text string, imports ...schema.Dependency) string {

@@ -40,6 +40,7 @@ const (
 	MaxSize       = 1 << 20 // bytes of one schema's text
 	MaxTotalSize  = 4 << 20 // bytes of a schema and all of its dependencies
 	MaxReferences = 1000    // direct and indirect
+	MaxVersions   = 10_000  // of a subject, unless they are imported
 )
 
 var (
@@ -179,6 +180,14 @@ func (s *Schema) Protobuf() *protobuf.Schema {
 // SameInKarapace reports whether two schemas differ at most in what Karapace changes if it writes a schema of Confluent again.
 func (s *Schema) SameInKarapace(other *Schema) bool {
 	return s.kind == other.kind && SameText(s.Reduced(), other.Reduced())
+}
+
+// SameWithoutEscapes is SameInKarapace for two Protobuf texts whose strings differ as in successive prints by Karapace. Such a text
+// may be invalid.
+func SameWithoutEscapes(a, b string, parse func(text string) (*Schema, error)) bool {
+	parsedA, errA := parse(protobuf.WithoutEscapes(a))
+	parsedB, errB := parse(protobuf.WithoutEscapes(b))
+	return errA == nil && errB == nil && parsedA.SameInKarapace(parsedB)
 }
 
 // Reduced returns a text without the differences that Karapace causes, apart from those that Unified removes.

@@ -64,7 +64,8 @@ func memberNames(text string) (names []string) {
 }
 
 // keepFormsOfConfluent adopts the schemas that the destination has in Confluent's form, although the topic now has only Karapace's,
-// as after a compaction or a repeated registration. It returns byKarapace without their IDs.
+// as after a compaction or a repeated registration. That includes an earlier print by Karapace with other escapes. It returns
+// byKarapace without their IDs.
 func (s *snapshot) keepFormsOfConfluent(to *snapshot, byKarapace func(id int) bool) func(id int) bool {
 	byID, kept := map[int]subjects.Entry{}, map[int]bool{}
 	for _, v := range to.versions {
@@ -91,7 +92,14 @@ func (s *snapshot) isRewritten(v subjects.Entry, to *snapshot, existing subjects
 	}
 	theirs, errTheirs := s.parse(v)
 	ours, errOurs := to.parse(existing)
-	return errTheirs == nil && errOurs == nil && ours.SameInKarapace(theirs)
+	if errTheirs == nil && errOurs == nil && ours.SameInKarapace(theirs) {
+		return true
+	}
+	parse := func(text string) (*schema.Schema, error) {
+		v.Text = text
+		return s.parse(v)
+	}
+	return schema.Type(v.Type) == schema.Protobuf && v.Type == existing.Type && schema.SameWithoutEscapes(v.Text, existing.Text, parse)
 }
 
 // adaptKarapace normalizes the Avro and JSON schemas that Karapace has stored, and enables normalization for their subjects.

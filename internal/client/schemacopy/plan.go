@@ -157,7 +157,7 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 	}
 	from.warnOfHoles(to)
 	from.pinReferences(to)
-	if from.fromTopic && to.retired != nil {
+	if to.retired != nil {
 		byKarapace = from.keepFormsOfConfluent(to, byKarapace)
 	}
 	from.adaptKarapace(byKarapace)
@@ -179,6 +179,7 @@ func prepare(ctx context.Context, from *snapshot, byKarapace func(id int) bool, 
 	from.keepSettingsOfUsed(to)
 	p := newPlan(from, to)
 	p.warnOfStaleVersions()
+	p.warnOfFullSubjects()
 	err = p.checkRelease(ctx, destination)
 	if errors.Is(err, errOldDestination) {
 		return nil, fmt.Errorf("%w; upgrade all nodes, run 'chronik-server cluster upgrade', and repeat the copy", err)
@@ -229,6 +230,8 @@ func newPlan(from, to *snapshot) *Plan {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("%v (ID %d) is copied as unparsed text: %v", keyOf(v), v.ID, err))
 		case parsed.BlurredName() != "":
 			p.Warnings = append(p.Warnings, describeBlurred(v, parsed.BlurredName()))
+		case schema.Type(v.Type) == schema.Protobuf && parsed.Protobuf().Redefinition() != nil:
+			p.Warnings = append(p.Warnings, fmt.Sprintf("%v (ID %d) decodes only in Java: %v", keyOf(v), v.ID, parsed.Protobuf().Redefinition()))
 		}
 	}
 	p.omitShadowed()
@@ -240,6 +243,15 @@ func newPlan(from, to *snapshot) *Plan {
 		p.Conflicts = append(p.Conflicts, "the destination is in the mode "+mode)
 	}
 	return p
+}
+
+func (p *Plan) warnOfFullSubjects() {
+	for _, name := range p.from.names {
+		if count := len(p.from.subjects[name].versions); count >= schema.MaxVersions && p.to.retired != nil {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("%s has %d versions, including soft-deleted ones, so the destination accepts no new ones; "+
+				"permanently delete those that no record needs, until fewer than %d remain", describe(name), count, schema.MaxVersions))
+		}
+	}
 }
 
 // checkOrder keeps a source with another history from adding a version below the destination's latest, which may be older.

@@ -427,6 +427,21 @@ func TestACopyRecognizesWhatConfluentHasReprinted(t *testing.T) {
 	}
 }
 
+func TestARepeatedCopyRecognizesAStringThatKarapaceHasPrintedAgain(t *testing.T) {
+	version := func(pattern string) subjects.Version {
+		text := `syntax = "proto3"; message M { string a = 1 [(pattern) = "` + pattern + `"]; }`
+		return subjects.Version{Subject: "a", ID: 7, Schema: subjects.Schema{Type: "PROTOBUF", Text: text}}
+	}
+	chronik := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}, "/chronik/retired-ids": []int{}}, version(`[^\r\n]`))
+	for pattern, same := range map[string]bool{"[^\r\n  ]": true, "[^a]": false} {
+		karapace := fixedRegistry(t, map[string]any{"/subjects": []string{"a"}, "/master_available": map[string]bool{"master_available": true}}, version(pattern))
+		plan, err := Prepare(t.Context(), karapace, chronik)
+		if err != nil || (len(plan.Conflicts) == 0) != same {
+			t.Errorf("%q: the plan is %+v, %v", pattern, plan, err)
+		}
+	}
+}
+
 func TestACopyKeepsTheModeReadWriteUnlessAllSubjectsReportIt(t *testing.T) {
 	writable := map[string]string{"mode": subjects.ReadWrite}
 	for modeOfB, want := range map[string]string{"": subjects.ReadWrite, subjects.ReadWrite: ""} {

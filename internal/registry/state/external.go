@@ -107,7 +107,14 @@ func (s *State) Matches(stored *Schema, theirs *schemalog.Schema) bool {
 	}
 	a, errA := s.Parse(stored, nil)
 	b, errB := s.Parse(other, nil)
-	return errA == nil && errB == nil && (a.Normalized() == b.Normalized() || a.Reprints(b, other.Text) || theirs.ByKarapace() && a.SameInKarapace(b))
+	if errA == nil && errB == nil && (a.Normalized() == b.Normalized() || a.Reprints(b, other.Text) || theirs.ByKarapace() && a.SameInKarapace(b)) {
+		return true
+	}
+	parse := func(text string) (*schema.Schema, error) {
+		other.Text = text
+		return s.Parse(other, nil)
+	}
+	return theirs.ByKarapace() && stored.Type == schema.Protobuf && schema.SameWithoutEscapes(stored.Text, content.Text, parse)
 }
 
 // IsRetired reports whether an import is of a permanently deleted schema. Only the GUID and the digest remain to be compared.

@@ -168,6 +168,9 @@ func (s *State) prepareVersion(ctx context.Context, sub *Submission, c *candidat
 		return nil, invalidSchema("record %s uses itself, and a type without a namespace has the same simple name, which Java would read instead; "+
 			"rename one of the types.", c.blurred)
 	}
+	if c.Type == schema.Protobuf && c.parsed.Protobuf().Redefinition() != nil {
+		return nil, invalidSchema("%v.", c.parsed.Protobuf().Redefinition())
+	}
 	shared, err := s.sharedKey(ctx, sub, c)
 	if err != nil {
 		return nil, err
@@ -299,7 +302,8 @@ func (r *Registration) Commit(s *State, nowMillis int64) (*Version, *Schema, []c
 	}
 	// An import must keep the IDs of a registry that has no limit.
 	if counts := s.subjects.get(v.Subject); counts != nil && counts.versions >= maxVersions && r.schema.ID == 0 && s.versions.get(v.key()) == nil {
-		return nil, nil, nil, Errorf(CodeNotPermitted, "Subject '%s' has the maximum of %d versions; delete some permanently.", v.Subject, maxVersions)
+		return nil, nil, nil, Errorf(CodeNotPermitted, "Subject '%s' has the maximum of %d versions, including soft-deleted ones; "+
+			"permanently delete those that no record needs, or use another subject.", v.Subject, maxVersions)
 	}
 	stored, records, err := r.identifyIn(s)
 	if err != nil {

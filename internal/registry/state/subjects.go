@@ -6,6 +6,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/chronik-stream/chronik/internal/schema"
 )
 
 const (
@@ -15,8 +17,8 @@ const (
 	Latest int32 = -1
 
 	maxSubjectBytes  = 512
-	maxVersions      = 10_000  // of a subject, so that one batch can delete them
-	maxDeletionBytes = 8 << 20 // the size of that batch
+	maxVersions      = schema.MaxVersions // so that one batch can delete them
+	maxDeletionBytes = 8 << 20            // the size of that batch
 )
 
 // ParseSubject returns a subject without the prefix of the default context. The context alone is Global.

@@ -30,7 +30,11 @@ func Compile(name, text string, read func(name string) (string, error)) (*File, 
 	c.appliesFeatures = true
 	file, err := c.compile(name, text)
 	if err != nil && !errors.Is(err, input.ErrLimit) {
-		return newCompiler(read, true).compile(name, text)
+		c = newCompiler(read, true)
+		file, err = c.compile(name, text)
+	}
+	if err == nil && c.redefinition != nil {
+		return nil, c.redefinition
 	}
 	return file, err
 }
@@ -56,7 +60,8 @@ type compiler struct {
 	imported map[string]*compiledImport // nil while the file is being compiled
 	missing  map[string]error           // the imports that a lenient compiler has replaced with empty files
 
-	appliesFeatures bool // also in proto2 files, which are then unfit for printing
+	appliesFeatures bool  // also in proto2 files, which are then unfit for printing
+	redefinition    error // see checkStandard
 }
 
 func newCompiler(read func(name string) (string, error), lenient bool) *compiler {
@@ -117,6 +122,7 @@ func (c *compiler) load(name string) (linker.File, error) {
 		return nil, errors.New("the imports form a cycle")
 	}
 	if known, err := protoregistry.GlobalFiles.FindFileByPath(name); err == nil && strings.HasPrefix(name, "google/protobuf/") {
+		c.checkStandard(known)
 		return linker.NewFileRecursive(known)
 	}
 	source, err := c.read(name)

@@ -30,11 +30,7 @@ func (w *Writer) MayBeReduced() bool {
 // become ordinary messages, and it prints optimize_for as a number. In a text, it puts quotes around all values within an
 // aggregate option. Both make the option invalid. It also moves nested extend blocks to the top level.
 func (w *Writer) ReducedTo(stored *Schema) bool {
-	if !w.hasIndexesOf(stored) {
-		return false
-	}
-	file, theirs := w.reduce(w.schema, stored)
-	return bytes.Equal(declarations(file), declarations(theirs))
+	return w.hasIndexesOf(stored) && w.ImportReducedTo(w.schema, stored) // a placeholder may have the place of an entry
 }
 
 // ImportReducedTo is ReducedTo for a file that the writer imports, whose message indexes do not appear in the writer's records.
@@ -57,6 +53,7 @@ func (w *Writer) reduce(sent, stored *Schema) (file, theirs *descriptorpb.FileDe
 	if w.form == descriptorForm && file.Edition == nil { // Karapace stores no edition, whose options can select an encoding
 		reduceDescriptor(file)
 		dropOptimizeFor(theirs)
+		eachPart(theirs, dropDeprecation)
 		if !stored.Ambiguous() { // otherwise its readers may resolve other indexes
 			sent.unmarkEntries(theirs)
 		}
@@ -130,6 +127,17 @@ func reduceDescriptor(file *descriptorpb.FileDescriptorProto) {
 			f.DefaultValue = nil
 		}
 	})
+}
+
+// dropDeprecation removes an option of messages that only some versions of Karapace keep.
+func dropDeprecation(m *descriptorpb.DescriptorProto) {
+	if m.Options == nil {
+		return
+	}
+	m.Options.Deprecated = nil
+	if proto.Size(m.Options) == 0 {
+		m.Options = nil
+	}
 }
 
 // unmarkEntries turns the map entries that a file shares with the schema into ordinary messages. Only some versions of Karapace do.

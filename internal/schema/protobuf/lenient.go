@@ -63,6 +63,9 @@ func (c *compiler) linkLeniently(parsed parser.Result, imports linker.Files) (li
 	}
 	err = interpretValidOptions(linked)
 	renameOptions(file, hiddenFeatures, "features")
+	if file.Edition != nil {
+		eachPart(file, dropUnknownLanguageFeatures)
+	}
 	if err == nil {
 		err = checkUninterpreted(file)
 	}
@@ -75,6 +78,17 @@ func (c *compiler) linkLeniently(parsed parser.Result, imports linker.Files) (li
 	prepareDefaults(linked)
 	eachPart(file, sortUninterpreted)
 	return linked, nil
+}
+
+// dropUnknownLanguageFeatures removes options such as features.(pb.java).utf8_validation, whose files need no reference. They do not
+// affect the encoding, and Java cannot parse them.
+func dropUnknownLanguageFeatures(part withUninterpreted) {
+	kept := slices.DeleteFunc(slices.Clone(part.GetUninterpretedOption()), func(option *descriptorpb.UninterpretedOption) bool {
+		return optionName(option) == "features" && len(option.GetName()) > 1 && option.GetName()[1].GetIsExtension()
+	})
+	options := part.ProtoReflect()
+	options.Clear(uninterpretedField(options))
+	appendUninterpreted(options, kept)
 }
 
 func renameOptions(file *descriptorpb.FileDescriptorProto, from, to string) {

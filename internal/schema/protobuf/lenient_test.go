@@ -121,6 +121,18 @@ func TestTextsThatNoClientDecodesAreRejected(t *testing.T) {
 	}
 }
 
+func TestTheFeaturesOfALanguageNeedNoReference(t *testing.T) {
+	const text = `edition = "2023"; import "google/protobuf/java_features.proto"; option features.field_presence = IMPLICIT;
+		option features.(pb.java).legacy_closed_enum = true; message M { int32 a = 1; }`
+	s, err := Parse(text, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s.File().Messages().Get(0).Fields().Get(0).HasPresence() || strings.Contains(s.Text(), "legacy_closed_enum") {
+		t.Errorf("only the standard feature must remain in %s", s.Text())
+	}
+}
+
 func TestDeclaredEntriesNeedNoParticularName(t *testing.T) {
 	for declared, want := range map[string]string{
 		`repeated labelsEntry labels = 1; message labelsEntry ` + entryBody: `map<string, string> labels = 1;`,

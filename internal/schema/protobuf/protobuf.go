@@ -26,7 +26,8 @@ type Schema struct {
 	text    string
 	layouts func() layouts
 	// displaced is a message that has another index in the text than in the file as it was sent.
-	displaced protoreflect.FullName
+	displaced    protoreflect.FullName
+	redefinition error
 
 	// How the file was compiled; see compiler.
 	read    func(name string) (string, error)
@@ -67,7 +68,7 @@ func compileAndPrint(text string, read func(name string) (string, error)) (*Sche
 	if text, err = format(file, false); err != nil {
 		return nil, fmt.Errorf("cannot format the schema: %w", err)
 	}
-	s := &Schema{file: file, text: text, read: read, lenient: c.lenient, missing: c.missing, imported: c.imported}
+	s := &Schema{file: file, text: text, read: read, lenient: c.lenient, missing: c.missing, imported: c.imported, redefinition: c.redefinition}
 	s.layouts = sync.OnceValue(s.newLayouts)
 	return s, nil
 }

@@ -1,0 +1,54 @@
+package protobuf
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+var (
+	literalOrComment = regexp.MustCompile(`(?s)//[^\n]*|/\*.*?\*/|'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"`)
+	escapeSequence   = regexp.MustCompile(`(?s)\\(?:[xX][[:xdigit:]]{1,2}|[0-7]{1,3}|.)`)
+)
+
+// maxPrints bounds the time for a text in which each resolved escape forms another one.
+const maxPrints = 8
+
+// WithoutEscapes returns one text for a file and for each of Karapace's prints of it. Karapace resolves the escapes of a string
+// whenever it reads one, prints the result without escapes, and indents its line breaks. The text suits only comparisons.
+func WithoutEscapes(text string) string {
+	return literalOrComment.ReplaceAllStringFunc(text, func(token string) string {
+		if token[0] != '"' {
+			return token
+		}
+		content := token[1 : len(token)-1]
+		for range maxPrints {
+			content = escapeSequence.ReplaceAllStringFunc(content, resolveEscape)
+		}
+		return `"` + strings.Map(keepPlain, content) + `"`
+	})
+}
+
+// resolveEscape follows Karapace, which drops the backslash of a sequence that it does not know.
+func resolveEscape(sequence string) string {
+	rest := sequence[1:]
+	if strings.Contains("abfnrtv", rest) {
+		return "\n" // keepPlain removes any control character
+	}
+	digits, base := rest, 8
+	if rest[0] == 'x' || rest[0] == 'X' {
+		digits, base = rest[1:], 16
+	}
+	if code, err := strconv.ParseInt(digits, base, 32); err == nil {
+		return string(rune(code))
+	}
+	return rest
+}
+
+func keepPlain(r rune) rune {
+	if unicode.IsSpace(r) || unicode.IsControl(r) || r == '"' || r == '\\' {
+		return -1
+	}
+	return r
+}

@@ -1,0 +1,19 @@
+package protobuf
+
+import "testing"
+
+func TestKarapacesPrintsOfAStringHaveOneText(t *testing.T) {
+	const file = "// it's \"quoted\nmessage M { string a = 1 [(pattern) = "
+	for want, prints := range map[string][]string{
+		`"^[^]*$"`: {`"^[^\\r\\n]*$"`, `"^[^\r\n]*$"`, "\"^[^\r\n  ]*$\"", "\"^[^\r\n    ]*$\""},
+		`"^d+.w$"`: {`"^\\d+\\.\\w$"`, `"^\d+\.\w$"`, `"^d+.w$"`},
+		`"a"`:      {`"a\\\\b"`, `"a\\b"`, `"a\b"`, `"a\010"`, "\"a\b\""},
+		`"A"`:      {`"\\x41"`, `"\x41"`, `"\101"`},
+	} {
+		for _, printed := range prints {
+			if got := WithoutEscapes(file + printed + "]; }"); got != file+want+"]; }" {
+				t.Errorf("%s becomes %s", printed, got)
+			}
+		}
+	}
+}
