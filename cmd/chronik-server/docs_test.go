@@ -57,6 +57,7 @@ func isProperty(name string) bool {
 		"linger.ms", "metadata.recovery.strategy", "partition.assignment.strategy", "retry.backoff.ms", "session.timeout.ms", "transaction.timeout.ms",
 		"auto.offset.reset", "auto.register.schemas", "normalize.schemas", "use.latest.version", "use.schema.id", "reference.lookup.only", "json.fail.invalid.schema", "kafkastore.topic", "kafkastore.max.request.size",
 		"buffer.memory", "client.rack", "max.request.size", "metadata.cluster.check.enable", "partitioner.rack.aware",
+		"delivery.timeout.ms", "metadata.recovery.rebootstrap.trigger.ms",
 	}
 	isFeature := slices.ContainsFunc(metadata.SupportedFeatures(), func(f metadata.FeatureRange) bool { return f.Name == name })
 	onlyInKafka3 := []string{"message.format.version", "message.timestamp.difference.max.ms"}

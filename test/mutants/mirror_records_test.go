@@ -47,8 +47,8 @@ var mirrorRecordMutants = []mutant{
 		Tests: tests{"internal/mirror/copier": "TestALossStopsTheTopicAndKeepsTheCopy"},
 		Edits: []edit{{
 			File: "internal/mirror/copier/copy.go",
-			Old:  `return !complete && sourceStart`,
-			New:  `return (!complete || MUTATED) && sourceStart`,
+			Old:  `return (!complete || p.isPurgedRoutinely()) && sourceStart`,
+			New:  `return (!complete || p.isPurgedRoutinely() || MUTATED) && sourceStart`,
 		}},
 	},
 	{

@@ -170,7 +170,7 @@ func connectOffsets(m mirrors.Mirror) []string {
 // streamsState returns a line about those of the topics that seem to be changelogs. The checkpoint of a state store has no leader
 // epoch, so Streams cannot detect that other records have replaced those below it.
 func streamsState(topics []string) []string {
-	topics = slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return !strings.HasSuffix(name, "-changelog") })
+	topics = slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return !mirror.IsChangelog(name) })
 	if len(topics) == 0 {
 		return nil
 	}
@@ -433,6 +433,10 @@ func (c *connection) warnOfResets(ctx context.Context, topics []string) {
 		c.Warn(text.Printable(fmt.Sprintf("these groups have offsets below the log start of %s, and skip their backlog with auto.offset.reset=latest: %s; "+
 			"before you start them, find those partitions with 'chronik-server group describe', and run 'group reset --to-earliest' for them",
 			client.Some(affected), strings.Join(groups, ", "))))
+	}
+	if purged := slices.DeleteFunc(affected, func(name string) bool { return !mirror.IsRepartitionTopic(name) }); len(purged) > 0 {
+		c.Warn(fmt.Sprintf("Kafka Streams has deleted records of %s after its offsets were copied, and cannot process them again; "+
+			"if its output has a lag time, results can be missing, so reset the application to an earlier time", client.Some(purged)))
 	}
 	if err != nil {
 		c.Warn(fmt.Sprintf("cannot check whether groups have offsets below a log start: %s; check them with 'chronik-server group describe' "+

@@ -295,8 +295,14 @@ func (p *partition) mayStartAt(sourceStart int64) bool {
 	return (!complete || p.isPurgedRoutinely()) && sourceStart > log.End
 }
 
+// isPurgedRoutinely includes the changelog of a window store. Its retention goes by the event time, so the source deletes the results
+// of old input immediately.
 func (p *partition) isPurgedRoutinely() bool {
-	return mirror.IsRepartitionTopic(p.name) && !p.replica.Config().Compacted()
+	settings := p.replica.Config()
+	if settings.Compacted() {
+		return settings.Deleting() && mirror.IsChangelog(p.name)
+	}
+	return mirror.IsRepartitionTopic(p.name)
 }
 
 // logSkip warns that retention has overtaken a first copy. If that recurs, the copy is slower than the producers.

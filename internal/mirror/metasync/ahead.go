@@ -162,7 +162,25 @@ func (p *pass) purgedTopics(ctx context.Context, r *reading) map[string]bool {
 			}
 		}
 	}
+	if len(r.groups.errs) > 0 {
+		for id, g := range stored {
+			r.addUnread(purged, g, r.groups.byID[id])
+		}
+	}
 	return purged
+}
+
+// addUnread adds the topics in which a group may have consumed the deleted records, because its offsets at the source are unknown.
+// read may be nil.
+func (r *reading) addUnread(purged map[string]bool, stored *mirrorv1.ListResponse_Group, read *sourceGroup) {
+	if stored.GetMoved() || read != nil && read.read && !read.failed {
+		return
+	}
+	for _, t := range r.topics {
+		if slices.ContainsFunc(stored.GetExpired(), func(o *mirrorv1.Offset) bool { return string(o.GetTopicId()) == string(t.ID[:]) }) {
+			purged[t.Name] = true
+		}
+	}
 }
 
 // logStarts returns the log start offsets of the copies that have deleted records.

@@ -92,6 +92,17 @@ func TestNotesOutlastTheSourcesCoordinator(t *testing.T) {
 	})
 }
 
+func TestInputThatIsDeletedWhileItsGroupIsUnreadableIsNoted(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.holdOffsets()
+		p.loseCoordinator()
+		p.purgeInput(1)
+		p.wantNoNote(p.passes(), purgedNote)
+		p.purgeInput(2)
+		p.wantNote(p.passes(), purgedNote)
+	})
+}
+
 func TestAGroupThatMovesWhileOffsetsWaitIsNoted(t *testing.T) {
 	onPipeline(t, func(p *pipeline) {
 		p.holdOffsets()

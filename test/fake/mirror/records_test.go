@@ -309,13 +309,15 @@ func TestTheRateLimitApplies(t *testing.T) {
 	})
 }
 
-func TestOnlyARepartitionTopicContinuesAfterRecordsThatWereDeletedBeforeTheirCopy(t *testing.T) {
+func TestOnlyTheTopicsOfStreamsContinueAfterRecordsThatWereDeletedBeforeTheirCopy(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
-		const repartition = "app-counts-repartition"
+		const repartition, windows = "app-counts-repartition", "app-counts-changelog"
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Nodes: 3})
-		topics := []string{repartition, "events"}
+		topics := []string{repartition, windows, "events"}
+		src.CreateTopic(repartition, 1, 1, "retention.ms=-1")
+		src.CreateTopic(windows, 1, 1, "cleanup.policy=compact,delete")
+		src.CreateTopic("events", 1, 1, "retention.ms=-1")
 		for _, topic := range topics {
-			src.CreateTopic(topic, 1, 1, "retention.ms=-1")
 			src.Produce(topic, 0, "copied")
 		}
 		src.commitOffset("app", repartition, 1)
@@ -336,8 +338,10 @@ func TestOnlyARepartitionTopicContinuesAfterRecordsThatWereDeletedBeforeTheirCop
 		dst.change(clusterv1.ChangeMirror_ACTION_RESUME)
 		wantText(t, dst.awaitState("events", clusterv1.MirrorState_MIRROR_STATE_STOPPED), "expired offsets 1 to 1")
 		awaitSameOffsets(src, dst, repartition)
+		awaitSameOffsets(src, dst, windows)
 		dst.awaitOffset("app", repartition, 2)
-		dst.failOver(repartition)
+		dst.failOver(repartition, windows)
 		dst.wantCommittedKeys(repartition, "pending")
+		dst.wantCommittedKeys(windows, "pending")
 	})
 }
