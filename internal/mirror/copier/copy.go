@@ -34,7 +34,7 @@ func (w *worker) fetch(connects uint64) error {
 	if poll {
 		w.polledAt = time.Now()
 	}
-	for _, p := range w.partitions {
+	for _, p := range w.nextOrder() {
 		switch log := p.copy.State(); {
 		case !p.verified || p.window.full(log.HighWatermark):
 			req.MaxWaitMillis = int32(busyWait.Milliseconds())

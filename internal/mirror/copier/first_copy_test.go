@@ -1,6 +1,7 @@
 package copier
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -335,5 +336,16 @@ func TestAnElectableReplicaDiscardsTheRecordsWhoseTombstonesItMayLack(t *testing
 				}
 			})
 		})
+	}
+}
+
+func TestEverySecondFetchPutsTheFirstCopiesLast(t *testing.T) {
+	a, b, complete := &partition{}, &partition{}, &partition{}
+	complete.progress.Synced.Millis = 1
+	w := &worker{peer: peer{partitions: []*partition{a, b, complete}}}
+	for i, want := range [][]*partition{{complete, a, b}, {a, b, complete}, {complete, a, b}} {
+		if !slices.Equal(w.nextOrder(), want) {
+			t.Errorf("fetch %d has another order", i)
+		}
 	}
 }
