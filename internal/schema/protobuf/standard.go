@@ -23,22 +23,44 @@ func (c *compiler) checkStandard(standard protoreflect.FileDescriptor) {
 		return
 	}
 	for _, m := range parsed.FileDescriptorProto().GetMessageType() {
-		known := standard.Messages().ByName(protoreflect.Name(m.GetName()))
-		if known != nil && slices.ContainsFunc(m.GetField(), func(f *descriptorpb.FieldDescriptorProto) bool { return redefines(f, known) }) {
+		if known := standard.Messages().ByName(protoreflect.Name(m.GetName())); redefinesMessage(m, known) {
 			c.redefinition = fmt.Errorf("the reference %s changes the fields of %s, but Go and Python would use the standard type; "+
 				"move it to another file and package", standard.Path(), known.FullName())
 		}
 	}
 }
 
-// redefines tolerates further fields, which a later release of Protobuf may have added.
+// redefinesMessage includes the nested messages, such as map entries. standard may be nil.
+func redefinesMessage(m *descriptorpb.DescriptorProto, standard protoreflect.MessageDescriptor) bool {
+	if standard == nil {
+		return false
+	}
+	for _, nested := range m.GetNestedType() {
+		if redefinesMessage(nested, standard.Messages().ByName(protoreflect.Name(nested.GetName()))) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(m.GetField(), func(f *descriptorpb.FieldDescriptorProto) bool { return redefines(f, standard) })
+}
+
+// redefines tolerates further fields, which a later release of Protobuf may have added, and other names.
 func redefines(f *descriptorpb.FieldDescriptorProto, standard protoreflect.MessageDescriptor) bool {
 	known := standard.Fields().ByNumber(protoreflect.FieldNumber(f.GetNumber()))
-	if known == nil {
-		return standard.Fields().ByName(protoreflect.Name(f.GetName())) != nil
+	if named := standard.Fields().ByName(protoreflect.Name(f.GetName())); known == nil || named != nil && named != known {
+		return named != nil
 	}
-	isScalar := known.Message() == nil && known.Enum() == nil
-	return string(known.Name()) != f.GetName() || isScalar && (f.Type == nil || protoreflect.Kind(f.GetType()) != known.Kind())
+	isRepeated := f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REPEATED
+	if isRepeated != (known.Cardinality() == protoreflect.Repeated) {
+		return true
+	}
+	simpleName := protoreflect.FullName(f.GetTypeName()).Name()
+	switch {
+	case known.Enum() != nil:
+		return simpleName != known.Enum().Name()
+	case known.Message() != nil:
+		return simpleName != known.Message().Name()
+	}
+	return f.Type == nil || protoreflect.Kind(f.GetType()) != known.Kind()
 }
 
 // Redefinition returns an error if clients disagree about a type, because a reference changes a file in google/protobuf.
