@@ -100,13 +100,3 @@ func (n *Node) admitSchema(ctx context.Context, current *state.State, subject st
 	}
 	return beside(floor), nil
 }
-
-func (n *Node) admitImport(ctx context.Context, current *state.State, subject string, imported *state.Schema) error {
-	if err := n.registry.external.AdmitImport(ctx, current, subject, imported); err != nil {
-		return err
-	}
-	if current.Assigned(imported.ID) != nil {
-		return nil
-	}
-	return n.registry.follower.AdmitImport(imported.ID)
-}

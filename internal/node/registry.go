@@ -101,7 +101,7 @@ func (n *Node) buildRegistry() {
 	n.registry.follower = n.newSchemaFollower()
 	api = registry.NewAPI(registry.APIOptions{
 		Store: n.registry.schemas, ClusterID: n.cluster.ClusterID, Version: n.env.Version, Audit: n.audit,
-		ExternalTopic: c.RegistryExternalTopic, Admit: n.admitSchema, AdmitImport: n.admitImport, Shadowed: n.registry.external.Shadowed,
+		ExternalTopic: c.RegistryExternalTopic, Admit: n.admitSchema, AdmitImport: n.registry.external.AdmitImport, Shadowed: n.registry.external.Shadowed,
 		Writable: n.registry.follower.Writable, FailedOver: n.registry.follower.FailedOver, RequireLevel: n.requireRegistryLevel,
 		ACLs: func() *acl.Set { return n.cluster.Image().ACLs() },
 		Denied: func(who audit.Who, op acl.Operation, on acl.ResourceType, name, rule string) {

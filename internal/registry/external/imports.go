@@ -67,6 +67,10 @@ func (g *Guard) AdmitImport(ctx context.Context, current *state.State, subject s
 		return state.Errorf(state.CodeNotPermitted, "ID %d has another schema in subject '%s' of topic %s, whose records would then decode wrongly; "+
 			"check the source of the import, or set registry.external.topic= if no record uses that topic's IDs.", imported.ID, theirs.subject, t.Name)
 	}
+	if source := current.WithheldFrom(imported.ID); source != "" && len(u.byID[imported.ID]) > 0 {
+		return state.Errorf(state.CodeNotPermitted, "ID %d has another schema in the mirrored cluster %s, whose records would then decode wrongly here; "+
+			"delete topic %s if no record uses its IDs, or set registry.external.topic= if none uses that cluster's.", imported.ID, source, t.Name)
+	}
 	return nil
 }
 

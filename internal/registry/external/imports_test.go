@@ -137,3 +137,28 @@ func TestAMirrorIsComparedWithItsOwnTopicOnlyAfterTheCutover(t *testing.T) {
 		}
 	}
 }
+
+func TestAnImportDoesNotTakeAnIDThatAMirrorWithholds(t *testing.T) {
+	current := state.Empty("")
+	g, _ := watch(t, &leader{subjects: []string{"a"}}, current)
+	objection, err := g.Objections(t.Context(), current, "source")
+	if err != nil {
+		t.Fatal(err)
+	}
+	follows := func(string) state.Claim { return state.SourceClaim }
+	merge, err := current.Merge(registryWith(t, "b", `"long"`), state.MergeOptions{Pair: state.Pair{Source: "source"}, Claim: follows, Objection: objection})
+	if err == nil {
+		current, err = current.Apply(merge.Records...)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	ofTopic := &state.Schema{ID: 1, Content: state.Content{Type: schema.Avro, Text: `"int"`}}
+	if err := g.AdmitImport(t.Context(), current, "a", ofTopic); !state.IsRejection(err) {
+		t.Errorf("the import returns %v", err)
+	}
+	g.OnImage(metadata.Empty(), nil)
+	if err := g.AdmitImport(t.Context(), current, "a", ofTopic); err != nil {
+		t.Errorf("after the deletion of the topic: %v", err)
+	}
+}

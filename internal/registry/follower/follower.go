@@ -154,20 +154,6 @@ func (f *Follower) copies(img *metadata.Image, m *clusterv1.Mirror) bool {
 	return f.o.Selects(m) && !img.MirrorIsComplete(m)
 }
 
-// AdmitImport returns an error if mirrored records have an ID with the source's schema, which is withheld only because the external
-// topic has another one.
-func (f *Follower) AdmitImport(id int32) error {
-	img := f.image.Load()
-	for _, m := range img.Mirrors() {
-		if last, _, _ := f.progressOf(m.GetSourceClusterId()); slices.Contains(last.withheld, id) && f.copies(img, m) {
-			return state.Errorf(state.CodeNotPermitted, "ID %d has another schema in the source of mirror %s, whose records would then decode "+
-				"wrongly here; if no record uses the IDs of topic %s, delete that topic, and otherwise mirror the source into another cluster.",
-				id, m.GetName(), f.o.ExternalTopic)
-		}
-	}
-	return nil
-}
-
 // requireLevels covers the registry's level too, because a source may have any record of that level.
 func requireLevels(img *metadata.Image) *metadata.Error {
 	if err := img.RequireFeature("mirrored schemas", metadata.MirrorVersion, metadata.LevelStandby); err != nil {

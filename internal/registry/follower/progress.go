@@ -17,7 +17,6 @@ type progress struct {
 	syncedAt           time.Time // the copy has everything that the source had then; zero if that was never so
 	subjects, versions int
 	conflicts, notes   [][]byte
-	withheld           []int32 // see state.Merge.Withheld
 	failure            string
 }
 

@@ -250,7 +250,7 @@ func (w *worker) mergeOnce(ctx context.Context, sourceHas topicCheck, p *progres
 	if options.Objection != nil && len(merge.Conflicts) > 0 {
 		w.objectedAt = time.Now()
 	}
-	p.subjects, p.versions, p.withheld = merge.Subjects, merge.Versions, merge.Withheld
+	p.subjects, p.versions = merge.Subjects, merge.Versions
 	p.conflicts = findings(slices.Concat(merge.Conflicts, omitted.Conflicts))
 	p.notes = findings(slices.Concat(w.accessNotes(p.topic, source), deletionNotes(img, sourceID), merge.Notes, omitted.Notes))
 	return true, nil

@@ -80,19 +80,16 @@ func TestAnIDOfTheLocalExternalTopicIsAConflict(t *testing.T) {
 	if notes := w.progress.Load().notes; len(notes) > 0 {
 		t.Errorf("the notes are %q", notes)
 	}
-	img, _ := metadata.Empty().Apply(1, []*metadata.Record{metadata.MirrorRecord(w.mirror)})
-	f.image.Store(img)
-	f.workers["source"], f.o.Selects = w, func(*clusterv1.Mirror) bool { return true }
-	if f.AdmitImport(1) == nil || f.AdmitImport(3) != nil {
-		t.Error("an import must not take ID 1, but may take others")
+	if store.current.WithheldFrom(1) != "source" || store.current.WithheldFrom(2) != "" {
+		t.Error("only ID 1 must be withheld")
 	}
 	delete(taken, 1)
 	w.objectedAt = w.objectedAt.Add(-objectionPause)
 	if _, err := w.step(t.Context(), fixedReader{Topic: "_schemas", Last: true}); err != nil || store.current.Schema(1) == nil {
 		t.Errorf("ID 1 is not copied after the local topic has deleted it: %v", err)
 	}
-	if err := f.AdmitImport(1); err != nil {
-		t.Error(err)
+	if store.current.WithheldFrom(1) != "" {
+		t.Error("ID 1 is still withheld")
 	}
 }
 

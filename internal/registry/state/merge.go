@@ -69,8 +69,6 @@ type Merge struct {
 	// the settings that they replace. It also has the versions that only a reference keeps in place, and the subjects that a
 	// failback keeps.
 	Changes []string
-	// Withheld has the source's IDs that are not copied because of MergeOptions.Objection.
-	Withheld []int32
 }
 
 type merger struct {
@@ -98,6 +96,7 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 	}
 	m.write(Key{Kind: KindSource, Subject: o.Source}.replace(s.sources.get(o.Source), &sourceValue{
 		IDFloor: s.floorFor(o.Pair, from), Unused: s.unusedBy(o.Source, from), BuiltIn: s.HasMergedBuiltIn(o.Source) || o.BuiltIn && from.HasVersions(),
+		Withheld: cmp.Or(s.sources.get(o.Source), &sourceValue{}).Withheld,
 	})...)
 	subjects := m.subjects()
 	for _, subject := range subjects {
@@ -116,6 +115,7 @@ func (s *State) Merge(from *State, o MergeOptions) (*Merge, error) {
 	m.noteReferenced(referenced)
 	m.resolveUnparsed()
 	m.addRetired()
+	m.recordWithheld()
 	m.noteDeleted()
 	m.noteLocal()
 	m.noteRetired()

@@ -31,14 +31,29 @@ func (m *merger) objection(v *Version) string {
 	if !known && m.Objection != nil && !isPlaceholder(v.Subject) {
 		text = m.Objection(m.from, v.Subject, m.from.SchemaOf(v))
 		m.objections[v] = text
-		if text != "" {
-			m.Withheld = append(m.Withheld, v.ID)
-		}
 	}
 	return text
 }
 
 func (m *merger) isWithheld(v *Version) bool { return m.objections[v] != "" }
+
+// recordWithheld stores the IDs, because the source may be unreachable when an import wants one of them.
+func (m *merger) recordWithheld() {
+	old := m.local.sources.get(m.Source)
+	if m.More || old == nil {
+		return
+	}
+	next := *old
+	next.Withheld = nil
+	for v := range m.objections {
+		if m.isWithheld(v) {
+			next.Withheld = append(next.Withheld, v.ID)
+		}
+	}
+	slices.Sort(next.Withheld)
+	next.Withheld = slices.Compact(next.Withheld)
+	m.write(Key{Kind: KindSource, Subject: m.Source}.replace(old, &next)...)
+}
 
 // sameExceptForNumber reports whether two schemas with separate IDs differ at most in versionProperty, which a schema gains if a
 // client names the number of a lost version.

@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -14,6 +15,8 @@ type sourceValue struct {
 	Unused int32 `json:"unused,omitempty"`
 	// BuiltIn means that the source's own registry has had versions, so the topic of any other registry there is outdated.
 	BuiltIn bool `json:"builtIn,omitempty"`
+	// Withheld has the source's IDs that are not copied because of MergeOptions.Objection, in order.
+	Withheld []int32 `json:"withheld,omitempty"`
 
 	cluster string
 }
@@ -61,6 +64,16 @@ func (s *State) CopiedFrom(subject string) string {
 func (s *State) hasCopied(v *Version, source string) bool {
 	mark := s.copies.get(v.Subject)
 	return mark != nil && mark.Source == source && !mark.Missing && v.Number <= mark.Version
+}
+
+// WithheldFrom returns the mirrored cluster whose schema with an ID was not copied because of MergeOptions.Objection, or "".
+func (s *State) WithheldFrom(id int32) string {
+	for source := range s.sources.under("") {
+		if _, found := slices.BinarySearch(source.Withheld, id); found {
+			return source.cluster
+		}
+	}
+	return ""
 }
 
 func (s *State) applySource(key Key, value []byte) error {
