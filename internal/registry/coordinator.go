@@ -163,17 +163,18 @@ func (s *Schemas) Problems() []problem.Problem {
 	}
 }
 
-// importWarnings reports what an interrupted copy leaves, which producers would notice only with their next schema.
+// importWarnings reports what an interrupted copy leaves, which producers would notice only with their next schema. A mirrored
+// subject has the mode of its source.
 func importWarnings(current *state.State) []problem.Problem {
 	importing := slices.DeleteFunc(current.SubjectsWithMode(), func(subject string) bool {
-		return subject == state.Global || current.Mode(subject) != state.Import
+		return subject == state.Global || current.Mode(subject) != state.Import || current.CopiedFrom(subject) != ""
 	})
 	if len(importing) == 0 {
 		return nil
 	}
 	return []problem.Problem{{Kind: problem.Registry, Warning: true, Message: fmt.Sprintf(
-		"the mode IMPORT rejects registrations in subjects such as %q (%d in total); unless a copy is running, "+
-			"repeat 'chronik-server schema copy', or run 'chronik-server schema config SUBJECT --mode READWRITE'", importing[0], len(importing))}}
+		"the mode IMPORT rejects registrations in subjects such as %q (%d in total); if 'chronik-server schema copy' was interrupted, repeat it, "+
+			"because they may lack their settings; after a manual import, end that mode", importing[0], len(importing))}}
 }
 
 // sizeWarnings allows the schemas a quarter of the memory, because a mirror and the topic of another registry add further copies.

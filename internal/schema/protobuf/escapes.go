@@ -10,6 +10,8 @@ import (
 var (
 	literalOrComment = regexp.MustCompile(`(?s)//[^\n]*|/\*.*?\*/|'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"`)
 	escapeSequence   = regexp.MustCompile(`(?s)\\(?:[xX][[:xdigit:]]{1,2}|[0-7]{1,3}|.)`)
+	// codePoint is what Karapace leaves of a Unicode escape.
+	codePoint = regexp.MustCompile(`u[[:xdigit:]]{4}|U[[:xdigit:]]{8}`)
 )
 
 // maxPrints bounds the time for a text in which each resolved escape forms another one.
@@ -26,6 +28,10 @@ func WithoutEscapes(text string) string {
 		for range maxPrints {
 			content = escapeSequence.ReplaceAllStringFunc(content, resolveEscape)
 		}
+		content = codePoint.ReplaceAllStringFunc(content, func(sequence string) string {
+			code, _ := strconv.ParseInt(sequence[1:], 16, 32) // a value out of range is dropped too
+			return string(rune(code))
+		})
 		return `"` + strings.Map(keepPlain, content) + `"`
 	})
 }
@@ -46,8 +52,9 @@ func resolveEscape(sequence string) string {
 	return rest
 }
 
+// keepPlain also removes the characters beyond ASCII, which a printer may spell as bytes.
 func keepPlain(r rune) rune {
-	if unicode.IsSpace(r) || unicode.IsControl(r) || r == '"' || r == '\\' {
+	if r <= ' ' || r >= unicode.MaxASCII || r == '"' || r == '\\' {
 		return -1
 	}
 	return r
