@@ -170,6 +170,9 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 	if err := errors.Join(p.append(batches), invalid); err != nil {
 		return err
 	}
+	if len(batches) > 0 {
+		p.backlogged = p.copy.End() < r.HighWatermark
+	}
 	if leftOut {
 		if err := p.copy.Directory().CheckCopyRoom(); err != nil {
 			return err
@@ -295,14 +298,14 @@ func (p *partition) mayStartAt(sourceStart int64) bool {
 	return (!complete || p.isPurgedRoutinely()) && sourceStart > log.End
 }
 
-// isPurgedRoutinely includes the changelog of a window store. Its retention goes by the event time, so the source deletes the results
+// isPurgedRoutinely includes the changelog of a window store or a join. Its retention goes by the event time, so the source deletes the results
 // of old input immediately.
 func (p *partition) isPurgedRoutinely() bool {
 	settings := p.replica.Config()
-	if settings.Compacted() {
-		return settings.Deleting() && mirror.IsChangelog(p.name)
+	if mirror.IsChangelog(p.name) {
+		return settings.Deleting()
 	}
-	return mirror.IsRepartitionTopic(p.name)
+	return mirror.IsRepartitionTopic(p.name) && !settings.Compacted()
 }
 
 // logSkip warns that retention has overtaken a first copy. If that recurs, the copy is slower than the producers.

@@ -339,9 +339,9 @@ func TestAnElectableReplicaDiscardsTheRecordsWhoseTombstonesItMayLack(t *testing
 	}
 }
 
-func TestEverySecondFetchPutsTheFirstCopiesLast(t *testing.T) {
-	a, b, complete := &partition{}, &partition{}, &partition{}
-	complete.progress.Synced.Millis = 1
+func TestEverySecondFetchPutsTheFirstCopiesAndBacklogsLast(t *testing.T) {
+	a, b, complete := &partition{}, &partition{backlogged: true}, &partition{}
+	b.progress.Synced.Millis, complete.progress.Synced.Millis = 1, 1
 	w := &worker{peer: peer{partitions: []*partition{a, b, complete}}}
 	for i, want := range [][]*partition{{complete, a, b}, {a, b, complete}, {complete, a, b}} {
 		if !slices.Equal(w.nextOrder(), want) {

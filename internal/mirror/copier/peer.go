@@ -124,7 +124,7 @@ func (b *peer) exchange(r *fetchRequest) (*fetchResponse, error) {
 		}
 		b.allowance = min(b.allowance+b.allowance/8, largestFetch)
 		result := r.parse(resp)
-		if b.throttle != nil {
+		if b.throttle != nil && !r.unmetered {
 			b.throttle.Charge(result.bytes)
 		}
 		if !result.redirected {

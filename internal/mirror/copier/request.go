@@ -27,12 +27,15 @@ func (f olderFetch) MaxVersion() int16 { return f.maxVersion }
 type fetchRequest struct {
 	*kmsg.FetchRequest
 	names map[metadata.ID]string
+	// unmetered exempts a comparison from the rate limit. A connection closes during a long wait for that limit, and its
+	// successor needs another comparison, so the copy would never continue.
+	unmetered bool
 }
 
 func newFetchRequest(wait time.Duration) *fetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), 1, 0
-	return &fetchRequest{req, map[metadata.ID]string{}}
+	return &fetchRequest{FetchRequest: req, names: map[metadata.ID]string{}}
 }
 
 func (r *fetchRequest) add(p *partition, offset int64, maxBytes int) {

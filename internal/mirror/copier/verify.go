@@ -168,6 +168,7 @@ func (w *worker) requestLastBatches(list []*comparison) error {
 // requestTogether requests as many last batches as fit into one response, and returns the rest of the list.
 func (w *worker) requestTogether(list []*comparison) (rest []*comparison, _ error) {
 	req := newFetchRequest(0)
+	req.unmetered = true
 	var asked []*comparison
 	limit := w.sizeLimit()
 	for rest = list; len(rest) > 0; rest = rest[1:] {

@@ -310,3 +310,13 @@ func TestACompactedSourceLacksTheLastCopiedEpoch(t *testing.T) {
 		})
 	}
 }
+
+func TestACopyContinuesAfterAWaitForTheRateThatOutlastsItsConnection(t *testing.T) {
+	onBroker(t, func(_ *testing.T, b *broker) {
+		b.limitRate(10_000)
+		b.mirrorTopic()
+		b.source.produceLarge(0, 2, 900_000)
+		pass(4 * time.Minute)
+		b.wantEnd(2)
+	})
+}

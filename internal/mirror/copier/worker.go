@@ -29,7 +29,7 @@ type worker struct {
 	peer
 	size     int
 	compared bool      // the last pass has compared logs
-	favored  bool      // the last fetch has put the first copies last
+	favored  bool      // the last fetch has put the first copies and the backlogs last
 	polledAt time.Time // when a fetch last included the partitions that wait for disk space or for followers
 
 	leaderCheck leaderCheck
@@ -91,23 +91,23 @@ func (w *worker) pass() error {
 }
 
 // nextOrder returns the partitions of the next fetch. Under a rate limit, each can wait for a batch of all others. Every second fetch
-// therefore puts the first copies last, so that a new topic does not raise the lag of those that a failover needs.
+// therefore puts the first copies and the backlogs last, so that one topic does not raise the lag of the others.
 func (w *worker) nextOrder() []*partition {
 	w.favored = !w.favored
 	if !w.favored {
 		return w.partitions
 	}
-	var complete, first []*partition
+	var complete, lagging []*partition
 	for _, p := range w.partitions {
 		p.mu.Lock()
-		if p.progress.FirstCopy() {
-			first = append(first, p)
+		if p.backlogged || p.progress.FirstCopy() {
+			lagging = append(lagging, p)
 		} else {
 			complete = append(complete, p)
 		}
 		p.mu.Unlock()
 	}
-	return append(complete, first...)
+	return append(complete, lagging...)
 }
 
 // keep returns the partitions of a list that pass a check. The others go back to the link.
