@@ -104,21 +104,7 @@ func TestAFailoverNamesTheGroupsBelowTheLogStart(t *testing.T) {
 	b.await(0, `orders +0 +0 +3 `, "group describe workers")
 	a.expect(0, "", "topic truncate orders --before 2 --yes")
 	b.await(0, "^three\n$", "consume orders")
-	b.expect(0, "offsets below the log start of orders, .*latest: billing; [^\n]*\n$", "mirror failover dr --yes")
-}
-
-func TestAFailoverNamesTheRepartitionTopicsThatCannotBeProcessedAgain(t *testing.T) {
-	t.Parallel()
-	a, b := startMirroring(t, "PLAINTEXT"), startMirroring(t, "PLAINTEXT")
-	a.expect(0, "", "topic create app-repartition")
-	a.expect(0, "", "produce app-repartition one two three")
-	a.expect(0, "", "consume app-repartition -g app -n 1")
-	b.setSource("dr", a.at["PLAINTEXT"])
-	b.expect(0, "", "mirror create dr")
-	b.await(0, `app-repartition +0 +1 +3 `, "group describe app")
-	a.expect(0, "", "topic truncate app-repartition --before 2 --yes")
-	b.await(0, "^three\n$", "consume app-repartition")
-	b.expect(0, "deleted records of app-repartition .* results can be missing", "mirror failover dr --yes")
+	b.expect(0, "offsets below the log start of orders, .*latest: billing; [^\n]* results can be missing\n$", "mirror failover dr --yes")
 }
 
 func TestAGroupThatHasBecomeAShareGroupIsNamedWithItsRemedy(t *testing.T) {

@@ -431,12 +431,9 @@ func (c *connection) warnOfResets(ctx context.Context, topics []string) {
 	groups, affected, err := mirrors.BelowStart(ctx, c.Kafka, topics)
 	if len(groups) > 0 {
 		c.Warn(text.Printable(fmt.Sprintf("these groups have offsets below the log start of %s, and skip their backlog with auto.offset.reset=latest: %s; "+
-			"before you start them, find those partitions with 'chronik-server group describe', and run 'group reset --to-earliest' for them",
+			"before you start them, find those partitions with 'chronik-server group describe', and run 'group reset --to-earliest' for them; "+
+			"if they have processed the deleted records, as Streams does, and their output has a lag time, those results can be missing",
 			client.Some(affected), strings.Join(groups, ", "))))
-	}
-	if purged := slices.DeleteFunc(affected, func(name string) bool { return !mirror.IsRepartitionTopic(name) }); len(purged) > 0 {
-		c.Warn(fmt.Sprintf("Kafka Streams has deleted records of %s after its offsets were copied, and cannot process them again; "+
-			"if its output has a lag time, results can be missing, so reset the application to an earlier time", client.Some(purged)))
 	}
 	if err != nil {
 		c.Warn(fmt.Sprintf("cannot check whether groups have offsets below a log start: %s; check them with 'chronik-server group describe' "+

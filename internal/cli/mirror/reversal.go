@@ -510,8 +510,9 @@ func (r *reverser) checkRoom(topics []*adminv1.ReverseMirrorResponse_Topic) erro
 	}
 	slices.Sort(nodes)
 	problem := fmt.Sprintf("the compacted logs of %s must be emptied and copied again, but node %s has too little disk space for that "+
-		"beside the backlog of the other topics; add space, or exclude new topics from the mirror; unless the disk is nearly full, "+
-		"you can also lower mirror.disk.reserve.bytes with 'chronik-server config set'", client.Some(names), client.IDs(slices.Compact(nodes)))
+		"beside the backlog of the other topics, which includes tiered ones while uploads fail or are delayed; add space, "+
+		"or exclude new topics from the mirror; unless the disk is nearly full, you can also lower mirror.disk.reserve.bytes with 'chronik-server config set'",
+		client.Some(names), client.IDs(slices.Compact(nodes)))
 	if r.undo && r.accept {
 		return errors.New("nothing was changed: " + problem)
 	}

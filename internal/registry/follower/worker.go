@@ -143,7 +143,8 @@ func (w *worker) checkUnread(chunk schemalog.Chunk, local *state.State) error {
 	case chunk.Obstacle != "":
 		return errors.New("they are no longer readable; " + chunk.Obstacle)
 	case chunk.Absent:
-		return errors.New(`the source no longer has the topic of its registry; follow "Deleted source topic" in docs/operations/mirrored-schemas.md`)
+		return fmt.Errorf(`the source no longer has the topic of its registry; follow "Deleted source topic" in docs/operations/mirrored-schemas.md, `+
+			"or restore registry.external.topic if you have changed it to %q", w.o.ExternalTopic)
 	}
 	return nil
 }
