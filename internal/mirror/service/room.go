@@ -3,6 +3,7 @@ package service
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -44,7 +45,7 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 	defer cancel()
 	// A mirror needs no permission to read the sizes. Without them, only the nodes that are already at the reserve count.
 	sizes, sizesErr := readSourceSizes(ctx, client, img, plan)
-	withoutStore := s.nodesWithoutStore(ctx, img, plan)
+	withoutStore := s.nodesWithoutStore(ctx, img, plan, sizes)
 	var measured []*adminv1.ProbeSourceRequest_Log
 	affected, needs := map[int32]bool{}, map[int32]int64{} // by node
 	for _, shown := range plan.GetTopics() {
@@ -69,6 +70,9 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 			}
 		}
 	}
+	if slices.ContainsFunc(slices.Collect(maps.Keys(needs)), func(node int32) bool { return withoutStore[node] }) {
+		sizes.newBytes += sizes.newTieredBytes
+	}
 	brokers := max(len(img.DataBrokers()), 1)
 	for node := range needs { // the placement of new topics is not known yet
 		needs[node] += sizes.newBytes * int64(min(s.defaultFactor(img), brokers)) / int64(brokers)
@@ -91,9 +95,9 @@ func (s *Service) addNodesWithoutRoom(ctx context.Context, client *source.Client
 }
 
 // nodesWithoutStore returns the nodes on which the backlog of a tiered topic would stay.
-func (s *Service) nodesWithoutStore(ctx context.Context, img *metadata.Image, plan *adminv1.ReverseMirrorResponse) map[int32]bool {
+func (s *Service) nodesWithoutStore(ctx context.Context, img *metadata.Image, plan *adminv1.ReverseMirrorResponse, sizes sourceSizes) map[int32]bool {
 	isTiered := func(t *adminv1.ReverseMirrorResponse_Topic) bool { return img.TopicByName(t.GetName()).Tiered() }
-	if !slices.ContainsFunc(plan.GetTopics(), isTiered) {
+	if sizes.newTieredBytes == 0 && !slices.ContainsFunc(plan.GetTopics(), isTiered) {
 		return nil
 	}
 	nodes, results, _ := s.probeNodes(ctx, img, plan.GetMirror().GetName())

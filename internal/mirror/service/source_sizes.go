@@ -18,6 +18,8 @@ type sourceSizes struct {
 	logs map[string]map[int32]logSize // of the plan's topics
 	// newBytes is the size of one replica of the selected topics and partitions that this cluster lacks, and would not tier.
 	newBytes int64
+	// newTieredBytes is the same for those that it would tier.
+	newTieredBytes int64
 }
 
 // logSize is the size of a partition, with its tiered records.
@@ -59,7 +61,11 @@ func readSourceSizes(ctx context.Context, client *source.Client, img *metadata.I
 		sizes.logs[t.Name] = map[int32]logSize{}
 		for index, bytes := range t.PartitionBytes {
 			sizes.logs[t.Name][index] = logSize{bytes: bytes}
-			if local == nil && !(isTiered && metasync.CanTier(img)) || local != nil && !local.Tiered() && int(index) >= len(local.Partitions) {
+			switch {
+			case local != nil && int(index) < len(local.Partitions):
+			case local == nil && isTiered && metasync.CanTier(img), local != nil && local.Tiered():
+				sizes.newTieredBytes += bytes
+			default:
 				sizes.newBytes += bytes
 			}
 		}

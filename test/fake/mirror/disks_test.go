@@ -480,6 +480,29 @@ func TestAnUndoCountsTheBacklogOfATieredTopicWhileUploadsFailOrWait(t *testing.T
 	})
 }
 
+func TestAnUndoCountsANewTieredTopicWhileUploadsFail(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		const capacity = 32 << 20
+		store := storetest.NewFaults(storetest.NewMem())
+		src, dst := startPair(t, withTiering(storetest.NewMem(), 1, 0), withTiering(store, 1, capacity))
+		src.CreateTopic("compacted", 1, -1, "cleanup.policy=compact")
+		src.produceBulk("compacted", 0, 1)
+		dst.mirrorAll()
+		awaitSameOffsets(src, dst, "compacted")
+		dst.change(clusterv1.ChangeMirror_ACTION_FAILOVER)
+		dst.awaitWritable("compacted")
+		src.CreateTopic("new", 1, -1, "remote.storage.enable=true")
+		src.produceBulk("new", 0, 2*capacity/bulkSize)
+		store.Inject(storetest.Rule{Ops: storetest.Put, Key: ".data", Mode: storetest.Fail})
+		dst.CreateTopic("local", 1, -1, "remote.storage.enable=true", "segment.bytes=1048576")
+		dst.produceBulk("local", 0, 20)
+		dst.Await("a plan without room", func() bool {
+			plan, err := dst.undo(false)
+			return err == nil && len(plan.GetTopics()[0].GetNodesWithoutRoom()) == 1
+		})
+	})
+}
+
 func TestAnUndoCountsTheTopicsThatItsMirrorStartsToCopy(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		const capacity = 32 << 20
