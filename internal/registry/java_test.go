@@ -160,6 +160,16 @@ func TestOnlyJavaFindsAVersionWithoutItsCustomOptions(t *testing.T) {
 	)
 }
 
+func TestJavaAddsNoVersionWithTheIDOfALiveKey(t *testing.T) {
+	const plain = `syntax = "proto3"; import "google/protobuf/descriptor.proto"; message M { int32 a = 1; }
+		extend google.protobuf.FieldOptions { int32 o = 5000; }`
+	script(t,
+		register("a-key", strings.Replace(plain, "= 1", "= 1 [(o) = 7]", 1), typeProtobuf), `{"id":1}`,
+		fromJava(register("a-key", plain, typeProtobuf)), `{"id":1,"version":1}`,
+		"GET /subjects/a-key/versions", `[1]`,
+	)
+}
+
 func TestALookupNeedsNoReferenceToJavasFeatures(t *testing.T) {
 	const file = `import "google/protobuf/java_features.proto"; message M { optional int32 a = 1; }`
 	script(t,

@@ -176,6 +176,9 @@ func (s *State) prepareVersion(ctx context.Context, sub *Submission, c *candidat
 		return nil, err
 	}
 	if shared != nil {
+		if i := slices.IndexFunc(live, func(v *Version) bool { return v.ID == shared.ID }); i >= 0 {
+			return &Registration{Existing: live[i]}, nil
+		}
 		adopted := *c // the search for a substitute needs the candidate as it was sent
 		adopted.Content, c = shared.Content, &adopted
 	} else {
