@@ -10,6 +10,7 @@ import (
 var (
 	literalOrComment = regexp.MustCompile(`(?s)//[^\n]*|/\*.*?\*/|'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"`)
 	escapeSequence   = regexp.MustCompile(`(?s)\\(?:[xX][[:xdigit:]]{1,2}|[0-7]{1,3}|.)`)
+	indentedControl  = regexp.MustCompile(`[\x00-\x1f] *`)
 	// codePoint is what Karapace leaves of a Unicode escape.
 	codePoint = regexp.MustCompile(`u[[:xdigit:]]{4}|U[[:xdigit:]]{8}`)
 )
@@ -32,7 +33,7 @@ func WithoutEscapes(text string) string {
 			code, _ := strconv.ParseInt(sequence[1:], 16, 32) // a value out of range is dropped too
 			return string(rune(code))
 		})
-		return `"` + strings.Map(keepPlain, content) + `"`
+		return `"` + strings.Map(keepPlain, indentedControl.ReplaceAllString(content, "")) + `"`
 	})
 }
 
@@ -40,7 +41,7 @@ func WithoutEscapes(text string) string {
 func resolveEscape(sequence string) string {
 	rest := sequence[1:]
 	if strings.Contains("abfnrtv", rest) {
-		return "\n" // keepPlain removes any control character
+		return "\n" // all control characters are removed
 	}
 	digits, base := rest, 8
 	if rest[0] == 'x' || rest[0] == 'X' {
@@ -52,9 +53,9 @@ func resolveEscape(sequence string) string {
 	return rest
 }
 
-// keepPlain also removes the characters beyond ASCII, which a printer may spell as bytes.
+// keepPlain removes what printers spell differently, which includes the characters beyond ASCII.
 func keepPlain(r rune) rune {
-	if r <= ' ' || r >= unicode.MaxASCII || r == '"' || r == '\\' {
+	if r >= unicode.MaxASCII || r == '"' || r == '\\' {
 		return -1
 	}
 	return r
