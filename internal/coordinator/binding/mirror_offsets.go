@@ -235,7 +235,11 @@ func (g *Groups) ListCopied(ctx context.Context, req *mirrorv1.ListRequest) (*mi
 	}
 	resp, starts := &mirrorv1.ListResponse{}, logStarts{}
 	for _, s := range req.GetLogStarts() {
-		starts[partitionID{string(s.GetTopicId()), s.GetPartition()}] = s.GetOffset()
+		topic := string(s.GetTopicId())
+		if starts[topic] == nil {
+			starts[topic] = map[int32]int64{}
+		}
+		starts[topic][s.GetPartition()] = s.GetOffset()
 	}
 	for _, partition := range req.GetPartitions() {
 		groups, err := g.listShard(ctx, partition, topics)
@@ -254,19 +258,32 @@ func (g *Groups) ListCopied(ctx context.Context, req *mirrorv1.ListRequest) (*mi
 	return resp, nil
 }
 
-type partitionID struct {
-	topic string // the ID
-	index int32
-}
+// logStarts has the log start offsets of some partitions, by topic ID.
+type logStarts map[string]map[int32]int64
 
-// logStarts has the log start offsets of some partitions.
-type logStarts map[partitionID]int64
-
-// expired returns the offsets whose records are deleted.
+// expired returns the offsets whose records are deleted. A partition without an offset counts as -1, if the group has an offset
+// in its topic.
 func (s logStarts) expired(offsets []group.Offset) (expired []*mirrorv1.Offset) {
+	committed := map[string]map[int32]int64{}
 	for _, o := range offsets {
-		if start, found := s[partitionID{string(o.TopicID[:]), o.Partition}]; found && o.Offset < start {
-			expired = append(expired, &mirrorv1.Offset{TopicId: o.TopicID[:], Partition: o.Partition, Offset: o.Offset})
+		topic := string(o.TopicID[:])
+		if s[topic] == nil {
+			continue
+		}
+		if committed[topic] == nil {
+			committed[topic] = map[int32]int64{}
+		}
+		committed[topic][o.Partition] = o.Offset
+	}
+	for topic, own := range committed {
+		for partition, start := range s[topic] {
+			offset, found := own[partition]
+			if !found {
+				offset = -1
+			}
+			if offset < start {
+				expired = append(expired, &mirrorv1.Offset{TopicId: []byte(topic), Partition: partition, Offset: offset})
+			}
 		}
 	}
 	return expired

@@ -308,11 +308,14 @@ func (p *partition) isPurgedRoutinely() bool {
 	return mirror.IsRepartitionTopic(p.name) && !settings.Compacted()
 }
 
-// logSkip warns that retention has overtaken a first copy. If that recurs, the copy is slower than the producers.
+// logSkip warns that retention has overtaken a copy. If that recurs in a first copy, it is slower than the producers.
 func (p *partition) logSkip(sourceStart int64) {
-	if log := p.copy.State(); log.Start < log.End && !p.isPurgedRoutinely() {
-		p.m.o.Logger.Warn("the source has deleted records during the first copy; continuing at its log start offset",
-			"mirror", p.mirror, "topic", p.name, "partition", p.index, "copied_end", log.End, "log_start", sourceStart)
+	log, msg := p.copy.State(), "the source has deleted records during the first copy; continuing at its log start offset"
+	if p.isPurgedRoutinely() {
+		msg = "the source has deleted uncopied records of a Kafka Streams topic; continuing at its log start offset"
+	}
+	if log.Start < log.End {
+		p.m.o.Logger.Warn(msg, "mirror", p.mirror, "topic", p.name, "partition", p.index, "copied_end", log.End, "log_start", sourceStart)
 	}
 }
 

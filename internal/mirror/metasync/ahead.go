@@ -210,7 +210,7 @@ func (r *reading) purged(t *metadata.Topic, offsets []sourceOffset, stored *mirr
 	}
 	return slices.ContainsFunc(offsets, func(o sourceOffset) bool {
 		offset, found := expired[o.partition]
-		return found && o.Offset > offset
+		return found && o.Offset > max(offset, 0)
 	})
 }
 

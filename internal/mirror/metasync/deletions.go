@@ -242,7 +242,7 @@ func (p *pass) countDeletedPartitions(r *reading, g *sourceGroup, copied []*mirr
 	img, committed := p.img.Load(), map[string]map[int32]bool{}
 	for _, o := range copied {
 		t := img.TopicByID(metadata.ID(o.GetTopicId()))
-		if g == nil || t == nil || len(g.offsets[t.Name]) == 0 || !r.hasOffsetsOf(t.Name) {
+		if g == nil || t == nil || o.GetOffset() < 0 || len(g.offsets[t.Name]) == 0 || !r.hasOffsetsOf(t.Name) {
 			continue
 		}
 		if committed[t.Name] == nil {

@@ -309,6 +309,34 @@ func TestTheRateLimitApplies(t *testing.T) {
 	})
 }
 
+func TestDeletedInputIsNotedInAPartitionWithoutACopiedOffset(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
+		src.CreateTopic("jobs", 2, 1)
+		src.CreateTopic("results", 1, 1)
+		src.Produce("jobs", 1, "first")
+		src.Must(src.Admin.CommitAllOffsets(src.Ctx, "worker", kadm.Offsets{"jobs": {1: {Topic: "jobs", Partition: 1, At: 1, LeaderEpoch: -1}}}))
+		dst.mirrorAll()
+		dst.Await("the copy of the offset", func() bool {
+			offsets, err := dst.Admin.FetchOffsets(dst.Ctx, "worker")
+			return err == nil && len(offsets["jobs"]) == 1
+		})
+		dst.AwaitImage("the end of the first copy", func(img *metadata.Image) bool {
+			return img.TopicByName("results").Partitions[0].Mirror().GetProgress().GetSyncedMs() > 0
+		})
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE, "results")
+		src.Produce("jobs", 0, "second")
+		awaitSameOffsets(src, dst, "jobs")
+		dst.Await("results that hold the offsets back", func() bool { // a running fetch can precede the pause
+			src.Produce("results", 0, "result")
+			return strings.Contains(dst.syncNotes(), "OFFSETS_HELD")
+		})
+		src.commitOffset("worker", "jobs", 1)
+		src.Must(src.deleteBefore("jobs", 1))
+		dst.awaitSyncNote("the results of those records can be missing", true)
+	})
+}
+
 func TestOnlyTheTopicsOfStreamsContinueAfterRecordsThatWereDeletedBeforeTheirCopy(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		const repartition, windows = "app-counts-repartition", "app-counts-changelog"
