@@ -73,10 +73,11 @@ func (n *Node) buildMirrorFetch() {
 // buildMirrorSync creates the part that copies the metadata of mirrors, and its calls between nodes.
 func (n *Node) buildMirrorSync() {
 	n.mirrors.nodes = mirrorrpc.New(n.cfg.NodeID, n.cluster, mirrorrpc.Local{
-		Partitions:  func(mirror string) []*mirrorv1.PartitionStatus { return n.mirrors.records.Status(mirror) },
-		Sync:        func(mirror string) *mirrorv1.SyncStatus { return n.mirrors.metadata.Status(mirror) },
-		Schemas:     n.registry.follower.Status,
-		CopyOffsets: n.groups.CopyOffsets, RewindOffsets: n.groups.RewindOffsets, ListGroups: n.groups.ListCopied,
+		Partitions:   func(mirror string) []*mirrorv1.PartitionStatus { return n.mirrors.records.Status(mirror) },
+		Sync:         func(mirror string) *mirrorv1.SyncStatus { return n.mirrors.metadata.Status(mirror) },
+		FollowStarts: func(req *mirrorv1.FollowStartsRequest) { n.mirrors.records.FollowStarts(req) },
+		Schemas:      n.registry.follower.Status,
+		CopyOffsets:  n.groups.CopyOffsets, RewindOffsets: n.groups.RewindOffsets, ListGroups: n.groups.ListCopied,
 		RevertOffsets: n.groups.RevertOffsets, PreviewSchemas: n.registry.follower.Preview, FormerlyCompacted: n.formerlyCompacted,
 		EpochEnd: n.epochEnd, Freeze: n.freeze, Progress: n.groups.Progress,
 	})

@@ -52,6 +52,16 @@ var mirrorRecordMutants = []mutant{
 		}},
 	},
 	{
+		Name:  "mirror-deletes-needed-input",
+		Bug:   "a copy deletes the input that the source has deleted, although its results are not copied",
+		Tests: tests{"test/fake/mirror": "TestAFailoverKeepsDeletedInputWhoseResultsAreNotCopied"},
+		Edits: []edit{{
+			File: "internal/mirror/copier/start.go",
+			Old:  `if p.start.enabled && hasRoom &&`,
+			New:  `if p.start.enabled && !MUTATED && hasRoom &&`,
+		}},
+	},
+	{
 		Name:  "cutover-ignores-the-isr",
 		Bug:   "a mirrored partition accepts writes before its ISR has the copied records",
 		Tests: tests{"internal/mirror/copier": "TestACutoverWaitsForTheISR"},

@@ -197,6 +197,23 @@ func expiringCopies(m mirrors.Mirror) []string {
 		"to keep them, run 'chronik-server topic alter TOPIC -c retention.ms=-1 -c retention.bytes=-1'", client.Some(topics))}
 }
 
+// revivedRecords returns a line about the copies that have not followed a deletion at the source yet.
+func revivedRecords(m mirrors.Mirror) []string {
+	var partitions []string
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			if p.DeferredStart > 0 && !t.Writable() {
+				partitions = append(partitions, fmt.Sprintf("%s-%d below offset %d", t.Name, p.Partition, p.DeferredStart))
+			}
+		}
+	}
+	if len(partitions) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("these records are deleted at the source, but stay readable here, because groups may have to process them again: %s; "+
+		"if they were erased on purpose, repeat that with 'chronik-server topic truncate'", strings.Join(partitions, ", "))}
+}
+
 // stopCauses returns a line for each cause of stopped topics. A failover erases the cause, and the last known lag is from before it.
 func stopCauses(m mirrors.Mirror) (lines []string) {
 	affected := map[string][]string{}
@@ -229,7 +246,7 @@ func earlierFailovers(selected, all mirrors.Mirror) []string {
 func failoverRisks(selected, all mirrors.Mirror) []string {
 	return slices.Concat(alreadyPromoted(selected), earlierFailovers(selected, all), unknownNotes(selected), outdatedMetadata(selected, time.Now()),
 		connectOffsets(selected), streamsState(copies(selected)), externalSchemas(copies(selected)), stopCauses(selected), expiringCopies(selected),
-		unaudited(selected.Topics), mirrors.Unreadable(selected.Topics), outdatedConfigs(all))
+		revivedRecords(selected), unaudited(selected.Topics), mirrors.Unreadable(selected.Topics), outdatedConfigs(all))
 }
 
 // outdatedConfigs returns a line if the topics take turns in the copy of their configurations.
@@ -423,8 +440,8 @@ func (c *connection) findOmitted(ctx context.Context, m mirrors.Mirror) (omitted
 	return omitted
 }
 
-// warnOfResets names the groups that do not continue at their offsets. A copy follows the source's log start offset
-// immediately, but its group offsets only in intervals.
+// warnOfResets names the groups that do not continue at their offsets. A copy cannot always keep the records that the source
+// has deleted until its group offsets have followed.
 func (c *connection) warnOfResets(ctx context.Context, topics []string) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()

@@ -292,3 +292,12 @@ func TestAFailoverOfManyTopicsWarnsOfTheirOlderConfigurations(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailoverNamesTheRecordsThatItRevives(t *testing.T) {
+	m := mirrors.Mirror{Topics: []mirrors.Topic{
+		{Name: "jobs", State: mirrors.Mirroring, Partitions: []mirrors.Partition{{Partition: 0}, {Partition: 1, DeferredStart: 7}}},
+	}}
+	if risks := strings.Join(failoverRisks(m, m), "\n"); !strings.Contains(risks, "process them again: jobs-1 below offset 7;") {
+		t.Errorf("the warnings are %q", risks)
+	}
+}

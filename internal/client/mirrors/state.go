@@ -107,7 +107,9 @@ type Partition struct {
 	AbortedTransactions int32         `json:"abortedTransactions"`
 	Aborted             []Transaction `json:"aborted"` // the first 100
 	OwnEpoch            int32         `json:"-"`       // the first leader epoch after the cutover, or 0
-	Fetched             bool          `json:"-"`       // its current leader has fetched from the source
+	// DeferredStart is the source's log start offset, if the copy still has records below it.
+	DeferredStart int64 `json:"-"`
+	Fetched       bool  `json:"-"` // its current leader has fetched from the source
 }
 
 // Transaction is a transaction that a failover has aborted.
@@ -219,7 +221,7 @@ func partitionOf(index int32, p *adminv1.MirroredPartition) Partition {
 	partition := Partition{
 		Partition: index, Leader: p.GetLeader(), Phase: enumName(state.GetPhase(), "MIRROR_PHASE_"), MirrorLag: health.MirrorLagOf(p),
 		Error: status.GetError(), Unaudited: status.GetUnaudited(), Unreadable: status.GetUnreadable(), Fetched: status.GetFetchedMs() != 0,
-		AbortedTransactions: state.GetAbortedCount(), Aborted: []Transaction{}, OwnEpoch: state.GetOwnEpoch(),
+		AbortedTransactions: state.GetAbortedCount(), Aborted: []Transaction{}, OwnEpoch: state.GetOwnEpoch(), DeferredStart: status.GetDeferredStart(),
 	}
 	// The progress is stored only from time to time, so an end below the copied records is outdated.
 	copied := cmp.Or(state.GetPoint().GetOffset(), status.GetHighWatermark())

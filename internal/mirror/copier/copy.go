@@ -162,7 +162,7 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 		return err
 	}
 	if invalid == nil {
-		p.copy.FollowStart(r.LogStartOffset) // also if the append fails: nothing else frees a full disk
+		p.followStart(r.LogStartOffset) // also if the append fails: nothing else frees a full disk
 	}
 	if sparse && filling && p.resumed {
 		p.copy.ExpectPurges(r.HighWatermark)

@@ -171,7 +171,7 @@ func (m *Manager) updatePartitions(img *metadata.Image) {
 				added[l] = append(added[l], p)
 			}
 		}
-		p.update(t, state, img.Mirror(l.name).GetPaused())
+		p.update(t, state, img)
 		next[id] = p
 	}
 	for id, p := range old {

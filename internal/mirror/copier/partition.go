@@ -79,6 +79,7 @@ type partition struct {
 	stored   *clusterv1.MirrorPartition
 	paused   bool
 	leads    bool
+	start    deferredStart
 	replica  *replica.Partition // nil until open succeeds, like copy
 	copy     *replica.Copy
 	progress mirror.Progress
@@ -114,9 +115,11 @@ func newPartition(m *Manager, t *metadata.Topic, state *metadata.Partition, prev
 }
 
 // update takes the newest metadata. A change of the topic's state forgets earlier failures.
-func (p *partition) update(t *metadata.Topic, state *metadata.Partition, mirrorPaused bool) {
+func (p *partition) update(t *metadata.Topic, state *metadata.Partition, img *metadata.Image) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	mirrorPaused := img.Mirror(p.mirror).GetPaused()
+	p.start.enabled = defersStart(img, t)
 	if t.Mirror.GetSinceMs() != p.origin.GetSinceMs() || mirrorPaused != p.paused {
 		if p.trouble.err != nil || !p.activeLocked() { // the source may have replaced its log since the last fetch
 			p.fetched = 0
@@ -264,6 +267,9 @@ func (p *partition) status() *mirrorv1.PartitionStatus {
 	}
 	if err := p.checkStoredLocked(); err != nil {
 		s.StoreError = metadata.Clip(err.Error())
+	}
+	if p.start.source > log.Start {
+		s.DeferredStart = p.start.source
 	}
 	s.Unreadable = metadata.Clip(p.unreadableLocked())
 	return s

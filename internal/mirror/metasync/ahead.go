@@ -143,48 +143,12 @@ func (p *pass) omittedReversal() bool {
 	})
 }
 
-// purgedTopics returns the topics in which a group has consumed records above its stored offsets, and the source has
-// deleted them, as Streams does. The copy follows that deletion without waiting for their results.
+// purgedTopics returns the topics in which a copy has deleted records whose results may not be copied yet.
 func (p *pass) purgedTopics(ctx context.Context, r *reading) map[string]bool {
-	starts := r.logStarts()
-	if len(p.lagging) == 0 || len(starts) == 0 {
+	if len(p.lagging) == 0 {
 		return nil
 	}
-	stored := map[string]*mirrorv1.ListResponse_Group{}
-	for _, g := range p.o.Nodes.ListGroups(ctx, p.img.Load(), p.name, starts...) {
-		stored[string(g.GetId())] = g
-	}
-	purged := map[string]bool{}
-	for id, g := range r.groups.byID {
-		for name, offsets := range g.offsets {
-			if t := r.groups.topics[name]; t != nil && r.purged(t, offsets, stored[id]) {
-				purged[name] = true
-			}
-		}
-	}
-	if len(r.groups.errs) > 0 {
-		for id, g := range stored {
-			r.addUnread(purged, g, r.groups.byID[id])
-		}
-	}
-	return purged
-}
-
-// addUnread adds the topics in which a group may have consumed the deleted records, because its offsets at the source are unknown.
-// read may be nil.
-func (r *reading) addUnread(purged map[string]bool, stored *mirrorv1.ListResponse_Group, read *sourceGroup) {
-	if stored.GetMoved() || read != nil && read.read && !read.failed {
-		return
-	}
-	for _, t := range r.topics {
-		if slices.ContainsFunc(stored.GetExpired(), func(o *mirrorv1.Offset) bool { return string(o.GetTopicId()) == string(t.ID[:]) }) {
-			purged[t.Name] = true
-		}
-	}
-}
-
-// logStarts returns the log start offsets of the copies that have deleted records.
-func (r *reading) logStarts() (starts []*mirrorv1.Offset) {
+	var starts []*mirrorv1.Offset
 	for _, t := range r.topics {
 		for i := range t.Partitions {
 			if start := r.status(t, i).GetLogStart(); start > 0 {
@@ -192,26 +156,13 @@ func (r *reading) logStarts() (starts []*mirrorv1.Offset) {
 			}
 		}
 	}
-	return starts
-}
-
-// purged compares a group's offsets in a topic of the source with the stored ones. stored may be nil.
-func (r *reading) purged(t *metadata.Topic, offsets []sourceOffset, stored *mirrorv1.ListResponse_Group) bool {
-	if !slices.Contains(stored.GetTopics(), t.Name) { // the group may have consumed any of the deleted records
-		return !stored.GetMoved() && slices.ContainsFunc(offsets, func(o sourceOffset) bool {
-			return o.partition >= 0 && o.Offset > 0 && r.status(t, int(o.partition)).GetLogStart() > 0
-		})
-	}
-	expired := map[int32]int64{}
-	for _, o := range stored.GetExpired() {
-		if string(o.GetTopicId()) == string(t.ID[:]) {
-			expired[o.GetPartition()] = o.GetOffset()
+	purged := map[string]bool{}
+	for at := range p.neededInput(ctx, r, starts) {
+		if t := p.img.Load().TopicByID(at.topic); t != nil {
+			purged[t.Name] = true
 		}
 	}
-	return slices.ContainsFunc(offsets, func(o sourceOffset) bool {
-		offset, found := expired[o.partition]
-		return found && o.Offset > max(offset, 0)
-	})
+	return purged
 }
 
 // noteAhead needs no source, because its notes matter most in a failover. They remain afterward, for the remedy,

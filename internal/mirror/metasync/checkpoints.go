@@ -32,6 +32,8 @@ type checkpoint struct {
 	overtaken bool
 	// truncations is the result of pass.truncations when the checkpoint was read.
 	truncations int64
+	// deferred has the deletions that the source had made before the offsets were read.
+	deferred []deferredStart
 }
 
 // obstacle is why the copy of a topic has not reached a checkpoint.
@@ -40,16 +42,18 @@ type obstacle struct {
 	endsUnknown bool // waiting does not help
 }
 
-// copyReachedOffsets copies the offsets of the newest checkpoint that the topics have reached.
-func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) {
+// copyReachedOffsets copies the offsets of the newest checkpoint that the topics have reached, and lets the copies follow the
+// deletions that those offsets cover.
+func (p *pass) copyReachedOffsets(ctx context.Context, r *reading, deferred []deferredStart) {
 	defer p.noteHeld()
 	noOffsets := !r.groups.hasOffsets() && len(r.groups.errs) == 0
 	if noOffsets && !p.anyAhead() {
 		p.held = nil
 		p.findUncopiedGroups(r, nil)
+		p.followStarts(ctx, deferred)
 		return
 	}
-	current := &checkpoint{groups: r.groups, truncations: p.truncations(), ends: p.readAllEnds(ctx, r)}
+	current := &checkpoint{groups: r.groups, truncations: p.truncations(), ends: p.readAllEnds(ctx, r), deferred: deferred}
 	if p.held != nil && p.held.truncations != current.truncations {
 		p.held = nil // a failback may have discarded the results that its offsets cover
 	}
@@ -68,6 +72,7 @@ func (p *pass) copyReachedOffsets(ctx context.Context, r *reading) {
 	if err := p.reviseAhead(ctx, r, reached, failures); err != nil {
 		p.notes.fail(err)
 	}
+	p.followStarts(ctx, p.allowedStarts(ctx, r, deferred, reached))
 }
 
 // truncations returns a number that changes whenever a failback or an undo makes a topic a copy again.

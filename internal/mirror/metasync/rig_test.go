@@ -49,7 +49,8 @@ type rig struct {
 	failure *mirrorv1.CopyResponse_Failure
 	groups  []*mirrorv1.ListResponse_Group // with copied offsets
 
-	epochEnds map[int32]int64 // of each local partition
+	epochEnds    map[int32]int64 // of each local partition
+	allowedStart int64           // the highest one in any partition
 }
 
 func onRig(t *testing.T, m *clusterv1.Mirror, test func(*rig), opts ...kfake.Opt) {
@@ -208,6 +209,14 @@ func (r *rig) EpochEnds(_ context.Context, _ int32, req *mirrorv1.EpochEndsReque
 		resp.Offsets = append(resp.Offsets, end)
 	}
 	return resp, nil
+}
+
+// FollowStarts implements Nodes.
+func (r *rig) FollowStarts(_ context.Context, _ int32, req *mirrorv1.FollowStartsRequest) error {
+	for _, p := range req.GetPartitions() {
+		r.allowedStart = max(r.allowedStart, p.GetLogStart())
+	}
+	return nil
 }
 
 // ListGroups implements Nodes.

@@ -33,6 +33,7 @@ type Nodes interface {
 	Status(ctx context.Context, img *metadata.Image, mirror string) (_ *mirrorv1.StatusResponse, unreachable []int32)
 	CopyOffsets(ctx context.Context, node int32, req *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error)
 	EpochEnds(ctx context.Context, node int32, req *mirrorv1.EpochEndsRequest) (*mirrorv1.EpochEndsResponse, error)
+	FollowStarts(ctx context.Context, node int32, req *mirrorv1.FollowStartsRequest) error
 	ListGroups(ctx context.Context, img *metadata.Image, mirror string, logStarts ...*mirrorv1.Offset) []*mirrorv1.ListResponse_Group
 }
 

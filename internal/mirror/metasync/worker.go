@@ -304,6 +304,7 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 		p.noteMissingHistory(ctx, &reading{local: local, listed: p.listed})
 		return nil
 	}
+	deferred := p.readDeferredStarts(ctx, topics)
 	r, err := p.read(ctx, topics, false)
 	if err != nil {
 		return err
@@ -325,7 +326,7 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 	p.noteUpstream(ctx, r)
 	// A group's configuration precedes its offsets, because it decides which records the group receives.
 	p.copyGroupConfigs(ctx, r.groups)
-	p.copyReachedOffsets(ctx, r)
+	p.copyReachedOffsets(ctx, r, deferred)
 	for _, n := range p.storeErrors {
 		if r.groups.byID[n.group] != nil {
 			p.notes.add(n)

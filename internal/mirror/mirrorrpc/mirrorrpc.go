@@ -42,6 +42,8 @@ type Local struct {
 	EpochEnd func(ctx context.Context, topic metadata.ID, index, leaderEpoch int32) (end, logStart int64, _ error)
 	// Freeze makes a partition that the node leads in an epoch reject producers for a time, and returns its log end offset.
 	Freeze func(ctx context.Context, topic metadata.ID, index, leaderEpoch int32, d time.Duration) (int64, error)
+	// FollowStarts raises the log start offsets of the copies that the node leads, in the background.
+	FollowStarts func(*mirrorv1.FollowStartsRequest)
 	// CopyOffsets stores offsets in the groups that the node coordinates.
 	CopyOffsets func(context.Context, *mirrorv1.CopyRequest) (*mirrorv1.CopyResponse, error)
 	// RewindOffsets lowers offsets to the points of failbacks, in partitions of __consumer_offsets that the node leads.
@@ -155,6 +157,18 @@ func (g *Gatherer) Freeze(ctx context.Context, node int32, req *mirrorv1.FreezeR
 		return g.local.Freeze(ctx, req)
 	}
 	return mirrorv1.NewMirrorsClient(g.network.Conn(node)).Freeze(ctx, req)
+}
+
+// FollowStarts calls the leader of some partitions.
+func (g *Gatherer) FollowStarts(ctx context.Context, node int32, req *mirrorv1.FollowStartsRequest) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	if node == g.self {
+		_, err = g.local.FollowStarts(ctx, req)
+	} else {
+		_, err = mirrorv1.NewMirrorsClient(g.network.Conn(node)).FollowStarts(ctx, req)
+	}
+	return err
 }
 
 // PreviewSchemas calls the node that copies the schemas.
@@ -353,6 +367,12 @@ func (s *server) Freeze(ctx context.Context, req *mirrorv1.FreezeRequest) (resp 
 		resp.LogEnds, first = append(resp.LogEnds, end), cmp.Or(first, err)
 	}
 	return resp, first
+}
+
+// FollowStarts implements mirrorv1.MirrorsServer.
+func (s *server) FollowStarts(_ context.Context, req *mirrorv1.FollowStartsRequest) (*mirrorv1.FollowStartsResponse, error) {
+	s.local.FollowStarts(req)
+	return &mirrorv1.FollowStartsResponse{}, nil
 }
 
 // Copy implements mirrorv1.OffsetsServer.

@@ -9,11 +9,12 @@
 package mirrorv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -81,7 +82,7 @@ func (x SchemaStatus_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SchemaStatus_State.Descriptor instead.
 func (SchemaStatus_State) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{10, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{12, 0}
 }
 
 type SyncStatus_Note_Kind int32
@@ -168,7 +169,87 @@ func (x SyncStatus_Note_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SyncStatus_Note_Kind.Descriptor instead.
 func (SyncStatus_Note_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{12, 0, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{14, 0, 0}
+}
+
+type FollowStartsRequest struct {
+	state         protoimpl.MessageState           `protogen:"open.v1"`
+	Partitions    []*FollowStartsRequest_Partition `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FollowStartsRequest) Reset() {
+	*x = FollowStartsRequest{}
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FollowStartsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FollowStartsRequest) ProtoMessage() {}
+
+func (x *FollowStartsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FollowStartsRequest.ProtoReflect.Descriptor instead.
+func (*FollowStartsRequest) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *FollowStartsRequest) GetPartitions() []*FollowStartsRequest_Partition {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+type FollowStartsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FollowStartsResponse) Reset() {
+	*x = FollowStartsResponse{}
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FollowStartsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FollowStartsResponse) ProtoMessage() {}
+
+func (x *FollowStartsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FollowStartsResponse.ProtoReflect.Descriptor instead.
+func (*FollowStartsResponse) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{1}
 }
 
 type FreezeRequest struct {
@@ -183,7 +264,7 @@ type FreezeRequest struct {
 
 func (x *FreezeRequest) Reset() {
 	*x = FreezeRequest{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -195,7 +276,7 @@ func (x *FreezeRequest) String() string {
 func (*FreezeRequest) ProtoMessage() {}
 
 func (x *FreezeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[0]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -208,7 +289,7 @@ func (x *FreezeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeRequest.ProtoReflect.Descriptor instead.
 func (*FreezeRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *FreezeRequest) GetPartitions() []*EpochEndsRequest_Partition {
@@ -235,7 +316,7 @@ type FreezeResponse struct {
 
 func (x *FreezeResponse) Reset() {
 	*x = FreezeResponse{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -247,7 +328,7 @@ func (x *FreezeResponse) String() string {
 func (*FreezeResponse) ProtoMessage() {}
 
 func (x *FreezeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[1]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -260,7 +341,7 @@ func (x *FreezeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeResponse.ProtoReflect.Descriptor instead.
 func (*FreezeResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{1}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *FreezeResponse) GetLogEnds() []int64 {
@@ -279,7 +360,7 @@ type EpochEndsRequest struct {
 
 func (x *EpochEndsRequest) Reset() {
 	*x = EpochEndsRequest{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -291,7 +372,7 @@ func (x *EpochEndsRequest) String() string {
 func (*EpochEndsRequest) ProtoMessage() {}
 
 func (x *EpochEndsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[2]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -304,7 +385,7 @@ func (x *EpochEndsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochEndsRequest.ProtoReflect.Descriptor instead.
 func (*EpochEndsRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{2}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *EpochEndsRequest) GetPartitions() []*EpochEndsRequest_Partition {
@@ -326,7 +407,7 @@ type EpochEndsResponse struct {
 
 func (x *EpochEndsResponse) Reset() {
 	*x = EpochEndsResponse{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -338,7 +419,7 @@ func (x *EpochEndsResponse) String() string {
 func (*EpochEndsResponse) ProtoMessage() {}
 
 func (x *EpochEndsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[3]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -351,7 +432,7 @@ func (x *EpochEndsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochEndsResponse.ProtoReflect.Descriptor instead.
 func (*EpochEndsResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{3}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *EpochEndsResponse) GetOffsets() []int64 {
@@ -378,7 +459,7 @@ type FormerlyCompactedRequest struct {
 
 func (x *FormerlyCompactedRequest) Reset() {
 	*x = FormerlyCompactedRequest{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -390,7 +471,7 @@ func (x *FormerlyCompactedRequest) String() string {
 func (*FormerlyCompactedRequest) ProtoMessage() {}
 
 func (x *FormerlyCompactedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[4]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -403,7 +484,7 @@ func (x *FormerlyCompactedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerlyCompactedRequest.ProtoReflect.Descriptor instead.
 func (*FormerlyCompactedRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FormerlyCompactedRequest) GetFailback() bool {
@@ -422,7 +503,7 @@ type FormerlyCompactedResponse struct {
 
 func (x *FormerlyCompactedResponse) Reset() {
 	*x = FormerlyCompactedResponse{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -434,7 +515,7 @@ func (x *FormerlyCompactedResponse) String() string {
 func (*FormerlyCompactedResponse) ProtoMessage() {}
 
 func (x *FormerlyCompactedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[5]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -447,7 +528,7 @@ func (x *FormerlyCompactedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerlyCompactedResponse.ProtoReflect.Descriptor instead.
 func (*FormerlyCompactedResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{5}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FormerlyCompactedResponse) GetLogs() []*FormerlyCompactedResponse_Log {
@@ -473,7 +554,7 @@ type PreviewSchemasRequest struct {
 
 func (x *PreviewSchemasRequest) Reset() {
 	*x = PreviewSchemasRequest{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -485,7 +566,7 @@ func (x *PreviewSchemasRequest) String() string {
 func (*PreviewSchemasRequest) ProtoMessage() {}
 
 func (x *PreviewSchemasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[6]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -498,7 +579,7 @@ func (x *PreviewSchemasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewSchemasRequest.ProtoReflect.Descriptor instead.
 func (*PreviewSchemasRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{6}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PreviewSchemasRequest) GetMirror() string {
@@ -546,7 +627,7 @@ type PreviewSchemasResponse struct {
 
 func (x *PreviewSchemasResponse) Reset() {
 	*x = PreviewSchemasResponse{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -558,7 +639,7 @@ func (x *PreviewSchemasResponse) String() string {
 func (*PreviewSchemasResponse) ProtoMessage() {}
 
 func (x *PreviewSchemasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[7]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -571,7 +652,7 @@ func (x *PreviewSchemasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewSchemasResponse.ProtoReflect.Descriptor instead.
 func (*PreviewSchemasResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{7}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PreviewSchemasResponse) GetChanges() [][]byte {
@@ -590,7 +671,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[8]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -602,7 +683,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[8]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -615,7 +696,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{8}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StatusRequest) GetMirror() string {
@@ -639,7 +720,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[9]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -651,7 +732,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[9]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -664,7 +745,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{9}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StatusResponse) GetPartitions() []*PartitionStatus {
@@ -712,7 +793,7 @@ type SchemaStatus struct {
 
 func (x *SchemaStatus) Reset() {
 	*x = SchemaStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[10]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -724,7 +805,7 @@ func (x *SchemaStatus) String() string {
 func (*SchemaStatus) ProtoMessage() {}
 
 func (x *SchemaStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[10]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -737,7 +818,7 @@ func (x *SchemaStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchemaStatus.ProtoReflect.Descriptor instead.
 func (*SchemaStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{10}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SchemaStatus) GetState() SchemaStatus_State {
@@ -821,14 +902,16 @@ type PartitionStatus struct {
 	// During a promotion, why this cluster's object store is not known to have the partition's tiered records.
 	StoreError string `protobuf:"bytes,60,opt,name=store_error,json=storeError,proto3" json:"store_error,omitempty"`
 	// Describes copied records that the leader knows to be corrupt or lost, on its disk or in the object store.
-	Unreadable    string `protobuf:"bytes,61,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
+	Unreadable string `protobuf:"bytes,61,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
+	// The source's log start offset, if the copy keeps the records below it until FollowStarts. Otherwise 0.
+	DeferredStart int64 `protobuf:"varint,62,opt,name=deferred_start,json=deferredStart,proto3" json:"deferred_start,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PartitionStatus) Reset() {
 	*x = PartitionStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[11]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -840,7 +923,7 @@ func (x *PartitionStatus) String() string {
 func (*PartitionStatus) ProtoMessage() {}
 
 func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[11]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -853,7 +936,7 @@ func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStatus.ProtoReflect.Descriptor instead.
 func (*PartitionStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{11}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PartitionStatus) GetTopicId() []byte {
@@ -954,6 +1037,13 @@ func (x *PartitionStatus) GetUnreadable() string {
 	return ""
 }
 
+func (x *PartitionStatus) GetDeferredStart() int64 {
+	if x != nil {
+		return x.DeferredStart
+	}
+	return 0
+}
+
 // SyncStatus is the result of copying a mirror's metadata.
 type SyncStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -968,7 +1058,7 @@ type SyncStatus struct {
 
 func (x *SyncStatus) Reset() {
 	*x = SyncStatus{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[12]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -980,7 +1070,7 @@ func (x *SyncStatus) String() string {
 func (*SyncStatus) ProtoMessage() {}
 
 func (x *SyncStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[12]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -993,7 +1083,7 @@ func (x *SyncStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncStatus.ProtoReflect.Descriptor instead.
 func (*SyncStatus) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{12}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SyncStatus) GetSyncedMs() int64 {
@@ -1017,6 +1107,75 @@ func (x *SyncStatus) GetFailingSinceMs() int64 {
 	return 0
 }
 
+type FollowStartsRequest_Partition struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	TopicId []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	Index   int32                  `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
+	// The one in which the leader has reported PartitionStatus.deferred_start.
+	LeaderEpoch   int32 `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	LogStart      int64 `protobuf:"varint,4,opt,name=log_start,json=logStart,proto3" json:"log_start,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FollowStartsRequest_Partition) Reset() {
+	*x = FollowStartsRequest_Partition{}
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FollowStartsRequest_Partition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FollowStartsRequest_Partition) ProtoMessage() {}
+
+func (x *FollowStartsRequest_Partition) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FollowStartsRequest_Partition.ProtoReflect.Descriptor instead.
+func (*FollowStartsRequest_Partition) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{0, 0}
+}
+
+func (x *FollowStartsRequest_Partition) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *FollowStartsRequest_Partition) GetIndex() int32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *FollowStartsRequest_Partition) GetLeaderEpoch() int32 {
+	if x != nil {
+		return x.LeaderEpoch
+	}
+	return 0
+}
+
+func (x *FollowStartsRequest_Partition) GetLogStart() int64 {
+	if x != nil {
+		return x.LogStart
+	}
+	return 0
+}
+
 type EpochEndsRequest_Partition struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
@@ -1028,7 +1187,7 @@ type EpochEndsRequest_Partition struct {
 
 func (x *EpochEndsRequest_Partition) Reset() {
 	*x = EpochEndsRequest_Partition{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[13]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1040,7 +1199,7 @@ func (x *EpochEndsRequest_Partition) String() string {
 func (*EpochEndsRequest_Partition) ProtoMessage() {}
 
 func (x *EpochEndsRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[13]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1053,7 +1212,7 @@ func (x *EpochEndsRequest_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochEndsRequest_Partition.ProtoReflect.Descriptor instead.
 func (*EpochEndsRequest_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{2, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{4, 0}
 }
 
 func (x *EpochEndsRequest_Partition) GetTopicId() []byte {
@@ -1089,7 +1248,7 @@ type FormerlyCompactedResponse_Log struct {
 
 func (x *FormerlyCompactedResponse_Log) Reset() {
 	*x = FormerlyCompactedResponse_Log{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[14]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1101,7 +1260,7 @@ func (x *FormerlyCompactedResponse_Log) String() string {
 func (*FormerlyCompactedResponse_Log) ProtoMessage() {}
 
 func (x *FormerlyCompactedResponse_Log) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[14]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1114,7 +1273,7 @@ func (x *FormerlyCompactedResponse_Log) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerlyCompactedResponse_Log.ProtoReflect.Descriptor instead.
 func (*FormerlyCompactedResponse_Log) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{5, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{7, 0}
 }
 
 func (x *FormerlyCompactedResponse_Log) GetTopic() string {
@@ -1151,7 +1310,7 @@ type SyncStatus_Note struct {
 
 func (x *SyncStatus_Note) Reset() {
 	*x = SyncStatus_Note{}
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[15]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1163,7 +1322,7 @@ func (x *SyncStatus_Note) String() string {
 func (*SyncStatus_Note) ProtoMessage() {}
 
 func (x *SyncStatus_Note) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[15]
+	mi := &file_chronik_mirror_v1_mirror_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1176,7 +1335,7 @@ func (x *SyncStatus_Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncStatus_Note.ProtoReflect.Descriptor instead.
 func (*SyncStatus_Note) Descriptor() ([]byte, []int) {
-	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{12, 0}
+	return file_chronik_mirror_v1_mirror_proto_rawDescGZIP(), []int{14, 0}
 }
 
 func (x *SyncStatus_Note) GetKind() SyncStatus_Note_Kind {
@@ -1211,7 +1370,17 @@ var File_chronik_mirror_v1_mirror_proto protoreflect.FileDescriptor
 
 const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\n" +
-	"\x1echronik/mirror/v1/mirror.proto\x12\x11chronik.mirror.v1\"\x7f\n" +
+	"\x1echronik/mirror/v1/mirror.proto\x12\x11chronik.mirror.v1\"\xe5\x01\n" +
+	"\x13FollowStartsRequest\x12P\n" +
+	"\n" +
+	"partitions\x18\x01 \x03(\v20.chronik.mirror.v1.FollowStartsRequest.PartitionR\n" +
+	"partitions\x1a|\n" +
+	"\tPartition\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
+	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\x12\x1b\n" +
+	"\tlog_start\x18\x04 \x01(\x03R\blogStart\"\x16\n" +
+	"\x14FollowStartsResponse\"\x7f\n" +
 	"\rFreezeRequest\x12M\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\v2-.chronik.mirror.v1.EpochEndsRequest.PartitionR\n" +
@@ -1274,7 +1443,7 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"STATE_NONE\x10\x02\x12\r\n" +
 	"\tSTATE_OFF\x10\x03\x12\x10\n" +
 	"\fSTATE_PAUSED\x10\x04\x12\x12\n" +
-	"\x0eSTATE_CUT_OVER\x10\x05\"\xb9\x03\n" +
+	"\x0eSTATE_CUT_OVER\x10\x05\"\xe0\x03\n" +
 	"\x0fPartitionStatus\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x05R\x05index\x12!\n" +
@@ -1297,7 +1466,8 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"storeError\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18= \x01(\tR\n" +
-	"unreadable\"\xa6\x04\n" +
+	"unreadable\x12%\n" +
+	"\x0edeferred_start\x18> \x01(\x03R\rdeferredStart\"\xa6\x04\n" +
 	"\n" +
 	"SyncStatus\x12\x1b\n" +
 	"\tsynced_ms\x18\x01 \x01(\x03R\bsyncedMs\x128\n" +
@@ -1321,13 +1491,14 @@ const file_chronik_mirror_v1_mirror_proto_rawDesc = "" +
 	"\fKIND_DELETED\x10\x1e\x12\x15\n" +
 	"\x11KIND_OFFSETS_HELD\x10\x1f\x12\x16\n" +
 	"\x12KIND_OFFSETS_AHEAD\x10 \x12\x12\n" +
-	"\x0eKIND_UNWATCHED\x10!2\xd6\x03\n" +
+	"\x0eKIND_UNWATCHED\x10!2\xb7\x04\n" +
 	"\aMirrors\x12M\n" +
 	"\x06Status\x12 .chronik.mirror.v1.StatusRequest\x1a!.chronik.mirror.v1.StatusResponse\x12e\n" +
 	"\x0ePreviewSchemas\x12(.chronik.mirror.v1.PreviewSchemasRequest\x1a).chronik.mirror.v1.PreviewSchemasResponse\x12n\n" +
 	"\x11FormerlyCompacted\x12+.chronik.mirror.v1.FormerlyCompactedRequest\x1a,.chronik.mirror.v1.FormerlyCompactedResponse\x12V\n" +
 	"\tEpochEnds\x12#.chronik.mirror.v1.EpochEndsRequest\x1a$.chronik.mirror.v1.EpochEndsResponse\x12M\n" +
-	"\x06Freeze\x12 .chronik.mirror.v1.FreezeRequest\x1a!.chronik.mirror.v1.FreezeResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
+	"\x06Freeze\x12 .chronik.mirror.v1.FreezeRequest\x1a!.chronik.mirror.v1.FreezeResponse\x12_\n" +
+	"\fFollowStarts\x12&.chronik.mirror.v1.FollowStartsRequest\x1a'.chronik.mirror.v1.FollowStartsResponseB<Z:github.com/chronik-stream/chronik/proto/mirror/v1;mirrorv1b\x06proto3"
 
 var (
 	file_chronik_mirror_v1_mirror_proto_rawDescOnce sync.Once
@@ -1341,53 +1512,62 @@ func file_chronik_mirror_v1_mirror_proto_rawDescGZIP() []byte {
 	return file_chronik_mirror_v1_mirror_proto_rawDescData
 }
 
-var file_chronik_mirror_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_chronik_mirror_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
-var file_chronik_mirror_v1_mirror_proto_goTypes = []any{
-	(SchemaStatus_State)(0),               // 0: chronik.mirror.v1.SchemaStatus.State
-	(SyncStatus_Note_Kind)(0),             // 1: chronik.mirror.v1.SyncStatus.Note.Kind
-	(*FreezeRequest)(nil),                 // 2: chronik.mirror.v1.FreezeRequest
-	(*FreezeResponse)(nil),                // 3: chronik.mirror.v1.FreezeResponse
-	(*EpochEndsRequest)(nil),              // 4: chronik.mirror.v1.EpochEndsRequest
-	(*EpochEndsResponse)(nil),             // 5: chronik.mirror.v1.EpochEndsResponse
-	(*FormerlyCompactedRequest)(nil),      // 6: chronik.mirror.v1.FormerlyCompactedRequest
-	(*FormerlyCompactedResponse)(nil),     // 7: chronik.mirror.v1.FormerlyCompactedResponse
-	(*PreviewSchemasRequest)(nil),         // 8: chronik.mirror.v1.PreviewSchemasRequest
-	(*PreviewSchemasResponse)(nil),        // 9: chronik.mirror.v1.PreviewSchemasResponse
-	(*StatusRequest)(nil),                 // 10: chronik.mirror.v1.StatusRequest
-	(*StatusResponse)(nil),                // 11: chronik.mirror.v1.StatusResponse
-	(*SchemaStatus)(nil),                  // 12: chronik.mirror.v1.SchemaStatus
-	(*PartitionStatus)(nil),               // 13: chronik.mirror.v1.PartitionStatus
-	(*SyncStatus)(nil),                    // 14: chronik.mirror.v1.SyncStatus
-	(*EpochEndsRequest_Partition)(nil),    // 15: chronik.mirror.v1.EpochEndsRequest.Partition
-	(*FormerlyCompactedResponse_Log)(nil), // 16: chronik.mirror.v1.FormerlyCompactedResponse.Log
-	(*SyncStatus_Note)(nil),               // 17: chronik.mirror.v1.SyncStatus.Note
-}
+var (
+	file_chronik_mirror_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+	file_chronik_mirror_v1_mirror_proto_msgTypes  = make([]protoimpl.MessageInfo, 19)
+	file_chronik_mirror_v1_mirror_proto_goTypes   = []any{
+		SchemaStatus_State(0),                 // 0: chronik.mirror.v1.SchemaStatus.State
+		SyncStatus_Note_Kind(0),               // 1: chronik.mirror.v1.SyncStatus.Note.Kind
+		(*FollowStartsRequest)(nil),           // 2: chronik.mirror.v1.FollowStartsRequest
+		(*FollowStartsResponse)(nil),          // 3: chronik.mirror.v1.FollowStartsResponse
+		(*FreezeRequest)(nil),                 // 4: chronik.mirror.v1.FreezeRequest
+		(*FreezeResponse)(nil),                // 5: chronik.mirror.v1.FreezeResponse
+		(*EpochEndsRequest)(nil),              // 6: chronik.mirror.v1.EpochEndsRequest
+		(*EpochEndsResponse)(nil),             // 7: chronik.mirror.v1.EpochEndsResponse
+		(*FormerlyCompactedRequest)(nil),      // 8: chronik.mirror.v1.FormerlyCompactedRequest
+		(*FormerlyCompactedResponse)(nil),     // 9: chronik.mirror.v1.FormerlyCompactedResponse
+		(*PreviewSchemasRequest)(nil),         // 10: chronik.mirror.v1.PreviewSchemasRequest
+		(*PreviewSchemasResponse)(nil),        // 11: chronik.mirror.v1.PreviewSchemasResponse
+		(*StatusRequest)(nil),                 // 12: chronik.mirror.v1.StatusRequest
+		(*StatusResponse)(nil),                // 13: chronik.mirror.v1.StatusResponse
+		(*SchemaStatus)(nil),                  // 14: chronik.mirror.v1.SchemaStatus
+		(*PartitionStatus)(nil),               // 15: chronik.mirror.v1.PartitionStatus
+		(*SyncStatus)(nil),                    // 16: chronik.mirror.v1.SyncStatus
+		(*FollowStartsRequest_Partition)(nil), // 17: chronik.mirror.v1.FollowStartsRequest.Partition
+		(*EpochEndsRequest_Partition)(nil),    // 18: chronik.mirror.v1.EpochEndsRequest.Partition
+		(*FormerlyCompactedResponse_Log)(nil), // 19: chronik.mirror.v1.FormerlyCompactedResponse.Log
+		(*SyncStatus_Note)(nil),               // 20: chronik.mirror.v1.SyncStatus.Note
+	}
+)
+
 var file_chronik_mirror_v1_mirror_proto_depIdxs = []int32{
-	15, // 0: chronik.mirror.v1.FreezeRequest.partitions:type_name -> chronik.mirror.v1.EpochEndsRequest.Partition
-	15, // 1: chronik.mirror.v1.EpochEndsRequest.partitions:type_name -> chronik.mirror.v1.EpochEndsRequest.Partition
-	16, // 2: chronik.mirror.v1.FormerlyCompactedResponse.logs:type_name -> chronik.mirror.v1.FormerlyCompactedResponse.Log
-	13, // 3: chronik.mirror.v1.StatusResponse.partitions:type_name -> chronik.mirror.v1.PartitionStatus
-	14, // 4: chronik.mirror.v1.StatusResponse.sync:type_name -> chronik.mirror.v1.SyncStatus
-	12, // 5: chronik.mirror.v1.StatusResponse.schemas:type_name -> chronik.mirror.v1.SchemaStatus
-	0,  // 6: chronik.mirror.v1.SchemaStatus.state:type_name -> chronik.mirror.v1.SchemaStatus.State
-	17, // 7: chronik.mirror.v1.SyncStatus.notes:type_name -> chronik.mirror.v1.SyncStatus.Note
-	1,  // 8: chronik.mirror.v1.SyncStatus.Note.kind:type_name -> chronik.mirror.v1.SyncStatus.Note.Kind
-	10, // 9: chronik.mirror.v1.Mirrors.Status:input_type -> chronik.mirror.v1.StatusRequest
-	8,  // 10: chronik.mirror.v1.Mirrors.PreviewSchemas:input_type -> chronik.mirror.v1.PreviewSchemasRequest
-	6,  // 11: chronik.mirror.v1.Mirrors.FormerlyCompacted:input_type -> chronik.mirror.v1.FormerlyCompactedRequest
-	4,  // 12: chronik.mirror.v1.Mirrors.EpochEnds:input_type -> chronik.mirror.v1.EpochEndsRequest
-	2,  // 13: chronik.mirror.v1.Mirrors.Freeze:input_type -> chronik.mirror.v1.FreezeRequest
-	11, // 14: chronik.mirror.v1.Mirrors.Status:output_type -> chronik.mirror.v1.StatusResponse
-	9,  // 15: chronik.mirror.v1.Mirrors.PreviewSchemas:output_type -> chronik.mirror.v1.PreviewSchemasResponse
-	7,  // 16: chronik.mirror.v1.Mirrors.FormerlyCompacted:output_type -> chronik.mirror.v1.FormerlyCompactedResponse
-	5,  // 17: chronik.mirror.v1.Mirrors.EpochEnds:output_type -> chronik.mirror.v1.EpochEndsResponse
-	3,  // 18: chronik.mirror.v1.Mirrors.Freeze:output_type -> chronik.mirror.v1.FreezeResponse
-	14, // [14:19] is the sub-list for method output_type
-	9,  // [9:14] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	17, // 0: chronik.mirror.v1.FollowStartsRequest.partitions:type_name -> chronik.mirror.v1.FollowStartsRequest.Partition
+	18, // 1: chronik.mirror.v1.FreezeRequest.partitions:type_name -> chronik.mirror.v1.EpochEndsRequest.Partition
+	18, // 2: chronik.mirror.v1.EpochEndsRequest.partitions:type_name -> chronik.mirror.v1.EpochEndsRequest.Partition
+	19, // 3: chronik.mirror.v1.FormerlyCompactedResponse.logs:type_name -> chronik.mirror.v1.FormerlyCompactedResponse.Log
+	15, // 4: chronik.mirror.v1.StatusResponse.partitions:type_name -> chronik.mirror.v1.PartitionStatus
+	16, // 5: chronik.mirror.v1.StatusResponse.sync:type_name -> chronik.mirror.v1.SyncStatus
+	14, // 6: chronik.mirror.v1.StatusResponse.schemas:type_name -> chronik.mirror.v1.SchemaStatus
+	0,  // 7: chronik.mirror.v1.SchemaStatus.state:type_name -> chronik.mirror.v1.SchemaStatus.State
+	20, // 8: chronik.mirror.v1.SyncStatus.notes:type_name -> chronik.mirror.v1.SyncStatus.Note
+	1,  // 9: chronik.mirror.v1.SyncStatus.Note.kind:type_name -> chronik.mirror.v1.SyncStatus.Note.Kind
+	12, // 10: chronik.mirror.v1.Mirrors.Status:input_type -> chronik.mirror.v1.StatusRequest
+	10, // 11: chronik.mirror.v1.Mirrors.PreviewSchemas:input_type -> chronik.mirror.v1.PreviewSchemasRequest
+	8,  // 12: chronik.mirror.v1.Mirrors.FormerlyCompacted:input_type -> chronik.mirror.v1.FormerlyCompactedRequest
+	6,  // 13: chronik.mirror.v1.Mirrors.EpochEnds:input_type -> chronik.mirror.v1.EpochEndsRequest
+	4,  // 14: chronik.mirror.v1.Mirrors.Freeze:input_type -> chronik.mirror.v1.FreezeRequest
+	2,  // 15: chronik.mirror.v1.Mirrors.FollowStarts:input_type -> chronik.mirror.v1.FollowStartsRequest
+	13, // 16: chronik.mirror.v1.Mirrors.Status:output_type -> chronik.mirror.v1.StatusResponse
+	11, // 17: chronik.mirror.v1.Mirrors.PreviewSchemas:output_type -> chronik.mirror.v1.PreviewSchemasResponse
+	9,  // 18: chronik.mirror.v1.Mirrors.FormerlyCompacted:output_type -> chronik.mirror.v1.FormerlyCompactedResponse
+	7,  // 19: chronik.mirror.v1.Mirrors.EpochEnds:output_type -> chronik.mirror.v1.EpochEndsResponse
+	5,  // 20: chronik.mirror.v1.Mirrors.Freeze:output_type -> chronik.mirror.v1.FreezeResponse
+	3,  // 21: chronik.mirror.v1.Mirrors.FollowStarts:output_type -> chronik.mirror.v1.FollowStartsResponse
+	16, // [16:22] is the sub-list for method output_type
+	10, // [10:16] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_chronik_mirror_v1_mirror_proto_init() }
@@ -1401,7 +1581,7 @@ func file_chronik_mirror_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_mirror_v1_mirror_proto_rawDesc), len(file_chronik_mirror_v1_mirror_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   16,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -10,6 +10,7 @@ package mirrorv1
 
 import (
 	context "context"
+
 	grpc "google.golang.org/grpc"
 	codes "google.golang.org/grpc/codes"
 	status "google.golang.org/grpc/status"
@@ -26,6 +27,7 @@ const (
 	Mirrors_FormerlyCompacted_FullMethodName = "/chronik.mirror.v1.Mirrors/FormerlyCompacted"
 	Mirrors_EpochEnds_FullMethodName         = "/chronik.mirror.v1.Mirrors/EpochEnds"
 	Mirrors_Freeze_FullMethodName            = "/chronik.mirror.v1.Mirrors/Freeze"
+	Mirrors_FollowStarts_FullMethodName      = "/chronik.mirror.v1.Mirrors/FollowStarts"
 )
 
 // MirrorsClient is the client API for Mirrors service.
@@ -44,6 +46,8 @@ type MirrorsClient interface {
 	EpochEnds(ctx context.Context, in *EpochEndsRequest, opts ...grpc.CallOption) (*EpochEndsResponse, error)
 	// Freeze makes the leaders of some partitions reject producers for a time, and returns their log end offsets.
 	Freeze(ctx context.Context, in *FreezeRequest, opts ...grpc.CallOption) (*FreezeResponse, error)
+	// FollowStarts lets copies delete records that the source has deleted. It ignores the partitions that the receiving node does not lead.
+	FollowStarts(ctx context.Context, in *FollowStartsRequest, opts ...grpc.CallOption) (*FollowStartsResponse, error)
 }
 
 type mirrorsClient struct {
@@ -104,6 +108,16 @@ func (c *mirrorsClient) Freeze(ctx context.Context, in *FreezeRequest, opts ...g
 	return out, nil
 }
 
+func (c *mirrorsClient) FollowStarts(ctx context.Context, in *FollowStartsRequest, opts ...grpc.CallOption) (*FollowStartsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FollowStartsResponse)
+	err := c.cc.Invoke(ctx, Mirrors_FollowStarts_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // MirrorsServer is the server API for Mirrors service.
 // All implementations must embed UnimplementedMirrorsServer
 // for forward compatibility.
@@ -120,6 +134,8 @@ type MirrorsServer interface {
 	EpochEnds(context.Context, *EpochEndsRequest) (*EpochEndsResponse, error)
 	// Freeze makes the leaders of some partitions reject producers for a time, and returns their log end offsets.
 	Freeze(context.Context, *FreezeRequest) (*FreezeResponse, error)
+	// FollowStarts lets copies delete records that the source has deleted. It ignores the partitions that the receiving node does not lead.
+	FollowStarts(context.Context, *FollowStartsRequest) (*FollowStartsResponse, error)
 	mustEmbedUnimplementedMirrorsServer()
 }
 
@@ -133,17 +149,25 @@ type UnimplementedMirrorsServer struct{}
 func (UnimplementedMirrorsServer) Status(context.Context, *StatusRequest) (*StatusResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Status not implemented")
 }
+
 func (UnimplementedMirrorsServer) PreviewSchemas(context.Context, *PreviewSchemasRequest) (*PreviewSchemasResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method PreviewSchemas not implemented")
 }
+
 func (UnimplementedMirrorsServer) FormerlyCompacted(context.Context, *FormerlyCompactedRequest) (*FormerlyCompactedResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FormerlyCompacted not implemented")
 }
+
 func (UnimplementedMirrorsServer) EpochEnds(context.Context, *EpochEndsRequest) (*EpochEndsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method EpochEnds not implemented")
 }
+
 func (UnimplementedMirrorsServer) Freeze(context.Context, *FreezeRequest) (*FreezeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Freeze not implemented")
+}
+
+func (UnimplementedMirrorsServer) FollowStarts(context.Context, *FollowStartsRequest) (*FollowStartsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method FollowStarts not implemented")
 }
 func (UnimplementedMirrorsServer) mustEmbedUnimplementedMirrorsServer() {}
 func (UnimplementedMirrorsServer) testEmbeddedByValue()                 {}
@@ -256,6 +280,24 @@ func _Mirrors_Freeze_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Mirrors_FollowStarts_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FollowStartsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(MirrorsServer).FollowStarts(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Mirrors_FollowStarts_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(MirrorsServer).FollowStarts(ctx, req.(*FollowStartsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Mirrors_ServiceDesc is the grpc.ServiceDesc for Mirrors service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -282,6 +324,10 @@ var Mirrors_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Freeze",
 			Handler:    _Mirrors_Freeze_Handler,
+		},
+		{
+			MethodName: "FollowStarts",
+			Handler:    _Mirrors_FollowStarts_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -199,7 +199,9 @@ func TestAFrozenDiskDelaysNoOtherLog(t *testing.T) {
 					src.CreateTopic(topic, 1, -1)
 					src.Produce(topic, 0, "a", "b")
 				}
-				dst.mirrorAll()
+				m := everything()
+				m.Groups = nil // a new log start would wait for their offsets, and a checkpoint would reach the frozen disk first
+				dst.Must(dst.tryCreate(m))
 				awaitCopied(src, dst, topics...)
 				dirs, topicIn := dst.Nodes[0].Node().Replicas().Directories(), map[string]string{}
 				for _, topic := range topics {

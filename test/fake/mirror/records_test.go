@@ -309,7 +309,7 @@ func TestTheRateLimitApplies(t *testing.T) {
 	})
 }
 
-func TestDeletedInputIsNotedInAPartitionWithoutACopiedOffset(t *testing.T) {
+func TestAFailoverKeepsDeletedInputWhoseResultsAreNotCopied(t *testing.T) {
 	testcluster.RunLong(t, func(t *testing.T) {
 		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{})
 		src.CreateTopic("jobs", 2, 1)
@@ -333,7 +333,14 @@ func TestDeletedInputIsNotedInAPartitionWithoutACopiedOffset(t *testing.T) {
 		})
 		src.commitOffset("worker", "jobs", 1)
 		src.Must(src.deleteBefore("jobs", 1))
-		dst.awaitSyncNote("the results of those records can be missing", true)
+		dst.awaitSyncNote("the copy keeps them until the offsets of those groups are copied", true)
+		if m := mirrors.Of(dst.describe()); m.Topics[0].Partitions[0].DeferredStart != 1 {
+			t.Errorf("the description of the input is %+v", m.Topics[0])
+		}
+		dst.failOver("jobs", "results")
+		if start, end := dst.offsets("jobs"); start != 0 || end != 1 {
+			t.Errorf("the input has the offsets from %d to %d, want the unprocessed record", start, end)
+		}
 	})
 }
 

@@ -1,0 +1,165 @@
+package metasync
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+// This file decides when a copy deletes the records that the source has deleted. A group that has consumed them needs them
+// after a failover, until its offsets are copied.
+
+type partitionID struct {
+	topic metadata.ID
+	index int32
+}
+
+// deferredStart is a log start offset of the source that a copy has not followed.
+type deferredStart struct {
+	partitionID
+	leaderEpoch int32
+	offset      int64
+}
+
+// readDeferredStarts must precede the reading of the groups, because only later offsets show who has consumed the deleted records.
+func (p *pass) readDeferredStarts(ctx context.Context, topics []*metadata.Topic) (deferred []deferredStart) {
+	local, _ := p.readLocal(ctx)
+	for _, t := range topics {
+		for _, s := range local[t.ID] {
+			if s.GetDeferredStart() > 0 {
+				deferred = append(deferred, deferredStart{partitionID{t.ID, s.GetIndex()}, s.GetLeaderEpoch(), s.GetDeferredStart()})
+			}
+		}
+	}
+	return deferred
+}
+
+// allowedStarts lowers the starts to the input that groups need. copied is nil if the offsets are held.
+func (p *pass) allowedStarts(ctx context.Context, r *reading, deferred []deferredStart, copied *checkpoint) (allowed []deferredStart) {
+	var starts []*mirrorv1.Offset
+	for _, d := range deferred {
+		starts = append(starts, &mirrorv1.Offset{TopicId: d.topic[:], Partition: d.index, Offset: d.offset})
+	}
+	needed, img := p.neededInput(ctx, r, starts), p.img.Load()
+	failing := len(r.groups.errs)+len(p.storeErrors) > 0
+	for _, d := range deferred {
+		t := img.TopicByID(d.topic)
+		if t == nil {
+			continue
+		}
+		if from, found := needed[d.partitionID]; found {
+			d.offset = from
+			if failing || len(p.waits) > 0 {
+				p.notes.add(note{kind: kindDeleted, topic: t.Name, message: "the source has deleted records that groups have consumed, " +
+					"and the copy keeps them until the offsets of those groups are copied"})
+			}
+		}
+		allowed = append(allowed, d)
+	}
+	if copied == nil || failing || len(copied.groups.errs) > 0 {
+		return allowed
+	}
+	// The stored offsets of a group that is skipped never reach the source's, so the checkpoint ends the wait for it.
+	for _, d := range copied.deferred {
+		if t := img.TopicByID(d.topic); t != nil && !slices.Contains(p.omitted, t.Name) {
+			allowed = append(allowed, d)
+		}
+	}
+	return allowed
+}
+
+// followStarts sends the starts to the leaders. The next pass repeats those that do not arrive.
+func (p *pass) followStarts(ctx context.Context, allowed []deferredStart) {
+	requests := map[int32]*mirrorv1.FollowStartsRequest{}
+	for _, d := range allowed {
+		partition := p.img.Load().Partition(d.topic, d.index)
+		if partition == nil || partition.Leader == metadata.NoLeader || d.offset == 0 {
+			continue
+		}
+		if requests[partition.Leader] == nil {
+			requests[partition.Leader] = &mirrorv1.FollowStartsRequest{}
+		}
+		req := requests[partition.Leader]
+		req.Partitions = append(req.Partitions, &mirrorv1.FollowStartsRequest_Partition{
+			TopicId: d.topic[:], Index: d.index, LeaderEpoch: d.leaderEpoch, LogStart: d.offset,
+		})
+	}
+	var calls sync.WaitGroup
+	for _, node := range slices.Sorted(maps.Keys(requests)) {
+		calls.Go(func() {
+			if err := p.o.Nodes.FollowStarts(ctx, node, requests[node]); err != nil {
+				p.log.Debug("cannot raise the log start offsets of copies; retrying", "leader", node, "error", err)
+			}
+		})
+	}
+	calls.Wait()
+}
+
+// inputNeeds has the lowest offset of each partition that a group would consume again after a failover.
+type inputNeeds map[partitionID]int64
+
+func (n inputNeeds) add(at partitionID, offset int64) {
+	if lowest, found := n[at]; !found || offset < lowest {
+		n[at] = max(offset, 0)
+	}
+}
+
+// neededInput returns the partitions in which a group may have consumed records between its stored offset and one of the starts.
+func (p *pass) neededInput(ctx context.Context, r *reading, starts []*mirrorv1.Offset) inputNeeds {
+	if len(starts) == 0 {
+		return nil
+	}
+	asked, needs := map[partitionID]bool{}, inputNeeds{}
+	for _, start := range starts {
+		asked[partitionOf(start)] = true
+	}
+	stored := map[string]*mirrorv1.ListResponse_Group{}
+	for _, g := range p.o.Nodes.ListGroups(ctx, p.img.Load(), p.name, starts...) {
+		stored[string(g.GetId())] = g
+		read := r.groups.byID[string(g.GetId())]
+		if len(r.groups.errs) > 0 && !g.GetMoved() && (read == nil || !read.read || read.failed) { // its offsets at the source are unknown
+			for _, o := range g.GetExpired() {
+				needs.add(partitionOf(o), o.GetOffset())
+			}
+		}
+	}
+	for id, g := range r.groups.byID {
+		needs.addGroup(r.groups.topics, g, stored[id], asked)
+	}
+	return needs
+}
+
+// addGroup compares the offsets of a group at the source with the stored ones. stored may be nil.
+func (n inputNeeds) addGroup(topics map[string]*metadata.Topic, g *sourceGroup, stored *mirrorv1.ListResponse_Group, asked map[partitionID]bool) {
+	expired := map[partitionID]int64{}
+	for _, o := range stored.GetExpired() {
+		expired[partitionOf(o)] = max(o.GetOffset(), 0)
+	}
+	for name, offsets := range g.offsets {
+		t := topics[name]
+		if t == nil {
+			continue
+		}
+		copied := slices.Contains(stored.GetTopics(), name)
+		for _, o := range offsets {
+			at := partitionID{t.ID, o.partition}
+			from, below := expired[at]
+			if !copied { // the group may have consumed any of the deleted records
+				from, below = 0, asked[at] && !stored.GetMoved()
+			}
+			if below && o.Offset > from {
+				n.add(at, from)
+			}
+		}
+	}
+}
+
+func partitionOf(o *mirrorv1.Offset) partitionID {
+	id := partitionID{index: o.GetPartition()}
+	copy(id.topic[:], o.GetTopicId())
+	return id
+}

@@ -1,0 +1,89 @@
+package metasync
+
+import (
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/metadata"
+	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
+)
+
+const keptNote = "DELETED in: the source has deleted records that groups have consumed, and the copy keeps them"
+
+// deferInput makes the copy of "in" report a log start offset of the source. The stored offset of "g" is 1.
+func (p *pipeline) deferInput(start int64) {
+	in, status := p.image().TopicByName("in").ID, p.status
+	p.status = func(s *mirrorv1.PartitionStatus) {
+		status(s)
+		if metadata.ID(s.GetTopicId()) == in {
+			s.DeferredStart = start
+		}
+	}
+	p.groups = []*mirrorv1.ListResponse_Group{{Id: []byte("g"), Topics: []string{"in"}, Expired: []*mirrorv1.Offset{{TopicId: in[:], Offset: 1}}}}
+}
+
+func TestDeletedInputStaysUntilItsResultsAreCopied(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.holdOffsets()
+		p.deferInput(2)
+		p.wantNote(p.passes(), keptNote)
+		p.electController()
+		p.passes()
+		p.want(p.allowedStart, "1")
+		p.copyOutputUpTo(2)
+		p.want(p.pass(), "")
+		p.want(p.allowedStart, "2")
+	})
+}
+
+func TestWhichGroupsKeepDeletedInput(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*pipeline)
+		want   string
+	}{
+		"an idle group": {func(*pipeline) {}, "5"},
+		"a new group":   {func(p *pipeline) { p.commit("new", "in", 5) }, "0"},
+		"a group that has moved": {func(p *pipeline) {
+			p.commit("g", "in", 5)
+			p.groups[0] = &mirrorv1.ListResponse_Group{Id: []byte("g"), Moved: true}
+		}, "5"},
+		"an unreadable group":                {(*pipeline).loseCoordinator, "1"},
+		"a group without a coordinator here": {func(p *pipeline) { p.groups = nil }, "0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onPipeline(t, func(p *pipeline) {
+				p.copyOutputUpTo(1)
+				p.produce("out", 1)
+				p.deferInput(5)
+				c.change(p)
+				p.passes()
+				p.want(p.allowedStart, c.want)
+			})
+		})
+	}
+}
+
+func TestOnlyAFailureToStoreOffsetsKeepsDeletedInput(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.process()
+		p.deferInput(2)
+		p.failure = &mirrorv1.CopyResponse_Failure{Message: []byte("out of memory")}
+		p.wantNote(p.passes(), keptNote)
+		p.want(p.allowedStart, "1")
+		p.failure = &mirrorv1.CopyResponse_Failure{Message: []byte("in use"), Skipped: true}
+		p.wantNoNote(p.pass(), keptNote)
+		p.want(p.allowedStart, "2")
+	})
+}
+
+func TestAnOlderCheckpointDoesNotCoverALaterDeletion(t *testing.T) {
+	onPipeline(t, func(p *pipeline) {
+		p.holdOffsets()
+		p.pass()
+		p.process()
+		p.deferInput(3)
+		p.copyOutputUpTo(2)
+		p.pass()
+		p.want(p.copied(), `g in-0=2 epoch 7 "note"`)
+		p.want(p.allowedStart, "1")
+	})
+}
