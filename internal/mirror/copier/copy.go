@@ -34,7 +34,7 @@ func (w *worker) fetch(connects uint64) error {
 	if poll {
 		w.polledAt = time.Now()
 	}
-	for _, p := range w.nextOrder() {
+	for _, p := range w.turns.order(w.partitions) {
 		switch log := p.copy.State(); {
 		case !p.verified || p.window.full(log.HighWatermark):
 			req.MaxWaitMillis = int32(busyWait.Milliseconds())
@@ -74,6 +74,7 @@ func (w *worker) fetch(connects uint64) error {
 		if w.client.Connects(w.broker) != connects {
 			return nil // the next pass compares the logs
 		}
+		defer w.turns.charge(asked, resp)
 		return w.takeAll(asked, stalled, resp, sent)
 	})
 }
@@ -170,9 +171,6 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 	if err := errors.Join(p.append(batches), invalid); err != nil {
 		return err
 	}
-	if len(batches) > 0 {
-		p.backlogged = p.copy.End() < r.HighWatermark
-	}
 	if leftOut {
 		if err := p.copy.Directory().CheckCopyRoom(); err != nil {
 			return err
@@ -181,6 +179,7 @@ func (p *partition) take(r *kmsg.FetchResponseTopicPartition, first bool, sent i
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.backlog.update(len(r.RecordBatches), p.copy.End()-log.End, r.HighWatermark-p.copy.End(), p.progress.FirstCopy())
 	if p.urgentProgressLocked() {
 		chans.Signal(p.m.reportWake)
 	}

@@ -1,7 +1,6 @@
 package copier
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -336,16 +335,5 @@ func TestAnElectableReplicaDiscardsTheRecordsWhoseTombstonesItMayLack(t *testing
 				}
 			})
 		})
-	}
-}
-
-func TestEverySecondFetchPutsTheFirstCopiesAndBacklogsLast(t *testing.T) {
-	a, b, complete := &partition{}, &partition{backlogged: true}, &partition{}
-	b.progress.Synced.Millis, complete.progress.Synced.Millis = 1, 1
-	w := &worker{peer: peer{partitions: []*partition{a, b, complete}}}
-	for i, want := range [][]*partition{{complete, a, b}, {a, b, complete}, {complete, a, b}} {
-		if !slices.Equal(w.nextOrder(), want) {
-			t.Errorf("fetch %d has another order", i)
-		}
 	}
 }

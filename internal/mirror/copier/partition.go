@@ -69,8 +69,7 @@ type partition struct {
 	// rejected means that the next records are unreadable at the source, or have failed a check. A response without room
 	// for them does not end that failure.
 	rejected bool
-	// backlogged means that the last response with records has not reached the end of the source's log.
-	backlogged bool
+	backlog  backlog
 
 	rewound bool // no group has an offset beyond the point of the truncation; the reporter's alone
 

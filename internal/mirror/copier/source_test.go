@@ -316,6 +316,9 @@ func (s *sourceState) fetch(req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, r
 		resp.ThrottleMillis = 100
 		return resp, true
 	}
+	if len(req.Topics) == 0 {
+		return resp, true
+	}
 	asked, stalled := req.Topics[0], false
 	topic, total := kmsg.FetchResponseTopic{Topic: asked.Topic, TopicID: asked.TopicID}, 0
 	for _, p := range asked.Partitions {

@@ -320,3 +320,25 @@ func TestACopyContinuesAfterAWaitForTheRateThatOutlastsItsConnection(t *testing.
 		b.wantEnd(2)
 	})
 }
+
+func TestOnlyANewConnectionForFetchesRequiresAComparison(t *testing.T) {
+	mirroring(t, func(t *testing.T, b *broker) {
+		pass(time.Second)
+		b.source.takeFetches()
+		shared, err := b.manager.o.Sources.Client(mirrorName)
+		b.must(err)
+		other, err := shared.Dedicated()
+		b.must(err)
+		defer other.Close()
+		_, err = other.Broker(1).Request(t.Context(), newFetchRequest(0).FetchRequest)
+		b.must(err)
+		pass(2 * time.Minute)
+		for _, f := range b.source.takeFetches() {
+			for _, topic := range f.Topics {
+				if offset := topic.Partitions[0].FetchOffset; offset == 5 {
+					t.Fatal("the last batch was downloaded again")
+				}
+			}
+		}
+	})
+}

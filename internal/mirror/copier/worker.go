@@ -12,6 +12,8 @@ const (
 	idleWait = 500 * time.Millisecond
 	// busyWait replaces idleWait while a partition waits for its followers or its comparison.
 	busyWait = 20 * time.Millisecond
+	// keepAliveInterval is below the idle timeouts of the client library and of common proxies.
+	keepAliveInterval = 10 * time.Second
 
 	// The size of a fetch follows that of the responses, so that an idle worker reserves little memory.
 	smallestFetch = 64 << 10
@@ -27,10 +29,11 @@ type worker struct {
 
 	// These belong to run. The peer's partitions are in the order of the next request.
 	peer
-	size     int
-	compared bool      // the last pass has compared logs
-	favored  bool      // the last fetch has put the first copies and the backlogs last
-	polledAt time.Time // when a fetch last included the partitions that wait for disk space or for followers
+	size      int
+	compared  bool // the last pass has compared logs
+	turns     turns
+	fetchedAt time.Time
+	polledAt  time.Time // when a fetch last included the partitions that wait for disk space or for followers
 
 	leaderCheck leaderCheck
 }
@@ -56,10 +59,11 @@ func (w *worker) run() {
 			case <-ctx.Done():
 			case <-w.wake:
 			}
-		} else if rest := w.l.throttle.Charge(0); rest > 0 {
-			_ = clock.Sleep(ctx, min(rest, idleWait))
+		} else if rest := w.l.throttle.Charge(0); rest > 0 && !w.compared { // a wait could outlast the connection of a comparison
+			w.rest(rest)
 		} else if err := w.pass(); err != nil {
 			w.l.retry(err, w.partitions...)
+			w.compared = false
 			w.partitions, w.size = nil, smallestFetch // a large response may have timed out
 		}
 	}
@@ -87,27 +91,18 @@ func (w *worker) pass() error {
 	if w.compared {
 		return w.verify(unverified)
 	}
+	w.fetchedAt = time.Now()
 	return w.fetch(connects)
 }
 
-// nextOrder returns the partitions of the next fetch. Under a rate limit, each can wait for a batch of all others. Every second fetch
-// therefore puts the first copies and the backlogs last, so that one topic does not raise the lag of the others.
-func (w *worker) nextOrder() []*partition {
-	w.favored = !w.favored
-	if !w.favored {
-		return w.partitions
+// rest waits for the rate limit. An empty fetch keeps the connection open, because its successor would need a comparison.
+func (w *worker) rest(d time.Duration) {
+	if w.client != nil && time.Since(w.fetchedAt) >= keepAliveInterval {
+		w.fetchedAt = time.Now()
+		_, _ = w.Request(w.ctx, w.versioned(newFetchRequest(0))) // the next pass notices a failure
+		return
 	}
-	var complete, lagging []*partition
-	for _, p := range w.partitions {
-		p.mu.Lock()
-		if p.backlogged || p.progress.FirstCopy() {
-			lagging = append(lagging, p)
-		} else {
-			complete = append(complete, p)
-		}
-		p.mu.Unlock()
-	}
-	return append(complete, lagging...)
+	_ = clock.Sleep(w.ctx, min(d, idleWait))
 }
 
 // keep returns the partitions of a list that pass a check. The others go back to the link.

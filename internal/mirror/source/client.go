@@ -8,7 +8,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,6 +34,7 @@ type dialer = func(ctx context.Context, network, address string) (net.Conn, erro
 type Client struct {
 	*kgo.Client
 	*observer
+	*reconnects
 	options  []kgo.Opt // without the seeds
 	kerberos *kerberosState
 	expires  time.Time // of the client certificate, or zero
@@ -66,11 +66,11 @@ func newClient(p *properties.Properties, path string, dial dialer) (*Client, err
 	for i, login := range security.Logins {
 		security.Logins[i] = markedLogin{login}
 	}
-	c := &Client{observer: &observer{connects: map[int32]uint64{}}, kerberos: newKerberosState(security.Kerberos)}
+	c := &Client{observer: &observer{}, kerberos: newKerberosState(security.Kerberos)}
 	c.expires, c.seeds.configured = certs.ClientExpires(security.TLS), addresses
 	c.options = []kgo.Opt{
 		kgo.ClientID(ClientID),
-		kgo.Dialer(security.WatchTickets(secured(dial, security.TLS))),
+		kgo.Dialer(watchFetches(security.WatchTickets(secured(dial, security.TLS)))),
 		kgo.SASL(security.Logins...),
 		kgo.WithHooks(hooks{c.observer}, c.kerberos),
 		kgo.BrokerMaxReadBytes(maxResponse),
@@ -122,12 +122,13 @@ func (c *Client) Follows(shared *Client) bool {
 
 // clone returns a client that starts at the listed brokers or, without any, at the bootstrap servers.
 func (c *Client) clone(listed []string, r *reached) (*Client, error) {
-	client, err := kgo.NewClient(append(slices.Clone(c.options), kgo.SeedBrokers(c.seeds.orConfigured(listed)...))...)
+	counts := &reconnects{byBroker: map[int32]uint64{}}
+	client, err := kgo.NewClient(append(slices.Clone(c.options), kgo.SeedBrokers(c.seeds.orConfigured(listed)...), kgo.WithHooks(reconnectHook{counts}))...)
 	if err != nil {
 		return nil, err
 	}
 	return &Client{
-		Client: client, observer: c.observer, options: c.options, kerberos: c.kerberos, expires: c.expires,
+		Client: client, observer: c.observer, reconnects: counts, options: c.options, kerberos: c.kerberos, expires: c.expires,
 		seeds: seeds{configured: c.seeds.configured, listed: listed}, reached: r,
 	}, nil
 }
@@ -182,17 +183,6 @@ type observer struct {
 	failure atomic.Pointer[error] // of the last connection attempt
 
 	throttledUntil atomic.Int64 // in Unix milliseconds
-
-	mu       sync.Mutex
-	connects map[int32]uint64
-}
-
-// Connects returns how many connections have been opened to a broker of the source. It rises before a new connection
-// carries a request, so a caller that reads it before a request and after the response notices every reconnect.
-func (o *observer) Connects(broker int32) uint64 {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.connects[broker]
 }
 
 // hooks keeps the library's callbacks out of the methods of Client.
@@ -206,9 +196,6 @@ func (h hooks) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net
 		return
 	}
 	h.failure.Store(nil)
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.connects[broker.NodeID]++
 }
 
 // OnBrokerThrottle implements kgo.HookBrokerThrottle.

@@ -36,7 +36,7 @@ func TestRequestsSkipABrokerWithoutATicket(t *testing.T) {
 	defer cluster.Close()
 	brokers := cluster.ListenAddrs()
 	login := &noTicket{Mechanism: plain.Auth{User: "mirror", Pass: "secret"}.AsMechanism(), address: brokers[1]}
-	c := &Client{observer: &observer{connects: map[int32]uint64{}}, kerberos: newKerberosState(nil), reached: &reached{}}
+	c := &Client{observer: &observer{}, kerberos: newKerberosState(nil), reached: &reached{}}
 	c.Client, err = kgo.NewClient(kgo.SeedBrokers(brokers[0]), kgo.SASL(markedLogin{login}), kgo.WithHooks(hooks{c.observer}),
 		kgo.DisableClientMetrics())
 	if err != nil {
