@@ -102,6 +102,21 @@ func TestANormalizingProducerKeepsTheIDOfTheDefaultThatConfluentHasCoerced(t *te
 	)
 }
 
+func TestRegisteringTheFileOfACopiedKeyDoesNotChangeTheIDOfItsProducers(t *testing.T) {
+	const form = `{"type":"record","name":"R","fields":[{"name":"f","type":"double","default":%s}]}`
+	sent, coerced := fmt.Sprintf(form, "0"), fmt.Sprintf(form, "0.0")
+	script(t,
+		`PUT /mode {"mode":"IMPORT"}`, `{}`,
+		register("a-key", coerced, `"id":1,"copied":true`), `{}`,
+		`PUT /mode {"mode":"READWRITE"}`, `{}`,
+		register("a-key", sent), `{"version":2}`,
+		"POST /subjects/a-key?normalize=true "+body(sent), `{"id":1}`,
+		"POST /subjects/a-key/versions?normalize=true "+body(sent), `{"id":1}`,
+		"POST /subjects/a-key "+body(sent), `{"version":2}`,
+		register("a-key", sent), `{"version":2}`,
+	)
+}
+
 func TestAProducerKeepsTheIDOfTheTextThatConfluentHasPrinted(t *testing.T) {
 	const (
 		numbers = `{"type":"record","name":"R","fields":[{"name":"a","type":"double","default":%s},{"name":"b","type":"double","default":%s}]}`

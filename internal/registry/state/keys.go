@@ -84,6 +84,26 @@ func (s *State) uninheritedKey(ctx context.Context, sub *Submission, c *candidat
 	return s.SchemaOf(v), nil
 }
 
+// keepCopiedID returns the copied version that served a producer before the found one was registered, or else the found one. The
+// source has adapted the producer's text, so another client's registration of the same file can match that text better.
+func (s *State) keepCopiedID(ctx context.Context, sub *Submission, sent, completed *candidate, found *Version) (*Version, error) {
+	if !mayHaveKeys(sub.Subject) || found.Copied || s.isCopied(found.ID) {
+		return found, nil
+	}
+	contract, earlier := &candidate{Content: s.SchemaOf(found).Content}, *sub
+	earlier.Among = func(v *Version) bool {
+		return v.Copied && v.Number < found.Number && contract.hasContractOf(s.SchemaOf(v))
+	}
+	if !slices.ContainsFunc(s.Versions(sub.Subject, Live), earlier.Among) {
+		return found, nil
+	}
+	v, err := s.findRegistered(ctx, &earlier, sent, completed, false)
+	if err != nil {
+		return nil, err
+	}
+	return cmp.Or(v, found), nil
+}
+
 // preferCopiedKey reconsiders the version that a key has found in its subject. Confluent has separate IDs for the spellings of a
 // schema, and gives a producer the same one in every subject. If a copy has brought that ID, the result is the subject's version
 // with it, or nil if the subject needs one. Other IDs do not apply, because a registration must not change the ID of a running producer.

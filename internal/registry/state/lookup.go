@@ -236,6 +236,9 @@ func (s *State) Lookup(ctx context.Context, sub *Submission, f Filter) (*Version
 	}
 	v, err := s.find(ctx, versions, sub, withSteps(candidates, reducedByKarapace)...)
 	if v != nil && !v.Deleted && sub.Among == nil {
+		if v, err = s.keepCopiedID(ctx, sub, c, s.completed(c, sub), v); err != nil {
+			return nil, err
+		}
 		preferred, err := s.preferCopiedKey(ctx, sub, s.completed(c, sub), v, f)
 		if preferred == nil && err == nil && sub.Normalize {
 			return nil, ErrNotFound

@@ -67,6 +67,9 @@ func (s *State) Prepare(ctx context.Context, submitted *Submission) (*Registrati
 	}
 	v, err := s.findRegistered(ctx, &sub, sent, c, false)
 	if v != nil {
+		v, err = s.keepCopiedID(ctx, &sub, sent, c, v)
+	}
+	if v != nil {
 		v, err = s.preferCopiedKey(ctx, &sub, c, v, Live)
 	}
 	if v != nil && v != last(live) && submitted.isRemoval() { // the latest version would keep its metadata or rules
@@ -222,6 +225,9 @@ func (s *State) findRegistered(ctx context.Context, sub *Submission, sent, compl
 		versions = versions[max(0, len(versions)-1):]
 	case sub.Version > 0:
 		versions = slices.DeleteFunc(versions, func(v *Version) bool { return v.Number != sub.Version })
+	}
+	if sub.Among != nil {
+		versions = slices.DeleteFunc(versions, func(v *Version) bool { return !sub.Among(v) })
 	}
 	candidates := s.contractsToKeep(sub, sent, completed)
 	own := s.configs.get(sub.Subject)
