@@ -142,6 +142,9 @@ func (d *decision) updateMirrorTopic(t *metadata.Topic, from *clusterv1.MirrorSo
 		origin.SourceTopicId = id
 		d.emitAndApply(metadata.MirrorTopicRecord(t.ID, origin))
 	}
+	if d.img.FeatureLevel(metadata.MirrorVersion) >= metadata.LevelStandby {
+		d.copyRestore(t.ID, from)
+	}
 	have, count := len(t.Partitions), len(from.GetLeaderEpochs())
 	if count <= have {
 		return nil
@@ -153,6 +156,21 @@ func (d *decision) updateMirrorTopic(t *metadata.Topic, from *clusterv1.MirrorSo
 	d.apply(d.records[before:]...)
 	d.startCopying(t.ID, have, from)
 	return nil
+}
+
+// copyRestore gives a copy what a restore has changed in its source, apart from the records. Replicas apply both at the cutover.
+func (d *decision) copyRestore(id metadata.ID, from *clusterv1.MirrorSourceTopic) {
+	if origin := proto.CloneOf(d.img.TopicByID(id).Mirror); from.RetainUntilMs != nil && from.GetRetainUntilMs() != origin.GetRetainUntilMs() {
+		origin.RetainUntilMs = from.GetRetainUntilMs()
+		d.emitAndApply(metadata.MirrorTopicRecord(id, origin))
+	}
+	for _, b := range from.GetBarriers() {
+		if p := d.img.Partition(id, b.GetPartition()); p != nil && p.LacksBarrier(b) {
+			n := *p
+			n.Barrier, n.PartitionEpoch = metadata.ProducerBarrier{Offset: b.GetOffset(), LeaderEpoch: b.GetLeaderEpoch()}, p.PartitionEpoch+1
+			d.emitAndApply(d.changeRecord(id, p, n))
+		}
+	}
 }
 
 // sourceConfigs returns the changes that give a topic with the properties in local those of its source.

@@ -25,6 +25,14 @@ import (
 // sample is an image in which every field of every kind is set.
 func sample(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
 	tb.Helper()
+	_, recs := sampleWithoutInheritedPause(tb)
+	recs[slices.IndexFunc(recs, func(r *metadatav1.Record) bool { return r.GetMirrorTopic() != nil })].GetMirrorTopic().GetState().RetainUntilMs = 1
+	img, _ := metadata.Empty().ApplyEntry(77, &metadatav1.Envelope{NowMs: 123456, Records: recs})
+	return img, recs
+}
+
+func sampleWithoutInheritedPause(tb testing.TB) (*metadata.Image, []*metadatav1.Record) {
+	tb.Helper()
 	_, recs := sampleWithoutReversal(tb)
 	state := recs[slices.IndexFunc(recs, func(r *metadatav1.Record) bool { return r.GetMirrorPartition() != nil })].GetMirrorPartition().GetState()
 	state.TruncatedEpoch, state.TierLimit, state.Failback, state.Stamps, state.Stamp = 1, new(int64(2)), true, true, 1
@@ -569,6 +577,8 @@ func TestSizes(t *testing.T) {
 // those with number 4 all disks are well; those with number 5 have no users; those with number 6 have no ACLs; those with number 7 have no node states.
 func TestGolden(t *testing.T) {
 	img, recs := sample(t)
+	testGolden(t, "18", img, recs)
+	img, recs = sampleWithoutInheritedPause(t)
 	testGolden(t, "17", img, recs)
 	img, recs = sampleWithoutReversal(t)
 	testGolden(t, "16", img, recs)

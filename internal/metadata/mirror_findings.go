@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"maps"
+	"slices"
 
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
@@ -16,6 +17,17 @@ type mirrorFindings struct {
 // MirrorFindings returns nil if a mirror has none.
 func (i *Image) MirrorFindings(mirror string) *clusterv1.MirrorFindings {
 	return i.findings[mirror].message
+}
+
+// OffsetsHeld reports whether a topic is a copy whose mirror holds the offsets of groups back.
+func (i *Image) OffsetsHeld(topic ID) bool {
+	t := i.TopicByID(topic)
+	if t == nil || !t.Mirroring() {
+		return false
+	}
+	return slices.ContainsFunc(i.MirrorFindings(t.Mirror.GetMirror()).GetNotes(), func(n *clusterv1.MirrorFindings_Note) bool {
+		return n.GetCheck() == clusterv1.MirrorFindings_CHECK_OFFSETS
+	})
 }
 
 // MirrorFindingsRecord returns the record that replaces the findings of a mirror.

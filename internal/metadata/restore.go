@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 	metadatav1 "github.com/chronik-stream/chronik/proto/metadata/v1"
 )
 
@@ -24,12 +25,15 @@ type Restore struct {
 func (r *Restore) Active() bool { return r != nil && r.Finished == 0 }
 
 // PausedUntil returns the time before which neither records nor committed offsets of a topic expire, given the length
-// of the pause. It is 0 unless the topic was restored. In a cluster restore, the pause lasts from the opening of the
+// of the pause. It is 0 unless the topic was restored, here or in the source of its mirror. In a cluster restore, the pause lasts from the opening of the
 // groups, because their members cannot read the topic earlier.
 func (i *Image) PausedUntil(t *Topic, pause time.Duration) int64 {
 	until := t.Restore.pausedUntil(pause)
 	if t.Restore != nil && t.Restore.WholeCluster {
 		until = max(until, i.GroupsRestore().pausedUntil(pause))
+	}
+	if inherited := t.Mirror.GetRetainUntilMs(); inherited > 0 { // the local setting can end that pause too
+		until = max(until, min(inherited, t.Mirror.GetSinceMs()+pause.Milliseconds()))
 	}
 	return until
 }
@@ -66,6 +70,12 @@ func (b ProducerBarrier) Message() *metadatav1.ProducerBarrier {
 		return nil
 	}
 	return &metadatav1.ProducerBarrier{Offset: b.Offset, LeaderEpoch: b.LeaderEpoch}
+}
+
+// LacksBarrier reports whether a partition is being copied, and has another barrier than its source.
+func (p *Partition) LacksBarrier(b *clusterv1.MirrorBarrier) bool {
+	copying := p.Mirror().GetPhase() == clusterv1.MirrorPhase_MIRROR_PHASE_COPYING
+	return copying && p.Barrier != ProducerBarrier{Offset: b.GetOffset(), LeaderEpoch: b.GetLeaderEpoch()}
 }
 
 func barrierOf(m *metadatav1.ProducerBarrier) ProducerBarrier {

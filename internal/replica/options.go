@@ -37,7 +37,7 @@ func (m *Manager) logOptions(name string, w *want) storage.LogOptions {
 	img := m.img.Load()
 	o.TrustFuture = t.TrustsFuture(img.KafkaOrigin() != nil)
 	topic := img.TopicByName(name)
-	if topic != nil && topic.Restore != nil {
+	if topic != nil && (topic.Restore != nil || topic.Mirror.GetRetainUntilMs() > 0) {
 		o.RetainUntil = img.PausedUntil(topic, m.opts.RestorePause())
 		o.PurgeAfter = o.RetainUntil // the restored groups may not have read the tombstones yet
 	}

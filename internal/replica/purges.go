@@ -149,8 +149,11 @@ func (l *leadership) purgeLimit(img *metadata.Image) int64 {
 }
 
 // purgeLimit returns the offset from which the cleaner must keep tombstones and markers, for the leader's
-// followers or for a backup. It is the callback of storage.Log.LimitPurges.
+// followers, for a backup, or for the groups that would repeat work after a failover. It is the callback of storage.Log.LimitPurges.
 func (p *Partition) purgeLimit() int64 {
+	if p.manager.img.Load().OffsetsHeld(p.TopicID) {
+		return 0
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.lead == nil {

@@ -72,7 +72,7 @@ func omitDeniedGroups(c *call, result *adminv1.RestoreTopicResponse) {
 }
 
 // describeRestores returns the topics that are being restored or copied, or whose retention is still paused.
-func (s *Server) describeRestores(c *call, _ *adminv1.Request) (*adminv1.Response, error) {
+func (s *Server) describeRestores(c *call, req *adminv1.Request) (*adminv1.Response, error) {
 	result, now := &adminv1.DescribeRestoresResponse{}, s.Clock.NowMillis()
 	for t := range s.Image().Topics() {
 		if t.Restore == nil || s.Restores == nil || !c.Allowed(acl.Describe, acl.Topic, t.Name) {
@@ -84,7 +84,26 @@ func (s *Server) describeRestores(c *call, _ *adminv1.Request) (*adminv1.Respons
 		}
 	}
 	slices.SortFunc(result.Topics, func(a, b *adminv1.TopicRestore) int { return strings.Compare(a.GetTopic(), b.GetTopic()) })
+	if req.GetDescribeRestores().GetBarriers() {
+		result.Barriers = s.listBarriers(c)
+	}
 	return &adminv1.Response{Result: &adminv1.Response_DescribeRestores{DescribeRestores: result}}, nil
+}
+
+// listBarriers includes the copies of restored topics, which can be the source of a failback.
+func (s *Server) listBarriers(c *call) (list []*adminv1.TopicBarriers) {
+	for t := range s.Image().Topics() {
+		var barriers []*clusterv1.MirrorBarrier
+		for _, p := range t.Partitions {
+			if p.Barrier.Offset > 0 {
+				barriers = append(barriers, &clusterv1.MirrorBarrier{Partition: p.Index, Offset: p.Barrier.Offset, LeaderEpoch: p.Barrier.LeaderEpoch})
+			}
+		}
+		if len(barriers) > 0 && c.Allowed(acl.Describe, acl.Topic, t.Name) {
+			list = append(list, &adminv1.TopicBarriers{Topic: t.Name, TopicId: t.ID[:], Barriers: barriers})
+		}
+	}
+	return list
 }
 
 // skipLost records the operator's consent to the loss of records. It stops at the first partition that it rejects.

@@ -249,9 +249,9 @@ func (g *Groups) ListCopied(ctx context.Context, req *mirrorv1.ListRequest) (*mi
 		for _, copied := range groups {
 			g.addShareState(ctx, img, topics, &copied)
 			if len(copied.Topics) > 0 || copied.Moved {
-				resp.Groups = append(resp.Groups, &mirrorv1.ListResponse_Group{
-					Id: []byte(copied.ID), Topics: copied.Topics, Moved: copied.Moved, Expired: starts.expired(copied.Offsets),
-				})
+				listed := &mirrorv1.ListResponse_Group{Id: []byte(copied.ID), Topics: copied.Topics, Moved: copied.Moved}
+				listed.Expired, listed.Partial = starts.compare(copied.Offsets)
+				resp.Groups = append(resp.Groups, listed)
 			}
 		}
 	}
@@ -261,32 +261,29 @@ func (g *Groups) ListCopied(ctx context.Context, req *mirrorv1.ListRequest) (*mi
 // logStarts has the log start offsets of some partitions, by topic ID.
 type logStarts map[string]map[int32]int64
 
-// expired returns the offsets whose records are deleted. A partition without an offset counts as -1, if the group has an offset
-// in its topic.
-func (s logStarts) expired(offsets []group.Offset) (expired []*mirrorv1.Offset) {
-	committed := map[string]map[int32]int64{}
+// compare returns the offsets whose records are deleted, and the topics in which the offsets do not cover all partitions.
+func (s logStarts) compare(offsets []group.Offset) (expired []*mirrorv1.Offset, partial []*mirrorv1.ListResponse_PartialTopic) {
+	covered := map[string][]int32{}
 	for _, o := range offsets {
 		topic := string(o.TopicID[:])
 		if s[topic] == nil {
 			continue
 		}
-		if committed[topic] == nil {
-			committed[topic] = map[int32]int64{}
-		}
-		committed[topic][o.Partition] = o.Offset
-	}
-	for topic, own := range committed {
-		for partition, start := range s[topic] {
-			offset, found := own[partition]
-			if !found {
-				offset = -1
-			}
-			if offset < start {
-				expired = append(expired, &mirrorv1.Offset{TopicId: []byte(topic), Partition: partition, Offset: offset})
+		partitions := covered[topic]
+		if start, asked := s[topic][o.Partition]; asked {
+			partitions = append(partitions, o.Partition)
+			if o.Offset < start {
+				expired = append(expired, &mirrorv1.Offset{TopicId: []byte(topic), Partition: o.Partition, Offset: o.Offset})
 			}
 		}
+		covered[topic] = partitions
 	}
-	return expired
+	for topic, partitions := range covered {
+		if len(partitions) < len(s[topic]) {
+			partial = append(partial, &mirrorv1.ListResponse_PartialTopic{TopicId: []byte(topic), Partitions: partitions})
+		}
+	}
+	return expired, partial
 }
 
 func (g *Groups) listShard(ctx context.Context, partition int32, topics map[string]bool) ([]group.CopiedGroup, error) {

@@ -211,7 +211,7 @@ func (r *reading) uncommittedPartitions() (starts []*mirrorv1.Offset) {
 	for _, g := range r.groups.byID {
 		for name, offsets := range g.offsets {
 			count := len(r.groups.topics[name].Partitions)
-			if len(offsets) >= count && g.typ != typeShare {
+			if len(offsets) >= count && g.typ != typeShare || len(uncommitted[name]) == count {
 				continue
 			}
 			if uncommitted[name] == nil {

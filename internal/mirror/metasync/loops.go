@@ -84,7 +84,11 @@ func (p *pass) readCopies(ctx context.Context) (Copies, error) {
 // sourceMayMirror reports whether the source may have mirrors. Such a source does not close a connection to reject the request.
 func (p *pass) sourceMayMirror(ctx context.Context) bool {
 	versions, err := p.readVersions(ctx)
-	return err != nil || slices.ContainsFunc(versions.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
+	return err != nil || supportsMirrors(versions)
+}
+
+func supportsMirrors(versions *kmsg.ApiVersionsResponse) bool {
+	return slices.ContainsFunc(versions.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 		return f.Name == metadata.MirrorVersion
 	})
 }

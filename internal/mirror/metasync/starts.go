@@ -118,26 +118,55 @@ func (p *pass) neededInput(ctx context.Context, r *reading, starts []*mirrorv1.O
 		asked[partitionOf(start)] = true
 	}
 	stored := map[string]*mirrorv1.ListResponse_Group{}
+	var unread []*mirrorv1.ListResponse_Group
 	for _, g := range p.o.Nodes.ListGroups(ctx, p.img.Load(), p.name, starts...) {
 		stored[string(g.GetId())] = g
 		read := r.groups.byID[string(g.GetId())]
-		if len(r.groups.errs) > 0 && !g.GetMoved() && (read == nil || !read.read || read.failed) { // its offsets at the source are unknown
-			for _, o := range g.GetExpired() {
-				needs.add(partitionOf(o), o.GetOffset())
-			}
+		if len(r.groups.errs) > 0 && !g.GetMoved() && (read == nil || !read.read || read.failed) {
+			unread = append(unread, g)
 		}
 	}
+	needs.addUnread(unread, asked)
 	for id, g := range r.groups.byID {
 		needs.addGroup(r.groups.topics, g, stored[id], asked)
 	}
 	return needs
 }
 
+// addUnread adds everything above the stored offsets of groups whose offsets at the source are unknown.
+func (n inputNeeds) addUnread(groups []*mirrorv1.ListResponse_Group, asked map[partitionID]bool) {
+	partial, covering := map[metadata.ID]int{}, map[partitionID]int{} // numbers of groups
+	for _, g := range groups {
+		for _, o := range g.GetExpired() {
+			n.add(partitionOf(o), o.GetOffset())
+		}
+		for _, t := range g.GetPartial() {
+			id := metadata.ID(t.GetTopicId())
+			partial[id]++
+			for _, index := range t.GetPartitions() {
+				covering[partitionID{id, index}]++
+			}
+		}
+	}
+	for at := range asked {
+		if covering[at] < partial[at.topic] {
+			n.add(at, 0)
+		}
+	}
+}
+
 // addGroup compares the offsets of a group at the source with the stored ones. stored may be nil.
 func (n inputNeeds) addGroup(topics map[string]*metadata.Topic, g *sourceGroup, stored *mirrorv1.ListResponse_Group, asked map[partitionID]bool) {
-	expired := map[partitionID]int64{}
+	expired, partial, covered := map[partitionID]int64{}, map[metadata.ID]bool{}, map[partitionID]bool{}
 	for _, o := range stored.GetExpired() {
 		expired[partitionOf(o)] = max(o.GetOffset(), 0)
+	}
+	for _, t := range stored.GetPartial() {
+		id := metadata.ID(t.GetTopicId())
+		partial[id] = true
+		for _, index := range t.GetPartitions() {
+			covered[partitionID{id, index}] = true
+		}
 	}
 	for name, offsets := range g.offsets {
 		t := topics[name]
@@ -148,8 +177,11 @@ func (n inputNeeds) addGroup(topics map[string]*metadata.Topic, g *sourceGroup, 
 		for _, o := range offsets {
 			at := partitionID{t.ID, o.partition}
 			from, below := expired[at]
-			if !copied { // the group may have consumed any of the deleted records
+			switch { // without an offset here, the group may have consumed any of the deleted records
+			case !copied:
 				from, below = 0, asked[at] && !stored.GetMoved()
+			case partial[t.ID] && !covered[at]:
+				from, below = 0, asked[at]
 			}
 			if below && o.Offset > from {
 				n.add(at, from)
@@ -159,7 +191,5 @@ func (n inputNeeds) addGroup(topics map[string]*metadata.Topic, g *sourceGroup, 
 }
 
 func partitionOf(o *mirrorv1.Offset) partitionID {
-	id := partitionID{index: o.GetPartition()}
-	copy(id.topic[:], o.GetTopicId())
-	return id
+	return partitionID{metadata.ID(o.GetTopicId()), o.GetPartition()}
 }

@@ -46,7 +46,12 @@ func TestWhichGroupsKeepDeletedInput(t *testing.T) {
 			p.commit("g", "in", 5)
 			p.groups[0] = &mirrorv1.ListResponse_Group{Id: []byte("g"), Moved: true}
 		}, "5"},
-		"an unreadable group":                {(*pipeline).loseCoordinator, "1"},
+		"an unreadable group": {(*pipeline).loseCoordinator, "1"},
+		"an unreadable group with an offset in another partition": {func(p *pipeline) {
+			p.loseCoordinator()
+			p.groups[0].Partial = []*mirrorv1.ListResponse_PartialTopic{{TopicId: p.groups[0].GetExpired()[0].GetTopicId()}}
+			p.groups[0].Expired = nil
+		}, "0"},
 		"a group without a coordinator here": {func(p *pipeline) { p.groups = nil }, "0"},
 	} {
 		t.Run(name, func(t *testing.T) {

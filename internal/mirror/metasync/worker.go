@@ -324,6 +324,7 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 	p.noteMissingHistory(ctx, r)
 	p.noteUnreplicated(ctx, r)
 	p.noteUpstream(ctx, r)
+	p.copyRestores(ctx, r)
 	// A group's configuration precedes its offsets, because it decides which records the group receives.
 	p.copyGroupConfigs(ctx, r.groups)
 	p.copyReachedOffsets(ctx, r, deferred)

@@ -9,11 +9,13 @@
 package adminv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	v1 "github.com/chronik-stream/chronik/proto/cluster/v1"
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -247,7 +249,9 @@ func (x *RestoreTopicResponse) GetShareOffsets() []*RestoreTopicResponse_Offset 
 
 // DescribeRestoresRequest requests the topics that are being restored or copied, or whose retention is still paused.
 type DescribeRestoresRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Also lists the producer barriers of all topics, which a mirror copies.
+	Barriers      bool `protobuf:"varint,30,opt,name=barriers,proto3" json:"barriers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -282,10 +286,18 @@ func (*DescribeRestoresRequest) Descriptor() ([]byte, []int) {
 	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{2}
 }
 
+func (x *DescribeRestoresRequest) GetBarriers() bool {
+	if x != nil {
+		return x.Barriers
+	}
+	return false
+}
+
 type DescribeRestoresResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sorted by name, without the topics on which the client lacks DESCRIBE.
-	Topics        []*TopicRestore `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	Topics        []*TopicRestore  `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
+	Barriers      []*TopicBarriers `protobuf:"bytes,30,rep,name=barriers,proto3" json:"barriers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -327,6 +339,74 @@ func (x *DescribeRestoresResponse) GetTopics() []*TopicRestore {
 	return nil
 }
 
+func (x *DescribeRestoresResponse) GetBarriers() []*TopicBarriers {
+	if x != nil {
+		return x.Barriers
+	}
+	return nil
+}
+
+type TopicBarriers struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Topic   string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	TopicId []byte                 `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	// Without the partitions that have none.
+	Barriers      []*v1.MirrorBarrier `protobuf:"bytes,3,rep,name=barriers,proto3" json:"barriers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopicBarriers) Reset() {
+	*x = TopicBarriers{}
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicBarriers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicBarriers) ProtoMessage() {}
+
+func (x *TopicBarriers) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicBarriers.ProtoReflect.Descriptor instead.
+func (*TopicBarriers) Descriptor() ([]byte, []int) {
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *TopicBarriers) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *TopicBarriers) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *TopicBarriers) GetBarriers() []*v1.MirrorBarrier {
+	if x != nil {
+		return x.Barriers
+	}
+	return nil
+}
+
 type TopicRestore struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Topic   string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -350,7 +430,7 @@ type TopicRestore struct {
 
 func (x *TopicRestore) Reset() {
 	*x = TopicRestore{}
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[4]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -362,7 +442,7 @@ func (x *TopicRestore) String() string {
 func (*TopicRestore) ProtoMessage() {}
 
 func (x *TopicRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[4]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -375,7 +455,7 @@ func (x *TopicRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopicRestore.ProtoReflect.Descriptor instead.
 func (*TopicRestore) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{4}
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *TopicRestore) GetTopic() string {
@@ -476,7 +556,7 @@ type PartitionRestore struct {
 
 func (x *PartitionRestore) Reset() {
 	*x = PartitionRestore{}
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[5]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -488,7 +568,7 @@ func (x *PartitionRestore) String() string {
 func (*PartitionRestore) ProtoMessage() {}
 
 func (x *PartitionRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[5]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -501,7 +581,7 @@ func (x *PartitionRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionRestore.ProtoReflect.Descriptor instead.
 func (*PartitionRestore) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{5}
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PartitionRestore) GetPartition() int32 {
@@ -575,7 +655,7 @@ type LostRange struct {
 
 func (x *LostRange) Reset() {
 	*x = LostRange{}
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[6]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -587,7 +667,7 @@ func (x *LostRange) String() string {
 func (*LostRange) ProtoMessage() {}
 
 func (x *LostRange) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[6]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -600,7 +680,7 @@ func (x *LostRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostRange.ProtoReflect.Descriptor instead.
 func (*LostRange) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{6}
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *LostRange) GetTopic() string {
@@ -642,7 +722,7 @@ type SkipLostRequest struct {
 
 func (x *SkipLostRequest) Reset() {
 	*x = SkipLostRequest{}
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[7]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -654,7 +734,7 @@ func (x *SkipLostRequest) String() string {
 func (*SkipLostRequest) ProtoMessage() {}
 
 func (x *SkipLostRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[7]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -667,7 +747,7 @@ func (x *SkipLostRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipLostRequest.ProtoReflect.Descriptor instead.
 func (*SkipLostRequest) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{7}
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SkipLostRequest) GetPartitions() []*SkipLostRequest_Partition {
@@ -691,7 +771,7 @@ type RestoreTopicResponse_Offset struct {
 
 func (x *RestoreTopicResponse_Offset) Reset() {
 	*x = RestoreTopicResponse_Offset{}
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[8]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -703,7 +783,7 @@ func (x *RestoreTopicResponse_Offset) String() string {
 func (*RestoreTopicResponse_Offset) ProtoMessage() {}
 
 func (x *RestoreTopicResponse_Offset) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[8]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -765,7 +845,7 @@ type SkipLostRequest_Partition struct {
 
 func (x *SkipLostRequest_Partition) Reset() {
 	*x = SkipLostRequest_Partition{}
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[9]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +857,7 @@ func (x *SkipLostRequest_Partition) String() string {
 func (*SkipLostRequest_Partition) ProtoMessage() {}
 
 func (x *SkipLostRequest_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_admin_v1_restore_proto_msgTypes[9]
+	mi := &file_chronik_admin_v1_restore_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +870,7 @@ func (x *SkipLostRequest_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipLostRequest_Partition.ProtoReflect.Descriptor instead.
 func (*SkipLostRequest_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{7, 0}
+	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{8, 0}
 }
 
 func (x *SkipLostRequest_Partition) GetTopicId() []byte {
@@ -818,7 +898,7 @@ var File_chronik_admin_v1_restore_proto protoreflect.FileDescriptor
 
 const file_chronik_admin_v1_restore_proto_rawDesc = "" +
 	"\n" +
-	"\x1echronik/admin/v1/restore.proto\x12\x10chronik.admin.v1\"\xb6\x02\n" +
+	"\x1echronik/admin/v1/restore.proto\x12\x10chronik.admin.v1\x1a\x1fchronik/cluster/v1/mirror.proto\"\xb6\x02\n" +
 	"\x13RestoreTopicRequest\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x01 \x01(\x05R\ttimeoutMs\x12\x14\n" +
@@ -844,10 +924,16 @@ const file_chronik_admin_v1_restore_proto_rawDesc = "" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12!\n" +
 	"\fleader_epoch\x18\x04 \x01(\x11R\vleaderEpoch\x12\x1a\n" +
-	"\bmetadata\x18\x05 \x01(\fR\bmetadata\"\x19\n" +
-	"\x17DescribeRestoresRequest\"R\n" +
+	"\bmetadata\x18\x05 \x01(\fR\bmetadata\"5\n" +
+	"\x17DescribeRestoresRequest\x12\x1a\n" +
+	"\bbarriers\x18\x1e \x01(\bR\bbarriers\"\x8f\x01\n" +
 	"\x18DescribeRestoresResponse\x126\n" +
-	"\x06topics\x18\x01 \x03(\v2\x1e.chronik.admin.v1.TopicRestoreR\x06topics\"\xac\x03\n" +
+	"\x06topics\x18\x01 \x03(\v2\x1e.chronik.admin.v1.TopicRestoreR\x06topics\x12;\n" +
+	"\bbarriers\x18\x1e \x03(\v2\x1f.chronik.admin.v1.TopicBarriersR\bbarriers\"\x7f\n" +
+	"\rTopicBarriers\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
+	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12=\n" +
+	"\bbarriers\x18\x03 \x03(\v2!.chronik.cluster.v1.MirrorBarrierR\bbarriers\"\xac\x03\n" +
 	"\fTopicRestore\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x18\n" +
@@ -899,34 +985,41 @@ func file_chronik_admin_v1_restore_proto_rawDescGZIP() []byte {
 	return file_chronik_admin_v1_restore_proto_rawDescData
 }
 
-var file_chronik_admin_v1_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
-var file_chronik_admin_v1_restore_proto_goTypes = []any{
-	(*RestoreTopicRequest)(nil),         // 0: chronik.admin.v1.RestoreTopicRequest
-	(*RestoreTopicResponse)(nil),        // 1: chronik.admin.v1.RestoreTopicResponse
-	(*DescribeRestoresRequest)(nil),     // 2: chronik.admin.v1.DescribeRestoresRequest
-	(*DescribeRestoresResponse)(nil),    // 3: chronik.admin.v1.DescribeRestoresResponse
-	(*TopicRestore)(nil),                // 4: chronik.admin.v1.TopicRestore
-	(*PartitionRestore)(nil),            // 5: chronik.admin.v1.PartitionRestore
-	(*LostRange)(nil),                   // 6: chronik.admin.v1.LostRange
-	(*SkipLostRequest)(nil),             // 7: chronik.admin.v1.SkipLostRequest
-	(*RestoreTopicResponse_Offset)(nil), // 8: chronik.admin.v1.RestoreTopicResponse.Offset
-	(*SkipLostRequest_Partition)(nil),   // 9: chronik.admin.v1.SkipLostRequest.Partition
-}
+var (
+	file_chronik_admin_v1_restore_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+	file_chronik_admin_v1_restore_proto_goTypes  = []any{
+		(*RestoreTopicRequest)(nil),         // 0: chronik.admin.v1.RestoreTopicRequest
+		(*RestoreTopicResponse)(nil),        // 1: chronik.admin.v1.RestoreTopicResponse
+		(*DescribeRestoresRequest)(nil),     // 2: chronik.admin.v1.DescribeRestoresRequest
+		(*DescribeRestoresResponse)(nil),    // 3: chronik.admin.v1.DescribeRestoresResponse
+		(*TopicBarriers)(nil),               // 4: chronik.admin.v1.TopicBarriers
+		(*TopicRestore)(nil),                // 5: chronik.admin.v1.TopicRestore
+		(*PartitionRestore)(nil),            // 6: chronik.admin.v1.PartitionRestore
+		(*LostRange)(nil),                   // 7: chronik.admin.v1.LostRange
+		(*SkipLostRequest)(nil),             // 8: chronik.admin.v1.SkipLostRequest
+		(*RestoreTopicResponse_Offset)(nil), // 9: chronik.admin.v1.RestoreTopicResponse.Offset
+		(*SkipLostRequest_Partition)(nil),   // 10: chronik.admin.v1.SkipLostRequest.Partition
+		(*v1.MirrorBarrier)(nil),            // 11: chronik.cluster.v1.MirrorBarrier
+	}
+)
+
 var file_chronik_admin_v1_restore_proto_depIdxs = []int32{
-	4, // 0: chronik.admin.v1.RestoreTopicResponse.restore:type_name -> chronik.admin.v1.TopicRestore
-	8, // 1: chronik.admin.v1.RestoreTopicResponse.offsets:type_name -> chronik.admin.v1.RestoreTopicResponse.Offset
-	8, // 2: chronik.admin.v1.RestoreTopicResponse.share_offsets:type_name -> chronik.admin.v1.RestoreTopicResponse.Offset
-	4, // 3: chronik.admin.v1.DescribeRestoresResponse.topics:type_name -> chronik.admin.v1.TopicRestore
-	5, // 4: chronik.admin.v1.TopicRestore.pending:type_name -> chronik.admin.v1.PartitionRestore
-	5, // 5: chronik.admin.v1.TopicRestore.copying:type_name -> chronik.admin.v1.PartitionRestore
-	6, // 6: chronik.admin.v1.PartitionRestore.lost:type_name -> chronik.admin.v1.LostRange
-	9, // 7: chronik.admin.v1.SkipLostRequest.partitions:type_name -> chronik.admin.v1.SkipLostRequest.Partition
-	6, // 8: chronik.admin.v1.SkipLostRequest.Partition.ranges:type_name -> chronik.admin.v1.LostRange
-	9, // [9:9] is the sub-list for method output_type
-	9, // [9:9] is the sub-list for method input_type
-	9, // [9:9] is the sub-list for extension type_name
-	9, // [9:9] is the sub-list for extension extendee
-	0, // [0:9] is the sub-list for field type_name
+	5,  // 0: chronik.admin.v1.RestoreTopicResponse.restore:type_name -> chronik.admin.v1.TopicRestore
+	9,  // 1: chronik.admin.v1.RestoreTopicResponse.offsets:type_name -> chronik.admin.v1.RestoreTopicResponse.Offset
+	9,  // 2: chronik.admin.v1.RestoreTopicResponse.share_offsets:type_name -> chronik.admin.v1.RestoreTopicResponse.Offset
+	5,  // 3: chronik.admin.v1.DescribeRestoresResponse.topics:type_name -> chronik.admin.v1.TopicRestore
+	4,  // 4: chronik.admin.v1.DescribeRestoresResponse.barriers:type_name -> chronik.admin.v1.TopicBarriers
+	11, // 5: chronik.admin.v1.TopicBarriers.barriers:type_name -> chronik.cluster.v1.MirrorBarrier
+	6,  // 6: chronik.admin.v1.TopicRestore.pending:type_name -> chronik.admin.v1.PartitionRestore
+	6,  // 7: chronik.admin.v1.TopicRestore.copying:type_name -> chronik.admin.v1.PartitionRestore
+	7,  // 8: chronik.admin.v1.PartitionRestore.lost:type_name -> chronik.admin.v1.LostRange
+	10, // 9: chronik.admin.v1.SkipLostRequest.partitions:type_name -> chronik.admin.v1.SkipLostRequest.Partition
+	7,  // 10: chronik.admin.v1.SkipLostRequest.Partition.ranges:type_name -> chronik.admin.v1.LostRange
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_chronik_admin_v1_restore_proto_init() }
@@ -940,7 +1033,7 @@ func file_chronik_admin_v1_restore_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_admin_v1_restore_proto_rawDesc), len(file_chronik_admin_v1_restore_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -9,11 +9,12 @@
 package clusterv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -259,7 +260,7 @@ func (x ChangeMirror_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeMirror_Action.Descriptor instead.
 func (ChangeMirror_Action) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15, 0}
 }
 
 // The comparisons with the source. If there are too many notes, those of topic configurations are omitted first.
@@ -341,7 +342,7 @@ func (x MirrorFindings_Check) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MirrorFindings_Check.Descriptor instead.
 func (MirrorFindings_Check) EnumDescriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{18, 0}
 }
 
 // Mirror selects what is copied from a source cluster. The source's addresses and credentials are node settings.
@@ -500,7 +501,9 @@ type MirrorTopic struct {
 	WasCompacted bool `protobuf:"varint,31,opt,name=was_compacted,json=wasCompacted,proto3" json:"was_compacted,omitempty"`
 	// The last cutover from each other source, before a failback made the topic a copy of this one. From
 	// chronik.mirror.version 2 on.
-	Earlier       []*MirrorCutover `protobuf:"bytes,32,rep,name=earlier,proto3" json:"earlier,omitempty"`
+	Earlier []*MirrorCutover `protobuf:"bytes,32,rep,name=earlier,proto3" json:"earlier,omitempty"`
+	// The source has paused the retention until then, after a restore. From chronik.mirror.version 2 on.
+	RetainUntilMs int64 `protobuf:"varint,33,opt,name=retain_until_ms,json=retainUntilMs,proto3" json:"retain_until_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -596,6 +599,13 @@ func (x *MirrorTopic) GetEarlier() []*MirrorCutover {
 		return x.Earlier
 	}
 	return nil
+}
+
+func (x *MirrorTopic) GetRetainUntilMs() int64 {
+	if x != nil {
+		return x.RetainUntilMs
+	}
+	return 0
 }
 
 // MirrorCutover has the fields of MirrorTopic and MirrorPartition that a comparison with the former source needs.
@@ -696,7 +706,7 @@ func (x *MirrorCutover) GetPartitions() []*MirrorCutover_Partition {
 type MirrorOffsetsAhead struct {
 	state     protoimpl.MessageState       `protogen:"open.v1"`
 	Exemption MirrorOffsetsAhead_Exemption `protobuf:"varint,1,opt,name=exemption,proto3,enum=chronik.cluster.v1.MirrorOffsetsAhead_Exemption" json:"exemption,omitempty"`
-	// The source has deleted records that groups have consumed, but whose results may not be copied.
+	// The copy has deleted records or tombstones that groups have consumed, but whose results may not be copied.
 	Purged        bool `protobuf:"varint,2,opt,name=purged,proto3" json:"purged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1334,7 +1344,11 @@ type MirrorSourceTopic struct {
 	// The source's leader epoch of each partition, or 0 if it is unknown.
 	LeaderEpochs []int32 `protobuf:"varint,3,rep,packed,name=leader_epochs,json=leaderEpochs,proto3" json:"leader_epochs,omitempty"`
 	// Properties that are not listed keep their local values.
-	Configs       []*MirrorSourceTopic_Config `protobuf:"bytes,4,rep,name=configs,proto3" json:"configs,omitempty"`
+	Configs []*MirrorSourceTopic_Config `protobuf:"bytes,4,rep,name=configs,proto3" json:"configs,omitempty"`
+	// Absent: MirrorTopic.retain_until_ms keeps its value. It is ignored for a new topic, and below chronik.mirror.version 2.
+	RetainUntilMs *int64 `protobuf:"varint,30,opt,name=retain_until_ms,json=retainUntilMs,proto3,oneof" json:"retain_until_ms,omitempty"`
+	// Partitions that are not listed, or are not being copied, keep their barriers. They are ignored like retain_until_ms.
+	Barriers      []*MirrorBarrier `protobuf:"bytes,31,rep,name=barriers,proto3" json:"barriers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1397,6 +1411,81 @@ func (x *MirrorSourceTopic) GetConfigs() []*MirrorSourceTopic_Config {
 	return nil
 }
 
+func (x *MirrorSourceTopic) GetRetainUntilMs() int64 {
+	if x != nil && x.RetainUntilMs != nil {
+		return *x.RetainUntilMs
+	}
+	return 0
+}
+
+func (x *MirrorSourceTopic) GetBarriers() []*MirrorBarrier {
+	if x != nil {
+		return x.Barriers
+	}
+	return nil
+}
+
+// MirrorBarrier is the chronik.metadata.v1.ProducerBarrier of a partition in the source.
+type MirrorBarrier struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Partition     int32                  `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
+	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	LeaderEpoch   int32                  `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorBarrier) Reset() {
+	*x = MirrorBarrier{}
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorBarrier) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorBarrier) ProtoMessage() {}
+
+func (x *MirrorBarrier) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorBarrier.ProtoReflect.Descriptor instead.
+func (*MirrorBarrier) Descriptor() ([]byte, []int) {
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *MirrorBarrier) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *MirrorBarrier) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *MirrorBarrier) GetLeaderEpoch() int32 {
+	if x != nil {
+		return x.LeaderEpoch
+	}
+	return 0
+}
+
 // SyncMirrorTopic creates a mirrored topic, or adds partitions and changes properties. It fails with
 // TOPIC_ALREADY_EXISTS for a topic of another origin, and changes nothing once a topic has stopped or is cut over.
 type SyncMirrorTopic struct {
@@ -1413,7 +1502,7 @@ type SyncMirrorTopic struct {
 
 func (x *SyncMirrorTopic) Reset() {
 	*x = SyncMirrorTopic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1425,7 +1514,7 @@ func (x *SyncMirrorTopic) String() string {
 func (*SyncMirrorTopic) ProtoMessage() {}
 
 func (x *SyncMirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[13]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1438,7 +1527,7 @@ func (x *SyncMirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SyncMirrorTopic.ProtoReflect.Descriptor instead.
 func (*SyncMirrorTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{13}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SyncMirrorTopic) GetMirror() string {
@@ -1483,7 +1572,7 @@ type ChangeMirror struct {
 
 func (x *ChangeMirror) Reset() {
 	*x = ChangeMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1495,7 +1584,7 @@ func (x *ChangeMirror) String() string {
 func (*ChangeMirror) ProtoMessage() {}
 
 func (x *ChangeMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[14]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1508,7 +1597,7 @@ func (x *ChangeMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMirror.ProtoReflect.Descriptor instead.
 func (*ChangeMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{14}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ChangeMirror) GetMirror() string {
@@ -1554,7 +1643,7 @@ type FinishPromotion struct {
 
 func (x *FinishPromotion) Reset() {
 	*x = FinishPromotion{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1566,7 +1655,7 @@ func (x *FinishPromotion) String() string {
 func (*FinishPromotion) ProtoMessage() {}
 
 func (x *FinishPromotion) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[15]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1579,7 +1668,7 @@ func (x *FinishPromotion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishPromotion.ProtoReflect.Descriptor instead.
 func (*FinishPromotion) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{15}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FinishPromotion) GetTopicId() []byte {
@@ -1623,7 +1712,7 @@ type SetOffsetsAhead struct {
 
 func (x *SetOffsetsAhead) Reset() {
 	*x = SetOffsetsAhead{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1635,7 +1724,7 @@ func (x *SetOffsetsAhead) String() string {
 func (*SetOffsetsAhead) ProtoMessage() {}
 
 func (x *SetOffsetsAhead) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[16]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1648,7 +1737,7 @@ func (x *SetOffsetsAhead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOffsetsAhead.ProtoReflect.Descriptor instead.
 func (*SetOffsetsAhead) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SetOffsetsAhead) GetTerm() uint64 {
@@ -1679,7 +1768,7 @@ type MirrorFindings struct {
 
 func (x *MirrorFindings) Reset() {
 	*x = MirrorFindings{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1691,7 +1780,7 @@ func (x *MirrorFindings) String() string {
 func (*MirrorFindings) ProtoMessage() {}
 
 func (x *MirrorFindings) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[17]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1704,7 +1793,7 @@ func (x *MirrorFindings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings.ProtoReflect.Descriptor instead.
 func (*MirrorFindings) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MirrorFindings) GetMirror() string {
@@ -1748,7 +1837,7 @@ type SetMirrorFindings struct {
 
 func (x *SetMirrorFindings) Reset() {
 	*x = SetMirrorFindings{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1760,7 +1849,7 @@ func (x *SetMirrorFindings) String() string {
 func (*SetMirrorFindings) ProtoMessage() {}
 
 func (x *SetMirrorFindings) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[18]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1773,7 +1862,7 @@ func (x *SetMirrorFindings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMirrorFindings.ProtoReflect.Descriptor instead.
 func (*SetMirrorFindings) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{18}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SetMirrorFindings) GetTerm() uint64 {
@@ -1811,7 +1900,7 @@ type ReverseMirrorTopic struct {
 
 func (x *ReverseMirrorTopic) Reset() {
 	*x = ReverseMirrorTopic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1823,7 +1912,7 @@ func (x *ReverseMirrorTopic) String() string {
 func (*ReverseMirrorTopic) ProtoMessage() {}
 
 func (x *ReverseMirrorTopic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[19]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1836,7 +1925,7 @@ func (x *ReverseMirrorTopic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReverseMirrorTopic.ProtoReflect.Descriptor instead.
 func (*ReverseMirrorTopic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{19}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReverseMirrorTopic) GetMirror() string {
@@ -1907,7 +1996,7 @@ type ReportMirror struct {
 
 func (x *ReportMirror) Reset() {
 	*x = ReportMirror{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1919,7 +2008,7 @@ func (x *ReportMirror) String() string {
 func (*ReportMirror) ProtoMessage() {}
 
 func (x *ReportMirror) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[20]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1932,7 +2021,7 @@ func (x *ReportMirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror.ProtoReflect.Descriptor instead.
 func (*ReportMirror) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{20}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReportMirror) GetBrokerId() int32 {
@@ -1970,7 +2059,7 @@ type MirrorCutover_Partition struct {
 
 func (x *MirrorCutover_Partition) Reset() {
 	*x = MirrorCutover_Partition{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1982,7 +2071,7 @@ func (x *MirrorCutover_Partition) String() string {
 func (*MirrorCutover_Partition) ProtoMessage() {}
 
 func (x *MirrorCutover_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[21]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2044,7 +2133,7 @@ type MirrorSourceTopic_Config struct {
 
 func (x *MirrorSourceTopic_Config) Reset() {
 	*x = MirrorSourceTopic_Config{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2056,7 +2145,7 @@ func (x *MirrorSourceTopic_Config) String() string {
 func (*MirrorSourceTopic_Config) ProtoMessage() {}
 
 func (x *MirrorSourceTopic_Config) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[22]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2098,7 +2187,7 @@ type SetOffsetsAhead_Topic struct {
 
 func (x *SetOffsetsAhead_Topic) Reset() {
 	*x = SetOffsetsAhead_Topic{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2110,7 +2199,7 @@ func (x *SetOffsetsAhead_Topic) String() string {
 func (*SetOffsetsAhead_Topic) ProtoMessage() {}
 
 func (x *SetOffsetsAhead_Topic) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[23]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2123,7 +2212,7 @@ func (x *SetOffsetsAhead_Topic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetOffsetsAhead_Topic.ProtoReflect.Descriptor instead.
 func (*SetOffsetsAhead_Topic) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{16, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17, 0}
 }
 
 func (x *SetOffsetsAhead_Topic) GetTopicId() []byte {
@@ -2161,7 +2250,7 @@ type MirrorFindings_Note struct {
 
 func (x *MirrorFindings_Note) Reset() {
 	*x = MirrorFindings_Note{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2173,7 +2262,7 @@ func (x *MirrorFindings_Note) String() string {
 func (*MirrorFindings_Note) ProtoMessage() {}
 
 func (x *MirrorFindings_Note) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[24]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2186,7 +2275,7 @@ func (x *MirrorFindings_Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings_Note.ProtoReflect.Descriptor instead.
 func (*MirrorFindings_Note) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{18, 0}
 }
 
 func (x *MirrorFindings_Note) GetCheck() MirrorFindings_Check {
@@ -2248,7 +2337,7 @@ type MirrorFindings_LateWrites struct {
 
 func (x *MirrorFindings_LateWrites) Reset() {
 	*x = MirrorFindings_LateWrites{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2260,7 +2349,7 @@ func (x *MirrorFindings_LateWrites) String() string {
 func (*MirrorFindings_LateWrites) ProtoMessage() {}
 
 func (x *MirrorFindings_LateWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[25]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2273,7 +2362,7 @@ func (x *MirrorFindings_LateWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings_LateWrites.ProtoReflect.Descriptor instead.
 func (*MirrorFindings_LateWrites) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17, 1}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{18, 1}
 }
 
 func (x *MirrorFindings_LateWrites) GetTopic() isMirrorFindings_LateWrites_Topic {
@@ -2370,7 +2459,7 @@ type MirrorFindings_LowestEnd struct {
 
 func (x *MirrorFindings_LowestEnd) Reset() {
 	*x = MirrorFindings_LowestEnd{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[26]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2382,7 +2471,7 @@ func (x *MirrorFindings_LowestEnd) String() string {
 func (*MirrorFindings_LowestEnd) ProtoMessage() {}
 
 func (x *MirrorFindings_LowestEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[26]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2395,7 +2484,7 @@ func (x *MirrorFindings_LowestEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings_LowestEnd.ProtoReflect.Descriptor instead.
 func (*MirrorFindings_LowestEnd) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17, 2}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{18, 2}
 }
 
 func (x *MirrorFindings_LowestEnd) GetPartition() int32 {
@@ -2429,7 +2518,7 @@ type MirrorFindings_Incarnation struct {
 
 func (x *MirrorFindings_Incarnation) Reset() {
 	*x = MirrorFindings_Incarnation{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[27]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2441,7 +2530,7 @@ func (x *MirrorFindings_Incarnation) String() string {
 func (*MirrorFindings_Incarnation) ProtoMessage() {}
 
 func (x *MirrorFindings_Incarnation) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[27]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2454,7 +2543,7 @@ func (x *MirrorFindings_Incarnation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFindings_Incarnation.ProtoReflect.Descriptor instead.
 func (*MirrorFindings_Incarnation) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{17, 3}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{18, 3}
 }
 
 func (x *MirrorFindings_Incarnation) GetCheck() MirrorFindings_Check {
@@ -2508,7 +2597,7 @@ type ReportMirror_Partition struct {
 
 func (x *ReportMirror_Partition) Reset() {
 	*x = ReportMirror_Partition{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[28]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2520,7 +2609,7 @@ func (x *ReportMirror_Partition) String() string {
 func (*ReportMirror_Partition) ProtoMessage() {}
 
 func (x *ReportMirror_Partition) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[28]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2533,7 +2622,7 @@ func (x *ReportMirror_Partition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror_Partition.ProtoReflect.Descriptor instead.
 func (*ReportMirror_Partition) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{20, 0}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{21, 0}
 }
 
 func (x *ReportMirror_Partition) GetTopicId() []byte {
@@ -2672,7 +2761,7 @@ type ReportMirror_Aborting struct {
 
 func (x *ReportMirror_Aborting) Reset() {
 	*x = ReportMirror_Aborting{}
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[29]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2684,7 +2773,7 @@ func (x *ReportMirror_Aborting) String() string {
 func (*ReportMirror_Aborting) ProtoMessage() {}
 
 func (x *ReportMirror_Aborting) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[29]
+	mi := &file_chronik_cluster_v1_mirror_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2697,7 +2786,7 @@ func (x *ReportMirror_Aborting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportMirror_Aborting.ProtoReflect.Descriptor instead.
 func (*ReportMirror_Aborting) Descriptor() ([]byte, []int) {
-	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{20, 1}
+	return file_chronik_cluster_v1_mirror_proto_rawDescGZIP(), []int{21, 1}
 }
 
 func (x *ReportMirror_Aborting) GetTransactions() []*MirrorTransaction {
@@ -2732,7 +2821,7 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x06paused\x18\n" +
 	" \x01(\bR\x06paused\x12\x16\n" +
 	"\x06closed\x18\v \x01(\bR\x06closed\x12'\n" +
-	"\x0fadopted_entries\x18\f \x01(\bR\x0eadoptedEntriesJ\x04\b\r\x10\x0e\"\x92\x03\n" +
+	"\x0fadopted_entries\x18\f \x01(\bR\x0eadoptedEntriesJ\x04\b\r\x10\x0e\"\xba\x03\n" +
 	"\vMirrorTopic\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12*\n" +
 	"\x11source_cluster_id\x18\x02 \x01(\tR\x0fsourceClusterId\x12&\n" +
@@ -2742,7 +2831,8 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\bsince_ms\x18\x06 \x01(\x03R\asinceMs\x12K\n" +
 	"\roffsets_ahead\x18\x1e \x01(\v2&.chronik.cluster.v1.MirrorOffsetsAheadR\foffsetsAhead\x12#\n" +
 	"\rwas_compacted\x18\x1f \x01(\bR\fwasCompacted\x12;\n" +
-	"\aearlier\x18  \x03(\v2!.chronik.cluster.v1.MirrorCutoverR\aearlier\"\xd2\x04\n" +
+	"\aearlier\x18  \x03(\v2!.chronik.cluster.v1.MirrorCutoverR\aearlier\x12&\n" +
+	"\x0fretain_until_ms\x18! \x01(\x03R\rretainUntilMs\"\xd2\x04\n" +
 	"\rMirrorCutover\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12*\n" +
 	"\x11source_cluster_id\x18\x02 \x01(\tR\x0fsourceClusterId\x12&\n" +
@@ -2815,16 +2905,23 @@ const file_chronik_cluster_v1_mirror_proto_rawDesc = "" +
 	"\x06mirror\x18\x01 \x01(\v2\x1a.chronik.cluster.v1.MirrorR\x06mirror\x12\x16\n" +
 	"\x06create\x18\x02 \x01(\bR\x06create\"\"\n" +
 	"\fDeleteMirror\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\xff\x01\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\xff\x02\n" +
 	"\x11MirrorSourceTopic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12&\n" +
 	"\x0fsource_topic_id\x18\x02 \x01(\fR\rsourceTopicId\x12#\n" +
 	"\rleader_epochs\x18\x03 \x03(\x05R\fleaderEpochs\x12F\n" +
-	"\aconfigs\x18\x04 \x03(\v2,.chronik.cluster.v1.MirrorSourceTopic.ConfigR\aconfigs\x1aA\n" +
+	"\aconfigs\x18\x04 \x03(\v2,.chronik.cluster.v1.MirrorSourceTopic.ConfigR\aconfigs\x12+\n" +
+	"\x0fretain_until_ms\x18\x1e \x01(\x03H\x00R\rretainUntilMs\x88\x01\x01\x12=\n" +
+	"\bbarriers\x18\x1f \x03(\v2!.chronik.cluster.v1.MirrorBarrierR\bbarriers\x1aA\n" +
 	"\x06Config\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\x05value\x18\x02 \x01(\tH\x00R\x05value\x88\x01\x01B\b\n" +
-	"\x06_value\"\xa8\x01\n" +
+	"\x06_valueB\x12\n" +
+	"\x10_retain_until_ms\"h\n" +
+	"\rMirrorBarrier\x12\x1c\n" +
+	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12!\n" +
+	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\"\xa8\x01\n" +
 	"\x0fSyncMirrorTopic\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12;\n" +
 	"\x05topic\x18\x02 \x01(\v2%.chronik.cluster.v1.MirrorSourceTopicR\x05topic\x12(\n" +
@@ -2965,51 +3062,55 @@ func file_chronik_cluster_v1_mirror_proto_rawDescGZIP() []byte {
 	return file_chronik_cluster_v1_mirror_proto_rawDescData
 }
 
-var file_chronik_cluster_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_chronik_cluster_v1_mirror_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
-var file_chronik_cluster_v1_mirror_proto_goTypes = []any{
-	(MirrorState)(0),                   // 0: chronik.cluster.v1.MirrorState
-	(MirrorPhase)(0),                   // 1: chronik.cluster.v1.MirrorPhase
-	(MirrorOffsetsAhead_Exemption)(0),  // 2: chronik.cluster.v1.MirrorOffsetsAhead.Exemption
-	(ChangeMirror_Action)(0),           // 3: chronik.cluster.v1.ChangeMirror.Action
-	(MirrorFindings_Check)(0),          // 4: chronik.cluster.v1.MirrorFindings.Check
-	(*Mirror)(nil),                     // 5: chronik.cluster.v1.Mirror
-	(*MirrorTopic)(nil),                // 6: chronik.cluster.v1.MirrorTopic
-	(*MirrorCutover)(nil),              // 7: chronik.cluster.v1.MirrorCutover
-	(*MirrorOffsetsAhead)(nil),         // 8: chronik.cluster.v1.MirrorOffsetsAhead
-	(*MirrorPoint)(nil),                // 9: chronik.cluster.v1.MirrorPoint
-	(*MirrorProgress)(nil),             // 10: chronik.cluster.v1.MirrorProgress
-	(*MirrorTransaction)(nil),          // 11: chronik.cluster.v1.MirrorTransaction
-	(*MirrorPartition)(nil),            // 12: chronik.cluster.v1.MirrorPartition
-	(*MirrorKept)(nil),                 // 13: chronik.cluster.v1.MirrorKept
-	(*MirrorUndone)(nil),               // 14: chronik.cluster.v1.MirrorUndone
-	(*PutMirror)(nil),                  // 15: chronik.cluster.v1.PutMirror
-	(*DeleteMirror)(nil),               // 16: chronik.cluster.v1.DeleteMirror
-	(*MirrorSourceTopic)(nil),          // 17: chronik.cluster.v1.MirrorSourceTopic
-	(*SyncMirrorTopic)(nil),            // 18: chronik.cluster.v1.SyncMirrorTopic
-	(*ChangeMirror)(nil),               // 19: chronik.cluster.v1.ChangeMirror
-	(*FinishPromotion)(nil),            // 20: chronik.cluster.v1.FinishPromotion
-	(*SetOffsetsAhead)(nil),            // 21: chronik.cluster.v1.SetOffsetsAhead
-	(*MirrorFindings)(nil),             // 22: chronik.cluster.v1.MirrorFindings
-	(*SetMirrorFindings)(nil),          // 23: chronik.cluster.v1.SetMirrorFindings
-	(*ReverseMirrorTopic)(nil),         // 24: chronik.cluster.v1.ReverseMirrorTopic
-	(*ReportMirror)(nil),               // 25: chronik.cluster.v1.ReportMirror
-	(*MirrorCutover_Partition)(nil),    // 26: chronik.cluster.v1.MirrorCutover.Partition
-	(*MirrorSourceTopic_Config)(nil),   // 27: chronik.cluster.v1.MirrorSourceTopic.Config
-	(*SetOffsetsAhead_Topic)(nil),      // 28: chronik.cluster.v1.SetOffsetsAhead.Topic
-	(*MirrorFindings_Note)(nil),        // 29: chronik.cluster.v1.MirrorFindings.Note
-	(*MirrorFindings_LateWrites)(nil),  // 30: chronik.cluster.v1.MirrorFindings.LateWrites
-	(*MirrorFindings_LowestEnd)(nil),   // 31: chronik.cluster.v1.MirrorFindings.LowestEnd
-	(*MirrorFindings_Incarnation)(nil), // 32: chronik.cluster.v1.MirrorFindings.Incarnation
-	(*ReportMirror_Partition)(nil),     // 33: chronik.cluster.v1.ReportMirror.Partition
-	(*ReportMirror_Aborting)(nil),      // 34: chronik.cluster.v1.ReportMirror.Aborting
-}
+var (
+	file_chronik_cluster_v1_mirror_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+	file_chronik_cluster_v1_mirror_proto_msgTypes  = make([]protoimpl.MessageInfo, 31)
+	file_chronik_cluster_v1_mirror_proto_goTypes   = []any{
+		MirrorState(0),                     // 0: chronik.cluster.v1.MirrorState
+		MirrorPhase(0),                     // 1: chronik.cluster.v1.MirrorPhase
+		MirrorOffsetsAhead_Exemption(0),    // 2: chronik.cluster.v1.MirrorOffsetsAhead.Exemption
+		ChangeMirror_Action(0),             // 3: chronik.cluster.v1.ChangeMirror.Action
+		MirrorFindings_Check(0),            // 4: chronik.cluster.v1.MirrorFindings.Check
+		(*Mirror)(nil),                     // 5: chronik.cluster.v1.Mirror
+		(*MirrorTopic)(nil),                // 6: chronik.cluster.v1.MirrorTopic
+		(*MirrorCutover)(nil),              // 7: chronik.cluster.v1.MirrorCutover
+		(*MirrorOffsetsAhead)(nil),         // 8: chronik.cluster.v1.MirrorOffsetsAhead
+		(*MirrorPoint)(nil),                // 9: chronik.cluster.v1.MirrorPoint
+		(*MirrorProgress)(nil),             // 10: chronik.cluster.v1.MirrorProgress
+		(*MirrorTransaction)(nil),          // 11: chronik.cluster.v1.MirrorTransaction
+		(*MirrorPartition)(nil),            // 12: chronik.cluster.v1.MirrorPartition
+		(*MirrorKept)(nil),                 // 13: chronik.cluster.v1.MirrorKept
+		(*MirrorUndone)(nil),               // 14: chronik.cluster.v1.MirrorUndone
+		(*PutMirror)(nil),                  // 15: chronik.cluster.v1.PutMirror
+		(*DeleteMirror)(nil),               // 16: chronik.cluster.v1.DeleteMirror
+		(*MirrorSourceTopic)(nil),          // 17: chronik.cluster.v1.MirrorSourceTopic
+		(*MirrorBarrier)(nil),              // 18: chronik.cluster.v1.MirrorBarrier
+		(*SyncMirrorTopic)(nil),            // 19: chronik.cluster.v1.SyncMirrorTopic
+		(*ChangeMirror)(nil),               // 20: chronik.cluster.v1.ChangeMirror
+		(*FinishPromotion)(nil),            // 21: chronik.cluster.v1.FinishPromotion
+		(*SetOffsetsAhead)(nil),            // 22: chronik.cluster.v1.SetOffsetsAhead
+		(*MirrorFindings)(nil),             // 23: chronik.cluster.v1.MirrorFindings
+		(*SetMirrorFindings)(nil),          // 24: chronik.cluster.v1.SetMirrorFindings
+		(*ReverseMirrorTopic)(nil),         // 25: chronik.cluster.v1.ReverseMirrorTopic
+		(*ReportMirror)(nil),               // 26: chronik.cluster.v1.ReportMirror
+		(*MirrorCutover_Partition)(nil),    // 27: chronik.cluster.v1.MirrorCutover.Partition
+		(*MirrorSourceTopic_Config)(nil),   // 28: chronik.cluster.v1.MirrorSourceTopic.Config
+		(*SetOffsetsAhead_Topic)(nil),      // 29: chronik.cluster.v1.SetOffsetsAhead.Topic
+		(*MirrorFindings_Note)(nil),        // 30: chronik.cluster.v1.MirrorFindings.Note
+		(*MirrorFindings_LateWrites)(nil),  // 31: chronik.cluster.v1.MirrorFindings.LateWrites
+		(*MirrorFindings_LowestEnd)(nil),   // 32: chronik.cluster.v1.MirrorFindings.LowestEnd
+		(*MirrorFindings_Incarnation)(nil), // 33: chronik.cluster.v1.MirrorFindings.Incarnation
+		(*ReportMirror_Partition)(nil),     // 34: chronik.cluster.v1.ReportMirror.Partition
+		(*ReportMirror_Aborting)(nil),      // 35: chronik.cluster.v1.ReportMirror.Aborting
+	}
+)
+
 var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	0,  // 0: chronik.cluster.v1.MirrorTopic.state:type_name -> chronik.cluster.v1.MirrorState
 	8,  // 1: chronik.cluster.v1.MirrorTopic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
 	7,  // 2: chronik.cluster.v1.MirrorTopic.earlier:type_name -> chronik.cluster.v1.MirrorCutover
 	0,  // 3: chronik.cluster.v1.MirrorCutover.state:type_name -> chronik.cluster.v1.MirrorState
-	26, // 4: chronik.cluster.v1.MirrorCutover.partitions:type_name -> chronik.cluster.v1.MirrorCutover.Partition
+	27, // 4: chronik.cluster.v1.MirrorCutover.partitions:type_name -> chronik.cluster.v1.MirrorCutover.Partition
 	2,  // 5: chronik.cluster.v1.MirrorOffsetsAhead.exemption:type_name -> chronik.cluster.v1.MirrorOffsetsAhead.Exemption
 	1,  // 6: chronik.cluster.v1.MirrorPartition.phase:type_name -> chronik.cluster.v1.MirrorPhase
 	10, // 7: chronik.cluster.v1.MirrorPartition.progress:type_name -> chronik.cluster.v1.MirrorProgress
@@ -3018,34 +3119,35 @@ var file_chronik_cluster_v1_mirror_proto_depIdxs = []int32{
 	14, // 10: chronik.cluster.v1.MirrorPartition.undone:type_name -> chronik.cluster.v1.MirrorUndone
 	13, // 11: chronik.cluster.v1.MirrorPartition.kept:type_name -> chronik.cluster.v1.MirrorKept
 	5,  // 12: chronik.cluster.v1.PutMirror.mirror:type_name -> chronik.cluster.v1.Mirror
-	27, // 13: chronik.cluster.v1.MirrorSourceTopic.configs:type_name -> chronik.cluster.v1.MirrorSourceTopic.Config
-	17, // 14: chronik.cluster.v1.SyncMirrorTopic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
-	3,  // 15: chronik.cluster.v1.ChangeMirror.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
-	9,  // 16: chronik.cluster.v1.FinishPromotion.source_ends:type_name -> chronik.cluster.v1.MirrorPoint
-	28, // 17: chronik.cluster.v1.SetOffsetsAhead.topics:type_name -> chronik.cluster.v1.SetOffsetsAhead.Topic
-	29, // 18: chronik.cluster.v1.MirrorFindings.notes:type_name -> chronik.cluster.v1.MirrorFindings.Note
-	30, // 19: chronik.cluster.v1.MirrorFindings.late_writes:type_name -> chronik.cluster.v1.MirrorFindings.LateWrites
-	32, // 20: chronik.cluster.v1.MirrorFindings.incarnations:type_name -> chronik.cluster.v1.MirrorFindings.Incarnation
-	22, // 21: chronik.cluster.v1.SetMirrorFindings.findings:type_name -> chronik.cluster.v1.MirrorFindings
-	9,  // 22: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
-	33, // 23: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
-	9,  // 24: chronik.cluster.v1.MirrorCutover.Partition.point:type_name -> chronik.cluster.v1.MirrorPoint
-	11, // 25: chronik.cluster.v1.MirrorCutover.Partition.first_aborted:type_name -> chronik.cluster.v1.MirrorTransaction
-	10, // 26: chronik.cluster.v1.MirrorCutover.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
-	8,  // 27: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
-	4,  // 28: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
-	31, // 29: chronik.cluster.v1.MirrorFindings.LateWrites.lowest_ends:type_name -> chronik.cluster.v1.MirrorFindings.LowestEnd
-	31, // 30: chronik.cluster.v1.MirrorFindings.LateWrites.local_ends:type_name -> chronik.cluster.v1.MirrorFindings.LowestEnd
-	4,  // 31: chronik.cluster.v1.MirrorFindings.Incarnation.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
-	10, // 32: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
-	34, // 33: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
-	9,  // 34: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
-	11, // 35: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
-	36, // [36:36] is the sub-list for method output_type
-	36, // [36:36] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	28, // 13: chronik.cluster.v1.MirrorSourceTopic.configs:type_name -> chronik.cluster.v1.MirrorSourceTopic.Config
+	18, // 14: chronik.cluster.v1.MirrorSourceTopic.barriers:type_name -> chronik.cluster.v1.MirrorBarrier
+	17, // 15: chronik.cluster.v1.SyncMirrorTopic.topic:type_name -> chronik.cluster.v1.MirrorSourceTopic
+	3,  // 16: chronik.cluster.v1.ChangeMirror.action:type_name -> chronik.cluster.v1.ChangeMirror.Action
+	9,  // 17: chronik.cluster.v1.FinishPromotion.source_ends:type_name -> chronik.cluster.v1.MirrorPoint
+	29, // 18: chronik.cluster.v1.SetOffsetsAhead.topics:type_name -> chronik.cluster.v1.SetOffsetsAhead.Topic
+	30, // 19: chronik.cluster.v1.MirrorFindings.notes:type_name -> chronik.cluster.v1.MirrorFindings.Note
+	31, // 20: chronik.cluster.v1.MirrorFindings.late_writes:type_name -> chronik.cluster.v1.MirrorFindings.LateWrites
+	33, // 21: chronik.cluster.v1.MirrorFindings.incarnations:type_name -> chronik.cluster.v1.MirrorFindings.Incarnation
+	23, // 22: chronik.cluster.v1.SetMirrorFindings.findings:type_name -> chronik.cluster.v1.MirrorFindings
+	9,  // 23: chronik.cluster.v1.ReverseMirrorTopic.points:type_name -> chronik.cluster.v1.MirrorPoint
+	34, // 24: chronik.cluster.v1.ReportMirror.partitions:type_name -> chronik.cluster.v1.ReportMirror.Partition
+	9,  // 25: chronik.cluster.v1.MirrorCutover.Partition.point:type_name -> chronik.cluster.v1.MirrorPoint
+	11, // 26: chronik.cluster.v1.MirrorCutover.Partition.first_aborted:type_name -> chronik.cluster.v1.MirrorTransaction
+	10, // 27: chronik.cluster.v1.MirrorCutover.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	8,  // 28: chronik.cluster.v1.SetOffsetsAhead.Topic.offsets_ahead:type_name -> chronik.cluster.v1.MirrorOffsetsAhead
+	4,  // 29: chronik.cluster.v1.MirrorFindings.Note.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
+	32, // 30: chronik.cluster.v1.MirrorFindings.LateWrites.lowest_ends:type_name -> chronik.cluster.v1.MirrorFindings.LowestEnd
+	32, // 31: chronik.cluster.v1.MirrorFindings.LateWrites.local_ends:type_name -> chronik.cluster.v1.MirrorFindings.LowestEnd
+	4,  // 32: chronik.cluster.v1.MirrorFindings.Incarnation.check:type_name -> chronik.cluster.v1.MirrorFindings.Check
+	10, // 33: chronik.cluster.v1.ReportMirror.Partition.progress:type_name -> chronik.cluster.v1.MirrorProgress
+	35, // 34: chronik.cluster.v1.ReportMirror.Partition.aborting:type_name -> chronik.cluster.v1.ReportMirror.Aborting
+	9,  // 35: chronik.cluster.v1.ReportMirror.Partition.sealed:type_name -> chronik.cluster.v1.MirrorPoint
+	11, // 36: chronik.cluster.v1.ReportMirror.Aborting.transactions:type_name -> chronik.cluster.v1.MirrorTransaction
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_chronik_cluster_v1_mirror_proto_init() }
@@ -3054,12 +3156,13 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 		return
 	}
 	file_chronik_cluster_v1_mirror_proto_msgTypes[7].OneofWrappers = []any{}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[22].OneofWrappers = []any{}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[25].OneofWrappers = []any{
+	file_chronik_cluster_v1_mirror_proto_msgTypes[12].OneofWrappers = []any{}
+	file_chronik_cluster_v1_mirror_proto_msgTypes[23].OneofWrappers = []any{}
+	file_chronik_cluster_v1_mirror_proto_msgTypes[26].OneofWrappers = []any{
 		(*MirrorFindings_LateWrites_TopicId)(nil),
 		(*MirrorFindings_LateWrites_Uncopied)(nil),
 	}
-	file_chronik_cluster_v1_mirror_proto_msgTypes[28].OneofWrappers = []any{
+	file_chronik_cluster_v1_mirror_proto_msgTypes[29].OneofWrappers = []any{
 		(*ReportMirror_Partition_RaiseEpoch)(nil),
 		(*ReportMirror_Partition_Stop)(nil),
 		(*ReportMirror_Partition_Aborting)(nil),
@@ -3072,7 +3175,7 @@ func file_chronik_cluster_v1_mirror_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_cluster_v1_mirror_proto_rawDesc), len(file_chronik_cluster_v1_mirror_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   30,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -7,11 +7,12 @@
 package mirrorv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -770,7 +771,9 @@ type ListResponse_Group struct {
 	// A client has replaced a copied offset in this cluster.
 	Moved bool `protobuf:"varint,3,opt,name=moved,proto3" json:"moved,omitempty"`
 	// The copied offsets that are below ListRequest.log_starts.
-	Expired       []*Offset `protobuf:"bytes,4,rep,name=expired,proto3" json:"expired,omitempty"`
+	Expired []*Offset `protobuf:"bytes,4,rep,name=expired,proto3" json:"expired,omitempty"`
+	// The topics in which the group has offsets, but not in all partitions of ListRequest.log_starts.
+	Partial       []*ListResponse_PartialTopic `protobuf:"bytes,5,rep,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -833,6 +836,67 @@ func (x *ListResponse_Group) GetExpired() []*Offset {
 	return nil
 }
 
+func (x *ListResponse_Group) GetPartial() []*ListResponse_PartialTopic {
+	if x != nil {
+		return x.Partial
+	}
+	return nil
+}
+
+// It lists the offsets that exist, because thousands of groups may each lack thousands.
+type ListResponse_PartialTopic struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	TopicId []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
+	// Those of ListRequest.log_starts in which the group has an offset.
+	Partitions    []int32 `protobuf:"varint,2,rep,packed,name=partitions,proto3" json:"partitions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListResponse_PartialTopic) Reset() {
+	*x = ListResponse_PartialTopic{}
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListResponse_PartialTopic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListResponse_PartialTopic) ProtoMessage() {}
+
+func (x *ListResponse_PartialTopic) ProtoReflect() protoreflect.Message {
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListResponse_PartialTopic.ProtoReflect.Descriptor instead.
+func (*ListResponse_PartialTopic) Descriptor() ([]byte, []int) {
+	return file_chronik_mirror_v1_offsets_proto_rawDescGZIP(), []int{3, 1}
+}
+
+func (x *ListResponse_PartialTopic) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *ListResponse_PartialTopic) GetPartitions() []int32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
 type CopyResponse_Failure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The position in CopyRequest.groups.
@@ -848,7 +912,7 @@ type CopyResponse_Failure struct {
 
 func (x *CopyResponse_Failure) Reset() {
 	*x = CopyResponse_Failure{}
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[13]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -860,7 +924,7 @@ func (x *CopyResponse_Failure) String() string {
 func (*CopyResponse_Failure) ProtoMessage() {}
 
 func (x *CopyResponse_Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[13]
+	mi := &file_chronik_mirror_v1_offsets_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -922,14 +986,20 @@ const file_chronik_mirror_v1_offsets_proto_rawDesc = "" +
 	"partitions\x18\x02 \x03(\x05R\n" +
 	"partitions\x128\n" +
 	"\n" +
-	"log_starts\x18\x03 \x03(\v2\x19.chronik.mirror.v1.OffsetR\tlogStarts\"\xc9\x01\n" +
+	"log_starts\x18\x03 \x03(\v2\x19.chronik.mirror.v1.OffsetR\tlogStarts\"\xdd\x02\n" +
 	"\fListResponse\x12=\n" +
-	"\x06groups\x18\x01 \x03(\v2%.chronik.mirror.v1.ListResponse.GroupR\x06groups\x1az\n" +
+	"\x06groups\x18\x01 \x03(\v2%.chronik.mirror.v1.ListResponse.GroupR\x06groups\x1a\xc2\x01\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06topics\x18\x02 \x03(\tR\x06topics\x12\x14\n" +
 	"\x05moved\x18\x03 \x01(\bR\x05moved\x123\n" +
-	"\aexpired\x18\x04 \x03(\v2\x19.chronik.mirror.v1.OffsetR\aexpired\"/\n" +
+	"\aexpired\x18\x04 \x03(\v2\x19.chronik.mirror.v1.OffsetR\aexpired\x12F\n" +
+	"\apartial\x18\x05 \x03(\v2,.chronik.mirror.v1.ListResponse.PartialTopicR\apartial\x1aI\n" +
+	"\fPartialTopic\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1e\n" +
+	"\n" +
+	"partitions\x18\x02 \x03(\x05R\n" +
+	"partitions\"/\n" +
 	"\rRewindRequest\x12\x1e\n" +
 	"\n" +
 	"partitions\x18\x01 \x03(\x05R\n" +
@@ -998,46 +1068,51 @@ func file_chronik_mirror_v1_offsets_proto_rawDescGZIP() []byte {
 	return file_chronik_mirror_v1_offsets_proto_rawDescData
 }
 
-var file_chronik_mirror_v1_offsets_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
-var file_chronik_mirror_v1_offsets_proto_goTypes = []any{
-	(*ProgressRequest)(nil),      // 0: chronik.mirror.v1.ProgressRequest
-	(*ProgressResponse)(nil),     // 1: chronik.mirror.v1.ProgressResponse
-	(*ListRequest)(nil),          // 2: chronik.mirror.v1.ListRequest
-	(*ListResponse)(nil),         // 3: chronik.mirror.v1.ListResponse
-	(*RewindRequest)(nil),        // 4: chronik.mirror.v1.RewindRequest
-	(*RewindResponse)(nil),       // 5: chronik.mirror.v1.RewindResponse
-	(*RevertRequest)(nil),        // 6: chronik.mirror.v1.RevertRequest
-	(*RevertResponse)(nil),       // 7: chronik.mirror.v1.RevertResponse
-	(*CopyRequest)(nil),          // 8: chronik.mirror.v1.CopyRequest
-	(*Group)(nil),                // 9: chronik.mirror.v1.Group
-	(*Offset)(nil),               // 10: chronik.mirror.v1.Offset
-	(*CopyResponse)(nil),         // 11: chronik.mirror.v1.CopyResponse
-	(*ListResponse_Group)(nil),   // 12: chronik.mirror.v1.ListResponse.Group
-	(*CopyResponse_Failure)(nil), // 13: chronik.mirror.v1.CopyResponse.Failure
-}
+var (
+	file_chronik_mirror_v1_offsets_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+	file_chronik_mirror_v1_offsets_proto_goTypes  = []any{
+		(*ProgressRequest)(nil),           // 0: chronik.mirror.v1.ProgressRequest
+		(*ProgressResponse)(nil),          // 1: chronik.mirror.v1.ProgressResponse
+		(*ListRequest)(nil),               // 2: chronik.mirror.v1.ListRequest
+		(*ListResponse)(nil),              // 3: chronik.mirror.v1.ListResponse
+		(*RewindRequest)(nil),             // 4: chronik.mirror.v1.RewindRequest
+		(*RewindResponse)(nil),            // 5: chronik.mirror.v1.RewindResponse
+		(*RevertRequest)(nil),             // 6: chronik.mirror.v1.RevertRequest
+		(*RevertResponse)(nil),            // 7: chronik.mirror.v1.RevertResponse
+		(*CopyRequest)(nil),               // 8: chronik.mirror.v1.CopyRequest
+		(*Group)(nil),                     // 9: chronik.mirror.v1.Group
+		(*Offset)(nil),                    // 10: chronik.mirror.v1.Offset
+		(*CopyResponse)(nil),              // 11: chronik.mirror.v1.CopyResponse
+		(*ListResponse_Group)(nil),        // 12: chronik.mirror.v1.ListResponse.Group
+		(*ListResponse_PartialTopic)(nil), // 13: chronik.mirror.v1.ListResponse.PartialTopic
+		(*CopyResponse_Failure)(nil),      // 14: chronik.mirror.v1.CopyResponse.Failure
+	}
+)
+
 var file_chronik_mirror_v1_offsets_proto_depIdxs = []int32{
 	9,  // 0: chronik.mirror.v1.ProgressResponse.groups:type_name -> chronik.mirror.v1.Group
 	10, // 1: chronik.mirror.v1.ListRequest.log_starts:type_name -> chronik.mirror.v1.Offset
 	12, // 2: chronik.mirror.v1.ListResponse.groups:type_name -> chronik.mirror.v1.ListResponse.Group
 	9,  // 3: chronik.mirror.v1.CopyRequest.groups:type_name -> chronik.mirror.v1.Group
 	10, // 4: chronik.mirror.v1.Group.offsets:type_name -> chronik.mirror.v1.Offset
-	13, // 5: chronik.mirror.v1.CopyResponse.failures:type_name -> chronik.mirror.v1.CopyResponse.Failure
+	14, // 5: chronik.mirror.v1.CopyResponse.failures:type_name -> chronik.mirror.v1.CopyResponse.Failure
 	10, // 6: chronik.mirror.v1.ListResponse.Group.expired:type_name -> chronik.mirror.v1.Offset
-	8,  // 7: chronik.mirror.v1.Offsets.Copy:input_type -> chronik.mirror.v1.CopyRequest
-	4,  // 8: chronik.mirror.v1.Offsets.Rewind:input_type -> chronik.mirror.v1.RewindRequest
-	6,  // 9: chronik.mirror.v1.Offsets.Revert:input_type -> chronik.mirror.v1.RevertRequest
-	2,  // 10: chronik.mirror.v1.Offsets.List:input_type -> chronik.mirror.v1.ListRequest
-	0,  // 11: chronik.mirror.v1.Offsets.Progress:input_type -> chronik.mirror.v1.ProgressRequest
-	11, // 12: chronik.mirror.v1.Offsets.Copy:output_type -> chronik.mirror.v1.CopyResponse
-	5,  // 13: chronik.mirror.v1.Offsets.Rewind:output_type -> chronik.mirror.v1.RewindResponse
-	7,  // 14: chronik.mirror.v1.Offsets.Revert:output_type -> chronik.mirror.v1.RevertResponse
-	3,  // 15: chronik.mirror.v1.Offsets.List:output_type -> chronik.mirror.v1.ListResponse
-	1,  // 16: chronik.mirror.v1.Offsets.Progress:output_type -> chronik.mirror.v1.ProgressResponse
-	12, // [12:17] is the sub-list for method output_type
-	7,  // [7:12] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	13, // 7: chronik.mirror.v1.ListResponse.Group.partial:type_name -> chronik.mirror.v1.ListResponse.PartialTopic
+	8,  // 8: chronik.mirror.v1.Offsets.Copy:input_type -> chronik.mirror.v1.CopyRequest
+	4,  // 9: chronik.mirror.v1.Offsets.Rewind:input_type -> chronik.mirror.v1.RewindRequest
+	6,  // 10: chronik.mirror.v1.Offsets.Revert:input_type -> chronik.mirror.v1.RevertRequest
+	2,  // 11: chronik.mirror.v1.Offsets.List:input_type -> chronik.mirror.v1.ListRequest
+	0,  // 12: chronik.mirror.v1.Offsets.Progress:input_type -> chronik.mirror.v1.ProgressRequest
+	11, // 13: chronik.mirror.v1.Offsets.Copy:output_type -> chronik.mirror.v1.CopyResponse
+	5,  // 14: chronik.mirror.v1.Offsets.Rewind:output_type -> chronik.mirror.v1.RewindResponse
+	7,  // 15: chronik.mirror.v1.Offsets.Revert:output_type -> chronik.mirror.v1.RevertResponse
+	3,  // 16: chronik.mirror.v1.Offsets.List:output_type -> chronik.mirror.v1.ListResponse
+	1,  // 17: chronik.mirror.v1.Offsets.Progress:output_type -> chronik.mirror.v1.ProgressResponse
+	13, // [13:18] is the sub-list for method output_type
+	8,  // [8:13] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_chronik_mirror_v1_offsets_proto_init() }
@@ -1051,7 +1126,7 @@ func file_chronik_mirror_v1_offsets_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_chronik_mirror_v1_offsets_proto_rawDesc), len(file_chronik_mirror_v1_offsets_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -206,3 +206,61 @@ func (c *cluster) wantCommittedKeys(topic string, want ...string) {
 		c.T.Errorf("%s has the keys %q, want %q", topic, got, want)
 	}
 }
+
+func TestACutoverKeepsThePauseOfRetentionInARestoredTopic(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, withStore(storetest.NewMem()), testcluster.Options{Properties: map[string]string{
+			"log.retention.check.interval.ms": "1000", "restore.retention.pause.ms": "120000",
+		}})
+		src.CreateTopic("orders", 1, -1, "retention.ms=10000")
+		src.Produce("orders", 0, "first")
+		src.backUp()
+		src.restoreTopic("orders", "restored")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "orders", "restored")
+		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		dst.awaitWritable("orders", "restored")
+		expired := func(topic string) bool {
+			start, end := dst.offsets(topic)
+			return start == end
+		}
+		dst.Await("retention in the ordinary topic", func() bool { return expired("orders") })
+		time.Sleep(time.Minute)
+		if expired("restored") {
+			t.Error("retention has deleted the restored record")
+		}
+		dst.Await("the end of the local pause", func() bool { return expired("restored") })
+	})
+}
+
+func TestACopyOfARestoredTopicForgetsTheSequencesOfTheRestoredBatches(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, withStore(storetest.NewMem()), testcluster.Options{})
+		const producer = 7
+		write := func(c *cluster, topic string, sequence int32, want int64) {
+			t.Helper()
+			if offset, err := c.produceSequence(topic, producer, sequence, "value"); err != nil || offset != want {
+				t.Fatalf("sequence %d gets offset %d, want %d: %v", sequence, offset, want, err)
+			}
+		}
+		src.CreateTopic("orders", 1, -1)
+		for sequence := range int32(3) {
+			write(src, "orders", sequence, int64(sequence))
+		}
+		src.backUp()
+		src.restoreTopic("orders", "restored")
+		dst.mirrorAll()
+		awaitCopied(src, dst, "orders", "restored")
+		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		dst.awaitWritable("orders", "restored")
+		write(dst, "restored", 0, 3)
+		write(dst, "orders", 0, 0)
+
+		_, err := src.reverse(true)
+		src.Must(err)
+		awaitCopied(dst, src, "restored")
+		src.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
+		src.awaitWritable("restored")
+		write(src, "restored", 1, 4)
+	})
+}

@@ -380,3 +380,38 @@ func TestOnlyTheTopicsOfStreamsContinueAfterRecordsThatWereDeletedBeforeTheirCop
 		dst.wantCommittedKeys(windows, "pending")
 	})
 }
+
+func TestACopyKeepsItsTombstonesWhileOffsetsWait(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		cleaning := testcluster.Options{Properties: map[string]string{"log.cleaner.backoff.ms": "200"}}
+		src, dst := startPair(t, cleaning, cleaning)
+		src.CreateTopic("users", 1, 1, "cleanup.policy=compact", "segment.ms=1000", "min.cleanable.dirty.ratio=0", "delete.retention.ms=10000")
+		src.CreateTopic("index", 1, 1)
+		src.Produce("users", 0, "bob")
+		src.commitOffset("indexer", "users", 1)
+		dst.mirrorAll()
+		dst.awaitOffset("indexer", "users", 1)
+		dst.AwaitImage("the end of the first copy", func(img *metadata.Image) bool {
+			return img.TopicByName("index").Partitions[0].Mirror().GetProgress().GetSyncedMs() > 0
+		})
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE, "index")
+		dst.Await("results that hold the offsets back", func() bool {
+			src.Produce("index", 0, "result")
+			return strings.Contains(dst.syncNotes(), "OFFSETS_HELD")
+		})
+		src.Must(src.Kafka.ProduceSync(src.Ctx, &kgo.Record{Topic: "users", Key: []byte("bob")}).FirstErr())
+		hasPurged := func(c *cluster) bool {
+			src.Produce("users", 0, "ann")
+			time.Sleep(time.Second)
+			return c.Nodes[0].Node().Replicas().Directories().Log("users", 0).PurgeOffset() > 1
+		}
+		src.Await("the purge at the source", func() bool { return hasPurged(src) })
+		for range 30 {
+			if hasPurged(dst) {
+				t.Fatal("the copy has purged the tombstone")
+			}
+		}
+		dst.change(clusterv1.ChangeMirror_ACTION_RESUME, "index")
+		dst.Await("the purge in the copy", func() bool { return hasPurged(dst) })
+	})
+}
