@@ -71,6 +71,7 @@ func (d *decision) activateController(c *clusterv1.ActivateController) (*cluster
 	d.emit(&metadatav1.Record{Kind: &metadatav1.Record_ControllerActive{ControllerActive: &metadatav1.ControllerActive{
 		Node: c.GetNode(), Term: c.GetTerm(),
 	}}})
+	d.skipProducerIDs()
 	return d.ok(), nil
 }
 

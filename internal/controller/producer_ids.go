@@ -54,3 +54,18 @@ func (d *decision) producerIDJump(next int64) *metadatav1.Record {
 	ids := &metadatav1.ProducerIds{Next: next, Floor: next, NoneBelowFloor: first}
 	return &metadatav1.Record{Kind: &metadatav1.Record_ProducerIds{ProducerIds: ids}}
 }
+
+// termSkip bounds the ids that a term skips. Millions of terms fit below maxJumpTarget.
+const termSkip = math.MaxInt32
+
+// skipProducerIDs starts a controller's term at a random id. A cluster that returns from a disk snapshot would otherwise issue
+// the ids again that it has issued since. Their producers may still run, and a mirror can bring their batches back.
+func (d *decision) skipProducerIDs() {
+	next := d.img.NextProducerID()
+	if d.img.FeatureLevel(metadata.MirrorVersion) < metadata.LevelStandby || next > maxJumpTarget-termSkip {
+		return
+	}
+	if skip := int64(d.env.Intn(termSkip)); skip > 0 {
+		d.emit(&metadatav1.Record{Kind: &metadatav1.Record_ProducerIds{ProducerIds: &metadatav1.ProducerIds{Next: next + skip}}})
+	}
+}

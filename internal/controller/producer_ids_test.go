@@ -62,3 +62,23 @@ func TestClustersIssueDifferentProducerIDs(t *testing.T) {
 		}
 	}
 }
+
+func TestAClusterThatReturnsFromASnapshotIssuesOtherProducerIDs(t *testing.T) {
+	env := Env{Intn: rand.New(rand.NewPCG(1, 2)).IntN}
+	apply := func(img *metadata.Image, cmd *clusterv1.Command) *metadata.Image {
+		records, _ := Decide(img, cmd, env)
+		img, _ = img.Apply(img.Index()+1, records)
+		return img
+	}
+	snapshot := apply(metadata.Empty(), &clusterv1.Command{Kind: &clusterv1.Command_FormCluster{FormCluster: &clusterv1.FormCluster{ClusterId: "c"}}})
+	activate := &clusterv1.Command{Kind: &clusterv1.Command_ActivateController{ActivateController: &clusterv1.ActivateController{Node: 1, Term: 2}}}
+	lost, restored := apply(snapshot, activate), apply(snapshot, activate)
+	ids := []int64{snapshot.NextProducerID(), lost.NextProducerID(), restored.NextProducerID()}
+	slices.Sort(ids)
+	if ids[0] != snapshot.NextProducerID() || ids[1]-ids[0] < 1<<20 || ids[2]-ids[1] < 1<<20 {
+		t.Errorf("the snapshot and its two successors continue at %d", ids)
+	}
+	if restored.ProducerIDFloor() != snapshot.ProducerIDFloor() || !restored.NoOldProducerIDs() {
+		t.Error("a new term has changed the floor")
+	}
+}
