@@ -96,7 +96,7 @@ func (n *Node) buildRegistry() {
 	n.registry.external = external.New(external.Options{
 		Topic: c.RegistryExternalTopic, MaxBytes: c.RegistryMaxBytes, Listens: listens,
 		Served: n.registry.schemas.Served, Update: n.registry.schemas.Update, Skip: n.registry.schemas.Skip,
-		Source: leaderReads{n}, Logger: o.Logger,
+		Selects: selectsSchemas, Source: leaderReads{n}, Logger: o.Logger,
 	})
 	n.registry.follower = n.newSchemaFollower()
 	api = registry.NewAPI(registry.APIOptions{

@@ -159,15 +159,21 @@ func (s *Schemas) Problems() []problem.Problem {
 	case p.corrupt != nil:
 		return []problem.Problem{{Kind: problem.Registry, Message: fmt.Sprintf("node %d cannot serve schemas: %v", s.options.NodeID, p.corrupt)}}
 	default:
-		return append(s.sizeWarnings(p.state.Usage().Bytes), importWarnings(p.state)...)
+		return append(s.sizeWarnings(p.state.Usage().Bytes), importWarnings(p.state, s.Image())...)
 	}
 }
 
 // importWarnings reports what an interrupted copy leaves, which producers would notice only with their next schema. A mirrored
-// subject has the mode of its source.
-func importWarnings(current *state.State) []problem.Problem {
+// subject has the mode of its source until the cutover.
+func importWarnings(current *state.State, img *metadata.Image) []problem.Problem {
+	mirrored := map[string]bool{}
+	for _, m := range img.Mirrors() {
+		if !img.MirrorIsComplete(m) {
+			mirrored[m.GetSourceClusterId()] = true
+		}
+	}
 	importing := slices.DeleteFunc(current.SubjectsWithMode(), func(subject string) bool {
-		return subject == state.Global || current.Mode(subject) != state.Import || current.CopiedFrom(subject) != ""
+		return subject == state.Global || current.Mode(subject) != state.Import || mirrored[current.CopiedFrom(subject)]
 	})
 	if len(importing) == 0 {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/registry/state"
 )
 
@@ -45,7 +46,7 @@ func TestSubjectsInTheModeImportAreReported(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := importWarnings(current); len(got) != c.want {
+		if got := importWarnings(current, metadata.Empty()); len(got) != c.want {
 			t.Errorf("%+v: the warnings are %v", c, got)
 		}
 	}

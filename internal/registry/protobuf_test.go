@@ -2,6 +2,7 @@ package registry
 
 import (
 	"encoding/base64"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -96,6 +97,20 @@ func TestGosSerializerRegistersNestedTypesOfFields(t *testing.T) {
 		register("a", sent, typeProtobuf), `{"id":2}`,
 		lookUpProtobuf("a", sent), `{"id":2}`,
 	)
+}
+
+func TestGosSerializerKeepsTheIDOfAKeyAndOfAnImport(t *testing.T) {
+	sent := printedByGo("Paid paid = 2;", "Refunded refunded = 3;")
+	for _, subject := range []string{"a-key", "order.proto"} {
+		script(t,
+			register(subject, sent, typeProtobuf), `{"id":1}`,
+			register(subject, sent+"// the file", typeProtobuf), `{"id":2}`,
+			register(subject, sent, typeProtobuf), `{"id":1}`,
+			lookUpProtobuf(subject, sent), `{"id":1}`,
+			"DELETE /subjects/"+subject+"/versions/1", `1`,
+			register(subject, sent, typeProtobuf), `{"id":2}`,
+		)
+	}
 }
 
 func TestImportedProtobufIDsKeepTheirIndexes(t *testing.T) {
@@ -333,8 +348,10 @@ func TestALookupFindsASchemaWhoseImportKarapaceHasReduced(t *testing.T) {
 	for _, dropped := range []string{"", "service S {}"} {
 		sent := descriptorOf(t, user+dropped, schema.Dependency{Name: "a.proto", Text: complete})
 		script(t,
-			register("a", reduced, typeProtobuf), `{"id":1}`,
-			register("b", user, uses("1")), `{"id":2}`,
+			`PUT /mode {"mode":"IMPORT"}`, `{}`,
+			register("a", reduced, typeProtobuf, `"id":1`), `{"id":1}`,
+			register("b", user, uses("1"), `"id":2`), `{"id":2}`,
+			`PUT /mode {"mode":"READWRITE"}`, `{}`,
 			register("a", complete, typeProtobuf), `{"id":3}`,
 			register("a", strings.Replace(complete, "N {}", "N { int32 i = 1; }", 1), typeProtobuf), `{"id":4}`,
 			"POST /subjects/b "+body(sent, uses("2")), `{"id":2}`,
@@ -343,6 +360,20 @@ func TestALookupFindsASchemaWhoseImportKarapaceHasReduced(t *testing.T) {
 			register("b", sent, uses("2")), `{"id":5}`,
 		)
 	}
+}
+
+func TestAKeyGetsANewIDForAChangedImport(t *testing.T) {
+	const imported, user = `message T { repeated int32 f = 1%s; }`, `import "d.proto"; message M { optional T t = 1; }`
+	uses := func(version string) string {
+		return typeProtobuf + `,"references":[{"name":"d.proto","subject":"d.proto","version":` + version + `}]`
+	}
+	sent := descriptorOf(t, user, schema.Dependency{Name: "d.proto", Text: fmt.Sprintf(imported, "")})
+	script(t,
+		register("d.proto", fmt.Sprintf(imported, ""), typeProtobuf), `{"id":1}`,
+		register("a-key", sent, uses("1")), `{"id":2}`,
+		register("d.proto", fmt.Sprintf(imported, " [packed = true]"), typeProtobuf), `{"id":3}`,
+		register("a-key", sent, uses("2")), `{"id":4}`,
+	)
 }
 
 func TestALookupDoesNotParseTheVersionsThatLackAField(t *testing.T) {

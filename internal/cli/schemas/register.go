@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -58,6 +59,9 @@ func (f *schemaFile) read(ctx context.Context, env *command.Env, registry *subje
 	if strings.TrimSpace(s.Text) == "" { // a registry would substitute the subject's latest schema, and report success
 		return s, command.Usagef("cannot read the schema from %s: it is empty", command.InputName(path))
 	}
+	if isAPIDocument(s.Text) {
+		return s, command.Usagef("%s is a request or response of the registry's API; pass only the text of its member \"schema\"", command.InputName(path))
+	}
 	kind := f.kind
 	if kind == "auto" {
 		kind = typesByExtension[strings.ToLower(filepath.Ext(path))]
@@ -77,6 +81,16 @@ func (f *schemaFile) read(ctx context.Context, env *command.Env, registry *subje
 		s.References = append(s.References, reference)
 	}
 	return s, nil
+}
+
+// isAPIDocument recognizes the output of 'schema get --format json', which would be valid as a JSON schema that accepts everything.
+func isAPIDocument(content string) bool {
+	var members map[string]any
+	if json.Unmarshal([]byte(content), &members) != nil {
+		return false
+	}
+	_, hasText := members["schema"].(string)
+	return hasText && members["type"] == nil && members["$schema"] == nil && members["properties"] == nil
 }
 
 // resolveReference replaces a missing version by the number of the latest one, which not every registry does.

@@ -24,6 +24,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/registry/state"
 	"github.com/chronik-stream/chronik/internal/schema"
 	"github.com/chronik-stream/chronik/internal/schema/schemalog"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 const (
@@ -52,9 +53,11 @@ type Options struct {
 	Served func() *state.State
 	Update state.Updater
 	// Skip makes new IDs exceed an ID while the registry accepts no writes. It reports whether that was necessary.
-	Skip   func(ctx context.Context, id int32) (bool, error)
-	Source Source
-	Logger *slog.Logger
+	Skip func(ctx context.Context, id int32) (bool, error)
+	// Selects reports whether a mirror copies schemas.
+	Selects func(*clusterv1.Mirror) bool
+	Source  Source
+	Logger  *slog.Logger
 }
 
 // Guard compares the registry with the topic. It is safe for concurrent use.

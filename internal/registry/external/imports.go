@@ -68,8 +68,31 @@ func (g *Guard) AdmitImport(ctx context.Context, current *state.State, subject s
 			"check the source of the import, or set registry.external.topic= if no record uses that topic's IDs.", imported.ID, theirs.subject, t.Name)
 	}
 	if source := current.WithheldFrom(imported.ID); source != "" && len(u.byID[imported.ID]) > 0 {
+		return g.checkWithheld(t, imported.ID, source)
+	}
+	return nil
+}
+
+// checkWithheld returns an error if records from a mirrored cluster may need an ID that was not copied from there.
+func (g *Guard) checkWithheld(t *metadata.Topic, id int32, source string) error {
+	reject := func(remedy string) error {
 		return state.Errorf(state.CodeNotPermitted, "ID %d has another schema in the mirrored cluster %s, whose records would then decode wrongly here; "+
-			"delete topic %s if no record uses its IDs, or set registry.external.topic= if none uses that cluster's.", imported.ID, source, t.Name)
+			"delete topic %s if no record uses its IDs, or %s if none uses that cluster's.", id, source, t.Name, remedy)
+	}
+	img, excluded := g.image.Load(), false
+	for _, m := range img.Mirrors() {
+		switch {
+		case m.GetSourceClusterId() != source:
+		case !g.o.Selects(m):
+			excluded = true
+		case !img.MirrorIsComplete(m): // without the guard, it would copy the ID
+			return reject(fmt.Sprintf("add %s to the excluded topics of mirror %s", metadata.SchemaRegistryTopic, m.GetName()))
+		}
+	}
+	for copied := range img.Topics() {
+		if !excluded && copied.Mirror.GetSourceClusterId() == source {
+			return reject("set registry.external.topic=")
+		}
 	}
 	return nil
 }

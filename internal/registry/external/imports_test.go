@@ -153,6 +153,9 @@ func TestAnImportDoesNotTakeAnIDThatAMirrorWithholds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	img, _ := g.image.Load().Apply(2, []*metadata.Record{metadata.MirrorRecord(&clusterv1.Mirror{Name: "m", SourceClusterId: "source"})})
+	g.o.Selects = func(*clusterv1.Mirror) bool { return true }
+	g.OnImage(img, nil)
 	ofTopic := &state.Schema{ID: 1, Content: state.Content{Type: schema.Avro, Text: `"int"`}}
 	if err := g.AdmitImport(t.Context(), current, "a", ofTopic); !state.IsRejection(err) {
 		t.Errorf("the import returns %v", err)

@@ -365,6 +365,9 @@ func (m *merger) review(subject string) {
 		m.Notes = append(m.Notes, "the global settings differ from the source's, and are kept")
 	case !equal || !m.sameConfig(subject) && !m.keepsLostConfig(subject):
 		text := fmt.Sprintf("subject %q differs from the source's, and keeps its local versions and settings", subject)
+		if m.follows[subject] {
+			text = fmt.Sprintf("subject %q follows the source, but differs from it, such as in a version that is kept for a reference", subject)
+		}
 		m.Notes = append(m.Notes, text)
 		if m.Failback && !m.More && !m.follows[subject] && m.Claim(subject).Follows() {
 			m.Changes = append(m.Changes, text+"; schemas that reference the other cluster's versions cannot be copied")

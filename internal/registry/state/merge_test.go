@@ -283,7 +283,7 @@ func TestAnUndoNamesTheVersionsThatAReferenceKeepsInPlace(t *testing.T) {
 	const stays = `version 2 of subject "s" (ID 60001) stays although the other cluster lacks it, because schema 60002 references it`
 	merge := b.mirror(a, Unclaimed, true)
 	wantFindings(t, merge.Changes, stays)
-	wantFindings(t, merge.Notes, `"s" differs`, stays, "user.displaced-60002")
+	wantFindings(t, merge.Notes, `"s" follows the source, but differs`, stays, "user.displaced-60002")
 
 	b.remove("user.displaced-60002", 1, false, true)
 	wantFindings(t, b.mirror(a, Unclaimed, true).Notes, "s.displaced-60001")

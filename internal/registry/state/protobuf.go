@@ -31,7 +31,7 @@ type protobufSearch struct {
 	importFields map[int32]protobuf.FieldNames // by ID, once the import was parsed
 
 	// For a writer that hides the order of its maps, ordered is a live version with its declarations and a known order. It is
-	// nil if there is none, or if several have different orders, which sets contested.
+	// nil if there is none, or if several have different orders, which sets contested. So does a key's earlier guarded version.
 	ordered   *protobuf.Schema
 	contested bool
 }
@@ -45,7 +45,7 @@ type fitKey struct {
 type searchStep int
 
 const (
-	normalizedByConfluent searchStep = iota + 1
+	normalizedByJava searchStep = iota + 1
 	samePrintedText
 	fitsAsSent
 	sameStoredText
@@ -115,7 +115,15 @@ func (s *State) chooseProtobufText(c *candidate, sub *Submission, dependencies [
 func (p *protobufSearch) findOrder(subject string, normalized bool) {
 	for _, v := range p.state.Versions(subject, Live) {
 		stored := p.state.SchemaOf(v)
-		if stored.Type != schema.Protobuf || p.compare(stored, normalized) != protobuf.Resolves {
+		if stored.Type != schema.Protobuf {
+			continue
+		}
+		fit := p.compare(stored, normalized)
+		if fit == protobuf.Guarded && p.ordered == nil && (p.forKey || p.forImport) {
+			p.contested = true // a later version must not replace the ID of a key, or of a file that a key imports
+			return
+		}
+		if fit != protobuf.Resolves {
 			continue
 		}
 		parsed := p.state.parseProtobuf(stored, normalized)
@@ -228,7 +236,7 @@ func withSteps(candidates []*candidate, lastStep searchStep) []*candidate {
 		return candidates
 	}
 	var all []*candidate
-	for step := normalizedByConfluent; step <= lastStep; step++ {
+	for step := normalizedByJava; step <= lastStep; step++ {
 		if step == reducedByKarapace && !candidates[0].search.writer.MayBeReduced() {
 			continue
 		}
@@ -287,9 +295,8 @@ func (p *protobufSearch) matches(c *candidate, stored *Schema) bool {
 		return false
 	}
 	switch c.step {
-	case normalizedByConfluent:
-		return p.normalized && (p.forKey || p.forImport) && protobuf.SkipsEntries(stored.Text) && !stored.HasDerivedGUID() &&
-			p.fit(stored, false) != protobuf.Unfit
+	case normalizedByJava:
+		return p.normalized && (p.forKey || p.forImport) && protobuf.SkipsEntries(stored.Text) && p.fit(stored, false) != protobuf.Unfit
 	case samePrintedText:
 		return stored.Text == p.printed && (stored.Text == c.Text || p.fit(stored, false) == protobuf.AsSent)
 	case fitsAsSent:
@@ -508,7 +515,8 @@ func (p *protobufSearch) sameDeclarations(a, b *Schema) bool {
 		if first != nil {
 			p.importFields[a.ID] = first.FieldNames()
 		}
-		same = first != nil && second != nil && (first.SameDeclarations(second) || p.writer.ImportReducedTo(first, second)) &&
+		mayBeReduced := p.state.hasUse(b.ID, func(v *Version) bool { return !v.Registered })
+		same = first != nil && second != nil && (first.SameDeclarations(second) || mayBeReduced && p.writer.ImportReducedTo(first, second)) &&
 			p.sameReferences(a.References, b.References)
 	}
 	p.equal[key] = same

@@ -4,7 +4,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
 )
 
 var (
@@ -12,7 +13,11 @@ var (
 	escapeSequence   = regexp.MustCompile(`(?s)\\(?:[xX][[:xdigit:]]{1,2}|[0-7]{1,3}|.)`)
 	indentedControl  = regexp.MustCompile(`[\x00-\x1f] *`)
 	// codePoint is what Karapace leaves of a Unicode escape.
-	codePoint = regexp.MustCompile(`u[[:xdigit:]]{4}|U[[:xdigit:]]{8}`)
+	codePoint  = regexp.MustCompile(`u[[:xdigit:]]{4}|U[[:xdigit:]]{8}`)
+	codePoints = regexp.MustCompile(`(?:` + codePoint.String() + `)+`)
+	highBytes  = regexp.MustCompile(`[\x80-\xff]+`)
+	// quoting removes what printers spell differently.
+	quoting = strings.NewReplacer(`"`, "", `\`, "", "\x7f", "")
 )
 
 // maxPrints bounds the time for a text in which each resolved escape forms another one.
@@ -29,11 +34,9 @@ func WithoutEscapes(text string) string {
 		for range maxPrints {
 			content = escapeSequence.ReplaceAllStringFunc(content, resolveEscape)
 		}
-		content = codePoint.ReplaceAllStringFunc(content, func(sequence string) string {
-			code, _ := strconv.ParseInt(sequence[1:], 16, 32) // a value out of range is dropped too
-			return string(rune(code))
-		})
-		return `"` + strings.Map(keepPlain, indentedControl.ReplaceAllString(content, "")) + `"`
+		content = codePoints.ReplaceAllStringFunc(content, resolveCodePoints)
+		content = highBytes.ReplaceAllStringFunc(content, decodeUTF8)
+		return `"` + quoting.Replace(indentedControl.ReplaceAllString(content, "")) + `"`
 	})
 }
 
@@ -53,10 +56,28 @@ func resolveEscape(sequence string) string {
 	return rest
 }
 
-// keepPlain removes what printers spell differently, which includes the characters beyond ASCII.
-func keepPlain(r rune) rune {
-	if r >= unicode.MaxASCII || r == '"' || r == '\\' {
-		return -1
+// resolveCodePoints takes consecutive escapes, because two can form a surrogate pair.
+func resolveCodePoints(sequences string) string {
+	var units []uint16
+	for _, sequence := range codePoint.FindAllString(sequences, -1) {
+		code, _ := strconv.ParseInt(sequence[1:], 16, 32) // a value out of range becomes the replacement character
+		if utf16.IsSurrogate(rune(code)) {
+			units = append(units, uint16(code))
+		} else {
+			units = utf16.AppendRune(units, rune(code))
+		}
 	}
-	return r
+	return string(utf16.Decode(units))
+}
+
+// decodeUTF8 joins the characters that stand for the bytes of another, as they do after escapes of single bytes.
+func decodeUTF8(characters string) string {
+	var encoded []byte
+	for _, r := range characters {
+		encoded = append(encoded, byte(r))
+	}
+	if !utf8.Valid(encoded) {
+		return characters
+	}
+	return string(encoded)
 }
