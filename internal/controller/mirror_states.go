@@ -69,6 +69,9 @@ func (d *decision) changeMirror(c *clusterv1.ChangeMirror) (*clusterv1.Answer, *
 			d.reopenMirror(m)
 		}
 	}
+	if len(topics) > 0 && (change.to == promoting || change.to == failedOver) && d.img.FeatureLevel(metadata.MirrorVersion) >= metadata.LevelStandby {
+		d.retireProducerIDs() // after a restore from a disk snapshot, the copies can have later epochs of this cluster's producers
+	}
 	for _, t := range topics {
 		if change.to == failedOver && slices.ContainsFunc(t.Partitions, keepsDiscarded) {
 			if len(c.GetTopics()) == 0 { // the other topics must not wait for it

@@ -251,7 +251,7 @@ func (d *decision) reverseMirrorTopic(c *clusterv1.ReverseMirrorTopic) (*cluster
 	}
 	if d.img.FeatureLevel(metadata.MirrorVersion) >= metadata.LevelStandby {
 		origin.Earlier = t.CutoversExcept(m.GetSourceClusterId())
-		d.retireProducerIDs() // after a restore from a disk snapshot, the copy can have later epochs of this cluster's producers
+		d.retireProducerIDs()       // as at a cutover, for the producers that start before it
 		if len(m.GetGroups()) > 0 { // the truncation discards results, but not the offsets of their input
 			origin.OffsetsAhead = &clusterv1.MirrorOffsetsAhead{Exemption: clusterv1.MirrorOffsetsAhead_EXEMPTION_REVERSAL}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/metadata"
 	"github.com/chronik-stream/chronik/internal/record"
 	"github.com/chronik-stream/chronik/internal/storage"
+	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
 // This file ensures that no replica misses a tombstone or a transaction marker. Each replica's cleaner purges
@@ -151,7 +152,7 @@ func (l *leadership) purgeLimit(img *metadata.Image) int64 {
 // purgeLimit returns the offset from which the cleaner must keep tombstones and markers, for the leader's
 // followers, for a backup, or for the groups that would repeat work after a failover. It is the callback of storage.Log.LimitPurges.
 func (p *Partition) purgeLimit() int64 {
-	if p.manager.img.Load().OffsetsHeld(p.TopicID) {
+	if p.offsetsAreOutdated() {
 		return 0
 	}
 	p.mu.Lock()
@@ -164,6 +165,19 @@ func (p *Partition) purgeLimit() int64 {
 		limit = min(limit, p.backup.from)
 	}
 	return limit
+}
+
+// offsetsAreOutdated reports whether groups may have consumed the tombstones of a copy at the source, without their offsets showing
+// that here. During a pause or an outage, the tombstones would otherwise expire before the failover.
+func (p *Partition) offsetsAreOutdated() bool {
+	const shortestPatienceMillis = 5000
+	img := p.manager.img.Load()
+	state := img.Partition(p.TopicID, p.Index)
+	if state == nil || state.Mirror().GetPhase() != clusterv1.MirrorPhase_MIRROR_PHASE_COPYING {
+		return false
+	}
+	synced, patience := state.Mirror().GetProgress().GetSyncedMs(), max(p.Config().DeleteRetentionMillis/2, shortestPatienceMillis)
+	return img.OffsetsHeld(p.TopicID) || synced > 0 && time.Now().UnixMilli()-synced > patience
 }
 
 type purgeLease struct {

@@ -87,6 +87,11 @@ func (j *job) fail(err error) {
 	j.update(func(p *progress) { p.err = err })
 }
 
+// PausedUntil is metadata.Image.PausedUntil with the current setting.
+func (m *Manager) PausedUntil(t *metadata.Topic) int64 {
+	return m.o.Cluster.Image().PausedUntil(t, m.o.Pause())
+}
+
 // Describe returns the state of a topic's restore, with the progress of the partitions that this broker leads.
 // t.Restore must not be nil.
 func (m *Manager) Describe(t *metadata.Topic) *adminv1.TopicRestore {

@@ -20,6 +20,8 @@ type Restores interface {
 	Plan(ctx context.Context, req *adminv1.RestoreTopicRequest) (*clusterv1.RestoreTopic, *adminv1.RestoreTopicResponse, error)
 	// Describe returns the state of a topic that has a metadata.Restore.
 	Describe(t *metadata.Topic) *adminv1.TopicRestore
+	// PausedUntil returns when the pause of retention ends in any topic, or 0.
+	PausedUntil(t *metadata.Topic) int64
 	// SkipLost lets the restore of a partition continue without lost ranges whenever this broker leads it.
 	SkipLost(t *metadata.Topic, partition int32, ranges []*adminv1.LostRange) error
 }
@@ -84,14 +86,13 @@ func (s *Server) describeRestores(c *call, req *adminv1.Request) (*adminv1.Respo
 		}
 	}
 	slices.SortFunc(result.Topics, func(a, b *adminv1.TopicRestore) int { return strings.Compare(a.GetTopic(), b.GetTopic()) })
-	if req.GetDescribeRestores().GetBarriers() {
-		result.Barriers = s.listBarriers(c)
+	if req.GetDescribeRestores().GetStates() {
+		result.States = s.listRestoredStates(c)
 	}
 	return &adminv1.Response{Result: &adminv1.Response_DescribeRestores{DescribeRestores: result}}, nil
 }
 
-// listBarriers includes the copies of restored topics, which can be the source of a failback.
-func (s *Server) listBarriers(c *call) (list []*adminv1.TopicBarriers) {
+func (s *Server) listRestoredStates(c *call) (list []*adminv1.RestoredState) {
 	for t := range s.Image().Topics() {
 		var barriers []*clusterv1.MirrorBarrier
 		for _, p := range t.Partitions {
@@ -99,8 +100,15 @@ func (s *Server) listBarriers(c *call) (list []*adminv1.TopicBarriers) {
 				barriers = append(barriers, &clusterv1.MirrorBarrier{Partition: p.Index, Offset: p.Barrier.Offset, LeaderEpoch: p.Barrier.LeaderEpoch})
 			}
 		}
-		if len(barriers) > 0 && c.Allowed(acl.Describe, acl.Topic, t.Name) {
-			list = append(list, &adminv1.TopicBarriers{Topic: t.Name, TopicId: t.ID[:], Barriers: barriers})
+		until := t.Mirror.GetRetainUntilMs() // a copy passes its source's pause on
+		if !t.Mirroring() && s.Restores != nil {
+			until = s.Restores.PausedUntil(t)
+		}
+		if until <= s.Clock.NowMillis() {
+			until = 0
+		}
+		if (len(barriers) > 0 || until > 0) && c.Allowed(acl.Describe, acl.Topic, t.Name) {
+			list = append(list, &adminv1.RestoredState{Topic: t.Name, TopicId: t.ID[:], Barriers: barriers, RetainUntilMs: until})
 		}
 	}
 	return list

@@ -9,27 +9,29 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/client"
 	"github.com/chronik-stream/chronik/internal/metadata"
+	"github.com/chronik-stream/chronik/internal/mirror/source"
 	adminv1 "github.com/chronik-stream/chronik/proto/admin/v1"
 	clusterv1 "github.com/chronik-stream/chronik/proto/cluster/v1"
 )
 
+// whileInputIsKept is the MirrorTopic.retain_until_ms of a copy that keeps deleted input. The pause then ends with the local limit.
+const whileInputIsKept = math.MaxInt64 - 1
+
 // copyRestores copies the state of the topics that the source has restored from a backup. Without their pause of retention, a cutover
 // would delete old records. Without their producer barriers, it would drop new batches as duplicates of restored ones.
+// The copies that keep input which the source has deleted need the pause too.
 func (p *pass) copyRestores(ctx context.Context, r *reading) {
-	restores := p.readRestores(ctx)
-	if restores == nil {
+	states, known := p.readRestores(ctx)
+	if !known {
 		return
-	}
-	pauses, barriers := map[string]int64{}, map[string]*adminv1.TopicBarriers{}
-	for _, restored := range restores.GetTopics() {
-		pauses[restored.GetTopic()] = restored.GetRetentionResumesMs()
-	}
-	for _, listed := range restores.GetBarriers() {
-		barriers[listed.GetTopic()] = listed
 	}
 	var commands []*clusterv1.Command
 	for _, t := range r.topics {
-		if from := changedRestore(t, r.listed[t.Name], pauses[t.Name], barriers[t.Name]); from != nil {
+		until := states[t.Name].GetRetainUntilMs()
+		if p.keptInput[t.ID] {
+			until = whileInputIsKept
+		}
+		if from := changedRestore(t, r.listed[t.Name], until, states[t.Name]); from != nil {
 			commands = append(commands, &clusterv1.Command{Kind: &clusterv1.Command_SyncMirrorTopic{
 				SyncMirrorTopic: &clusterv1.SyncMirrorTopic{Mirror: p.name, Topic: from},
 			}})
@@ -37,23 +39,23 @@ func (p *pass) copyRestores(ctx context.Context, r *reading) {
 	}
 	for _, err := range p.submitAll(ctx, commands) {
 		if err != nil {
-			p.notes.fail(fmt.Errorf("cannot copy the state of a restored topic: %w", err))
+			p.notes.fail(fmt.Errorf("cannot store the pause of retention or the producer barriers of a topic: %w", err))
 		}
 	}
 }
 
-// changedRestore returns nil if a copy has the state of its source. barriers may be nil.
-func changedRestore(t *metadata.Topic, listed *sourceTopic, pausedUntil int64, barriers *adminv1.TopicBarriers) *clusterv1.MirrorSourceTopic {
+// changedRestore returns nil if a copy has the state of its source. state may be nil.
+func changedRestore(t *metadata.Topic, listed *sourceTopic, pausedUntil int64, state *adminv1.RestoredState) *clusterv1.MirrorSourceTopic {
 	if !listed.feeds(t) {
 		return nil
 	}
 	var until *int64
-	if pausedUntil != t.Mirror.GetRetainUntilMs() && pausedUntil != math.MaxInt64 { // the maximum lasts until a restore ends
+	if pausedUntil != t.Mirror.GetRetainUntilMs() {
 		until = &pausedUntil
 	}
-	changed := slices.DeleteFunc(barriers.GetBarriers(), func(b *clusterv1.MirrorBarrier) bool {
+	changed := slices.DeleteFunc(state.GetBarriers(), func(b *clusterv1.MirrorBarrier) bool {
 		i := int(b.GetPartition())
-		return i < 0 || i >= len(t.Partitions) || !t.Partitions[i].LacksBarrier(b) || !bytes.Equal(barriers.GetTopicId(), listed.id[:])
+		return i < 0 || i >= len(t.Partitions) || !t.Partitions[i].LacksBarrier(b) || !bytes.Equal(state.GetTopicId(), listed.id[:])
 	})
 	if until == nil && len(changed) == 0 {
 		return nil
@@ -64,20 +66,28 @@ func changedRestore(t *metadata.Topic, listed *sourceTopic, pausedUntil int64, b
 	}
 }
 
-// readRestores returns nil if the source is another product, or does not respond.
-func (p *pass) readRestores(ctx context.Context) *adminv1.DescribeRestoresResponse {
+// readRestores returns the states by topic. Only Chronik has them.
+func (p *pass) readRestores(ctx context.Context) (states map[string]*adminv1.RestoredState, known bool) {
 	if p.img.Load().FeatureLevel(metadata.MirrorVersion) < metadata.LevelStandby {
-		return nil
+		return nil, false
 	}
 	if versions, err := p.readVersions(ctx); err != nil || !supportsMirrors(versions) {
-		return nil
+		return nil, err == nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	describe := &adminv1.Request_DescribeRestores{DescribeRestores: &adminv1.DescribeRestoresRequest{Barriers: true}}
+	describe := &adminv1.Request_DescribeRestores{DescribeRestores: &adminv1.DescribeRestoresRequest{States: true}}
 	resp, err := client.Call(ctx, p.client, &adminv1.Request{Operation: describe})
 	if err != nil {
 		p.log.Debug("cannot list the source's restored topics; retrying", "error", err)
+		return nil, !isOutage(err) && !source.Unreachable(err) // a gateway may reject the request
 	}
-	return resp.GetDescribeRestores()
+	states = map[string]*adminv1.RestoredState{}
+	for _, restored := range resp.GetDescribeRestores().GetTopics() { // release 0.4.0 lists only these
+		states[restored.GetTopic()] = &adminv1.RestoredState{RetainUntilMs: restored.GetRetentionResumesMs()}
+	}
+	for _, state := range resp.GetDescribeRestores().GetStates() {
+		states[state.GetTopic()] = state
+	}
+	return states, true
 }

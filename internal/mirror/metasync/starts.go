@@ -45,6 +45,7 @@ func (p *pass) allowedStarts(ctx context.Context, r *reading, deferred []deferre
 		starts = append(starts, &mirrorv1.Offset{TopicId: d.topic[:], Partition: d.index, Offset: d.offset})
 	}
 	needed, img := p.neededInput(ctx, r, starts), p.img.Load()
+	p.keptInput = map[metadata.ID]bool{}
 	failing := len(r.groups.errs)+len(p.storeErrors) > 0
 	for _, d := range deferred {
 		t := img.TopicByID(d.topic)
@@ -54,6 +55,7 @@ func (p *pass) allowedStarts(ctx context.Context, r *reading, deferred []deferre
 		if from, found := needed[d.partitionID]; found {
 			d.offset = from
 			if failing || len(p.waits) > 0 {
+				p.keptInput[t.ID] = true
 				p.notes.add(note{kind: kindDeleted, topic: t.Name, message: "the source has deleted records that groups have consumed, " +
 					"and the copy keeps them until the offsets of those groups are copied"})
 			}

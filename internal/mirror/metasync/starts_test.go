@@ -2,6 +2,7 @@ package metasync
 
 import (
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/metadata"
 	mirrorv1 "github.com/chronik-stream/chronik/proto/mirror/v1"
@@ -29,9 +30,12 @@ func TestDeletedInputStaysUntilItsResultsAreCopied(t *testing.T) {
 		p.electController()
 		p.passes()
 		p.want(p.allowedStart, "1")
+		retained := func() bool { return p.image().PausedUntil(p.image().TopicByName("in"), time.Hour) > 0 }
+		p.want(retained(), "true")
 		p.copyOutputUpTo(2)
 		p.want(p.pass(), "")
 		p.want(p.allowedStart, "2")
+		p.want(retained(), "false")
 	})
 }
 

@@ -184,6 +184,7 @@ type pass struct {
 	omitted   []string                // the topics that this comparison has omitted
 	tracked   bool                    // localOffsets was compared with the coordinators
 	hung      []kgo.Broker            // see readAtBrokers
+	keptInput map[metadata.ID]bool    // the copies that keep deleted records for offsets that wait
 	notes     notes
 
 	entryFailures []string       // why ACLs, quotas or group configurations are outdated
@@ -324,10 +325,10 @@ func (p *pass) copyMetadata(ctx context.Context) error {
 	p.noteMissingHistory(ctx, r)
 	p.noteUnreplicated(ctx, r)
 	p.noteUpstream(ctx, r)
-	p.copyRestores(ctx, r)
 	// A group's configuration precedes its offsets, because it decides which records the group receives.
 	p.copyGroupConfigs(ctx, r.groups)
 	p.copyReachedOffsets(ctx, r, deferred)
+	p.copyRestores(ctx, r)
 	for _, n := range p.storeErrors {
 		if r.groups.byID[n.group] != nil {
 			p.notes.add(n)

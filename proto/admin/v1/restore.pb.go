@@ -250,8 +250,8 @@ func (x *RestoreTopicResponse) GetShareOffsets() []*RestoreTopicResponse_Offset 
 // DescribeRestoresRequest requests the topics that are being restored or copied, or whose retention is still paused.
 type DescribeRestoresRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Also lists the producer barriers of all topics, which a mirror copies.
-	Barriers      bool `protobuf:"varint,30,opt,name=barriers,proto3" json:"barriers,omitempty"`
+	// Also lists what a mirror copies.
+	States        bool `protobuf:"varint,30,opt,name=states,proto3" json:"states,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -286,9 +286,9 @@ func (*DescribeRestoresRequest) Descriptor() ([]byte, []int) {
 	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{2}
 }
 
-func (x *DescribeRestoresRequest) GetBarriers() bool {
+func (x *DescribeRestoresRequest) GetStates() bool {
 	if x != nil {
-		return x.Barriers
+		return x.States
 	}
 	return false
 }
@@ -297,7 +297,7 @@ type DescribeRestoresResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sorted by name, without the topics on which the client lacks DESCRIBE.
 	Topics        []*TopicRestore  `protobuf:"bytes,1,rep,name=topics,proto3" json:"topics,omitempty"`
-	Barriers      []*TopicBarriers `protobuf:"bytes,30,rep,name=barriers,proto3" json:"barriers,omitempty"`
+	States        []*RestoredState `protobuf:"bytes,30,rep,name=states,proto3" json:"states,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -339,37 +339,40 @@ func (x *DescribeRestoresResponse) GetTopics() []*TopicRestore {
 	return nil
 }
 
-func (x *DescribeRestoresResponse) GetBarriers() []*TopicBarriers {
+func (x *DescribeRestoresResponse) GetStates() []*RestoredState {
 	if x != nil {
-		return x.Barriers
+		return x.States
 	}
 	return nil
 }
 
-type TopicBarriers struct {
+// RestoredState is what a restore has changed in a topic, apart from the records. The copies of that topic have it too.
+type RestoredState struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Topic   string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	TopicId []byte                 `protobuf:"bytes,2,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`
 	// Without the partitions that have none.
-	Barriers      []*v1.MirrorBarrier `protobuf:"bytes,3,rep,name=barriers,proto3" json:"barriers,omitempty"`
+	Barriers []*v1.MirrorBarrier `protobuf:"bytes,3,rep,name=barriers,proto3" json:"barriers,omitempty"`
+	// When the pause of retention ends, or 0.
+	RetainUntilMs int64 `protobuf:"varint,4,opt,name=retain_until_ms,json=retainUntilMs,proto3" json:"retain_until_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *TopicBarriers) Reset() {
-	*x = TopicBarriers{}
+func (x *RestoredState) Reset() {
+	*x = RestoredState{}
 	mi := &file_chronik_admin_v1_restore_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *TopicBarriers) String() string {
+func (x *RestoredState) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*TopicBarriers) ProtoMessage() {}
+func (*RestoredState) ProtoMessage() {}
 
-func (x *TopicBarriers) ProtoReflect() protoreflect.Message {
+func (x *RestoredState) ProtoReflect() protoreflect.Message {
 	mi := &file_chronik_admin_v1_restore_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -381,30 +384,37 @@ func (x *TopicBarriers) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use TopicBarriers.ProtoReflect.Descriptor instead.
-func (*TopicBarriers) Descriptor() ([]byte, []int) {
+// Deprecated: Use RestoredState.ProtoReflect.Descriptor instead.
+func (*RestoredState) Descriptor() ([]byte, []int) {
 	return file_chronik_admin_v1_restore_proto_rawDescGZIP(), []int{4}
 }
 
-func (x *TopicBarriers) GetTopic() string {
+func (x *RestoredState) GetTopic() string {
 	if x != nil {
 		return x.Topic
 	}
 	return ""
 }
 
-func (x *TopicBarriers) GetTopicId() []byte {
+func (x *RestoredState) GetTopicId() []byte {
 	if x != nil {
 		return x.TopicId
 	}
 	return nil
 }
 
-func (x *TopicBarriers) GetBarriers() []*v1.MirrorBarrier {
+func (x *RestoredState) GetBarriers() []*v1.MirrorBarrier {
 	if x != nil {
 		return x.Barriers
 	}
 	return nil
+}
+
+func (x *RestoredState) GetRetainUntilMs() int64 {
+	if x != nil {
+		return x.RetainUntilMs
+	}
+	return 0
 }
 
 type TopicRestore struct {
@@ -924,16 +934,17 @@ const file_chronik_admin_v1_restore_proto_rawDesc = "" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12!\n" +
 	"\fleader_epoch\x18\x04 \x01(\x11R\vleaderEpoch\x12\x1a\n" +
-	"\bmetadata\x18\x05 \x01(\fR\bmetadata\"5\n" +
-	"\x17DescribeRestoresRequest\x12\x1a\n" +
-	"\bbarriers\x18\x1e \x01(\bR\bbarriers\"\x8f\x01\n" +
+	"\bmetadata\x18\x05 \x01(\fR\bmetadata\"1\n" +
+	"\x17DescribeRestoresRequest\x12\x16\n" +
+	"\x06states\x18\x1e \x01(\bR\x06states\"\x8b\x01\n" +
 	"\x18DescribeRestoresResponse\x126\n" +
-	"\x06topics\x18\x01 \x03(\v2\x1e.chronik.admin.v1.TopicRestoreR\x06topics\x12;\n" +
-	"\bbarriers\x18\x1e \x03(\v2\x1f.chronik.admin.v1.TopicBarriersR\bbarriers\"\x7f\n" +
-	"\rTopicBarriers\x12\x14\n" +
+	"\x06topics\x18\x01 \x03(\v2\x1e.chronik.admin.v1.TopicRestoreR\x06topics\x127\n" +
+	"\x06states\x18\x1e \x03(\v2\x1f.chronik.admin.v1.RestoredStateR\x06states\"\xa7\x01\n" +
+	"\rRestoredState\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12=\n" +
-	"\bbarriers\x18\x03 \x03(\v2!.chronik.cluster.v1.MirrorBarrierR\bbarriers\"\xac\x03\n" +
+	"\bbarriers\x18\x03 \x03(\v2!.chronik.cluster.v1.MirrorBarrierR\bbarriers\x12&\n" +
+	"\x0fretain_until_ms\x18\x04 \x01(\x03R\rretainUntilMs\"\xac\x03\n" +
 	"\fTopicRestore\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x19\n" +
 	"\btopic_id\x18\x02 \x01(\fR\atopicId\x12\x18\n" +
@@ -992,7 +1003,7 @@ var (
 		(*RestoreTopicResponse)(nil),        // 1: chronik.admin.v1.RestoreTopicResponse
 		(*DescribeRestoresRequest)(nil),     // 2: chronik.admin.v1.DescribeRestoresRequest
 		(*DescribeRestoresResponse)(nil),    // 3: chronik.admin.v1.DescribeRestoresResponse
-		(*TopicBarriers)(nil),               // 4: chronik.admin.v1.TopicBarriers
+		(*RestoredState)(nil),               // 4: chronik.admin.v1.RestoredState
 		(*TopicRestore)(nil),                // 5: chronik.admin.v1.TopicRestore
 		(*PartitionRestore)(nil),            // 6: chronik.admin.v1.PartitionRestore
 		(*LostRange)(nil),                   // 7: chronik.admin.v1.LostRange
@@ -1008,8 +1019,8 @@ var file_chronik_admin_v1_restore_proto_depIdxs = []int32{
 	9,  // 1: chronik.admin.v1.RestoreTopicResponse.offsets:type_name -> chronik.admin.v1.RestoreTopicResponse.Offset
 	9,  // 2: chronik.admin.v1.RestoreTopicResponse.share_offsets:type_name -> chronik.admin.v1.RestoreTopicResponse.Offset
 	5,  // 3: chronik.admin.v1.DescribeRestoresResponse.topics:type_name -> chronik.admin.v1.TopicRestore
-	4,  // 4: chronik.admin.v1.DescribeRestoresResponse.barriers:type_name -> chronik.admin.v1.TopicBarriers
-	11, // 5: chronik.admin.v1.TopicBarriers.barriers:type_name -> chronik.cluster.v1.MirrorBarrier
+	4,  // 4: chronik.admin.v1.DescribeRestoresResponse.states:type_name -> chronik.admin.v1.RestoredState
+	11, // 5: chronik.admin.v1.RestoredState.barriers:type_name -> chronik.cluster.v1.MirrorBarrier
 	6,  // 6: chronik.admin.v1.TopicRestore.pending:type_name -> chronik.admin.v1.PartitionRestore
 	6,  // 7: chronik.admin.v1.TopicRestore.copying:type_name -> chronik.admin.v1.PartitionRestore
 	7,  // 8: chronik.admin.v1.PartitionRestore.lost:type_name -> chronik.admin.v1.LostRange

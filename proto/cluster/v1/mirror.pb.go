@@ -502,7 +502,8 @@ type MirrorTopic struct {
 	// The last cutover from each other source, before a failback made the topic a copy of this one. From
 	// chronik.mirror.version 2 on.
 	Earlier []*MirrorCutover `protobuf:"bytes,32,rep,name=earlier,proto3" json:"earlier,omitempty"`
-	// The source has paused the retention until then, after a restore. From chronik.mirror.version 2 on.
+	// Retention pauses until then, but at most for restore.retention.pause.ms after the cutover. The source has restored the topic,
+	// or the copy keeps deleted input. From chronik.mirror.version 2 on.
 	RetainUntilMs int64 `protobuf:"varint,33,opt,name=retain_until_ms,json=retainUntilMs,proto3" json:"retain_until_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

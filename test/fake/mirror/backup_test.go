@@ -220,6 +220,11 @@ func TestACutoverKeepsThePauseOfRetentionInARestoredTopic(t *testing.T) {
 		awaitCopied(src, dst, "orders", "restored")
 		dst.change(clusterv1.ChangeMirror_ACTION_PROMOTE)
 		dst.awaitWritable("orders", "restored")
+		_, err := src.reverse(true)
+		src.Must(err)
+		src.AwaitImage("the pause in the copy of the copy", func(img *metadata.Image) bool {
+			return img.TopicByName("restored").Mirror.GetRetainUntilMs() > 0
+		})
 		expired := func(topic string) bool {
 			start, end := dst.offsets(topic)
 			return start == end

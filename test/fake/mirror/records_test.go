@@ -415,3 +415,27 @@ func TestACopyKeepsItsTombstonesWhileOffsetsWait(t *testing.T) {
 		dst.Await("the purge in the copy", func() bool { return hasPurged(dst) })
 	})
 }
+
+func TestAPausedCopyKeepsItsTombstones(t *testing.T) {
+	testcluster.RunLong(t, func(t *testing.T) {
+		src, dst := startPair(t, testcluster.Options{}, testcluster.Options{Properties: map[string]string{"log.cleaner.backoff.ms": "200"}})
+		src.CreateTopic("users", 1, 1, "cleanup.policy=compact", "segment.ms=1000", "min.cleanable.dirty.ratio=0", "delete.retention.ms=60000")
+		src.Must(src.Kafka.ProduceSync(src.Ctx, &kgo.Record{Topic: "users", Key: []byte("bob")}).FirstErr())
+		dst.mirrorAll()
+		time.Sleep(5 * time.Second)
+		src.Produce("users", 0, "ann")
+		awaitSameOffsets(src, dst, "users")
+		dst.change(clusterv1.ChangeMirror_ACTION_PAUSE)
+		time.Sleep(5 * time.Minute)
+		log := dst.Nodes[0].Node().Replicas().Directories().Log("users", 0)
+		if log.PurgeOffset() > 0 {
+			t.Fatal("the copy has purged the tombstone")
+		}
+		dst.change(clusterv1.ChangeMirror_ACTION_RESUME)
+		dst.Await("the purge", func() bool {
+			src.Produce("users", 0, "ann")
+			time.Sleep(5 * time.Second)
+			return log.PurgeOffset() > 0
+		})
+	})
+}
